@@ -143,7 +143,7 @@ impl Blocks {
         let more = room.min(usize::try_from(there).unwrap_or(usize::MAX));
         let next = self.next;
         let held = self.buffer.window().len();
-        let bytes = if more > 0 { self.buffer.fill(more, |space| read_at(file, next, space))? } else { 0 };
+        let bytes = if more > 0 { self.buffer.fill(next, more, |space| read_at(file, next, space))? } else { 0 };
         // Once more: what was just read is worth nothing if the file was overwritten meanwhile, and what was there before that is lost.
         match follows(file, next, &self.recent, read_at) {
             Ok(true) => {}
@@ -162,7 +162,7 @@ impl Blocks {
     }
 
     fn fetched(buffer: &mut Buffer, next: &mut u64, room: usize, decoder: &mut impl Read) -> Fetched {
-        let read = buffer.fill(room, |space| {
+        let read = buffer.fill(*next, room, |space| {
             let mut got = 0;
             while let Some(rest) = space.get_mut(got..).filter(|rest| !rest.is_empty()) {
                 match decoder.read(rest) {

@@ -8,6 +8,8 @@ use bytes::{Bytes, BytesMut};
 /// steps fetches the bytes from further away.
 pub(super) const BLOCK_BYTES: usize = 256 * 1024;
 
+const CACHE_LINE_BYTES: usize = 64;
+
 /// What was read and not cut off yet.
 #[derive(Debug, Default)]
 pub(super) struct Buffer {
@@ -41,14 +43,16 @@ impl Buffer {
         self.end = self.end.min(self.start + length);
     }
 
-    /// Reads at most `more` bytes behind what is there. `read` says how many it wrote into the space it was given. After an error nothing has changed.
-    pub(super) fn fill<E>(&mut self, more: usize, read: impl FnOnce(&mut [u8]) -> Result<usize, E>) -> Result<usize, E> {
+    /// Reads at most `more` bytes behind what is there, from `offset` in a file. `read` says how many it wrote into the space it was given. After an
+    /// error nothing has changed.
+    pub(super) fn fill<E>(&mut self, offset: u64, more: usize, read: impl FnOnce(&mut [u8]) -> Result<usize, E>) -> Result<usize, E> {
         let carried = self.window().len();
-        let mut block = self.space(carried + more);
-        let got = read(block.get_mut(carried..carried + more).unwrap_or_default());
+        let (mut block, start) = self.space(carried + more + CACHE_LINE_BYTES, offset.wrapping_sub(carried as u64));
+        let free = start + carried;
+        let got = read(block.get_mut(free..free + more).unwrap_or_default());
         self.block = block.freeze();
-        self.start = 0;
-        self.end = carried + got.as_ref().map_or(0, |got| (*got).min(more));
+        self.start = start;
+        self.end = free + got.as_ref().map_or(0, |got| (*got).min(more));
         got
     }
 
@@ -59,24 +63,59 @@ impl Buffer {
         self.end = self.block.len();
     }
 
-    /// A block of at least that size that begins with what was not cut off yet: the same one, if no batch holds any of it, so that what is read comes to
-    /// lie where the processor has just been.
-    fn space(&mut self, size: usize) -> BytesMut {
+    /// A block of at least that size that holds the window, and where the window starts in it. `offset` is the window's in its file. The block is
+    /// used again if no batch holds any of it, because it is still in the processor's cache.
+    fn space(&mut self, size: usize, offset: u64) -> (BytesMut, usize) {
         let window = self.start..self.end;
         match std::mem::take(&mut self.block).try_into_mut() {
             Ok(mut block) if (size..=2 * size.max(BLOCK_BYTES)).contains(&block.len()) => {
-                block.copy_within(window, 0);
-                block
+                let start = aligned_start(&block, offset);
+                block.copy_within(window, start);
+                (block, start)
             }
             held => {
                 let held = held.map_or_else(|held| held, BytesMut::freeze);
                 let mut block = BytesMut::zeroed(size);
+                let start = aligned_start(&block, offset);
                 let carried = held.get(window).unwrap_or_default();
-                if let Some(front) = block.get_mut(..carried.len()) {
+                if let Some(front) = block.get_mut(start..start + carried.len()) {
                     front.copy_from_slice(carried);
                 }
-                block
+                (block, start)
             }
+        }
+    }
+}
+
+/// The first index of the block that lies in a cache line as `offset` lies in the page cache.
+///
+/// AMD's Zen 3 copies five times more slowly where the destination lies 1 to 31 bytes behind the source, modulo 4096. With records of 2^n bytes
+/// every read would hit that case.
+fn aligned_start(block: &[u8], offset: u64) -> usize {
+    (offset as usize).wrapping_sub(block.as_ptr().addr()) % CACHE_LINE_BYTES
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_read_lands_1_to_31_bytes_behind_its_place_in_the_page_and_no_byte_changes() {
+        let byte = |offset: usize| (offset % 251) as u8;
+        let (mut buffer, mut read, mut taken) = (Buffer::default(), 0, 0);
+        let mut batch = None;
+        for round in 0..5000 {
+            let filled = buffer.fill(read as u64, 97, |space| {
+                assert!(!(1..32).contains(&(space.as_ptr().addr().wrapping_sub(read) % 4096)), "round {round}");
+                space.iter_mut().zip(read..).for_each(|(place, offset)| *place = byte(offset));
+                Ok::<_, ()>(space.len())
+            });
+            read += filled.unwrap_or_default();
+            assert_eq!(buffer.window(), (taken..read).map(byte).collect::<Vec<_>>());
+            let length = buffer.window().len() - round % 50;
+            // A batch that is still held forces a new block.
+            batch = Some(buffer.take(length, 0..length)).filter(|_| batch.is_none());
+            taken += length;
         }
     }
 }

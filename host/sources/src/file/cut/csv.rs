@@ -3,6 +3,7 @@
 //! rows of nothing but separators are none below the last row with values, where spreadsheets leave them.
 
 mod header;
+mod regular;
 mod row;
 mod rows;
 
@@ -23,6 +24,8 @@ pub(in crate::file) struct CsvCutter {
     rows: Rows,
     /// A row that had to be written anew.
     written: Vec<u8>,
+    /// Where the regular rows in front end.
+    regular: Vec<u32>,
 }
 
 impl std::fmt::Debug for CsvCutter {
@@ -34,7 +37,7 @@ impl std::fmt::Debug for CsvCutter {
 impl CsvCutter {
     /// For rows of so many fields.
     pub(super) fn new(fields: usize, multiline: bool, dialect: Dialect) -> Self {
-        Self { fields, multiline, rows: Rows::new(&dialect), dialect, written: Vec::new() }
+        Self { fields, multiline, rows: Rows::new(&dialect), dialect, written: Vec::new(), regular: Vec::new() }
     }
 
     pub(super) fn set_dialect(&mut self, dialect: Dialect) {
@@ -54,6 +57,12 @@ impl CsvCutter {
         let mut held = window.held;
         let mut start = 0;
         while found.ends.len() < limits.records as usize {
+            if held == 0 {
+                start = self.take_regular(&mut found, bytes, start, limits);
+                if found.ends.len() == limits.records as usize {
+                    break;
+                }
+            }
             start += blank_lines(bytes.get(start..).unwrap_or_default(), &self.dialect);
             let rest = bytes.get(start..).unwrap_or_default();
             if rest.is_empty() || rest == b"\r" && !window.last {
@@ -119,6 +128,42 @@ impl CsvCutter {
             start += length;
         }
         Ok(found.into_cut(bytes, start, held))
+    }
+
+    /// Takes the regular rows from `start` on, as many as the limits allow, and says where they end.
+    fn take_regular(&mut self, found: &mut Taken, window: &[u8], start: usize, limits: &CutLimits) -> usize {
+        if self.dialect.returns {
+            return start;
+        }
+        let rest = window.get(start..).unwrap_or_default();
+        let rest = rest.get(..limits.bytes.saturating_sub(found.length())).unwrap_or(rest);
+        let shape = regular::Shape {
+            separator: self.dialect.separator,
+            fields: self.fields,
+            multiline: self.multiline,
+            row_bytes: limits.record_bytes,
+            rows: limits.records as usize - found.ends.len(),
+        };
+        let has_returns = regular::find(rest, shape, &mut self.regular);
+        let is_plain = self.dialect.is_plain();
+        if is_plain && !has_returns {
+            return found.add_unchanged(window, start, &self.regular);
+        }
+        let mut taken = 0;
+        for end in &self.regular {
+            let mut row = content(rest.get(taken..*end as usize).unwrap_or_default(), &self.dialect);
+            if !is_plain {
+                self.written.clear();
+                push_row(&mut self.written, row, &self.dialect);
+                row = &self.written;
+            }
+            if row.len() >= limits.record_bytes || found.length() + row.len() >= limits.bytes {
+                break;
+            }
+            found.add_written(window, row);
+            taken = *end as usize;
+        }
+        start + taken
     }
 
     /// Rows of nothing but separators as records, as many as the limits allow.
@@ -205,6 +250,16 @@ impl Taken {
         } else {
             self.add_written(window, window.get(content).unwrap_or_default());
         }
+    }
+
+    /// Adds rows as they lie in the window, and says where the last one ends. `ends` count from `start`.
+    fn add_unchanged(&mut self, window: &[u8], start: usize, ends: &[u32]) -> usize {
+        let Some(end) = ends.last().map(|end| start + *end as usize) else { return start };
+        let before = self.length() as u32;
+        self.add(window, start..end - 1, end, true);
+        self.ends.pop();
+        self.ends.extend(ends.iter().map(|end| before + end));
+        end
     }
 
     /// Adds a row that does not lie in the window as it is.

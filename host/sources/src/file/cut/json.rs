@@ -1,6 +1,8 @@
 //! Lines that hold one JSON value each, in UTF-8. A line of nothing but white space holds no value: it is no record, and has no number.
 
-use memchr::memchr_iter;
+mod block;
+
+use memchr::{memchr_iter, memrchr};
 use serde::de::IgnoredAny;
 
 use super::{BYTE_ORDER_MARK, Cut, CutLimits, Problem, ProblemKind, Records, Window, too_long, unterminated};
@@ -34,6 +36,10 @@ fn mark_length(window: Window<'_>) -> Option<usize> {
 fn cut_lines(window: Window<'_>, validate: bool, limits: &CutLimits) -> Result<Cut, Problem> {
     let bytes = window.bytes;
     let fits = bytes.get(..limits.bytes).unwrap_or(bytes);
+    let whole = memrchr(b'\n', fits).and_then(|feed| fits.get(..=feed)).unwrap_or_default();
+    if !validate && let Some(cut) = cut_block(whole, limits) {
+        return cut;
+    }
     let mut found = Values::new(limits.ends);
     let (mut start, mut lines) = (0, 0);
     for feed in memchr_iter(b'\n', fits) {
@@ -44,8 +50,10 @@ fn cut_lines(window: Window<'_>, validate: bool, limits: &CutLimits) -> Result<C
         if is_blank(line) {
             found.leave_out(fits);
         } else {
-            if validate {
-                check_value(line, start)?;
+            if validate && let Err(problem) = check_value(line, start) {
+                // Bad UTF-8 up to here is reported first: it is the graver problem, and has a byte to point at.
+                check_utf8(fits.get(..feed).unwrap_or(fits))?;
+                return Err(problem);
             }
             found.add(start, feed + 1, fits);
         }
@@ -53,11 +61,22 @@ fn cut_lines(window: Window<'_>, validate: bool, limits: &CutLimits) -> Result<C
         lines += 1;
     }
     if start > 0 {
-        check_utf8(fits.get(..start).unwrap_or(fits), 0)?;
+        check_utf8(fits.get(..start).unwrap_or(fits))?;
         let (records, ends) = found.records_and_ends();
         return Ok(Cut { taken: start, lines, count: found.count, records, ends, ..Cut::default() });
     }
     without_feed(window, validate, limits)
+}
+
+/// Takes whole lines without a look at each. `None`: a line may be blank, or the limits ask for more.
+fn cut_block(whole: &[u8], limits: &CutLimits) -> Option<Result<Cut, Problem>> {
+    if limits.ends || whole.len() > limits.record_bytes {
+        return None;
+    }
+    let block = block::survey(whole, limits.records)?;
+    let checked = if block.is_ascii { Ok(()) } else { check_utf8(whole) };
+    let (taken, count) = (whole.len(), block.lines);
+    Some(checked.map(|()| Cut { taken, lines: u64::from(count), count, records: Records::Window(0..taken), ..Cut::default() }))
 }
 
 /// The first line does not end within the limit, or not yet.
@@ -76,7 +95,7 @@ fn without_feed(window: Window<'_>, validate: bool, limits: &CutLimits) -> Resul
     if !ends_here {
         return Ok(Cut::default());
     }
-    check_utf8(bytes, 0)?;
+    check_utf8(bytes)?;
     if validate {
         check_value(bytes, 0)?;
     }
@@ -137,16 +156,15 @@ fn is_blank(line: &[u8]) -> bool {
     line.iter().all(|byte| matches!(byte, b' ' | b'\t' | b'\r'))
 }
 
-fn check_utf8(bytes: &[u8], offset: usize) -> Result<(), Problem> {
-    match std::str::from_utf8(bytes) {
+fn check_utf8(bytes: &[u8]) -> Result<(), Problem> {
+    // Only the slow check tells where the error is.
+    match simdutf8::basic::from_utf8(bytes).or_else(|_| std::str::from_utf8(bytes)) {
         Ok(_) => Ok(()),
-        Err(error) => Err(Problem { at: offset + error.valid_up_to(), kind: ProblemKind::NotUtf8 }),
+        Err(error) => Err(Problem { at: error.valid_up_to(), kind: ProblemKind::NotUtf8 }),
     }
 }
 
 fn check_value(line: &[u8], start: usize) -> Result<(), Problem> {
-    // Text that is no text is the graver problem, and the one with a byte to point at.
-    check_utf8(line, start)?;
     match serde_json::from_slice::<IgnoredAny>(line) {
         Ok(_) => Ok(()),
         Err(error) => Err(Problem { at: start, kind: ProblemKind::NotJson { why: format!("{error}") } }),

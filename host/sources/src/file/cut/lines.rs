@@ -19,7 +19,7 @@ pub(super) fn cut(window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem
 
 /// How many bytes and lines there are, at most so many lines.
 fn first_lines(whole: &[u8], most: u32) -> (usize, u32) {
-    let count = memchr_iter(b'\n', whole).count();
+    let count = bytecount::count(whole, b'\n');
     if count <= most as usize {
         return (whole.len(), count as u32);
     }

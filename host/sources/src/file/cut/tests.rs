@@ -64,7 +64,11 @@ struct Schedule {
 
 /// Reads a file by a schedule, and gives its records.
 fn cut_all(format: FileFormat, columns: usize, data: &[u8], schedule: &Schedule) -> Result<Vec<Vec<u8>>, Problem> {
-    let mut cutter = cutter(format, columns);
+    cut_all_by(|| cutter(format, columns), data, schedule)
+}
+
+fn cut_all_by(new_cutter: impl Fn() -> Cutter, data: &[u8], schedule: &Schedule) -> Result<Vec<Vec<u8>>, Problem> {
+    let mut cutter = new_cutter();
     let mut records = Vec::new();
     let (mut offset, mut end, mut held) = (0, 0, 0);
     let mut blocks = schedule.blocks.iter().copied().cycle();
@@ -96,7 +100,7 @@ fn cut_all(format: FileFormat, columns: usize, data: &[u8], schedule: &Schedule)
             return Ok(records);
         }
         if cut.taken > 0 && restarts.next().unwrap() {
-            cutter = super::tests::cutter(format, columns);
+            cutter = new_cutter();
             end = offset;
         }
         if cut.taken == 0 && cut.count == 0 || end == offset {
@@ -116,7 +120,7 @@ impl<'a> ExpectLineFeed<'a> for Option<&'a [u8]> {
 }
 
 fn schedules() -> impl Strategy<Value = Schedule> {
-    let blocks = prop::collection::vec(1..40usize, 1..8);
+    let blocks = prop::collection::vec(prop_oneof![3 => 1..40usize, 1 => 40..400usize], 1..8);
     let restarts = prop::collection::vec(any::<bool>(), 1..8);
     (blocks, restarts, LIMIT..LIMIT * 4, 1..9u32, any::<bool>()).prop_map(|(blocks, restarts, bytes, records, ends)| Schedule {
         blocks,
@@ -185,6 +189,44 @@ proptest! {
             prop_assert_eq!(one, other);
         }
     }
+}
+
+/// Short rows of two fields with that separator. A few are irregular in some way, or wrong.
+fn nearly_regular_rows(separator: &'static str) -> impl Strategy<Value = Vec<u8>> {
+    let field =
+        prop_oneof![60 => "[a-z ]{0,6}", 30 => "\"([a,;\r]|\"\"){0,4}\"", 1 => "\"a\n\"", 3 => "a\"{1,2}", 2 => "[a,;\"\r\n\u{feff}]{1,4}"];
+    let end = prop_oneof![30 => Just("\n"), 2 => Just("\r\n"), 1 => Just("\r\r\n"), 1 => Just("\n\n")];
+    let row = (prop::collection::vec(field, 2), end).prop_map(move |(fields, end)| fields.join(separator) + end);
+    prop::collection::vec(row, 0..40).prop_map(|rows| rows.concat().into_bytes())
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(12), ..ProptestConfig::with_cases(4000) })]
+
+    /// Read byte by byte, no row fills a vector, so csv-core decides about each.
+    #[test]
+    fn whole_blocks_of_csv_give_the_rows_and_the_problem_that_csv_core_finds(
+        (separator, data) in prop_oneof![(Just(None), nearly_regular_rows(",")), (Just(Some(Separator::Semicolon)), nearly_regular_rows(";"))],
+        multiline in any::<bool>(),
+        null in prop::option::of(Just(String::new())),
+        (bytes, records) in (LIMIT..LIMIT * 8, 1..50u32),
+    ) {
+        let config = FileSourceConfig { separator, multiline, null, ..csv() };
+        let read = |block| {
+            let schedule = Schedule { blocks: vec![block], restarts: vec![false], limits: limits(bytes, records, true) };
+            cut_all_by(|| Cutter::new(&config, 2), &data, &schedule)
+        };
+        prop_assert_eq!(read(10_000), read(1));
+    }
+}
+
+#[test]
+fn validation_names_the_first_problem_and_bad_utf8_before_bad_json() {
+    let first = |data: &[u8]| validating().cut(whole(data), &limits(200, 100, false)).unwrap_err();
+    assert_eq!(first(b"\"\xff\"\nnonsense\n"), Problem { at: 1, kind: ProblemKind::NotUtf8 });
+    assert_eq!(first(b"1\nx\xff\n"), Problem { at: 3, kind: ProblemKind::NotUtf8 });
+    assert_eq!(first(b"1\n\"\xff\"\n2\n"), Problem { at: 3, kind: ProblemKind::NotUtf8 });
+    assert!(matches!(first(b"nonsense\n\"\xff\"\n"), Problem { at: 0, kind: ProblemKind::NotJson { .. } }));
 }
 
 impl Problem {

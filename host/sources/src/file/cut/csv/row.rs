@@ -9,6 +9,10 @@ const NULL: &[u8] = b"\\N";
 
 /// Appends a row, without its end.
 pub(super) fn push_row(out: &mut Vec<u8>, row: &[u8], dialect: &Dialect) {
+    if dialect.null.is_none() && !row.iter().fold(false, |special, byte| special | matches!(byte, b'"' | b',' | b'\n' | b'\r')) {
+        let separator = dialect.separator;
+        return out.extend(row.iter().map(|byte| if *byte == separator { b',' } else { *byte }));
+    }
     let mut rest = row;
     loop {
         let (quoted, behind) = split_quoted(rest);
