@@ -35,7 +35,8 @@ use weir_records::text::clean;
 /// An instance, alive or dead.
 pub(crate) struct Instance {
     // Fields are dropped in this order: the store before its runtime.
-    live: Option<Live>,
+    /// Boxed, because each call moves it out and back.
+    live: Option<Box<Live>>,
     client: Arc<Client>,
     log: Arc<Log>,
     plugin: String,
@@ -98,7 +99,7 @@ impl Instance {
             }
             Err(_) => return Err(refuse(codes::PLUGIN_TIMEOUT, out_of_time(limits.call)).with_log(log.tail())),
         };
-        let live = Some(Live { store, guest, gate });
+        let live = Some(Box::new(Live { store, guest, gate }));
         Ok(Self { live, client, log, plugin, limit: limits.call, runtime })
     }
 
@@ -126,7 +127,7 @@ impl Instance {
     }
 
     /// Takes what lives out for the time of a call, so that a future dropped half-way leaves the instance dead.
-    fn take(&mut self, call: Call) -> Result<Live, PluginError> {
+    fn take(&mut self, call: Call) -> Result<Box<Live>, PluginError> {
         self.client.take_asked();
         self.live
             .take()
@@ -144,7 +145,7 @@ impl Instance {
     }
 
     /// Makes of an outcome what the caller gets, and keeps the instance if it can go on.
-    fn conclude<T>(&mut self, call: Call, live: Live, outcome: Option<Answer<T>>) -> Result<T, PluginError> {
+    fn conclude<T>(&mut self, call: Call, live: Box<Live>, outcome: Option<Answer<T>>) -> Result<T, PluginError> {
         let (code, message) = match outcome {
             Some(Ok(Ok(value))) => {
                 self.live = Some(live);

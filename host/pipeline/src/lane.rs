@@ -34,7 +34,7 @@ use crate::stop::Stop;
 use weir_records::source::{BatchLimits, Read, Source, SplitReader};
 
 use ending::{Ended, Endings};
-use noted::Reading;
+use noted::{Reading, Start};
 pub(crate) use part::Part;
 use write::Writing;
 
@@ -204,6 +204,13 @@ pub(crate) async fn run(
     }
 }
 
+/// What a split has left when its turn ends.
+enum TurnEnd {
+    More,
+    Idle,
+    SplitEnded,
+}
+
 struct Worker {
     setup: Arc<LaneSetup>,
     /// Those that get every record.
@@ -291,36 +298,51 @@ impl Worker {
             Some(reader) => reader,
             None => open(&self.setup.source, &split, self.position(&split)).await?,
         };
-        let mut from = reader.position();
-        for _ in 0..BATCHES_PER_TURN {
-            let read = reader.read(&self.setup.limits).await.map_err(|error| Stop::from_source(&split, error))?;
-            let to = reader.position();
+        // A position is costly to make, so a turn takes one at each end. No barrier comes in between, and after an error the epoch is never decided.
+        let start = Start { position: reader.position(), record: reader.next_record() };
+        let end = self.read_batches(&split, reader.as_mut(), &start, commands).await?;
+        let to = reader.position();
+        if to != start.position {
             let part = self.part.as_mut().ok_or_else(outside_an_epoch)?;
-            if from != to {
-                part.moved(&split, &to);
-                self.setup.counts.touch(part.epoch);
+            part.moved(&split, &to);
+            self.setup.counts.touch(part.epoch);
+        }
+        match end {
+            TurnEnd::More => self.queue_again(split, reader),
+            TurnEnd::Idle => self.rest(split, reader),
+            TurnEnd::SplitEnded => {}
+        }
+        Ok(())
+    }
+
+    async fn read_batches(
+        &mut self,
+        split: &SplitId,
+        reader: &mut dyn SplitReader,
+        start: &Start,
+        commands: &mpsc::Receiver<Command>,
+    ) -> Result<TurnEnd, Stop> {
+        for _ in 0..BATCHES_PER_TURN {
+            match reader.read(&self.setup.limits).await.map_err(|error| Stop::from_source(split, error))? {
+                Read::Batch(batch) => self.write(&batch, start).await?,
+                Read::Undecodable(bad) => self.part.as_mut().ok_or_else(outside_an_epoch)?.take_undecodable(&self.setup, bad, start)?,
+                Read::Idle => return Ok(TurnEnd::Idle),
+                Read::End => return Ok(TurnEnd::SplitEnded),
             }
-            match read {
-                Read::Batch(batch) => self.write(batch, from, to.clone()).await?,
-                Read::Undecodable(bad) => part.take_undecodable(&self.setup, bad, from, to.clone())?,
-                Read::Idle => {
-                    self.rest(split, reader);
-                    return Ok(());
-                }
-                Read::End => return Ok(()),
-            }
-            from = to;
             if !commands.is_empty() || self.is_full() || self.ending.is_finished() {
                 break;
             }
             self.give_way().await;
         }
+        Ok(TurnEnd::More)
+    }
+
+    fn queue_again(&mut self, split: SplitId, reader: Box<dyn SplitReader>) {
         self.queue.push_front(split.clone());
         self.readers.insert(split, reader);
         if self.queue.len() > 1 && self.readers.len() < MAX_OPEN_READERS {
             self.queue.rotate_left(1);
         }
-        Ok(())
     }
 
     /// Lets others have the thread and the core once in a while. A lane whose source and sinks never make it wait would keep both, and with them whoever waits there:
@@ -356,36 +378,17 @@ impl Worker {
     }
 
     /// Hands one batch to every sink, all at the same time, and notes what was read and what of it a sink can never take.
-    async fn write(&mut self, batch: Batch, from: Position, to: Position) -> Result<(), Stop> {
+    async fn write(&mut self, batch: &Batch, start: &Start) -> Result<(), Stop> {
         let part = self.part.as_mut().ok_or_else(outside_an_epoch)?;
-        let batch = Arc::new(batch);
-        let read = part.noted.records();
-        let mut calls = Vec::new();
-        for (id, writing) in &mut self.writing {
-            let taken = std::mem::replace(writing, Writing::Gone);
-            calls.push(write::invoke(&self.setup, id.clone(), part.epoch, taken, batch.clone(), (&from, read)));
-        }
-        let answers = futures_util::future::join_all(calls).await;
-        let mut failed = None;
-        let mut rejections = Vec::new();
-        for (id, answer) in answers {
-            match answer {
-                Ok((writing, rejected)) => {
-                    self.writing.insert(id.clone(), writing);
-                    rejections.extend(rejected.into_iter().map(|rejection| (id.clone(), rejection)));
-                }
-                Err(stop) => failed = Some(stop.more_severe(failed)),
-            }
-        }
-        if let Some(stop) = failed {
-            return Err(stop);
-        }
+        self.setup.counts.touch(part.epoch);
+        let call = write::Invoke { setup: &self.setup, epoch: part.epoch, batch, start, read: part.noted.records() };
+        let rejections = call.all(&mut self.writing).await?;
         let (split, first, records) = (&batch.split, batch.first, u64::from(batch.count));
-        part.note(&self.setup, Reading { split, first, records, bytes: &batch.bytes, from, to });
+        part.note(&self.setup, Reading { split, first, records, bytes: &batch.bytes, from: &start.position });
         if rejections.is_empty() {
             return Ok(());
         }
-        let cut = with_ends(&batch);
+        let cut = with_ends(batch);
         for (id, rejection) in rejections {
             let record = first + u64::from(rejection.index);
             if self.setup.dead_letters.is_none() {

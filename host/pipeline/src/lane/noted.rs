@@ -10,7 +10,7 @@ use weir_records::Batch;
 
 use crate::replay::remember;
 
-/// Stretches kept at most, as long as there are so few slices. With more, two neighbours become one.
+/// Stretches kept at most, as long as neighbours can be joined. With more, two neighbours become one.
 const MAX_STRETCHES: usize = 1024;
 
 /// What was read, in order.
@@ -20,8 +20,19 @@ pub(super) struct Noted {
     slices: Vec<Piece>,
     /// The last of them for each split.
     newest: HashMap<SplitId, usize>,
-    /// The same records, in pieces that one read or some gave.
+    /// The same records, in pieces that one turn or some gave.
     stretches: Vec<Piece>,
+    /// Whether the last stretch still waits for the position at its end.
+    in_turn: bool,
+    /// How many stretches were left when they were last thinned.
+    thinned_to: usize,
+    records: u64,
+}
+
+/// Where a split stood when its turn began.
+pub(super) struct Start {
+    pub(super) position: Position,
+    pub(super) record: u64,
 }
 
 /// A slice that grows.
@@ -42,9 +53,8 @@ pub(super) struct Reading<'a> {
     pub(super) records: u64,
     /// Their bytes, as they are handed over.
     pub(super) bytes: &'a [u8],
-    /// Where the split stood before and stands now.
-    pub(super) from: Position,
-    pub(super) to: Position,
+    /// Where the split stood when its turn began.
+    pub(super) from: &'a Position,
 }
 
 /// A part of what was read, to be read again: the records of a slice have numbers from `start` on among all that was read.
@@ -59,7 +69,7 @@ impl Piece {
         let slice = Slice {
             split: reading.split.clone(),
             from: Some(reading.from.clone()),
-            to: reading.to.clone(),
+            to: reading.from.clone(),
             first: reading.first,
             records: 0,
             bytes: 0,
@@ -79,14 +89,19 @@ impl Piece {
     }
 
     /// `last` are the last bytes, or all.
-    fn add(&mut self, records: u64, bytes: u64, last: &[u8], to: Position) {
+    fn add(&mut self, records: u64, bytes: u64, last: &[u8]) {
         if let Some(content) = &mut self.content {
             content.write(last);
         }
         self.slice.records += records;
         self.slice.bytes += bytes;
-        self.slice.to = to;
         remember(&mut self.tail, last);
+    }
+
+    /// Adds the stretch that follows.
+    fn join(&mut self, next: &Self) {
+        self.add(next.slice.records, next.slice.bytes, &next.tail);
+        self.slice.to.clone_from(&next.slice.to);
     }
 
     fn done(&self) -> Slice {
@@ -95,28 +110,37 @@ impl Piece {
 }
 
 impl Noted {
-    /// Adds what one read gave. True: it begins a slice.
+    /// Adds what one read gave. True: it begins a slice. [`Noted::moved`] must follow at the end of the turn.
     pub(super) fn add(&mut self, reading: Reading<'_>) -> bool {
         let (records, bytes) = (reading.records, reading.bytes.len() as u64);
-        let mut stretch = Piece::new(&reading);
-        stretch.add(records, bytes, reading.bytes, reading.to.clone());
-        self.stretches.push(stretch);
-        self.thin();
+        self.records += records;
+        if !std::mem::replace(&mut self.in_turn, true) {
+            self.stretches.push(Piece::new(&reading));
+        }
+        if let Some(stretch) = self.stretches.last_mut() {
+            stretch.add(records, bytes, reading.bytes);
+        }
         if let Some(piece) = self.newest(reading.split).filter(|piece| piece.goes_on_with(reading.split, reading.first)) {
-            piece.add(records, bytes, reading.bytes, reading.to);
+            piece.add(records, bytes, reading.bytes);
             return false;
         }
         self.newest.insert(reading.split.clone(), self.slices.len());
         let mut piece = Piece::whole(&reading);
-        piece.add(records, bytes, reading.bytes, reading.to);
+        piece.add(records, bytes, reading.bytes);
         self.slices.push(piece);
         true
     }
 
-    /// A split goes on there. What was read of it so far ends there, also where the reader has moved without a record.
+    /// A split's turn has ended there, and so does what was read of it so far, also where the reader has moved without a record.
     pub(super) fn moved(&mut self, split: &SplitId, to: &Position) {
         if let Some(piece) = self.newest(split) {
             piece.slice.to = to.clone();
+        }
+        if std::mem::take(&mut self.in_turn)
+            && let Some(stretch) = self.stretches.last_mut()
+        {
+            stretch.slice.to = to.clone();
+            self.thin();
         }
     }
 
@@ -131,7 +155,7 @@ impl Noted {
 
     /// How many records.
     pub(super) fn records(&self) -> u64 {
-        self.slices.iter().map(|piece| piece.slice.records).sum()
+        self.records
     }
 
     /// What has to be read again for a range of the records, counted through in the order of the stretches. The first and the last run may hold others
@@ -143,10 +167,7 @@ impl Noted {
             let end = start + stretch.slice.records;
             if start < range.end && end > range.start {
                 match runs.last_mut() {
-                    Some((_, run)) if run.goes_on_with(&stretch.slice.split, stretch.slice.first) => {
-                        let Slice { records, bytes, to, .. } = &stretch.slice;
-                        run.add(*records, *bytes, &stretch.tail, to.clone());
-                    }
+                    Some((_, run)) if run.goes_on_with(&stretch.slice.split, stretch.slice.first) => run.join(stretch),
                     _ => runs.push((start, stretch.clone())),
                 }
             }
@@ -169,7 +190,7 @@ impl Noted {
 
     /// Makes one of every two neighbours that go on with each other, once there are too many.
     fn thin(&mut self) {
-        if self.stretches.len() < (2 * MAX_STRETCHES).max(2 * self.slices.len()) {
+        if self.stretches.len() < 2 * MAX_STRETCHES.max(self.thinned_to) {
             return;
         }
         let mut thinned: Vec<Piece> = Vec::with_capacity(self.stretches.len() / 2);
@@ -177,7 +198,7 @@ impl Noted {
         for stretch in std::mem::take(&mut self.stretches) {
             match thinned.last_mut() {
                 Some(before) if may_grow && before.goes_on_with(&stretch.slice.split, stretch.slice.first) => {
-                    before.add(stretch.slice.records, stretch.slice.bytes, &stretch.tail, stretch.slice.to);
+                    before.join(&stretch);
                     may_grow = false;
                 }
                 _ => {
@@ -186,6 +207,7 @@ impl Noted {
                 }
             }
         }
+        self.thinned_to = thinned.len();
         self.stretches = thinned;
     }
 }
@@ -222,17 +244,15 @@ mod tests {
         Position(record.to_string().into_bytes())
     }
 
-    /// Reads of records that are their number as text, with a line feed.
+    /// A turn with one read for each record. A record is its number as text, with a line feed.
     fn add(noted: &mut Noted, name: &str, range: Range<u64>) -> bool {
-        let bytes: Vec<u8> = range.clone().flat_map(|record| format!("{record}\n").into_bytes()).collect();
-        noted.add(Reading {
-            split: &split(name),
-            first: range.start,
-            records: range.end - range.start,
-            bytes: &bytes,
-            from: position(range.start),
-            to: position(range.end),
-        })
+        let (split, from) = (&split(name), &position(range.start));
+        let mut begins = false;
+        for first in range.clone() {
+            begins |= noted.add(Reading { split, first, records: 1, bytes: format!("{first}\n").as_bytes(), from });
+        }
+        noted.moved(split, &position(range.end));
+        begins
     }
 
     /// What a slice of these records has to be.

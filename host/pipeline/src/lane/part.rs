@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use weir_protocol::{Epoch, Position, Positions, SplitId};
 
 use super::LaneSetup;
-use super::noted::{Noted, Reading};
+use super::noted::{Noted, Reading, Start};
 use crate::dead_letters::{Letters, Value};
 use crate::stop::Stop;
 use weir_records::source::Undecodable;
@@ -43,13 +43,14 @@ impl Part {
     }
 
     /// Takes a record that the source cannot decode.
-    pub(super) fn take_undecodable(&mut self, setup: &LaneSetup, bad: Undecodable, from: Position, to: Position) -> Result<(), Stop> {
+    pub(super) fn take_undecodable(&mut self, setup: &LaneSetup, bad: Undecodable, start: &Start) -> Result<(), Stop> {
         let Undecodable { split, record, bytes, is_cut, error } = bad;
         if setup.dead_letters.is_none() {
             return Err(Stop::from_source(&split, error).without_dead_letters());
         }
+        setup.counts.touch(self.epoch);
         let reason = format!("{} [{}]", error.message, error.code);
-        self.note(setup, Reading { split: &split, first: record, records: 1, bytes: &bytes, from, to });
+        self.note(setup, Reading { split: &split, first: record, records: 1, bytes: &bytes, from: &start.position });
         self.letters.refuse(None, &split, record, Value { bytes: Some(bytes), is_cut }, &reason)?;
         self.count_letters(setup)
     }

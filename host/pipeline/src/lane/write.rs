@@ -1,12 +1,13 @@
 //! One lane's part in one sink: a transaction begins with an epoch's first record, gets each batch, and is prepared at the barrier.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
 use weir_protocol::{Attempt, Epoch, Position, PreparedHandle, SinkId, Slice, SplitId, Transaction};
 use weir_records::{Batch, OpenWriter, PluginError, Rejection, Writer, codes};
 
 use super::LaneSetup;
 use super::narrow::Refused;
+use super::noted::Start;
 use crate::endpoints::Sink;
 use crate::step::{Fill, StepError};
 use crate::stop::Stop;
@@ -22,9 +23,6 @@ pub(crate) enum Writing {
     /// Between two states, or lost in a failed call.
     Gone,
 }
-
-/// What a sink made of a batch.
-pub(crate) type Written = (Writing, Vec<Rejection>);
 
 /// What a sink made of the barrier.
 pub(crate) enum Prepared {
@@ -44,38 +42,78 @@ impl Writing {
     }
 }
 
-/// Writes a batch to one sink, beginning its transaction if this is the first of the epoch. `read` is how many records of the epoch were read before.
-pub(crate) async fn invoke(
-    setup: &LaneSetup,
-    id: SinkId,
-    epoch: Epoch,
-    writing: Writing,
-    batch: Arc<Batch>,
-    (from, read): (&Position, u64),
-) -> (SinkId, Result<Written, Stop>) {
-    let done = async {
-        let (transaction, mut writer) = match writing {
-            Writing::Open(transaction, writer) => (transaction, writer),
-            Writing::Idle(writer) => begin(setup, &id, epoch, writer).await?,
-            Writing::Unopened => begin(setup, &id, epoch, open(setup, &id).await?).await?,
-            Writing::Refused(refused) => return Ok((Writing::Refused(refused), Vec::new())),
-            Writing::Gone => return Err(Stop::internal(format!("sink {id} has no writer"))),
-        };
-        let error = match setup.steps.invoke(Fill::Epoch, &mut writer, &batch).await {
-            Ok(rejected) => return Ok((Writing::Open(transaction, writer), rejected)),
-            Err(error) => error,
-        };
-        close(&id, writer.close().await);
-        match bad_data(setup, &error) {
-            Some(words) => {
-                let among = read + u64::from(batch.count);
-                Ok((Writing::Refused(Refused { transaction, words, among }), Vec::new()))
-            }
-            None => Err(error.stop(&id).about(&range(setup, &batch.split, from, batch.first, u64::from(batch.count)).await)),
+/// A batch on its way to the sinks.
+pub(super) struct Invoke<'a> {
+    pub(super) setup: &'a LaneSetup,
+    pub(super) epoch: Epoch,
+    pub(super) batch: &'a Batch,
+    /// Where the turn began that read it.
+    pub(super) start: &'a Start,
+    /// How many records of the epoch were read before it.
+    pub(super) read: u64,
+}
+
+impl Invoke<'_> {
+    /// Writes it to all sinks at the same time, and gives the records that each rejects.
+    pub(super) async fn all(&self, sinks: &mut BTreeMap<SinkId, Writing>) -> Result<Vec<(SinkId, Rejection)>, Stop> {
+        if sinks.len() == 1
+            && let Some((id, writing)) = sinks.iter_mut().next()
+        {
+            return self.one(id, writing).await;
         }
-    };
-    let done = done.await;
-    (id, done)
+        let mut calls = Vec::with_capacity(sinks.len());
+        for (id, writing) in sinks {
+            calls.push(self.one(id, writing));
+        }
+        let (mut rejections, mut failed) = (Vec::new(), None);
+        for answer in futures_util::future::join_all(calls).await {
+            match answer {
+                Ok(rejected) => rejections.extend(rejected),
+                Err(stop) => failed = Some(stop.more_severe(failed)),
+            }
+        }
+        failed.map_or(Ok(rejections), Err)
+    }
+
+    /// The rare paths are boxed: they would make the future of every batch large, and costly to move.
+    async fn one(&self, id: &SinkId, writing: &mut Writing) -> Result<Vec<(SinkId, Rejection)>, Stop> {
+        if !matches!(writing, Writing::Open(..) | Writing::Refused(_)) {
+            Box::pin(self.begin(id, writing)).await?;
+        }
+        let Writing::Open(_, writer) = writing else { return Ok(Vec::new()) };
+        match self.setup.steps.invoke(Fill::Epoch, writer, self.batch).await {
+            Ok(rejected) => Ok(rejected.into_iter().map(|rejection| (id.clone(), rejection)).collect()),
+            Err(error) => Box::pin(self.failed(id, writing, error)).await.map(|()| Vec::new()),
+        }
+    }
+
+    async fn begin(&self, id: &SinkId, writing: &mut Writing) -> Result<(), Stop> {
+        let writer = match std::mem::replace(writing, Writing::Gone) {
+            Writing::Idle(writer) => writer,
+            Writing::Unopened => open(self.setup, id).await?,
+            Writing::Open(..) | Writing::Refused(_) | Writing::Gone => return Err(no_writer(id)),
+        };
+        let (transaction, writer) = begin(self.setup, id, self.epoch, writer).await?;
+        *writing = Writing::Open(transaction, writer);
+        Ok(())
+    }
+
+    /// Closes the writer of a failed call. The lane goes on if the bad records can be looked for at the barrier.
+    async fn failed(&self, id: &SinkId, writing: &mut Writing, error: StepError) -> Result<(), Stop> {
+        let Self { setup, batch, start, read, .. } = self;
+        let Writing::Open(transaction, writer) = std::mem::replace(writing, Writing::Gone) else { return Err(no_writer(id)) };
+        close(id, writer.close().await);
+        let Some(words) = bad_data(setup, &error) else {
+            let records = (batch.first + u64::from(batch.count)).saturating_sub(start.record);
+            return Err(error.stop(id).about(&range(setup, &batch.split, &start.position, start.record, records).await));
+        };
+        *writing = Writing::Refused(Refused { transaction, words, among: read + u64::from(batch.count) });
+        Ok(())
+    }
+}
+
+fn no_writer(id: &SinkId) -> Stop {
+    Stop::internal(format!("sink {id} has no writer"))
 }
 
 /// Opens another writer of a sink.
@@ -99,7 +137,7 @@ pub(crate) async fn precommit(setup: &LaneSetup, id: SinkId, writing: Writing, r
             nothing @ (Writing::Unopened | Writing::Idle(_)) => return Ok(Prepared::All(Box::new(nothing), None)),
             Writing::Open(transaction, writer) => (transaction, writer),
             Writing::Refused(refused) => return Ok(Prepared::Refused(refused)),
-            Writing::Gone => return Err(Stop::internal(format!("sink {id} has no writer"))),
+            Writing::Gone => return Err(no_writer(&id)),
         };
         let error = match setup.steps.precommit(Fill::Epoch, writer).await {
             Ok((writer, prepared)) => {
@@ -166,4 +204,18 @@ pub(crate) async fn ranges(setup: &LaneSetup, read: &[Slice]) -> String {
 async fn range(setup: &LaneSetup, split: &SplitId, from: &Position, first: u64, records: u64) -> String {
     let place = setup.source.read().await.describe(split, Some(from));
     format!("{records} records of {place}, from record {first} on")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_future_of_a_batch_is_cheap_to_move() {
+        fn size_of_answer<A, B, F>(_: impl FnOnce(A, B) -> F) -> usize {
+            size_of::<F>()
+        }
+        let bytes = size_of_answer(Invoke::all);
+        assert!(bytes <= 1024, "{bytes} bytes; box the rare path that has grown");
+    }
 }
