@@ -71,6 +71,10 @@ pub const MAX_HOST_BYTES: usize = 253;
 pub const MAX_HTTP_ADDRESSES: usize = 64;
 /// How long connecting may take, all addresses of a name and TLS included, where the plugin does not say.
 pub const HTTP_CONNECT_LIMIT: Duration = Duration::from_secs(10);
+/// How long the body of a request with `Expect: 100-continue` waits for the target to ask for it.
+pub const HTTP_CONTINUE_LIMIT: Duration = Duration::from_millis(500);
+/// The same after a wait in vain, until a target sends `100 Continue` again.
+pub const HTTP_CONTINUE_SHORT_LIMIT: Duration = Duration::from_millis(20);
 /// How long a target may take from the end of a request to the head of its response, where the plugin does not say.
 pub const HTTP_FIRST_BYTE_LIMIT: Duration = Duration::from_secs(600);
 /// How long a target may pause within a response, where the plugin does not say.

@@ -1,7 +1,7 @@
 //! HTTP over wasi:http: blocking, one request at a time, with time-outs of its own on every wait.
 //!
-//! The host connects, speaks TLS, checks grants and drives a connection also between two calls of the sink. It follows no redirect and waits
-//! for no `100 Continue`; a response may arrive while the body still goes out. Fields of a struct are dropped in the order in which
+//! The host connects, speaks TLS, checks grants and drives a connection also between two calls of the sink. It follows no redirect, and
+//! holds a body back until `100 Continue`; a response may arrive while the body still goes out. Fields of a struct are dropped in the order in which
 //! they stand, and children of a resource before it: the host traps otherwise.
 
 use std::fmt::Debug;
@@ -20,6 +20,8 @@ use crate::transport::{Limits, Method, REPLY_LIMIT, Request, Response, Transport
 
 /// Most that the host takes in one write to a body; more is a trap.
 const WRITE_LIMIT: u64 = 1024 * 1024;
+/// More writes than the host queues for a body.
+const EMPTY_WRITES: usize = 16;
 /// Most that is read of a response at once.
 const READ_LIMIT: u64 = 64 * 1024;
 const NANOS_PER_MS: u64 = 1_000_000;
@@ -64,34 +66,47 @@ pub(crate) struct WasiUpload {
     reply: Reply,
 }
 
+impl WasiUpload {
+    /// Waits until the host takes a write, and says of how many bytes.
+    fn room(&self, until_ms: u64) -> Result<usize, Written> {
+        loop {
+            let allowed = self.stream.check_write().map_err(|_| Written::Ended)?;
+            if allowed > 0 {
+                return Ok(allowed.min(WRITE_LIMIT) as usize);
+            }
+            let left = until_ms.saturating_sub(WasiHttp.now_ms());
+            if left == 0 {
+                return Err(Written::Stalled);
+            }
+            poll(&[&self.writable, &self.reply.ready, &timer(left)]);
+            if self.ended() {
+                return Err(Written::Ended);
+            }
+        }
+    }
+}
+
 impl Upload for WasiUpload {
-    fn ended(&self, wait_ms: u64) -> bool {
-        self.reply.ready(wait_ms)
+    /// wasi:http does not show `100 Continue`, but the host takes nothing out of the body's queue before it. So this waits until more empty
+    /// writes have passed than the queue holds. They put nothing on the wire.
+    fn accepted(&self, until_ms: u64) -> bool {
+        (0..EMPTY_WRITES).all(|_| self.room(until_ms).is_ok() && self.stream.write(&[]).is_ok()) && !self.ended()
+    }
+
+    fn ended(&self) -> bool {
+        self.reply.ready(0)
     }
 
     fn write(&mut self, mut bytes: &[u8], until_ms: u64) -> Written {
         while !bytes.is_empty() {
-            match self.stream.check_write() {
-                Ok(0) => {
-                    let left = until_ms.saturating_sub(WasiHttp.now_ms());
-                    if left == 0 {
-                        return Written::Stalled;
-                    }
-                    let timer = timer(left);
-                    poll(&[&self.writable, &self.reply.ready, &timer]);
-                    if self.reply.ready.ready() {
-                        return Written::Ended;
-                    }
-                }
-                Ok(allowed) => {
-                    let (piece, rest) = bytes.split_at(bytes.len().min(allowed.min(WRITE_LIMIT) as usize));
-                    if self.stream.write(piece).is_err() {
-                        return Written::Ended;
-                    }
-                    bytes = rest;
-                }
-                Err(StreamError::Closed | StreamError::LastOperationFailed(_)) => return Written::Ended,
+            let (piece, rest) = match self.room(until_ms) {
+                Ok(room) => bytes.split_at(bytes.len().min(room)),
+                Err(end) => return end,
+            };
+            if self.stream.write(piece).is_err() {
+                return Written::Ended;
             }
+            bytes = rest;
         }
         Written::All
     }

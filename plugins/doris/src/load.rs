@@ -11,11 +11,6 @@ use crate::reply::{LabelState, LoadReply, Reply};
 use crate::transport::{Method, Request, Response, Transport, TransportError, Upload, Written};
 use crate::verdict::{load_failure, refusal};
 
-/// How long the first load of an instance waits for a refusal before its body starts. A refusal that meets a body in flight is easily lost
-/// with the connection, and what is wrong with a config shows in the first load.
-const FIRST_REFUSAL_WAIT: Duration = Duration::from_millis(500);
-/// Added to the time that Doris needed for the same the last time.
-const REFUSAL_MARGIN: Duration = Duration::from_millis(10);
 /// How long a response may take when the connection has already ended.
 const EARLY_RESPONSE_WAIT: Duration = Duration::from_secs(2);
 /// A little less than a back end before Doris 4 takes in one load, unless its `streaming_load_max_mb` says otherwise. A longer body breaks off without a word.
@@ -32,35 +27,10 @@ pub(crate) struct Load<U> {
     bytes: u64,
 }
 
-/// How long to wait for a refusal, learned from the loads before.
-pub(crate) struct Patience {
-    wait_ms: u64,
-}
-
-impl Default for Patience {
-    fn default() -> Self {
-        Self { wait_ms: FIRST_REFUSAL_WAIT.as_millis() as u64 }
-    }
-}
-
-impl Patience {
-    /// Learns from how long Doris took to accept a load.
-    fn learn(&mut self, load: &LoadReply) {
-        let took = load.begin_txn_time_ms.saturating_add(load.stream_load_put_time_ms);
-        self.wait_ms = took.saturating_add(REFUSAL_MARGIN.as_millis() as u64).min(FIRST_REFUSAL_WAIT.as_millis() as u64);
-    }
-}
-
 impl<T: Transport> Client<T> {
-    /// Opens a load: headers to a front end, then headers to the back end it names, then a short look for a refusal.
+    /// Opens a load: headers to a front end, then headers to the back end it names, which asks for the body or refuses.
     /// Tries another server only as long as no back end can have seen the label.
-    pub(crate) fn begin_load(
-        &mut self,
-        label: &str,
-        headers: &[(String, String)],
-        patience: &Patience,
-        deadline: Deadline,
-    ) -> Result<Load<T::Upload>, Error> {
+    pub(crate) fn begin_load(&mut self, label: &str, headers: &[(String, String)], deadline: Deadline) -> Result<Load<T::Upload>, Error> {
         let path = format!("/api/{}/{}/_stream_load", encode(&self.config.database), encode(&self.config.table));
         let mut all = self.identity();
         all.push(("label".into(), label.to_owned()));
@@ -68,7 +38,7 @@ impl<T: Transport> Client<T> {
         for attempt in 0.. {
             let server = self.load_server(&path, &all, deadline)?;
             let request = Request { method: Method::Put, server, path: path.clone(), headers: all.clone() };
-            let error = match self.open(label, request, patience, deadline) {
+            let error = match self.open(label, request, deadline) {
                 Ok(load) => return Ok(load),
                 Err(Refusal::Unseen(error)) => transport_error(&error),
                 Err(Refusal::Seen(error)) => return Err(error),
@@ -82,11 +52,10 @@ impl<T: Transport> Client<T> {
     }
 
     /// Sends a load's headers to a back end; follows one more redirect, for a list of back ends that names a front end.
-    fn open(&mut self, label: &str, mut request: Request, patience: &Patience, deadline: Deadline) -> Result<Load<T::Upload>, Refusal> {
+    fn open(&mut self, label: &str, mut request: Request, deadline: Deadline) -> Result<Load<T::Upload>, Refusal> {
         for _ in 0..2 {
             let upload = self.transport.upload(&request, self.load_limits()).map_err(|error| self.seen(error, label, deadline))?;
-            let left_ms = deadline.work_until_ms().saturating_sub(self.transport.now_ms());
-            if !upload.ended(patience.wait_ms.min(left_ms)) {
+            if upload.accepted(deadline.work_until_ms()) {
                 return Ok(Load { label: label.to_owned(), server: request.server, upload, rows: 0, bytes: 0 });
             }
             let response = upload.early_response(deadline.work_until_ms()).map_err(|error| self.seen(error, label, deadline))?;
@@ -111,7 +80,7 @@ impl<T: Transport> Client<T> {
         rows: u32,
         deadline: Deadline,
     ) -> Result<Load<T::Upload>, Error> {
-        if load.upload.ended(0) {
+        if load.upload.ended() {
             return Err(self.early_end(load, deadline));
         }
         match load.upload.write(bytes, deadline.work_until_ms()) {
@@ -128,14 +97,13 @@ impl<T: Transport> Client<T> {
     }
 
     /// Ends the body and reads what Doris made of it.
-    pub(crate) fn finish_load(&mut self, load: Load<T::Upload>, patience: &mut Patience, deadline: Deadline) -> Result<Prepared, Error> {
+    pub(crate) fn finish_load(&mut self, load: Load<T::Upload>, deadline: Deadline) -> Result<Prepared, Error> {
         let Load { label, upload, rows, bytes, server } = load;
         let response = match upload.finish(deadline.work_until_ms()) {
             Ok(response) => response,
             Err(error) => return Err(self.unclear(&label, &broke_off(&error, bytes), false, deadline)),
         };
         let Reply::Load(reply) = Reply::of(&response) else { return Err(self.refused_load(&response, &server, deadline)) };
-        patience.learn(&reply);
         let prepared = prepared(&reply, &self.config.database, &label, rows, self.config.may_drop());
         if prepared.is_ok() && reply.number_filtered_rows > 0 {
             let (lost, total) = (reply.number_filtered_rows, reply.number_total_rows);

@@ -44,8 +44,6 @@ pub(crate) struct LoadReply {
     /// Rows that fit and were left out all the same: by the header `where`, or because their partition takes no loads. They count among the
     /// total, and not among the filtered.
     pub(crate) number_unselected_rows: u64,
-    pub(crate) begin_txn_time_ms: u64,
-    pub(crate) stream_load_put_time_ms: u64,
     /// Where the rows that do not fit are listed.
     #[serde(rename = "ErrorURL")]
     pub(crate) error_url: String,
@@ -157,7 +155,6 @@ mod tests {
             panic!("not a load")
         };
         assert_eq!((load.txn_id, load.number_total_rows, load.two_phase_commit.as_str()), (18_036, 100, "true"));
-        assert_eq!((load.begin_txn_time_ms, load.stream_load_put_time_ms), (1, 1));
     }
 
     #[test]

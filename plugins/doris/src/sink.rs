@@ -10,7 +10,7 @@ use crate::config::Config;
 use crate::csv::Fields;
 use crate::error::{broken, refused};
 use crate::headers::{RowFormat, fields, load_headers, named};
-use crate::load::{Load, Patience};
+use crate::load::Load;
 use crate::prepared::Handle;
 use crate::probe::{Column, Storage, compare, decoupled};
 use crate::rows::{Rows, rows};
@@ -31,7 +31,6 @@ pub(crate) struct Sink<T: Transport> {
 struct Writer {
     format: RowFormat,
     headers: Vec<(String, String)>,
-    patience: Patience,
     /// Doris has said that its back ends store the tables.
     integrated: bool,
     /// The table's columns, until the first record's keys were held against them.
@@ -91,14 +90,7 @@ impl<T: Transport> Sink<T> {
             Role::Writer | Role::Probe => {
                 let format = format?;
                 let headers = load_headers(&config, format, &input)?;
-                Some(Writer {
-                    format,
-                    headers,
-                    patience: Patience::default(),
-                    integrated: false,
-                    columns: Vec::new(),
-                    fields: Fields::default(),
-                })
+                Some(Writer { format, headers, integrated: false, columns: Vec::new(), fields: Fields::default() })
             }
         };
         let mut client = Client::new(transport, config, setup.call_limit_ms, setup.lane);
@@ -133,7 +125,7 @@ impl<T: Transport> Sink<T> {
             return Err(broken(format!("begin of {} while another transaction is open", transaction.label)));
         }
         writer.check_storage(&mut self.client, deadline)?;
-        match self.client.begin_load(&transaction.label, &writer.headers, &writer.patience, deadline) {
+        match self.client.begin_load(&transaction.label, &writer.headers, deadline) {
             Ok(load) => {
                 self.state = State::Writing(load);
                 Ok(())
@@ -171,8 +163,7 @@ impl<T: Transport> Sink<T> {
     pub(crate) fn precommit(&mut self, label: &str) -> Result<Prepared, Error> {
         let deadline = self.client.start_call();
         let load = self.take_load(label)?;
-        let Some(writer) = &mut self.writer else { return Err(broken("precommit in an instance that is no writer")) };
-        self.client.finish_load(load, &mut writer.patience, deadline)
+        self.client.finish_load(load, deadline)
     }
 
     /// `commit` of the contract.

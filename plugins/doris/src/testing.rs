@@ -143,12 +143,12 @@ impl ScriptUpload {
 }
 
 impl Upload for ScriptUpload {
-    fn ended(&self, wait_ms: u64) -> bool {
-        let ended = self.written >= self.script().ends_after;
-        if !ended {
-            self.target.advance(wait_ms);
-        }
-        ended
+    fn accepted(&self, _: u64) -> bool {
+        !self.ended()
+    }
+
+    fn ended(&self) -> bool {
+        self.written >= self.script().ends_after
     }
 
     fn write(&mut self, bytes: &[u8], until_ms: u64) -> Written {

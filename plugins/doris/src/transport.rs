@@ -101,8 +101,11 @@ pub(crate) trait Transport {
 
 /// A request whose body is still being written. Dropping it ends the connection without ending the body.
 pub(crate) trait Upload {
-    /// Waits up to `wait_ms` for the response, or for the connection's end. 0 only looks.
-    fn ended(&self, wait_ms: u64) -> bool;
+    /// Waits until the server takes the body. False: it has answered instead, the connection has ended, or the time is over.
+    fn accepted(&self, until_ms: u64) -> bool;
+
+    /// Whether the response is there, or the connection has ended.
+    fn ended(&self) -> bool;
 
     /// Writes all of `bytes`, in pieces that the host takes, until `until_ms` on the transport's clock.
     fn write(&mut self, bytes: &[u8], until_ms: u64) -> Written;

@@ -6,10 +6,11 @@
 //! and closed with it; a private certificate authority may be trusted; and what went wrong is noted in words among the plugin's log lines.
 //!
 //! A response may arrive while its request's body is still going out. No redirect is followed: where to go next is the plugin's choice, and
-//! is checked like any request. `Expect: 100-continue` is a header like any other and is not waited for.
+//! is checked like any request.
 
 mod body;
 mod connect;
+mod expect;
 mod pool;
 mod race;
 mod unsent;
@@ -29,6 +30,7 @@ use wasmtime_wasi_http::p2::bindings::http::types::ErrorCode;
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody, WasiHttpHooks};
 
 use self::body::{ReceivedBody, SentBody};
+use self::expect::Expectations;
 use self::pool::{Endpoint, Pool};
 use crate::capabilities::{Grants, HostPort};
 use crate::imports::log::Log;
@@ -62,6 +64,7 @@ pub(crate) struct Client {
     log: Arc<Log>,
     pool: Arc<Pool>,
     requests: Arc<Semaphore>,
+    expectations: Expectations,
     asked: Mutex<Asked>,
 }
 
@@ -77,7 +80,16 @@ pub(crate) struct Asked {
 impl Client {
     pub(crate) fn new(grants: Arc<Grants>, tls: Tls, gate: Gate, log: Arc<Log>) -> Arc<Self> {
         let requests = Arc::new(Semaphore::new(MAX_HTTP_REQUESTS));
-        Arc::new(Self { grants, tls, gate, log, pool: Pool::new(), requests, asked: Mutex::default() })
+        Arc::new(Self {
+            grants,
+            tls,
+            gate,
+            log,
+            pool: Pool::new(),
+            requests,
+            expectations: Expectations::default(),
+            asked: Mutex::default(),
+        })
     }
 
     /// What was asked for since this was last called.
@@ -110,7 +122,8 @@ impl Client {
         let path = request.uri().path_and_query().map_or("/", |path| path.as_str());
         *request.uri_mut() = path.parse().map_err(|_| Failure::new(Error::HttpRequestUriInvalid, "the path is not valid".to_owned()))?;
         let (ended, mut request_ended) = watch::channel(false);
-        let mut request = request.map(|body| SentBody::new(body, self.gate.clone(), ended));
+        let held = self.expectations.of(&mut request);
+        let mut request = request.map(|body| SentBody::new(body, self.gate.clone(), ended, held));
         let first_byte = options.first_byte_timeout.unwrap_or(HTTP_FIRST_BYTE_LIMIT);
 
         let (sender, response) = loop {

@@ -1,7 +1,7 @@
 //! Bodies on their way out and in.
 
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,6 +11,7 @@ use tokio::time::{Instant, Sleep};
 use wasmtime_wasi_http::{Error, WasiBody};
 
 use super::Gate;
+use super::expect::Continue;
 use super::pool::Lease;
 
 /// The body of a request.
@@ -21,15 +22,16 @@ pub(super) struct SentBody {
     inner: WasiBody,
     gate: Gate,
     ended: watch::Sender<bool>,
+    held: Option<Continue>,
 }
 
 impl SentBody {
     /// `ended` becomes true when the body has been handed over whole, and is dropped when it never will be.
-    pub(super) fn new(inner: WasiBody, gate: Gate, ended: watch::Sender<bool>) -> Self {
+    pub(super) fn new(inner: WasiBody, gate: Gate, ended: watch::Sender<bool>, held: Option<Continue>) -> Self {
         if inner.is_end_stream() {
             ended.send_replace(true);
         }
-        Self { inner, gate, ended }
+        Self { inner, gate, ended, held }
     }
 }
 
@@ -38,6 +40,10 @@ impl Body for SentBody {
     type Error = Error;
 
     fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Error>>> {
+        if let Some(held) = &mut self.held {
+            ready!(held.as_mut().poll(cx));
+            self.held = None;
+        }
         let polled = Pin::new(&mut self.inner).poll_frame(cx);
         match polled {
             Poll::Ready(None) if self.gate.is_closed() => Poll::Ready(Some(Err(Error::ConnectionTerminated))),

@@ -310,3 +310,32 @@ async fn a_private_authority_is_trusted_where_its_file_is_named() {
     std::fs::write(&ca_file, "no certificate\n").unwrap();
     assert!(Tls::new(Some(&ca_file)).is_err());
 }
+
+#[tokio::test]
+async fn a_body_waits_for_100_continue_and_goes_to_a_silent_server_in_the_end() {
+    for answers in [true, false] {
+        let fixture = Fixture::new().await;
+        let (_host, mut stream, sent) = body();
+        stream.write(Bytes::from_static(b"the rows")).unwrap();
+        let (client, mut request) = (fixture.client.clone(), fixture.request(Method::PUT, sent));
+        request.headers_mut().insert("expect", "100-Continue".parse().unwrap());
+        // A paused clock stands still while a blocking task runs.
+        let (release, released) = std::sync::mpsc::channel::<()>();
+        let blocking = tokio::task::spawn_blocking(move || released.recv_timeout(PATIENT));
+        tokio::time::pause();
+        let began = tokio::time::Instant::now();
+        tokio::spawn(async move { client.send(request, None).await.map(drop) });
+        let mut connection = fixture.accept().await;
+        assert!(read_until(&mut connection, "\r\n\r\n").await.ends_with("\r\n\r\n"), "the body came with the head");
+        if answers {
+            connection.write_all(b"HTTP/1.1 100 Continue\r\n\r\n").await.unwrap();
+        } else {
+            tokio::time::advance(2 * crate::limits::HTTP_CONTINUE_LIMIT).await;
+        }
+        read_until(&mut connection, "the rows").await;
+        assert_eq!(began.elapsed().is_zero(), answers);
+        tokio::time::resume();
+        drop(release);
+        assert!(blocking.await.is_ok());
+    }
+}
