@@ -46,6 +46,7 @@ pub fn start() -> ExitCode {
 pub fn start_with(natives: Natives) -> ExitCode {
     let mut cli = Cli::parse();
     if let Command::Run(args) = &mut cli.command {
+        crate::tunables::apply();
         args.engine.natives = natives;
     }
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {

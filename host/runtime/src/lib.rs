@@ -23,3 +23,4 @@ pub mod error;
 pub mod faults;
 mod signals;
 pub mod telemetry;
+mod tunables;

@@ -1,0 +1,63 @@
+//! Keeps glibc's `memcpy` off a slow path of AMD processors.
+//!
+//! glibc copies large blocks with `rep movsb`. On Zen 3 that is ten times slower where the destination lies 1 to 31 bytes behind the source, modulo
+//! 4096, and a plugin chooses where its batches are copied to. glibc reads its settings only when a process starts, so the host sets one and
+//! executes itself again, under the same process id.
+
+use std::ffi::{OsStr, OsString};
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+use std::process::Command;
+
+const TUNABLES: &str = "GLIBC_TUNABLES";
+const THRESHOLD: &str = "glibc.cpu.x86_rep_movsb_threshold";
+/// Marks the second start. The setting cannot: glibc removes it from the environment of a binary that has capabilities.
+const TUNED: &str = "WEIR_TUNED";
+
+/// Executes this program again with the setting, where it helps and is missing. Otherwise, and if that fails, it returns.
+pub(crate) fn apply() {
+    if !is_affected() || std::env::var_os(TUNED).is_some() {
+        return;
+    }
+    let Some(tunables) = with_threshold(&std::env::var_os(TUNABLES).unwrap_or_default()) else { return };
+    let mut arguments = std::env::args_os();
+    let (Ok(program), Some(name)) = (std::env::current_exe(), arguments.next()) else { return };
+    // Under a loader or an emulator the running program is not Weir.
+    if program.file_name() == Path::new(&name).file_name() {
+        drop(Command::new(program).arg0(name).args(arguments).env(TUNABLES, tunables).env(TUNED, "1").exec());
+    }
+}
+
+#[cfg(all(target_arch = "x86_64", target_env = "gnu"))]
+fn is_affected() -> bool {
+    // The beginning of the vendor's name, `AuthenticAMD`.
+    std::arch::x86_64::__cpuid(0).ebx.to_le_bytes() == *b"Auth"
+}
+
+#[cfg(not(all(target_arch = "x86_64", target_env = "gnu")))]
+fn is_affected() -> bool {
+    false
+}
+
+/// The user's settings and a threshold that no batch reaches. `None`: the user has set the threshold.
+fn with_threshold(given: &OsStr) -> Option<OsString> {
+    if given.to_string_lossy().contains(THRESHOLD) {
+        return None;
+    }
+    let mut all = given.to_owned();
+    all.push(format!("{}{THRESHOLD}=0x10000000", if given.is_empty() { "" } else { ":" }));
+    Some(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_threshold_is_added_to_the_users_settings_and_never_replaces_one() {
+        let with = |given: &str| with_threshold(given.as_ref());
+        assert_eq!(with(""), Some("glibc.cpu.x86_rep_movsb_threshold=0x10000000".into()));
+        assert_eq!(with("glibc.malloc.check=1"), Some("glibc.malloc.check=1:glibc.cpu.x86_rep_movsb_threshold=0x10000000".into()));
+        assert_eq!(with("glibc.cpu.x86_rep_movsb_threshold=4096"), None);
+    }
+}
