@@ -50,6 +50,9 @@ pub(crate) enum Part {
     /// Sends files to a Doris: the bare HTTP client
     #[command(hide = true)]
     Upload(Upload),
+    /// Reads, counts, hashes and copies the files of a folder: the bare loop
+    #[command(hide = true)]
+    Loop { files: PathBuf, lines: usize },
 }
 
 impl Arguments {

@@ -4,6 +4,7 @@ mod checkpoint;
 mod distance;
 mod doris;
 mod file;
+mod formats;
 mod generated;
 mod growth;
 mod lanes;
@@ -30,6 +31,8 @@ const INPUT_FILES: u64 = 4;
 pub(crate) enum Case {
     /// What the sandbox costs when the sink does nothing
     Null,
+    /// CSV and JSON beside the same files read as lines, and records of 128 bytes beside 127
+    Formats,
     /// Files to files, exactly once: in the sandbox, natively, and copied
     File,
     /// Records made on the spot into files, beside Apache Flink
@@ -61,6 +64,7 @@ impl Case {
     pub(crate) fn measure(self, bench: &Bench) -> anyhow::Result<Vec<Row>> {
         match self {
             Self::Null => null::measure(bench),
+            Self::Formats => formats::measure(bench),
             Self::File => file::measure(bench),
             Self::Generated => generated::measure(bench),
             Self::Doris => doris::measure(bench),

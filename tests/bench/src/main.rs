@@ -2,7 +2,7 @@
 //! docs/performance.md explains the method and the figures.
 //!
 //! Reading order: `arguments`; `measure` one process; `series` several in turn, and what their figures say of each other; `report` the table and the JSON;
-//! `data` and `content` what is read and how it is compared; `host` a configuration and the host that runs it; `flink`, `emulator` and
+//! `data` and `content` what is read and how it is compared; `host` a configuration and the host that runs it; `flink`, `emulator`, `floor` and
 //! `bare` what it is compared with; `cases` what is measured.
 
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a program for people at a terminal")]
@@ -18,6 +18,7 @@ mod content;
 mod data;
 mod emulator;
 mod flink;
+mod floor;
 mod host;
 
 mod cases;
@@ -35,6 +36,7 @@ fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let done = match &arguments.part {
         Some(Part::Upload(upload)) => bare::upload(upload),
+        Some(Part::Loop { files, lines }) => floor::run(files, *lines),
         None => run(arguments),
     };
     match done {

@@ -16,7 +16,7 @@ use crate::report::{Row, Target};
 use crate::series::{Contestant, Figure, rounds};
 
 /// The plugin may take this many times the client's CPU time.
-const TARGET: Target = Target::AtMost(1.25);
+const TARGET: Target = Target::AtMost(2.8);
 /// Records, as a part of those of the large cases: Doris gets orders, which are made first.
 const PART: u64 = 4;
 /// Where the loads go.

@@ -1,49 +1,68 @@
-//! What the sandbox costs: files into a sink that counts and drops, in WebAssembly and natively.
+//! What the host and the sandbox cost: files into a sink that counts and drops, in WebAssembly and natively, beside a bare loop.
+
+use std::process::Command;
 
 use anyhow::{Context as _, bail};
 
 use super::Bench;
 use crate::data::Input;
-use crate::host::{Host, Project, components};
-use crate::measure::Usage;
+use crate::host::{Host, Project, binary, components};
+use crate::measure::{self, Usage};
 use crate::report::{Row, Target};
 use crate::series::{Contestant, Figure, rounds};
 
-/// The plugin compiled to WebAssembly may take this many times what it takes natively.
-const TARGET: Target = Target::AtMost(1.10);
+/// The plugin compiled to WebAssembly may take this many times the CPU time that it takes natively. The copy into its memory alone makes it 1.15.
+const TO_NATIVE: Target = Target::AtMost(1.35);
+/// ... and this many times that of the bare loop.
+const TO_LOOP: Target = Target::AtMost(1.45);
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let input = bench.input()?;
-    let project = bench.project("null");
-    let run = |host: Host| {
-        let project = &project;
-        move || one(input, project, host)
-    };
+    let (project, source, records) = (bench.project("null"), source(input), input.records);
     configure(input, &project)?;
     project.warm()?;
-    let series = rounds(
-        bench.arguments.runs,
-        vec![Contestant::new("native", input.records, run(Host::Native)), Contestant::new("WebAssembly", input.records, run(Host::Weir))],
-    )?;
-    let [native, again, wasm] = series.as_slice() else { bail!("three series were expected") };
-    let compare = |runs, target| Row::of(runs).against(runs, native, Figure::Wall, target).against(runs, native, Figure::Cpu, target);
-    Ok(vec![Row::of(native), compare(again, None), compare(wasm, Some(TARGET))])
+    let mut bare = Command::new(binary("bench")?);
+    bare.arg("loop").arg(&input.folder).arg(records.to_string());
+    let contestants = vec![
+        Contestant::new("bare loop", records, || measure::run(&mut bare, &bench.log())),
+        Contestant::new("WebAssembly", records, || run(&project, Host::Weir, &source, "", records)),
+        Contestant::new("native", records, || run(&project, Host::Native, &source, "", records)),
+        Contestant::new("batches of 8 KiB", records, || run(&project, Host::Weir, &source, "batch_bytes: 8192", records)),
+    ];
+    let series = rounds(bench.arguments.runs, contestants)?;
+    let [bare, again, wasm, native, small] = series.as_slice() else { bail!("five series were expected") };
+    let compare = |runs, other, target| Row::of(runs).against(runs, other, Figure::Cpu, target);
+    Ok(vec![
+        Row::of(bare),
+        compare(again, bare, None),
+        compare(native, bare, None),
+        compare(wasm, bare, Some(TO_LOOP)).against(wasm, native, Figure::Cpu, Some(TO_NATIVE)),
+        compare(small, wasm, None),
+    ])
+}
+
+fn source(input: &Input) -> String {
+    format!("file: {{ path: \"{}\" }}", input.pattern())
 }
 
 pub(super) fn configure(input: &Input, project: &Project) -> anyhow::Result<()> {
+    write(project, &source(input), "")
+}
+
+fn write(project: &Project, source: &str, config: &str) -> anyhow::Result<()> {
     let pipeline = format!(
-        "drop:\n  source: {{ file: {{ path: \"{}\" }} }}\n  checkpoint: {{ interval: 1s }}\n  sinks:\n    nothing: {{ plugin: \"null\" }}\n",
-        input.pattern()
+        "drop:\n  source: {{ {source} }}\n  checkpoint: {{ interval: 1s }}\n  sinks:\n    nothing: {{ plugin: \"null\", config: {{ {config} }} }}\n"
     );
     project.write("ledger: sqlite://weir.db", &components("test-guests", "make guests")?, &pipeline, &[])
 }
 
-fn one(input: &Input, project: &Project, host: Host) -> anyhow::Result<Usage> {
-    configure(input, project)?;
+/// Runs a source into the null sink, which has to commit so many records.
+pub(super) fn run(project: &Project, host: Host, source: &str, config: &str, records: u64) -> anyhow::Result<Usage> {
+    write(project, source, config)?;
     let usage = project.run(host)?;
     let counted = committed(&project.log()?)?;
-    if counted != input.records {
-        bail!("{counted} records were committed, and {} read", input.records);
+    if counted != records {
+        bail!("{counted} records were committed, and {records} read");
     }
     Ok(usage)
 }

@@ -30,14 +30,15 @@ impl Guest for Component {
         description
     }
 
-    fn open(_: Setup) -> Result<Profile, Error> {
+    fn open(setup: Setup) -> Result<Profile, Error> {
+        let batch_bytes = setup.config.split_once("\"batch_bytes\":").and_then(|(_, rest)| rest.split([',', '}']).next()?.parse().ok());
         Ok(Profile {
             target: counter::TARGET.to_owned(),
             ends: false,
             keys: false,
             timestamps: false,
             headers: false,
-            max_batch_bytes: 0,
+            max_batch_bytes: batch_bytes.unwrap_or(0),
             max_batch_records: 0,
             prepared_lifetime_s: None,
             settle_ms: 0,

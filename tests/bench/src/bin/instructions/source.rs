@@ -18,18 +18,25 @@ const BATCH_BYTES: usize = 1 << 20;
 /// Every so many records one is left out.
 const LEFT_OUT: u64 = 100;
 
+/// A file's format, and how its record with a number is made.
+pub(crate) type Sample = (&'static str, fn(u32) -> String);
+
+pub(crate) const LINES: Sample = ("lines", |number| format!("{number:08} {}", "x".repeat(90)));
+pub(crate) const JSON: Sample = ("json", |number| object(number, &"x".repeat(51)));
+pub(crate) const GERMAN_JSON: Sample = ("json", |number| object(number, "große Bürsten für Türen, Fenster und Böden usw"));
+pub(crate) const CSV: Sample = ("csv", |number| format!("{number:08},\"name, of {number:08}\",{}", "x".repeat(66)));
+pub(crate) const UNQUOTED_CSV: Sample = ("csv", |number| format!("{number:08},name of {number:08},{}", "x".repeat(69)));
+
+fn object(number: u32, text: &str) -> String {
+    format!("{{\"id\":{number:8},\"name\":\"name of {number:08}\",\"text\":\"{text}\"}}")
+}
+
 /// Reads a file of records, again and again.
-pub(crate) fn read(times: u32, format: &str, validate: bool, ends: bool) -> anyhow::Result<()> {
+pub(crate) fn read(times: u32, (format, record): Sample, validate: bool, ends: bool) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let header = if format == "csv" { "id,name,text\n" } else { "" };
     let mut text = header.to_owned();
-    for number in 0..RECORDS {
-        match format {
-            "csv" => writeln!(text, "{number:08},\"name, of {number:08}\",{}", "x".repeat(66))?,
-            "json" => writeln!(text, "{{\"id\":{number:8},\"name\":\"name of {number:08}\",\"text\":\"{}\"}}", "x".repeat(51))?,
-            _ => writeln!(text, "{number:08} {}", "x".repeat(90))?,
-        }
-    }
+    (0..RECORDS).try_for_each(|number| writeln!(text, "{}", record(number)))?;
     std::fs::write(folder.path().join("records"), text)?;
     let runtime = runtime()?;
     for _ in 0..times {

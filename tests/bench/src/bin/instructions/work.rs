@@ -19,8 +19,12 @@ pub(crate) enum Work {
     Json,
     /// The same, parsing each line
     JsonValidated,
+    /// Read JSON lines with German text into batches
+    JsonGerman,
     /// Read a file of CSV into batches
     Csv,
+    /// The same, without quotes
+    CsvUnquoted,
     /// Make generated orders
     Orders,
     /// Cut batches into parts around records that are left out
@@ -38,7 +42,7 @@ impl Work {
     pub(crate) fn records(self) -> u32 {
         match self {
             Self::Seal | Self::Recover => 1,
-            Self::Lines | Self::LinesEnds | Self::Json | Self::JsonValidated | Self::Csv | Self::Orders | Self::Parts => source::RECORDS,
+            _ => source::RECORDS,
         }
     }
 
@@ -47,11 +51,13 @@ impl Work {
         match self {
             Self::Seal => protocol::seal(times),
             Self::Recover => protocol::recover(times),
-            Self::Lines => source::read(times, "lines", false, false),
-            Self::LinesEnds => source::read(times, "lines", false, true),
-            Self::Json => source::read(times, "json", false, false),
-            Self::JsonValidated => source::read(times, "json", true, false),
-            Self::Csv => source::read(times, "csv", false, false),
+            Self::Lines => source::read(times, source::LINES, false, false),
+            Self::LinesEnds => source::read(times, source::LINES, false, true),
+            Self::Json => source::read(times, source::JSON, false, false),
+            Self::JsonValidated => source::read(times, source::JSON, true, false),
+            Self::Csv => source::read(times, source::CSV, false, false),
+            Self::JsonGerman => source::read(times, source::GERMAN_JSON, false, false),
+            Self::CsvUnquoted => source::read(times, source::UNQUOTED_CSV, false, false),
             Self::Orders => source::orders(times),
             Self::Parts => source::parts(times),
         }
