@@ -191,6 +191,8 @@ pub(crate) fn compare(format: RowFormat, given: &[String], known: &[Column], tab
             let other_separator = missing.iter().any(|name| name.contains([';', '\t', '|']));
             let hint = if other_separator {
                 ". If something else than a comma separates the fields, write it under `separator` at the source"
+            } else if given.len() == 1 {
+                ". If that is a title above the header, remove it"
             } else {
                 ""
             };
@@ -199,7 +201,9 @@ pub(crate) fn compare(format: RowFormat, given: &[String], known: &[Column], tab
                  without a header, write `header: false` there, too"
             )));
         }
-        (false, false) => eprintln!("the table {table} has no column {names}, and Doris drops the values of these keys; it has {has}"),
+        (false, false) => {
+            eprintln!("warning: the table {table} has no column {names}, and Doris drops the values of these keys; it has {has}")
+        }
     }
     for column in known.iter().filter(|column| column.takes_null == Some(false) && !is_filled(column)) {
         eprintln!(

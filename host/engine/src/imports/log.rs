@@ -149,7 +149,10 @@ impl Log {
                 self.report_dropped(state);
             }
             let Origin { plugin, pipeline, sink, lane, role } = &self.origin;
-            tracing::info!(target: "weir::plugin", plugin, pipeline, sink, lane, role, stream, "{text}");
+            match text.strip_prefix("warning: ") {
+                Some(text) => tracing::warn!(target: "weir::plugin", plugin, pipeline, sink, lane, role, stream, "{text}"),
+                None => tracing::info!(target: "weir::plugin", plugin, pipeline, sink, lane, role, stream, "{text}"),
+            }
         } else {
             state.dropped += 1;
         }

@@ -78,8 +78,11 @@ pub(super) fn doubt(names: &[String], config: &FileSourceConfig) -> Option<Strin
             other.written()
         ));
     }
-    if config.header && names.len() > 2 && names.iter().filter(|name| name.is_empty()).count() * 2 > names.len() {
-        return Some(format!("the header is `{}`, and most columns have no name. If that is a title, remove it", show(names, config)));
+    // Merged cells above the real header leave names with gaps between them. Empty columns at the right are common, and mean nothing.
+    let has_gaps = names.iter().skip_while(|name| !name.is_empty()).any(|name| !name.is_empty());
+    let unnamed = names.iter().filter(|name| name.is_empty()).count();
+    if config.header && names.len() > 2 && unnamed * 2 + usize::from(has_gaps) > names.len() {
+        return Some(format!("the header is `{}`, and {unnamed} columns have no name. If that is a title, remove it", show(names, config)));
     }
     let is_number = |name: &String| name.parse::<f64>().is_ok() && name.contains(|letter: char| letter.is_ascii_digit());
     (config.header && names.first().is_some_and(is_number))
@@ -144,4 +147,17 @@ pub(super) fn wrong_kind(path: &Path, what: &str) -> SourceError {
 pub(super) fn broken(path: &Path, error: &std::io::Error) -> SourceError {
     let code = codes::COMPRESSED_BROKEN;
     SourceError::stop(code, format!("{} cannot be decompressed: {error}. {}", path.display(), code.remedy))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::config::FileFormat;
+    use super::*;
+
+    #[test]
+    fn a_title_and_merged_cells_above_the_header_are_doubted() {
+        let config = FileSourceConfig::new("x", FileFormat::Csv);
+        let is_doubted = |row: &str| doubt(&row.split(',').map(str::to_owned).collect::<Vec<_>>(), &config).is_some();
+        assert_eq!(["Report,,,", "Details,,Values,", "id,name,,", ",id,name"].map(is_doubted), [true, true, false, false]);
+    }
 }
