@@ -1,5 +1,7 @@
-//! What a plugin may reach. Nothing is granted by default: HTTP goes to the listed addresses, files to the listed folders, and the environment
-//! holds the listed variables. Clocks and random numbers are free. Sockets are not lent yet.
+//! What a plugin may reach. Nothing is granted by default: HTTP and TCP go to the listed addresses, files to the listed folders, and the environment
+//! holds the listed variables. Clocks and random numbers are free.
+
+mod tcp;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,17 +15,39 @@ use serde::Serialize;
 use crate::error::EngineError;
 use crate::limits::MAX_HOST_BYTES;
 
+pub use tcp::TcpGrant;
+
 /// What the operator grants one sink.
 #[derive(Clone, Debug, Default)]
 pub struct Grants {
     /// Addresses for HTTP and HTTPS, checked at each request.
     pub http: Vec<HostPort>,
+    /// Addresses for TCP, checked at each connect.
+    pub tcp: Vec<TcpGrant>,
     /// Folders.
     pub folders: Vec<Folder>,
     /// Environment variables.
     pub env: BTreeMap<String, String>,
-    /// A PEM file of certificate authorities to trust for HTTPS, besides the public ones.
+    /// A PEM file of certificate authorities to trust for TLS, besides the public ones.
     pub ca_file: Option<PathBuf>,
+    /// A PEM file with the certificate that the host shows for the plugin.
+    pub cert_file: Option<PathBuf>,
+    /// A PEM file with its key, which the plugin never sees.
+    pub key_file: Option<PathBuf>,
+}
+
+/// What the call under way asked for.
+#[derive(Debug, Default)]
+pub(crate) struct Asked {
+    /// An address that it was refused.
+    pub(crate) denied: Option<String>,
+    /// Whether it was allowed another one.
+    pub(crate) admitted: bool,
+}
+
+/// Says that an address is not granted, and which line grants it. `key` is `http` or `tcp`.
+pub(crate) fn not_granted(key: &str, address: &str) -> String {
+    format!("{key} to {address} is not granted; add `grant: {{ {key}: [\"{address}\"] }}` to the sink")
 }
 
 impl Grants {
@@ -114,8 +138,8 @@ const WASI_PACKAGES: &[&str] = &["wasi:io", "wasi:cli", "wasi:clocks", "wasi:ran
 
 /// Whether an import can be satisfied at all.
 pub(crate) fn is_served(import: &str, contract: &str) -> bool {
-    if import == format!("weir:sink/types@{contract}") {
-        return true; // types only
+    if import == format!("weir:sink/types@{contract}") || import == crate::imports::tls::INTERFACE {
+        return true;
     }
     let (interface, version) = import.split_once('@').unwrap_or((import, ""));
     let package = interface.split_once('/').map_or(interface, |(package, _)| package);
@@ -156,8 +180,9 @@ fn remedy(interface: &str, grants: &Grants) -> Option<Remedy> {
     match package {
         "wasi:http" if grants.http.is_empty() => Some(Remedy::Add("grant: { http: [\"HOST:PORT\"] }".to_owned())),
         "wasi:filesystem" if grants.folders.is_empty() => Some(Remedy::Add("grant: { folders: { /GUEST/PATH: ./HOST/PATH } }".to_owned())),
-        "wasi:sockets" => Some(Remedy::NotSupported),
-        "wasi:http" | "wasi:filesystem" | "wasi:io" | "wasi:cli" | "wasi:clocks" | "wasi:random" => None,
+        "wasi:sockets" if interface.contains("udp") => Some(Remedy::NotSupported),
+        "wasi:sockets" | "weir:net" if grants.tcp.is_empty() => Some(Remedy::Add("grant: { tcp: [\"HOST:PORT\"] }".to_owned())),
+        "wasi:sockets" | "weir:net" | "wasi:http" | "wasi:filesystem" | "wasi:io" | "wasi:cli" | "wasi:clocks" | "wasi:random" => None,
         _ => Some(Remedy::NotSupported),
     }
 }

@@ -48,7 +48,7 @@ pub(crate) fn read(path: &Path) -> Result<(Inspection, Vec<u8>), EngineError> {
         outline.imports.iter().map(String::as_str).filter(|import| !capabilities::is_served(import, contract)).collect();
     if !unknown.is_empty() {
         let message = format!(
-            "it imports {}, which this host does not offer; a plugin may import the interfaces of WASI 0.2",
+            "it imports {}, which this host does not offer; a plugin may import the interfaces of WASI 0.2 and `weir:net/tls`",
             unknown.iter().map(|name| format!("`{}`", weir_records::text::clean_line(name, 100))).collect::<Vec<_>>().join(", ")
         );
         return Err(EngineError::load(codes::PLUGIN_IMPORT, subject, message));

@@ -11,7 +11,7 @@ use crate::bindings::Maker;
 use crate::cache::Cache;
 use crate::component::{self, Inspection};
 use crate::error::EngineError;
-use crate::imports::{file, http};
+use crate::imports::{file, http, tcp, tls};
 use crate::limits::EPOCH_TICK;
 use crate::names::stem_of;
 use crate::native::Natives;
@@ -126,6 +126,8 @@ fn linker(wasm: &wasmtime::Engine) -> wasmtime::Result<Linker<State>> {
     wasmtime_wasi_http::p2::add_only_http_to_linker_async(&mut linker)?;
     file::add_to_linker(&mut linker)?;
     http::add_to_linker(&mut linker)?;
+    tcp::add_to_linker(&mut linker)?;
+    tls::add_to_linker(&mut linker)?;
     Ok(linker)
 }
 

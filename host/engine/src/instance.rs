@@ -24,9 +24,10 @@ use wasmtime::Store;
 use weir_protocol::{Label, Transaction, Verdict};
 
 use crate::bindings::{Answer, ErrorKind, Guest, Maker, RawDescription, RawError, StartError};
-use crate::capabilities::Grants;
-use crate::imports::http::{Asked, Client, Gate};
+use crate::capabilities::{Grants, not_granted};
+use crate::imports::http::{Client, Gate};
 use crate::imports::log::{Log, Origin};
+use crate::imports::tcp::Sockets;
 use crate::limits::{CLOSE_LIMIT, Limits, MAX_BLOCKING_THREADS, MAX_MESSAGE_BYTES, MAX_RETRY_AFTER, MAX_TARGET_CODE_BYTES};
 use crate::store::{Opened, State, new_store};
 use crate::trap;
@@ -38,6 +39,7 @@ pub(crate) struct Instance {
     /// Boxed, because each call moves it out and back.
     live: Option<Box<Live>>,
     client: Arc<Client>,
+    sockets: Arc<Sockets>,
     log: Arc<Log>,
     plugin: String,
     limit: Duration,
@@ -83,6 +85,7 @@ impl Instance {
         };
         let gate = Gate::default();
         let client = Client::new(granted, opened.tls.clone(), gate.clone(), log.clone());
+        let sockets = opened.sockets.clone();
         let mut store = new_store(maker.engine(), opened, limits.memory_bytes, &client);
         let started = {
             let starting = pin!(Guest::start(&mut store, maker, grants));
@@ -100,7 +103,7 @@ impl Instance {
             Err(_) => return Err(refuse(codes::PLUGIN_TIMEOUT, out_of_time(limits.call)).with_log(log.tail())),
         };
         let live = Some(Box::new(Live { store, guest, gate }));
-        Ok(Self { live, client, log, plugin, limit: limits.call, runtime })
+        Ok(Self { live, client, sockets, log, plugin, limit: limits.call, runtime })
     }
 
     pub(crate) async fn describe(&mut self) -> Result<RawDescription, PluginError> {
@@ -129,6 +132,7 @@ impl Instance {
     /// Takes what lives out for the time of a call, so that a future dropped half-way leaves the instance dead.
     fn take(&mut self, call: Call) -> Result<Box<Live>, PluginError> {
         self.client.take_asked();
+        self.sockets.take_asked();
         self.live
             .take()
             .ok_or_else(|| PluginError::new(&self.plugin, call, codes::PLUGIN_DEAD, "a call before this one ended the instance"))
@@ -188,13 +192,16 @@ impl Instance {
     /// A failure in a call that was refused an address is about the grant, whatever the plugin makes of it. But where it also asked others, what fails may be one of
     /// them, and may pass.
     fn blame_denial(&self, code: Code, message: String) -> (Code, String) {
-        let Asked { denied, admitted } = self.client.take_asked();
-        let Some(address) = denied else { return (code, message) };
-        let grant = format!("http to {address} is not granted; add `grant: {{ http: [\"{address}\"] }}` to the sink");
-        if admitted && code != codes::PLUGIN_REFUSED {
+        let (key, denial, asked) = match self.sockets.take_asked() {
+            asked if asked.denied.is_some() => ("tcp", codes::TCP_NOT_GRANTED, asked),
+            _ => ("http", codes::HTTP_NOT_GRANTED, self.client.take_asked()),
+        };
+        let Some(address) = asked.denied else { return (code, message) };
+        let grant = not_granted(key, &address);
+        if asked.admitted && code != codes::PLUGIN_REFUSED {
             (code, format!("{message}; besides, {grant} if it should go there"))
         } else {
-            (codes::HTTP_NOT_GRANTED, format!("{grant}. The plugin: {message}"))
+            (denial, format!("{grant}. The plugin: {message}"))
         }
     }
 }

@@ -30,7 +30,7 @@ mod store;
 mod trap;
 
 pub use bindings::{ErrorKind, RawError};
-pub use capabilities::{Folder, Grants, HostPort, MissingGrant, Remedy};
+pub use capabilities::{Folder, Grants, HostPort, MissingGrant, Remedy, TcpGrant};
 pub use component::Inspection;
 pub use engine::{Engine, EngineOptions};
 pub use error::EngineError;

@@ -99,3 +99,14 @@ impl Default for Limits {
         Self { memory_bytes: 256 * 1024 * 1024, call: Duration::from_secs(60) }
     }
 }
+
+/// TCP sockets of one instance at one time.
+pub const MAX_SOCKETS: usize = 256;
+/// Names whose addresses the host remembers for one instance.
+pub const MAX_RESOLVED_NAMES: usize = 1024;
+/// How long a look-up of a name may take.
+pub const LOOKUP_LIMIT: Duration = Duration::from_secs(10);
+/// How long the answer to a plugin's look-up serves the connects that follow it. Later the host resolves the name again.
+pub const LOOKUP_LIFETIME: Duration = Duration::from_secs(10);
+/// How long a server may leave encrypted bytes unread before the host ends the connection.
+pub const TLS_WRITE_LIMIT: Duration = Duration::from_secs(600);

@@ -1,20 +1,22 @@
 //! What one instance owns on the host's side, and what it may take.
 
 use tokio::runtime::Handle;
+use tokio_rustls::TlsConnector;
 use wasmtime::component::ResourceTable;
 use wasmtime::{ResourceLimiter, Store};
 use wasmtime_wasi::{FsPerms, WasiCtx, WasiCtxView, WasiView};
 use wasmtime_wasi_http::{WasiHttpCtx, WasiHttpCtxView, WasiHttpView};
 use weir_protocol::Code;
 use weir_records::codes;
+use weir_tls::TlsError;
 
-use std::path::Path;
 use std::sync::Arc;
 
 use crate::capabilities::Grants;
 use crate::imports::file::is_local;
-use crate::imports::http::{Client, Hooks, Tls};
+use crate::imports::http::{Client, Hooks};
 use crate::imports::log::Log;
+use crate::imports::tcp::Sockets;
 use crate::limits::{MAX_CORE_ITEMS, MAX_RANDOM_BYTES, MAX_RESOURCES, MAX_TABLE_ELEMENTS, MAX_TRANSFER_BYTES};
 
 /// The data of a store.
@@ -22,6 +24,8 @@ pub(crate) struct State {
     wasi: WasiCtx,
     http: WasiHttpCtx,
     hooks: Hooks,
+    pub(crate) tls: TlsConnector,
+    pub(crate) sockets: Arc<Sockets>,
     table: ResourceTable,
     limiter: Limiter,
     /// How many threads of the host's may wait for a write. One is always left, and a network mount gets none.
@@ -48,7 +52,8 @@ impl State {
 
 /// What is granted, as far as it is in files and folders.
 pub(crate) struct Opened {
-    pub(crate) tls: Tls,
+    pub(crate) tls: TlsConnector,
+    pub(crate) sockets: Arc<Sockets>,
     wasi: WasiCtx,
     /// Where to wait for a network mount, if a folder is on one.
     mount_threads: Option<Handle>,
@@ -57,13 +62,15 @@ pub(crate) struct Opened {
 impl Opened {
     /// Runs on a thread for file operations of the instance, since a network mount may not answer. The error is a message with its code.
     pub(crate) fn open(grants: &Grants, log: &Arc<Log>) -> Result<Self, (Code, String)> {
-        let tls = Tls::new(grants.ca_file.as_deref()).map_err(|error| {
-            let path = grants.ca_file.as_deref().unwrap_or_else(|| Path::new("")).display();
-            (codes::GRANT_CA, format!("the file of certificate authorities {path} {error}"))
+        let tls = weir_tls::client(grants.ca_file.as_deref(), grants.cert_file.as_deref(), grants.key_file.as_deref());
+        let tls = tls.map(TlsConnector::from).map_err(|error| match error {
+            TlsError::Authorities(_) => (codes::GRANT_CA, error.to_string()),
+            TlsError::Identity(_) => (codes::GRANT_CERTIFICATE, error.to_string()),
         })?;
-        let wasi = wasi(grants, log)?;
+        let sockets = Sockets::new(grants.tcp.clone(), log.clone());
+        let wasi = wasi(grants, log, &sockets)?;
         let all_local = grants.folders.iter().all(|folder| is_local(&folder.host));
-        Ok(Self { tls, wasi, mount_threads: (!all_local).then(Handle::current) })
+        Ok(Self { tls, sockets, wasi, mount_threads: (!all_local).then(Handle::current) })
     }
 }
 
@@ -75,6 +82,8 @@ pub(crate) fn new_store(engine: &wasmtime::Engine, opened: Opened, memory_bytes:
         wasi: opened.wasi,
         http: WasiHttpCtx::new(),
         hooks: Hooks(client.clone()),
+        tls: opened.tls,
+        sockets: opened.sockets,
         table,
         limiter: Limiter { memory_limit: memory_bytes, memory: 0, table_elements: 0 },
         spare_threads: match Handle::try_current() {
@@ -93,11 +102,11 @@ pub(crate) fn new_store(engine: &wasmtime::Engine, opened: Opened, memory_bytes:
     store
 }
 
-fn wasi(grants: &Grants, log: &Arc<Log>) -> Result<WasiCtx, (Code, String)> {
+fn wasi(grants: &Grants, log: &Arc<Log>, sockets: &Arc<Sockets>) -> Result<WasiCtx, (Code, String)> {
     let mut wasi = WasiCtx::builder();
     wasi.stdout(log.stdout()).stderr(log.stderr());
     wasi.max_random_size(MAX_RANDOM_BYTES);
-    wasi.allow_tcp(false).allow_udp(false).allow_ip_name_lookup(false);
+    sockets.lend(&mut wasi);
     for (name, value) in &grants.env {
         wasi.env(name, value);
     }

@@ -50,6 +50,7 @@ impl NativeSink for Greedy {
             settle_ms: 0,
             also_known_as: vec![],
             long_records: true,
+            null_columns: true,
             labels_kept: None,
         })
     }

@@ -108,12 +108,24 @@ pub(crate) struct Ages {
     started: Instant,
     told: Times,
     own: BTreeMap<Epoch, Instant>,
+    /// When the lanes began to fill each epoch.
+    begun: BTreeMap<Epoch, Instant>,
     replaced: BTreeMap<Label, Instant>,
 }
 
 impl Ages {
     pub(crate) fn new(told: Times) -> Self {
-        Self { started: clock::now(), told, own: BTreeMap::new(), replaced: BTreeMap::new() }
+        Self { started: clock::now(), told, own: BTreeMap::new(), begun: BTreeMap::new(), replaced: BTreeMap::new() }
+    }
+
+    /// An epoch is being filled from now on.
+    pub(crate) fn begun(&mut self, epoch: Epoch) {
+        self.begun.insert(epoch, clock::now());
+    }
+
+    /// The oldest epoch of this generation that was not visible at the last look, and when it began.
+    pub(crate) fn oldest_open(&self) -> Option<(Epoch, Instant)> {
+        self.begun.first_key_value().map(|(epoch, since)| (*epoch, *since))
     }
 
     /// An epoch is being prepared from now on.
@@ -131,6 +143,7 @@ impl Ages {
         let to_commit = state.oldest_unconfirmed();
         let oldest = to_commit.unwrap_or_else(|| state.head().epoch.next());
         self.own.retain(|epoch, _| *epoch >= oldest);
+        self.begun.retain(|epoch, _| *epoch >= oldest);
         if to_commit.is_none() {
             self.replaced.clear();
         }

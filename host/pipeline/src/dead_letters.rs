@@ -209,6 +209,7 @@ mod tests {
             settle_ms: 0,
             also_known_as: vec![],
             long_records: false,
+            null_columns: false,
             labels_kept: None,
         }
     }

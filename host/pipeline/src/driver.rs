@@ -127,6 +127,7 @@ pub(crate) async fn run(work: Generational<'_>) -> Ended {
     driver.publish();
     let cut_off = driver.close().await;
     driver.keep_sighting().await;
+    driver.work.source.read().await.close().await;
     let result = match result {
         Ok(ending) => driver.step_down().await.map(|()| ending),
         // A pipeline that cannot read is started again and again, and each of its generations would owe a sweep.
@@ -146,6 +147,8 @@ struct Driver<'a> {
     phase: Phase,
     /// The newest decision of the generations before.
     recovered_to: Epoch,
+    /// The newest decision that the source was told of.
+    source_knows: Epoch,
     lanes: Lanes,
     /// Rights to commit whose turn has not come, by epoch.
     permits: BTreeMap<Epoch, Vec<CommitPermit>>,
@@ -211,7 +214,7 @@ impl Driver<'_> {
             if let Some(ending) = self.finished().await? {
                 return Ok(ending);
             }
-            if self.may_fill() {
+            if self.may_fill() && self.undecided() == 0 {
                 self.list_beginnings().await?;
             }
             if self.may_fill() {
@@ -275,8 +278,7 @@ impl Driver<'_> {
             () = until(write_due) => self.write_confirmations().await?,
             changed = async { source.read().await.changed().await }, if follow => {
                 changed.map_err(Stop::from_discovery)?;
-                let splits = self.work.source.write().await.discover(self.state.positions()).await.map_err(Stop::from_discovery)?;
-                self.assign(splits).await;
+                self.discover().await?;
                 self.looked().await;
             }
             () = tokio::time::sleep_until(self.sight.look_due), if looks_on => self.look_on().await,

@@ -299,7 +299,7 @@ impl Worker {
             None => open(&self.setup.source, &split, self.position(&split)).await?,
         };
         // A position is costly to make, so a turn takes one at each end. No barrier comes in between, and after an error the epoch is never decided.
-        let start = Start { position: reader.position(), record: reader.next_record() };
+        let start = Start { position: reader.position(), record: reader.next_record(), skipped: reader.skipped() };
         let end = self.read_batches(&split, reader.as_mut(), &start, commands).await?;
         let to = reader.position();
         if to != start.position {
@@ -326,6 +326,8 @@ impl Worker {
             match reader.read(&self.setup.limits).await.map_err(|error| Stop::from_source(split, error))? {
                 Read::Batch(batch) => self.write(&batch, start).await?,
                 Read::Undecodable(bad) => self.part.as_mut().ok_or_else(outside_an_epoch)?.take_undecodable(&self.setup, bad, start)?,
+                // The records behind a gap begin a slice, which needs the position.
+                Read::Skipped => break,
                 Read::Idle => return Ok(TurnEnd::Idle),
                 Read::End => return Ok(TurnEnd::SplitEnded),
             }
@@ -384,7 +386,7 @@ impl Worker {
         let call = write::Invoke { setup: &self.setup, epoch: part.epoch, batch, start, read: part.noted.records() };
         let rejections = call.all(&mut self.writing).await?;
         let (split, first, records) = (&batch.split, batch.first, u64::from(batch.count));
-        part.note(&self.setup, Reading { split, first, records, bytes: &batch.bytes, from: &start.position });
+        part.note(&self.setup, Reading { split, first, records, bytes: &batch.bytes, from: start });
         if rejections.is_empty() {
             return Ok(());
         }

@@ -47,10 +47,23 @@ pub struct PipelineProgress {
     /// The oldest of those handles. Ages are told when they are asked for.
     #[serde(skip)]
     pub prepared: Option<Prepared>,
+    /// When the oldest epoch began that has records and is not visible.
+    #[serde(skip)]
+    pub open_since: Option<Instant>,
+    /// About how many records the source holds behind the decided positions, if it knows.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lag: Option<u64>,
     /// Restarts since this process began.
     pub restarts: u32,
     /// The last error, in one line.
     pub note: Option<String>,
+}
+
+impl PipelineProgress {
+    /// The age of the oldest transaction that is open at a target, decided or not. In Kafka it holds back every reader of committed records.
+    pub fn oldest_open(&self, now: Instant) -> Option<Duration> {
+        self.open_since.map(|since| now.saturating_duration_since(since)).max(self.prepared.map(|prepared| prepared.age(now)))
+    }
 }
 
 /// What a pipeline is doing.

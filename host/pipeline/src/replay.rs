@@ -150,7 +150,7 @@ impl Replay {
     }
 
     async fn open<'a>(&self, slice: &'a Slice) -> Result<UnderWay<'a>, Stop> {
-        let opened = self.source.read().await.open(&slice.split, slice.from.as_ref()).await;
+        let opened = self.source.read().await.replay(slice).await;
         let reader = match opened {
             Ok(reader) => reader,
             Err(error) => return Err(self.gone(slice, error).await),
@@ -176,7 +176,7 @@ impl Replay {
                 current.count(1, &bad.bytes);
                 Ok(Some(Reread::Undecodable(bad)))
             }
-            Ok(Read::Idle | Read::End) => Ok(None),
+            Ok(Read::Skipped | Read::Idle | Read::End) => Ok(None),
             Err(error) => Err(self.gone(current.slice, error).await),
         }
     }

@@ -14,6 +14,8 @@ use crate::progress::{PipelineProgress, PipelineState, Progress};
 
 /// The shortest time between two writes.
 const TELL_EVERY: Duration = Duration::from_millis(200);
+/// The same where only figures have changed.
+const TELL_FIGURES_EVERY: Duration = Duration::from_secs(5);
 /// How long after a failed write it is tried again.
 const TRY_AGAIN: Duration = Duration::from_secs(5);
 
@@ -29,11 +31,21 @@ pub struct Told {
     /// Why it does not run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
+    /// About how many records the source holds behind the decided positions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lag: Option<u64>,
+    /// The age of the oldest open transaction, in seconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub oldest_open_s: Option<u64>,
 }
 
 impl Standing {
     fn of(progress: &Progress) -> Self {
         Self(progress.pipelines.iter().map(|(id, progress)| (id.clone(), Told::of(progress))).collect())
+    }
+
+    fn states(&self) -> impl Iterator<Item = (&PipelineId, PipelineState, &Option<String>)> {
+        self.iter().map(|(id, told)| (id, told.state, &told.note))
     }
 
     /// What a ledger holds. Another version's words are nobody's loss.
@@ -56,20 +68,23 @@ impl Told {
     /// A busy pipeline is idle many times a second, which is nobody's news.
     fn of(progress: &PipelineProgress) -> Self {
         use PipelineState::{BackingOff, Done, Idle, Recovering, Running, Stalled, Starting, Stopped, Stopping};
-        match progress.state {
-            Starting | Recovering | Running | Idle => Self { state: Running, note: None },
-            state @ (Stopping | Done) => Self { state, note: None },
-            state @ (Stalled | BackingOff | Stopped) => Self { state, note: progress.note.clone() },
-        }
+        let (state, note) = match progress.state {
+            Starting | Recovering | Running | Idle => (Running, None),
+            state @ (Stopping | Done) => (state, None),
+            state @ (Stalled | BackingOff | Stopped) => (state, progress.note.clone()),
+        };
+        Self { state, note, lag: progress.lag, oldest_open_s: progress.oldest_open(clock::now()).map(|age| age.as_secs()) }
     }
 }
 
 /// Writes what is new for as long as the host runs.
 pub async fn tell(ledger: Arc<dyn Ledger>, holder: Holder, mut progress: watch::Receiver<Progress>) {
     let mut told = Standing::default();
+    let mut figures_due = clock::now();
     loop {
         let now = Standing::of(&progress.borrow_and_update());
-        if now != told {
+        let has_news = now != told;
+        if !now.states().eq(told.states()) || has_news && clock::now() >= figures_due {
             // Names and texts cannot fail to serialize.
             let bytes = serde_json::to_vec(&now).unwrap_or_default();
             if let Err(error) = ledger.tell(&holder, &bytes).await {
@@ -78,10 +93,14 @@ pub async fn tell(ledger: Arc<dyn Ledger>, holder: Holder, mut progress: watch::
                 continue;
             }
             told = now;
+            figures_due = clock::now() + TELL_FIGURES_EVERY;
             clock::sleep(TELL_EVERY).await;
         }
-        if progress.changed().await.is_err() {
-            return;
+        // Either order would do: both lead to the same look.
+        tokio::select! {
+            biased;
+            changed = progress.changed() => if changed.is_err() { return },
+            () = tokio::time::sleep_until(figures_due), if has_news => {}
         }
     }
 }

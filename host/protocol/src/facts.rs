@@ -53,6 +53,9 @@ pub struct Slice {
     pub to: Position,
     /// The first record's number in the split, from 0.
     pub first: u64,
+    /// How many numbers right before `first` belong to no record, as the offsets of Kafka's transaction markers.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub skipped: u64,
     /// How many records.
     pub records: u64,
     /// How many bytes they have, as handed to the sink.
@@ -63,6 +66,17 @@ pub struct Slice {
     /// pieces, to be read again at once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content: Option<u64>,
+}
+
+impl Slice {
+    /// The number that follows the last record before this slice.
+    pub fn follows(&self) -> u64 {
+        self.first.saturating_sub(self.skipped)
+    }
+}
+
+fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 /// How many of a slice's last bytes its hash is over.

@@ -58,6 +58,7 @@ fn slice(first: u64, end: u64) -> Slice {
         from: Some(position(first)),
         to: position(end),
         first,
+        skipped: 0,
         records: end - first,
         bytes: (end - first) * 8,
         tail: Hash::of(&end.to_le_bytes()),

@@ -8,6 +8,9 @@ use bytes::Bytes;
 use serde::Serialize;
 use weir_protocol::SplitId;
 
+/// The timestamp of a record that has none.
+pub const UNKNOWN_TIMESTAMP: i64 = i64::MIN;
+
 /// How the records of a batch lie in its bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Framing {
@@ -68,6 +71,16 @@ impl Batch {
     /// A batch of plain records, without keys, timestamps and headers.
     pub fn new(split: SplitId, first: u64, count: u32, framing: Framing, bytes: Bytes, ends: Option<Arc<[u32]>>) -> Self {
         Self { split, first, count, framing, bytes, ends, absent: None, keys: None, timestamps: None, headers: None }
+    }
+
+    /// The same records with null keys, unknown timestamps and empty lists of headers, where they have none.
+    pub(crate) fn with_null_columns(&self) -> Self {
+        let zeros: Arc<[u32]> = vec![0; self.count as usize].into();
+        let mut batch = self.clone();
+        batch.keys.get_or_insert_with(|| Column { bytes: Bytes::new(), ends: zeros.clone(), absent: (0..self.count).collect() });
+        batch.timestamps.get_or_insert_with(|| vec![UNKNOWN_TIMESTAMP; zeros.len()].into());
+        batch.headers.get_or_insert_with(|| HeaderColumns { ends: zeros, ..HeaderColumns::default() });
+        batch
     }
 }
 

@@ -52,6 +52,12 @@ weir_protocol::codes! {
     GRANT_CA = "grant-ca", User, Never,
         "The file of certificate authorities cannot be read, or holds none.",
         "Name a PEM file with the certificates of the authorities to trust.";
+    GRANT_CERTIFICATE = "grant-certificate", User, Never,
+        "The client certificate or its key cannot be used.",
+        "Name PEM files under `grant.cert_file` and `grant.key_file`. The key must belong to the certificate, and have no passphrase.";
+    TCP_NOT_GRANTED = "tcp-not-granted", User, Never,
+        "The plugin looked up a name, or connected to an address, that is not granted.",
+        "Add the address to `grant.tcp` if the plugin should reach it. A Kafka sink needs every address that the brokers advertise.";
     HTTP_NOT_GRANTED = "http-not-granted", User, Never,
         "The plugin sent an HTTP request to an address that is not granted.",
         "Add the address to `grant.http` if the plugin should reach it.";

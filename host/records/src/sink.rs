@@ -159,6 +159,8 @@ impl OpenWriter {
     /// After an error the transaction can only be aborted: close this writer first, so that nothing of it is under way.
     pub async fn invoke(&mut self, batch: &Batch) -> Result<Vec<Rejection>, PluginError> {
         let Writer { instance, profile, .. } = &mut self.writer;
+        let filled = (profile.null_columns && missing_column(batch, profile).is_some()).then(|| Box::new(batch.with_null_columns()));
+        let batch = filled.as_deref().unwrap_or(batch);
         check_batch(instance.as_ref(), batch, profile)?;
         let rejections = instance.invoke(&self.transaction.label, batch, profile).await?;
         check_rejections(instance.as_mut(), rejections, batch)

@@ -1,6 +1,7 @@
 //! Where records come from. A source is replayable: opened again at a position, a split reads the same records with the same numbers.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -55,8 +56,8 @@ pub trait Source: Send + Sync {
     /// A split that has a position, is not read to its end and cannot be found again is an error, not a silent end.
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError>;
 
-    /// Where splits begin that `discover` has listed, where that has to be in the first decision with the other positions: all parts of something that was
-    /// cut, so that it is never cut again in another way.
+    /// Where splits begin, if a later start might choose otherwise: the parts of a file that was cut, or the offset that was a partition's latest. Asked
+    /// after each `discover`. Such a split is read only once its beginning is decided.
     fn beginnings(&self) -> Positions {
         Positions::new()
     }
@@ -64,6 +65,28 @@ pub trait Source: Send + Sync {
     /// Opens a split where reading goes on; `None`: at its beginning. Also called for splits that were not listed, to replay a decided slice: where
     /// the split no longer has what lies before the position, or is gone, that is an error.
     async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError>;
+
+    /// Opens a split to read a slice again.
+    async fn replay(&self, slice: &Slice) -> Result<Box<dyn SplitReader>, SourceError> {
+        self.open(&slice.split, slice.from.as_ref()).await
+    }
+
+    /// Takes the positions after a decision.
+    fn decided(&self, _positions: &Positions) {}
+
+    /// About how many records lie behind the decided positions, if the source knows.
+    fn lag(&self) -> Option<u64> {
+        None
+    }
+
+    /// Called when a generation ends.
+    async fn close(&self) {}
+
+    /// Looks for trouble ahead, for `weir check --connect`, and returns warnings. Called after `prepare`. `replay_within` is the longest time
+    /// after which a sink may lose a transaction.
+    async fn probe(&self, _replay_within: Option<Duration>) -> Result<Vec<String>, SourceError> {
+        Ok(Vec::new())
+    }
 
     /// Returns when there may be something new to read. Never returns early in a loop: at most a few times a second. Only for unbounded sources.
     /// May be dropped and called again; no change is lost by that.
@@ -85,8 +108,13 @@ pub trait SplitReader: Send {
     /// lines, or to what is known of the file's size.
     fn position(&self) -> Position;
 
-    /// The number of the next record in the split.
+    /// The number of the next record in the split, unless [`Read::Skipped`] comes first.
     fn next_record(&self) -> u64;
+
+    /// How many numbers right before that one belong to no record.
+    fn skipped(&self) -> u64 {
+        0
+    }
 }
 
 /// What a read found.
@@ -96,6 +124,8 @@ pub enum Read {
     Batch(Batch),
     /// A record that cannot be decoded. Reading can go on behind it.
     Undecodable(Undecodable),
+    /// The reader has moved past numbers that belong to no record. More may follow at once.
+    Skipped,
     /// None now; there may be more later.
     Idle,
     /// The split has ended.

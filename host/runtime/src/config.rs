@@ -9,13 +9,12 @@
 //!
 //! Modules in reading order: [`report`] what is wrong, for people and for programs; `node` and `yaml` the file as a tree in which every value knows its place;
 //! `variables`; `raw` the keys of the file, from which its JSON Schema is made; `schema` and `explain` a tree held against a JSON Schema, the file's own
-//! or a plugin's; [`catalog`]; `check`, `sinks` and `planned` what no schema can say; [`verify`] the file of `weir verify`; [`reference`] the
+//! or a plugin's; [`catalog`]; `check` and `sinks` what no schema can say; [`verify`] the file of `weir verify`; [`reference`] the
 //! documentation.
 
 mod check;
 mod explain;
 mod node;
-mod planned;
 mod raw;
 mod schema;
 mod sinks;

@@ -154,6 +154,10 @@ async fn check_pipeline(ends: &Configured, facts: Option<&(PipelineFacts, Times)
             }
         }
     }
+    match source.probe(sinks.iter().filter_map(budget::lifetime).max()).await {
+        Ok(warnings) => found.notes.extend(warnings.iter().map(|warning| format!("pipeline {id}: {warning}"))),
+        Err(error) => found.problems.push(Problem::of(Some(id), Stop::from_discovery(error))),
+    }
     let mut manifest = changes::manifest(&config.settings, source.identity(), sinks);
     match Changes::find(facts.map(|(facts, _)| facts), &mut manifest, &config.settings) {
         Ok(changes) => {

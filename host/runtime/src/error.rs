@@ -73,7 +73,15 @@ impl From<Exit> for ExitCode {
 
 /// Every code that the host can report, of all its crates.
 pub fn all_codes() -> Vec<Code> {
-    [code::ALL, weir_pipeline::codes::ALL, weir_ledger::codes::ALL, weir_sources::codes::ALL, weir_records::codes::ALL].concat()
+    [
+        code::ALL,
+        weir_pipeline::codes::ALL,
+        weir_ledger::codes::ALL,
+        weir_sources::codes::ALL,
+        weir_sources::kafka::codes::ALL,
+        weir_records::codes::ALL,
+    ]
+    .concat()
 }
 
 /// A page of a code, to begin with.
@@ -112,7 +120,6 @@ pub mod code {
         CONFIG_BAD_NAME = "config-bad-name", User, Never, "The name of a pipeline or a sink that is not allowed.";
         CONFIG_MISSING_VARIABLE = "config-missing-variable", User, Never, "An environment variable that the configuration uses is not set.";
         CONFIG_BAD_VARIABLE = "config-bad-variable", User, Never, "Something between `${` and `}` that is not the name of a variable.";
-        CONFIG_NOT_SUPPORTED = "config-not-supported", User, Never, "A feature that this version does not have.";
         CONFIG_PATH_MISSING = "config-path-missing", User, Never, "A folder or a file that the configuration names does not exist.";
         CONFIG_PLUGIN_MISSING = "config-plugin-missing", User, Never, "A plugin that is not in the plugin folder.";
         CONFIG_PLUGIN_BROKEN = "config-plugin-broken", Plugin, Never, "A plugin whose config schema is not a JSON Schema.";

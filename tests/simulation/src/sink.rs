@@ -45,6 +45,7 @@ impl HostSink {
             headers: false,
             max_batch_bytes: None,
             long_records: false,
+            null_columns: false,
             max_batch_records: None,
             prepared_lifetime: self.plan.lifetime.map(Duration::from_millis),
             settle_ms: u32::try_from(settle).unwrap(),

@@ -5,12 +5,13 @@ use weir_protocol::Hash;
 #[test]
 fn every_version_of_the_contract_is_the_one_that_was_written_down() {
     for version in weir_engine::SUPPORTED_CONTRACTS {
-        check(version);
+        check(&format!("since-v{version}"));
     }
+    check("net/since-v0.1.0");
 }
 
 fn check(version: &str) {
-    let folder = weir_tests::paths::root().join(format!("wit/since-v{version}"));
+    let folder = weir_tests::paths::root().join(format!("wit/{version}"));
     let mut names: Vec<_> = std::fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
     names.retain(|name| name.ends_with(".wit"));
     names.sort();

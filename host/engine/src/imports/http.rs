@@ -26,20 +26,20 @@ use http::{Method, Request, Response, Uri};
 use http_body_util::BodyExt;
 use hyper::client::conn::http1::SendRequest;
 use tokio::sync::{Semaphore, watch};
+use tokio_rustls::TlsConnector;
 use wasmtime_wasi_http::p2::bindings::http::types::ErrorCode;
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody, WasiHttpHooks};
 
 use self::body::{ReceivedBody, SentBody};
 use self::expect::Expectations;
 use self::pool::{Endpoint, Pool};
-use crate::capabilities::{Grants, HostPort};
+use crate::capabilities::{Asked, Grants, HostPort};
 use crate::imports::log::Log;
 use crate::limits::{
     HTTP_BETWEEN_BYTES_LIMIT, HTTP_BUFFERED_WRITES, HTTP_CONNECT_LIMIT, HTTP_FIRST_BYTE_LIMIT, HTTP_WRITE_BYTES, MAX_HOST_BYTES,
     MAX_HTTP_REQUESTS,
 };
 
-pub(crate) use self::connect::Tls;
 pub(crate) use self::unsent::add_to_linker;
 
 /// Says whether an instance still lives. It is closed before the instance is dropped, so that a body that ends afterwards is known to be unfinished.
@@ -59,7 +59,7 @@ impl Gate {
 /// The client of one instance.
 pub(crate) struct Client {
     grants: Arc<Grants>,
-    tls: Tls,
+    tls: TlsConnector,
     gate: Gate,
     log: Arc<Log>,
     pool: Arc<Pool>,
@@ -68,17 +68,8 @@ pub(crate) struct Client {
     asked: Mutex<Asked>,
 }
 
-/// What the call under way asked for.
-#[derive(Debug, Default)]
-pub(crate) struct Asked {
-    /// An address that it was refused.
-    pub(crate) denied: Option<HostPort>,
-    /// Whether it was allowed another one.
-    pub(crate) admitted: bool,
-}
-
 impl Client {
-    pub(crate) fn new(grants: Arc<Grants>, tls: Tls, gate: Gate, log: Arc<Log>) -> Arc<Self> {
+    pub(crate) fn new(grants: Arc<Grants>, tls: TlsConnector, gate: Gate, log: Arc<Log>) -> Arc<Self> {
         let requests = Arc::new(Semaphore::new(MAX_HTTP_REQUESTS));
         Arc::new(Self {
             grants,
@@ -180,7 +171,7 @@ impl Client {
         let address = HostPort { host, port };
         if !self.grants.allows_http(&address.host, port) {
             let words = format!("http to {address} is not granted");
-            self.asked().denied = Some(address);
+            self.asked().denied = Some(address.to_string());
             return Err(Failure::new(Error::HttpRequestDenied, words));
         }
         self.asked().admitted = true;

@@ -69,6 +69,7 @@ pub fn handle(transaction: Transaction, first: u64) -> PreparedHandle {
         from: (first > 0).then(|| position(first)),
         to: position(first + RECORDS),
         first,
+        skipped: 0,
         records: RECORDS,
         bytes: RECORDS * 8,
         tail: Hash::of(&first.to_le_bytes()),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use weir_ledger::Decided;
-use weir_protocol::decide::{EpochDraft, LaneEpoch};
+use weir_protocol::decide::EpochDraft;
 use weir_protocol::invariants::Event;
 use weir_protocol::{Decision, Durable, Lane};
 
@@ -23,7 +23,12 @@ impl Driver<'_> {
 
     /// Decides and commits the epoch, in the order that the delivery says, or finds that there is nothing to decide.
     pub(super) async fn decide(&mut self, prepared: Preparing) -> Result<(), Stop> {
-        let Preparing { epoch, touched, parts } = prepared;
+        let Preparing { epoch, touched, mut parts } = prepared;
+        for (split, position) in std::mem::take(&mut self.lanes.beginnings) {
+            if !self.state.positions().contains_key(&split) {
+                parts.entry(Lane(0)).or_default().positions.entry(split).or_insert(position);
+            }
+        }
         let draft = EpochDraft {
             pipeline: self.work.pipeline,
             generation: self.work.generation,
@@ -55,17 +60,15 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// Decides how files are cut before anything of them is read, so that each record has its name from its first `begin` on: a sink may have written it
+    /// Decides where splits begin before anything of them is read, so that each record has its name from its first `begin` on: a sink may have written it
     /// under that name before the first epoch is decided.
     pub(super) async fn list_beginnings(&mut self) -> Result<(), Stop> {
-        let mut positions = std::mem::take(&mut self.lanes.beginnings);
-        positions.retain(|split, _| !self.state.positions().contains_key(split));
-        if positions.is_empty() {
+        self.lanes.beginnings.retain(|split, _| !self.state.positions().contains_key(split));
+        if self.lanes.beginnings.is_empty() {
             return Ok(());
         }
-        let part = LaneEpoch { positions, ..LaneEpoch::default() };
         let epoch = self.next_epoch();
-        self.decide(Preparing { epoch, touched: true, parts: BTreeMap::from([(Lane(0), part)]) }).await
+        self.decide(Preparing { epoch, touched: true, parts: BTreeMap::new() }).await
     }
 
     /// Exactly once: makes the epoch certain to commit.

@@ -39,7 +39,7 @@ pub(super) struct Lanes {
     pub(super) published: (u64, u64, u64),
     /// The lane that reads each split.
     pub(super) assigned: BTreeMap<SplitId, usize>,
-    /// Where the parts of cut files begin, until a decision lists them.
+    /// Where splits begin, until a decision lists them.
     pub(super) beginnings: Positions,
 }
 
@@ -106,6 +106,7 @@ impl Driver<'_> {
         self.lanes.have_filled = true;
         self.lanes.counts.start_anew();
         let epoch = self.next_epoch();
+        self.ages.begun(epoch);
         self.phase = Phase::Filling(Fill { epoch, since: clock::now() });
         self.lanes.tell(|| Command::Fill(epoch)).await;
         // A lane that has nothing left would not say so again.
@@ -143,6 +144,22 @@ impl Driver<'_> {
             self.barrier().await;
             self.phase.end(Ending::EndOfInput, None);
         }
+    }
+
+    /// Takes up what the source has to read now. A split whose beginning is not decided waits for the next decision, and the source lists it again.
+    pub(super) async fn discover(&mut self) -> Result<(), Stop> {
+        let mut source = self.work.source.write().await;
+        let mut splits = source.discover(self.state.positions()).await.map_err(Stop::from_discovery)?;
+        let mut beginnings = source.beginnings();
+        drop(source);
+        beginnings.retain(|split, _| !self.state.positions().contains_key(split));
+        splits.retain(|split| !beginnings.contains_key(split));
+        self.assign(splits).await;
+        if !beginnings.is_empty() {
+            self.lanes.beginnings = beginnings;
+            self.barrier().await;
+        }
+        Ok(())
     }
 
     /// Gives each split to a lane, and tells the lane about it, also if it has it already.

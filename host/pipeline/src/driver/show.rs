@@ -14,6 +14,8 @@ impl Driver<'_> {
         let read = (all(&self.lanes.counts.all_records), all(&self.lanes.counts.all_bytes), all(&self.lanes.counts.all_letters));
         let before = std::mem::replace(&mut self.lanes.published, read);
         let prepared = self.ages.look(&self.state, &self.work.manifest);
+        let open_since = self.ages.oldest_open().filter(|(epoch, _)| self.lanes.counts.touched(*epoch)).map(|(_, since)| since);
+        let lag = self.lag();
         let state = self.shown_state();
         let trouble = if state == Shown::Stalled { self.work.committers.trouble.first() } else { None };
         self.work.progress.update(|progress| {
@@ -30,8 +32,20 @@ impl Driver<'_> {
             progress.unconfirmed = u32::try_from(unconfirmed).unwrap_or(u32::MAX);
             progress.sweeps = u32::try_from(self.sweeping.debts.len()).unwrap_or(u32::MAX);
             progress.prepared = prepared;
+            progress.open_since = open_since;
+            progress.lag = lag.or(progress.lag);
         });
         self.answer_checkpoints();
+    }
+
+    /// Tells the source what is decided, and asks how far behind that is. A source that is busy with its first look is asked the next time.
+    fn lag(&mut self) -> Option<u64> {
+        let source = self.work.source.try_read().ok()?;
+        let decided = self.state.head().epoch;
+        if std::mem::replace(&mut self.source_knows, decided) != decided {
+            source.decided(self.state.positions());
+        }
+        source.lag()
     }
 
     /// A checkpoint is made once everything up to the epoch that holds what was read before it was asked for is durably known to be visible. Which one that

@@ -139,6 +139,7 @@ impl<'a> Driver<'a> {
         hopeless.into_iter().for_each(|stop| phase.fail(stop));
         Ok(Self {
             desk: work.desk,
+            source_knows: state.head().epoch,
             recovered_to: state.head().epoch,
             state,
             phase,

@@ -30,9 +30,12 @@ pub(super) struct Noted {
 }
 
 /// Where a split stood when its turn began.
+#[derive(Debug)]
 pub(super) struct Start {
     pub(super) position: Position,
     pub(super) record: u64,
+    /// Numbers right before `record` that belong to no record.
+    pub(super) skipped: u64,
 }
 
 /// A slice that grows.
@@ -54,7 +57,7 @@ pub(super) struct Reading<'a> {
     /// Their bytes, as they are handed over.
     pub(super) bytes: &'a [u8],
     /// Where the split stood when its turn began.
-    pub(super) from: &'a Position,
+    pub(super) from: &'a Start,
 }
 
 /// A part of what was read, to be read again: the records of a slice have numbers from `start` on among all that was read.
@@ -68,9 +71,10 @@ impl Piece {
     fn new(reading: &Reading<'_>) -> Self {
         let slice = Slice {
             split: reading.split.clone(),
-            from: Some(reading.from.clone()),
-            to: reading.from.clone(),
+            from: Some(reading.from.position.clone()),
+            to: reading.from.position.clone(),
             first: reading.first,
+            skipped: reading.from.skipped,
             records: 0,
             bytes: 0,
             tail: Hash::of(&[]),
@@ -246,7 +250,7 @@ mod tests {
 
     /// A turn with one read for each record. A record is its number as text, with a line feed.
     fn add(noted: &mut Noted, name: &str, range: Range<u64>) -> bool {
-        let (split, from) = (&split(name), &position(range.start));
+        let (split, from) = (&split(name), &Start { position: position(range.start), record: range.start, skipped: 0 });
         let mut begins = false;
         for first in range.clone() {
             begins |= noted.add(Reading { split, first, records: 1, bytes: format!("{first}\n").as_bytes(), from });
@@ -263,6 +267,7 @@ mod tests {
             from: Some(position(range.start)),
             to: position(range.end),
             first: range.start,
+            skipped: 0,
             records: range.end - range.start,
             bytes: bytes.len() as u64,
             tail: Hash::of(&bytes[bytes.len().saturating_sub(TAIL_BYTES)..]),

@@ -50,7 +50,7 @@ impl Part {
         }
         setup.counts.touch(self.epoch);
         let reason = format!("{} [{}]", error.message, error.code);
-        self.note(setup, Reading { split: &split, first: record, records: 1, bytes: &bytes, from: &start.position });
+        self.note(setup, Reading { split: &split, first: record, records: 1, bytes: &bytes, from: start });
         self.letters.refuse(None, &split, record, Value { bytes: Some(bytes), is_cut }, &reason)?;
         self.count_letters(setup)
     }

@@ -60,7 +60,7 @@ impl Contents {
             let next_record = self.next_record.entry(slice.split.clone()).or_default();
             if sinks.is_empty() {
                 // Where nobody can decode anything no sink shows, and each that has come as far is due to go on after it.
-                next_record.values_mut().filter(|due| **due == slice.first).for_each(|due| *due = next);
+                next_record.values_mut().filter(|due| **due == slice.follows()).for_each(|due| *due = next);
             } else {
                 // A sink that was taken out of the pipeline is due nothing, should it come back.
                 *next_record = sinks.iter().map(|sink| ((*sink).clone(), next)).collect();
@@ -118,13 +118,13 @@ fn check_positions(decision: &Decision, lanes: &BTreeMap<Lane, Holdings<'_>>) ->
     Ok(())
 }
 
-/// The records of each split, each once and without a gap (EO-6).
+/// The records of each split, each once and without a gap that the source has not declared (EO-6).
 fn ranges<'a>(lanes: &BTreeMap<Lane, Holdings<'a>>) -> Result<BTreeMap<&'a SplitId, Range>, Violation> {
     let mut ranges: BTreeMap<_, Range> = BTreeMap::new();
     for slice in lanes.values().flat_map(|holdings| holdings.read) {
         let Slice { split, first, records, .. } = slice;
-        let range = ranges.entry(split).or_insert((*first, *first));
-        if *first != range.1 {
+        let range = ranges.entry(split).or_insert((slice.follows(), slice.follows()));
+        if slice.follows() != range.1 {
             broken("EO-6", format!("records of split {split} are skipped or repeated at {}", range.1))?;
         }
         range.1 = first.saturating_add(*records);

@@ -264,6 +264,9 @@ fn eo_6_records_skipped_repeated_or_not_given_to_every_sink() {
         ("a record is repeated between epochs", |decision| {
             decision.handles.iter_mut().for_each(|handle| handle.slices = vec![slice(9, 20)]);
         }),
+        ("a gap is wider than the source says", |decision| {
+            decision.handles.iter_mut().for_each(|handle| (handle.slices[0].first, handle.slices[0].skipped) = (13, 2));
+        }),
         ("one sink gets more", |decision| {
             decision.positions = [(split("s"), position(21))].into();
             decision.handles[0].slices = vec![slice(10, 21)];

@@ -74,6 +74,9 @@ pub struct Profile {
     /// Whether a record that is longer than that comes all the same, in a batch of its own.
     #[serde(skip)]
     pub long_records: bool,
+    /// Whether it takes null keys, unknown timestamps and no headers from a source that has none of these.
+    #[serde(skip)]
+    pub null_columns: bool,
     /// The most records it wishes for in a batch; absent: no wish.
     pub max_batch_records: Option<u32>,
     /// How long the target keeps a prepared transaction; absent: for ever.

@@ -68,6 +68,15 @@ fn gauges(registry: &mut Registry, progress: &Progress) {
         u64::from(pipeline.unconfirmed)
     });
     add("owed_sweeps", "Generations that ended and whose leftovers are not swept yet", |pipeline| u64::from(pipeline.sweeps));
+    let lags: Family<Labels, Gauge> = Family::default();
+    for (labels, lag) in labels(progress).filter_map(|(labels, pipeline)| Some((labels, pipeline.lag?))) {
+        lags.get_or_create(&labels).set(i64::try_from(lag).unwrap_or(i64::MAX));
+    }
+    registry.register(
+        "source_lag_records",
+        "About how many records the source holds behind the decided positions; absent: it does not know",
+        lags,
+    );
     let states: Family<Labels, Gauge> = Family::default();
     for (labels, pipeline) in labels(progress) {
         for state in PipelineState::ALL {
@@ -80,14 +89,20 @@ fn gauges(registry: &mut Registry, progress: &Progress) {
 }
 
 fn ages(registry: &mut Registry, progress: &Progress, now: Instant) {
-    let (oldest, left): (Family<Labels, Seconds>, Family<Labels, Seconds>) = Default::default();
+    let [open, oldest, left]: [Family<Labels, Seconds>; 3] = Default::default();
     for (labels, pipeline) in labels(progress) {
+        open.get_or_create(&labels).set(pipeline.oldest_open(now).unwrap_or_default().as_secs_f64());
         let prepared = pipeline.prepared;
         oldest.get_or_create(&labels).set(prepared.map_or(Duration::ZERO, |prepared| prepared.age(now)).as_secs_f64());
         if let Some(time) = prepared.and_then(|prepared| prepared.left(now)) {
             left.get_or_create(&labels).set(time.as_secs_f64());
         }
     }
+    registry.register(
+        "oldest_open_age_seconds",
+        "Age of the oldest transaction that is open at a target, decided or not; 0: there is none",
+        open,
+    );
     registry.register(
         "oldest_prepared_age_seconds",
         "Age of the oldest decided transaction that is not known to be visible; 0: there is none",

@@ -117,6 +117,11 @@ impl Pipeline {
                 self.owed.transactions.len()
             ));
         }
+        if let Some(told) = &self.told {
+            remarks.extend(told.lag.map(|lag| format!("{id}: lag: about {lag} records")));
+            let age = told.oldest_open_s.filter(|age| *age > 0).map(|age| time(Duration::from_secs(age)));
+            remarks.extend(age.map(|age| format!("{id}: the oldest open transaction is {age} old")));
+        }
         let joined = self.facts.manifest.past.joined.iter();
         remarks.extend(joined.map(|(sink, since)| format!("{id}: sink {sink} has every record from epoch {since} on, and not all before")));
         remarks
@@ -140,6 +145,7 @@ impl Pipeline {
             "unconfirmed": self.owed.transactions.len(), "sweeps": self.owed.sweeps.iter().map(|sweep| sweep.generation).collect::<Vec<_>>(),
             "undecided_may_exist": self.facts.undecided_may_exist,
             "oldest_ms": self.owed.oldest_ms(), "left_ms": self.owed.left_ms(),
+            "lag": self.told.as_ref().map(|told| told.lag), "oldest_open_s": self.told.as_ref().map(|told| told.oldest_open_s),
         })
     }
 }

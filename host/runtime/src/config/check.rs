@@ -19,7 +19,7 @@ use super::raw;
 use super::report::{ConfigError, Report};
 use super::schema::{Owner, Schema, file_schema};
 use super::variables::{Variables, resolve};
-use super::{Config, LeaseConfig, LedgerConfig, MAX_FILE_BYTES, PipelineConfig, SourceConfig, planned, sinks, yaml};
+use super::{Config, LeaseConfig, LedgerConfig, MAX_FILE_BYTES, PipelineConfig, SourceConfig, sinks, yaml};
 use crate::error::code;
 
 /// A file that was read and taken apart, with what is wrong with it so far.
@@ -41,9 +41,7 @@ impl Draft {
 
     /// Takes the text of a file apart; relative paths in it count from `folder`.
     pub fn from_text(file: &Path, folder: PathBuf, text: String, variables: &dyn Variables) -> Result<Self, Report> {
-        let mut draft = Self::by_schema(file, folder, text, variables, &file_schema())?;
-        planned::amend(&mut draft.errors);
-        Ok(draft)
+        Self::by_schema(file, folder, text, variables, &file_schema())
     }
 
     /// The same for a file with a schema of its own.

@@ -271,6 +271,10 @@ pub(crate) struct Grant {
     /// Servers that it may send HTTP requests to, each `host:port`. The name is compared as it is written in the request.
     #[schemars(extend("examples" = [["127.0.0.1:8030", "doris.example:443"]]))]
     pub(crate) http: Vec<String>,
+    /// Servers that it may connect to over TCP, each `host:port`. The host is a name, `*.` and a domain, an address or a range of addresses; the port may be a range, too.
+    /// The plugin can look up only the names that are covered here.
+    #[schemars(extend("examples" = [["kafka1:9092", "*.kafka.example:9092", "10.0.3.0/24:9092-9094"]]))]
+    pub(crate) tcp: Vec<String>,
     /// Folders that it may use: the path that it sees, and the folder of this machine behind it. A relative path counts from the folder of this file. A plugin that you do
     /// not trust could put a link into a folder that it may write: grant no other one a folder inside that.
     #[schemars(extend("examples" = [{ "/out": "./out", "/in": { "path": "./in", "write": false } }]))]
@@ -278,10 +282,18 @@ pub(crate) struct Grant {
     /// Environment variables that it sees. Nothing of this process's environment reaches it otherwise.
     #[schemars(extend("examples" = [{ "TZ": "UTC", "TOKEN": "${TOKEN}" }]))]
     pub(crate) env: BTreeMap<String, String>,
-    /// A file of certificates (PEM) that its HTTPS requests trust beside the public ones. A relative path counts from the folder of this file.
+    /// A file of certificates (PEM) that its HTTPS requests and TLS connections trust beside the public ones. A relative path counts from the folder of this file.
     #[serde(skip_serializing)]
     #[schemars(with = "String", extend("examples" = ["./ca.pem"]))]
     pub(crate) ca_file: Option<String>,
+    /// A client certificate (PEM) for servers that ask for one.
+    #[serde(skip_serializing)]
+    #[schemars(with = "String", extend("examples" = ["./client.pem"]))]
+    pub(crate) cert_file: Option<String>,
+    /// That certificate's key (PEM, without a passphrase). The plugin never sees it.
+    #[serde(skip_serializing)]
+    #[schemars(with = "String", extend("examples" = ["./client.key"]))]
+    pub(crate) key_file: Option<String>,
 }
 
 /// A folder of this machine.

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::str::FromStr;
 
-use weir_engine::{Folder, Grants, HostPort, Limits, Remedy};
+use weir_engine::{Folder, Grants, Limits, Remedy};
 use weir_pipeline::dead_letters::limits as dead_letters;
 use weir_protocol::Delivery;
 use weir_records::Guarantee;
@@ -154,15 +155,18 @@ fn read_limits(draft: &mut Draft, at: &[Step]) -> Option<Limits> {
 
 fn read_grants(draft: &mut Draft, at: &[Step]) -> Option<Grants> {
     let grants = Grants {
-        http: read_hosts(draft, &under(at, "http")),
+        http: read_hosts(draft, &under(at, "http"), "`127.0.0.1:8030`"),
+        tcp: read_hosts(draft, &under(at, "tcp"), "`kafka1:9092`, `*.kafka.example:9092` or `10.0.3.0/24:9092`"),
         folders: read_folders(draft, &under(at, "folders")),
         env: read_env(draft, &under(at, "env")),
-        ca_file: read_ca_file(draft, at),
+        ca_file: read_pem_file(draft, at, "ca_file", "certificates"),
+        cert_file: read_pem_file(draft, at, "cert_file", "certificates"),
+        key_file: read_pem_file(draft, at, "key_file", "a key"),
     };
     draft.clean(at).then_some(grants)
 }
 
-fn read_hosts(draft: &mut Draft, at: &[Step]) -> Vec<HostPort> {
+fn read_hosts<T: FromStr>(draft: &mut Draft, at: &[Step], examples: &str) -> Vec<T> {
     let mut hosts = Vec::new();
     for index in 0..draft.node(at).map_or(0, Node::items) {
         let mut at = at.to_vec();
@@ -173,12 +177,8 @@ fn read_hosts(draft: &mut Draft, at: &[Step]) -> Vec<HostPort> {
             Err(_) => {
                 let shown = draft.node(&at).map(|node| node.shown(&draft.text)).unwrap_or_default();
                 let message = format!("{shown} is not a host and a port");
-                draft.refuse::<()>(
-                    &at,
-                    code::CONFIG_BAD_GRANT,
-                    message,
-                    "write `host:port` without scheme and path, such as `127.0.0.1:8030`",
-                );
+                let help = format!("write `host:port` without scheme and path, such as {examples}");
+                draft.refuse::<()>(&at, code::CONFIG_BAD_GRANT, message, &help);
             }
         }
     }
@@ -209,13 +209,13 @@ fn read_env(draft: &mut Draft, at: &[Step]) -> BTreeMap<String, String> {
     env
 }
 
-fn read_ca_file(draft: &mut Draft, at: &[Step]) -> Option<PathBuf> {
-    let path = draft.field::<Option<String>>(at, "ca_file", None)??;
+fn read_pem_file(draft: &mut Draft, at: &[Step], key: &str, holds: &str) -> Option<PathBuf> {
+    let path = draft.field::<Option<String>>(at, key, None)??;
     let path = draft.absolute(&path);
     if !path.is_file() {
-        let at = under(at, "ca_file");
+        let at = under(at, key);
         let message = format!("the file {} does not exist", draft.shown_path(&at, &path));
-        return draft.refuse(&at, code::CONFIG_PATH_MISSING, message, "name a file of certificates in PEM form");
+        return draft.refuse(&at, code::CONFIG_PATH_MISSING, message, &format!("name a file of {holds} in PEM form"));
     }
     Some(path)
 }

@@ -124,6 +124,7 @@ fn a_profiles_wishes_make_a_batch_smaller_and_never_larger() {
             settle_ms: 0,
             also_known_as: vec![],
             long_records: true,
+            null_columns: true,
             labels_kept: None,
         })
     };

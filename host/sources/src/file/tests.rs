@@ -154,6 +154,7 @@ impl Run {
             self.positions.insert(split.clone(), reader.position());
             match read {
                 Read::Batch(batch) => collect(&batch, records),
+                Read::Skipped => panic!("a file has no gaps"),
                 Read::Undecodable(bad) => return Err(bad.error),
                 Read::Idle => {
                     self.readers.insert(split.clone(), reader);

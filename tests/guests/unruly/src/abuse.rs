@@ -57,6 +57,12 @@ pub(crate) fn act(abuse: Abuse, config: &Config) -> Result<(), Error> {
             Ok(_) => Err(errors::broken("the connection was made")),
             Err(found) => Err(errors::refused(format!("the connection failed: {found}"))),
         },
+        Abuse::Listen => Err(errors::refused(format!("{:?}", std::net::TcpListener::bind("0.0.0.0:0").map_err(|error| error.kind())))),
+        Abuse::HoardSockets => Err(errors::refused(format!("{} sockets", crate::tcp::hoard()))),
+        Abuse::StartTls | Abuse::CrossTls => {
+            let answer = crate::tcp::start_tls(config.address.as_deref().unwrap_or_default(), matches!(abuse, Abuse::CrossTls));
+            Err(errors::refused(answer.unwrap_or_else(|error| error.to_string())))
+        }
         Abuse::Grow => grow(),
         Abuse::Hoard => hoard(),
         Abuse::HoardRequests => Err(errors::broken(http::hoard())),

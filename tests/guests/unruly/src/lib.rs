@@ -10,6 +10,7 @@ mod errors;
 mod events;
 mod http;
 mod mirror;
+mod tcp;
 
 use std::cell::RefCell;
 use std::path::Path;

@@ -2,14 +2,10 @@
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::path::Path;
-use std::sync::Arc;
 
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{ClientConfig, RootCertStore};
+use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use wasmtime_wasi_http::Error;
@@ -20,44 +16,12 @@ use super::pool::Endpoint;
 use super::race;
 use crate::capabilities::HostPort;
 
-/// Which certificate authorities are trusted.
-#[derive(Clone)]
-pub(crate) struct Tls(TlsConnector);
-
-/// Why a file of certificate authorities cannot be used.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum TlsError {
-    #[error("cannot be read as PEM: {0}")]
-    Pem(rustls::pki_types::pem::Error),
-    #[error("holds no certificate")]
-    Empty,
-    #[error("{0}")]
-    Rustls(#[from] rustls::Error),
-}
-
-impl Tls {
-    /// The public authorities, and those of a PEM file.
-    pub(crate) fn new(ca_file: Option<&Path>) -> Result<Self, TlsError> {
-        let mut roots = RootCertStore { roots: webpki_roots::TLS_SERVER_ROOTS.to_vec() };
-        if let Some(path) = ca_file {
-            let mut added = 0;
-            for certificate in CertificateDer::pem_file_iter(path).map_err(TlsError::Pem)? {
-                roots.add(certificate.map_err(TlsError::Pem)?)?;
-                added += 1;
-            }
-            if added == 0 {
-                return Err(TlsError::Empty);
-            }
-        }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
-        let config = config.with_root_certificates(roots).with_no_client_auth();
-        Ok(Self(TlsConnector::from(Arc::new(config))))
-    }
-}
-
 /// Connects, and says to which of the name's addresses; `before` is the one of the last time. The connection is driven by a task of its own, which ends when the sender and the response are dropped, or with its runtime.
-pub(super) async fn connect(endpoint: &Endpoint, tls: &Tls, before: Option<IpAddr>) -> Result<(SendRequest<SentBody>, IpAddr), Failure> {
+pub(super) async fn connect(
+    endpoint: &Endpoint,
+    tls: &TlsConnector,
+    before: Option<IpAddr>,
+) -> Result<(SendRequest<SentBody>, IpAddr), Failure> {
     let address = &endpoint.address;
     let addresses: Vec<_> = tokio::net::lookup_host((address.host.as_str(), address.port))
         .await
@@ -79,7 +43,7 @@ pub(super) async fn connect(endpoint: &Endpoint, tls: &Tls, before: Option<IpAdd
         let words = format!("{} is no name that a certificate can have: {error}", address.host);
         Failure::new(Error::TlsProtocolError, words)
     })?;
-    let stream = tls.0.connect(name, stream).await.map_err(|error| {
+    let stream = tls.connect(name, stream).await.map_err(|error| {
         let words = format!("no TLS with {address}: {error}");
         Failure::new(tls_error(&error), words)
     })?;

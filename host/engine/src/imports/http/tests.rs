@@ -13,7 +13,7 @@ use wasmtime_wasi::p2::OutputStream;
 use wasmtime_wasi_http::p2::body::{HostOutgoingBody, StreamContext};
 use wasmtime_wasi_http::{Error, RequestOptions, WasiBody};
 
-use super::{Client, Gate, Tls};
+use super::{Client, Gate};
 use crate::capabilities::Grants;
 use crate::imports::log::{Log, Origin};
 
@@ -35,7 +35,7 @@ impl Fixture {
         let grants = Grants { http: vec![address.parse().unwrap()], ..Grants::default() };
         let log = Log::new(Origin { plugin: "p".into(), pipeline: "p".into(), sink: "s".into(), lane: 0, role: "writer" });
         let gate = Gate::default();
-        let client = Client::new(Arc::new(grants), Tls::new(None).unwrap(), gate.clone(), log.clone());
+        let client = Client::new(Arc::new(grants), weir_tls::client(None, None, None).unwrap().into(), gate.clone(), log.clone());
         Self { client, gate, log, listener, address }
     }
 
@@ -288,7 +288,7 @@ async fn a_private_authority_is_trusted_where_its_file_is_named() {
 
     for trusted in [false, true] {
         let mut fixture = Fixture::new().await;
-        let tls = Tls::new(trusted.then_some(ca_file.as_path())).unwrap();
+        let tls = weir_tls::client(trusted.then_some(ca_file.as_path()), None, None).unwrap().into();
         fixture.client = Client::new(fixture.client.grants.clone(), tls, Gate::default(), fixture.log.clone());
         let mut request = fixture.request(Method::GET, empty());
         *request.uri_mut() = format!("https://{}/", fixture.address).parse().unwrap();
@@ -308,7 +308,7 @@ async fn a_private_authority_is_trusted_where_its_file_is_named() {
         }
     }
     std::fs::write(&ca_file, "no certificate\n").unwrap();
-    assert!(Tls::new(Some(&ca_file)).is_err());
+    assert!(weir_tls::client(Some(&ca_file), None, None).is_err());
 }
 
 #[tokio::test]

@@ -87,6 +87,7 @@ impl History {
                 self.run.positions.insert(split.clone(), reader.position());
                 match read {
                     Read::Batch(batch) => collect(&batch, &mut self.undecided),
+                    Read::Skipped => panic!("a file has no gaps"),
                     Read::Undecodable(bad) => panic!("{}", bad.error),
                     Read::Idle | Read::End => break,
                 }

@@ -155,6 +155,7 @@ async fn a_read_that_was_dropped_loses_nothing() {
         match read.unwrap() {
             Read::Batch(batch) => collect(&batch, &mut records),
             Read::End => break,
+            Read::Skipped => panic!("a file has no gaps"),
             Read::Idle => panic!("a bounded file is never idle"),
             Read::Undecodable(bad) => panic!("{}", bad.error),
         }

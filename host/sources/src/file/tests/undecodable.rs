@@ -23,6 +23,7 @@ async fn read_on(run: &Run, split: &SplitId, from: Option<&Position>, found: &mu
                 assert_eq!(record, first);
                 assert!(found.insert(record, Err((bytes.to_vec(), is_cut, error.code))).is_none(), "one number twice");
             }
+            Read::Skipped => panic!("a file has no gaps"),
             Read::Idle | Read::End => return positions,
         }
         for ((_, record), bytes) in records {

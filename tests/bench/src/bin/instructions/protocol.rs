@@ -93,6 +93,7 @@ impl World {
                 from: epoch.0.checked_sub(1).filter(|before| *before > 0).map(position),
                 to,
                 first: (epoch.0 - 1) * 1000,
+                skipped: 0,
                 records: 1000,
                 bytes: 100_000,
                 tail: Hash::of(b"the last bytes"),

@@ -42,6 +42,7 @@ impl NativeSink for Null {
             settle_ms: 0,
             also_known_as: vec![],
             long_records: true,
+            null_columns: true,
             labels_kept: None,
         })
     }

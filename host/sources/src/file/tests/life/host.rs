@@ -194,6 +194,7 @@ impl Running {
                     let lines = batch.bytes.strip_suffix(b"\n").unwrap().split(|byte| *byte == b'\n');
                     self.pending.extend(lines.map(|line| String::from_utf8_lossy(line).into_owned()));
                 }
+                Read::Skipped => panic!("a file has no gaps"),
                 Read::Undecodable(bad) => return Err(bad.error),
                 Read::Idle => {
                     self.readers.insert(split.clone(), reader);

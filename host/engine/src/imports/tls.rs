@@ -1,0 +1,104 @@
+//! `weir:net/tls`: the host encrypts a plugin's connection. TLS in WebAssembly would take seven times the CPU time, and show the plugin the client's key.
+
+use std::any::Any;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use bytes::BytesMut;
+use rustls::pki_types::ServerName;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
+use wasmtime::component::{ComponentType, Linker, Lower, Resource, ResourceTable};
+use wasmtime_wasi::WasiView as _;
+use wasmtime_wasi::p2::bindings::sockets::tcp::HostTcpSocket as _;
+use wasmtime_wasi::p2::pipe::{AsyncReadStream, AsyncWriteStream};
+use wasmtime_wasi::p2::{DynInputStream, DynOutputStream, TcpSocket};
+use wasmtime_wasi::sockets::WasiSocketsView as _;
+
+use crate::limits::TLS_WRITE_LIMIT;
+use crate::store::State;
+
+/// Its name in a component's imports.
+pub(crate) const INTERFACE: &str = "weir:net/tls@0.1.0";
+/// Bytes that wait at each stage between the plugin and the socket.
+const BUFFER_BYTES: usize = 64 * 1024;
+/// How long the relay reads on after a failed write. The server's alert says why it hung up.
+const ALERT_WAIT: Duration = Duration::from_millis(200);
+
+type Streams = (Resource<DynInputStream>, Resource<DynOutputStream>);
+type Arguments = (Resource<TcpSocket>, Resource<DynInputStream>, Resource<DynOutputStream>, String, u32);
+
+/// The interface's `failure`.
+#[derive(ComponentType, Lower)]
+#[component(variant)]
+enum Failure {
+    #[component(name = "refused")]
+    Refused(String),
+    #[component(name = "unavailable")]
+    Unavailable(String),
+}
+
+pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
+    linker.instance(INTERFACE)?.func_wrap_async("handshake", |mut store, arguments: Arguments| {
+        Box::new(async move { Ok((handshake(store.data_mut(), arguments).await?,)) })
+    })
+}
+
+async fn handshake(state: &mut State, (socket, input, output, name, timeout_ms): Arguments) -> wasmtime::Result<Result<Streams, Failure>> {
+    let table = state.ctx().table;
+    let (input, output) = (take_child(table, input, &socket)?, take_child(table, output, &socket)?);
+    let Ok(peer) = state.sockets().remote_address(Resource::new_borrow(socket.rep())).map(SocketAddr::from) else {
+        return Ok(Err(Failure::Unavailable("the connection has ended".to_owned())));
+    };
+    let (sockets, connector) = (state.sockets.clone(), state.tls.clone());
+    let (true, Ok(server)) = (sockets.is_server(&name, peer).await, ServerName::try_from(name)) else {
+        return Ok(Err(Failure::Refused(format!("the server name is not a granted name of {peer}"))));
+    };
+    let (near, far) = tokio::io::duplex(BUFFER_BYTES);
+    tokio::spawn(relay(input, output, far));
+    let connected = tokio::time::timeout(Duration::from_millis(timeout_ms.into()), connector.connect(server, near)).await;
+    let (reader, writer) = match connected.unwrap_or_else(|late| Err(late.into())) {
+        Ok(stream) => tokio::io::split(stream),
+        // rustls's own errors have this kind.
+        Err(error) if error.kind() == std::io::ErrorKind::InvalidData => return Ok(Err(Failure::Refused(error.to_string()))),
+        Err(error) => return Ok(Err(Failure::Unavailable(error.to_string()))),
+    };
+    let input: DynInputStream = Box::new(AsyncReadStream::new(reader));
+    let output: DynOutputStream = Box::new(AsyncWriteStream::new(BUFFER_BYTES, writer));
+    let table = state.ctx().table;
+    Ok(Ok((table.push_child(input, &socket)?, table.push_child(output, &socket)?)))
+}
+
+/// Takes a stream out of the table. With the stream of another socket, the check of the server's name would prove nothing.
+fn take_child<T: Any>(table: &mut ResourceTable, stream: Resource<T>, socket: &Resource<TcpSocket>) -> wasmtime::Result<T> {
+    let wanted = table.get(&stream)?;
+    if !table.iter_children(socket)?.any(|child| child.downcast_ref::<T>().is_some_and(|child| std::ptr::eq(child, wanted))) {
+        wasmtime::bail!("the streams of a TLS handshake must be those of its socket");
+    }
+    Ok(table.delete(stream)?)
+}
+
+/// Moves encrypted bytes between the socket and rustls, until the plugin has dropped both streams or the server stops reading.
+async fn relay(mut input: DynInputStream, mut output: DynOutputStream, pipe: DuplexStream) {
+    let (mut from_tls, mut to_tls) = tokio::io::split(pipe);
+    let inward = async {
+        while let Ok(bytes) = input.blocking_read(BUFFER_BYTES).await
+            && to_tls.write_all(&bytes).await.is_ok()
+        {}
+        drop(to_tls.shutdown().await);
+        std::future::pending().await
+    };
+    let outward = async {
+        let mut buffer = BytesMut::with_capacity(BUFFER_BYTES);
+        while let Ok(1..) = from_tls.read_buf(&mut buffer).await {
+            let written = tokio::time::timeout(TLS_WRITE_LIMIT, output.blocking_write_and_flush(buffer.split().freeze())).await;
+            if !matches!(written, Ok(Ok(()))) {
+                return tokio::time::sleep(ALERT_WAIT).await;
+            }
+            buffer.reserve(BUFFER_BYTES);
+        }
+    };
+    tokio::select! {
+        () = inward => {}
+        () = outward => {}
+    }
+}

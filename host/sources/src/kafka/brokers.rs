@@ -1,0 +1,69 @@
+//! A pool of blocking Kafka clients, for async callers.
+
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use weir_kafka::{Address, Cluster, Error, ErrorKind, Login};
+use weir_records::source::SourceError;
+
+use super::config::{KafkaSourceConfig, unchecked};
+use super::{Sockets, codes};
+use crate::cut_off;
+
+pub(super) type Client = Cluster<Sockets>;
+
+pub(super) struct Brokers {
+    sockets: Sockets,
+    bootstrap: Vec<Address>,
+    login: Option<Login>,
+    timeout: Duration,
+    idle: Mutex<Vec<Client>>,
+}
+
+impl Brokers {
+    pub(super) fn new(config: &KafkaSourceConfig, folder: &Path) -> Result<Arc<Self>, SourceError> {
+        let [ca, cert, key] =
+            [&config.ca_file, &config.cert_file, &config.key_file].map(|file| file.as_ref().map(|file| folder.join(file)));
+        let tls = config.tls.then(|| weir_tls::client(ca.as_deref(), cert.as_deref(), key.as_deref())).transpose();
+        let sockets = Sockets { tls: tls.map_err(|error| SourceError::stop(codes::REFUSED, error.to_string()))? };
+        let bootstrap = config.brokers().map_err(unchecked)?;
+        Ok(Arc::new(Self { sockets, bootstrap, login: config.sasl.clone(), timeout: config.timeout.0, idle: Mutex::default() }))
+    }
+
+    /// Starts the work at once on a thread that may block, and retries it for the configured time.
+    pub(super) fn ask<T, W>(self: &Arc<Self>, work: W) -> impl Future<Output = Result<T, SourceError>> + use<T, W>
+    where
+        T: Send + 'static,
+        W: FnMut(&mut Client) -> Result<T, Error> + Send + 'static,
+    {
+        self.ask_within(self.timeout, work)
+    }
+
+    /// The same for a shorter time.
+    pub(super) fn ask_within<T, W>(self: &Arc<Self>, limit: Duration, work: W) -> impl Future<Output = Result<T, SourceError>> + use<T, W>
+    where
+        T: Send + 'static,
+        W: FnMut(&mut Client) -> Result<T, Error> + Send + 'static,
+    {
+        let pool = self.clone();
+        let job = tokio::task::spawn_blocking(move || {
+            let idle = || pool.idle.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut client = idle().pop().unwrap_or_else(|| Cluster::new(pool.sockets.clone(), pool.bootstrap.clone(), pool.login.clone()));
+            client.allow(limit.min(pool.timeout));
+            let answer = client.retry(work);
+            idle().push(client);
+            answer
+        });
+        async { job.await.map_err(|error| cut_off(&error))?.map_err(coded) }
+    }
+}
+
+pub(super) fn coded(error: Error) -> SourceError {
+    match error.kind {
+        _ if error.is_denial() => SourceError::stop(codes::NOT_AUTHORIZED, format!("{error}. {}", codes::NOT_AUTHORIZED.remedy)),
+        ErrorKind::Refused => SourceError::stop(codes::REFUSED, error.message),
+        ErrorKind::Malformed => SourceError { code: codes::MALFORMED, message: error.message, retry: true },
+        ErrorKind::Unavailable | ErrorKind::Broker(_) => SourceError { code: codes::UNAVAILABLE, message: error.message, retry: true },
+    }
+}

@@ -1,0 +1,87 @@
+//! The host's own sockets to brokers, with or without TLS.
+
+use std::io::{self, Read, Write};
+use std::net::{TcpStream, ToSocketAddrs as _};
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustls::pki_types::ServerName;
+use rustls::{ClientConfig, ClientConnection};
+use weir_kafka::{Address, Error, Network, Stream};
+
+/// Blocking sockets of this machine.
+#[derive(Clone, Debug, Default)]
+pub struct Sockets {
+    pub(super) tls: Option<Arc<ClientConfig>>,
+}
+
+/// One of them.
+#[derive(Debug)]
+pub struct Socket {
+    tcp: TcpStream,
+    tls: Option<ClientConnection>,
+}
+
+impl Network for Sockets {
+    type Stream = Socket;
+
+    fn connect(&self, address: &Address, limit: Duration) -> Result<Socket, Error> {
+        let mut socket = connect(address, limit).map_err(|error| Error::unavailable(format!("cannot connect to {address}: {error}")))?;
+        if let Some(config) = &self.tls {
+            let name = ServerName::try_from(address.host.clone()).map_err(|error| Error::tls_refused(address, error))?;
+            let mut tls = ClientConnection::new(config.clone(), name).map_err(|error| Error::tls_refused(address, error))?;
+            tls.complete_io(&mut socket.tcp).map_err(|error| match error.kind() {
+                io::ErrorKind::InvalidData => Error::tls_refused(address, error),
+                _ => Error::tls_cut_off(address, error),
+            })?;
+            socket.tls = Some(tls);
+        }
+        Ok(socket)
+    }
+
+    fn nonce(&self) -> Result<[u8; 24], Error> {
+        let mut nonce = [0; 24];
+        getrandom::fill(&mut nonce).map(|()| nonce).map_err(Error::unavailable)
+    }
+}
+
+/// Each of the name's addresses gets a share of the time.
+fn connect(address: &Address, limit: Duration) -> io::Result<Socket> {
+    let all: Vec<_> = (address.host.as_str(), address.port).to_socket_addrs()?.collect();
+    let mut tcp = Err(io::ErrorKind::AddrNotAvailable.into());
+    for one in &all {
+        tcp = tcp.or_else(|_| TcpStream::connect_timeout(one, limit / all.len() as u32));
+    }
+    let mut socket = Socket { tcp: tcp?, tls: None };
+    socket.tcp.set_nodelay(true)?;
+    socket.set_timeout(limit)?;
+    Ok(socket)
+}
+
+impl Stream for Socket {
+    fn set_timeout(&mut self, limit: Duration) -> io::Result<()> {
+        self.tcp.set_read_timeout(Some(limit)).and_then(|()| self.tcp.set_write_timeout(Some(limit)))
+    }
+}
+
+impl Read for Socket {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        match &mut self.tls {
+            Some(tls) => rustls::Stream::new(tls, &mut self.tcp).read(into),
+            None => self.tcp.read(into),
+        }
+    }
+}
+
+impl Write for Socket {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        match &mut self.tls {
+            Some(tls) => rustls::Stream::new(tls, &mut self.tcp).write(bytes),
+            None => self.tcp.write(bytes),
+        }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.tls.as_mut().map_or(Ok(()), |tls| rustls::Stream::new(tls, &mut self.tcp).flush())
+    }
+}

@@ -1,0 +1,31 @@
+//! Record batches in message format 2, as "Messages" in Kafka's documentation describes them. Records are read and written in place, without an
+//! allocation for each.
+
+mod aborted;
+mod codec;
+mod read;
+#[cfg(test)]
+mod tests;
+mod write;
+
+pub use aborted::Aborted;
+pub use codec::Codec;
+pub use read::{Batch, Marker, Record};
+pub use write::{Builder, Producer};
+
+/// A header's name and value.
+pub type Header<'a> = (&'a [u8], Option<&'a [u8]>);
+
+/// Bytes of a batch before its records.
+const HEADER_BYTES: usize = 61;
+/// Bytes up to and with the field that holds the length of the rest.
+const LENGTH_END: usize = 12;
+/// Bytes up to and with the checksum of the rest.
+const CHECKSUM_END: usize = 21;
+const MAGIC: u8 = 2;
+
+// Bits of the attributes.
+const CODEC: u16 = 0x07;
+const LOG_APPEND_TIME: u16 = 0x08;
+const TRANSACTIONAL: u16 = 0x10;
+const CONTROL: u16 = 0x20;

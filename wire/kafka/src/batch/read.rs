@@ -1,0 +1,144 @@
+//! Reading batches and their records.
+
+use bytes::{Buf as _, Bytes};
+
+use super::{CHECKSUM_END, CODEC, CONTROL, Codec, HEADER_BYTES, Header, LENGTH_END, LOG_APPEND_TIME, MAGIC};
+use crate::Error;
+
+/// A batch whose checksum is right.
+#[derive(Debug)]
+pub struct Batch {
+    base_offset: i64,
+    /// The last offset that it took. Compaction may have removed that record.
+    pub last_offset: i64,
+    /// The epoch of the leader that appended it.
+    pub leader_epoch: i32,
+    /// -1 for a producer that is not idempotent.
+    pub producer_id: i64,
+    pub(super) attributes: u16,
+    base_timestamp: i64,
+    max_timestamp: i64,
+    body: Bytes,
+}
+
+/// How a transaction ended in one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Marker {
+    /// Its records stay hidden.
+    Abort,
+    /// Its records are visible.
+    Commit,
+}
+
+/// A view of one record.
+#[derive(Clone, Copy, Debug)]
+pub struct Record<'a> {
+    /// Its place in the partition.
+    pub offset: i64,
+    /// Milliseconds since 1970; -1 where unknown.
+    pub timestamp: i64,
+    /// `None` is null.
+    pub key: Option<&'a [u8]>,
+    /// `None` is a tombstone.
+    pub value: Option<&'a [u8]>,
+    headers: &'a [u8],
+}
+
+impl Batch {
+    /// Takes the next batch off the front. `None`: no whole one is left.
+    pub fn take(bytes: &mut Bytes) -> Result<Option<Self>, Error> {
+        let Some(mut front) = bytes.get(..LENGTH_END) else { return Ok(None) };
+        let (base_offset, length) = (front.get_i64(), front.get_u32() as usize);
+        if length > bytes.len() - LENGTH_END {
+            return Ok(None);
+        }
+        let mut body = bytes.split_to(LENGTH_END + length);
+        if body.len() < HEADER_BYTES || body.get(LENGTH_END + 4) != Some(&MAGIC) {
+            return Err(Error::malformed(format!("the batch at offset {base_offset} is damaged, or has a format from before Kafka 0.11")));
+        }
+        let mut unchecked = body.split_to(CHECKSUM_END).split_off(LENGTH_END);
+        let (leader_epoch, _magic, checksum) = (unchecked.get_i32(), unchecked.get_u8(), unchecked.get_u32());
+        if crc32c::crc32c(&body) != checksum {
+            return Err(Error::malformed(format!("the batch at offset {base_offset} has a wrong checksum")));
+        }
+        let (attributes, last_offset) = (body.get_u16(), base_offset.saturating_add(body.get_i32().into()));
+        let (base_timestamp, max_timestamp, producer_id) = (body.get_i64(), body.get_i64(), body.get_i64());
+        let (_producer_epoch, _sequence, _count) = (body.get_i16(), body.get_i32(), body.get_i32());
+        Ok(Some(Self { base_offset, last_offset, leader_epoch, producer_id, attributes, base_timestamp, max_timestamp, body }))
+    }
+
+    pub(super) fn is_control(&self) -> bool {
+        self.attributes & CONTROL != 0
+    }
+
+    /// What it says, if it ends a transaction.
+    pub fn marker(&self) -> Option<Marker> {
+        // The key is a version and a type, two bytes each.
+        match self.is_control().then(|| self.parse(&mut &*self.body))??.key? {
+            [_, _, 0, 0, ..] => Some(Marker::Abort),
+            [_, _, 0, 1, ..] => Some(Marker::Commit),
+            _ => None,
+        }
+    }
+
+    /// Its records back to back, decompressed, for [`Batch::record`].
+    pub fn records(&self) -> Result<Bytes, Error> {
+        Codec::decompress(self.attributes & CODEC, &self.body)
+            .map_err(|error| Error::malformed(format!("the batch at offset {} cannot be decompressed: {error}", self.base_offset)))
+    }
+
+    /// Takes the next record off the front of its records.
+    #[inline]
+    pub fn record<'a>(&self, records: &mut &'a [u8]) -> Result<Record<'a>, Error> {
+        self.parse(records).ok_or_else(|| Error::malformed(format!("the batch at offset {} has a damaged record", self.base_offset)))
+    }
+
+    #[inline]
+    fn parse<'a>(&self, records: &mut &'a [u8]) -> Option<Record<'a>> {
+        let (_attributes, mut rest) = field(records)??.split_first()?;
+        let created = self.base_timestamp.wrapping_add(varint(&mut rest)?);
+        let timestamp = if self.attributes & LOG_APPEND_TIME == 0 { created } else { self.max_timestamp };
+        let offset = self.base_offset.checked_add(varint(&mut rest)?).filter(|offset| *offset <= self.last_offset)?;
+        let (key, value, count) = (field(&mut rest)?, field(&mut rest)?, varint(&mut rest)?);
+        let record = Record { offset, timestamp, key, value, headers: rest };
+        (record.headers().count() as i64 == count).then_some(record)
+    }
+}
+
+impl<'a> Record<'a> {
+    /// Its headers in their order. A name may come more than once.
+    #[inline]
+    pub fn headers(&self) -> impl Iterator<Item = Header<'a>> + use<'a> {
+        let mut rest = self.headers;
+        std::iter::from_fn(move || Some((field(&mut rest)??, field(&mut rest)?)))
+    }
+
+    /// The bytes of its key, value and headers.
+    #[inline]
+    pub fn size(&self) -> usize {
+        self.key.map_or(0, <[u8]>::len) + self.value.map_or(0, <[u8]>::len) + self.headers.len()
+    }
+}
+
+/// Bytes behind their length. The inner `None` is null.
+#[inline]
+fn field<'a>(bytes: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
+    match varint(bytes)? {
+        -1 => Some(None),
+        length => bytes.split_off(..usize::try_from(length).ok()?).map(Some),
+    }
+}
+
+/// A zigzag number, seven bits in each byte.
+#[inline]
+fn varint(bytes: &mut &[u8]) -> Option<i64> {
+    let mut bits = 0_u64;
+    for group in 0..10 {
+        let byte = *bytes.split_off_first()?;
+        bits |= u64::from(byte & 0x7f) << (7 * group);
+        if byte < 0x80 {
+            return Some((bits >> 1).cast_signed() ^ -(bits & 1).cast_signed());
+        }
+    }
+    None
+}
