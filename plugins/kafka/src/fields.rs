@@ -1,0 +1,113 @@
+//! The fields of a record that name its topic, its key and its partition.
+
+use std::collections::BTreeMap;
+
+use csv_core::{ReadFieldResult, Reader, ReaderBuilder, Terminator};
+use serde_json::value::RawValue;
+
+use crate::config::Config;
+use crate::error::refused;
+use crate::types::{Error, Format, Input};
+
+/// One for the topic, one for the key, one for the partition.
+type Three<T> = [Option<T>; 3];
+
+/// Which fields are read.
+#[derive(Debug)]
+pub(crate) enum Fields {
+    None,
+    Json(Three<String>),
+    Csv(Three<usize>, Box<Reader>),
+}
+
+impl Fields {
+    pub(crate) fn new(config: &Config, input: &Input) -> Result<Self, Error> {
+        let names = [&config.topic_field, &config.key_field, &config.partition_field];
+        let column = |name: &String| input.columns.iter().position(|column| column.trim() == name);
+        match input.format {
+            _ if names.iter().all(|name| name.is_none()) => Ok(Self::None),
+            Format::Json => Ok(Self::Json(names.map(Clone::clone))),
+            Format::Csv => match names.into_iter().flatten().find(|name| column(name).is_none()) {
+                Some(missing) => Err(refused(format!("the source has no column {missing}; it has {}", input.columns.join(", ")))),
+                None => {
+                    let reader = ReaderBuilder::new().terminator(Terminator::Any(b'\n')).build();
+                    Ok(Self::Csv(names.map(|name| name.as_ref().and_then(column)), Box::new(reader)))
+                }
+            },
+            Format::Opaque | Format::Lines => {
+                Err(refused("these records have no fields; set `format: json` or `format: csv` at the source"))
+            }
+        }
+    }
+
+    /// Their values as text, `None` for null. The error says why the record is rejected.
+    pub(crate) fn read(&mut self, record: Option<&[u8]>) -> Result<Three<Vec<u8>>, String> {
+        match (self, record) {
+            (Self::None, _) => Ok(Three::default()),
+            (_, None) => Err("a tombstone has no fields".to_owned()),
+            (Self::Json(names), Some(record)) => of_json(names, record),
+            (Self::Csv(columns, reader), Some(record)) => of_csv(*columns, reader, record),
+        }
+    }
+}
+
+/// A string counts without its quotes, and any other value as it is written.
+fn of_json(names: &Three<String>, record: &[u8]) -> Result<Three<Vec<u8>>, String> {
+    let invalid = |error| format!("the record is no JSON object: {error}");
+    let object: BTreeMap<String, &RawValue> = serde_json::from_slice(record).map_err(invalid)?;
+    let mut values = Three::default();
+    for (value, name) in values.iter_mut().zip(names) {
+        let Some(name) = name else { continue };
+        *value = match object.get(name).ok_or_else(|| format!("the record has no field {name}"))?.get() {
+            "null" => None,
+            string if string.starts_with('"') => Some(serde_json::from_str::<String>(string).map_err(invalid)?.into_bytes()),
+            other => Some(other.into()),
+        };
+    }
+    Ok(values)
+}
+
+fn of_csv(columns: Three<usize>, reader: &mut Reader, record: &[u8]) -> Result<Three<Vec<u8>>, String> {
+    reader.reset();
+    let line = [record, b"\n"].concat();
+    let (mut rest, mut space, mut values) = (line.as_slice(), vec![0; line.len()], Three::default());
+    for index in 0..=columns.into_iter().flatten().max().unwrap_or(0) {
+        let is_quoted = rest.starts_with(b"\"");
+        let (ReadFieldResult::Field { .. }, read, written) = reader.read_field(rest, &mut space) else {
+            return Err(format!("the row has only {index} fields"));
+        };
+        rest = rest.get(read..).unwrap_or_default();
+        let text = space.get(..written).filter(|text| is_quoted || *text != b"\\N");
+        for (value, _) in values.iter_mut().zip(columns).filter(|(_, column)| *column == Some(index)) {
+            *value = text.map(<[u8]>::to_vec);
+        }
+    }
+    Ok(values)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_the_text_of_its_field() {
+        let config = Config::parse(r#"{"brokers":["b:1"],"topic":"t","key_field":"id"}"#).unwrap();
+        let fields = |format| Fields::new(&config, &Input { format, columns: vec!["name".into(), " id".into()] });
+        for (format, record, key) in [
+            (Format::Json, r#"{"id":"a\u00e4\""}"#, Ok(Some("aä\""))),
+            (Format::Json, r#"{"x":{"id":1},"id": 12345678901234567890.10}"#, Ok(Some("12345678901234567890.10"))),
+            (Format::Json, r#"{"id":null}"#, Ok(None)),
+            (Format::Json, r#"{"ID":1}"#, Err("the record has no field id")),
+            (Format::Csv, "\"a,\nb\",\"x\"\"y\"", Ok(Some("x\"y"))),
+            (Format::Csv, "a,", Ok(Some(""))),
+            (Format::Csv, r"a,\N", Ok(None)),
+            (Format::Csv, r#"a,"\N""#, Ok(Some(r"\N"))),
+            (Format::Csv, "a", Err("the row has only 1 fields")),
+        ] {
+            let expected = key.map(|key| [None, key.map(Vec::from), None]).map_err(String::from);
+            assert_eq!(fields(format).unwrap().read(Some(record.as_bytes())), expected, "{record}");
+        }
+        assert!(fields(Format::Opaque).is_err());
+    }
+}

@@ -1,0 +1,63 @@
+//! Checks that keep a decided commit from failing for ever. None of them writes anything.
+
+use weir_kafka::batch::Producer;
+use weir_kafka::{Resource, Topic};
+
+use crate::Client;
+use crate::config::Config;
+use crate::coordinator::{Coordinator, End};
+use crate::error::refused;
+use crate::types::Error;
+
+/// Labels shorten the pipeline's name as their numbers grow. So many characters stay up to a billion epochs and 99,999 restarts.
+const STABLE_PREFIX: usize = 15;
+
+/// The topic, or why records cannot go there.
+pub(crate) fn usable_topic(client: &mut Client, name: &str) -> Result<Result<Topic, String>, Error> {
+    let lacks_rights =
+        || Err(format!("the user needs the rights Write, Read and Describe on topic {name}; Read serves the check before each commit"));
+    Ok(match client.retry(|client| Ok(client.topic(name)?.cloned())) {
+        Ok(Some(topic)) if topic.may_write() && topic.may_read() => Ok(topic),
+        Ok(Some(_)) => lacks_rights(),
+        Ok(None) => Err(format!("topic {name} does not exist; create it")),
+        Err(error) if error.is_denial() => lacks_rights(),
+        Err(error) => return Err(error.into()),
+    })
+}
+
+pub(crate) fn check_topic(client: &mut Client, config: &Config) -> Result<(), Error> {
+    config.topic.iter().try_for_each(|name| usable_topic(client, name)?.map(drop).map_err(refused))
+}
+
+pub(crate) fn check_all(client: &mut Client, config: &Config, pipeline: &str) -> Result<(), Error> {
+    check_topic(client, config)?;
+    // Any broker may become a leader or a coordinator, so each must be granted.
+    for broker in client.brokers() {
+        client.transaction_version(&broker)?;
+    }
+    let prefix: String = pipeline.chars().filter(|letter| *letter != '_').take(STABLE_PREFIX).collect();
+    let label = format!("{prefix}-probe");
+    // Ending a transaction that does not exist changes nothing, and takes the right Write.
+    client.retry(|client| Coordinator::find(client, &label)?.end(client, Producer { id: -1, epoch: 0 }, End::Abort, false))?;
+    let timeout_ms = i64::from(config.timeout_ms);
+    if let Some(most) = setting(client, Resource::Broker, "transaction.max.timeout.ms")?.filter(|most| *most < timeout_ms) {
+        return Err(refused(format!(
+            "`transaction_timeout` exceeds the brokers' `transaction.max.timeout.ms` of {most}; lower the one or raise the other"
+        )));
+    }
+    if let Some(topic) = &config.topic {
+        if setting(client, Resource::Topic(topic), "retention.ms")?.is_some_and(|kept| (0..=timeout_ms).contains(&kept)) {
+            eprintln!(
+                "warning: topic {topic} may delete records before their commit; raise its `retention.ms` above `transaction_timeout`"
+            );
+        }
+        if setting(client, Resource::Topic(topic), "min.insync.replicas")? == Some(1) {
+            eprintln!("warning: topic {topic} may lose committed records with one broker; set its `min.insync.replicas` to 2 or more");
+        }
+    }
+    Ok(())
+}
+
+fn setting(client: &mut Client, resource: Resource<'_>, key: &str) -> Result<Option<i64>, Error> {
+    Ok(client.retry(|client| client.settings(resource))?.get(key).and_then(|value| value.parse().ok()))
+}

@@ -1,0 +1,131 @@
+//! Writing one transaction. Each partition has one batch in flight, and a call returns only when all are acknowledged. So the records of a key keep
+//! their order, also when another instance writes the next epoch.
+
+mod queue;
+
+use std::collections::BTreeMap;
+
+use weir_kafka::batch::Producer;
+use weir_kafka::messages::ProduceRequest;
+use weir_kafka::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use weir_kafka::{Address, ErrorKind, Partition, text};
+
+use crate::Client;
+use crate::coordinator::{Coordinator, State};
+use crate::error::{conflict, unavailable};
+use crate::handle::Handle;
+use crate::records::Records;
+use crate::route::Routes;
+use crate::types::Error;
+use queue::{Log, Queue};
+
+/// All replicas in sync must have a batch before it is acknowledged.
+const ACKS_ALL: i16 = -1;
+/// How long a leader waits for them.
+const REPLICATION_LIMIT_MS: i32 = 15_000;
+
+/// The outer error is retried if it can be. The inner one ends the transaction.
+type Tried<T> = Result<Result<T, Error>, weir_kafka::Error>;
+
+/// An open transaction.
+pub(crate) struct Open {
+    pub(crate) label: String,
+    producer: Producer,
+    v2: bool,
+    logs: BTreeMap<Partition, Log>,
+}
+
+impl Open {
+    pub(crate) fn begin(client: &mut Client, label: String, timeout_ms: i32) -> Result<Self, Error> {
+        let mut has_asked = false;
+        let (producer, v2) = client.retry(|client| {
+            let coordinator = Coordinator::find(client, &label)?;
+            match coordinator.describe(client)? {
+                State::NotFound => {}
+                State::Empty(_) if has_asked => return Ok(Err(unavailable(format!("the coordinator of {label} moved while it began")))),
+                _ => return Ok(Err(conflict(format!("Kafka knows the transactional id {label} already")))),
+            }
+            let v2 = coordinator.has_v2(client)?;
+            has_asked = true;
+            match coordinator.init(client, timeout_ms) {
+                Ok(producer) if producer.epoch == 0 => Ok(Ok((producer, v2))),
+                Ok(_) => Ok(Err(unavailable(format!("the transactional id {label} was initialised twice")))),
+                // Without an answer, the request may still arrive after the commit, and wipe the memory of it. The next label is safe.
+                Err(error) if error.kind == ErrorKind::Unavailable => Ok(Err(error.into())),
+                Err(error) => Err(error),
+            }
+        })??;
+        Ok(Self { label, producer, v2, logs: BTreeMap::new() })
+    }
+
+    /// Its handle, and how many records the brokers have acknowledged.
+    pub(crate) fn finish(self) -> (Handle, u64) {
+        let records = self.logs.values().map(|log| log.records).sum();
+        let spans = self.logs.into_iter().filter_map(|(partition, log)| Some((partition, log.span?)));
+        (Handle::new(self.label, self.producer, self.v2, spans), records)
+    }
+
+    pub(crate) fn produce(&mut self, client: &mut Client, records: &mut Records<'_>, routes: Routes) -> Result<(), Error> {
+        let new: Vec<&Partition> =
+            routes.iter().map(|(partition, _)| partition).filter(|partition| !self.logs.contains_key(partition)).collect();
+        if !self.v2 && !new.is_empty() {
+            client.retry(|client| Coordinator::find(client, &self.label)?.add(client, self.producer, &new))?;
+        }
+        let queue = |(partition, indexes)| Queue::new(self.logs.remove(&partition).unwrap_or_default(), partition, indexes);
+        let mut queues: Vec<Queue> = routes.into_iter().map(queue).collect();
+        while queues.iter().any(Queue::has_more) {
+            client.retry(|client| self.round(client, records, &mut queues))??;
+        }
+        self.logs.extend(queues.into_iter().map(|queue| (queue.partition, queue.log)));
+        Ok(())
+    }
+
+    /// Sends the next batch of each partition, to all leaders at the same time.
+    fn round(&self, client: &mut Client, records: &mut Records<'_>, queues: &mut [Queue]) -> Tried<()> {
+        let mut by_leader: BTreeMap<Address, Vec<&mut Queue>> = BTreeMap::new();
+        for queue in queues.iter_mut().filter(|queue| queue.has_more()) {
+            let Some((leader, epoch)) = client.leader(&queue.partition)? else {
+                return Ok(Err(unavailable(format!("topic {} was deleted during the transaction", queue.partition.topic))));
+            };
+            queue.leader_epoch = epoch;
+            by_leader.entry(leader).or_default().push(queue);
+        }
+        // From version 12 on, the broker adds the partition to the transaction.
+        let version = if self.v2 { 12 } else { 9 };
+        let mut sent = Vec::new();
+        for (leader, queues) in &mut by_leader {
+            sent.push(client.send(leader, &self.request(records, queues)?, version));
+        }
+        let mut failure = None;
+        for ((leader, queues), sent) in by_leader.into_iter().zip(sent) {
+            let response = sent.and_then(|()| client.receive::<ProduceRequest>(&leader, version));
+            let topics = response.iter().flat_map(|response| &response.responses);
+            let answers: BTreeMap<_, _> =
+                topics.flat_map(|topic| topic.partition_responses.iter().map(|one| ((topic.name.as_str(), one.index), one))).collect();
+            let silence = || {
+                response.as_ref().err().cloned().unwrap_or_else(|| weir_kafka::Error::unavailable(format!("{leader} left out a partition")))
+            };
+            for queue in queues {
+                let answer = answers.get(&(queue.partition.topic.as_str(), queue.partition.index)).copied().ok_or_else(silence);
+                match queue.answered(answer, records) {
+                    Ok(Ok(())) => {}
+                    Err(error) if error.is_retriable() => failure = Some(error),
+                    end => return end,
+                }
+            }
+        }
+        failure.map_or(Ok(Ok(())), Err)
+    }
+
+    fn request(&self, records: &Records<'_>, queues: &mut [&mut Queue]) -> Result<ProduceRequest, weir_kafka::Error> {
+        let mut topics = BTreeMap::new();
+        for queue in queues {
+            let batch = queue.next_batch(records).finish(records.codec, Some((self.producer, queue.log.sequence())))?;
+            let Partition { topic, id, index } = &queue.partition;
+            let topic = topics.entry(*id).or_insert_with(|| TopicProduceData::default().with_name(text(topic)));
+            topic.partition_data.push(PartitionProduceData::default().with_index(*index).with_records(Some(batch)));
+        }
+        let request = ProduceRequest::default().with_transactional_id(Some(text(&self.label))).with_acks(ACKS_ALL);
+        Ok(request.with_timeout_ms(REPLICATION_LIMIT_MS).with_topic_data(topics.into_values().collect()))
+    }
+}

@@ -1,0 +1,116 @@
+//! One partition's records of one call, and what each answer of its leader means for them.
+
+use std::collections::BTreeMap;
+
+use weir_kafka::ResponseError::{InvalidRecord, InvalidTimestamp, MessageTooLarge, RecordListTooLarge};
+use weir_kafka::batch::Builder;
+use weir_kafka::messages::produce_response::PartitionProduceResponse as Answer;
+use weir_kafka::{Error, Partition, check};
+
+use super::Tried;
+use crate::error::unavailable;
+use crate::handle::Span;
+use crate::records::Records;
+
+/// Just below the default of `max.message.bytes`.
+const BATCH_BYTES: usize = 1_000_000;
+
+/// What a transaction has written to one partition.
+pub(super) struct Log {
+    pub(super) records: u64,
+    pub(super) span: Option<Span>,
+    /// Most bytes in a batch of several records. Lowered when the broker finds one too large.
+    limit: usize,
+}
+
+impl Default for Log {
+    fn default() -> Self {
+        Self { records: 0, span: None, limit: BATCH_BYTES }
+    }
+}
+
+impl Log {
+    /// Of the next record. The broker drops a repeated batch by it.
+    pub(super) fn sequence(&self) -> i32 {
+        self.records as i32 & i32::MAX
+    }
+}
+
+pub(super) struct Queue {
+    pub(super) partition: Partition,
+    pub(super) log: Log,
+    pub(super) leader_epoch: i32,
+    /// Neither acknowledged nor rejected.
+    indexes: Vec<u32>,
+    /// Records and bytes of the batch in flight.
+    sent: (usize, usize),
+    /// An earlier try of this batch may be in the log, so only the very same batch may follow.
+    in_doubt: bool,
+}
+
+impl Queue {
+    pub(super) fn new(log: Log, partition: Partition, indexes: Vec<u32>) -> Self {
+        Self { partition, log, leader_epoch: -1, indexes, sent: (0, 0), in_doubt: false }
+    }
+
+    pub(super) fn has_more(&self) -> bool {
+        !self.indexes.is_empty()
+    }
+
+    pub(super) fn next_batch(&mut self, records: &Records<'_>) -> Builder {
+        let (builder, count) = records.build(&self.indexes, self.log.limit);
+        self.sent = (count, builder.size());
+        builder
+    }
+
+    pub(super) fn answered(&mut self, answer: Result<&Answer, Error>, records: &mut Records<'_>) -> Tried<()> {
+        let was_in_doubt = std::mem::replace(&mut self.in_doubt, true);
+        let answer = answer?;
+        match check(answer.error_code, &self.partition) {
+            Ok(()) if answer.base_offset <= self.log.span.map_or(-1, |span| span.last) => {
+                return Ok(Err(unavailable(format!("{} has lost records of the transaction", self.partition))));
+            }
+            Ok(()) => self.acknowledged(answer.base_offset),
+            Err(error)
+                if !was_in_doubt
+                    && [MessageTooLarge, RecordListTooLarge, InvalidRecord, InvalidTimestamp].iter().any(|bad| error.is(*bad)) =>
+            {
+                self.refused(&error, answer, records);
+            }
+            Err(error) => return Err(error),
+        }
+        self.in_doubt = false;
+        Ok(Ok(()))
+    }
+
+    fn acknowledged(&mut self, offset: i64) {
+        let count = self.indexes.drain(..self.sent.0).len();
+        let first = self.log.span.map_or(offset, |span| span.first);
+        self.log.span = Some(Span { first, last: offset + count as i64 - 1, epoch: self.leader_epoch });
+        self.log.records += count as u64;
+    }
+
+    /// Nothing of the batch was appended. Rejects the records that the broker names, or halves the batch until one is left.
+    fn refused(&mut self, error: &Error, answer: &Answer, records: &mut Records<'_>) {
+        let (count, bytes) = self.sent;
+        let named = answer.record_errors.iter().filter(|one| (one.batch_index as usize) < count);
+        let mut bad: BTreeMap<u32, String> = named
+            .filter_map(|one| {
+                Some((
+                    *self.indexes.get(one.batch_index as usize)?,
+                    one.batch_index_error_message.as_deref().unwrap_or_default().to_owned(),
+                ))
+            })
+            .collect();
+        match self.indexes.first() {
+            _ if !bad.is_empty() => {}
+            Some(only) if count == 1 && error.is(MessageTooLarge) => {
+                bad.insert(*only, format!("the record takes {bytes} bytes, more than the topic's `max.message.bytes`"));
+            }
+            Some(only) if count == 1 => drop(bad.insert(*only, answer.error_message.as_deref().unwrap_or_default().to_owned())),
+            _ => self.log.limit = bytes / 2,
+        }
+        self.indexes.retain(|index| !bad.contains_key(index));
+        bad.into_iter().for_each(|(index, words)| records.reject(index, format!("{error}: {words}")));
+    }
+}

@@ -1,0 +1,115 @@
+//! The life of one instance.
+
+use std::time::Duration;
+
+use crate::config::{Config, Timestamp};
+use crate::error::broken;
+use crate::fields::Fields;
+use crate::handle::Handle;
+use crate::network::Sockets;
+use crate::produce::Open;
+use crate::records::Records;
+use crate::route::Router;
+use crate::types::{Error, Prepared, Profile, RecordBatch, Rejection, Role, Setup, Transaction, Verdict};
+use crate::{Client, probe, settle};
+
+/// How long `open` retries. The host opens the sink again after a pause, and says why meanwhile.
+const OPEN_LIMIT: Duration = Duration::from_secs(8);
+/// An abort fences the writer. Only a dead writer's `InitProducerId` can come later, and it leaves an id without records.
+const SETTLE_MS: u32 = 1000;
+/// The default of `transactional.id.expiration.ms`.
+const LABELS_KEPT_S: u32 = 7 * 24 * 3600;
+
+pub(crate) struct Sink {
+    config: Config,
+    client: Client,
+    /// How long a call may retry.
+    patience: Duration,
+    role: Role,
+    fields: Fields,
+    open: Option<(Open, Router)>,
+}
+
+impl Sink {
+    pub(crate) fn open(setup: &Setup) -> Result<(Self, Profile), Error> {
+        let config = Config::parse(&setup.config)?;
+        // A committer settles what is owed, whatever the pipeline reads today and whatever became of the topic.
+        let fields = if setup.role == Role::Committer { Fields::None } else { Fields::new(&config, &setup.input)? };
+        let brokers = config.brokers.iter().map(|broker| broker.parse()).collect::<Result<_, weir_kafka::Error>>()?;
+        let mut client = Client::new(Sockets { tls: config.tls }, brokers, config.sasl.clone());
+        let patience = Duration::from_millis(u64::from(setup.call_limit_ms) / 2);
+        client.allow(patience.min(OPEN_LIMIT));
+        let cluster = client.retry(Client::identify)?;
+        match setup.role {
+            Role::Committer => {}
+            Role::Writer => probe::check_topic(&mut client, &config)?,
+            Role::Probe => {
+                client.allow(patience);
+                probe::check_all(&mut client, &config, &setup.pipeline)?;
+            }
+        }
+        let profile = Profile {
+            target: format!("kafka://{cluster}/{}", config.topic.as_deref().unwrap_or("*")),
+            ends: true,
+            keys: config.key_field.is_none(),
+            timestamps: config.timestamp == Timestamp::Source,
+            headers: true,
+            max_batch_bytes: 0,
+            max_batch_records: 0,
+            prepared_lifetime_s: Some(config.timeout_ms.unsigned_abs() / 1000),
+            settle_ms: SETTLE_MS,
+            also_known_as: Vec::new(),
+            labels_kept_s: Some(LABELS_KEPT_S),
+        };
+        Ok((Self { config, client, patience, role: setup.role, fields, open: None }, profile))
+    }
+
+    pub(crate) fn start_call(&mut self) -> &mut Self {
+        self.client.allow(self.patience);
+        self
+    }
+
+    pub(crate) fn begin(&mut self, transaction: Transaction) -> Result<(), Error> {
+        if self.role != Role::Writer || self.open.is_some() {
+            return Err(broken("begin needs a writer without a transaction"));
+        }
+        // Each transaction sees the topics as they are now, with new partitions.
+        self.client.forget_topics();
+        let router = Router::new(&transaction.label);
+        self.open = Some((Open::begin(&mut self.client, transaction.label, self.config.timeout_ms)?, router));
+        Ok(())
+    }
+
+    pub(crate) fn invoke(&mut self, label: &str, batch: &RecordBatch) -> Result<Vec<Rejection>, Error> {
+        let (mut open, mut router) = self.take(label)?;
+        let mut records = Records::new(batch, &self.config)?;
+        let routes = router.route(&mut self.client, &self.config, &mut self.fields, &mut records)?;
+        open.produce(&mut self.client, &mut records, routes)?;
+        self.open = Some((open, router));
+        Ok(records.rejections)
+    }
+
+    /// Every record is acknowledged by now, so there is nothing left to send.
+    pub(crate) fn precommit(&mut self, label: &str) -> Result<Prepared, Error> {
+        let (handle, records) = self.take(label)?.0.finish();
+        if records == 0 {
+            // A refused batch may have opened the transaction, and its commit will not ask the broker.
+            settle::abort(&mut self.client, label)?;
+        }
+        Ok(Prepared { handle: handle.encode()?, records: u32::try_from(records).ok() })
+    }
+
+    pub(crate) fn commit(&mut self, label: &str, handle: &[u8]) -> Result<Verdict, Error> {
+        settle::commit(&mut self.client, &Handle::decode(handle, label)?)
+    }
+
+    pub(crate) fn abort(&mut self, label: &str) -> Result<(), Error> {
+        drop(self.take(label));
+        settle::abort(&mut self.client, label)
+    }
+
+    /// Takes the open transaction out, so that one whose call fails can never be prepared.
+    fn take(&mut self, label: &str) -> Result<(Open, Router), Error> {
+        self.open.take_if(|(open, _)| open.label == label).ok_or_else(|| broken(format!("no transaction {label} is open")))
+    }
+}
