@@ -40,14 +40,19 @@ build: setup-host objects ## Build the host and the Doris emulator: the binary `
 demo: build plugins ## The main job end to end, with the host killed on the way, compared by content
 	@cargo build $(HOST) -p weir-tests --bin demo && "$(CARGO_TARGET_DIR)/release/demo"
 
+.PHONY: demo-kafka
+demo-kafka: build plugins ## A million orders from Kafka to Kafka, with the host and the broker killed on the way
+	@cargo build $(HOST) -p weir-tests --bin kafka && "$(CARGO_TARGET_DIR)/release/kafka" demo
+
 # Everything, for the programs that measure and play.
 .PHONY: all
 all: build
 	@cargo build $(CARGO_FLAGS)
 
 .PHONY: soak
-soak: all plugins ## A thousand kills over a long run, compared by content; takes some ten minutes
+soak: all plugins ## A thousand kills over a long run, then kills of hosts and Kafka brokers, compared by content; takes half an hour
 	@"$(CARGO_TARGET_DIR)/release/soak"
+	@"$(CARGO_TARGET_DIR)/release/kafka" soak
 
 .PHONY: bench
 bench: all plugins test-guests ## Measure side by side: docs/performance.md; BENCH="--quick", BENCH="--case file --runs 5"
@@ -62,14 +67,17 @@ real-doris: all plugins ## The main job against a real Doris; docs/doris.md says
 faults: setup-host objects
 	@cargo build $(CARGO_FLAGS) --features weir/faults --bin weir-faults
 
-.PHONY: crash
-crash: build faults plugins ## End the host at every fault point, restart, compare by content; prints the table
+.PHONY: servers
+servers:
 	@[ -n "$(WEIR_TEST_POSTGRES_URL)" ] || scripts/postgres.sh install
+	@scripts/kafka.sh install >/dev/null
+
+.PHONY: crash
+crash: servers build faults plugins ## End the host at every fault point, restart, compare by content; prints the table
 	@cargo test $(CARGO_FLAGS) --test crash
 
 .PHONY: test
-test: build faults plugins guests test-plugins ## Run every test
-	@[ -n "$(WEIR_TEST_POSTGRES_URL)" ] || scripts/postgres.sh install
+test: servers build faults plugins guests test-plugins ## Run every test
 	@cargo test $(CARGO_FLAGS) --no-fail-fast
 
 .PHONY: sim

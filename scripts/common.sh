@@ -26,3 +26,22 @@ stale() { # OUTPUT INPUT...
   [ -e "$output" ] || return 0
   [ -n "$(find -L "$@" -type f -newer "$output" -print -quit)" ]
 }
+
+# Prints a free port. None of those that the system hands out: another process would get it while the server is stopped.
+free_port() {
+  local handed_out
+  handed_out=$(cut -f 1 /proc/sys/net/ipv4/ip_local_port_range 2>/dev/null || echo 32768)
+  python3 - "$handed_out" <<'PY'
+import random, socket, sys
+below = range(1024, int(sys.argv[1]))
+# 0 is any, for a system that hands out all of them.
+for port in [*random.sample(below, len(below)), 0]:
+    with socket.socket() as listener:
+        try:
+            listener.bind(("127.0.0.1", port))
+        except OSError:
+            continue
+        print(listener.getsockname()[1])
+        break
+PY
+}

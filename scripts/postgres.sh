@@ -47,25 +47,6 @@ as_server() {
 stop() { as_server "$bin/pg_ctl" stop -s -w -m immediate -D "$data/cluster" >&2; }
 start() { as_server "$bin/pg_ctl" start -s -w -t 60 -D "$data/cluster" -l "$data/log" >&2 || { cat "$data/log" >&2; die "the server does not start"; }; }
 
-# None of those that the system hands out: somebody else would get it while the server is stopped.
-free_port() {
-  local handed_out
-  handed_out=$(cut -f 1 /proc/sys/net/ipv4/ip_local_port_range 2>/dev/null || echo 32768)
-  python3 - "$handed_out" <<'PY'
-import random, socket, sys
-below = range(1024, int(sys.argv[1]))
-# 0 is any, for a system that hands out all of them.
-for port in [*random.sample(below, len(below)), 0]:
-    with socket.socket() as listener:
-        try:
-            listener.bind(("127.0.0.1", port))
-        except OSError:
-            continue
-        print(listener.getsockname()[1])
-        break
-PY
-}
-
 serve() {
   install
   bin=$(programs)

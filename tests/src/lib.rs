@@ -7,6 +7,7 @@ pub mod compare;
 pub mod disk;
 pub mod emulator;
 pub mod host;
+pub mod kafka;
 pub mod letters;
 pub mod moments;
 pub mod orders;

@@ -7,6 +7,7 @@ mod file;
 mod formats;
 mod generated;
 mod growth;
+mod kafka;
 mod lanes;
 mod null;
 mod pipelines;
@@ -39,6 +40,8 @@ pub(crate) enum Case {
     Generated,
     /// The Doris sink beside a bare HTTP client that sends the same bytes
     Doris,
+    /// Kafka into the null sink, and Kafka to Kafka beside a loop over the Java client
+    Kafka,
     /// A target that takes half a second for every answer, beside one that answers at once
     Distance,
     /// What the end of an epoch takes, beside a sync of the disk
@@ -68,6 +71,7 @@ impl Case {
             Self::File => file::measure(bench),
             Self::Generated => generated::measure(bench),
             Self::Doris => doris::measure(bench),
+            Self::Kafka => kafka::measure(bench),
             Self::Distance => distance::measure(bench),
             Self::Checkpoint => checkpoint::measure(bench),
             Self::Lanes => lanes::measure(bench),

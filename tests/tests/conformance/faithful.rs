@@ -4,13 +4,14 @@ use std::path::Path;
 
 use doris_emulator::ColumnType;
 use weir_tests::emulator::{Emulator, ORDERS_COLUMNS};
+use weir_tests::kafka::Kafka;
 use weir_tests::paths;
 use weir_tests::project::Project;
 
 use crate::verification::{all_cases, components, verify};
 
 /// What this file tests. A component that is missing here fails a test below.
-const PLUGINS: &[&str] = &["doris", "file"];
+const PLUGINS: &[&str] = &["doris", "file", "kafka"];
 const EXAMPLES: &[&str] = &["count-js", "count-python", "count-rust"];
 
 /// Counts the lines of the files that readers may look at.
@@ -128,4 +129,15 @@ async fn the_example_in_python() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_example_in_javascript() {
     counts("js").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_kafka_sink() {
+    let kafka = Kafka::shared();
+    let (brokers, topic) = (&kafka.brokers, kafka.topic(3));
+    let count = [env!("CARGO_BIN_EXE_kafka"), "count", &brokers.join(","), &topic].map(str::to_owned);
+    let config =
+        format!("config: {{ brokers: {brokers:?}, topic: {topic}, timestamp: now }}\ngrant: {{ tcp: {brokers:?} }}\ncount: {count:?}\n");
+    passes(&paths::plugins().join("kafka.wasm"), &Project::default(), &config, &[]).await;
+    assert_eq!(kafka.open_labels(&topic), [""; 0], "the suite leaves transactions behind");
 }

@@ -6,7 +6,7 @@
 //!
 //! Modules in reading order: [`point`] lists the points, and the scenarios that pass each; [`scenario`] is what leads up to the crash; [`case`] is
 //! one crash with its restart; [`rig`] the pipeline and its two targets; [`found`] what a crash leaves, and [`expect`] what
-//! it must; [`table`] the results; [`sources`] reads the
+//! it must; [`kafka`] the same for Kafka; [`table`] the results; [`sources`] reads the
 //! sources, so that no step is without points and no point without a step.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
@@ -14,6 +14,7 @@
 mod case;
 mod expect;
 mod found;
+mod kafka;
 mod point;
 mod rig;
 mod scenario;
@@ -45,7 +46,16 @@ fn main() {
     let runtime = Arc::new(tokio::runtime::Runtime::new().unwrap());
     let rows = Arc::new(Mutex::new(Vec::new()));
     let cases = Case::all().into_iter().map(|case| trial(case, runtime.clone(), rows.clone()));
-    let conclusion = libtest_mimic::run(&arguments, cases.chain(sources::trials()).collect());
+    let on_kafka = kafka::Case::all().into_iter().map(|case| {
+        let (runtime, rows) = (runtime.clone(), rows.clone());
+        // On the test's own thread, since its Kafka client blocks.
+        Trial::test(case.name(), move || {
+            let row = runtime.block_on(case.run());
+            rows.lock().unwrap().push(row);
+            Ok(())
+        })
+    });
+    let conclusion = libtest_mimic::run(&arguments, cases.chain(on_kafka).chain(sources::trials()).collect());
     let mut rows = std::mem::take(&mut *rows.lock().unwrap());
     rows.sort_by_key(|row: &Row| row.order);
     print!("{}", table::render(&rows));

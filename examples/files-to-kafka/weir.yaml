@@ -1,0 +1,12 @@
+# Writes the JSON lines in this folder to the topic `orders`, with the customer as the key.
+ledger: sqlite://weir.db
+plugins: ../../build/plugins
+pipelines:
+  orders:
+    source:
+      file: { path: "*.jsonl", format: json }
+    sinks:
+      kafka:
+        plugin: kafka
+        config: { brokers: ["${KAFKA}"], topic: orders, key_field: customer }
+        grant: { tcp: ["${KAFKA}"] }

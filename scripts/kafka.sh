@@ -1,0 +1,143 @@
+#!/usr/bin/env bash
+# A private Apache Kafka for tests: a data folder of its own, free ports of 127.0.0.1, gone afterwards.
+#
+#   scripts/kafka.sh install             makes sure that Java and Kafka's jars are there, and prints their class path
+#   scripts/kafka.sh tool CLASS [ARG...] runs one of Kafka's tools, such as TopicCommand or consumer.ConsoleConsumer
+#   scripts/kafka.sh serve [OPTION...]   starts a cluster, and prints one line: its folder, its brokers with commas between them, and its
+#                                        secure listeners. Then obeys `kill N` and `start N` from stdin, each answered by a line; ends with stdin
+#
+# Options of serve:
+#   --brokers N     so many brokers, from 1 on. More than one get a controller of their own, so that any of them can be killed
+#   --feature F=V   the level of a feature, such as transaction.version=0
+#   --secure        access control, a listener for client certificates, and one for SASL over TLS. The folder holds ca.pem, client.pem and
+#                   client.key. User `weir` may do everything, `guest` nothing; both have the password in the file `password`
+#   --optimised     with Java's optimising compiler: slower to start, faster for millions of records
+#   KEY=VALUE       a setting of the brokers
+set -euo pipefail
+. "$(dirname "$0")/common.sh"
+
+version=4.4.0
+jars=$cache/kafka-$version
+jvm=(java -XX:+UseSerialGC -XX:-UsePerfData -cp "$jars/*")
+quick=(-XX:TieredStopAtLevel=1)
+
+need() { # PROGRAM PACKAGE
+  command -v "$1" >/dev/null && return
+  if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then die "there is no $1 here (on Debian: apt-get install $2)"; fi
+  say "installing Debian's package $2"
+  { apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "$2"; } >&2
+}
+
+# In a shell of its own, so that no broker inherits the lock.
+install() (
+  lock kafka
+  need javac default-jdk-headless
+  need openssl openssl
+  if [ ! -d "$jars" ]; then
+    need mvn maven
+    say "getting Kafka $version (50 MB)"
+    rm -rf "$jars.partial"
+    mvn -q -B -f "$root/tests/kafka/pom.xml" "-Dkafka=$version" dependency:copy-dependencies -DincludeScope=runtime "-DoutputDirectory=$jars.partial" >&2
+    mv "$jars.partial" "$jars"
+  fi
+  echo "$jars/*"
+)
+
+tool() {
+  install >/dev/null
+  exec "${jvm[@]}" "${quick[@]}" -Dorg.slf4j.simpleLogger.defaultLogLevel=error "org.apache.kafka.tools.$1" "${@:2}"
+}
+
+certificate() { # NAME [ARG...]
+  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj "/CN=$1" -keyout "$data/$1.key" -out "$data/$1.pem" "${@:2}" 2>/dev/null
+}
+
+secure() {
+  local password signed=(-CA "$data/ca.pem" -CAkey "$data/ca.key" -addext basicConstraints=CA:FALSE) modules=org.apache.kafka.common.security
+  certificate ca
+  certificate broker "${signed[@]}" -addext subjectAltName=DNS:localhost
+  certificate client "${signed[@]}"
+  cat "$data/broker.key" >> "$data/broker.pem"
+  password=$(openssl rand -hex 16)
+  printf %s "$password" > "$data/password"
+  secure_ports=("$(free_port)" "$(free_port)")
+  for bits in 256 512; do
+    format+=(--add-scram "SCRAM-SHA-$bits=[name=weir,password=$password]")
+    settings+=("listener.name.sasl.scram-sha-$bits.sasl.jaas.config=$modules.scram.ScramLoginModule required;")
+  done
+  settings+=(
+    ssl.keystore.type=PEM "ssl.keystore.location=$data/broker.pem" ssl.truststore.type=PEM "ssl.truststore.location=$data/ca.pem"
+    listener.name.ssl.ssl.client.auth=required "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"
+    "listener.name.sasl.plain.sasl.jaas.config=$modules.plain.PlainLoginModule required user_weir=\"$password\" user_guest=\"$password\";"
+    authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer "super.users=User:ANONYMOUS;User:weir;User:CN=client"
+  )
+}
+
+configure() { # NODE
+  local roles=() listeners=() IFS=,
+  if [ "$1" != 0 ]; then
+    addresses+=("127.0.0.1:$(free_port)")
+    roles+=(broker) listeners+=("PLAINTEXT://${addresses[-1]}")
+  fi
+  if [ "$1" = 1 ] && [ ${#secure_ports[@]} != 0 ]; then listeners+=("SSL://localhost:${secure_ports[0]}" "SASL://localhost:${secure_ports[1]}"); fi
+  if [ "$1" = "$controller" ]; then roles+=(controller) listeners+=("CONTROLLER://$quorum"); fi
+  printf '%s\n' "node.id=$1" "process.roles=${roles[*]}" "listeners=${listeners[*]}" "controller.quorum.voters=$controller@$quorum" "log.dirs=$data/$1" \
+    {default,offsets.topic,transaction.state.log}".replication.factor=$brokers" "${settings[@]}" | cat "$root/tests/kafka/server.properties" - > "$data/$1.properties"
+  "${jvm[@]}" "${quick[@]}" kafka.tools.StorageTool format -t "$cluster" -c "$data/$1.properties" "${format[@]}" > "$data/$1.log" 2>&1 \
+    || { tail -n 20 "$data/$1.log" >&2; die "node $1 cannot be formatted"; }
+}
+
+launch() { # NODE
+  : > "$data/$1.log"
+  "${jvm[@]}" "${quick[@]}" -Xmx512m kafka.Kafka "$data/$1.properties" >> "$data/$1.log" 2>&1 < /dev/null &
+  pids[$1]=$!
+}
+
+await() { # NODE
+  local limit=$((SECONDS + 180))
+  until grep -q 'Kafka Server started' "$data/$1.log"; do
+    if ! kill -0 "${pids[$1]}" 2>/dev/null || [ $SECONDS -gt $limit ]; then tail -n 30 "$data/$1.log" >&2; die "node $1 does not start"; fi
+    sleep 0.1
+  done
+}
+
+end() { # NODE...
+  for node; do
+    { kill -9 "${pids[node]}" && wait "${pids[node]}"; } 2>/dev/null || true
+    unset "pids[node]"
+  done
+}
+
+serve() {
+  install >/dev/null
+  brokers=1 settings=() format=() secure_ports=() addresses=() pids=()
+  data=$(mktemp -d "${TMPDIR:-/tmp}/weir-kafka.XXXXXX")
+  trap 'end "${!pids[@]}"; rm -rf "$data"' EXIT
+  while [ $# != 0 ]; do
+    case $1 in
+      --brokers) brokers=$2 && shift ;;
+      --feature) format+=(--feature "$2") && shift ;;
+      --secure) secure ;;
+      --optimised) quick=() ;;
+      *=*) settings+=("$1") ;;
+      *) die "no such option: $1" ;;
+    esac
+    shift
+  done
+  controller=$((brokers == 1)) quorum=127.0.0.1:$(free_port) cluster=w$(openssl rand -hex 10)A
+  for node in $(seq "$controller" "$brokers"); do configure "$node"; launch "$node"; done
+  for node in "${!pids[@]}"; do await "$node"; done
+  echo "$data" "$(IFS=, && echo "${addresses[*]}")" "${secure_ports[@]/#/localhost:}"
+  while read -r order which; do
+    case $order in
+      kill) end "$which"; echo killed ;;
+      start) launch "$which"; await "$which"; echo started ;;
+      *) die "no such order: $order" ;;
+    esac
+  done
+}
+
+case ${1:-} in
+  install | serve | tool) "$@" ;;
+  *) die "say 'install', 'serve' or 'tool'" ;;
+esac

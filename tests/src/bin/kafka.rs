@@ -1,0 +1,24 @@
+//! Jobs on a real Kafka: `kafka demo`, `kafka soak`, and `kafka count BROKERS TOPIC` for `weir verify`.
+
+use weir_tests::kafka::Kafka;
+use weir_tests::kafka::job::Job;
+
+#[tokio::main]
+async fn main() -> anyhow::Result<()> {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+        ["demo"] => println!("demo: {}", Job { orders: 1_000_000, host_kills: 4, broker_kills: 1, brokers: 1 }.run().await),
+        ["soak"] => {
+            for brokers in [1, 2] {
+                println!("soak: {}", Job { orders: 2_400_000, host_kills: 100, broker_kills: 20, brokers }.run().await);
+            }
+        }
+        ["count", brokers, topic] => {
+            let mut count = 0_u64;
+            Kafka::at(brokers).scan(topic, |_, _| count += 1);
+            println!("{count}");
+        }
+        _ => anyhow::bail!("say `demo`, `soak`, or `count BROKERS TOPIC`"),
+    }
+    Ok(())
+}

@@ -1,0 +1,77 @@
+//! Kafka to Kafka on a real broker, ended on both sides of each call to the sink and of each write to the ledger that names offsets or transactions.
+
+use weir_ledger::Step as LedgerStep;
+use weir_pipeline::step::Step as SinkStep;
+use weir_tests::kafka::{Kafka, Pipe, Record};
+
+use crate::point::Step;
+use crate::table::Row;
+
+/// What has happened before the run that is ended.
+#[derive(Clone, Copy, Debug)]
+enum Before {
+    Nothing,
+    /// A host died with a prepared transaction.
+    Leftover,
+    /// An operator aborted a decided transaction.
+    Loss,
+}
+
+/// A crash to try.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Case {
+    before: Before,
+    point: &'static str,
+    pass: u64,
+}
+
+impl Case {
+    pub(crate) fn all() -> Vec<Self> {
+        let mut cases = Vec::new();
+        for step in Step::all() {
+            let (before, passes): (_, &[u64]) = match step {
+                // The first decision holds the beginnings.
+                Step::Ledger(LedgerStep::Decide) => (Before::Nothing, &[1, 3]),
+                Step::Sink(SinkStep::Begin | SinkStep::Invoke | SinkStep::Precommit | SinkStep::Commit) => (Before::Nothing, &[2]),
+                Step::Sink(SinkStep::Abort) => (Before::Leftover, &[1]),
+                Step::Sink(SinkStep::RefillBegin | SinkStep::RefillInvoke | SinkStep::RefillPrecommit)
+                | Step::Ledger(LedgerStep::RecordAttempt | LedgerStep::Replace) => (Before::Loss, &[1]),
+                Step::Ledger(_) => continue,
+            };
+            cases.extend(passes.iter().flat_map(|&pass| step.points().map(|point| Self { before, point: point.name, pass })));
+        }
+        cases
+    }
+
+    pub(crate) fn name(self) -> String {
+        format!("sqlite::kafka::{}:{}", self.point, self.pass)
+    }
+
+    pub(crate) async fn run(self) -> Row {
+        let Self { before, point, pass } = self;
+        let (kafka, pipe) = (Kafka::shared(), Pipe::new(Kafka::shared()));
+        for first in (0..4900).step_by(700) {
+            for commit in [false, true] {
+                kafka.end(&kafka.write_open(&pipe.input, (first..first + 700).map(Record::of)), commit);
+            }
+        }
+        pipe.config("follow: false");
+        match before {
+            Before::Nothing => {}
+            Before::Leftover => pipe.crash_at("sink.precommit.after").await,
+            Before::Loss => {
+                pipe.crash_at("sink.commit.before").await;
+                kafka.open_labels(&pipe.output).iter().for_each(|label| kafka.end(label, false));
+            }
+        }
+        pipe.crash_at(&format!("{point}:{pass}")).await;
+        let found = format!("{} visible, {} open", pipe.numbers().len(), kafka.open_labels(&pipe.output).len());
+        pipe.run_as_configured(0).await;
+        let mut numbers = pipe.numbers();
+        if matches!(before, Before::Loss) {
+            numbers.sort_unstable();
+        }
+        assert_eq!((numbers, kafka.open_labels(&pipe.output)), ((0..4900).collect(), Vec::new()));
+        Row { order: usize::MAX, point, ledger: "sqlite", pass, scenario: "kafka", found, again: "", outcome: "exactly once" }
+    }
+}

@@ -1,0 +1,178 @@
+//! What commit and abort answer in each state of a transaction.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use weir_kafka::messages::ApiKey;
+use weir_protocol::Verdict::{AlreadyCommitted, Committed, Lost, Unknown};
+use weir_records::codes;
+use weir_tests::bench::bare;
+use weir_tests::host::eventually;
+use weir_tests::kafka::{Kafka, Record};
+
+use crate::proxy;
+use crate::rig::{RECORDS, Rig};
+
+async fn commits_aborts_and_fences(kafka: &Kafka) {
+    let mut rig = Rig::prepared(kafka).await;
+    assert!(rig.values().is_empty());
+    assert_eq!([rig.commit().await, rig.commit().await], [Committed, AlreadyCommitted]);
+    assert!(!rig.abort().await);
+    assert_eq!(rig.begin().await.err().unwrap().code(), codes::PLUGIN_CONFLICT);
+    assert_eq!(rig.values(), RECORDS);
+
+    let mut rig = Rig::prepared(kafka).await;
+    assert!(rig.abort().await && rig.abort().await);
+    assert_eq!((rig.commit().await, rig.values().len()), (Lost, 0));
+
+    for batches in [0, 1] {
+        let mut rig = Rig::new(kafka).await;
+        assert!(rig.abort().await, "a label that was never used");
+        let mut writer = rig.begin().await.unwrap();
+        for _ in 0..batches {
+            writer.invoke(&bare(&RECORDS)).await.unwrap();
+        }
+        assert!(rig.abort().await);
+        assert_eq!(writer.invoke(&bare(&RECORDS)).await.unwrap_err().code(), codes::PLUGIN_UNAVAILABLE);
+        kafka.write(&rig.topic, [Record::of("no reader is held back")]);
+        assert_eq!(rig.values(), ["no reader is held back"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transaction_ends_once_and_its_writer_is_fenced() {
+    commits_aborts_and_fences(Kafka::shared()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn clusters_with_transaction_version_0_and_1_work() {
+    for version in [0, 1] {
+        let kafka = Kafka::start(&["--feature", &format!("transaction.version={version}")]);
+        assert_eq!(kafka.ask(|client| client.transaction_version(&kafka.brokers[0].parse()?)), version);
+        commits_aborts_and_fences(&kafka).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn three_commits_at_once_all_succeed() {
+    let mut rig = Rig::prepared(Kafka::shared()).await;
+    let (a, b, c) = (rig.permit().await, rig.permit().await, rig.permit().await);
+    let verdicts = <[_; 3]>::from(tokio::join!(rig.commit_by(a), rig.commit_by(b), rig.commit_by(c))).map(Result::unwrap);
+    assert!(
+        verdicts.contains(&Committed) && verdicts.iter().all(|verdict| [Committed, AlreadyCommitted].contains(verdict)),
+        "{verdicts:?}"
+    );
+    assert_eq!(rig.values(), RECORDS);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_handle_with_another_producer_id_or_epoch_commits_nothing() {
+    for field in ["id", "epoch"] {
+        let mut rig = Rig::prepared(Kafka::shared()).await;
+        let mut handle: Value = serde_json::from_slice(&rig.prepared.handle).unwrap();
+        handle["producer"][field] = json!(handle["producer"][field].as_i64().unwrap() + 1);
+        rig.prepared.handle = handle.to_string().into();
+        let permit = rig.permit().await;
+        assert_eq!(rig.commit_by(permit).await.unwrap_err().code(), codes::PLUGIN_BROKEN);
+        assert_eq!(rig.state(), "Ongoing");
+        assert!(rig.abort().await);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transaction_that_timed_out_is_lost() {
+    let mut rig = Rig::new(Kafka::shared()).await;
+    rig.bench.config["transaction_timeout"] = json!("4s");
+    assert_eq!(rig.bench.committer().await.profile().prepared_lifetime, Some(Duration::from_secs(4)));
+    rig.prepare(&RECORDS).await;
+    eventually("the broker aborts it", async || rig.state() == "CompleteAbort").await;
+    assert_eq!(rig.commit().await, Lost);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_log_tells_the_end_of_a_transaction_that_an_operator_has_terminated() {
+    let kafka = Kafka::shared();
+    let (mut open, mut committed) = (Rig::prepared(kafka).await, Rig::prepared(kafka).await);
+    // Another producer's marker comes first.
+    kafka.end(&kafka.write_open(&committed.topic, [Record::of(0)]), false);
+    committed.commit().await;
+    for (rig, verdict) in [(&mut open, Lost), (&mut committed, AlreadyCommitted)] {
+        kafka.tool(&format!("TransactionsCommand forceTerminateTransaction --transactionalId {}", rig.label), "");
+        assert_eq!((rig.state().as_str(), rig.commit().await), ("Empty", verdict));
+        kafka.delete_before(&rig.topic, -1);
+        assert_eq!(rig.commit().await, Unknown);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn brokers_forget_ids_and_producers_as_configured_and_the_log_still_tells() {
+    let kafka = Kafka::start(&[
+        "transactional.id.expiration.ms=6000",
+        "transaction.remove.expired.transaction.cleanup.interval.ms=500",
+        "producer.id.expiration.ms=1000",
+        "producer.id.expiration.check.interval.ms=500",
+    ]);
+    let [mut committed, mut aborted, mut open] = [Rig::prepared(&kafka).await, Rig::prepared(&kafka).await, Rig::prepared(&kafka).await];
+    committed.commit().await;
+    aborted.abort().await;
+    eventually("the ids expire", async || committed.state().is_empty() && aborted.state().is_empty()).await;
+    let producers = |rig: &Rig| {
+        kafka.tool(&format!("TransactionsCommand describe-producers --topic {} --partition 0", rig.topic), "").lines().count() - 1
+    };
+    assert_eq!([producers(&committed), producers(&open)], [0, 1], "only an open transaction takes a broker's memory for longer");
+    assert_eq!([committed.commit().await, aborted.commit().await, open.commit().await], [AlreadyCommitted, Lost, Committed]);
+    kafka.delete_before(&committed.topic, -1);
+    assert_eq!(committed.commit().await, Unknown);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transaction_whose_records_are_gone_is_aborted_and_lost() {
+    let kafka = Kafka::shared();
+    let damages: [&dyn Fn(&str); 4] = [
+        &|topic| kafka.delete(topic),
+        &|topic| {
+            kafka.delete(topic);
+            kafka.write(&kafka.create(topic, 1, &[]), (0..9).map(Record::of));
+        },
+        &|topic| kafka.delete_before(topic, 1),
+        &|topic| drop(kafka.tool(&format!("TransactionsCommand abort --topic {topic} --partition 0 --start-offset 0"), "")),
+    ];
+    for (number, damage) in damages.iter().enumerate() {
+        let mut rig = Rig::prepared(kafka).await;
+        damage(&rig.topic);
+        assert_eq!((rig.commit().await, rig.state().as_str()), (Lost, "CompleteAbort"), "damage {number}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_abort_that_a_late_commit_overtakes_is_a_conflict() {
+    let kafka = Kafka::shared();
+    let mut rig = Rig::prepared(kafka).await;
+    let label = rig.label.clone();
+    rig.connect_to(&proxy::start(kafka, ApiKey::EndTxn, move || {
+        kafka.end(&label, true);
+        true
+    }));
+    assert!(!rig.abort().await);
+    assert_eq!(rig.values(), RECORDS);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lost_answer_to_a_write_or_a_commit_doubles_nothing() {
+    for (key, verdict) in [(ApiKey::Produce, Committed), (ApiKey::EndTxn, AlreadyCommitted)] {
+        let mut rig = Rig::new(Kafka::shared()).await;
+        rig.connect_to(&proxy::start(Kafka::shared(), key, || false));
+        rig.prepare(&RECORDS).await;
+        assert_eq!(rig.commit().await, verdict);
+        assert_eq!(rig.values(), RECORDS);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn begin_never_repeats_a_request_whose_answer_was_lost() {
+    let kafka = Kafka::shared();
+    let mut rig = Rig::new(kafka).await;
+    rig.connect_to(&proxy::start(kafka, ApiKey::InitProducerId, || false));
+    assert_eq!(rig.begin().await.err().unwrap().code(), codes::PLUGIN_UNAVAILABLE);
+    assert_eq!(kafka.describe(&rig.label).producer_epoch, 0);
+}

@@ -1,0 +1,121 @@
+//! Where the sink puts records, and which it rejects.
+
+use serde_json::json;
+use weir_kafka::messages::ApiKey;
+use weir_protocol::Verdict;
+use weir_tests::bench::bare;
+use weir_tests::kafka::{Kafka, Pipe, Record, unique_name};
+use weir_tests::{letters, pipeline};
+
+use crate::rig::Rig;
+use crate::{proxy, says};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn keys_timestamps_headers_tombstones_and_partitions_arrive_as_they_were() {
+    let (kafka, pipe) = (Kafka::shared(), Pipe::new(Kafka::shared()));
+    [&pipe.input, &pipe.output].iter().for_each(|topic| kafka.grow(topic, 3));
+    let texts = [None, Some(String::new()), Some("ä\n".to_owned()), Some("\n".to_owned())];
+    let mut records: Vec<Record> = (0..48)
+        .map(|number| Record {
+            partition: number as i32 / 16,
+            timestamp: 5000 - number as i64,
+            key: texts[number % 4].clone(),
+            value: texts[number / 4 % 4].clone(),
+            headers: texts[..number % 5].iter().map(|value| ("same".to_owned(), value.clone())).collect(),
+        })
+        .collect();
+    kafka.write(&pipe.input, records.clone());
+    pipe.config_of(&pipe.source("follow: false"), &pipe.sink("partition_by: source, headers: { via: weir }"), "lanes: 2");
+    pipe.run_as_configured(0).await;
+    records.iter_mut().for_each(|record| record.headers.push(("via".to_owned(), Some("weir".to_owned()))));
+    assert_eq!(kafka.read(&pipe.output), records);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn compression_and_partitions_agree_with_the_java_client_in_both_directions() {
+    let (kafka, pipe) = (Kafka::shared(), Pipe::new(Kafka::shared()));
+    [&pipe.input, &pipe.output].iter().for_each(|topic| kafka.grow(topic, 7));
+    for codec in ["gzip", "snappy", "lz4", "zstd"] {
+        let lines: String =
+            (0..500).map(|number| format!("h:{number}\t{number}{}\t{}\n", "ü".repeat(number % 5), codec.repeat(number))).collect();
+        let parse = "--reader-property parse.key=true --reader-property parse.headers=true";
+        kafka.tool(&format!("ConsoleProducer --topic {} --compression-codec {codec} --batch-size 200000 {parse}", pipe.input), &lines);
+        pipe.config_of(&pipe.source("follow: false"), &pipe.sink(&format!("compression: {codec}")), "");
+        pipe.run_as_configured(0).await;
+    }
+    let print = ["key", "headers", "partition", "timestamp"].map(|part| format!("--formatter-property print.{part}=true")).join(" ");
+    let [written, copied] = [&pipe.input, &pipe.output].map(|topic| {
+        let text = kafka
+            .tool(&format!("consumer.ConsoleConsumer --topic {topic} --from-beginning --max-messages 2000 --timeout-ms 60000 {print}"), "");
+        text.lines().filter(|line| line.contains("Partition:")).map(str::to_owned).collect::<std::collections::BTreeSet<_>>()
+    });
+    assert_eq!((written.len(), kafka.read(&pipe.output).len()), (2000, 2000));
+    assert_eq!(written.symmetric_difference(&copied).next(), None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fields_name_topic_key_and_partition() {
+    let kafka = Kafka::shared();
+    let (mut rig, other) = (Rig::with_topic(kafka, kafka.topic(5)).await, kafka.topic(1));
+    rig.bench.config = json!({ "brokers": kafka.brokers, "topic_field": "to", "key_field": "id", "partition_field": "shop" });
+    let topics = ["weir-test-missing", "__consumer_offsets", "a b", &other].into_iter().chain([rig.topic.as_str(); 8]);
+    let records: Vec<String> = topics.enumerate().map(|(id, to)| json!({ "to": to, "id": id, "shop": "x" }).to_string()).collect();
+    let rejected = rig.prepare(&["{}"].into_iter().chain(records.iter().map(String::as_str)).collect::<Vec<_>>()).await;
+    assert_eq!(rejected.len(), 4);
+    rejected
+        .iter()
+        .zip(["no field to", "does not exist", "no valid name", "no valid name"])
+        .for_each(|(one, why)| says(&one.reason, &[why]));
+    rig.commit().await;
+    assert_eq!(kafka.values(&other), records[3..4]);
+    let found = kafka.read(&rig.topic);
+    let expected = (4..12).map(|id| (found[0].partition, Some(id.to_string())));
+    assert!(found.iter().map(|record| (record.partition, record.key.clone())).eq(expected), "{found:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_record_that_is_too_large_or_invalid_is_a_dead_letter_and_the_others_keep_their_order() {
+    let (kafka, mut pipe) = (Kafka::shared(), Pipe::new(Kafka::shared()));
+    pipe.output = kafka.create(&unique_name(), 1, &[("max.message.bytes", "2000"), ("cleanup.policy", "compact")]);
+    let record = |number: u32| match number {
+        100 => Record { key: Some("k".into()), ..Record::of("7".repeat(3000)) },
+        200 => Record::of("200"),
+        300 => Record::of("{"),
+        _ => Record { key: Some(number.to_string()), ..Record::of(number) },
+    };
+    kafka.write(&pipe.input, (0..2500).map(record));
+    let dead = pipe.project.folder("dead");
+    let source = pipe.source("follow: false, format: json, validate: true");
+    pipe.config_of(&source, &pipe.sink(""), &format!("dead_letter: {{ {} }}", pipeline::letters_into_files()));
+    pipe.run_as_configured(0).await;
+    assert_eq!(pipe.numbers(), (0..2500).filter(|number| ![100, 200, 300].contains(number)).collect::<Vec<_>>());
+    let mut letters = letters::in_folder(&dead);
+    letters.sort_by_key(letters::Letter::record);
+    assert_eq!(letters.iter().map(letters::Letter::record).collect::<Vec<_>>(), [100, 200, 300]);
+    letters.iter().zip(["max.message.bytes", "without key", "offset 300"]).for_each(|(letter, why)| says(letter.reason(), &[why]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transaction_whose_only_record_was_rejected_counts_as_committed() {
+    let mut rig = Rig::new(Kafka::shared()).await;
+    assert_eq!(rig.prepare(&[&"x".repeat(2 << 20)]).await.len(), 1);
+    assert_eq!(rig.commit().await, Verdict::AlreadyCommitted);
+    assert_ne!(rig.state(), "Ongoing");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_next_epoch_cannot_overtake_a_slow_write() {
+    let kafka = Kafka::shared();
+    let mut first = Rig::new(kafka).await;
+    let mut second = Rig::with_topic(kafka, first.topic.clone()).await;
+    first.connect_to(&proxy::start(kafka, ApiKey::Produce, || {
+        std::thread::sleep(std::time::Duration::from_secs(2));
+        true
+    }));
+    let mut writer = first.begin().await.unwrap();
+    writer.invoke(&bare(&["old"])).await.unwrap();
+    second.prepare(&["new"]).await;
+    first.prepared = writer.precommit().await.unwrap().1;
+    assert_eq!([first.commit().await, second.commit().await], [Verdict::Committed; 2]);
+    assert_eq!(first.values(), ["old", "new"]);
+}
