@@ -38,7 +38,7 @@ fn cut_lines(window: Window<'_>, validate: bool, limits: &CutLimits) -> Result<C
     let fits = bytes.get(..limits.bytes).unwrap_or(bytes);
     let whole = memrchr(b'\n', fits).and_then(|feed| fits.get(..=feed)).unwrap_or_default();
     if !validate && let Some(cut) = cut_block(whole, limits) {
-        return cut;
+        return Ok(cut);
     }
     let mut found = Values::new(limits.ends);
     let (mut start, mut lines) = (0, 0);
@@ -68,15 +68,13 @@ fn cut_lines(window: Window<'_>, validate: bool, limits: &CutLimits) -> Result<C
     without_feed(window, validate, limits)
 }
 
-/// Takes whole lines without a look at each. `None`: a line may be blank, or the limits ask for more.
-fn cut_block(whole: &[u8], limits: &CutLimits) -> Option<Result<Cut, Problem>> {
+/// Takes whole lines without a look at each. `None`: a line may be blank or no UTF-8, or the limits ask for more.
+fn cut_block(whole: &[u8], limits: &CutLimits) -> Option<Cut> {
     if limits.ends || whole.len() > limits.record_bytes {
         return None;
     }
-    let block = block::survey(whole, limits.records)?;
-    let checked = if block.is_ascii { Ok(()) } else { check_utf8(whole) };
-    let (taken, count) = (whole.len(), block.lines);
-    Some(checked.map(|()| Cut { taken, lines: u64::from(count), count, records: Records::Window(0..taken), ..Cut::default() }))
+    let (taken, count) = (whole.len(), block::count_records(whole, limits.records)?);
+    Some(Cut { taken, lines: u64::from(count), count, records: Records::Window(0..taken), ..Cut::default() })
 }
 
 /// The first line does not end within the limit, or not yet.
