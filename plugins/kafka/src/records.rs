@@ -76,14 +76,14 @@ impl<'a> Records<'a> {
     }
 }
 
-#[inline]
+#[inline(always)]
 fn range(ends: &[u32], index: usize) -> Range<usize> {
     let end = |index: usize| ends.get(index).map_or(0, |end| *end as usize);
     end(index.wrapping_sub(1))..end(index)
 }
 
 /// `None` is null.
-#[inline]
+#[inline(always)]
 fn cell(column: &Column, index: usize) -> Option<&[u8]> {
     let bytes = column.bytes.get(range(&column.ends, index))?;
     let is_null = bytes.len() <= 1 && (column.absent.len() == column.ends.len() || column.absent.binary_search(&(index as u32)).is_ok());

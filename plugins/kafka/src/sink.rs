@@ -15,6 +15,8 @@ use crate::{Client, probe, settle};
 
 /// How long `open` retries. The host opens the sink again after a pause, and says why meanwhile.
 const OPEN_LIMIT: Duration = Duration::from_secs(8);
+/// With the framing of its records, such a batch mostly fits into one of Kafka's, and takes one round trip.
+const BATCH_BYTES: u32 = 768 * 1024;
 /// An abort fences the writer. Only a dead writer's `InitProducerId` can come later, and it leaves an id without records.
 const SETTLE_MS: u32 = 1000;
 /// The default of `transactional.id.expiration.ms`.
@@ -54,7 +56,7 @@ impl Sink {
             keys: config.key_field.is_none(),
             timestamps: config.timestamp == Timestamp::Source,
             headers: true,
-            max_batch_bytes: 0,
+            max_batch_bytes: BATCH_BYTES,
             max_batch_records: 0,
             prepared_lifetime_s: Some(config.timeout_ms.unsigned_abs() / 1000),
             settle_ms: SETTLE_MS,

@@ -95,8 +95,9 @@ async fn lag_and_the_open_transaction_show_and_the_group_gets_offsets_that_are_n
     let (kafka, mut pipe, group) = (Kafka::shared(), Pipe::new(Kafka::shared()), unique_name());
     kafka.write(&pipe.input, (0..42).map(Record::of));
     let config = pipe.config(&format!("group: {group}"));
-    std::fs::write(&config, std::fs::read_to_string(&config).unwrap().replace("interval: 100ms", "interval: 5m")).unwrap();
-    let host = Host::start(&config, &["--admin", "127.0.0.1:0"]);
+    std::fs::write(&config, std::fs::read_to_string(&config).unwrap().replace("interval: 100ms", "interval: 5m") + "admin: 127.0.0.1:0\n")
+        .unwrap();
+    let host = Host::start(&config, &[]);
     let url = format!("http://{}/metrics", host.admin().await);
     let metric = |name: &str| {
         let text = ureq::get(&url).call().unwrap().body_mut().read_to_string().unwrap();

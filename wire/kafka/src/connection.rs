@@ -5,7 +5,7 @@ use std::io;
 use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::{ApiVersionsRequest, RequestHeader, ResponseHeader, SaslAuthenticateRequest, SaslHandshakeRequest};
 use kafka_protocol::protocol::{Decodable as _, Encodable as _, HeaderVersion as _, Request};
 
@@ -22,6 +22,8 @@ pub(crate) struct Connection<S> {
     /// By API key.
     versions: BTreeMap<i16, RangeInclusive<i16>>,
     correlation: i32,
+    /// Holds the last answer. The next one uses it again if the caller has let go of it.
+    buffer: Bytes,
     is_waiting: bool,
     /// The likely cause if the broker hangs up now.
     hint: &'static str,
@@ -41,6 +43,7 @@ impl<S: Stream> Connection<S> {
             address: address.clone(),
             versions: BTreeMap::from([(ApiVersionsRequest::KEY, 3..=3)]),
             correlation: 0,
+            buffer: Bytes::new(),
             is_waiting: false,
             hint: ". If this goes on, check whether the listener needs `tls` or a client certificate",
             used: Instant::now(),
@@ -120,14 +123,17 @@ impl<S: Stream> Connection<S> {
         let mut size = [0; 4];
         self.stream.set_timeout(limit).and_then(|()| self.stream.read_exact(&mut size)).map_err(|error| self.broken(&error))?;
         let address = &self.address;
-        let mut frame = match (size, u32::from_be_bytes(size) as usize) {
+        let size = match (size, u32::from_be_bytes(size) as usize) {
             // The beginning of a TLS alert.
             ([21, 3, ..], _) => return Err(Error::refused(format!("{address} speaks TLS: add `tls: true`"))),
-            (_, size @ ..=MAX_RESPONSE_BYTES) => vec![0; size],
+            (_, size @ ..=MAX_RESPONSE_BYTES) => size,
             _ => return Err(Error::refused(format!("{address} is no Kafka broker, or its answer exceeds 100 MiB: check `brokers`"))),
         };
-        self.stream.read_exact(&mut frame).map_err(|error| self.broken(&error))?;
-        let mut frame = Bytes::from(frame);
+        let used = std::mem::take(&mut self.buffer).try_into_mut().ok().filter(|used| (size..=2 * size).contains(&used.len()));
+        let mut buffer = used.unwrap_or_else(|| BytesMut::zeroed(size));
+        self.stream.read_exact(buffer.split_at_mut(size).0).map_err(|error| self.broken(&error))?;
+        self.buffer = buffer.freeze();
+        let mut frame = self.buffer.slice(..size);
         let malformed = |error| Error::malformed(format!("the answer of {address} cannot be read: {error}"));
         if ResponseHeader::decode(&mut frame, R::Response::header_version(version)).map_err(malformed)?.correlation_id != self.correlation {
             return Err(Error::malformed(format!("{address} answers another request")));

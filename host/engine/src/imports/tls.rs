@@ -4,14 +4,14 @@ use std::any::Any;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 use wasmtime::component::{ComponentType, Linker, Lower, Resource, ResourceTable};
 use wasmtime_wasi::WasiView as _;
 use wasmtime_wasi::p2::bindings::sockets::tcp::HostTcpSocket as _;
 use wasmtime_wasi::p2::pipe::{AsyncReadStream, AsyncWriteStream};
-use wasmtime_wasi::p2::{DynInputStream, DynOutputStream, TcpSocket};
+use wasmtime_wasi::p2::{DynInputStream, DynOutputStream, StreamResult, TcpSocket};
 use wasmtime_wasi::sockets::WasiSocketsView as _;
 
 use crate::limits::TLS_WRITE_LIMIT;
@@ -20,7 +20,7 @@ use crate::store::State;
 /// Its name in a component's imports.
 pub(crate) const INTERFACE: &str = "weir:net/tls@0.1.0";
 /// Bytes that wait at each stage between the plugin and the socket.
-const BUFFER_BYTES: usize = 64 * 1024;
+const BUFFER_BYTES: usize = 256 * 1024;
 /// How long the relay reads on after a failed write. The server's alert says why it hung up.
 const ALERT_WAIT: Duration = Duration::from_millis(200);
 
@@ -63,7 +63,8 @@ async fn handshake(state: &mut State, (socket, input, output, name, timeout_ms):
         Err(error) => return Ok(Err(Failure::Unavailable(error.to_string()))),
     };
     let input: DynInputStream = Box::new(AsyncReadStream::new(reader));
-    let output: DynOutputStream = Box::new(AsyncWriteStream::new(BUFFER_BYTES, writer));
+    // Half, so that a write with the framing of TLS passes the relay in one piece.
+    let output: DynOutputStream = Box::new(AsyncWriteStream::new(BUFFER_BYTES / 2, writer));
     let table = state.ctx().table;
     Ok(Ok((table.push_child(input, &socket)?, table.push_child(output, &socket)?)))
 }
@@ -90,7 +91,7 @@ async fn relay(mut input: DynInputStream, mut output: DynOutputStream, pipe: Dup
     let outward = async {
         let mut buffer = BytesMut::with_capacity(BUFFER_BYTES);
         while let Ok(1..) = from_tls.read_buf(&mut buffer).await {
-            let written = tokio::time::timeout(TLS_WRITE_LIMIT, output.blocking_write_and_flush(buffer.split().freeze())).await;
+            let written = tokio::time::timeout(TLS_WRITE_LIMIT, write_all(&mut output, buffer.split().freeze())).await;
             if !matches!(written, Ok(Ok(()))) {
                 return tokio::time::sleep(ALERT_WAIT).await;
             }
@@ -101,4 +102,13 @@ async fn relay(mut input: DynInputStream, mut output: DynOutputStream, pipe: Dup
         () = inward => {}
         () = outward => {}
     }
+}
+
+/// The short piece goes first. wasmtime leaves Nagle's algorithm on, which would hold it back for 40 ms at a message's end.
+async fn write_all(output: &mut DynOutputStream, mut bytes: Bytes) -> StreamResult<()> {
+    while !bytes.is_empty() {
+        let room = output.write_ready().await?.max(1);
+        output.write(bytes.split_to((bytes.len() - 1) % room + 1))?;
+    }
+    output.write_ready().await.map(drop)
 }

@@ -35,7 +35,7 @@ struct Growing {
 }
 
 impl Growing {
-    #[inline]
+    #[inline(always)]
     fn push(&mut self, value: Option<&[u8]>) {
         match value {
             Some(value) => self.bytes.extend_from_slice(value),
@@ -60,15 +60,19 @@ impl<'a> Columns<'a> {
         self.values.bytes.reserve(bytes.min(self.limits.bytes));
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn has_room(&self, record: &Record<'_>) -> bool {
         let count = self.timestamps.len();
         count == 0 || count < self.limits.records as usize && self.bytes + record.size() <= self.limits.bytes
     }
 
     /// Why the record at this place cannot be decoded, if that is so.
-    #[inline]
+    #[inline(always)]
     pub(super) fn refusal(&self, record: &Record<'_>, place: &Place) -> Option<Box<Undecodable>> {
+        if self.is_json || record.size() > self.limits.bytes { self.examine(*record, place) } else { None }
+    }
+
+    fn examine(&self, record: Record<'_>, place: &Place) -> Option<Box<Undecodable>> {
         let longest = self.limits.record_bytes.max(self.limits.bytes);
         let (code, what) = if record.size() > longest {
             (codes::RECORD_TOO_LONG, format!("the record has {} bytes, and the sinks take at most {longest}", record.size()))
@@ -89,15 +93,17 @@ impl<'a> Columns<'a> {
         Some((codes::BAD_JSON, format!("the value is not JSON: {error}")))
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn push(&mut self, record: &Record<'_>) {
         self.bytes += record.size();
         self.values.push(record.value);
         self.keys.push(record.key);
         self.timestamps.push(if record.timestamp == -1 { UNKNOWN_TIMESTAMP } else { record.timestamp });
-        for (name, value) in record.headers() {
-            self.header_names.push(Some(name));
-            self.header_values.push(value);
+        if record.has_headers() {
+            for (name, value) in record.headers() {
+                self.header_names.push(Some(name));
+                self.header_values.push(value);
+            }
         }
         self.header_ends.push(self.header_names.ends.len() as u32);
     }

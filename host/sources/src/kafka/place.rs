@@ -40,6 +40,7 @@ impl Place {
     }
 
     /// Moves past one record.
+    #[inline]
     pub(super) fn step(&mut self, epoch: i32) {
         (self.offset, self.epoch, self.skipped) = (self.offset + 1, epoch, 0);
     }

@@ -98,7 +98,12 @@ impl KafkaReader {
 fn fetch(cluster: &mut Client, wanted: &Fetch, end: Option<i64>, bytes: i32) -> Result<Answer, Error> {
     let Fetch { partition, offset, .. } = wanted;
     let behind = || Err(Error::unavailable(format!("the leader of {partition} has not caught up with offset {offset}")));
-    match cluster.fetch(wanted, Isolation::Committed, bytes)? {
+    let mut fetched = cluster.fetch(wanted, Isolation::Committed, bytes)?;
+    if matches!(fetched, Fetched::Deleted) {
+        std::thread::sleep(survey::METADATA_DELAY);
+        fetched = cluster.fetch(wanted, Isolation::Committed, bytes)?;
+    }
+    match fetched {
         Fetched::Records { bytes, aborted, .. } if !bytes.is_empty() => Ok(Answer::Records(Cursor::new(bytes, aborted))),
         // A new leader shows less for a moment. That is not the end.
         Fetched::Records { stable, .. } if end.is_some_and(|end| stable < end) => behind(),

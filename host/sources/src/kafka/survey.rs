@@ -15,6 +15,8 @@ use super::{Shared, codes};
 
 /// How often the ends of the partitions are asked for, in one request to each leader.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// Brokers learn of a new topic one after the other, so a topic counts as deleted only if it is still missing after this time.
+pub(super) const METADATA_DELAY: Duration = Duration::from_secs(2);
 /// A position without records that says that the pipeline has started. Without it, a pattern that matched nothing at first would apply
 /// `start: latest` to its first topic after a restart.
 const STARTED: &str = "kafka:started";
@@ -110,7 +112,12 @@ pub(super) async fn keep_looking(shared: Arc<Shared>) {
 
 /// Finds the partitions and their ends, and a beginning for each new one: at `start` if its topic `obeys_start`, else at its earliest.
 async fn look_at_topics(shared: &Shared, obeys_start: impl Fn(&String) -> bool) -> Result<(), SourceError> {
-    let partitions: Vec<Partition> = topics(shared).await?.iter().flat_map(Topic::partitions).collect();
+    let mut found = topics(shared).await;
+    if found.as_ref().is_err_and(|error| error.code == codes::TOPIC_REPLACED) {
+        tokio::time::sleep(METADATA_DELAY).await;
+        found = topics(shared).await;
+    }
+    let partitions: Vec<Partition> = found?.iter().flat_map(Topic::partitions).collect();
     let known: BTreeSet<Partition> = shared.survey().places.values().map(|place| place.partition.clone()).collect();
     let new = partitions.iter().filter(|partition| !known.contains(partition)).cloned();
     let (at_start, at_earliest): (Vec<_>, Vec<_>) = new.partition(|partition| obeys_start(&partition.topic));

@@ -12,8 +12,8 @@ use crate::error::unavailable;
 use crate::handle::Span;
 use crate::records::Records;
 
-/// Just below the default of `max.message.bytes`.
-const BATCH_BYTES: usize = 1_000_000;
+/// The default of `max.message.bytes`.
+const BATCH_BYTES: usize = 1024 * 1024 + 12;
 
 /// What a transaction has written to one partition.
 pub(super) struct Log {

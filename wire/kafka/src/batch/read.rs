@@ -58,7 +58,7 @@ impl Batch {
         }
         let mut unchecked = body.split_to(CHECKSUM_END).split_off(LENGTH_END);
         let (leader_epoch, _magic, checksum) = (unchecked.get_i32(), unchecked.get_u8(), unchecked.get_u32());
-        if crc32c::crc32c(&body) != checksum {
+        if super::checksum(&body) != checksum {
             return Err(Error::malformed(format!("the batch at offset {base_offset} has a wrong checksum")));
         }
         let (attributes, last_offset) = (body.get_u16(), base_offset.saturating_add(body.get_i32().into()));
@@ -88,12 +88,20 @@ impl Batch {
     }
 
     /// Takes the next record off the front of its records.
-    #[inline]
+    #[inline(always)]
     pub fn record<'a>(&self, records: &mut &'a [u8]) -> Result<Record<'a>, Error> {
-        self.parse(records).ok_or_else(|| Error::malformed(format!("the batch at offset {} has a damaged record", self.base_offset)))
+        match self.parse(records) {
+            Some(record) => Ok(record),
+            None => Err(self.damaged()),
+        }
     }
 
-    #[inline]
+    #[cold]
+    fn damaged(&self) -> Error {
+        Error::malformed(format!("the batch at offset {} has a damaged record", self.base_offset))
+    }
+
+    #[inline(always)]
     fn parse<'a>(&self, records: &mut &'a [u8]) -> Option<Record<'a>> {
         let (_attributes, mut rest) = field(records)??.split_first()?;
         let created = self.base_timestamp.wrapping_add(varint(&mut rest)?);
@@ -101,27 +109,36 @@ impl Batch {
         let offset = self.base_offset.checked_add(varint(&mut rest)?).filter(|offset| *offset <= self.last_offset)?;
         let (key, value, count) = (field(&mut rest)?, field(&mut rest)?, varint(&mut rest)?);
         let record = Record { offset, timestamp, key, value, headers: rest };
-        (record.headers().count() as i64 == count).then_some(record)
+        for _ in 0..count {
+            let (_name, _value) = (field(&mut rest)??, field(&mut rest)?);
+        }
+        rest.is_empty().then_some(record)
     }
 }
 
 impl<'a> Record<'a> {
     /// Its headers in their order. A name may come more than once.
-    #[inline]
+    #[inline(always)]
     pub fn headers(&self) -> impl Iterator<Item = Header<'a>> + use<'a> {
         let mut rest = self.headers;
         std::iter::from_fn(move || Some((field(&mut rest)??, field(&mut rest)?)))
     }
 
+    /// Whether it has any header.
+    #[inline(always)]
+    pub fn has_headers(&self) -> bool {
+        !self.headers.is_empty()
+    }
+
     /// The bytes of its key, value and headers.
-    #[inline]
+    #[inline(always)]
     pub fn size(&self) -> usize {
         self.key.map_or(0, <[u8]>::len) + self.value.map_or(0, <[u8]>::len) + self.headers.len()
     }
 }
 
 /// Bytes behind their length. The inner `None` is null.
-#[inline]
+#[inline(always)]
 fn field<'a>(bytes: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
     match varint(bytes)? {
         -1 => Some(None),
@@ -130,7 +147,7 @@ fn field<'a>(bytes: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
 }
 
 /// A zigzag number, seven bits in each byte.
-#[inline]
+#[inline(always)]
 fn varint(bytes: &mut &[u8]) -> Option<i64> {
     let mut bits = 0_u64;
     for group in 0..10 {

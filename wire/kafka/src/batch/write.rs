@@ -35,7 +35,7 @@ impl Builder {
     }
 
     /// Adds a record. False: it has no room. The first record always has.
-    #[inline]
+    #[inline(always)]
     pub fn push<'a>(
         &mut self,
         timestamp: i64,
@@ -98,11 +98,11 @@ impl Builder {
         front.put_u32(length as u32);
         front.put_i32(-1);
         front.put_u8(MAGIC);
-        front.put_u32(crc32c::crc32c(checked));
+        front.put_u32(super::checksum(checked));
         Ok(self.bytes.into())
     }
 
-    #[inline]
+    #[inline(always)]
     fn field(&mut self, bytes: Option<&[u8]>) {
         self.varint(bytes.map_or(-1, |bytes| bytes.len() as i64));
         if let Some(bytes) = bytes {
@@ -110,7 +110,7 @@ impl Builder {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn varint(&mut self, number: i64) {
         let mut bits = zigzag(number);
         while bits >= 0x80 {
@@ -121,17 +121,17 @@ impl Builder {
     }
 }
 
-#[inline]
+#[inline(always)]
 fn zigzag(number: i64) -> u64 {
     (number << 1 ^ number >> 63).cast_unsigned()
 }
 
-#[inline]
+#[inline(always)]
 fn varint_size(number: i64) -> usize {
     (zigzag(number) | 1).ilog2() as usize / 7 + 1
 }
 
-#[inline]
+#[inline(always)]
 fn field_size(bytes: Option<&[u8]>) -> usize {
     bytes.map_or(1, |bytes| varint_size(bytes.len() as i64) + bytes.len())
 }
