@@ -30,7 +30,7 @@ pub(super) async fn keep_reporting(shared: Arc<Shared>) {
 
 pub(super) async fn report(shared: &Shared) -> Result<(), SourceError> {
     let mut topics: BTreeMap<String, Vec<_>> = BTreeMap::new();
-    for (_, place, _) in shared.survey().splits() {
+    for place in shared.survey().decided() {
         let offset =
             OffsetCommitRequestPartition::default().with_partition_index(place.partition.index).with_committed_offset(place.offset);
         topics.entry(place.partition.topic.clone()).or_default().push(offset);

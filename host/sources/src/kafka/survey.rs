@@ -60,8 +60,13 @@ impl Survey {
     }
 
     /// The splits that are read, each with its place and its end.
-    pub(super) fn splits(&self) -> impl Iterator<Item = (&SplitId, &Place, i64)> {
+    fn splits(&self) -> impl Iterator<Item = (&SplitId, &Place, i64)> {
         self.places.iter().filter_map(|(split, place)| Some((split, place, *self.ends.get(&place.partition)?)))
+    }
+
+    /// The places of those that a decision names.
+    pub(super) fn decided(&self) -> impl Iterator<Item = &Place> {
+        self.splits().filter(|(split, ..)| !self.undecided.contains(split)).map(|(_, place, _)| place)
     }
 
     /// A split whose end lies before its place is listed, too: its reader finds out whether the log was truncated.
