@@ -1,6 +1,8 @@
 //! `weir check` beyond the configuration's own text: what only the sinks know. With `--connect` every sink is asked whether its target would take what it
 //! writes, and the ledger what it owes. Nothing is written anywhere.
 
+mod sample;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -11,7 +13,7 @@ use weir_pipeline::stop::Stop;
 use weir_pipeline::{Endpoints as _, Settings, Sink as _, budget, missing};
 use weir_protocol::{Code, PipelineFacts, PipelineId, SinkId, SinkManifest};
 use weir_records::source::Source;
-use weir_records::{Input, PluginError, Profile};
+use weir_records::{Format, Input, PluginError, Profile};
 
 use crate::config::{Config, PipelineConfig, SinkConfig};
 use crate::endpoints::{Configured, PluginSink, Plugins, pipelines};
@@ -177,7 +179,10 @@ async fn check_pipeline(ends: &Configured, facts: Option<&(PipelineFacts, Times)
 async fn ask_source(ends: &Configured) -> Result<(Box<dyn Source>, Option<Input>), Stop> {
     let mut source = ends.source().map_err(Stop::from_discovery)?;
     let prepared = tokio::time::timeout(PREPARE_TIMEOUT, source.prepare()).await;
-    let input = prepared.ok().transpose().map_err(Stop::from_discovery)?;
+    let mut input = prepared.ok().transpose().map_err(Stop::from_discovery)?;
+    if let Some(input) = input.as_mut().filter(|input| input.format == Format::Json) {
+        input.columns = sample::json_keys(source.as_mut()).await;
+    }
     Ok((source, input))
 }
 

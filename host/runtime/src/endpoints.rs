@@ -11,7 +11,7 @@ use weir_pipeline::settings::DEAD_LETTER_SINK;
 use weir_pipeline::{Endpoints, Sink, dead_letters};
 use weir_protocol::{Lane, PipelineId, SinkId, SinkManifest};
 use weir_records::source::{Source, SourceError};
-use weir_records::{Committer, Guarantee, Input, OpenRequest, PluginError, Profile, Writer};
+use weir_records::{Committer, Format, Guarantee, Input, OpenRequest, PluginError, Profile, Writer};
 
 use crate::config::{Config, PipelineConfig, SinkConfig};
 
@@ -81,7 +81,12 @@ pub(crate) struct PluginSink {
 impl PluginSink {
     /// Whether the target would take what this sink writes. Writes nothing.
     pub(crate) async fn probe(&self) -> Result<Profile, PluginError> {
-        self.plugin.probe(&self.request(Lane(0)), &self.config.grants, &self.config.limits).await
+        let mut request = self.request(Lane(0));
+        // The first version of the contract promises names for CSV alone.
+        if request.input.format != Format::Csv && self.plugin.inspection().contract == "0.1.0" {
+            request.input.columns.clear();
+        }
+        self.plugin.probe(&request, &self.config.grants, &self.config.limits).await
     }
 
     /// What it promises of its target, without asking that: nothing is granted, so nothing is reached.

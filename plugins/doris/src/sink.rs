@@ -1,6 +1,6 @@
 //! The life of one instance: which call may follow which, and what each does.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::de::IgnoredAny;
 
@@ -18,6 +18,9 @@ use crate::transport::Transport;
 
 /// Wished size of a batch: what wasi:http takes in one write, and about what Doris reads at a time.
 const BATCH_BYTES: u32 = 1024 * 1024;
+
+/// How many JSON records have their keys compared with the table.
+const SAMPLED_RECORDS: usize = 100;
 
 /// An opened sink.
 pub(crate) struct Sink<T: Transport> {
@@ -52,17 +55,17 @@ impl Writer {
         Ok(())
     }
 
-    /// Holds the names of the input against the table: a CSV's header when the sink opens, and the keys of the first JSON record when that comes.
+    /// Holds the names of the input against the table: a CSV's header when the sink opens, and the keys of the first JSON records when they come.
     fn check_names(&mut self, names: &[String], table: &str) -> Result<(), Error> {
         let columns = std::mem::take(&mut self.columns);
         if columns.is_empty() || names.is_empty() { Ok(()) } else { compare(self.format, names, &columns, table) }
     }
 }
 
-/// The keys of the first of these lines, if it is a JSON object. Anything else is Doris's to refuse.
-fn first_keys(lines: &[u8]) -> Vec<String> {
-    let first = lines.split(|byte| *byte == b'\n').next().unwrap_or_default();
-    serde_json::from_slice::<BTreeMap<String, IgnoredAny>>(first).unwrap_or_default().into_keys().collect()
+/// The keys of the first JSON objects, with or without line feeds between them. Anything else is Doris's to refuse.
+fn first_keys(records: &[u8]) -> Vec<String> {
+    let objects = serde_json::Deserializer::from_slice(records).into_iter::<BTreeMap<String, IgnoredAny>>();
+    objects.take(SAMPLED_RECORDS).map_while(Result::ok).flat_map(BTreeMap::into_keys).collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 /// The transaction of this instance.
@@ -142,7 +145,8 @@ impl<T: Transport> Sink<T> {
         let deadline = self.client.start_call();
         let load = self.take_load(label)?;
         let Some(writer) = &mut self.writer else { return Err(broken("invoke in an instance that is no writer")) };
-        let keys = if writer.columns.is_empty() { Vec::new() } else { first_keys(&batch.values.bytes) };
+        let keys =
+            if writer.columns.is_empty() || self.client.config.columns.is_some() { Vec::new() } else { first_keys(&batch.values.bytes) };
         let checked = writer.check_names(&keys, &self.client.config.table);
         let written = checked.and_then(|()| rows(writer.format, &writer.fields, batch)).and_then(|Rows { bytes, count, rejections }| {
             self.client.write_rows(load, &bytes, count, deadline).map(|load| (load, rejections))

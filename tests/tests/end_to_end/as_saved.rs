@@ -3,7 +3,7 @@
 use doris_emulator::ColumnType;
 use tokio::task::block_in_place;
 use weir_tests::emulator::Emulator;
-use weir_tests::host::Host;
+use weir_tests::host::{Host, weir};
 use weir_tests::project::Project;
 
 use crate::fixture::orders_config;
@@ -48,4 +48,18 @@ async fn a_record_that_is_longer_than_a_batch_arrives_between_others() {
     let (rows, written) = read("format: json, max_record_bytes: 16MiB", data.as_bytes()).await;
     assert!(rows.len() == 3 && rows.contains(&long), "{} rows", rows.len());
     assert!(written == data, "{} of {} bytes", written.len(), data.len());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_check_and_a_run_refuse_a_key_in_another_case_among_the_first_records() {
+    let project = Project::default();
+    let emulator = Emulator::start(&project.folder("doris")).await;
+    emulator.create_table("shop", "orders", &[("id", ColumnType::Bigint), ("name", ColumnType::String)]).await;
+    project.write("data", "{\"id\":1}\n{\"id\":2,\"Name\":\"x\"}\n");
+    let config = orders_config(&project, &emulator, "file: { path: data, format: json }", "interval: 1h");
+    for command in [&["check", "--connect"][..], &["run"]] {
+        let end = weir(&config, command).await;
+        assert!(end.code != Some(0) && end.stderr.contains("the key `Name` differs"), "{end:?}");
+    }
+    assert_eq!(emulator.visible_rows("shop", "orders").await, 0);
 }
