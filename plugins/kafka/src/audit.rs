@@ -1,19 +1,33 @@
 //! What the partitions' logs say of a transaction. The coordinator knows neither that its records were deleted nor, after a while, how it ended.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use weir_kafka::batch::{Batch, Marker};
-use weir_kafka::{Error, Fetch, Fetched, Isolation, Partition};
+use weir_kafka::{Error, Fetch, Fetched, Isolation, Moment, Partition};
 
 use crate::Client;
 use crate::handle::{Handle, Span};
 use crate::types::Verdict;
 
-/// Bytes of one fetch in the search for a marker.
-const SEARCH_BYTES: i32 = 1024 * 1024;
+/// Bytes of the first and of the largest fetch in the search for a marker.
+const FIRST_SEARCH_BYTES: i32 = 8 * 1024;
+const MAX_SEARCH_BYTES: i32 = 1024 * 1024;
+
+/// Where each partition ended just before this call's commit.
+pub(crate) type Seen = BTreeMap<Partition, i64>;
+
+/// What one partition shows of a transaction's end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Ending {
+    Marked(Marker),
+    /// No marker up to the log's end.
+    Open,
+    /// The log no longer has that place.
+    Gone,
+}
 
 /// Why an open transaction could not show all its records. While all is well, this is one fetch for each leader, and it brings no records.
-pub(crate) fn damage(client: &mut Client, handle: &Handle) -> Result<Option<String>, Error> {
+pub(crate) fn damage(client: &mut Client, handle: &Handle, seen: &mut Seen) -> Result<Option<String>, Error> {
     let wanted: Vec<Fetch> =
         handle.spans().map(|(partition, span)| Fetch { partition, offset: span.last + 1, epoch: span.epoch }).collect();
     for ((partition, span), mut fetched) in handle.spans().zip(client.fetch_all(&wanted, Isolation::Committed, 1)?) {
@@ -26,10 +40,15 @@ pub(crate) fn damage(client: &mut Client, handle: &Handle) -> Result<Option<Stri
             Fetched::OutOfRange | Fetched::Diverged { .. } => "the log no longer holds its last record",
             Fetched::Records { start, .. } if start > span.first => "retention has deleted its first record",
             // An open transaction holds the last stable offset back.
-            Fetched::Records { stable, .. } if stable > span.first && marker(client, handle, &partition, span)? != Some(Marker::Commit) => {
+            Fetched::Records { stable, .. }
+                if stable > span.first && ending(client, handle, &partition, span.last + 1)? != Ending::Marked(Marker::Commit) =>
+            {
                 "it was aborted in this partition"
             }
-            Fetched::Records { .. } => continue,
+            Fetched::Records { end, .. } => {
+                seen.entry(partition).or_insert(end);
+                continue;
+            }
         };
         return Ok(Some(format!("{partition}: {what}")));
     }
@@ -47,33 +66,49 @@ fn last_batch(client: &mut Client, handle: &Handle, partition: &Partition, span:
     Ok(fetched)
 }
 
-/// How a transaction ended that its coordinator has forgotten. Unknown if no marker is left, or if the markers disagree.
-pub(crate) fn verdict(client: &mut Client, handle: &Handle) -> Result<Verdict, Error> {
-    let mut markers = BTreeSet::new();
-    for (partition, span) in handle.spans() {
-        markers.extend(marker(client, handle, &partition, span)?);
-    }
-    Ok(match Vec::from_iter(markers).as_slice() {
-        [Marker::Commit] => Verdict::AlreadyCommitted,
-        [Marker::Abort] => Verdict::Lost,
+/// The verdict on a transaction that its coordinator has aborted or forgotten. Unknown if the partitions disagree, or if none of them can tell.
+pub(crate) fn verdict(client: &mut Client, handle: &Handle, is_aborted: bool) -> Result<Verdict, Error> {
+    let endings = endings(client, handle, &Seen::new())?;
+    let [committed, aborted, open] =
+        [Ending::Marked(Marker::Commit), Ending::Marked(Marker::Abort), Ending::Open].map(|one| endings.contains_key(&one));
+    Ok(match committed {
+        true if !aborted && !open => Verdict::AlreadyCommitted,
+        false if aborted || is_aborted => Verdict::Lost,
         _ => Verdict::Unknown,
     })
 }
 
-/// The producer's first marker behind its last record.
-fn marker(client: &mut Client, handle: &Handle, partition: &Partition, span: Span) -> Result<Option<Marker>, Error> {
-    let mut wanted = Fetch { partition: partition.clone(), offset: span.last + 1, epoch: -1 };
+/// The partitions by their ending. Right after a commit, those that readers have passed are left out, which spares reading any record.
+pub(crate) fn endings(client: &mut Client, handle: &Handle, seen: &Seen) -> Result<BTreeMap<Ending, Vec<Partition>>, Error> {
+    let stable = client.offsets(&seen.keys().cloned().collect::<Vec<_>>(), Moment::Latest)?;
+    let mut endings: BTreeMap<Ending, Vec<Partition>> = BTreeMap::new();
+    for (partition, span) in handle.spans().filter(|(partition, span)| stable.get(partition).is_none_or(|stable| *stable <= span.first)) {
+        let found = match seen.get(&partition).map(|end| ending(client, handle, &partition, *end)).transpose()? {
+            Some(marked @ Ending::Marked(_)) => marked,
+            // Another process may have committed earlier.
+            _ => ending(client, handle, &partition, span.last + 1)?,
+        };
+        endings.entry(found).or_default().push(partition);
+    }
+    Ok(endings)
+}
+
+/// Looks for the producer's first marker from an offset on.
+fn ending(client: &mut Client, handle: &Handle, partition: &Partition, offset: i64) -> Result<Ending, Error> {
+    let (mut wanted, mut size, mut until) = (Fetch { partition: partition.clone(), offset, epoch: -1 }, FIRST_SEARCH_BYTES, None);
     while !client.time_left().is_zero() {
-        let Fetched::Records { mut bytes, .. } = client.fetch(&wanted, Isolation::Uncommitted, SEARCH_BYTES)? else { return Ok(None) };
-        if bytes.is_empty() {
-            return Ok(None);
+        let Fetched::Records { mut bytes, end, .. } = client.fetch(&wanted, Isolation::Uncommitted, size)? else { return Ok(Ending::Gone) };
+        // A busy log never ends.
+        if bytes.is_empty() || wanted.offset >= *until.get_or_insert(end) {
+            return Ok(Ending::Open);
         }
         while let Some(batch) = Batch::take(&mut bytes)? {
             if let Some(marker) = batch.marker().filter(|_| batch.producer_id == handle.producer.id) {
-                return Ok(Some(marker));
+                return Ok(Ending::Marked(marker));
             }
             wanted.offset = batch.last_offset + 1;
         }
+        size = MAX_SEARCH_BYTES.min(size * 4);
     }
     Err(Error::unavailable(format!("{partition}: no time was left to find how {} ended; raise the sink's `limits.call`", handle.label)))
 }

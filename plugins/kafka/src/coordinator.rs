@@ -9,6 +9,9 @@ use weir_kafka::{Address, Error, Partition, ResponseError, check, text};
 
 use crate::Client;
 
+/// The time-out of a producer that never writes. It is below any that a configuration can give, and so marks that producer.
+const FENCE_TIMEOUT_MS: i32 = 999;
+
 pub(crate) struct Coordinator<'a> {
     label: &'a str,
     address: Address,
@@ -22,6 +25,8 @@ pub(crate) enum State {
     /// No transaction since the last `InitProducerId`, which wipes the memory of earlier ones.
     Empty(Producer),
     Ongoing(Producer),
+    /// Open under the producer of [`Coordinator::fence`], only to be aborted.
+    Doomed(Producer),
     Committed(Producer),
     Aborted(Producer),
 }
@@ -53,6 +58,7 @@ impl<'a> Coordinator<'a> {
         let producer = Producer { id: found.producer_id.0, epoch: found.producer_epoch };
         match found.transaction_state.as_str() {
             "Empty" => Ok(State::Empty(producer)),
+            "Ongoing" if found.transaction_timeout_ms == FENCE_TIMEOUT_MS => Ok(State::Doomed(producer)),
             "Ongoing" => Ok(State::Ongoing(producer)),
             "CompleteCommit" => Ok(State::Committed(producer)),
             "CompleteAbort" => Ok(State::Aborted(producer)),
@@ -71,6 +77,19 @@ impl<'a> Coordinator<'a> {
             InitProducerIdRequest::default().with_transactional_id(Some(text(self.label))).with_transaction_timeout_ms(timeout_ms);
         let answer = client.call(&self.address, &request, 4)?;
         self.check(answer.error_code).map(|()| Producer { id: answer.producer_id.0, epoch: answer.producer_epoch })
+    }
+
+    /// Fences the id's writer. The new producer has the same producer id.
+    pub(crate) fn fence(&self, client: &mut Client) -> Result<Producer, Error> {
+        self.init(client, FENCE_TIMEOUT_MS)
+    }
+
+    /// Has markers written once more, by a transaction without records. A marker ends whatever its producer id has open in a partition.
+    pub(crate) fn mark_again(&self, client: &mut Client, producer: Producer, end: End, partitions: &[Partition]) -> Result<(), Error> {
+        eprintln!("warning: Kafka has ended {} without a marker in {} partitions; having it written", self.label, partitions.len());
+        let producer = if end == End::Abort { self.fence(client)? } else { producer };
+        self.add(client, producer, &partitions.iter().collect::<Vec<_>>())?;
+        self.end(client, producer, end, false).map(drop)
     }
 
     /// Below `transaction.version` 2, this must come before the first write to a partition.

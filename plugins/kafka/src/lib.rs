@@ -2,7 +2,7 @@
 //! target's memory of it.
 //!
 //! Modules in reading order: `sink` is the life of an instance, and `probe` its checks. `records`, `fields` and `route` find each record's
-//! partition, and `produce` writes it there. `settle` commits and aborts, by what `coordinator` and `audit` find out about a `handle`.
+//! partition, and `produce` writes it there. `settle` commits and aborts, by what `coordinator`, `audit` and `hanging` find out.
 //! `network` makes connections.
 
 mod audit;
@@ -11,6 +11,7 @@ mod coordinator;
 mod error;
 mod fields;
 mod handle;
+mod hanging;
 mod network;
 mod probe;
 mod produce;

@@ -96,7 +96,7 @@ impl Sink {
         let (handle, records) = self.take(label)?.0.finish();
         if records == 0 {
             // A refused batch may have opened the transaction, and its commit will not ask the broker.
-            settle::abort(&mut self.client, label)?;
+            settle::abort(&mut self.client, label, self.config.topic.as_ref())?;
         }
         Ok(Prepared { handle: handle.encode()?, records: u32::try_from(records).ok() })
     }
@@ -107,7 +107,7 @@ impl Sink {
 
     pub(crate) fn abort(&mut self, label: &str) -> Result<(), Error> {
         drop(self.take(label));
-        settle::abort(&mut self.client, label)
+        settle::abort(&mut self.client, label, self.config.topic.as_ref())
     }
 
     /// Takes the open transaction out, so that one whose call fails can never be prepared.

@@ -67,10 +67,11 @@ impl Job {
             }
         }
         run.finish(host).await;
+        let marked = std::fs::read_to_string(run.config.with_extension("log")).unwrap().matches("without a marker").count();
         let Comparison { found, missing, duplicated } = run.compare().await;
         format!(
             "{} read, {found} visible in each of kafka, doris and files, {missing} missing, {duplicated} duplicated; {} kills of the host, \
-             {broker_kills} of a broker (of {}); no transaction left open",
+             {broker_kills} of a broker (of {}); {marked} missing markers written again; no transaction left open",
             self.orders,
             kills - broker_kills,
             self.brokers

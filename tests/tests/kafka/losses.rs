@@ -13,6 +13,12 @@ use crate::says;
 /// The exit code of a stopped pipeline.
 const STOPPED: i32 = 5;
 
+/// Damages the end of a stopped broker's log. The broker drops that batch when it recovers.
+fn tear_last_batch(kafka: &Kafka, topic: &str) {
+    let file = std::fs::File::options().write(true).open(kafka.folder.join(format!("1/{topic}-0/{:020}.log", 0))).unwrap();
+    file.set_len(file.metadata().unwrap().len() - 1).unwrap();
+}
+
 /// The key that the newest error asks for.
 fn remedy(log: &str) -> &str {
     log.rsplit('`').find(|quoted| quoted.starts_with("abandon: [")).unwrap_or_else(|| panic!("{log}"))
@@ -63,7 +69,6 @@ async fn a_topic_that_was_deleted_and_made_again_stops_the_pipeline() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_outage_is_waited_for_and_a_truncated_log_is_noticed_by_source_and_sink() {
     let kafka = Kafka::start(&[]);
-    let segment = |topic: &str| std::fs::File::options().write(true).open(kafka.folder.join(format!("1/{topic}-0/{:020}.log", 0))).unwrap();
     let (pipe, waiting) = (Pipe::new(&kafka), Pipe::new(&kafka));
     kafka.write(&pipe.input, (0..80).map(Record::of));
     kafka.write(&pipe.input, (80..100).map(Record::of));
@@ -82,10 +87,7 @@ async fn an_outage_is_waited_for_and_a_truncated_log_is_noticed_by_source_and_si
     let failure = committer.commit(whole.permit().await).await.unwrap_err();
     assert!(matches!(&failure.problem, CommitProblem::Failed(error) if error.code() == codes::PLUGIN_UNAVAILABLE), "{failure:?}");
     host.says("kafka-unavailable").await;
-    // The broker drops a torn batch when it recovers.
-    for file in [segment(&pipe.input), segment(&cut.topic)] {
-        file.set_len(file.metadata().unwrap().len() - 1).unwrap();
-    }
+    [&pipe.input, &cut.topic].iter().for_each(|topic| tear_last_batch(&kafka, topic));
     kafka.restart(1);
     for topic in [&pipe.input, &cut.topic, &waiting.input] {
         kafka.write(topic, (100..150).map(Record::of));
@@ -98,4 +100,33 @@ async fn an_outage_is_waited_for_and_a_truncated_log_is_noticed_by_source_and_si
     says(&log, &["kafka-log-truncated", "to offset 80"]);
     pipe.run(remedy(&log), 0).await;
     assert_eq!(pipe.numbers(), (0..150).collect::<Vec<_>>());
+}
+
+/// A broker that is killed while it ends a transaction leaves this state now and then. Here the marker is cut off.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_marker_that_is_missing_behind_a_complete_transaction_is_written_again() {
+    for version in [2, 1] {
+        let kafka = Kafka::start(&["--feature", &format!("transaction.version={version}")]);
+        let [mut committed, mut aborted, mut swept, mut older] =
+            [Rig::prepared(&kafka).await, Rig::prepared(&kafka).await, Rig::prepared(&kafka).await, Rig::prepared(&kafka).await];
+        let mut hidden = Rig::with_topic(&kafka, older.topic.clone()).await;
+        hidden.prepare(&["behind an open transaction"]).await;
+        let ends = [(&committed, true), (&aborted, false), (&swept, true), (&hidden, true)];
+        ends.iter().for_each(|(rig, commit)| kafka.end(&rig.label, *commit));
+        kafka.kill(1);
+        ends.iter().for_each(|(rig, _)| tear_last_batch(&kafka, &rig.topic));
+        kafka.restart(1);
+        for (rig, _) in ends {
+            kafka.write(&rig.topic, [Record::of("later")]);
+            assert!(rig.state().starts_with("Complete") && rig.values().is_empty());
+        }
+
+        assert_eq!([committed.commit().await, hidden.commit().await, committed.commit().await], [Verdict::AlreadyCommitted; 3]);
+        assert_eq!(aborted.commit().await, Verdict::Lost);
+        assert!(aborted.abort().await && older.abort().await && !swept.abort().await);
+        assert_eq!(aborted.commit().await, Verdict::Lost);
+        assert_eq!([committed.values(), swept.values()], [["1", "2", "3", "later"]; 2]);
+        assert_eq!(aborted.values(), ["later"]);
+        assert_eq!(hidden.values(), ["behind an open transaction", "later"]);
+    }
 }

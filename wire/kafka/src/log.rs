@@ -56,6 +56,8 @@ pub enum Fetched {
         start: i64,
         /// The last stable offset.
         stable: i64,
+        /// The high watermark.
+        end: i64,
     },
     /// The offset lies before the log's start or behind its end.
     OutOfRange,
@@ -169,6 +171,7 @@ impl Fetched {
             aborted,
             start: data.log_start_offset,
             stable: data.last_stable_offset,
+            end: data.high_watermark,
         })
     }
 }
