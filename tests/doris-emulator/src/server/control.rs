@@ -5,13 +5,13 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::channel::{Channel, Sender};
-use http_body_util::{BodyExt, Limited};
+use http_body_util::{BodyExt, Limited, StreamBody};
 use hyper::body::{Frame, Incoming};
 use hyper::{Method, Response, StatusCode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use tokio::sync::mpsc;
 
 use super::body::{Answer, Body, answer as http_answer};
 use super::listen::Head;
@@ -153,16 +153,17 @@ fn table_counts(state: &State, db: &str, table: &str) -> Outcome {
     ok(&counts.ok_or_else(|| no_table(db, table))?)
 }
 
-/// Rows that are being sent. Dropped before all of them are, by a panic or the end of the process, they end in an error, which tells the reader that some
-/// are missing; a body whose sender just goes away looks whole.
-struct Unfinished(Option<Sender<Bytes, io::Error>>);
-
-impl Drop for Unfinished {
-    fn drop(&mut self) {
-        if let Some(sender) = self.0.take() {
-            sender.abort(io::ErrorKind::BrokenPipe.into());
-        }
-    }
+/// A body of the pieces that are sent, which `None` ends. If the sender goes away before that, the body ends in an error, which tells the reader that rows
+/// are missing. The end travels behind the pieces in one queue: `http_body_util::Channel` has two, and drops a piece that is sent just before the end.
+fn streamed() -> (mpsc::Sender<Option<io::Result<Bytes>>>, Body) {
+    let (sender, mut pieces) = mpsc::channel::<Option<io::Result<Bytes>>>(4);
+    let frames = futures_util::stream::poll_fn(move |context| {
+        pieces.poll_recv(context).map(|sent| match sent {
+            Some(piece) => piece.map(|piece| piece.map(Frame::data)),
+            None => Some(Err(io::ErrorKind::BrokenPipe.into())),
+        })
+    });
+    (sender, StreamBody::new(frames).boxed())
 }
 
 /// Streams the rows that are visible at this moment.
@@ -178,27 +179,21 @@ fn rows(state: &Arc<State>, head: &Head, db: &str, table: &str) -> Outcome {
     let visible = state.decide(|manager, at| manager.visible(db, table, at));
     let (spec, loads) = visible.ok_or_else(|| no_table(db, table))?;
     let view = View { store: state.store.clone(), spec, loads, rows_as };
-    let (sender, body) = Channel::<Bytes, io::Error>::new(4);
-    let mut rows = Unfinished(Some(sender));
-    let runtime = tokio::runtime::Handle::current();
+    let (sender, body) = streamed();
     tokio::task::spawn_blocking(move || {
         let mut piece = Vec::with_capacity(PIECE_BYTES + 1024);
-        let mut send = |piece: &mut Vec<u8>| {
-            let bytes = Bytes::from(std::mem::take(piece));
-            let Some(sender) = &mut rows.0 else { return Ok(()) };
-            runtime.block_on(sender.send(Frame::data(bytes))).map_err(|_| io::ErrorKind::BrokenPipe.into())
+        let send = |piece: &mut Vec<u8>| {
+            sender.blocking_send(Some(Ok(std::mem::take(piece).into()))).map_err(|_| io::ErrorKind::BrokenPipe.into())
         };
         let written = view.write(&mut |line| {
             piece.extend_from_slice(line);
             if piece.len() < PIECE_BYTES { Ok(()) } else { send(&mut piece) }
         });
         let written = written.and_then(|()| if piece.is_empty() { Ok(()) } else { send(&mut piece) });
-        match (rows.0.take(), written) {
-            (Some(sender), Err(error)) => sender.abort(error),
-            (whole, _) => drop(whole),
-        }
+        // A reader that has gone needs no end.
+        drop(sender.blocking_send(written.err().map(Err)));
     });
-    let mut response = Response::new(body.boxed());
+    let mut response = Response::new(body);
     *response.status_mut() = StatusCode::OK;
     Ok(response)
 }
