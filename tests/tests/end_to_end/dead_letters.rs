@@ -7,7 +7,6 @@ use serde_json::Value;
 use weir_tests::compare::{Comparison, Records};
 use weir_tests::host::eventually;
 use weir_tests::letters::{Letter, cut_off, garbled, poisoned};
-use weir_tests::moments::Moments;
 use weir_tests::project::Project;
 use weir_tests::{paths, pipeline as yaml};
 
@@ -96,12 +95,7 @@ async fn twenty_kills_at_random_moments_leave_each_record_in_the_target_or_in_th
     let middle = text.iter().take(text.len() / 2).rposition(|byte| *byte == b'\n').unwrap() + 1;
     std::fs::write(&input, &text[..middle]).unwrap();
     std::fs::write(pipeline.project.join("in/b.jsonl"), &text[middle..]).unwrap();
-    let mut moments = Moments::new("twenty kills");
-    for _ in 0..KILLS {
-        let mut host = pipeline.host();
-        tokio::time::sleep(moments.within(LONGEST_LIFE)).await;
-        assert!(host.kill().await, "the source ended too early; it must be longer");
-    }
+    pipeline.kill_at_work(KILLS, LONGEST_LIFE).await;
     pipeline.run_to_the_end().await;
     assert_eq!(pipeline.dead_letters().len(), others.len());
     pipeline.assert_each_record_is_in_one_place(&read).await;

@@ -10,7 +10,6 @@ use weir::config::DEAD_LETTER_SINK;
 use weir_tests::compare::{Comparison, Records};
 use weir_tests::host::Host;
 use weir_tests::letters::{cut_off, poisoned, visible_in_folder};
-use weir_tests::moments::Moments;
 use weir_tests::pipeline;
 
 use crate::letters::{Pipeline, write_orders};
@@ -91,13 +90,7 @@ impl Running {
 
     /// Kills hosts at random moments, and lets the last one come to the end.
     async fn kill_ten_times(&self) {
-        const LONGEST_LIFE: Duration = Duration::from_secs(2);
-        let mut moments = Moments::new("ten kills");
-        for kill in 0..10 {
-            let mut host = self.pipeline.host();
-            tokio::time::sleep(moments.within(LONGEST_LIFE)).await;
-            assert!(host.kill().await, "the source ended after {kill} kills; it must be longer");
-        }
+        self.pipeline.kill_at_work(10, Duration::from_secs(2)).await;
         self.pipeline.run_to_the_end().await;
     }
 }

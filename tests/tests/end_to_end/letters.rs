@@ -3,11 +3,14 @@
 use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
+use doris_emulator::{Fault, FaultName};
 use weir_tests::compare::{Comparison, Records, temporary_files};
 use weir_tests::emulator::{Emulator, ORDERS_COLUMNS};
 use weir_tests::host::Host;
 use weir_tests::letters::{self, Letter};
+use weir_tests::moments::Moments;
 use weir_tests::pipeline::{self, Orders};
 use weir_tests::project::Project;
 use weir_tests::{orders, paths};
@@ -43,6 +46,21 @@ impl Pipeline {
 
     pub(crate) fn host(&self) -> Host {
         Host::start(&self.config, &[])
+    }
+
+    /// Kills hosts at random moments. Doris takes its time with each load meanwhile, so that the search for one refused row lasts about as long as a host
+    /// lives, however fast the machine is.
+    pub(crate) async fn kill_at_work(&self, kills: u32, longest_life: Duration) {
+        let emulator = self.emulator.as_ref().unwrap();
+        let slow = Fault::new(FaultName::LoadDelay).delay(Duration::from_millis(150));
+        emulator.arm(slow.clone().times(1_000_000)).await;
+        let mut moments = Moments::new("kills among dead letters");
+        for kill in 0..kills {
+            let mut host = self.host();
+            tokio::time::sleep(moments.within(longest_life)).await;
+            assert!(host.kill().await, "the source ended after {kill} kills; it must be longer");
+        }
+        emulator.arm(slow.times(0)).await;
     }
 
     /// Runs a host to the end of the input, and returns what all hosts have written.
