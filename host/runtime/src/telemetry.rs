@@ -34,7 +34,8 @@ pub struct LogOptions {
 
 /// Starts logging. Once a process. The display is shared, so that a log line does not tear it. The error names the bad directive.
 pub fn start(options: &LogOptions, display: &MultiProgress) -> Result<(), String> {
-    let filter = EnvFilter::try_new(&options.filter).map_err(|error| format!("`{}` does not say what to log: {error}", options.filter))?;
+    let filter = EnvFilter::try_new(in_every_crate(&options.filter))
+        .map_err(|error| format!("`{}` does not say what to log: {error}", options.filter))?;
     let writer = BesideProgress { display: display.clone() };
     let colours = io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
     let lines = tracing_subscriber::fmt().with_env_filter(filter).with_writer(writer).with_ansi(colours);
@@ -43,6 +44,15 @@ pub fn start(options: &LogOptions, display: &MultiProgress) -> Result<(), String
         LogFormat::Json => lines.json().flatten_event(true).try_init(),
     };
     started.map_err(|error| format!("logging cannot be started: {error}"))
+}
+
+/// Users name a part of Weir as `weir::driver` or `weir::source::file`, whichever crate holds it. This adds each such directive under that crate's name.
+fn in_every_crate(filter: &str) -> String {
+    const CRATES: [(&str, &str); 2] = [("weir::source", "weir_sources"), ("weir::", "weir_pipeline::")];
+    // A filter of spans may have commas of its own.
+    let plain = filter.split(',').filter(|directive| !directive.contains('['));
+    let added = plain.filter_map(|directive| CRATES.iter().find_map(|(part, name)| Some([name, directive.strip_prefix(part)?].concat())));
+    added.chain([filter.to_owned()]).collect::<Vec<_>>().join(",")
 }
 
 /// Writes a line to stderr while the progress display stands aside. A full disk or a reader that has ended costs log lines and stops no pipeline, so no
@@ -69,5 +79,24 @@ impl<'a> MakeWriter<'a> for BesideProgress {
 
     fn make_writer(&'a self) -> Self {
         self.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tracing::{Level, enabled};
+
+    use super::*;
+
+    #[test]
+    fn a_directive_finds_a_part_of_weir_in_the_crate_that_holds_it() {
+        let filter = in_every_crate("info,weir::driver=debug,weir::source::file=off,weir::plugin=error");
+        tracing::subscriber::with_default(tracing_subscriber::fmt().with_env_filter(filter).finish(), || {
+            assert!(enabled!(target: "weir_pipeline::driver::decide", Level::DEBUG));
+            assert!(!enabled!(target: "weir_pipeline::lease", Level::DEBUG));
+            assert!(!enabled!(target: "weir_sources::file::reader", Level::WARN));
+            assert!(enabled!(target: "weir_sources::kafka", Level::WARN));
+            assert!(!enabled!(target: "weir::plugin", Level::WARN));
+        });
     }
 }
