@@ -51,17 +51,19 @@ fn main() -> ExitCode {
 fn run(arguments: Arguments) -> anyhow::Result<()> {
     let mut report = Report::new(&arguments);
     let json = arguments.json_path();
-    {
+    // A case that fails ends the benchmark, and the cases before it are still reported.
+    let measured = {
         let bench = Bench::new(arguments)?;
-        for case in bench.cases() {
+        bench.cases().into_iter().try_for_each(|case| {
             let (name, about) = case.name();
             eprintln!("{name}: {about}");
             let rows = case.measure(&bench).with_context(|| format!("case {name}"))?;
             report.add(&name, rows);
-        }
-    }
+            Ok(())
+        })
+    };
     println!("{report}");
     report.write(&json).with_context(|| format!("cannot write {}", json.display()))?;
     eprintln!("the same as JSON: {}", json.display());
-    Ok(())
+    measured
 }
