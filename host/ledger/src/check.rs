@@ -1,4 +1,4 @@
-//! What is refused before anything is written, the same in every implementation.
+//! Checks that every ledger implementation runs before it writes.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use weir_protocol::{Confirmation, Decision, Epoch, Hash, Head, Label, MAX_HANDLE
 
 use crate::LedgerError;
 
-/// The newest decisions that are kept for people although nothing needs them any more.
+/// How many of the newest decisions are kept for operators, even if recovery no longer needs them.
 pub const DECISIONS_KEPT: u64 = 100;
 
 /// A decision in its durable form.
@@ -17,7 +17,8 @@ pub(crate) struct Sealed {
     pub(crate) head: Head,
 }
 
-/// Checks a decision by itself, without the facts: what is written can be read back, continues its base, and names no transaction twice.
+/// Checks a decision without the stored facts. It must be encodable, follow its base, and name each
+/// transaction once.
 pub(crate) fn decision(decision: &Decision) -> Result<Sealed, LedgerError> {
     if decision.epoch != decision.base.next() {
         return Err(ProtocolError::OutOfTurn { expected: decision.base.next(), found: decision.epoch }.into());
@@ -48,7 +49,7 @@ pub(crate) fn handle(prepared: &PreparedHandle, epoch: Epoch) -> Result<(), Ledg
     Ok(())
 }
 
-/// Only a verdict that says "visible" confirms.
+/// A confirmation needs a verdict that says the transaction is visible.
 pub(crate) fn confirmation(confirmation: &Confirmation) -> Result<(), LedgerError> {
     match confirmation.verdict {
         Verdict::Committed | Verdict::AlreadyCommitted => Ok(()),
@@ -56,13 +57,14 @@ pub(crate) fn confirmation(confirmation: &Confirmation) -> Result<(), LedgerErro
     }
 }
 
-/// A label that a decision or a replacement names already.
+/// The error for a label that a decision or a replacement already names.
 pub(crate) fn used_twice(label: &Label) -> LedgerError {
     let what = format!("label {label} is named a second time");
     LedgerError::Protocol(Violation { invariant: "EO-5", what }.into())
 }
 
-/// A confirmation or a replacement of something that is not decided, or that was confirmed or replaced already.
+/// The error for confirming or replacing a transaction that is undecided, or already confirmed or
+/// replaced.
 pub(crate) fn unnamed(label: &Label) -> LedgerError {
     ProtocolError::Unnamed { label: label.clone() }.into()
 }

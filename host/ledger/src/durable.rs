@@ -2,8 +2,9 @@
 
 use weir_protocol::Durable;
 
-/// Called by an implementation after the write that made `fact` durable was acknowledged, or, for facts read, after a synced write of this process.
-#[allow(clippy::disallowed_methods, reason = "the ledger is who may vouch")]
+/// Call this after the write of `fact` was acknowledged. For facts that were read, this process
+/// must have made a synced write first.
+#[allow(clippy::disallowed_methods, reason = "only the ledger may vouch")]
 pub(crate) fn vouch<T>(fact: T) -> Durable<T> {
     Durable::attest(fact)
 }

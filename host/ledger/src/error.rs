@@ -1,57 +1,62 @@
-//! What can go wrong with a ledger, told apart by what the caller must do.
+//! Ledger errors, grouped by how the caller must react.
 
 use thiserror::Error;
 use weir_protocol::{Code, Generation, ProtocolError};
 
 use crate::codes;
 
-/// Why a ledger did not do what it was asked.
+/// Why a ledger call failed.
 #[derive(Debug, Error)]
 pub enum LedgerError {
-    /// Another host or a newer generation owns this now: stop, decide nothing, abort nothing.
+    /// Another host or a newer generation owns the pipeline now. Stop without deciding or aborting
+    /// anything.
     #[error("fenced: generation {found} was raised, this is generation {ours}; another host runs this pipeline now")]
     Fenced {
-        /// The caller's.
+        /// The caller's generation.
         ours: Generation,
-        /// The ledger's.
+        /// The newest generation in the ledger.
         found: Generation,
     },
-    /// Another host holds the lease now, or nobody does.
-    #[error("this host does not hold the lease any more: {holder} does")]
+    /// The lease is now free, or held by another host.
+    #[error("this host does not hold the lease any more (current holder: {holder})")]
     LeaseLost {
-        /// Who, for people.
+        /// The current holder, for display.
         holder: String,
     },
-    /// The database did not answer, or is busy: whether a write was made is unknown. Try again.
+    /// The database did not answer, or is busy. A write may have succeeded. Retry.
     #[error("the ledger cannot be reached now: {message}")]
     Unavailable {
-        /// The database's words.
+        /// The database's error message.
         message: String,
     },
     /// A ledger that contradicts itself, or whose file was replaced under a running host.
     #[error("the ledger is damaged: {message}")]
     Corrupt {
-        /// What does not fit.
+        /// Describes the damage.
         message: String,
     },
-    /// It does not know what it knew before: it was restored from a backup, or its server fell back to a standby that lagged.
+    /// The ledger has lost writes. It was restored from a backup, or its server failed over to a
+    /// lagging standby.
     #[error("{message}")]
     Older {
-        /// What it lacks, what would follow, and what to do.
+        /// The missing writes, the consequence and the remedy.
         message: String,
     },
-    /// It cannot be opened, created or taken over: path, permissions, not a ledger, another version, a lock that is never given back.
+    /// The ledger cannot be opened, created or taken over. Causes are a wrong path, missing
+    /// permissions, a database that is not a ledger, another version, or a lock that is never
+    /// released.
     #[error("cannot open the ledger {url}: {message}")]
     CannotOpen {
-        /// Where.
+        /// The ledger's location, without a password.
         url: String,
-        /// Why.
+        /// The cause.
         message: String,
     },
-    /// An I/O error on commit: this process can no longer tell what is durable. End it; the next start reads what became true.
-    #[error("the ledger failed while writing, and this process cannot tell what was written: {message}")]
+    /// A commit failed with an I/O error, so this process cannot know which writes are durable. End
+    /// the process. The next start reads the outcome.
+    #[error("the ledger failed while writing, and this process cannot know whether the write succeeded: {message}")]
     MustRestart {
-        /// The database's words.
+        /// The database's error message.
         message: String,
     },
     /// The facts contradict the protocol.
@@ -60,7 +65,7 @@ pub enum LedgerError {
 }
 
 impl LedgerError {
-    /// What kind of failure it is.
+    /// The code for `weir explain`.
     pub fn code(&self) -> Code {
         match self {
             LedgerError::Fenced { .. } => codes::FENCED,

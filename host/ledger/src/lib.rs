@@ -1,14 +1,17 @@
-//! The durable facts. The crate exists to keep SQL, and everything that is true of one database only, out of the others.
+//! Stores the durable facts. This crate keeps SQL and all database-specific code out of the other
+//! crates.
 //!
-//! [`Ledger`] says what a pipeline's host may ask of it and what consistency it may count on. [`memory`] is the reference implementation,
-//! which simulations use; `sqlite` is the embedded one, and `postgres` the one that hosts of several machines share; both come with the feature `sql`. One suite runs against each.
+//! [`Ledger`] defines the calls that a host can make, and their consistency. [`memory`] is the
+//! reference implementation, which simulations use. `sqlite` is embedded, and `postgres` can be
+//! shared by hosts on several machines. Both need the feature `sql`. The same test suite runs
+//! against all three.
 //!
-//! Consistency that every implementation gives:
+//! Every implementation guarantees:
 //! * [`Ledger::decide`] is one conditional write of the pipeline's head: generation and base must match, or nothing is written.
 //! * [`Ledger::raise_generation`] is a synced write, and the facts that it returns were read after it. Rights to commit come only from those
 //!   facts and from decisions made.
-//! * Whatever a call reports as done survives a crash of the machine, except heartbeats, discharged debts and sightings that are not asked to be
-//!   durable, whose loss only repeats work.
+//! * A write that was reported as done survives a crash of the machine. The exceptions are
+//!   heartbeats, discharged debts and non-durable sightings. Losing those only repeats work.
 
 #![warn(clippy::indexing_slicing, clippy::let_underscore_must_use, clippy::string_slice, clippy::unreachable)]
 
@@ -58,7 +61,7 @@ pub use sqlite::{BackupError, SqliteLedger, SqliteReader};
 pub use step::Step;
 pub use times::{Times, Written};
 
-/// What a ledger knows of one pipeline, as one line for people.
+/// One line in a listing of a ledger's pipelines.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PipelineSummary {
     /// The pipeline.
@@ -69,13 +72,15 @@ pub struct PipelineSummary {
     pub head: Head,
 }
 
-/// The outcome of a decision that could be told.
+/// The known outcome of a decision.
 #[derive(Debug)]
 pub enum Decided {
-    /// It is durable. Found already, word for word, counts as made: the answer to an earlier try was lost. Also when another generation has
-    /// decided more since, so that nobody takes for refused what will be committed.
+    /// The decision is durable. An identical stored decision also counts as made, because the
+    /// answer to an earlier try was lost. This holds even if another generation has decided more
+    /// since, so that a host never treats an epoch as refused that will be committed.
     Made(Durable<Decision>),
-    /// It is not, and never will be: another generation was raised, or another decision extends the same base.
+    /// The decision will never be durable. Another generation was raised, or another decision
+    /// extends the same base.
     Refused {
         /// The newest generation.
         generation: Generation,
@@ -87,48 +92,55 @@ pub enum Decided {
 /// Durable facts of the pipelines of one host. Shared by all of them; every method may be called from several tasks at once.
 #[async_trait]
 pub trait Ledger: Send + Sync + std::fmt::Debug {
-    /// Its random id, made with it.
+    /// The random id that the ledger got at creation.
     fn id(&self) -> LedgerId;
 
-    /// Tries to take the lease, once. The caller asks again while the answer is [`LeaseAnswer::Held`], and passes what it was told the time before, so
-    /// that a holder whose heartbeat counter has not moved for a lease period of the caller's own monotonic clock is replaced.
-    /// A holder that is provably dead on this machine is replaced at once; one that seems to be from before its last boot, after two heartbeats of silence, for
-    /// which this call waits.
+    /// Tries once to take the lease. While the answer is [`LeaseAnswer::Held`], the caller asks
+    /// again. It passes an earlier answer as `stale` to replace a holder whose heartbeat counter
+    /// has not moved for a lease period on the caller's monotonic clock. A holder that is provably
+    /// dead on this machine is replaced at once. A holder that seems to predate the last boot is
+    /// replaced after two missed heartbeats, and this call waits for them.
     async fn take_lease(&self, holder: &Holder, stale: Option<&LeaseAnswer>) -> Result<LeaseAnswer, LedgerError>;
 
-    /// Shows that the holder lives: adds one to its counter. [`LedgerError::LeaseLost`] if somebody else holds the lease now.
-    /// Costs no fsync.
+    /// Increments the holder's counter to show that it is alive. Fails with
+    /// [`LedgerError::LeaseLost`] if it no longer holds the lease. Costs no fsync.
     async fn heartbeat(&self, holder: &Holder) -> Result<(), LedgerError>;
 
-    /// Writes what the holder says of its pipelines, in its own form, for people; it replaces what was said before, and goes with the lease. Nothing happens if another
-    /// host holds that. Costs no fsync.
+    /// Stores the status of the holder's pipelines for operators, in a format that the holder
+    /// chooses. The status replaces the previous one, and is removed with the lease. Does nothing
+    /// if another host holds the lease. Costs no fsync.
     async fn tell(&self, _holder: &Holder, _standing: &[u8]) -> Result<(), LedgerError> {
         Ok(())
     }
 
-    /// Gives the lease back, so that the next host need not wait. Nothing happens if it is held by another.
+    /// Releases the lease, so that the next host need not wait. Does nothing if another host holds
+    /// it.
     async fn release_lease(&self, holder: &Holder) -> Result<(), LedgerError>;
 
-    /// Everything about a pipeline, without any right: for checks before a start, and for people. `None`: the ledger does not know it.
+    /// Reads a pipeline's facts for display, or for checks before a start. These facts give no
+    /// right to commit or abort. `None` if the pipeline is unknown.
     async fn peek(&self, pipeline: &PipelineId) -> Result<Option<PipelineFacts>, LedgerError>;
 
-    /// Does something outside of the ledger show that it is the newest that there is of a pipeline, and no older copy? To be asked before the pipeline's generation
-    /// is raised. False: only the targets can tell.
+    /// Whether evidence outside the ledger shows that it has the pipeline's newest state. Call this
+    /// before raising the generation. If false, only the targets can reveal that the ledger is an
+    /// older copy.
     fn is_vouched_for(&self, _pipeline: &PipelineId) -> bool {
         false
     }
 
-    /// When what is known of a pipeline was written, for people only. A ledger that keeps no times answers with none.
+    /// When a pipeline's facts were written, for display only. Empty if the ledger keeps no times.
     async fn times(&self, _pipeline: &PipelineId) -> Result<Times, LedgerError> {
         Ok(Times::default())
     }
 
-    /// The pipelines it knows, by name.
+    /// All pipelines in the ledger, sorted by name.
     async fn pipelines(&self) -> Result<Vec<PipelineSummary>, LedgerError>;
 
-    /// Raises a pipeline's generation to the one after `seen` (0: the pipeline is new) under a manifest, and lists the generation before
-    /// as a debt unless it had stepped down with nothing under way. [`LedgerError::Fenced`] if the newest generation is not `seen`.
-    /// The write is synced before the facts are read (SQLite: `wal_checkpoint(TRUNCATE)` first, so that what a crashed process wrote is on the disk).
+    /// Raises a pipeline's generation to `seen` + 1, with a new manifest. `seen` is 0 for a new
+    /// pipeline. The previous generation becomes a debt, unless it stepped down with nothing in
+    /// flight. Fails with [`LedgerError::Fenced`] if the newest generation is not `seen`. The write
+    /// is synced before the facts are read. SQLite first runs `wal_checkpoint(TRUNCATE)`, so that
+    /// the writes of a crashed process are on disk.
     async fn raise_generation(
         &self,
         pipeline: &PipelineId,
@@ -136,20 +148,23 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
         manifest: &Manifest,
     ) -> Result<Durable<PipelineFacts>, LedgerError>;
 
-    /// Writes a decision and the confirmations since the last, in one transaction with one sync. They may be of the decision's own handles: under
-    /// at-least-once those are visible before it is made.
+    /// Writes a decision, and the confirmations since the previous one, in one transaction with one
+    /// sync. The confirmations may include this decision's handles, which under at-least-once are
+    /// visible before the decision.
     ///
-    /// [`LedgerError::Unavailable`] means that the outcome is unknown: ask again with the same decision until the answer is a
-    /// [`Decided`]. [`LedgerError::MustRestart`] means that this process can no longer tell what is durable: end it without aborting anything.
-    /// [`LedgerError::Fenced`] means that newer generations have decided so much that this can no longer be told either. A generation that has stepped
-    /// down decides nothing more ([`ProtocolError::SteppedDown`](weir_protocol::ProtocolError::SteppedDown)), and a confirmation of what no decision names is
-    /// an error that leaves everything unwritten.
+    /// After [`LedgerError::Unavailable`] the outcome is unknown, so retry the same decision until
+    /// the answer is a [`Decided`]. After [`LedgerError::MustRestart`] this process cannot know
+    /// which writes are durable, so end it without aborting anything. [`LedgerError::Fenced`] means
+    /// that newer generations have pruned the epoch, so its outcome can no longer be read. A
+    /// generation that has stepped down cannot decide
+    /// ([`ProtocolError::SteppedDown`](weir_protocol::ProtocolError::SteppedDown)). A confirmation
+    /// of an undecided transaction fails the whole write.
     async fn decide(&self, decision: &Decision, confirmations: &[Confirmation]) -> Result<Decided, LedgerError>;
 
     /// Writes confirmations that no decision carried. Fenced by the generation. Repeating one changes nothing.
     async fn confirm(&self, pipeline: &PipelineId, generation: Generation, confirmations: &[Confirmation]) -> Result<(), LedgerError>;
 
-    /// Writes the handle that stands in for a lost one. Fenced by the generation; durable before it returns.
+    /// Writes the handle that replaces a lost one. Fenced by the generation, and durable on return.
     async fn replace(
         &self,
         pipeline: &PipelineId,
@@ -157,8 +172,9 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
         replacement: &Replacement,
     ) -> Result<Durable<Replacement>, LedgerError>;
 
-    /// Records a try other than the first, before its `begin`. Fenced; durable before it returns. `aborted` are labels of earlier ones of the same
-    /// generation that have been aborted since, which are no longer owed: a search for refused records makes many.
+    /// Records a second or later attempt, before its `begin`. Fenced by the generation, and durable
+    /// on return. `aborted` lists earlier attempts of this generation that were aborted since, and
+    /// need no sweep. A search for refused records creates many of them.
     async fn record_attempt(
         &self,
         pipeline: &PipelineId,
@@ -167,23 +183,29 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
         aborted: &[Label],
     ) -> Result<(), LedgerError>;
 
-    /// Writes what the pipeline's source has seen, in the source's own form; it replaces the one before. Fenced by the generation, and allowed after
-    /// [`Ledger::step_down`]. `durable`: synced before it returns. Else it costs no fsync, and a crash of the machine can bring back an older one.
+    /// Stores a sighting (the source's observations, in the source's format) in place of the
+    /// previous one. Fenced by the generation, and allowed after [`Ledger::step_down`]. If
+    /// `durable`, the write is synced on return. Otherwise it costs no fsync, and a crash of the
+    /// machine can bring back an older sighting.
     async fn sight(&self, pipeline: &PipelineId, generation: Generation, sighting: &[u8], durable: bool) -> Result<(), LedgerError>;
 
-    /// What [`Ledger::sight`] wrote last, if anything.
+    /// The last sighting that [`Ledger::sight`] wrote.
     async fn sighting(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError>;
 
-    /// Strikes the debt of a generation that ended. Fenced by the running generation. Striking one that is not owed changes nothing.
+    /// Removes the debt of a generation that ended. Fenced by the running generation. Does nothing
+    /// if the debt is already gone.
     async fn discharge(&self, pipeline: &PipelineId, generation: Generation, owed_by: Generation) -> Result<(), LedgerError>;
 
-    /// The running generation has ended and has nothing under way that no decision names: the next one owes no sweep for it. From here on it
-    /// can confirm and discharge, and begin nothing.
+    /// Records that the running generation has ended without undecided transactions, so the next
+    /// one owes no sweep for it. The generation can still confirm and discharge, but cannot begin
+    /// transactions.
     async fn step_down(&self, pipeline: &PipelineId, generation: Generation) -> Result<(), LedgerError>;
 
-    /// Writes what a person says of a transaction that its target no longer remembers. Needs no generation and no lease. It must be one that a kept
-    /// decision or a replacement names, and that is neither confirmed nor replaced ([`ProtocolError::Unnamed`](weir_protocol::ProtocolError::Unnamed)).
-    /// The same answer again changes nothing. `Lost` can still become `Committed`, and not the other way round, which is refused likewise: resolved as
-    /// committed counts as confirmed from here on.
+    /// Writes an operator's answer about a transaction that its target no longer remembers. Needs
+    /// neither a generation nor the lease. A kept decision or a replacement must name the
+    /// transaction, and it must be neither confirmed nor replaced
+    /// ([`ProtocolError::Unnamed`](weir_protocol::ProtocolError::Unnamed)). Repeating an answer
+    /// changes nothing. `Lost` can change to `Committed`. The reverse fails with the same error,
+    /// because `Committed` counts as a confirmation.
     async fn resolve(&self, pipeline: &PipelineId, resolution: &Resolution) -> Result<(), LedgerError>;
 }

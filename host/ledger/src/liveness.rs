@@ -1,15 +1,19 @@
-//! Is another process of this machine provably dead?
+//! Checks whether another process on this machine is provably dead.
 //!
-//! A wrong "dead" would let a sweep begin while requests of the old host are still on their way, so everything that is not proven is "may live",
-//! which costs a lease period of waiting and nothing else. The proofs, from proc(5), kill(2), pid_namespaces(7) and time_namespaces(7):
+//! A wrong "dead" would let a sweep begin while requests of the old host are still in flight. So
+//! without proof the answer is "may be alive", which only costs a wait of one lease period. The
+//! evidence comes from proc(5), kill(2), pid_namespaces(7) and time_namespaces(7):
 //!
-//! * The same boot id and the same pid and time namespaces: the pid is gone, or belongs to a process with another start time, or is a zombie. Whether
-//!   a pid exists is asked with signal 0 and not of `/proc`, which `hidepid` can keep other users' processes out of.
-//! * The same machine id and another boot id: the machine was booted since, or it is another one that was made from the same template. Which of the two, only the
-//!   holder's silence tells. The machine id is recorded outside of containers only, because images carry one to any number of machines.
+//! * With the same boot id and the same pid and time namespaces, the process is dead if its pid is
+//!   gone, has another start time, or is a zombie. Signal 0 checks whether a pid exists, because
+//!   `hidepid` can hide other users' processes in `/proc`.
+//! * With the same machine id and another boot id, either the machine was rebooted, or it is
+//!   another machine from the same template. Only the holder's heartbeats distinguish the two. The
+//!   machine id is recorded only outside containers, because an image carries the same id to many
+//!   machines.
 //!
-//! A container that is started anew gets another pid namespace, and usually another machine name. Its predecessor may still run as far as it
-//! can see, so it waits for the lease period.
+//! A restarted container gets a new pid namespace, and usually a new machine name. It cannot see
+//! whether its predecessor still runs, so it waits for the lease period.
 
 use std::fs;
 
@@ -21,14 +25,13 @@ use crate::lease::Holder;
 /// The initial pid namespace, `PROC_PID_INIT_INO` of Linux' proc_ns.h: a process in it is not in a container.
 const INITIAL_PID_NAMESPACE: &str = "pid:[4026531836]";
 
-/// What can be said of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Life {
-    /// It is proven that it can do nothing any more.
+    /// The process provably cannot act any more.
     Dead,
     /// It ran before this machine was booted, if it ran on this machine.
     BeforeBoot,
-    /// It lives, or nothing can be proven.
+    /// It is alive, or there is no evidence.
     Possible,
 }
 
@@ -53,7 +56,7 @@ pub(crate) fn this_process(id: String) -> Holder {
     }
 }
 
-/// What `candidate`, a description of the running process, can say of another holder.
+/// Checks whether `holder` is alive. `candidate` describes the running process.
 pub(crate) fn of(holder: &Holder, candidate: &Holder) -> Life {
     let same = |theirs: &str, ours: &str| !theirs.is_empty() && theirs == ours;
     if holder.boot_id.is_empty() || candidate.boot_id.is_empty() {
@@ -74,17 +77,17 @@ fn process(pid: u32, start_ticks: u64) -> Life {
     if test_kill_process(raw) == Err(Errno::SRCH) {
         return Life::Dead;
     }
-    // Gone between the two looks, or hidden: the next look tells which.
+    // The process is hidden, or has just exited. The next check finds out which.
     let Some(stat) = stat(&pid.to_string()) else { return Life::Possible };
     let another = start_ticks != 0 && stat.start_ticks != start_ticks;
     if another || stat.ended { Life::Dead } else { Life::Possible }
 }
 
-/// What `/proc/<pid>/stat` says.
+/// Fields of `/proc/<pid>/stat`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Stat {
-    /// A zombie whose last thread has ended, so that its files and sockets are closed. The first thread alone can be one while another
-    /// still waits for the kernel to write.
+    /// A zombie whose last thread has ended, so its files and sockets are closed. The main thread
+    /// can be a zombie while another thread still waits for the kernel to write.
     ended: bool,
     /// Field 22.
     start_ticks: u64,
@@ -94,7 +97,8 @@ fn stat(pid: &str) -> Option<Stat> {
     parse(&fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
 }
 
-/// The second field is the program's name in parentheses, and may hold spaces and parentheses itself: the fields are counted from the last one.
+/// The second field is the program's name in parentheses. It may contain spaces and parentheses, so
+/// fields are counted from the last `)`.
 fn parse(stat: &str) -> Option<Stat> {
     let (_, rest) = stat.rsplit_once(") ")?;
     let mut fields = rest.split(' ');

@@ -1,4 +1,5 @@
-//! The reference implementation: what a ledger means, without a disk. Simulations and tests use it, several hosts on one of them.
+//! The reference implementation of a ledger, in memory. Simulations and tests share one between
+//! several hosts.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -28,7 +29,7 @@ pub struct MemoryLedger {
 pub enum LostAnswer {
     /// After the decision was made.
     Made,
-    /// Before it was, and it never will be unless it is sent again.
+    /// Before the decision was made. The caller must send it again.
     NotMade,
 }
 
@@ -51,38 +52,40 @@ struct Pipeline {
     confirmations: BTreeMap<Label, Confirmation>,
     replacements: Vec<Replacement>,
     resolutions: BTreeMap<Label, Answer>,
-    /// Tries other than the first that nothing names, of any generation that runs or owes.
+    /// Second and later attempts that are still undecided, of the running generation and of those
+    /// with a debt.
     attempts: BTreeMap<Label, (Generation, AttemptRecord)>,
     sighting: Option<Vec<u8>>,
-    /// Without their attempts.
+    /// The attempts of these debts are kept in `attempts`.
     debts: BTreeMap<Generation, SweepDebt>,
 }
 
 impl MemoryLedger {
-    /// A new ledger that knows nothing.
+    /// An empty ledger.
     pub fn new(id: LedgerId) -> Self {
         Self { id, store: Arc::default(), doubts: Arc::default() }
     }
 
-    /// A ledger with the same id and the same facts that goes its own way from now on: a backup, to be put in this one's place.
+    /// An independent copy with the same id and facts, to simulate a restore from a backup.
     pub fn backup(&self) -> Self {
         Self { id: self.id, store: Arc::new(Mutex::new(self.lock().clone())), doubts: Arc::default() }
     }
 
-    /// The next decision's answer gets lost. Called again, the one after it, and so on.
+    /// Loses the answer to the next decision. Each further call loses one more answer.
     pub fn lose_next_answer(&self, how: LostAnswer) {
         self.lock().lost_answers.push_back(how);
     }
 
-    /// [`Ledger::take_lease`] for a caller with a clock of its own: the answer stands, unless it comes with a time. After that,
-    /// [`MemoryLedger::ask_again_for_lease`] has the one that stands.
+    /// [`Ledger::take_lease`] for a caller that has its own clock. The answer is final unless it
+    /// comes with a duration. In that case, wait that long and call
+    /// [`MemoryLedger::ask_again_for_lease`].
     pub fn ask_for_lease(&self, holder: &Holder, stale: Option<&LeaseAnswer>) -> (LeaseAnswer, Option<Duration>) {
         let answer = self.answer_lease(holder, stale);
         let silence = self.doubts.about(&answer, holder);
         (answer, silence)
     }
 
-    /// The answer after the time that came with the one before.
+    /// The final answer, after the wait that [`MemoryLedger::ask_for_lease`] asked for.
     pub fn ask_again_for_lease(&self, holder: &Holder, before: &LeaseAnswer) -> LeaseAnswer {
         let answer = self.answer_lease(holder, Some(before));
         self.doubts.dispel(&answer);
@@ -115,7 +118,7 @@ impl Store {
         }
     }
 
-    /// The same, if it has not stepped down.
+    /// Like `fenced`, but also fails if the generation has stepped down.
     fn running(&mut self, pipeline: &PipelineId, ours: Generation) -> Result<&mut Pipeline, LedgerError> {
         let known = self.fenced(pipeline, ours)?;
         if known.stepped_down {
@@ -181,7 +184,7 @@ impl Pipeline {
         resolutions.into_iter().map(|(label, answer)| Resolution { label: label.clone(), answer: *answer }).collect()
     }
 
-    /// Positions are read from the newest snapshot on, and unconfirmed handles are to be committed.
+    /// A start needs the decisions from the newest snapshot on, and those with unconfirmed handles.
     fn is_needed(&self, epoch: Epoch) -> bool {
         let snapshot = self.decisions.values().rev().find(|(_, decision)| decision.snapshot).map(|(head, _)| head.epoch);
         snapshot.is_none_or(|snapshot| epoch >= snapshot) || self.has_unconfirmed(epoch)
@@ -199,7 +202,7 @@ impl Pipeline {
         self.replacements.iter().any(|replacement| replacement.lost == *label)
     }
 
-    /// Which of the confirmations are news. Fails if one speaks of something that is not decided, nor by the decision that is being made.
+    /// Returns the confirmations that are new. Each must refer to a stored decision or to `making`.
     fn new_confirmations(&self, confirmations: &[Confirmation], making: Option<&Decision>) -> Result<Vec<Confirmation>, LedgerError> {
         let made_now: BTreeSet<_> = making.iter().flat_map(|decision| &decision.handles).map(|handle| &handle.transaction.label).collect();
         let mut news = Vec::new();
@@ -226,7 +229,7 @@ impl Pipeline {
 
     fn confirm(&mut self, news: Vec<Confirmation>) {
         for confirmation in news {
-            // What was committed once is named only now.
+            // An at-most-once transaction is listed only when it is confirmed.
             self.handles.entry(confirmation.label.clone()).or_insert(confirmation.epoch);
             self.confirmations.entry(confirmation.label.clone()).or_insert(confirmation);
         }
@@ -348,7 +351,7 @@ impl Ledger for MemoryLedger {
             known.confirm(news);
             known.prune();
         } else if decision.epoch <= known.head.epoch && !known.decisions.contains_key(&decision.epoch) {
-            // It was made or refused so long ago that this can no longer be told.
+            // The epoch was pruned, so the outcome of this decision is unknown.
             return Err(LedgerError::Fenced { ours: decision.generation, found: known.generation });
         } else {
             return Ok(Decided::Refused { generation: known.generation, head: known.head });

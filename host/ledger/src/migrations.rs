@@ -5,7 +5,8 @@ use std::sync::LazyLock;
 use sqlx::SqlSafeStr as _;
 use sqlx::migrate::{Migration, MigrationType, Migrator};
 
-/// Makes the migrations of a folder: sqlx' own macro would bring a second build of the database drivers, for the compiler.
+/// Embeds the migrations of a folder. The macro in sqlx would build the database drivers a second
+/// time, for use at compile time.
 macro_rules! migrations {
     ($folder:literal: $($version:literal $file:literal $description:literal;)*) => {
         LazyLock::new(|| {
@@ -14,7 +15,6 @@ macro_rules! migrations {
     };
 }
 
-/// Those of SQLite.
 pub(crate) static SQLITE: LazyLock<Migrator> = migrations! {
     "sqlite":
     1 "0001_ledger.sql" "ledger";
@@ -22,7 +22,6 @@ pub(crate) static SQLITE: LazyLock<Migrator> = migrations! {
     3 "0003_standing.sql" "standing";
 };
 
-/// Those of PostgreSQL.
 pub(crate) static POSTGRES: LazyLock<Migrator> = migrations! {
     "postgres":
     1 "0001_ledger.sql" "ledger";
@@ -38,7 +37,7 @@ fn migration(version: i64, description: &'static str, sql: &'static str) -> Migr
 mod tests {
     use super::{POSTGRES, SQLITE};
 
-    /// A file that nobody lists would never be run.
+    /// An unlisted file would never run.
     #[test]
     fn every_file_is_listed() {
         for (folder, listed) in [("sqlite", SQLITE.iter().count()), ("postgres", POSTGRES.iter().count())] {

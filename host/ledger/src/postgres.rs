@@ -1,11 +1,12 @@
 //! The ledger that hosts on several machines can share: a schema in a PostgreSQL database.
 //!
-//! Three connections as with SQLite: one that decides, whose every commit waits until it is on the disk; one for heartbeats, whose commits do not; one
-//! that reads. Whoever writes something of a pipeline locks its head row first and keeps it to the end, so that the transactions of one pipeline follow
-//! each other, whichever host they come from.
+//! It uses three connections. One decides and syncs every commit, one sends heartbeats without
+//! syncing, and one reads. Every transaction that writes to a pipeline first locks its head row.
+//! This serializes the pipeline's transactions across all hosts.
 //!
-//! Nothing waits for ever, neither for a server that hangs nor for a host that was frozen: the limits and their reasons are in `session.rs`. What got no
-//! answer is [`LedgerError::Unavailable`], and the same call again finds out.
+//! Every wait has a limit, even if the server hangs or another host is frozen. `session.rs`
+//! explains the limits. A call without an answer fails with [`LedgerError::Unavailable`], and a
+//! retry finds out the outcome.
 
 mod open;
 mod reader;
@@ -40,17 +41,19 @@ pub struct PostgresLedger {
     decides: Seat,
     beats: Seat,
     reads: Seat,
-    /// How far this host has seen the ledger: a server that takes the place of another one can lag behind it.
+    /// The newest state that this host has seen. After a failover, the new server can be behind it.
     memory: Arc<Memory>,
     doubts: Doubts,
 }
 
 impl PostgresLedger {
-    /// Opens the ledger at a URL, and creates it first if it is not there and `create` says so. Answers whether it was created now: a new ledger in a
-    /// wrong database is how people double data, so the caller tells them.
+    /// Opens the ledger at a URL, and creates a missing one if `create` is set. Also returns
+    /// whether it was created. The caller reports that, because a new ledger in the wrong database
+    /// duplicates data.
     ///
-    /// [`LedgerError::CannotOpen`] names what is wrong with the URL, the rights, the server or the schema; nothing that is not a ledger is ever
-    /// changed. [`LedgerError::Unavailable`] means that no server answers now.
+    /// [`LedgerError::CannotOpen`] describes a problem with the URL, the permissions, the server or
+    /// the schema. A schema with other tables is never changed. [`LedgerError::Unavailable`] means
+    /// that no server answers now.
     pub async fn open(url: &PostgresUrl, create: bool) -> Result<(Self, bool), LedgerError> {
         let (id, created) = open::prepare(url, create).await?;
         let memory = Arc::new(Memory::default());
@@ -60,21 +63,22 @@ impl PostgresLedger {
         Ok((Self { id, decides, beats, reads, memory, doubts: Doubts::default() }, created))
     }
 
-    /// Opens an existing ledger to look at it, also while a host uses it, and also on a standby server. `None`: there is none in that schema.
+    /// Opens an existing ledger for reading. Works while a host uses it, and on a standby server.
+    /// `None` if the schema has no ledger.
     pub async fn open_read_only(url: &PostgresUrl) -> Result<Option<PostgresReader>, LedgerError> {
         PostgresReader::open(url).await
     }
 
-    /// Refuses a pipeline of which the server does not know what it knew before.
+    /// Fails if the server has lost writes of this pipeline.
     fn check(&self, pipeline: &PipelineId) -> Result<(), LedgerError> {
         self.memory.check(pipeline, || {
-            "The database is another copy, such as a standby that had not received everything. Bring back the server that has it. Where the targets were set back together \
-             with the ledger, or may have the records twice, start again"
+            "The database is another copy, such as a lagging standby. Bring back the server with the newest data. If the targets were restored together \
+             with the ledger, or duplicate records are acceptable, start again"
                 .to_owned()
         })
     }
 
-    /// A transaction that writes something of a pipeline.
+    /// Begins a transaction that writes to a pipeline.
     async fn begin(&self, pipeline: &PipelineId) -> Result<Session<'_>, LedgerError> {
         let session = self.decides.begin().await?;
         match self.check(pipeline) {
@@ -88,7 +92,8 @@ impl PostgresLedger {
 
     async fn ask_for_lease(&self, holder: &Holder, stale: Option<&LeaseAnswer>) -> Result<LeaseAnswer, LedgerError> {
         let mut session = self.decides.begin().await?;
-        // While nobody holds the lease there is no row to lock, so two candidates meet at the ledger's own. The holder's heartbeat waits at the lease's.
+        // A free lease has no row to lock, so candidates lock the `ledger` row. The lock on the
+        // `lease` row blocks the holder's heartbeat.
         session.line().rows("SELECT one FROM ledger FOR UPDATE", &[]).await?;
         session.line().rows("SELECT one FROM lease FOR UPDATE", &[]).await?;
         let current = write::current_lease(session.line()).await?;
@@ -175,7 +180,7 @@ impl Ledger for PostgresLedger {
         let written = write::raise(session.line(), pipeline, seen, manifest).await;
         let mark = finish(session, written, Step::RaiseGeneration).await?;
         self.memory.note(pipeline, mark);
-        // Read after the synced commit, which comes after everything that was ever committed before it.
+        // Read after the synced commit, which also makes all earlier commits durable.
         let facts = self.read_facts(&self.decides, pipeline).await?;
         match facts {
             Some(facts) if facts.generation == seen.next() => Ok(vouch(facts)),
@@ -272,7 +277,7 @@ impl Ledger for PostgresLedger {
     }
 }
 
-/// Commits what was written, or takes it back.
+/// Commits if the write succeeded, and rolls back otherwise.
 async fn finish<T>(session: Session<'_>, written: Result<T, LedgerError>, step: Step) -> Result<T, LedgerError> {
     match written {
         Ok(written) => session.commit(step).await.map(|()| written),

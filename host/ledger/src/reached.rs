@@ -1,5 +1,6 @@
-//! How far the pipelines of a ledger have been. A ledger that was restored from a backup, or a server that fell back to a standby which lags, is behind what
-//! its host remembers: going on there would write again what was decided since.
+//! Remembers the progress of each pipeline, to detect lost writes. After a restore from a backup or
+//! a failover to a lagging standby, the ledger is behind the host's memory. Continuing would write
+//! the records of the lost decisions again.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,12 +12,12 @@ use crate::LedgerError;
 use crate::rows;
 use crate::sql::{Columns, Sql, Value, signed};
 
-/// How far a pipeline was at one of its durable writes.
+/// A pipeline's progress at one of its durable writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Mark {
     pub(crate) generation: Generation,
     pub(crate) head: Head,
-    /// Changes of what had been decided: replacements, and what people have resolved.
+    /// The number of replacements and operator resolutions.
     pub(crate) repairs: u64,
 }
 
@@ -29,21 +30,21 @@ impl Mark {
     }
 }
 
-/// What a ledger lacks of a pipeline.
+/// The writes of a pipeline that a ledger has lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Lack {
     /// The epochs after the first of these, up to the second.
     Epochs(Epoch, Epoch),
-    /// It has another epoch of this number: a copy of the ledger has gone on elsewhere.
+    /// The ledger has a different decision for this epoch, because a copy of it was used elsewhere.
     Another(Epoch),
-    /// No epoch, but how so many lost transactions were settled.
+    /// All epochs are there, but this number of replacements and resolutions is missing.
     Repairs(u64),
-    /// Nothing but later generations, which have decided nothing.
+    /// Only later generations are missing, and they decided nothing.
     Generations,
 }
 
 impl Lack {
-    /// Holds a ledger against a mark. `None`: it has been there.
+    /// Compares a ledger with a mark. `None` if the ledger has reached the mark.
     async fn of(sql: &mut impl Sql, pipeline: &PipelineId, mark: &Mark) -> Result<Option<Self>, LedgerError> {
         let last = mark.head.epoch;
         let select = "SELECT generation, head_epoch, repairs FROM pipeline WHERE pipeline = $1";
@@ -56,7 +57,7 @@ impl Lack {
         match made.as_ref().map(|row| row.text("hash")).transpose()? {
             Some(made) if made != mark.head.hash.to_string() => return Ok(Some(Self::Another(last))),
             None if head < last => return Ok(Some(Self::Epochs(head, last))),
-            // It is there, or is so old that it was forgotten.
+            // The decision matches, or was pruned.
             Some(_) | None => {}
         }
         if repairs < mark.repairs {
@@ -75,11 +76,11 @@ impl Lack {
                 )
             }
             Self::Another(epoch) => format!(
-                "the ledger is not the one that was here: it has another epoch {epoch} of pipeline {pipeline}, because a copy of it has gone on elsewhere. Records would be \
+                "the ledger was replaced: it has another epoch {epoch} of pipeline {pipeline}, because a copy of it was used elsewhere. Records would be \
                  written a second time"
             ),
             Self::Repairs(times) => format!(
-                "the ledger is older than it was: it does not know how lost transactions of pipeline {pipeline} were settled ({times}), whose records would be written a \
+                "the ledger is older than it was: it does not know how lost transactions of pipeline {pipeline} were settled ({times}). Their records would be written a \
                  second time"
             ),
             Self::Generations => format!("the ledger is older than it was: it lacks later starts of pipeline {pipeline}"),
@@ -87,7 +88,7 @@ impl Lack {
     }
 }
 
-/// What a host remembers of its ledger, and the pipelines that it must not go on with.
+/// The progress that a host has seen in its ledger, and the pipelines that must not continue.
 #[derive(Debug, Default)]
 pub(crate) struct Memory(Mutex<Remembered>);
 
@@ -99,7 +100,6 @@ struct Remembered {
 }
 
 impl Memory {
-    /// With marks that are known from before.
     pub(crate) fn new(marks: Marks) -> Self {
         Self(Mutex::new(Remembered { marks, ..Remembered::default() }))
     }
@@ -108,17 +108,18 @@ impl Memory {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The pipelines that lack nothing but later generations, with the newest of these.
+    /// The pipelines that lack only later generations, each with its newest known generation.
     pub(crate) fn late(&self) -> Vec<(PipelineId, Generation)> {
         self.lock().late.clone()
     }
 
-    /// Takes note of a durable write.
+    /// Records a durable write.
     pub(crate) fn note(&self, pipeline: &PipelineId, mark: Mark) {
         self.lock().marks.insert(pipeline.clone(), mark);
     }
 
-    /// Holds a ledger against what is remembered. Called for every new connection, which can lead to another server or file than the one before.
+    /// Compares a ledger with the remembered marks. Call this on connecting, because a new
+    /// connection may reach a different server or file.
     pub(crate) async fn compare(&self, sql: &mut impl Sql) -> Result<(), LedgerError> {
         let marks = self.lock().marks.clone();
         let (mut behind, mut late) = (BTreeMap::new(), Vec::new());
@@ -136,7 +137,8 @@ impl Memory {
         Ok(())
     }
 
-    /// May the host go on with a pipeline? `remedy` says what to do if not.
+    /// Fails if the ledger has lost writes of this pipeline. `remedy` supplies the advice in the
+    /// error.
     pub(crate) fn check(&self, pipeline: &PipelineId, remedy: impl FnOnce() -> String) -> Result<(), LedgerError> {
         match self.lock().behind.get(pipeline) {
             None => Ok(()),

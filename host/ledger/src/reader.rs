@@ -1,11 +1,11 @@
-//! Looking at a ledger without taking part.
+//! Read-only access to a ledger.
 
 use async_trait::async_trait;
 use weir_protocol::{LedgerId, PipelineFacts, PipelineId};
 
 use crate::{Holder, LedgerError, PipelineSummary, Times};
 
-/// A ledger opened for reading only: beside a running host, or without one. It takes no lease, changes nothing and creates nothing.
+/// A ledger opened for reading, with or without a running host. It never takes the lease or writes.
 #[async_trait]
 pub trait LedgerReader: Send + Sync + std::fmt::Debug {
     /// The ledger's random id.
@@ -14,17 +14,17 @@ pub trait LedgerReader: Send + Sync + std::fmt::Debug {
     /// See [`Ledger::peek`](crate::Ledger::peek).
     async fn peek(&self, pipeline: &PipelineId) -> Result<Option<PipelineFacts>, LedgerError>;
 
-    /// The same with every decision that is kept, also those that a start does not need: the newest [`DECISIONS_KEPT`](crate::DECISIONS_KEPT) at
-    /// least.
+    /// Like `peek`, but with every kept decision, including those that a start does not need. At
+    /// least the newest [`DECISIONS_KEPT`](crate::DECISIONS_KEPT) are kept.
     async fn history(&self, pipeline: &PipelineId) -> Result<Option<PipelineFacts>, LedgerError>;
 
     /// See [`Ledger::times`](crate::Ledger::times).
     async fn times(&self, pipeline: &PipelineId) -> Result<Times, LedgerError>;
 
-    /// Who holds the lease, if anybody does. Whether that host still lives is [`Holder::is_gone`]'s question.
+    /// The holder of the lease, if any. It may be dead: see [`Holder::is_gone`].
     async fn holder(&self) -> Result<Option<Holder>, LedgerError>;
 
-    /// What the holder of the lease says of its pipelines ([`Ledger::tell`](crate::Ledger::tell)).
+    /// The pipeline status that the holder stored with [`Ledger::tell`](crate::Ledger::tell).
     async fn standing(&self) -> Result<Option<Vec<u8>>, LedgerError>;
 
     /// See [`Ledger::pipelines`](crate::Ledger::pipelines).

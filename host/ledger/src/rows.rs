@@ -1,5 +1,5 @@
-//! Rows to facts, and the little that both directions share. Whatever is read is checked against the hash that it was written with, and the
-//! decisions against their chain.
+//! Converts rows to facts, and has the helpers that reading and writing share. Values are checked
+//! against their stored hashes, and decisions against their hash chain.
 
 use std::collections::BTreeSet;
 
@@ -15,20 +15,18 @@ use crate::{LedgerError, PipelineSummary};
 /// Which decisions are wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Extent {
-    /// Those since the newest snapshot and those with an unconfirmed handle: what a start needs.
+    /// Those that a start needs: all since the newest snapshot, and all with an unconfirmed handle.
     Needed,
     /// All that are kept.
     Kept,
 }
 
-/// The ledger's id.
 pub(crate) async fn ledger_id(sql: &mut impl Sql) -> Result<LedgerId, LedgerError> {
     let row = sql.row("SELECT id FROM ledger", &[]).await?;
     let row = row.ok_or_else(|| LedgerError::corrupt("it has no id"))?;
     name(row.text("id")?)
 }
 
-/// One line for each pipeline.
 pub(crate) async fn summaries(sql: &mut impl Sql) -> Result<Vec<PipelineSummary>, LedgerError> {
     let rows = sql.rows("SELECT pipeline, generation, head_epoch, head_hash FROM pipeline ORDER BY pipeline", &[]).await?;
     rows.iter().map(summary).collect()
@@ -39,7 +37,7 @@ fn summary(row: &impl Columns) -> Result<PipelineSummary, LedgerError> {
     Ok(PipelineSummary { pipeline: name(row.text("pipeline")?)?, generation, head: head(row)? })
 }
 
-/// The facts of a pipeline. To be called within a transaction that reads one moment of the database.
+/// Call this within a transaction that reads one snapshot of the database.
 pub(crate) async fn facts(
     sql: &mut impl Sql,
     ledger: LedgerId,
@@ -81,7 +79,7 @@ async fn decisions(sql: &mut impl Sql, pipeline: &PipelineId, extent: Extent) ->
         let (decision, _) = body::<Decision>(row, "decision")?;
         let epoch = Epoch(row.unsigned("epoch")?);
         if decision.epoch != epoch || decision.pipeline != *pipeline || decision.snapshot != row.flag("snapshot")? {
-            return Err(LedgerError::corrupt(format!("the decision stored for epoch {epoch} of pipeline {pipeline} is another one")));
+            return Err(LedgerError::corrupt(format!("the decision stored for epoch {epoch} of pipeline {pipeline} does not match its row")));
         }
         decisions.push(decision);
     }
@@ -155,19 +153,18 @@ async fn attempts(sql: &mut impl Sql, pipeline: &PipelineId, generation: Generat
     Ok(attempts)
 }
 
-/// What the holder of the lease says of its pipelines. Older ledgers have no such column.
+/// The pipeline status that the lease holder stored. Older ledgers lack this column.
 pub(crate) async fn standing(sql: &mut impl Sql) -> Result<Option<Vec<u8>>, LedgerError> {
     let row = sql.row("SELECT * FROM lease", &[]).await?;
     Ok(row.and_then(|row| row.bytes_or_null("standing").ok().flatten().map(<[u8]>::to_vec)))
 }
 
-/// What the pipeline's source has seen.
 pub(crate) async fn sighting(sql: &mut impl Sql, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
     let row = sql.row("SELECT body FROM sighting WHERE pipeline = $1", &[pipeline.into()]).await?;
     row.map(|row| row.bytes("body").map(<[u8]>::to_vec)).transpose()
 }
 
-/// The columns `body` and `hash` of a row: the value, after a check that its bytes are those that were written.
+/// Checks the column `body` against the column `hash`, and decodes it.
 pub(crate) fn body<T: DeserializeOwned>(row: &impl Columns, what: &str) -> Result<(T, Hash), LedgerError> {
     let (Some(bytes), Some(hash)) = (row.bytes_or_null("body")?, row.text_or_null("hash")?) else {
         return Err(LedgerError::corrupt(format!("a {what} is missing")));
@@ -205,7 +202,7 @@ pub(crate) fn verdict(verdict: Verdict) -> &'static str {
     }
 }
 
-/// The text of a person's answer.
+/// The stored text of an operator's answer.
 pub(crate) fn answer(answer: Answer) -> &'static str {
     match answer {
         Answer::Committed => COMMITTED,
@@ -221,7 +218,7 @@ pub(crate) fn parse_answer(text: &str) -> Result<Answer, LedgerError> {
     }
 }
 
-/// A name, id or hash, checked as it was when it was made.
+/// Parses and validates a stored name, id or hash.
 pub(crate) fn name<T: TryFrom<String, Error = weir_protocol::ProtocolError>>(text: &str) -> Result<T, LedgerError> {
     T::try_from(text.to_owned()).map_err(|error| LedgerError::corrupt(error.to_string()))
 }

@@ -1,6 +1,7 @@
-//! The SQL that both databases speak, so that each statement over the facts is written once: values are bound by number, `$1` and so on.
+//! A common interface to both databases, so that each statement is written once. Values are bound
+//! by number: `$1` and so on.
 //!
-//! What one database alone needs (how a transaction begins, what its errors mean, time-outs) stays with it.
+//! Each database's module handles the start of transactions, errors and time-outs.
 
 use weir_protocol::{Label, PipelineId, ProtocolError};
 
@@ -21,15 +22,16 @@ impl<'a> From<&'a PipelineId> for Value<'a> {
     }
 }
 
-/// A statement over a list of labels: an epoch of many handles takes no more of them than one of a single handle. The list is `$1`, one JSON array, and how
-/// it becomes rows is the one thing that the databases write differently. Made by [`over_labels`].
+/// A statement over a list of labels, so that the number of statements does not grow with an
+/// epoch's handles. The list is `$1`, a JSON array. The two dialects differ only in how they turn
+/// it into rows. Made by [`over_labels`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OverLabels {
     pub(crate) sqlite: &'static str,
     pub(crate) postgres: &'static str,
 }
 
-/// The statement with a table between its two parts whose one column, `label`, has the list.
+/// Inserts a table between the two parts of a statement. Its only column, `label`, holds the list.
 macro_rules! over_labels {
     ($before:literal, $after:literal) => {
         $crate::sql::OverLabels {
@@ -44,13 +46,13 @@ pub(crate) use over_labels;
 pub(crate) trait Sql: Send {
     type Row: Columns + Send + Sync;
 
-    /// Runs a statement. Answers how many rows it changed.
+    /// Runs a statement, and returns how many rows it changed.
     fn run(&mut self, sql: &'static str, values: &[Value<'_>]) -> impl Future<Output = Result<u64, LedgerError>> + Send;
 
     /// Every row that a statement finds.
     fn rows(&mut self, sql: &'static str, values: &[Value<'_>]) -> impl Future<Output = Result<Vec<Self::Row>, LedgerError>> + Send;
 
-    /// The one row that a statement can find.
+    /// For statements that return at most one row.
     fn row(&mut self, sql: &'static str, values: &[Value<'_>]) -> impl Future<Output = Result<Option<Self::Row>, LedgerError>> + Send {
         async move { Ok(self.rows(sql, values).await?.pop()) }
     }
@@ -73,14 +75,15 @@ pub(crate) trait Sql: Send {
     /// The text for this database.
     fn dialect(sql: OverLabels) -> &'static str;
 
-    /// Makes every other transaction wait that would write something of the pipeline, until this one ends. What is read after it stays true.
+    /// Blocks other writers of the pipeline until this transaction ends, so that later reads stay
+    /// valid.
     fn lock(&mut self, pipeline: &PipelineId) -> impl Future<Output = Result<(), LedgerError>> + Send;
 
-    /// The database's wall clock, in milliseconds since 1970. For people only.
+    /// The database's wall clock, in milliseconds since 1970. For display only.
     fn now_ms(&mut self) -> impl Future<Output = Result<i64, LedgerError>> + Send;
 }
 
-/// The columns of a row, by name. A value that is missing, or of another kind than its column, is damage.
+/// The columns of a row, by name. A missing value or a wrong type means that the ledger is damaged.
 pub(crate) trait Columns {
     fn text_or_null(&self, column: &str) -> Result<Option<&str>, LedgerError>;
     fn bytes_or_null(&self, column: &str) -> Result<Option<&[u8]>, LedgerError>;
@@ -105,7 +108,7 @@ fn missing(column: &str) -> LedgerError {
     LedgerError::corrupt(format!("{column} is missing in a row"))
 }
 
-/// A number as the databases keep it.
+/// Both databases store only signed integers.
 pub(crate) fn signed(number: u64) -> Result<i64, LedgerError> {
-    i64::try_from(number).map_err(|_| LedgerError::corrupt(format!("the number {number} is larger than any that is used")))
+    i64::try_from(number).map_err(|_| LedgerError::corrupt(format!("the number {number} is too large to store")))
 }

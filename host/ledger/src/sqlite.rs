@@ -1,8 +1,9 @@
 //! The embedded ledger: one SQLite file with a write-ahead log.
 //!
-//! Four connections, each opened when it is first needed: one that decides, whose every commit is synced; one for heartbeats and one for sightings, whose
-//! commits are not; one that reads. SQLite lets one of the first three write at a time. A process that was frozen in the middle of a write keeps the file's lock: others wait
-//! five seconds for it and are then told who it is.
+//! It uses four connections, each opened on first use. One decides and syncs every commit. One
+//! writes heartbeats and one writes sightings, both without syncing. One reads. SQLite allows one
+//! writer at a time. A process that is frozen during a write keeps the file's lock. Other processes
+//! wait five seconds, and then fail with an error that names the lease holder.
 
 mod backup;
 mod open;
@@ -44,7 +45,8 @@ pub struct SqliteLedger {
     beats: Seat,
     sights: Seat,
     reads: Seat,
-    /// Everything that other processes wrote was moved into the file, and synced with it, since this one opened it.
+    /// Whether the writes of other processes were checkpointed and synced since this process opened
+    /// the ledger.
     is_whole: AtomicBool,
     memory: Memory,
     witness: Witness,
@@ -54,10 +56,12 @@ pub struct SqliteLedger {
 }
 
 impl SqliteLedger {
-    /// Opens the ledger at a path, and creates it first if it is not there and `create` says so. Answers whether it was created now: a
-    /// new ledger in a wrong folder is how people double data, so the caller tells them.
+    /// Opens the ledger at a path, and creates a missing one if `create` is set. Also returns
+    /// whether it was created. The caller reports that, because a new ledger in the wrong folder
+    /// duplicates data.
     ///
-    /// [`LedgerError::CannotOpen`] names what is wrong with the path, the permissions or the file; nothing that is not a ledger is ever changed.
+    /// [`LedgerError::CannotOpen`] describes a problem with the path, the permissions or the file.
+    /// A file with other contents is never changed.
     pub async fn open(path: &Path, create: bool) -> Result<(Self, bool), LedgerError> {
         let path = open::check_path_to_write(path, create)?;
         let created = open::prepare(&path, create).await?;
@@ -68,7 +72,7 @@ impl SqliteLedger {
         let mut session = decides.connection().await?;
         let id = open::read_id(session.conn()).await?;
         let witness = Witness::beside(&path, id);
-        // Read before the ledger is: what another process writes meanwhile is in both.
+        // Read the witness first, so that a concurrent write cannot make the ledger look older.
         let memory = Memory::new(witness.read());
         memory.compare(session.conn()).await?;
         session.keep();
@@ -90,17 +94,19 @@ impl SqliteLedger {
         Ok((ledger, created))
     }
 
-    /// Copies an existing ledger into a new file, also while a host uses it: what it knew at one moment, synced. Nothing that exists is written over.
+    /// Writes a synced snapshot of a ledger to a new file. Works while a host uses the ledger.
+    /// Never overwrites a file.
     pub async fn backup(path: &Path, to: &Path) -> Result<(), BackupError> {
         backup::copy(path, to).await
     }
 
-    /// Opens an existing ledger to look at it, also while a host uses it, and without a trace.
+    /// Opens an existing ledger without changing it. Works while a host uses it.
     pub async fn open_read_only(path: &Path) -> Result<SqliteReader, LedgerError> {
         SqliteReader::open(path).await
     }
 
-    /// A takeover that found the file locked: names who holds the lease, who is the likeliest to hold the lock.
+    /// If a takeover finds the file locked, names the lease holder, which most likely holds the
+    /// lock.
     async fn name_blocker(&self, error: LedgerError) -> LedgerError {
         let LedgerError::Unavailable { message } = error else { return error };
         let Ok(mut session) = self.reads.begin().await else { return LedgerError::Unavailable { message } };
@@ -113,17 +119,18 @@ impl SqliteLedger {
         }
     }
 
-    /// Refuses a pipeline of which this ledger does not know what it knew before.
+    /// Fails if the ledger has lost writes of this pipeline.
     fn check(&self, pipeline: &PipelineId) -> Result<(), LedgerError> {
         self.memory.check(pipeline, || {
             format!(
-                "Bring back the newest ledger. Where the targets were set back together with this one, or may have the records twice, delete {} and start again",
+                "Bring back the newest ledger. If the targets were restored together with this ledger, or duplicate records are acceptable, delete {} and start again",
                 self.witness.path().display()
             )
         })
     }
 
-    /// A copy that lacks no decision, and was restored after later starts, would use their labels again.
+    /// Skips the generations that a restored copy lacks, if it has every decision. Otherwise the
+    /// copy would reuse their labels.
     async fn catch_up(&self) -> Result<(), LedgerError> {
         for (pipeline, newest) in self.memory.late() {
             let mut session = self.decides.begin().await?;
@@ -139,7 +146,7 @@ impl SqliteLedger {
         Ok(())
     }
 
-    /// Takes note of a durable write, so that an older copy in this one's place is noticed.
+    /// Records a durable write in the witness, to detect a later restore of an older copy.
     async fn note(&self, pipeline: &PipelineId, mark: Mark) {
         self.witness.write(pipeline, mark).await;
     }
@@ -208,7 +215,8 @@ impl Ledger for SqliteLedger {
         let mut session = self.decides.begin().await?;
         let written = write::release(session.conn(), holder).await;
         finish(session, written, Step::ReleaseLease).await?;
-        // It is a host's last word: from here on a copy of the file alone is complete.
+        // This is the host's last write. Checkpoint, so that a copy of the main file alone is
+        // complete.
         quiet::move_log(&self.path).await;
         Ok(())
     }
@@ -345,7 +353,7 @@ impl Ledger for SqliteLedger {
     }
 }
 
-/// Commits what was written, or takes it back.
+/// Commits if the write succeeded, and rolls back otherwise.
 async fn finish<T>(session: Session<'_>, written: Result<T, LedgerError>, step: Step) -> Result<T, LedgerError> {
     match written {
         Ok(written) => session.commit(step).await.map(|()| written),
@@ -362,7 +370,7 @@ impl SqliteLedger {
         session.commit(Step::Decide).await
     }
 
-    /// The same, with an answer that can get lost on either side of the commit.
+    /// In tests, the answer can get lost before or after the commit.
     #[cfg(test)]
     async fn commit_decision(&self, session: Session<'_>) -> Result<(), LedgerError> {
         use crate::memory::LostAnswer;

@@ -1,14 +1,15 @@
 //! The durable writes of a ledger, by name, so that tests can end the process right before and right after each.
 //!
-//! Nothing is committed but through [`commit`]: a write without a step does not compile, and [`Step::ALL`] lists what a crash test goes through. The
-//! points cost nothing unless the crate `fail` is built with its feature `failpoints`.
+//! Every commit goes through [`commit`], which requires a step. Crash tests iterate over
+//! [`Step::ALL`]. The fault points have a cost only if the crate `fail` is built with its feature
+//! `failpoints`.
 
 /// A durable write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Step {
-    /// The ledger itself is made, or brought to a newer version of its tables.
+    /// The ledger is created or migrated.
     Create,
-    /// [`Ledger::take_lease`](crate::Ledger::take_lease), where it was taken.
+    /// [`Ledger::take_lease`](crate::Ledger::take_lease), if the lease is taken.
     TakeLease,
     /// [`Ledger::heartbeat`](crate::Ledger::heartbeat).
     Heartbeat,
@@ -16,7 +17,7 @@ pub enum Step {
     ReleaseLease,
     /// [`Ledger::raise_generation`](crate::Ledger::raise_generation).
     RaiseGeneration,
-    /// [`Ledger::decide`](crate::Ledger::decide), where it is made.
+    /// [`Ledger::decide`](crate::Ledger::decide), if the decision is made.
     Decide,
     /// [`Ledger::confirm`](crate::Ledger::confirm).
     Confirm,
@@ -35,7 +36,7 @@ pub enum Step {
 }
 
 impl Step {
-    /// All of them.
+    /// Every step, for crash tests.
     pub const ALL: &'static [Step] = &[
         Self::Create,
         Self::TakeLease,
@@ -52,12 +53,12 @@ impl Step {
         Self::Resolve,
     ];
 
-    /// The fault point at which everything is written in the transaction, and its commit is not sent yet.
+    /// The fault point after the transaction's writes, and before its commit.
     pub fn before(self) -> &'static str {
         self.points().0
     }
 
-    /// The fault point at which the commit is answered, and nobody was told yet.
+    /// The fault point after the commit, and before the caller gets the result.
     pub fn after(self) -> &'static str {
         self.points().1
     }
@@ -90,7 +91,7 @@ pub(crate) async fn commit<T, E>(step: Step, commit: impl Future<Output = Result
     Ok(committed)
 }
 
-/// Where the process ends if a test says so.
+/// A test can end the process here.
 #[cfg(feature = "sql")]
 fn pass(point: &'static str) {
     tracing::trace!(point, "passed");

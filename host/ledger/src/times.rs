@@ -1,4 +1,5 @@
-//! When what a ledger holds was written, for people. Nothing of the protocol is decided by a wall clock, so times stand beside the facts and not in them.
+//! When the ledger's facts were written, for display. The protocol never depends on a wall clock,
+//! so the times are kept apart from the facts.
 
 #[cfg(feature = "sql")]
 mod read;
@@ -17,11 +18,11 @@ pub(crate) use read::read;
 pub struct Written {
     /// The time.
     pub at: SystemTime,
-    /// How long ago that is by the same clock; zero where the clock was set back since.
+    /// The time since then, by the same clock. Zero if the clock was set back to before the write.
     pub age: Duration,
 }
 
-/// When what is known of one pipeline was written. What is missing was not kept.
+/// When one pipeline's facts were written. Lists only the times that the ledger has kept.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Times {
     /// Each decision that is kept. Its transactions were prepared shortly before.
@@ -33,7 +34,7 @@ pub struct Times {
 }
 
 impl Serialize for Written {
-    /// Both in milliseconds, the time since 1970 UTC.
+    /// Writes both fields in milliseconds. `at` counts from 1970 UTC.
     fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         use serde::ser::SerializeStruct;
         let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);

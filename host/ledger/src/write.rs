@@ -1,8 +1,8 @@
-//! What is written in a transaction, the same for both databases. Each function leaves the transaction open: its caller commits it, or takes back what
-//! was written if the function fails.
+//! The writes that both databases share. Each function leaves the transaction open. The caller
+//! commits it, or rolls back if the function fails.
 //!
-//! SQLite lets one transaction write at a time. In PostgreSQL each of these functions locks the pipeline's head row before it reads what its answer
-//! rests on, so that the transactions of one pipeline follow each other there too.
+//! SQLite allows one writer at a time. In PostgreSQL each function locks the pipeline's head row
+//! before it reads, which serializes the transactions of one pipeline.
 
 use std::collections::BTreeSet;
 use std::collections::btree_map::{BTreeMap, Entry};
@@ -19,9 +19,9 @@ use crate::rows::{self, to_json};
 use crate::sql::{Columns, Sql, Value, over_labels, signed};
 use crate::{Holder, LedgerError};
 
-/// What is to become of a decision's transaction.
+/// How the caller must end a decision's database transaction.
 pub(crate) enum Outcome {
-    /// Commit it: then the decision is made.
+    /// Commit, to make the decision.
     Write(Mark),
     /// Nothing was written.
     Refused {
@@ -32,7 +32,7 @@ pub(crate) enum Outcome {
     },
 }
 
-/// Who holds the lease, and the heartbeat counter.
+/// The lease holder and its heartbeat counter.
 pub(crate) async fn current_lease(sql: &mut impl Sql) -> Result<Option<(Holder, i64)>, LedgerError> {
     let Some(row) = sql.row("SELECT holder, counter FROM lease", &[]).await? else { return Ok(None) };
     Ok(Some((rows::from_json(row.bytes("holder")?, "lease")?, row.signed("counter")?)))
@@ -46,7 +46,7 @@ pub(crate) async fn lease(sql: &mut impl Sql, holder: &Holder, counter: i64) -> 
     Ok(())
 }
 
-/// Answers whether the holder holds the lease.
+/// Returns whether `holder` still holds the lease.
 pub(crate) async fn beat(sql: &mut impl Sql, holder: &Holder) -> Result<bool, LedgerError> {
     Ok(sql.run("UPDATE lease SET counter = counter + 1 WHERE holder_id = $1", &[Value::Text(&holder.id)]).await? == 1)
 }
@@ -122,7 +122,7 @@ pub(crate) async fn decide(
     Ok(Outcome::Write(Mark::of(&extended)?))
 }
 
-/// The head did not match: was this very decision made before?
+/// The head did not match. Checks whether the same decision was already made.
 async fn not_extended(
     sql: &mut impl Sql,
     decision: &Decision,
@@ -148,7 +148,7 @@ async fn not_extended(
         return Err(ProtocolError::SteppedDown { generation: ours }.into());
     }
     if found.is_none() && decision.epoch <= known.head.epoch {
-        // It was made or refused so long ago that this can no longer be told.
+        // The epoch was pruned, so the outcome of this decision is unknown.
         return Err(LedgerError::Fenced { ours, found: known.generation });
     }
     Ok(Outcome::Refused { generation: known.generation, head: known.head })
@@ -214,7 +214,7 @@ pub(crate) async fn attempt(
     Ok(())
 }
 
-/// `durable` also covers a sighting of the same bytes that was written and not synced before.
+/// With `durable`, syncs even if the same bytes were written earlier without a sync.
 pub(crate) async fn sight(
     sql: &mut impl Sql,
     pipeline: &PipelineId,
@@ -270,14 +270,15 @@ pub(crate) async fn resolve(sql: &mut impl Sql, pipeline: &PipelineId, resolutio
     }
 }
 
-/// Makes the transaction one whose commit is synced: so is then everything that was committed before and whose answer was lost, whoever wrote it.
-/// A number has to change for that: SQLite does not write a row that stays as it is, and does not sync a commit that has written nothing.
+/// Forces a sync at commit. This also makes all earlier commits of any process durable, including
+/// those whose answer was lost. A counter has to change, because SQLite skips unchanged rows and
+/// does not sync an empty commit.
 async fn touch(sql: &mut impl Sql, pipeline: &PipelineId) -> Result<Mark, LedgerError> {
     let update = "UPDATE pipeline SET touched = touched + 1 WHERE pipeline = $1 RETURNING generation, head_epoch, head_hash, repairs";
     mark(sql.row(update, &[pipeline.into()]).await?, pipeline)
 }
 
-/// Counts a change of what had been decided.
+/// Counts a replacement or a resolution.
 async fn repaired(sql: &mut impl Sql, pipeline: &PipelineId) -> Result<Mark, LedgerError> {
     let update = "UPDATE pipeline SET repairs = repairs + 1 WHERE pipeline = $1 RETURNING generation, head_epoch, head_hash, repairs";
     mark(sql.row(update, &[pipeline.into()]).await?, pipeline)
@@ -287,8 +288,9 @@ fn mark(row: Option<impl Columns>, pipeline: &PipelineId) -> Result<Mark, Ledger
     Mark::of(&row.ok_or_else(|| LedgerError::corrupt(format!("pipeline {pipeline} is gone")))?)
 }
 
-/// Brings a pipeline up to a generation that it has been at, as its host remembers and this ledger does not. Each one between may have left something at the targets,
-/// which the next sweep takes back. Answers whether there was anything to do.
+/// Raises a pipeline to a generation that the host remembers and this ledger has lost. Each
+/// generation in between may have left transactions at the targets, which the next sweep aborts.
+/// Returns whether anything changed.
 pub(crate) async fn catch_up(sql: &mut impl Sql, pipeline: &PipelineId, to: Generation) -> Result<bool, LedgerError> {
     let behind = "SELECT g.generation AS generation, manifest AS body, hash FROM pipeline p
          JOIN generation g ON g.pipeline = p.pipeline AND g.generation = p.generation WHERE p.pipeline = $1 AND p.generation < $2";
@@ -326,7 +328,7 @@ async fn fenced(sql: &mut impl Sql, pipeline: &PipelineId, ours: Generation) -> 
     }
 }
 
-/// The same, if it has not stepped down.
+/// Like [`fenced`], but also fails if the generation has stepped down.
 async fn running(sql: &mut impl Sql, pipeline: &PipelineId, ours: Generation) -> Result<(), LedgerError> {
     if fenced(sql, pipeline, ours).await?.stepped_down {
         return Err(ProtocolError::SteppedDown { generation: ours }.into());
@@ -352,7 +354,7 @@ async fn named(sql: &mut impl Sql, pipeline: &PipelineId, label: &Label) -> Resu
     Ok(all_named(sql, pipeline, &[label]).await?.remove(label))
 }
 
-/// Those of the labels that are named.
+/// Returns those labels that a decision or a replacement names.
 async fn all_named(sql: &mut impl Sql, pipeline: &PipelineId, labels: &[&Label]) -> Result<BTreeMap<Label, NamedHandle>, LedgerError> {
     let select = over_labels!(
         "SELECT label, epoch, EXISTS (SELECT 1 FROM confirmation c WHERE c.pipeline = h.pipeline AND c.label = h.label) AS confirmed,
@@ -371,7 +373,8 @@ async fn all_named(sql: &mut impl Sql, pipeline: &PipelineId, labels: &[&Label])
     Ok(all)
 }
 
-/// Takes note that a decision or a replacement names transactions: their attempts are then no longer owed.
+/// Records that a decision or a replacement names these transactions. Their attempts then need no
+/// sweep.
 async fn name_handles(sql: &mut impl Sql, pipeline: &PipelineId, labels: &[&Label], epoch: Epoch) -> Result<(), LedgerError> {
     if labels.is_empty() {
         return Ok(());
@@ -434,9 +437,10 @@ async fn write_confirmations(sql: &mut impl Sql, pipeline: &PipelineId, confirma
     Ok(())
 }
 
-/// What an epoch committed once. It is not named before it is known to be visible, since nobody owes its commit.
+/// An epoch's at-most-once transactions. They enter the `handle` table only when confirmed, because
+/// no host owes their commit.
 struct CommittedOnce<'c> {
-    /// By the epoch's decision.
+    /// The labels that the epoch's decision lists.
     told: BTreeSet<Label>,
     visible: BTreeSet<&'c Label>,
 }
@@ -457,7 +461,8 @@ async fn is_pruned(sql: &mut impl Sql, pipeline: &PipelineId, epoch: Epoch) -> R
     Ok(sql.row(select, &[pipeline.into(), Value::Number(signed(epoch.0)?)]).await?.is_some())
 }
 
-/// Forgets decisions that are older than the newest [`DECISIONS_KEPT`] and than the newest snapshot, and whose handles are all visible or replaced.
+/// Deletes decisions that precede both the newest [`DECISIONS_KEPT`] and the newest snapshot, if
+/// all their handles are visible or replaced.
 async fn prune(sql: &mut impl Sql, pipeline: &PipelineId, head: Epoch) -> Result<(), LedgerError> {
     let delete = "DELETE FROM decision WHERE pipeline = $1 AND epoch <= $2
              AND epoch < (SELECT coalesce(max(epoch), 0) FROM decision WHERE pipeline = $1 AND snapshot = TRUE)

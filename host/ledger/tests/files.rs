@@ -1,4 +1,4 @@
-//! What a SQLite ledger does with files: paths that are none, damage, copies, readers beside a writer.
+//! File handling of the SQLite ledger: bad paths, damage, copies, and concurrent readers.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs, reason = "a test may")]
 
@@ -62,7 +62,8 @@ fn names(folder: &Path) -> BTreeSet<String> {
     fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect()
 }
 
-/// Copies a ledger while this process has it open. By another process, since closing a file here would drop the locks that SQLite holds on it.
+/// Copies a ledger that this process has open. Uses another process, because closing the file here
+/// would drop SQLite's locks on it.
 fn copy(from: &Path, to: &Path) {
     for end in ["", "-wal"] {
         let (from, to) = (format!("{}{end}", from.display()), format!("{}{end}", to.display()));
@@ -162,7 +163,7 @@ async fn a_file_that_is_cut_under_a_running_host_stops_it() {
             host.ledger.peek(&pipeline()).await.map(|_| ()),
         ] {
             let Err(LedgerError::Corrupt { message }) = answer else { panic!("{answer:?}") };
-            assert!(message.contains("was cut"), "{message}");
+            assert!(message.contains("was truncated"), "{message}");
         }
     }
 }
@@ -208,7 +209,7 @@ async fn a_reader_leaves_no_trace_without_a_host_and_after_a_killed_one() {
     let mut host = start(&path).await;
     host.run(3).await;
     let facts = host.facts().await;
-    // What a kill leaves: the file and its log as they are in this moment.
+    // A kill would leave the file and its log in this state.
     let killed = folder.path().join("killed");
     fs::create_dir(&killed).unwrap();
     copy(&path, &killed.join("weir.db"));
@@ -264,13 +265,14 @@ async fn a_restored_older_copy_fences_what_was_decided_after_it() {
     let (_folder, path) = folder();
     let mut host = start(&path).await;
     let decisions = host.run(2).await;
-    // Where nothing says how far the ledger was.
+    // No witness records the ledger's progress.
     let elsewhere = tempfile::tempdir().unwrap();
     let backup = elsewhere.path().join("backup.db");
     copy(&path, &backup);
     let lost = host.run(3).await;
     let restored = start(&backup).await;
-    // By itself the copy is a good ledger: what it lacks is known to the targets, whose answers the runtime checks.
+    // The copy is a valid ledger. Only the targets know about the missing epochs, and the runtime
+    // checks their answers.
     assert_eq!(restored.ledger.id(), host.ledger.id());
     assert_eq!(restored.facts().await.decisions, decisions);
     for decision in &lost {
@@ -286,7 +288,7 @@ async fn damage_is_named_by_what_does_not_fit() {
         ("UPDATE decision SET body = CAST(replace(CAST(body AS TEXT), 'a.jsonl', 'b.jsonl') AS BLOB) WHERE epoch = 2", "hash"),
         (
             "UPDATE decision SET body = (SELECT body FROM decision WHERE epoch = 1), hash = (SELECT hash FROM decision WHERE epoch = 1) WHERE epoch = 2",
-            "another one",
+            "does not match its row",
         ),
         ("DELETE FROM decision WHERE epoch = 2", "out of turn"),
         ("DELETE FROM decision WHERE epoch = 3", "EO-4"),
@@ -413,7 +415,7 @@ async fn a_frozen_process_that_keeps_the_lock_is_named_by_its_pid() {
     assert!(matches!(other.take_lease(&Holder::this_process().unwrap(), None).await.unwrap(), LeaseAnswer::Held { .. }));
 }
 
-/// Opens a ledger whose write lock somebody holds.
+/// Opens a ledger whose write lock is taken.
 async fn open_beside(path: &Path) -> SqliteLedger {
     SqliteLedger::open(path, false).await.unwrap().0
 }
@@ -421,7 +423,7 @@ async fn open_beside(path: &Path) -> SqliteLedger {
 mod restored {
     use super::*;
 
-    /// Puts an older copy in the ledger's place, as people do: these three files and no other.
+    /// Restores an older copy as users do, by replacing only these three files.
     fn restore(copy: &Path, path: &Path) {
         for end in ["", "-wal", "-shm"] {
             let _ = fs::remove_file(format!("{}{end}", path.display()));
@@ -469,7 +471,8 @@ mod restored {
             assert!(message.contains("epochs 3 to 5 of pipeline orders"), "{message}");
             assert!(message.contains(&witness(folder.path()).display().to_string()), "{message}");
         }
-        // Another pipeline of the same ledger is not behind, and what it does leaves the witness of this one alone.
+        // Another pipeline in the ledger is up to date. Its writes keep this pipeline's mark in the
+        // witness.
         open(&path).await.raise_generation(&"other".parse().unwrap(), Generation(0), &manifest()).await.unwrap();
         refusal(&path).await;
         restore(&newest, &path);
@@ -526,7 +529,7 @@ mod restored {
     async fn the_witness_speaks_of_its_own_ledger_whatever_the_files_are_called() {
         let (folder, path) = folder();
         let copy = older(&path, 2).await;
-        // Begun anew under the same name, and a second one beside it.
+        // A new ledger with the same name, and a second one in the same folder.
         for name in ["weir.db", "second.db"] {
             let path = folder.path().join(name);
             for end in ["", "-wal", "-shm"] {
@@ -611,9 +614,9 @@ mod copies {
         std::os::unix::fs::symlink("nowhere", folder.path().join("link")).unwrap();
         let before = names(folder.path());
         for (name, words) in [
-            ("there", "never written over"),
-            ("link", "never written over"),
-            ("weir.db", "never written over"),
+            ("there", "never overwrites"),
+            ("link", "never overwrites"),
+            ("weir.db", "never overwrites"),
             ("none/copy", "none does not exist"),
         ] {
             let error = SqliteLedger::backup(&path, &folder.path().join(name)).await.unwrap_err();
@@ -625,7 +628,7 @@ mod copies {
         assert_eq!(names(folder.path()).difference(&before).collect::<Vec<_>>(), Vec::<&String>::new());
     }
 
-    /// What `cp weir.db` gives beside a host that rests.
+    /// Simulates `cp weir.db` while the host is idle.
     #[tokio::test]
     async fn the_file_alone_is_a_whole_copy_once_the_host_has_been_quiet() {
         let (folder, path) = folder();
@@ -638,7 +641,7 @@ mod copies {
             let facts = SqliteLedger::open_read_only(&copy).await.unwrap().peek(&pipeline()).await.unwrap();
             assert_eq!(facts, Some(host.facts().await));
         }
-        // And at once when it ends.
+        // The copy is also complete as soon as the host stops.
         host.run(1).await;
         host.ledger.release_lease(&Holder::this_process().unwrap()).await.unwrap();
         let copy = folder.path().join("copy.db");
@@ -647,7 +650,8 @@ mod copies {
     }
 }
 
-/// What a killed process wrote may be in memory alone. It counts only after it was moved into the file, which a reader of an older state prevents.
+/// The writes of a killed process may be only in the page cache. They count only after a
+/// checkpoint, which a reader of an older state blocks.
 #[tokio::test]
 async fn a_start_waits_for_a_reader_that_keeps_the_log_from_being_moved() {
     let (_folder, path) = folder();

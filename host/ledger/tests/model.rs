@@ -1,4 +1,5 @@
-//! Random histories of two hosts, answered by the memory ledger and by each of the others alike: the one is the model of the others.
+//! Random histories of two hosts. Each database must give the same answers as the memory ledger,
+//! which is the model.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs, reason = "a test may")]
 
@@ -19,7 +20,7 @@ use support::*;
 
 #[derive(Clone, Debug)]
 enum Step {
-    /// Raises the generation after the newest, or after one that is not.
+    /// Raises the generation, from the newest one or from a wrong one.
     Raise {
         stale: bool,
     },
@@ -80,7 +81,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     proptest::collection::vec(step, 1..60)
 }
 
-/// An answer, as far as a caller can tell it from another one.
+/// The parts of an answer that a caller can distinguish.
 fn told<T>(answer: Result<T, LedgerError>, tell: impl FnOnce(T) -> String) -> String {
     match answer {
         Ok(value) => tell(value),
@@ -88,7 +89,7 @@ fn told<T>(answer: Result<T, LedgerError>, tell: impl FnOnce(T) -> String) -> St
     }
 }
 
-/// What the test knows, to make up calls that are right and calls that are wrong.
+/// The state from which the test generates valid and invalid calls.
 struct History {
     generation: u64,
     decisions: Vec<Decision>,
@@ -215,7 +216,7 @@ fn empty_facts(ledger: weir_protocol::LedgerId) -> weir_protocol::PipelineFacts 
 fn answer_alike(cases: u32, other: impl AsyncFn(u32) -> Arc<dyn Ledger>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let config = Config { cases, failure_persistence: None, ..Config::default() };
-    // The same histories each time: a failure can be looked at again, and it came with a change.
+    // The histories are fixed, so that a failure is reproducible and points to a code change.
     let mut runner = TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha));
     let (made, number) = (std::cell::Cell::new(0), std::cell::Cell::new(0));
     let result = runner.run(&steps(), |steps| {

@@ -1,5 +1,6 @@
-//! PostgreSQL that goes away in the middle of everything: each call ends with its right answer or with "unavailable", and asked again it finds out.
-//! Nothing is lost and nothing is doubled, as the memory ledger shows, which did the same without an outage.
+//! Cuts the connection to PostgreSQL at every point. Each call returns the right answer or
+//! "unavailable", and a retry finds out the outcome. The result must match a memory ledger that ran
+//! the same calls without an outage.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs, reason = "a test may")]
 
@@ -22,7 +23,7 @@ use weir_protocol::{Answer, AttemptRecord, Decision, Epoch, Generation, Replacem
 use proxy::{At, Fault, Proxy};
 use support::*;
 
-/// No method asks the server more often than that, connecting included.
+/// Most requests that a method sends, including those to connect.
 const MOST_QUESTIONS: u64 = 100;
 
 /// A ledger's methods.
@@ -57,7 +58,8 @@ struct Scene {
 }
 
 impl Scene {
-    /// Plays it on a ledger: generation 2 runs, generation 1 owes a sweep, epoch 1 is decided and unconfirmed, the lease is held.
+    /// Sets up a ledger: generation 2 runs, generation 1 owes a sweep, epoch 1 is decided and
+    /// unconfirmed, and the lease is held.
     async fn play(ledger: Arc<dyn Ledger>, holder: &Holder) -> Self {
         ledger.take_lease(holder, None).await.unwrap();
         Host::start(ledger.clone()).await;
@@ -72,7 +74,7 @@ impl Scene {
         }
     }
 
-    /// Makes the call. What it answers, in words that two ledgers share.
+    /// Makes the call, and returns its answer in a form that can be compared between ledgers.
     async fn call(&self, ledger: &dyn Ledger, method: Method) -> Result<String, LedgerError> {
         let (name, ours) = (pipeline(), Generation(2));
         let done = |()| "done".to_owned();
@@ -104,7 +106,8 @@ impl Scene {
     }
 }
 
-/// A ledger in a schema of its own, the same one through a proxy, and a connection that may do anything in it.
+/// A ledger in a separate schema, the same ledger through a proxy, and an administrator's
+/// connection.
 struct Bench {
     direct: Arc<PostgresLedger>,
     proxied: PostgresLedger,
@@ -124,7 +127,7 @@ impl Bench {
         Self { direct, proxied, proxy, admin }
     }
 
-    /// Opens the ledger through the proxy anew; without any connection if the next call is to connect.
+    /// Reopens the ledger through the proxy. Leaves it unconnected if the next call should connect.
     async fn reopen(&mut self, from: From) {
         self.proxied = PostgresLedger::open(&PostgresUrl::parse(self.proxy.url()).unwrap(), false).await.unwrap().0;
         if from == From::Connecting {
@@ -139,14 +142,16 @@ impl Bench {
     }
 }
 
-/// Which questions are cut. A connection begins in the same way for every method, so that some of them stand for all.
+/// Which requests are cut. Every method connects in the same way, so only some methods test that
+/// part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum From {
     Connecting,
     Begin,
 }
 
-/// Cuts the connection at every question that a method asks, before the server sees it and after it has answered.
+/// Cuts the connection at every request of a method, both before the server sees it and after the
+/// server has answered.
 async fn cut_everywhere(method: Method, from: From) {
     let mut bench = Bench::new().await;
     let holder = Holder::this_process().unwrap();
@@ -176,7 +181,8 @@ async fn cut_everywhere(method: Method, from: From) {
             assert!(bench.proxy.heal(), "{place}: it was never reached");
             match scene.call(&bench.proxied, method).await {
                 Ok(answer) => assert_eq!(answer, right, "{place}, again"),
-                // Raised already, by this host or by another one: it looks again and raises the next.
+                // This host or another one has already raised it. Re-read, and raise the next
+                // generation.
                 Err(LedgerError::Fenced { found: Generation(3), .. }) if method == Method::RaiseGeneration => {}
                 Err(error) => panic!("{place}, again: {error}"),
             }
@@ -261,8 +267,8 @@ async fn a_lost_answer_to_commit_is_told_apart_after_another_generation_came() {
     }
 }
 
-/// A host that is frozen right before its COMMIT keeps the pipeline's lock, and the server hears nothing of it. The next host must get through, and the
-/// frozen one, when it wakes up, must have decided nothing.
+/// A host that freezes right before its COMMIT keeps the pipeline's lock, and the server does not
+/// notice. The next host must get through. The frozen host's decision must fail when it wakes up.
 #[tokio::test]
 async fn a_host_frozen_within_a_transaction_does_not_keep_the_next_one_out() {
     let bench = Bench::new().await;
@@ -285,7 +291,7 @@ async fn a_host_frozen_within_a_transaction_does_not_keep_the_next_one_out() {
     assert!(matches!(bench.proxied.decide(&scene.next, &[]).await.unwrap(), Decided::Refused { generation: Generation(3), .. }));
 }
 
-/// A connection that died without a word is noticed by the time that its next answer takes, and replaced.
+/// A silently dropped connection times out at its next answer, and is replaced.
 #[tokio::test]
 async fn a_connection_that_says_nothing_is_given_up_and_replaced() {
     let bench = Bench::new().await;

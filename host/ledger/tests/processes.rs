@@ -1,7 +1,7 @@
 //! Several processes on one SQLite ledger: killed while they decide, racing to create it, or without the right to write it.
 //!
-//! The binary starts itself again as those processes, so it has its own main function: with the role in the environment it is one of them, without it
-//! the tests run one after the other.
+//! The binary starts itself as those processes, so it needs a main function. If the environment
+//! names a role, it plays that role. Otherwise it runs the tests in sequence.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs, reason = "a test may")]
 #![allow(clippy::print_stdout, reason = "the processes tell each other through pipes, and the tests are listed")]
@@ -30,7 +30,7 @@ const LEDGER: &str = "WEIR_LEDGER_TEST_PATH";
 const SEED: &str = "WEIR_TEST_SEED";
 /// Kills in one run.
 const ROUNDS: u32 = 60;
-/// No process of this test may take longer for anything.
+/// Time limit for each step of a child process.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 type Test = fn(&tokio::runtime::Runtime);
@@ -71,7 +71,7 @@ fn this_exe() -> PathBuf {
     std::env::current_exe().unwrap()
 }
 
-/// Takes the lease of whoever was killed, raises the generation, and decides until the end.
+/// Takes the lease from the killed process, raises the generation, and keeps deciding.
 async fn decide_until_killed(path: &Path) {
     let (ledger, _) = SqliteLedger::open(path, true).await.unwrap();
     let holder = Holder::this_process().unwrap();
@@ -97,7 +97,7 @@ async fn open_and_tell(path: &Path, create: bool) {
     }
 }
 
-/// Everything that a process says until it ends.
+/// All output of a process until it ends.
 fn said(child: &mut Child) -> Vec<String> {
     BufReader::new(child.stdout.take().unwrap()).lines().map(|line| line.unwrap()).collect()
 }
@@ -110,14 +110,15 @@ fn a_kill_inside_a_decision_leaves_a_decision_or_none(runtime: &tokio::runtime::
     let path = folder.path().join("weir.db");
     let mut promised: BTreeMap<Epoch, Hash> = BTreeMap::new();
     let mut unpromised = 0;
-    // At first a guess.
+    // The first value is a guess.
     let mut one_takes = Duration::from_millis(2);
     for round in 0..ROUNDS {
         let mut child = start(&this_exe(), "decide", &path).spawn().unwrap();
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
         let first = lines.next().unwrap().unwrap();
         assert!(first.starts_with("started"), "{first}");
-        // Killed within the decision after so many. Where in it is the one thing here that time decides.
+        // Kill the process during the decision that follows this count. Only the exact point
+        // depends on timing.
         let (made, since) = (rng.next_u32() % 20, Instant::now());
         let mut heard: Vec<String> = lines.by_ref().take(made as usize).map(|line| line.unwrap()).collect();
         one_takes = since.elapsed().checked_div(made).unwrap_or(one_takes);
@@ -140,8 +141,8 @@ fn a_kill_inside_a_decision_leaves_a_decision_or_none(runtime: &tokio::runtime::
     println!("{} decisions reported as made in {ROUNDS} rounds, {unpromised} more found made whose answer was cut off", promised.len());
 }
 
-/// Everything that was reported as made is there, and nothing but whole decisions. Answers how many more there are than were reported: one at most,
-/// which is promised from now on.
+/// Checks that every reported decision is stored, and that all stored decisions are complete.
+/// Returns the number of unreported ones. There is at most one, and it must stay from now on.
 async fn check_promises(path: &Path, promised: &mut BTreeMap<Epoch, Hash>, round: u32) -> u64 {
     let reader = SqliteLedger::open_read_only(path).await.unwrap();
     let facts = reader.history(&pipeline()).await.unwrap().unwrap();
@@ -179,10 +180,10 @@ fn of_processes_that_create_one_ledger_at_once_one_does(_: &tokio::runtime::Runt
     }
 }
 
-/// The administrator may write everything, so a test that runs as one becomes somebody else for this.
+/// Root may write any file, so a test that runs as root switches to another user.
 fn what_this_user_may_not_write_is_refused_when_it_is_opened(runtime: &tokio::runtime::Runtime) {
     const NOBODY: u32 = 65_534;
-    // Below the system's folder for temporary files, which everybody may enter, with a copy of this binary.
+    // Copy this binary into the system's temporary folder, which every user may enter.
     let folder = tempfile::tempdir().unwrap();
     let exe = folder.path().join("processes");
     fs::copy(this_exe(), &exe).unwrap();

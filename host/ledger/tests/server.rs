@@ -1,4 +1,5 @@
-//! What is true of a ledger in PostgreSQL alone: what is refused and in which words, what its sessions are set to, how it is made and replaced.
+//! Tests specific to PostgreSQL: refusals and their messages, session settings, and creating and
+//! replacing a ledger.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs, reason = "a test may")]
 
@@ -32,7 +33,7 @@ fn changed(change: impl FnOnce(&mut Url)) -> PostgresUrl {
     PostgresUrl::parse(url.as_str()).unwrap()
 }
 
-/// A connection that may do anything, in the schema of a ledger.
+/// An administrator's connection to a ledger's schema.
 async fn admin(url: &PostgresUrl) -> PgConnection {
     let options: PgConnectOptions = postgres::url().parse().unwrap();
     options.options([("search_path", url.schema())]).connect().await.unwrap()
@@ -42,7 +43,7 @@ async fn does(conn: &mut PgConnection, sql: String) {
     raw_sql(AssertSqlSafe(sql)).execute(conn).await.unwrap();
 }
 
-/// The message of a refusal to open, which is not worth another try.
+/// The message of a permanent failure to open.
 async fn refused(url: &PostgresUrl, create: bool) -> String {
     match PostgresLedger::open(url, create).await {
         Err(error @ LedgerError::CannotOpen { .. }) => error.to_string(),
@@ -50,7 +51,7 @@ async fn refused(url: &PostgresUrl, create: bool) -> String {
     }
 }
 
-/// A role that can log in, made anew.
+/// Recreates a role that can log in.
 async fn role(name: &str, settings: &str) {
     let mut conn = admin(&new_url()).await;
     let name = format!("weir_test_{}_{name}", std::process::id());
@@ -192,7 +193,7 @@ async fn a_reader_sees_every_decision_while_a_host_writes() {
     assert_eq!(reader.pipelines().await.unwrap().len(), 1);
 }
 
-/// A host's session that the server ends while nothing is under way costs nothing.
+/// The server can end an idle session without harm.
 #[tokio::test]
 async fn sessions_that_the_server_has_ended_are_replaced_unseen() {
     let url = new_url();
@@ -221,7 +222,8 @@ async fn a_pooler_that_drops_the_settings_is_refused_before_anything_is_made() {
     proxy.drop_settings();
     let url = PostgresUrl::parse(proxy.url()).unwrap();
     assert!(refused(&url, true).await.contains("search_path is \"$user\", public"));
-    // Where role and schema have one name, the tables are found all the same, and the limits are still missing.
+    // If the role and the schema share a name, the tables are found, but the limits are still
+    // missing.
     let mut conn = admin(&new_url()).await;
     for (setting, words) in [
         (format!("search_path = {schema}"), "lock_timeout is 0"),
@@ -240,7 +242,7 @@ async fn a_pooler_that_drops_the_settings_is_refused_before_anything_is_made() {
     assert_eq!(made, 0);
 }
 
-/// A standby that takes the server's place and had not received everything.
+/// Failover to a lagging standby.
 #[tokio::test]
 async fn a_server_that_lacks_what_this_host_has_decided_is_noticed_at_the_next_connection() {
     let url = new_url();
@@ -262,7 +264,7 @@ async fn a_server_that_lacks_what_this_host_has_decided_is_noticed_at_the_next_c
         let error = host.ledger.raise_generation(&pipeline(), host.generation, &manifest()).await.unwrap_err();
         assert!(matches!(error, LedgerError::Older { .. }), "{error}");
     }
-    // Started again, it knows nothing but the server: the targets are asked then.
+    // A restarted host knows only the server's state, so it has to ask the targets.
     let mut host = Host::start(Arc::new(PostgresLedger::open(&url, false).await.unwrap().0)).await;
     assert_eq!(host.run(1).await[0].epoch.0, 3);
 }

@@ -1,4 +1,4 @@
-//! One suite, every implementation: what a ledger promises, as tests that each runs on.
+//! The guarantees of a ledger, tested against every implementation.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs, reason = "a test may")]
 
@@ -213,7 +213,7 @@ suite! {
         for attempt in tries.iter().chain(&tries) {
             host.ledger.record_attempt(&pipeline(), Generation(1), attempt, &[]).await.unwrap();
         }
-        // Of epoch 1 the second repair succeeded, of epoch 2 the second try.
+        // In epoch 1 the second repair succeeded. In epoch 2 the second attempt did.
         host.ledger.replace(&pipeline(), Generation(1), &host.replacement(&decided, 3)).await.unwrap();
         made(host.ledger.decide(&host.draft_with(3), &[]).await);
         is_protocol_error(host.ledger.record_attempt(&pipeline(), Generation(1), &tries[3], &[]).await, "EO-5");
@@ -231,13 +231,13 @@ suite! {
         let [first, second, third] = [2, 3, 4].map(|attempt| host.attempt(Epoch(1), attempt));
         let label = |attempt| host.transaction(Epoch(1), attempt).label;
         host.ledger.record_attempt(&pipeline(), Generation(1), &first, &[]).await.unwrap();
-        // The first of all is in no list: its label is known from the manifest.
+        // The first attempt is not listed, because its label follows from the manifest.
         for _ in 0..2 {
             host.ledger.record_attempt(&pipeline(), Generation(1), &second, &[label(1), label(2)]).await.unwrap();
         }
         host.ledger.record_attempt(&pipeline(), Generation(1), &third, &[]).await.unwrap();
         assert_eq!(host.facts().await.attempts, [second.clone(), third.clone()]);
-        // What another generation left is struck by a sweep alone.
+        // Only a sweep removes the attempts of another generation.
         let next = case.start().await;
         next.ledger.record_attempt(&pipeline(), Generation(2), &next.attempt(Epoch(1), 2), &[label(3), label(4)]).await.unwrap();
         assert_eq!(next.facts().await.debts[0].attempts, [second, third]);
@@ -261,7 +261,7 @@ suite! {
         }
         assert_eq!(new.ledger.sighting(&pipeline()).await.unwrap().as_deref(), Some(b"last".as_slice()));
         assert_eq!(new.ledger.sighting(&"other".parse().unwrap()).await.unwrap(), None);
-        // It is as large as the source's files are many.
+        // A sighting grows with the number of the source's files.
         let large = vec![7; 9 << 20];
         new.ledger.sight(&pipeline(), Generation(2), &large, false).await.unwrap();
         assert!(new.ledger.sighting(&pipeline()).await.unwrap() == Some(large));
@@ -309,7 +309,7 @@ suite! {
             host.ledger.confirm(&pipeline(), Generation(1), std::slice::from_ref(&visible)).await.unwrap();
             assert_eq!(host.facts().await.confirmations, std::slice::from_ref(&visible));
         }
-        // Or by the next decision. Old ones are forgotten as ever.
+        // The next decision can also confirm them. Old decisions are pruned as usual.
         for _ in 0..200 {
             let mut next = host.draft();
             next.once = std::mem::take(&mut next.handles);
@@ -442,7 +442,7 @@ suite! {
         assert_eq!(labels(&facts)[0], late.handles[0].transaction.label.to_string());
         host.confirm(&late).await;
         assert_ne!(host.facts().await.decisions[0], late);
-        // It is forgotten by then: its confirmation is old news, and not an error.
+        // The decision is pruned by then, so its confirmation is ignored.
         let confirmed = confirmations(&decisions[249]);
         decisions.push(host.decide(&confirmed).await);
         host.ledger.confirm(&pipeline(), Generation(1), &confirmations(&late)).await.unwrap();
@@ -522,7 +522,7 @@ suite! {
         assert_eq!(two.take_lease(&second, Some(&moved)).await.unwrap(), LeaseAnswer::Taken);
         assert!(matches!(one.heartbeat(&first).await, Err(LedgerError::LeaseLost { holder }) if holder == second.to_string()));
         two.heartbeat(&second).await.unwrap();
-        // What the first had been told of another holder says nothing about this one.
+        // An answer about another holder does not apply to this one.
         assert!(matches!(one.take_lease(&first, Some(&moved)).await.unwrap(), LeaseAnswer::Held { .. }));
     }
 
@@ -539,7 +539,7 @@ suite! {
         is_protocol_error(host.ledger.resolve(&pipeline(), &answer(Answer::Lost)).await, "EO-1");
         assert_eq!(host.facts().await.resolutions, [answer(Answer::Committed)]);
         assert!(labels(&host.facts().await).is_empty());
-        // The host's own answer comes late: it is no news, and a replacement comes too late.
+        // The host's late confirmation changes nothing, and a replacement is refused.
         host.ledger.confirm(&pipeline(), Generation(1), &confirmations(&decisions[0])).await.unwrap();
         is_protocol_error(host.ledger.replace(&pipeline(), Generation(1), &host.replacement(&decisions[0], 2)).await, "EO-1");
         let facts = host.facts().await;
@@ -602,7 +602,7 @@ suite! {
         };
         let (answer, ()) = tokio::join!(two.take_lease(&ours, None), beats);
         assert!(matches!(answer.unwrap(), LeaseAnswer::Held { holder, .. } if holder == clone));
-        // It is known to live from now on, and has its whole period.
+        // The holder is now known to be alive, and gets its whole lease period.
         let since = std::time::Instant::now();
         assert!(matches!(two.take_lease(&ours, None).await.unwrap(), LeaseAnswer::Held { .. }));
         assert!(since.elapsed() < std::time::Duration::from_millis(400), "{:?}", since.elapsed());
@@ -672,7 +672,7 @@ mod lost_answers {
         host.run(3).await;
         assert_eq!(backup.id(), ledger.id());
         assert_eq!(backup.peek(&pipeline()).await.unwrap().unwrap().head.epoch, Epoch(2));
-        // A host that runs on when the backup is put in the ledger's place cannot extend it.
+        // A host that keeps running after a restore cannot extend the restored ledger.
         assert!(matches!(backup.decide(&host.draft(), &[]).await.unwrap(), Decided::Refused { .. }));
     }
 }

@@ -1,4 +1,4 @@
-//! What a ledger tells people beside the facts: when something was written, and who holds the lease.
+//! Ledger information for operators: the times of writes, and the lease holder.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs, reason = "a test may")]
 

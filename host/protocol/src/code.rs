@@ -1,21 +1,22 @@
-//! What a failure is called, who has to act, and whether trying again can help. Each crate lists its own with [`codes!`](crate::codes).
+//! Error codes. A code names a failure, says who has to act, and says whether a retry can help.
+//! Each crate lists its codes with [`codes!`](crate::codes).
 
 use std::fmt;
 
 use serde::{Serialize, Serializer};
 
-/// A kind of failure. Each has a page under `docs/errors/`.
+/// A kind of failure. `weir explain <code>` describes it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Code {
-    /// The code as it is printed, and the name of its page.
+    /// The code as it is printed, and as `weir explain` takes it.
     pub text: &'static str,
     /// Who has to act.
     pub fault: Fault,
-    /// Whether trying again can help although nobody acts.
+    /// Whether a retry can help without intervention.
     pub retry: Retry,
-    /// What it means, in one line.
+    /// A one-line description.
     pub meaning: &'static str,
-    /// What to do, in one line; empty where only the message can say it.
+    /// One line of advice. Empty if the advice depends on the message.
     pub remedy: &'static str,
 }
 
@@ -23,23 +24,23 @@ pub struct Code {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fault {
-    /// Whoever wrote the pipeline file, or the data, or runs Weir.
+    /// The author of the pipeline file or the data, or the operator of Weir.
     User,
-    /// Whoever runs what the sink writes to.
+    /// The operator of the sink's target.
     Target,
-    /// Whoever wrote the plugin.
+    /// The author of the plugin.
     Plugin,
     /// This machine, or Weir itself.
     Host,
 }
 
-/// Whether the same thing can work later although nobody changed anything.
+/// Whether a retry can succeed without intervention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Retry {
-    /// It can.
+    /// A later retry can succeed.
     Later,
-    /// It fails again until somebody acts.
+    /// Retries fail until a person fixes the cause.
     Never,
 }
 
@@ -74,7 +75,7 @@ macro_rules! codes {
             remedy: concat!($($remedy)?),
         };)*
 
-        /// All of them.
+        /// Every code in this module.
         pub const ALL: &[$crate::Code] = &[$($name,)*];
     };
 }

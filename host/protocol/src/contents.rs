@@ -1,31 +1,31 @@
-//! Who holds which of a lane's records (EO-6): every record that was read is, for every sink, either held or named as refused by it, never both and
-//! never neither; and what is refused is a dead letter.
+//! Accounts for a lane's records (EO-6). Each sink either holds or refuses each record that was
+//! read, never both. Every refused record is a dead letter.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::facts::{DeadLetter, PreparedHandle, Slice};
 use crate::ids::{SinkId, SplitId};
 
-/// A record by its name: its split, and its number in it.
+/// A record's split, and its number in that split.
 type Record<'a> = (&'a SplitId, u64);
 
-/// What one lane's handles say of the records that it read.
+/// The records that one lane read, and the handles that hold them.
 #[derive(Debug, Default)]
 pub(crate) struct Holdings<'a> {
-    /// What was read.
     pub(crate) read: &'a [Slice],
-    /// What each sink prepared of it. A sink is absent if it holds none of it.
+    /// Each sink's handle. A sink that holds no records may be absent.
     pub(crate) handles: BTreeMap<&'a SinkId, &'a PreparedHandle>,
     /// The dead letters, with the sink that holds them.
     pub(crate) letters: Option<(&'a SinkId, &'a PreparedHandle)>,
 }
 
 impl<'a> Holdings<'a> {
-    /// Holds all of it against each other. `sinks` are those that get every record. The error names the sink whose part does not fit.
+    /// Checks that slices, handles and dead letters agree. `sinks` are those that get every record.
+    /// The error names the inconsistent sink.
     pub(crate) fn check(&self, sinks: &BTreeSet<&'a SinkId>) -> Result<(), (SinkId, String)> {
         let wrong = |sink: &SinkId, problem: String| Err((sink.clone(), problem));
         if let Some((sink, _)) = self.letters.filter(|(sink, _)| sinks.contains(sink)) {
-            return wrong(sink, "it holds dead letters, and is given every record".to_owned());
+            return wrong(sink, "it holds dead letters, but is given every record".to_owned());
         }
         if let Some((sink, letters)) = self.letters
             && let Err(problem) = self.check_letters(letters, sinks)
@@ -38,8 +38,8 @@ impl<'a> Holdings<'a> {
             let problem = match self.handles.get(sink) {
                 Some(handle) => check_contents(handle, self.read).err().or_else(|| check_rejected(handle, &refused).err()),
                 None if refused.len() as u64 == count(self.read) => None,
-                None if refused.is_empty() => Some("records were read, and it prepared nothing".to_owned()),
-                None => Some(format!("{} records were read and {} refused, and it prepared nothing", count(self.read), refused.len())),
+                None if refused.is_empty() => Some("records were read, but it prepared nothing".to_owned()),
+                None => Some(format!("{} records were read and {} refused, but it prepared nothing", count(self.read), refused.len())),
             };
             if let Some(problem) = problem {
                 return wrong(sink, problem);
@@ -51,17 +51,17 @@ impl<'a> Holdings<'a> {
         }
     }
 
-    /// Are the dead letters records that were read, each once, and each refused by somebody who got it?
+    /// Checks that each dead letter was read, is listed once, and has valid refusals.
     fn check_letters(&self, handle: &PreparedHandle, sinks: &BTreeSet<&SinkId>) -> Result<(), String> {
         let letters = &handle.dead_letters;
         if letters.is_empty() {
-            return Err("there are no dead letters, and it prepared some".to_owned());
+            return Err("there are no dead letters, but it prepared some".to_owned());
         }
         if let Some((_, next)) = letters.iter().zip(letters.iter().skip(1)).find(|(one, next)| name(one) >= name(next)) {
             return Err(format!("record {} of split {} is a dead letter twice, or out of order", next.record, next.split));
         }
         if let Some(stray) = letters.iter().find(|letter| !self.read.iter().any(|slice| holds(slice, name(letter)))) {
-            return Err(format!("record {} of split {} is a dead letter, and was not read", stray.record, stray.split));
+            return Err(format!("record {} of split {} is a dead letter, but was not read", stray.record, stray.split));
         }
         if let Some((letter, problem)) = letters.iter().find_map(|letter| Some((letter, refusals_wrong(letter, sinks)?))) {
             return Err(format!("record {} of split {} is a dead letter {problem}", letter.record, letter.split));
@@ -74,22 +74,22 @@ impl<'a> Holdings<'a> {
     }
 }
 
-/// What is wrong with the reasons of a dead letter, if anything is.
+/// Describes the problem with a dead letter's refusals, if there is one.
 fn refusals_wrong(letter: &DeadLetter, sinks: &BTreeSet<&SinkId>) -> Option<&'static str> {
     let by: BTreeSet<_> = letter.refusals.iter().map(|refusal| refusal.sink.as_ref()).collect();
     if by.is_empty() {
-        return Some("that nobody refuses");
+        return Some("without a refusal");
     }
     if by.len() != letter.refusals.len() {
-        return Some("that somebody refuses twice");
+        return Some("with a duplicate refusal");
     }
     if by.len() > 1 && by.contains(&None) {
-        return Some("that cannot be decoded, and that a sink was given");
+        return Some("that cannot be decoded, but was given to a sink");
     }
-    by.into_iter().flatten().any(|sink| !sinks.contains(sink)).then_some("that is refused by somebody who was not given it")
+    by.into_iter().flatten().any(|sink| !sinks.contains(sink)).then_some("that is refused by a sink that was not given it")
 }
 
-/// Does one handle hold what was read, less what was rejected?
+/// Checks that a handle holds the records that were read, except the rejected ones.
 pub(crate) fn check_contents(prepared: &PreparedHandle, read: &[Slice]) -> Result<(), String> {
     if prepared.slices != read {
         return Err("its slices are not those that were read".to_owned());
@@ -101,10 +101,10 @@ pub(crate) fn check_contents(prepared: &PreparedHandle, read: &[Slice]) -> Resul
     check_held(prepared)
 }
 
-/// Does the target hold as many records as it should, where it says how many?
+/// Checks the target's record count, if the target reports one.
 fn check_held(prepared: &PreparedHandle) -> Result<(), String> {
     let (letters, rejected) = (prepared.dead_letters.len() as u64, prepared.rejected.len() as u64);
-    // A dead-letter sink holds a letter for each, and nothing else.
+    // A dead-letter sink holds exactly one record for each dead letter.
     let sent = if letters > 0 { letters } else { prepared.records_read() };
     match prepared.held {
         Some(held) if held != sent.saturating_sub(rejected) => {
@@ -114,14 +114,14 @@ fn check_held(prepared: &PreparedHandle) -> Result<(), String> {
     }
 }
 
-/// Is what a sink does not hold exactly what is a dead letter because of it?
+/// Checks that a sink's rejected records are exactly the dead letters that apply to it.
 fn check_rejected(handle: &PreparedHandle, refused: &BTreeSet<Record<'_>>) -> Result<(), String> {
     if !handle.dead_letters.is_empty() {
-        return Err("it holds dead letters, and is given every record".to_owned());
+        return Err("it holds dead letters, but is given every record".to_owned());
     }
     let rejected = rejected(handle);
     if let Some((split, record)) = rejected.difference(refused).next() {
-        return Err(format!("it does not hold record {record} of split {split}, which is no dead letter"));
+        return Err(format!("it does not hold record {record} of split {split}, which is not a dead letter"));
     }
     match refused.difference(&rejected).next() {
         Some((split, record)) => Err(format!("it holds record {record} of split {split}, which is a dead letter because of it")),
@@ -129,7 +129,7 @@ fn check_rejected(handle: &PreparedHandle, refused: &BTreeSet<Record<'_>>) -> Re
     }
 }
 
-/// The records that a sink does not hold, by the dead letters.
+/// The records that a sink lacks according to the dead letters.
 fn refused_by<'a>(sink: &SinkId, letters: &'a [DeadLetter]) -> BTreeSet<Record<'a>> {
     let by_it = |letter: &&DeadLetter| letter.refusals.iter().any(|refusal| refusal.sink.as_ref().is_none_or(|by| by == sink));
     letters.iter().filter(by_it).map(name).collect()

@@ -1,5 +1,5 @@
-//! State to step: what follows from an answer. Each function is a table without a catch-all; the driver does what it says and has no
-//! opinion of its own.
+//! Derives the next step from the state and an answer. Each function lists every case without a
+//! catch-all. The driver only carries out the result.
 
 mod obligations;
 mod rewind;
@@ -15,50 +15,55 @@ use crate::state::PipelineState;
 pub use obligations::{Obligation, Owed, Unsettled, still_writes_there, unsettled};
 pub use rewind::{CannotRewind, Rewind, rewind, rewindable};
 
-/// Decisions between two that list every position. Bounds both how much a decision carries and how many a start reads.
+/// Interval between snapshots, which are decisions that list every position. Bounds both the size
+/// of other decisions and how many a start reads.
 pub const DECISIONS_PER_SNAPSHOT: u64 = 64;
-/// How often `unknown` is asked again before it is a person's question. A target's follower can lag behind its leader, and a person who looks too early
-/// finds lost what is not. With pauses that double from 0.2 s this takes some 20 s.
+/// How often a commit that answers `unknown` is retried before an operator is asked. A target's
+/// follower can lag behind its leader, so an operator who looks too early may wrongly find the
+/// transaction lost. With pauses that double from 0.2 s, the retries take about 20 s.
 pub const UNKNOWN_ANSWERS_ALLOWED: u32 = 7;
-/// The same where a person has looked already, and found it lost.
+/// The number of retries after an operator has resolved the transaction as lost.
 pub const UNKNOWN_ANSWERS_ONCE_FOUND_LOST: u32 = 3;
 
-/// What one lane has read and prepared when it stands at the barrier.
+/// One lane's part of an epoch, at the barrier.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LaneEpoch {
-    /// Where each split goes on that moved.
+    /// The new position of each split that moved.
     pub positions: Positions,
-    /// What was read, in order: at most one slice a split, unless the split was left and taken up again.
+    /// The slices that were read, in order. A split has at most one, unless the lane left it and
+    /// came back.
     pub read: Vec<Slice>,
-    /// What each sink prepared of it. A sink is absent if nothing was read, or if it can take none of what was; the one for dead letters is there if
-    /// there are some.
+    /// Each sink's handle. A sink is absent if nothing was read, or if it refused every record. The
+    /// dead-letter sink is present if there are dead letters.
     pub prepared: BTreeMap<SinkId, PreparedHandle>,
 }
 
-/// Puts the lanes' epochs together.
+/// Combines the lanes' parts of an epoch into a decision.
 #[derive(Clone, Debug)]
 pub struct EpochDraft<'a> {
     /// The pipeline.
     pub pipeline: &'a PipelineId,
     /// The generation that runs it.
     pub generation: Generation,
-    /// What it runs.
+    /// That generation's manifest.
     pub manifest: &'a Manifest,
-    /// What has been decided.
+    /// The state after the previous decision.
     pub state: &'a PipelineState,
     /// Every lane's part. A lane that read nothing has an empty one.
     pub lanes: BTreeMap<Lane, LaneEpoch>,
 }
 
 impl EpochDraft<'_> {
-    /// The decision to write, after a check that every sink holds what was read, all of it but what is named as refused by it and nothing else, that
-    /// what is refused is a dead letter (EO-6), and that reading goes on where that ends (EO-3). `None`: nothing moved, so there is nothing to decide
-    /// and the epoch's number is not used.
+    /// Builds the decision. Checks that every sink holds exactly the records that were read minus
+    /// those it refused, that refused records are dead letters (EO-6), and that each position is
+    /// the end of the split's last slice (EO-3). Returns `None` if nothing moved. The epoch's
+    /// number then stays unused.
     pub fn seal(self) -> Result<Option<Decision>, ProtocolError> {
         self.seal_without(&BTreeSet::new())
     }
 
-    /// The same. If it lists every position, it leaves out those of `forgettable` splits that nothing unconfirmed names.
+    /// Like [`Self::seal`], but a snapshot omits `forgettable` splits, unless an unconfirmed handle
+    /// names them.
     pub fn seal_without(self, forgettable: &BTreeSet<SplitId>) -> Result<Option<Decision>, ProtocolError> {
         let epoch = self.state.head().epoch.next();
         if let Some(lane) = self.lanes.keys().copied().find(|lane| lane.0 >= self.manifest.lanes) {
@@ -115,7 +120,7 @@ impl EpochDraft<'_> {
         }))
     }
 
-    /// What a lane's handles hold of what it read, those due elsewhere left out.
+    /// Groups a lane's handles. Skips sinks that are not in the manifest.
     fn holdings<'p>(&'p self, part: &'p LaneEpoch) -> Holdings<'p> {
         let mut holdings = Holdings { read: &part.read, ..Holdings::default() };
         for (sink, prepared) in &part.prepared {
@@ -129,7 +134,8 @@ impl EpochDraft<'_> {
     }
 }
 
-/// May the handle stand in for the lost one? It must hold the same records, for the same sink, lane and epoch.
+/// Checks that a replacement holds the same records as the lost handle, for the same sink, lane and
+/// epoch.
 pub fn check_replacement(lost: &PreparedHandle, replacement: &PreparedHandle) -> Result<(), ProtocolError> {
     let (then, now) = (&lost.transaction, &replacement.transaction);
     let same_place = then.sink == now.sink && then.lane == now.lane && then.epoch == now.epoch;
@@ -137,25 +143,26 @@ pub fn check_replacement(lost: &PreparedHandle, replacement: &PreparedHandle) ->
     let problem = if same_place && same_records {
         check_contents(replacement, &lost.slices)
     } else {
-        Err(format!("it cannot stand in for {}", then.label))
+        Err(format!("it cannot replace {}", then.label))
     };
     problem.map_err(|problem| ProtocolError::WrongContents { epoch: now.epoch, sink: now.sink.clone(), lane: now.lane, problem })
 }
 
-/// What follows from a verdict on a decided handle.
+/// The next step after a verdict on a decided handle.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AfterCommit {
-    /// It is visible: record that.
+    /// The transaction is visible. Record the confirmation.
     Confirm(Confirmation),
     /// Ask again after a pause.
     AskAgain,
-    /// It can never be visible: replay exactly its slices.
+    /// The transaction can never become visible. Replay exactly its slices.
     Repair,
-    /// A person has to say whether it is visible.
+    /// An operator has to say whether the transaction is visible.
     AskOperator,
 }
 
-/// A commit was answered. An error instead of a verdict is always tried again, whatever it says: the decision is final.
+/// The step after a commit's verdict. A commit that returns an error instead is always retried,
+/// because the decision is final.
 pub fn after_commit(transaction: &Transaction, verdict: Verdict, unknown_answers_before: u32) -> AfterCommit {
     match verdict {
         Verdict::Committed | Verdict::AlreadyCommitted => {
@@ -167,29 +174,30 @@ pub fn after_commit(transaction: &Transaction, verdict: Verdict, unknown_answers
     }
 }
 
-/// What a target said when it was told to abort.
+/// A target's answer to an abort.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AbortAnswer {
     /// It is not visible and never will be.
     Gone,
     /// It was committed: the error `conflict`.
     FoundCommitted,
-    /// It could not be told.
+    /// The outcome is unknown.
     Failed,
 }
 
-/// What follows from that.
+/// The next step after an abort.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AfterAbort {
     /// This label is clean in this pass.
     Clean,
     /// Ask again after a pause.
     AskAgain,
-    /// The target shows what this ledger never decided: the ledger is older than the target (a restored copy, a lost tail).
+    /// The target shows a transaction that this ledger never decided. The ledger is a restored
+    /// copy, or has lost its newest writes.
     LedgerIsOlder,
 }
 
-/// An abort of an undecided transaction was answered.
+/// The step after the abort of an undecided transaction.
 pub fn after_abort(answer: AbortAnswer) -> AfterAbort {
     match answer {
         AbortAnswer::Gone => AfterAbort::Clean,

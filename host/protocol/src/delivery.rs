@@ -1,12 +1,14 @@
-//! The deliveries that promise less than exactly once: when what is prepared may be committed, and by which right.
+//! The two weaker deliveries, and their rights to commit.
 //!
-//! * *At least once*: an epoch's handles are committed first, each by an [`UndecidedPermit`], until all are visible. Only then is the epoch decided,
-//!   and its decision confirms all of them. A crash in between doubles that epoch's records, and loses none.
-//! * *At most once*: the positions are decided first, by a decision that has no handles. Then each handle is committed by a [`OncePermit`], which no second
-//!   call can be made with, and which no other process can have. A crash in between loses that epoch's records, and doubles none.
+//! * *At least once* first commits an epoch's handles, each with an [`UndecidedPermit`], until all
+//!   are visible. The decision follows, and confirms them all. A crash in between duplicates that
+//!   epoch's records, and loses none.
+//! * *At most once* first decides the positions, without handles. Then it commits each handle with
+//!   a [`OncePermit`], which allows one call by this process only. A crash in between loses that
+//!   epoch's records, and duplicates none.
 //!
-//! Neither right can be made from anything but the durable facts of a generation that runs that delivery, and neither can pass for a
-//! [`CommitPermit`](crate::CommitPermit).
+//! Both rights come only from the durable facts of a generation with that delivery. Neither can be
+//! used as a [`CommitPermit`](crate::CommitPermit).
 
 use std::collections::BTreeSet;
 
@@ -15,8 +17,8 @@ use crate::facts::{Confirmation, Decision, Delivery, Manifest, PipelineFacts, Pr
 use crate::ids::{Epoch, Generation, Label, PipelineId, SinkId, Transaction};
 use crate::permit::{AbortPermit, Durable, RightToCommit};
 
-/// How many epochs before its base a sweep looks for transactions that were to be committed once: an epoch is decided only when those of the one
-/// before are committed or aborted.
+/// How many decided epochs a sweep checks for at-most-once transactions. One is enough, because an
+/// epoch is decided only after the previous epoch's transactions are committed or aborted.
 pub const AT_MOST_ONCE_LOOKS_BACK: u64 = 1;
 
 impl Delivery {
@@ -30,15 +32,16 @@ impl Delivery {
 }
 
 impl SweepDebt {
-    /// The right to abort one of its tries. What it can have committed without a decision that names the handle reaches, under at-most-once, as far as its
-    /// newest decision, which comes before the commits; under at-least-once one epoch further, since the next one is not committed before that is decided.
-    /// Whatever is committed beyond that was decided in a newer ledger than this one.
+    /// The right to abort one of the debt's attempts. Under at-most-once, the generation may have
+    /// committed epochs up to its newest decision, because the decision comes first. Under
+    /// at-least-once it may have committed one more, because each epoch is committed only after the
+    /// previous one is decided. Any later committed epoch comes from a newer ledger.
     pub(crate) fn permit(&self, transaction: Transaction, now: &Manifest) -> AbortPermit {
         let epoch = transaction.epoch;
         match self.manifest.delivery {
             Delivery::ExactlyOnce => AbortPermit::for_undecided(transaction),
             Delivery::AtMostOnce if epoch > self.base => AbortPermit::for_undecided(transaction),
-            // Of a plugin that was exchanged since it is not known whether it showed records at once.
+            // If the plugin was replaced, it is unknown whether the old one showed records at once.
             Delivery::AtLeastOnce if epoch > self.base.next() && self.has_the_plugin_of(now, &transaction.sink) => {
                 AbortPermit::for_written(transaction)
             }
@@ -52,19 +55,19 @@ impl SweepDebt {
     }
 }
 
-/// What a generation that was raised may do with what it prepares.
+/// The order in which a generation may decide and commit its prepared transactions.
 #[derive(Debug)]
 pub enum Rights {
-    /// Decide it, and commit it then.
+    /// Decide, then commit.
     ExactlyOnce,
-    /// Commit it, and decide it then.
+    /// Commit, then decide.
     AtLeastOnce(AtLeastOnce),
-    /// Decide the positions, and commit it then, once.
+    /// Decide the positions, then commit once.
     AtMostOnce(AtMostOnce),
 }
 
 impl Durable<PipelineFacts> {
-    /// What the generation that was raised under these facts may do with what it prepares.
+    /// The rights of the generation that was raised with these facts.
     pub fn rights(&self) -> Rights {
         let facts = self.get();
         let running = Running { pipeline: facts.pipeline.clone(), generation: facts.generation };
@@ -76,7 +79,7 @@ impl Durable<PipelineFacts> {
     }
 }
 
-/// The generation that a right is of.
+/// The generation that owns a right.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Running {
     pipeline: PipelineId,
@@ -88,16 +91,17 @@ impl Running {
         if sealed.pipeline == self.pipeline && sealed.generation == self.generation {
             return Ok(());
         }
-        Err(ProtocolError::NoSuchRight { epoch: sealed.epoch, problem: format!("it is of generation {}", sealed.generation) })
+        Err(ProtocolError::NoSuchRight { epoch: sealed.epoch, problem: format!("it belongs to generation {}", sealed.generation) })
     }
 }
 
-/// The right to commit before the decision. A generation has it whose manifest says at-least-once.
+/// The right to commit before the decision. Needs a manifest that says at-least-once.
 #[derive(Debug)]
 pub struct AtLeastOnce(Running);
 
 impl AtLeastOnce {
-    /// The rights to commit everything that a sealed epoch has prepared, and the epoch's decision, which can be had when all of that is visible.
+    /// Returns a permit for each handle of a sealed epoch, and holds the decision back until all of
+    /// them are visible.
     pub fn commit_first(&self, sealed: Decision) -> Result<(Vec<UndecidedPermit>, CommittedFirst), ProtocolError> {
         self.0.check(&sealed)?;
         let permits = sealed.handles.iter().map(|handle| UndecidedPermit(Prepared::of(handle))).collect();
@@ -129,7 +133,7 @@ impl CommittedFirst {
         self.outstanding.len()
     }
 
-    /// One of them is visible.
+    /// Records that one of its transactions is visible.
     pub fn confirm(&mut self, confirmation: Confirmation) -> Result<(), ProtocolError> {
         if !self.outstanding.remove(&confirmation.label) {
             return Err(ProtocolError::Unnamed { label: confirmation.label });
@@ -138,19 +142,20 @@ impl CommittedFirst {
         Ok(())
     }
 
-    /// The decision, with the confirmations to write in the same step, once everything is visible. Before that, itself.
+    /// Returns the decision, and the confirmations to write with it. Returns `self` as the error
+    /// while a transaction is unconfirmed.
     pub fn into_decision(self) -> Result<(Decision, Vec<Confirmation>), Box<Self>> {
         if self.outstanding.is_empty() { Ok((self.decision, self.confirmations)) } else { Err(Box::new(self)) }
     }
 }
 
-/// The right to decide positions without handles. A generation has it whose manifest says at-most-once.
+/// The right to decide positions without handles. Needs a manifest that says at-most-once.
 #[derive(Debug)]
 pub struct AtMostOnce(Running);
 
 impl AtMostOnce {
-    /// Takes the handles out of a sealed epoch's decision. What is left is to be written; it says which transactions are committed once, and nobody can
-    /// commit them from it.
+    /// Takes the handles out of a sealed decision. The returned decision still lists the
+    /// transactions, but lacks the bytes needed to commit them.
     pub fn withhold(&self, sealed: Decision) -> Result<(Decision, Withheld), ProtocolError> {
         self.0.check(&sealed)?;
         let mut decision = sealed;
@@ -165,7 +170,8 @@ impl AtMostOnce {
 pub struct Withheld(Vec<PreparedHandle>);
 
 impl Withheld {
-    /// The right to commit each of them once, now that the decision of their positions is durable. They are used up by it.
+    /// Turns each handle into the right to commit it once, after the decision of the positions is
+    /// durable.
     pub fn permits(self, decided: &Durable<Decision>) -> Result<Vec<OncePermit>, ProtocolError> {
         let decision = decided.get();
         let told: BTreeSet<_> = decision.once.iter().map(|once| &once.transaction).collect();
@@ -179,11 +185,11 @@ impl Withheld {
     }
 }
 
-/// The right to commit one transaction once. A commit that failed leaves only the right to take the transaction back.
+/// The right to commit one transaction once. A failed commit leaves only the right to abort.
 #[derive(Debug)]
 pub struct OncePermit(Prepared);
 
-/// What a commit needs.
+/// The arguments of a commit.
 #[derive(Debug)]
 struct Prepared {
     transaction: Transaction,

@@ -1,25 +1,25 @@
-//! A violated invariant or an impossible fact, with what was expected and what was found.
+//! Violated invariants and impossible facts, with the expected and the actual values.
 
 use thiserror::Error;
 
 use crate::ids::{Attempt, Epoch, Generation, Hash, Label, Lane, MAX_LABEL_BYTES, MAX_NAME_BYTES, MAX_SPLIT_ID_BYTES, SinkId, SplitId};
 
-/// Why the protocol refuses to go on. None of these is mended by trying again.
+/// Why the protocol refuses to continue. A retry never helps.
 #[derive(Debug, Error)]
 pub enum ProtocolError {
-    /// A name outside its pattern.
+    /// A name that does not match its pattern.
     #[error(
         "{what} name {text:?} is not allowed: pipelines and sinks are [a-z0-9][a-z0-9_-]* of at most {MAX_NAME_BYTES} characters, \
          splits are at most {MAX_SPLIT_ID_BYTES} bytes without control characters, labels [a-z0-9-] of at most {MAX_LABEL_BYTES}"
     )]
     BadName {
-        /// What it names.
+        /// The kind of name, such as `sink`.
         what: &'static str,
-        /// The text.
+        /// The invalid name.
         text: String,
     },
-    /// A number that labels have no room for.
-    #[error("generation {generation}, epoch {epoch}, lane {lane}, attempt {attempt}: one of them is larger than a label has room for")]
+    /// A number that is too large for a label.
+    #[error("generation {generation}, epoch {epoch}, lane {lane}, attempt {attempt}: one of them is too large for a label")]
     NumberTooLarge {
         /// The generation.
         generation: Generation,
@@ -33,20 +33,20 @@ pub enum ProtocolError {
     /// A durable value that cannot be written as text.
     #[error("cannot encode a {what}")]
     Encode {
-        /// What kind of value.
+        /// The kind of value.
         what: &'static str,
-        /// Why.
+        /// The cause.
         source: serde_json::Error,
     },
     /// A durable value that cannot be read back.
     #[error("cannot decode a {what}; the ledger was damaged, or written by a newer version")]
     Decode {
-        /// What kind of value.
+        /// The kind of value.
         what: &'static str,
-        /// Why.
+        /// The cause.
         source: serde_json::Error,
     },
-    /// Too much for one decision.
+    /// A decision exceeds the size limit.
     #[error(
         "the decision of epoch {epoch} has {bytes} bytes, more than the {} allowed; make checkpoints more often, or read fewer splits in one pipeline",
         crate::facts::MAX_DECISION_BYTES
@@ -77,14 +77,14 @@ pub enum ProtocolError {
         /// The hash that it names.
         found: Hash,
     },
-    /// Facts from which the positions cannot be told.
-    #[error("the decisions at hand begin with epoch {epoch}, which has no snapshot of all positions; the ledger was damaged or edited")]
+    /// The positions cannot be derived from the facts.
+    #[error("the decisions up to epoch {epoch} have no snapshot of all positions; the ledger was damaged or edited")]
     NoSnapshot {
-        /// The oldest decision's epoch.
+        /// The newest decision's epoch.
         epoch: Epoch,
     },
     /// A confirmation or a replacement of a handle that no decision names (EO-1).
-    #[error("EO-1: the ledger speaks of transaction {label}, which no decision names")]
+    #[error("EO-1: the ledger refers to transaction {label}, which no decision names")]
     Unnamed {
         /// The label.
         label: Label,
@@ -95,21 +95,21 @@ pub enum ProtocolError {
         /// The label.
         label: Label,
     },
-    /// A generation that said it had ended goes on.
-    #[error("EO-7: generation {generation} has stepped down: it may begin and decide nothing more")]
+    /// A generation continued after it stepped down.
+    #[error("EO-7: generation {generation} has stepped down, so it may no longer begin transactions or decide")]
     SteppedDown {
         /// The generation.
         generation: Generation,
     },
-    /// An epoch out of turn.
+    /// An epoch is out of order.
     #[error("epoch {found} out of turn: expected {expected}")]
     OutOfTurn {
         /// The epoch that is due.
         expected: Epoch,
-        /// The epoch at hand.
+        /// The actual epoch.
         found: Epoch,
     },
-    /// A sweep of something that is not owed.
+    /// A sweep for a generation that has no debt.
     #[error("EO-2: generation {generation} owes no sweep, or is not over")]
     NotOwed {
         /// The generation.
@@ -120,10 +120,10 @@ pub enum ProtocolError {
     NoSuchRight {
         /// The epoch.
         epoch: Epoch,
-        /// What does not fit.
+        /// Describes the mismatch.
         problem: String,
     },
-    /// A sink's prepared transaction that does not hold what was read (EO-6).
+    /// A sink's prepared transaction does not match the records that were read (EO-6).
     #[error("EO-6: epoch {epoch}: sink {sink}, lane {lane}: {problem}")]
     WrongContents {
         /// The epoch.
@@ -132,11 +132,11 @@ pub enum ProtocolError {
         sink: SinkId,
         /// The lane.
         lane: Lane,
-        /// What does not fit, with both figures.
+        /// Describes the mismatch, with both figures.
         problem: String,
     },
-    /// A lane's positions that do not follow from what it read (EO-3).
-    #[error("EO-3: epoch {epoch}: lane {lane} read split {split} to one position and goes on at another")]
+    /// A lane's positions do not match its slices (EO-3).
+    #[error("EO-3: epoch {epoch}: lane {lane} read split {split} to one position but resumes at another")]
     WrongPosition {
         /// The epoch.
         epoch: Epoch,

@@ -1,4 +1,4 @@
-//! What can be observed durably about a pipeline. Everything else is derived from these values, and never stored beside them.
+//! The durable facts of a pipeline. All other state is derived from them, and never stored.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +33,7 @@ mod base64 {
     }
 }
 
-/// Where reading a split would go on. The bytes belong to the source; nothing else looks inside.
+/// Where reading a split resumes. Only the source interprets the bytes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Position(#[serde(with = "base64")] pub Vec<u8>);
@@ -49,21 +49,23 @@ pub struct Slice {
     pub split: SplitId,
     /// Where its first record begins; a replay opens the split here. Absent: at the split's beginning.
     pub from: Option<Position>,
-    /// Where reading goes on after its last record.
+    /// Where reading resumes after its last record.
     pub to: Position,
     /// The first record's number in the split, from 0.
     pub first: u64,
-    /// How many numbers right before `first` belong to no record, as the offsets of Kafka's transaction markers.
+    /// How many numbers right before `first` have no record, such as the offsets of Kafka's
+    /// transaction markers.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub skipped: u64,
     /// How many records.
     pub records: u64,
     /// How many bytes they have, as handed to the sink.
     pub bytes: u64,
-    /// Hash of the last bytes, at most [`TAIL_BYTES`], so that a replay can tell whether it reads the same (EO-8).
+    /// Hash of the last bytes, at most [`TAIL_BYTES`], so that a replay can check that it reads the
+    /// same data (EO-8).
     pub tail: Hash,
-    /// Hash of all the bytes (XXH3, 64 bits), for the same purpose: what is decided may be read again long after. Absent where a slice was put together from
-    /// pieces, to be read again at once.
+    /// Hash of all the bytes (XXH3, 64 bits), for the same check, because a replay may happen much
+    /// later. Absent if the slice was assembled from pieces for an immediate re-read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content: Option<u64>,
 }
@@ -79,7 +81,7 @@ fn is_zero(number: &u64) -> bool {
     *number == 0
 }
 
-/// How many of a slice's last bytes its hash is over.
+/// How many bytes [`Slice::tail`] covers.
 pub const TAIL_BYTES: usize = 256;
 
 /// A record that a sink can never take.
@@ -90,11 +92,12 @@ pub struct RejectedRecord {
     pub split: SplitId,
     /// Its number in the split.
     pub record: u64,
-    /// The target's words.
+    /// The target's error message.
     pub reason: String,
 }
 
-/// A record that goes to the dead-letter sink, because some sink can never take it or because the source cannot tell what it is.
+/// A record that goes to the dead-letter sink, because a sink can never take it or the source
+/// cannot decode it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DeadLetter {
@@ -102,7 +105,7 @@ pub struct DeadLetter {
     pub split: SplitId,
     /// Its number in the split.
     pub record: u64,
-    /// Who does not take it, and why; at least one.
+    /// The reasons. There is at least one.
     pub refusals: Vec<Refusal>,
 }
 
@@ -110,13 +113,14 @@ pub struct DeadLetter {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Refusal {
-    /// The sink that can never take it, and that does not hold it. Absent: the source cannot decode it, and no sink holds it.
+    /// The sink that refused the record. Absent if the source cannot decode the record, so that no
+    /// sink holds it.
     pub sink: Option<SinkId>,
-    /// The target's words, or the source's.
+    /// The error message of the target or the source.
     pub reason: String,
 }
 
-/// A transaction that a plugin has prepared, with all that is needed to commit it in another process, or to fill it anew.
+/// A prepared transaction, with everything needed to commit it in another process, or to repair it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PreparedHandle {
@@ -127,14 +131,14 @@ pub struct PreparedHandle {
     /// The handle: bytes that belong to the plugin. At most [`MAX_HANDLE_BYTES`].
     #[serde(with = "base64")]
     pub handle: Vec<u8>,
-    /// How many records the target says it holds, where it says so.
+    /// The target's record count, if it reports one.
     pub held: Option<u64>,
-    /// What was read into it, a slice for each split and stretch.
+    /// The records that were read for it. Each contiguous range of a split is one slice.
     pub slices: Vec<Slice>,
     /// Which of those records it does not hold.
     pub rejected: Vec<RejectedRecord>,
-    /// For the dead-letter sink: the records that it holds, each as one dead letter. Empty for every other sink, which holds what is in `slices`
-    /// and not in `rejected`.
+    /// The records that the dead-letter sink holds. Empty for every other sink, which holds the
+    /// records in `slices` minus `rejected`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub dead_letters: Vec<DeadLetter>,
 }
@@ -146,7 +150,8 @@ impl PreparedHandle {
     }
 }
 
-/// What makes an epoch certain to commit: positions and handles, written in one step (EO-3).
+/// An epoch's positions and handles, written in one step (EO-3). After this write the epoch is
+/// certain to commit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Decision {
@@ -162,22 +167,23 @@ pub struct Decision {
     pub base_hash: Hash,
     /// True: `positions` lists every split. False: only those that changed since `base`.
     pub snapshot: bool,
-    /// Where reading goes on after this epoch.
+    /// Where reading resumes after this epoch.
     pub positions: Positions,
-    /// What is to be committed. Empty where positions moved without records.
+    /// The transactions to commit. Empty if positions moved without records.
     pub handles: Vec<PreparedHandle>,
-    /// Under at-most-once, instead of `handles`: what is committed once after this decision, by the process that prepared it and by no other. The bytes
-    /// of each handle are left out, so that nobody can commit it from the ledger.
+    /// Replaces `handles` under at-most-once. Only the process that prepared these transactions
+    /// commits them, once, after this decision. The handle bytes are left out, so that other
+    /// processes cannot commit them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub once: Vec<PreparedHandle>,
-    /// Present if a person has set the pipeline back: the positions are those of this older epoch, and records read since are read again. Such
-    /// a decision is a snapshot without handles.
+    /// Present if an operator has rewound the pipeline to this older epoch, so that later records
+    /// are re-read. Such a decision is a snapshot of that epoch's positions, without handles.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rewound_to: Option<Epoch>,
 }
 
 impl Decision {
-    /// The canonical bytes: what is stored, sent again when an answer is lost, and hashed.
+    /// The canonical bytes, which are stored, hashed, and sent again when an answer is lost.
     ///
     /// JSON with the fields in their order of declaration and maps in key order, so the same decision gives the same bytes.
     pub fn to_bytes(&self) -> Result<Vec<u8>, ProtocolError> {
@@ -188,12 +194,12 @@ impl Decision {
         Ok(bytes)
     }
 
-    /// Reads back what [`Decision::to_bytes`] made.
+    /// The inverse of [`Decision::to_bytes`].
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, ProtocolError> {
         serde_json::from_slice(bytes).map_err(|source| ProtocolError::Decode { what: "decision", source })
     }
 
-    /// Everything that was prepared for it: its handles, or what is committed once.
+    /// All its prepared transactions, from `handles` and `once`.
     pub fn prepared(&self) -> impl Iterator<Item = &PreparedHandle> {
         self.handles.iter().chain(&self.once)
     }
@@ -245,45 +251,49 @@ pub struct Confirmation {
     pub verdict: Verdict,
 }
 
-/// The handle that stands in for one that its target lost. Written under the fence before it is committed.
+/// The handle that replaces one that the target lost. A fenced write stores it before it is
+/// committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Replacement {
     /// The label of the handle that was lost.
     pub lost: Label,
-    /// What holds its slices now, less its rejected records.
+    /// The new handle, with the same slices and the same rejected records.
     pub handle: PreparedHandle,
 }
 
-/// A person's answer about a decided transaction that its target no longer remembers.
+/// An operator's answer about a decided transaction that its target no longer remembers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Resolution {
-    /// The transaction: a decision or a replacement names it, and it is not confirmed.
+    /// An unconfirmed transaction that a decision or a replacement names.
     pub label: Label,
-    /// What the person has found at the target.
+    /// The outcome that the operator found at the target.
     pub answer: Answer,
 }
 
-/// What became of a transaction, as a person says.
+/// The outcome of a transaction, according to an operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Answer {
     /// Its records are visible. Counts as a confirmation.
     Committed,
-    /// They are not, and never will be. Counts as the verdict `lost`: its slices are replayed into another transaction.
+    /// Its records will never be visible. Counts as the verdict `lost`, so its slices are replayed
+    /// into another transaction.
     Lost,
 }
 
-/// What a pipeline delivers.
+/// A pipeline's delivery guarantee.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Delivery {
-    /// Each record once, through every crash.
+    /// Each record appears once, even after crashes.
     ExactlyOnce,
-    /// No record is lost; a crash can double those of an epoch. Everything prepared is committed first, and then the positions are decided.
+    /// No record is lost, but a crash can duplicate an epoch. The handles are committed first, and
+    /// then the positions are decided.
     AtLeastOnce,
-    /// No record is doubled; a crash can lose those of an epoch. The positions are decided first, and then every handle is committed once.
+    /// No record is duplicated, but a crash can lose an epoch. The positions are decided first, and
+    /// then every handle is committed once.
     AtMostOnce,
 }
 
@@ -304,22 +314,24 @@ impl std::fmt::Display for Delivery {
     }
 }
 
-/// What one generation of a pipeline runs: enough to compute the labels that it may use, and to settle what it owes.
+/// The setup of one generation of a pipeline. It is enough to compute the generation's labels and
+/// to settle its debt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Manifest {
     /// How many lanes.
     pub lanes: u32,
-    /// What is read, in a form that stays the same for as long as it is the same place.
+    /// A stable name for the place that the source reads.
     pub source: String,
-    /// What is promised.
+    /// The guarantee that this generation gives.
     pub delivery: Delivery,
     /// The sinks.
     pub sinks: Vec<SinkManifest>,
-    /// Some debt may be of a host that fell silent and is not known to be dead: what it had under way when its lease ended may still go on.
+    /// A debt may belong to a host that fell silent but may still be alive. Calls that it began
+    /// before its lease ended may still be running.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub after_silence: bool,
-    /// What is known of the configurations before.
+    /// The history of earlier configurations.
     #[serde(default, skip_serializing_if = "Past::is_empty")]
     pub past: Past,
 }
@@ -332,30 +344,32 @@ pub struct SinkManifest {
     pub sink: SinkId,
     /// The plugin's name, as its description gives it.
     pub plugin: String,
-    /// The plugin's version, likewise.
+    /// The plugin's version, as its description gives it.
     pub version: String,
     /// The SHA-256 of the component.
     pub digest: Hash,
-    /// What is written to, as the profile of an open instance names it.
+    /// The target's name, from the profile of an open instance.
     pub target: String,
-    /// Other names of the same place.
+    /// Other names of the same target.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub also_known_as: Vec<String>,
     /// The formats of handles that the plugin commits; it writes the first.
     pub handle_formats: Vec<String>,
     /// How long a request that was sent can still take effect at the target after its sender is gone, in milliseconds.
     pub settle_ms: u32,
-    /// How long one call may take, in milliseconds: what a host that cannot be heard any more may still be in the middle of.
+    /// How long one call may take, in milliseconds. A silent host may still be in a call for this
+    /// long.
     #[serde(default)]
     pub call_ms: u64,
-    /// How long the target keeps a prepared transaction, in seconds; absent: for ever. Only for people and for budgets: nothing is taken for
-    /// lost because of it.
+    /// How long the target keeps a prepared transaction, in seconds. Absent means forever. Used
+    /// only for display and budgets, never to conclude that a transaction is lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prepared_lifetime_s: Option<u64>,
-    /// How long the target remembers the label of a finished transaction, at the least, in seconds; absent: for ever, or not said.
+    /// The minimum time that the target remembers a finished transaction's label, in seconds.
+    /// Absent means forever, or unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub labels_kept_s: Option<u64>,
-    /// True for the one that gets the records that the others can never take, and nothing else.
+    /// True for the dead-letter sink, which gets only the records that other sinks can never take.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dead_letters: bool,
 }
@@ -367,7 +381,8 @@ impl Manifest {
     }
 }
 
-/// A try of a transaction other than its first, recorded before its `begin`, since its label cannot be computed from the manifest.
+/// A second or later attempt of a transaction. It is recorded before its `begin`, because its label
+/// cannot be computed from the manifest.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AttemptRecord {
@@ -377,45 +392,51 @@ pub struct AttemptRecord {
     pub lane: Lane,
     /// The epoch.
     pub epoch: Epoch,
-    /// Which try.
+    /// The attempt's number, from 1.
     pub attempt: Attempt,
 }
 
 impl AttemptRecord {
-    /// The transaction of this try in a generation.
+    /// The transaction of this attempt in a generation.
     pub fn transaction(&self, generation: Generation, labels: &Labels) -> Result<Transaction, ProtocolError> {
         labels.transaction(&self.sink, generation, self.epoch, self.lane, self.attempt)
     }
 }
 
-/// What a generation that ended may have left at its targets. It is paid when every label has been aborted by a pass that began at
-/// least the settle time after the generation's host was known to be gone.
+/// The transactions that an ended generation may have left at its targets. The debt is paid when
+/// one pass has aborted every label. That pass must begin at least the settle time after the
+/// generation's host was known to be gone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SweepDebt {
     /// The generation that ended.
     pub generation: Generation,
-    /// The newest decision when it ended: what it had under way comes after.
+    /// The newest decided epoch when the generation ended. Its undecided epochs come after this
+    /// one.
     pub base: Epoch,
-    /// What it ran.
+    /// That generation's manifest.
     pub manifest: Manifest,
-    /// Its tries other than the first that no decision and no replacement names. One of a repair can be of an epoch up to `base`.
+    /// Its second and later attempts that no decision or replacement names. A repair attempt can
+    /// belong to an epoch up to `base`.
     pub attempts: Vec<AttemptRecord>,
 }
 
 impl SweepDebt {
-    /// The longest settle time of its sinks, in milliseconds: how long after the end of its host the paying pass may begin.
+    /// The longest settle time of its sinks, in milliseconds. The pass that pays the debt may begin
+    /// this long after the host is gone.
     pub fn settle_ms(&self) -> u32 {
         self.manifest.sinks.iter().map(|sink| sink.settle_ms).max().unwrap_or(0)
     }
 
-    /// The longest call of its sinks, in milliseconds: how long a host that starts none any more may still be in the middle of one.
+    /// The longest call limit of its sinks, in milliseconds. A host may still be in a call this
+    /// long after it stopped making new ones.
     pub fn call_ms(&self) -> u64 {
         self.manifest.sinks.iter().map(|sink| sink.call_ms).max().unwrap_or(0)
     }
 
-    /// The epochs that it may have left transactions of: those that were not decided when it ended, and under at-most-once the newest that was,
-    /// whose transactions may not have been committed.
+    /// The epochs in which the generation may have left transactions. These are its undecided
+    /// epochs. Under at-most-once they also include its newest decided epoch, which may be
+    /// uncommitted.
     pub fn epochs(&self) -> std::ops::RangeInclusive<u64> {
         let back = match self.manifest.delivery {
             Delivery::ExactlyOnce | Delivery::AtLeastOnce => 0,
@@ -425,7 +446,7 @@ impl SweepDebt {
         oldest..=self.base.0.saturating_add(MAX_UNDECIDED_EPOCHS)
     }
 
-    /// Every try that it may have begun and that no decision's handle names.
+    /// Every attempt that the generation may have begun, and that no decided handle names.
     pub fn tries(&self) -> impl Iterator<Item = AttemptRecord> {
         let first = |sink: &SinkId, epoch, lane| AttemptRecord { sink: sink.clone(), lane: Lane(lane), epoch, attempt: Attempt::FIRST };
         let firsts = self.manifest.sinks.iter().flat_map(move |sink| {
@@ -445,29 +466,29 @@ pub struct PipelineFacts {
     pub ledger: LedgerId,
     /// The newest generation.
     pub generation: Generation,
-    /// What the newest generation runs.
+    /// The newest generation's manifest.
     pub manifest: Manifest,
     /// The newest decision.
     pub head: Head,
     /// The decisions since the newest snapshot, and every older one that has a handle unconfirmed, ascending.
     pub decisions: Vec<Decision>,
-    /// The confirmations of those decisions' handles, of their replacements, and of what was committed once.
+    /// The confirmations of those decisions' handles, replacements and at-most-once transactions.
     pub confirmations: Vec<Confirmation>,
     /// The replacements of those decisions' handles, oldest first.
     pub replacements: Vec<Replacement>,
-    /// What people have said of those decisions' handles and their replacements.
+    /// Operators' answers about those decisions' handles and their replacements.
     pub resolutions: Vec<Resolution>,
-    /// What ended generations may have left behind.
+    /// The sweeps that are owed for ended generations.
     pub debts: Vec<SweepDebt>,
-    /// Whether the newest generation may have transactions that no decision names. False once its host has written that it stepped down with
-    /// nothing under way; the next generation then owes no sweep for it.
+    /// Whether the newest generation may have undecided transactions. False after it stepped down
+    /// with nothing in flight. The next generation then owes no sweep for it.
     pub undecided_may_exist: bool,
-    /// The newest generation's tries other than the first that no decision and no replacement names.
+    /// The newest generation's second and later attempts that no decision or replacement names.
     pub attempts: Vec<AttemptRecord>,
 }
 
 impl PipelineFacts {
-    /// What the newest generation leaves if it ends now: the debt that raising the next one makes of it.
+    /// The debt that the newest generation would leave if the next one were raised now.
     pub fn under_way(&self) -> Option<SweepDebt> {
         self.undecided_may_exist.then(|| SweepDebt {
             generation: self.generation,
@@ -477,7 +498,7 @@ impl PipelineFacts {
         })
     }
 
-    /// What a generation that owes a sweep was to commit once, and may not have committed.
+    /// The at-most-once transactions of a debt that may be uncommitted.
     pub fn perhaps_lost(&self, debt: &SweepDebt) -> impl Iterator<Item = &PreparedHandle> {
         let (owing, epochs) = (debt.generation, debt.epochs());
         let open = self.decisions.iter().filter(move |made| made.generation == owing && epochs.contains(&made.epoch.0));
@@ -491,8 +512,8 @@ impl PipelineFacts {
 }
 
 impl Durable<PipelineFacts> {
-    /// The right to abort whatever a debt may have left. The debt's generation is older than the one these facts were read under, so it can
-    /// decide nothing any more (EO-2).
+    /// The rights to abort every transaction that a debt may have left. The debt's generation is
+    /// older than that of these facts, so it can no longer decide (EO-2).
     pub fn sweep(&self, debt: &SweepDebt) -> Result<Vec<AbortPermit>, ProtocolError> {
         let facts = self.get();
         if !facts.debts.contains(debt) || debt.generation >= facts.generation {
@@ -500,7 +521,7 @@ impl Durable<PipelineFacts> {
         }
         let labels = Labels::new(facts.ledger, facts.pipeline.clone());
         let transactions = debt.tries().map(|tried| tried.transaction(debt.generation, &labels));
-        // What was committed once, and is known to be visible, may be forgotten by its target by now.
+        // Skip confirmed at-most-once transactions, which the target may have forgotten by now.
         let open = transactions.filter(|tried| tried.as_ref().map_or(true, |tried| !facts.is_confirmed(&tried.label)));
         open.map(|tried| Ok(debt.permit(tried?, &facts.manifest))).collect()
     }

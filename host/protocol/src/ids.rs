@@ -13,7 +13,8 @@ use crate::error::ProtocolError;
 pub const MAX_NAME_BYTES: usize = 63;
 /// Longest split id, in bytes.
 pub const MAX_SPLIT_ID_BYTES: usize = 512;
-/// Longest label, in bytes: MySQL's limit for an XA transaction id's first part, the narrowest of the targets thought of.
+/// Longest label, in bytes. This is MySQL's limit for the first part of an XA transaction id, the
+/// lowest among the targets considered.
 pub const MAX_LABEL_BYTES: usize = 64;
 /// Largest epoch that a label has room for. One epoch a millisecond reaches it after 31 years.
 pub const MAX_EPOCH: u64 = 999_999_999_999;
@@ -81,7 +82,7 @@ name!(
     SinkId, "sink"
 );
 
-/// A split's name, given by its source and the same for as long as the split is the same.
+/// A split's name. The source assigns it, and keeps it stable.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct SplitId(String);
@@ -143,7 +144,7 @@ number!(
     Epoch, u64
 );
 number!(
-    /// The fence: raised by every start of a pipeline. An older generation can decide nothing.
+    /// The fencing token, raised by every start of a pipeline. An older generation cannot decide.
     Generation, u64
 );
 number!(
@@ -151,7 +152,8 @@ number!(
     Lane, u32
 );
 number!(
-    /// Which try of one lane's transaction in one epoch. The first is 1; any other is recorded before its `begin`.
+    /// Numbers the tries of one lane's transaction in one epoch, from 1. Each later attempt is
+    /// recorded before its `begin`.
     Attempt, u32
 );
 
@@ -161,7 +163,7 @@ impl Epoch {
 }
 
 impl Attempt {
-    /// The attempt that needs no record of its own, because its label can be computed from the manifest.
+    /// The first attempt is not recorded, because its label can be computed from the manifest.
     pub const FIRST: Attempt = Attempt(1);
 }
 
@@ -296,8 +298,9 @@ impl Labels {
 
     /// The transaction that one lane opens at one sink in one epoch.
     ///
-    /// The label is `<slug>-<ledger id>-<hash of pipeline and sink>-g<generation>-e<epoch>-l<lane>-a<attempt>`. All but the slug
-    /// makes it unique; the slug is as much of the pipeline's name as has room, for people who look at the target.
+    /// The label is `<slug>-<ledger id>-<hash of pipeline and
+    /// sink>-g<generation>-e<epoch>-l<lane>-a<attempt>`. It is unique even without the slug. The
+    /// slug is the pipeline's name, truncated to fit, for operators who inspect the target.
     pub fn transaction(
         &self,
         sink: &SinkId,
@@ -309,7 +312,7 @@ impl Labels {
         if generation.0 > MAX_GENERATION || epoch.0 > MAX_EPOCH || lane.0 > MAX_LANE || attempt.0 > MAX_ATTEMPT {
             return Err(ProtocolError::NumberTooLarge { generation, epoch, lane, attempt });
         }
-        // A line feed is in no name, so the pair cannot be split in two ways.
+        // Names cannot contain a line feed, so the pair is unambiguous.
         let pair = format!("{}\n{}", self.pipeline, sink);
         let hash = BASE32_NOPAD.encode(&Sha256::digest(pair.as_bytes())).to_ascii_lowercase();
         let hash = hash.get(..8).unwrap_or(&hash);

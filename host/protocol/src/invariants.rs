@@ -1,7 +1,8 @@
-//! The invariants EO-1 to EO-9 as a monitor that watches what happens.
+//! A monitor that checks events against the invariants EO-1 to EO-9.
 //!
-//! The runtime feeds it what it does and stops the pipeline when it answers with a violation; tests and simulations feed it what several
-//! hosts do to one target. Its memory is bounded by what is in flight and by [`EPOCHS_REMEMBERED`].
+//! The runtime reports its actions to the monitor, and stops the pipeline on a violation. Tests and
+//! simulations report the actions of several hosts on one target. Memory use is bounded by the
+//! transactions in flight and by [`EPOCHS_REMEMBERED`].
 
 mod contents;
 mod delivery;
@@ -17,7 +18,8 @@ use crate::permit::AbortPermit;
 use contents::Contents;
 use delivery::Once;
 
-/// For how many epochs after its decision a settled transaction is remembered, to notice that it is aborted.
+/// For how many epochs after its decision a settled transaction is remembered, to detect a wrong
+/// abort.
 pub const EPOCHS_REMEMBERED: u64 = 64;
 
 /// Something that happened to one pipeline, on any host.
@@ -25,9 +27,10 @@ pub const EPOCHS_REMEMBERED: u64 = 64;
 pub enum Event<'a> {
     /// A generation was raised. The debt of the one before is written by the same step, so [`Event::DebtOwed`] comes first.
     GenerationRaised(Generation),
-    /// What a generation delivers, if that is not exactly once. Comes after it was raised, and before it begins anything.
+    /// A generation's delivery, if it is weaker than exactly-once. Comes after the generation is
+    /// raised, and before its first `begin`.
     Delivers(Generation, Delivery),
-    /// A try other than the first is durable.
+    /// The record of a second or later attempt is durable.
     AttemptRecorded(&'a Transaction),
     /// `begin` is about to be called.
     Begin {
@@ -35,39 +38,40 @@ pub enum Event<'a> {
         transaction: &'a Transaction,
         /// The generation of the host that calls.
         generation: Generation,
-        /// Which try.
+        /// The attempt's number, from 1.
         attempt: Attempt,
     },
     /// A decision is about to be sent to the ledger, for the first time or again.
     DecisionSent(&'a Decision),
-    /// The ledger has it.
+    /// The decision is durable.
     DecisionMade(&'a Decision),
-    /// The ledger will never have it.
+    /// The decision will never be durable.
     DecisionRefused(&'a Decision),
     /// A replacement of a lost handle is durable.
     Replaced {
         /// The label that was lost.
         lost: &'a Label,
-        /// The label that stands in.
+        /// The label that replaces it.
         replacement: &'a Label,
     },
     /// `commit` is about to be called.
     Commit(&'a Label),
-    /// A confirmation is durable; under a delivery other than exactly-once: the target has answered that it is visible.
+    /// A confirmation is durable. Under the weaker deliveries, the target has answered that the
+    /// transaction is visible.
     Confirmed(&'a Label),
     /// `abort` is about to be called.
     Abort(&'a Label),
-    /// `abort` succeeded, or has found committed what its delivery lets be.
+    /// `abort` succeeded, or found the transaction committed where the delivery allows that.
     Aborted(&'a Label),
     /// A generation ended, and its debt is durable.
     DebtOwed(Generation),
-    /// That debt is struck: everything that its generation began has been aborted.
+    /// The debt is removed, because the sweep has aborted all of its transactions.
     DebtPaid(Generation),
     /// A decided slice was read again.
     Replay {
-        /// What the decision says.
+        /// The slice in the decision.
         decided: &'a Slice,
-        /// What was read now.
+        /// The slice from the replay.
         found: &'a Slice,
     },
 }
@@ -78,7 +82,7 @@ pub enum Event<'a> {
 pub struct Violation {
     /// `EO-1` to `EO-9`.
     pub invariant: &'static str,
-    /// What happened, with the names.
+    /// Describes the violation, with the names involved.
     pub what: String,
 }
 
@@ -90,14 +94,14 @@ fn refused<T>(invariant: &'static str, what: String) -> Result<T, Violation> {
     Err(Violation { invariant, what })
 }
 
-/// What a decision made of a transaction.
+/// The stage of a decided transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
-    /// To be committed, or committed and not known to be.
+    /// Unconfirmed, but perhaps already committed.
     Decided,
     /// Known to be visible.
     Confirmed,
-    /// Lost, and another stands in.
+    /// Lost, and replaced by another transaction.
     Replaced,
 }
 
@@ -109,14 +113,14 @@ struct Named {
     stage: Stage,
 }
 
-/// A transaction begun that no decision names.
+/// A transaction that has begun, and that no decision names.
 #[derive(Clone, Debug)]
 struct Undecided {
-    /// Who answers for it.
+    /// The generation that began it.
     generation: Generation,
-    /// An abort of it was called.
+    /// Its abort was called.
     aborting: bool,
-    /// Its commit was called, as it may be under at-least-once.
+    /// Its commit was called, which at-least-once allows.
     committing: bool,
     /// Known to be visible.
     visible: bool,
@@ -127,16 +131,17 @@ struct Undecided {
 pub struct Monitor {
     generation: Generation,
     head: Head,
-    /// The newest attempt begun of each epoch that is not over, by who may begin it.
+    /// The newest attempt begun in each unsettled epoch.
     begun: BTreeMap<(Generation, SinkId, Lane), BTreeMap<Epoch, Attempt>>,
-    /// Tries other than the first that may be begun.
+    /// Second and later attempts that may begin.
     recorded: BTreeSet<Label>,
     undecided: BTreeMap<Label, Undecided>,
-    /// Named by a decision that was sent and may still turn out made.
+    /// Named by a decision that was sent, and whose outcome is unknown.
     uncertain: BTreeMap<Label, Decision>,
     /// Named by a decision that was made, or by a replacement.
     named: BTreeMap<Label, Named>,
-    /// What the running generation and those that owe a sweep deliver. Exactly-once, if it is not listed.
+    /// The deliveries of the running generation and of those that owe a sweep. The default is
+    /// exactly-once.
     deliveries: BTreeMap<Generation, Delivery>,
     /// Named by a decision that was made, to be committed once.
     once: BTreeMap<Label, Once>,
@@ -188,12 +193,12 @@ impl Monitor {
         for decision in &facts.decisions {
             monitor.contents.count(decision);
         }
-        // Who gets records is the new generation's manifest, which its first decision shows.
+        // The new generation may have other sinks. Its first decision shows which.
         monitor.contents.new_generation();
         monitor
     }
 
-    /// Takes note of an event, or answers with the invariant that it breaks.
+    /// Records an event, or returns the invariant that it breaks.
     pub fn observe(&mut self, event: &Event<'_>) -> Result<(), Violation> {
         match event {
             Event::GenerationRaised(generation) => self.raised(*generation),
@@ -234,12 +239,13 @@ impl Monitor {
         }
     }
 
-    /// The right to abort a transaction of the running generation before anything is decided of it: because its target refuses its records, or because it
-    /// was only a probe for those that the target refuses. From here on no decision and no replacement can name it (EO-2).
+    /// The right to abort an undecided transaction of the running generation. Used if the target
+    /// refuses its records, or if it was only a probe for refused records. Afterwards no decision
+    /// or replacement can name it (EO-2).
     pub fn give_up(&mut self, transaction: &Transaction) -> Result<AbortPermit, Violation> {
         let label = &transaction.label;
         let running = self.generation;
-        // A sink that shows records before they are committed answers that it has.
+        // A sink that shows records before the commit may answer the abort with "committed".
         let permit = match self.delivery_of(running) {
             Delivery::ExactlyOnce => AbortPermit::for_undecided,
             Delivery::AtLeastOnce | Delivery::AtMostOnce => AbortPermit::for_written,
@@ -249,12 +255,13 @@ impl Monitor {
                 begun.aborting = true;
                 Ok(permit(transaction.clone()))
             }
-            Some(_) => refused("EO-2", format!("{label} is given up, and a decision that was sent names it, or its commit was called")),
-            None => refused("EO-2", format!("{label} is given up, and is nothing that generation {running} has under way")),
+            Some(_) => refused("EO-2", format!("{label} is given up, but a decision that was sent names it, or its commit was called")),
+            None => refused("EO-2", format!("{label} is given up, but is not an open transaction of generation {running}")),
         }
     }
 
-    /// Nothing runs any more: is every transaction committed, aborted, or listed as a debt (EO-7)?
+    /// Checks that every transaction is committed, aborted, or covered by a debt (EO-7). Call this
+    /// when all work has stopped.
     pub fn finish(&self) -> Result<(), Violation> {
         let unowed = |generation: Generation| !self.owing.contains_key(&generation);
         let undecided = self.undecided.iter().find(|(_, begun)| !begun.visible && unowed(begun.generation));
@@ -272,7 +279,7 @@ impl Monitor {
         }
         self.finish()?;
         self.generation = generation;
-        // What was sent under an older generation and did not become the head is refused from now on.
+        // From now on the ledger refuses the pending decisions of older generations.
         self.uncertain.clear();
         self.begun.retain(|(owner, _, _), _| self.owing.contains_key(owner));
         self.deliveries.retain(|owner, _| self.owing.contains_key(owner));
@@ -287,10 +294,10 @@ impl Monitor {
             return broken("EO-7", format!("{label} is begun by generation {generation}, which does not run and owes no sweep"));
         };
         if attempt != Attempt::FIRST && !self.recorded.remove(label) {
-            return broken("EO-7", format!("{label} is begun, and a sweep would not know of attempt {attempt}"));
+            return broken("EO-7", format!("{label} is begun, but a sweep would not know of attempt {attempt}"));
         }
         if attempt == Attempt::FIRST && epoch.0 > base.0.saturating_add(MAX_UNDECIDED_EPOCHS) {
-            return broken("EO-7", format!("{label} is begun, and a sweep after epoch {base} would not look as far as epoch {epoch}"));
+            return broken("EO-7", format!("{label} is begun, but a sweep after epoch {base} would not look as far as epoch {epoch}"));
         }
         let is_over = owed.is_none() && epoch < self.oldest_unsettled();
         let known = self.undecided.contains_key(label)
@@ -307,11 +314,11 @@ impl Monitor {
     }
 
     fn decision_sent(&mut self, decision: &Decision) -> Result<(), Violation> {
-        // A host that was replaced does not know yet that it can decide nothing any more.
+        // A replaced host may not know yet that it is fenced.
         if decision.generation != self.generation {
             return Ok(());
         }
-        // What is sent again can have become the head meanwhile.
+        // A decision that is sent again may already be the head.
         if decision.base == self.head.epoch {
             self.contents.check(decision)?;
             self.check_delivery(decision)?;
@@ -341,7 +348,7 @@ impl Monitor {
         }
         self.contents.check(decision)?;
         self.contents.count(decision);
-        // Under at-least-once the decision confirms what it names.
+        // Under at-least-once the decision confirms its handles.
         let stage = if self.delivery_of(decision.generation) == Delivery::AtLeastOnce { Stage::Confirmed } else { Stage::Decided };
         for handle in &decision.handles {
             self.name(&handle.transaction.label, &handle.transaction.sink, epoch);
@@ -378,7 +385,7 @@ impl Monitor {
     fn paid(&mut self, generation: Generation) -> Result<(), Violation> {
         let undecided = self.undecided.iter().find(|(_, begun)| begun.generation == generation).map(|(label, _)| label);
         if let Some(label) = undecided.or(self.open_once(|owner| owner == generation).map(|(label, _)| label)) {
-            return broken("EO-7", format!("the debt of generation {generation} is struck, and its {label} was never aborted"));
+            return broken("EO-7", format!("the debt of generation {generation} is discharged, but its {label} was never aborted"));
         }
         self.owing.remove(&generation);
         self.deliveries.remove(&generation);
@@ -386,12 +393,13 @@ impl Monitor {
         Ok(())
     }
 
-    /// A decision or a replacement may name what was begun and what nobody has told to abort (EO-2).
+    /// A decision or a replacement may name a transaction only after its `begin`, and only if
+    /// `abort` was never called (EO-2).
     fn check_can_be_named(&self, label: &Label) -> Result<(), Violation> {
         match self.undecided.get(label) {
             Some(Undecided { aborting: false, .. }) => Ok(()),
-            Some(Undecided { aborting: true, .. }) => broken("EO-2", format!("{label} is to be committed, and its abort was called")),
-            None => broken("EO-2", format!("{label} is to be committed, and was never begun or was aborted")),
+            Some(Undecided { aborting: true, .. }) => broken("EO-2", format!("{label} is to be committed, but its abort was called")),
+            None => broken("EO-2", format!("{label} is to be committed, but was never begun or was aborted")),
         }
     }
 
@@ -400,7 +408,7 @@ impl Monitor {
         let is_before = |named: &Named| named.stage == Stage::Decided && named.sink == due.sink && named.epoch < due.epoch;
         match self.named.iter().find(|(_, named)| is_before(named)) {
             Some((before, _)) if due.stage == Stage::Decided => {
-                broken("EO-9", format!("commit of {label}, and {before} of an epoch before it is not known to be visible at {}", due.sink))
+                broken("EO-9", format!("commit of {label}, while {before} of an earlier epoch is not known to be visible at {}", due.sink))
             }
             Some(_) | None => Ok(()),
         }
@@ -418,7 +426,8 @@ impl Monitor {
         }
     }
 
-    /// The oldest epoch of which something may still be begun: a repair of what is decided, or a first try of what is not.
+    /// The oldest epoch in which a transaction may still begin, either as a repair or as a first
+    /// attempt.
     fn oldest_unsettled(&self) -> Epoch {
         let unsettled = self.named.values().filter(|named| named.stage == Stage::Decided).map(|named| named.epoch);
         unsettled.min().unwrap_or(self.head.epoch.next())

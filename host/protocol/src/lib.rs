@@ -1,18 +1,22 @@
-//! What exactly-once means, without async, I/O, clocks, wasmtime or SQL: the crate exists to keep those out.
+//! The exactly-once protocol. This crate keeps async, I/O, clocks, wasmtime and SQL out of it.
 //!
-//! The protocol in one page. A pipeline's records are cut into *epochs*. In an epoch every lane writes to one *transaction* a sink, whose
-//! *label* is used once, ever. At the barrier each sink *prepares* its transaction: the data survives a crash and nobody sees it. One durable
-//! *decision* then names every prepared handle together with the source positions after the epoch; from there on the epoch is certain to
-//! become visible, and before it nothing of it ever was. Handles are committed until each is *confirmed*. A start, which raises the
-//! *generation*, reads these facts, commits what is decided and unconfirmed, aborts what the generation before it may have left
-//! undecided (a *sweep debt*), and reads on from the decided positions. There is no other path after a crash.
+//! A pipeline's records are cut into *epochs*. In an epoch every lane writes to one *transaction*
+//! at each sink, under a *label* that is never reused. At the barrier each sink *prepares* its
+//! transaction, so that the data is durable but still invisible. One durable *decision* then names
+//! every prepared handle, and the source positions after the epoch. The epoch is invisible before
+//! the decision, and certain to become visible after it. The host retries each handle's commit
+//! until it is *confirmed*. Every start raises the *generation* and reads these facts. It commits
+//! the unconfirmed handles, aborts the undecided transactions of earlier generations (the *sweep
+//! debt*), and resumes at the decided positions. There is no separate path after a crash.
 //!
-//! Modules in reading order: [`ids`] names and labels; [`facts`] what is durable; [`past`] what it says of earlier configurations; [`permit`] rights to
-//! commit and abort, as values; [`delivery`] the rights of the deliveries that promise less; `older` how a restored ledger shows; [`state`] facts to
-//! state; [`decide`] state and answers to the next step; [`invariants`] EO-1 to EO-9 as a monitor; [`error`]; [`code`] what a failure is called.
+//! Modules in reading order: [`ids`] (names and labels), [`facts`] (durable values), [`past`]
+//! (earlier configurations), [`permit`] (rights to commit and abort), [`delivery`] (rights of the
+//! weaker deliveries), `older` (detecting a restored ledger), [`state`] (state derived from facts),
+//! [`decide`] (the next step), [`invariants`] (a monitor for EO-1 to EO-9), [`error`], and [`code`]
+//! (error codes).
 //!
-//! Nothing here may end the process or pass over a case: besides what the workspace's lints refuse, there is no indexing, no arithmetic that can
-//! overflow, no answer that is dropped, and no arm that catches the cases of tomorrow.
+//! This crate must never panic or miss a case. So extra lints forbid indexing, arithmetic that can
+//! overflow, ignored results, and wildcard match arms on enums.
 
 #![warn(
     clippy::arithmetic_side_effects,

@@ -1,5 +1,7 @@
-//! Labels that this ledger has never used and never will, and that a newer one may have. A ledger that was brought back from a copy lacks what was decided
-//! since; its targets do not. To abort such a label changes nothing, unless the answer is that it is committed: then the ledger is older than the target.
+//! Detects a restored ledger through labels that only a newer ledger can have used. A restored
+//! ledger lacks later decisions, but the targets still have their transactions. Aborting such a
+//! label is harmless. If the target answers that it is committed, the ledger is older than the
+//! target.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,12 +11,12 @@ use crate::ids::{Attempt, Epoch, Label, Labels, Lane};
 use crate::permit::{AbortPermit, Durable};
 use crate::state::PipelineState;
 
-/// How many repairs of one transaction by one generation are looked for: as many as it may make.
+/// Equals the number of times that one generation may repair one transaction.
 const REPAIRS_LOOKED_FOR: u32 = 3;
 
 impl Durable<PipelineFacts> {
-    /// What the generation that was raised would have written in lanes that it does not have, and others before it had. In its own lanes it finds a label taken
-    /// when it begins.
+    /// Permits for this generation's labels in lanes that only earlier generations had. In the
+    /// lanes that it does have, `begin` detects a used label.
     pub fn in_other_lanes(&self) -> Result<Vec<AbortPermit>, ProtocolError> {
         let facts = self.get();
         let labels = Labels::new(facts.ledger, facts.pipeline.clone());
@@ -31,8 +33,9 @@ impl Durable<PipelineFacts> {
         Ok(permits)
     }
 
-    /// For each transaction that is decided and not known to be visible: what an earlier generation would have written in its place, had it been lost. To be
-    /// looked for before it is written anew, because a newer ledger may know that it was. The generation that was raised finds its own label taken.
+    /// For each unconfirmed transaction, permits for the labels that earlier generations would have
+    /// used to repair it. Check them before a repair, because a newer ledger may already have one.
+    /// For the current generation, `begin` detects a used label.
     pub fn unheard_of_repairs(&self) -> Result<BTreeMap<Label, Vec<AbortPermit>>, ProtocolError> {
         let facts = self.get();
         let labels = Labels::new(facts.ledger, facts.pipeline.clone());

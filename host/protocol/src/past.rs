@@ -1,5 +1,5 @@
-//! What a generation passes on to the next one about the configurations that the pipeline was run with, so that a start can tell what has changed since. No right
-//! follows from any of it.
+//! The configuration history that each generation passes to the next, so that a start can detect
+//! changes. It gives no rights to commit or abort.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +11,11 @@ use crate::facts::{Manifest, PipelineFacts, SinkManifest};
 use crate::ids::{Epoch, Generation, SinkId};
 use crate::state::PipelineState;
 
-/// Most sinks that a pipeline no longer has and still remembers. Beyond it the one that left first is forgotten, and is a new one should it come back.
+/// Most removed sinks that a pipeline remembers. Beyond this limit the oldest entry is dropped, and
+/// that sink counts as new if it comes back.
 pub const MAX_SINKS_REMEMBERED: usize = 100;
 
-/// What is passed on.
+/// A pipeline's configuration history.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Past {
@@ -24,15 +25,15 @@ pub struct Past {
     /// The targets that this configuration gives up.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub given_up: Vec<GivenUp>,
-    /// For each sink that has not been there from the first epoch on: the first that it gets records of.
+    /// The first epoch of each sink that was added after the pipeline's first epoch.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub joined: BTreeMap<SinkId, Epoch>,
-    /// The sinks that the pipeline no longer has, or that write somewhere else now. The one that left last is the last.
+    /// The sinks that were removed or that changed their target, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub left: Vec<LeftSink>,
 }
 
-/// A target that a configuration says is gone for good.
+/// A target that a configuration declares permanently gone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Abandoned {
@@ -40,18 +41,19 @@ pub struct Abandoned {
     pub sink: SinkId,
     /// The target, by any of its names.
     pub target: String,
-    /// The newest epoch that is given up there; absent: whatever was owed when this was written.
+    /// The newest epoch that is given up there. If absent, the entry covers everything owed when it
+    /// was added.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub up_to: Option<Epoch>,
 }
 
-/// The same, with when it was written.
+/// An [`Abandoned`] entry, with the generation that added it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GivenUp {
-    /// What is given up.
+    /// The entry from the configuration.
     pub what: Abandoned,
-    /// The first generation that was raised with it. Only what earlier ones owe is given up.
+    /// The first generation with this entry. Only obligations of earlier generations are given up.
     pub since: Generation,
 }
 
@@ -63,10 +65,10 @@ pub struct LeftSink {
     pub sink: SinkId,
     /// Every name of its target.
     pub target: Vec<String>,
-    /// The first epoch that it got records of; absent: the first of all.
+    /// The first epoch that it received. Absent if it was there from the start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub joined: Option<Epoch>,
-    /// The newest epoch that it got records of.
+    /// The last epoch that it received.
     pub last: Epoch,
 }
 
@@ -77,7 +79,7 @@ pub struct Gap {
     pub sink: SinkId,
     /// The oldest epoch that it misses.
     pub first: Epoch,
-    /// The newest.
+    /// The newest epoch that it misses.
     pub last: Epoch,
     /// The first epoch that it gets.
     pub from: Epoch,
@@ -88,32 +90,32 @@ pub struct Gap {
 /// Why a sink misses records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Missed {
-    /// The pipeline has never had it.
+    /// The sink is new to the pipeline.
     New {
-        /// A sink with a target of the same name, which the pipeline no longer has: perhaps this is that one under a new name.
+        /// A removed sink with the same target. The sink may only have been renamed.
         instead_of: Option<SinkId>,
     },
-    /// The pipeline did not have it for a while.
+    /// The sink was removed and added again.
     Away,
     /// It wrote to another target.
     Moved {
-        /// Where.
+        /// The old target.
         from: String,
     },
 }
 
 impl SinkManifest {
-    /// Every name of what is written to.
+    /// Every name of the target.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         std::iter::once(&self.target).chain(&self.also_known_as).map(String::as_str)
     }
 
-    /// Is the same place written to? It is if any name of the one is a name of the other.
+    /// Whether both sinks write to the same target, which means that their targets share a name.
     pub fn writes_where(&self, other: &SinkManifest) -> bool {
         self.names().any(|name| other.names().any(|other| other == name))
     }
 
-    /// Adds other names of the same place.
+    /// Adds other names of the same target.
     fn learn<'n>(&mut self, names: impl IntoIterator<Item = &'n str>) {
         for name in names {
             if !self.names().any(|known| known == name) {
@@ -124,10 +126,10 @@ impl SinkManifest {
 }
 
 impl Manifest {
-    /// Adds what a person says of targets: that each pair of names is of one place.
+    /// Adds target aliases from the operator. Both names in a pair refer to the same target.
     pub fn rename_targets(&mut self, same: &[(String, String)]) {
         for sink in &mut self.sinks {
-            // One pair can lead to the next, in any order.
+            // Pairs can form a chain, in any order.
             for _ in same {
                 for (was, now) in same {
                     if sink.names().any(|name| name == was || name == now) {
@@ -138,16 +140,17 @@ impl Manifest {
         }
     }
 
-    /// Notes what the first configuration of a pipeline gives up: nothing is owed yet.
+    /// Records the abandoned targets of a pipeline's first configuration. Nothing is owed yet.
     pub fn begin(&mut self, abandoned: &[Abandoned]) {
         let since = Generation(1);
         self.past.given_up = abandoned.iter().map(|what| GivenUp { what: what.clone(), since }).collect();
     }
 
-    /// Takes over from the generation before what it and later starts need to know, and tells which records the sinks do not get. `abandoned`: what the new
-    /// configuration gives up.
+    /// Inherits the history from the previous generation, and returns the records that each sink
+    /// misses. `abandoned` lists the targets that the new configuration gives up.
     ///
-    /// A target keeps the names that it had for as long as anything is owed: what was left under the first of them is settled under the third.
+    /// A target keeps its old names while anything is owed, so that leftovers can be settled even
+    /// after several renames.
     pub fn succeed(&mut self, facts: &PipelineFacts, abandoned: &[Abandoned]) -> Result<Vec<Gap>, ProtocolError> {
         let owes_commits = PipelineState::from_facts(facts)?.oldest_unconfirmed().is_some();
         if owes_commits || facts.undecided_may_exist || !facts.debts.is_empty() {
@@ -161,7 +164,7 @@ impl Manifest {
         Ok(self.follow_sinks(facts))
     }
 
-    /// Notes which sinks have come and gone.
+    /// Records which sinks were added and removed.
     fn follow_sinks(&mut self, facts: &PipelineFacts) -> Vec<Gap> {
         let (before, read) = (&facts.manifest, facts.read_up_to());
         let from = facts.head.epoch.next();
@@ -196,7 +199,7 @@ impl Manifest {
                     Some(from)
                 }
             };
-            // Set back to the beginning, the pipeline gives every sink everything.
+            // After a rewind to the beginning, every sink gets every record.
             joined.extend(since.filter(|_| read > Epoch::GENESIS).map(|since| (now.sink.clone(), since)));
         }
         left.drain(..left.len().saturating_sub(MAX_SINKS_REMEMBERED));
@@ -207,8 +210,8 @@ impl Manifest {
 }
 
 impl PipelineFacts {
-    /// The epoch up to which records have been read and will not be read again: the newest decision's, or the one that the pipeline was set back to. 0 if
-    /// no record has been read.
+    /// The last epoch whose records will not be read again. This is the newest decided epoch or,
+    /// after a rewind, the epoch rewound to. 0 if no record has been read.
     fn read_up_to(&self) -> Epoch {
         let all_are_here = self.decisions.first().is_none_or(|first| first.base == Epoch::GENESIS);
         if all_are_here && self.decisions.iter().all(|decision| decision.prepared().next().is_none()) {
@@ -219,13 +222,15 @@ impl PipelineFacts {
 }
 
 impl GivenUp {
-    /// Dates what the next generation gives up: since the first that gave it up, without a break.
+    /// An entry keeps its `since` as long as every configuration lists it. A new entry starts at
+    /// the next generation.
     fn remember(what: &Abandoned, facts: &PipelineFacts) -> Self {
         let known = facts.manifest.past.given_up.iter().find(|known| known.what == *what);
         Self { what: what.clone(), since: known.map_or(facts.generation.next(), |known| known.since) }
     }
 
-    /// Is this about the place where the obligation is owed, and is that out of reach?
+    /// Whether this entry names the obligation's sink and target, and the pipeline has left that
+    /// target.
     fn names(&self, obligation: &Obligation) -> bool {
         let left = match &obligation.problem {
             Unsettled::SinkGone { .. } | Unsettled::TargetMoved { .. } => true,
@@ -241,12 +246,13 @@ impl GivenUp {
 }
 
 impl Past {
-    /// Is the obligation given up? Only one at a target that the pipeline has left, and that was named after the obligation came to be.
+    /// Whether the obligation is given up. The pipeline must have left the target, and the entry
+    /// must be newer than the obligation.
     pub fn gives_up(&self, obligation: &Obligation) -> bool {
         self.given_up.iter().any(|line| line.gives_up(obligation))
     }
 
-    /// Is its target named, and the obligation kept all the same, because it is newer?
+    /// Whether an entry names the obligation's target, but covers only older obligations.
     pub fn gives_up_older_only(&self, obligation: &Obligation) -> bool {
         !self.gives_up(obligation) && self.given_up.iter().any(|line| line.names(obligation))
     }

@@ -1,5 +1,5 @@
-//! The rights to commit and to abort, as values. Neither can be made outside this crate, neither can be copied, and each is used up by
-//! the call that it allows:
+//! The rights to commit and to abort, as values. Only this crate can create them. They cannot be
+//! copied, and the call that a right allows consumes it:
 //!
 //! ```compile_fail,E0382
 //! fn twice(permit: weir_protocol::CommitPermit, call: impl Fn(weir_protocol::CommitPermit)) {
@@ -20,29 +20,31 @@ mod sealed {
     impl Sealed for crate::delivery::OncePermit {}
 }
 
-/// A right to commit one prepared transaction, by whichever of the three deliveries. Each has a type of its own, and nothing outside this crate can
-/// be one.
+/// A right to commit one prepared transaction. Each of the three deliveries has a separate type.
+/// The trait is sealed.
 pub trait RightToCommit: sealed::Sealed + Debug + Send + Sync {
-    /// What is left of the right after a commit that settled nothing: the right to try again, or only the right to take the transaction back.
+    /// The right that remains after a failed commit: either to retry, or only to abort.
     type AfterFailure: Debug + Send + Sync;
 
-    /// What is to be committed.
+    /// The transaction to commit.
     fn transaction(&self) -> &Transaction;
 
-    /// The format that the plugin gave its handle in.
+    /// The format of the plugin's handle.
     fn format(&self) -> &str;
 
-    /// What the plugin returned from precommit.
+    /// The bytes that the plugin returned from precommit.
     fn handle(&self) -> &[u8];
 
-    /// The commit was called and has settled nothing.
+    /// Call this after a commit that did not settle the transaction.
     fn after_failure(self) -> Self::AfterFailure;
 }
 
-/// A value that a ledger has read from, or written to, durable storage in this process, after a synced write of this process.
+/// A value that a ledger has written to durable storage, or read from it after a synced write by
+/// this process.
 ///
-/// Every right to commit is made from one. Only a ledger may attest: the workspace's clippy settings refuse `Durable::attest` everywhere but in
-/// `host/ledger`, because Rust cannot say "this one other crate".
+/// Every right to commit comes from such a value. Only a ledger may attest. Rust cannot limit
+/// visibility to one other crate, so the workspace's clippy settings forbid `Durable::attest`
+/// outside `host/ledger`.
 #[derive(Debug)]
 pub struct Durable<T>(T);
 
@@ -65,8 +67,8 @@ impl<T> Durable<T> {
 
 /// The right to commit one prepared transaction: a durable decision names it (EO-1).
 ///
-/// It comes from [`Durable<Decision>::permits`](Durable::permits) or from the facts read at start, and is given back by a commit that
-/// failed, so that it can be tried again.
+/// It comes from [`Durable<Decision>::permits`](Durable::permits) or from the facts read at start.
+/// A failed commit returns it for a retry.
 #[derive(Debug)]
 pub struct CommitPermit {
     transaction: Transaction,
@@ -79,17 +81,17 @@ impl CommitPermit {
         Self { transaction: prepared.transaction.clone(), format: prepared.format.clone(), handle: prepared.handle.clone() }
     }
 
-    /// What is to be committed.
+    /// The transaction to commit.
     pub fn transaction(&self) -> &Transaction {
         &self.transaction
     }
 
-    /// The format that the plugin gave its handle in.
+    /// The format of the plugin's handle.
     pub fn format(&self) -> &str {
         &self.format
     }
 
-    /// What the plugin returned from precommit.
+    /// The bytes that the plugin returned from precommit.
     pub fn handle(&self) -> &[u8] {
         &self.handle
     }
@@ -123,29 +125,31 @@ impl Durable<Decision> {
 }
 
 impl Durable<Replacement> {
-    /// The right to commit the handle that stands in for a lost one.
+    /// The right to commit the handle that replaces a lost one.
     pub fn permit(&self) -> CommitPermit {
         CommitPermit::for_handle(&self.0.handle)
     }
 
-    /// The right to abort the lost one, which nobody commits any more. A target that could not tell what became of it may still hold it.
+    /// The right to abort the lost transaction, which will never be committed. A target that could
+    /// not report its outcome may still hold it.
     pub fn abort_lost(&self) -> AbortPermit {
         let lost = Transaction { label: self.0.lost.clone(), ..self.0.handle.transaction.clone() };
         AbortPermit::for_perhaps_committed(lost)
     }
 }
 
-/// The right to abort one transaction: no decision names it for a commit that is still to come, and none still can (EO-2).
+/// The right to abort one transaction. No present or future decision can require its commit (EO-2).
 ///
-/// It comes from a sweep debt, whose generation can decide nothing any more, from a commit that was to be made once and has failed, from a replacement that
-/// stands in for it, or from [`Monitor::give_up`](crate::invariants::Monitor::give_up), after which the running generation can name the transaction in nothing that it decides.
+/// It comes from the sweep debt of a fenced generation, from a failed at-most-once commit, from the
+/// transaction's replacement, or from [`Monitor::give_up`](crate::invariants::Monitor::give_up),
+/// which bars the running generation from deciding the transaction.
 #[derive(Debug)]
 pub struct AbortPermit {
     transaction: Transaction,
     committed: Expected,
 }
 
-/// Where it is no surprise that an abort finds the transaction committed.
+/// The sinks at which an abort may legitimately find the transaction committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Expected {
     Nowhere,
@@ -159,23 +163,25 @@ impl AbortPermit {
         Self { transaction, committed: Expected::Nowhere }
     }
 
-    /// For one that was written by a delivery that lets sinks show records at once, and whose commit was never called.
+    /// For a transaction whose commit was never called, under a delivery that lets sinks show
+    /// records at once.
     pub(crate) fn for_written(transaction: Transaction) -> Self {
         Self { transaction, committed: Expected::WhereShownAtOnce }
     }
 
-    /// For one whose delivery lets it be committed without a decision that names its handle.
+    /// For a transaction that may have been committed without a decided handle.
     pub(crate) fn for_perhaps_committed(transaction: Transaction) -> Self {
         Self { transaction, committed: Expected::Anywhere }
     }
 
-    /// What is to be aborted.
+    /// The transaction to abort.
     pub fn transaction(&self) -> &Transaction {
         &self.transaction
     }
 
-    /// Whether it is no surprise to find it committed, at a sink that shows records as soon as they are written, or at one that does not. If it is one, the
-    /// ledger is older than the target.
+    /// Whether an abort may legitimately find the transaction committed. If this is false, a
+    /// committed transaction means that the ledger is older than the target. `shows_at_once` says
+    /// whether the sink shows records as soon as they are written.
     pub fn may_be_committed(&self, shows_at_once: bool) -> bool {
         match self.committed {
             Expected::Nowhere => false,

@@ -1,7 +1,7 @@
-//! Facts to state: what a pipeline's durable facts mean. Derived whenever it is needed, and never stored.
+//! A pipeline's state. It is derived from the durable facts when needed, and never stored.
 //!
-//! The same state serves at start, after a crash and in between: a decision or a confirmation just written is applied to it as if it had
-//! been read.
+//! The same state serves at start, after a crash and while running. A newly written decision or
+//! confirmation is applied as if it had been read.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,14 +20,14 @@ pub struct PipelineState {
     positions: Positions,
     /// The handles that wait for their confirmation, by epoch. An epoch without any is not listed.
     unconfirmed: BTreeMap<Epoch, BTreeMap<Label, PreparedHandle>>,
-    /// Those among them that a person has found to be lost.
+    /// The unconfirmed handles that an operator has resolved as lost.
     lost: BTreeSet<Label>,
     decisions_since_snapshot: u64,
 }
 
 impl PipelineState {
-    /// Derives the state, and checks on the way that the decisions form one chain up to the head (EO-4) and that confirmations and
-    /// replacements speak of decided handles only (EO-1).
+    /// Derives the state. Checks that the decisions form one chain up to the head (EO-4), and that
+    /// confirmations and replacements refer only to decided handles (EO-1).
     pub fn from_facts(facts: &PipelineFacts) -> Result<Self, ProtocolError> {
         let mut state = Self {
             head: Head::GENESIS,
@@ -53,7 +53,7 @@ impl PipelineState {
         for replacement in &facts.replacements {
             state.replace_lost(replacement)?;
         }
-        // What was committed once is confirmed, too, and owes nothing before.
+        // At-most-once transactions also get confirmations, but are never in `unconfirmed`.
         let once: BTreeSet<_> = facts.decisions.iter().flat_map(|decision| &decision.once).map(|once| &once.transaction.label).collect();
         for confirmation in facts.confirmations.iter().filter(|confirmation| !once.contains(&confirmation.label)) {
             state.apply_confirmation(confirmation)?;
@@ -83,7 +83,7 @@ impl PipelineState {
         Ok(())
     }
 
-    /// A person has spoken. Where the facts know more by now (confirmed, replaced), nothing is left to say.
+    /// Applies an operator's answer, unless the handle is already confirmed or replaced.
     fn resolve(&mut self, resolution: &Resolution) {
         let Some(epoch) = self.unconfirmed.iter().find_map(|(epoch, handles)| handles.contains_key(&resolution.label).then_some(*epoch))
         else {
@@ -106,7 +106,7 @@ impl PipelineState {
         }
     }
 
-    /// Records that another handle stands in for a lost one.
+    /// Records that another handle replaces a lost one.
     pub fn apply_replacement(&mut self, replacement: &Durable<Replacement>) -> Result<(), ProtocolError> {
         self.replace_lost(replacement.get())
     }
@@ -116,7 +116,7 @@ impl PipelineState {
         self.head
     }
 
-    /// Where each split goes on.
+    /// Where reading resumes in each split.
     pub fn positions(&self) -> &Positions {
         &self.positions
     }
@@ -131,8 +131,8 @@ impl PipelineState {
         self.unconfirmed.keys().next().copied()
     }
 
-    /// The epoch whose handles each sink may commit now: the oldest one that the sink has a handle unconfirmed of (EO-9). A sink that cannot commit
-    /// holds up no other one. Sinks that owe nothing are not listed.
+    /// The epoch that each sink may commit now, which is its oldest unconfirmed one (EO-9). A
+    /// stalled sink does not block the others. Lists only sinks with unconfirmed handles.
     pub fn epochs_to_commit(&self) -> BTreeMap<SinkId, Epoch> {
         let mut oldest = BTreeMap::new();
         for transaction in self.unconfirmed().map(|handle| &handle.transaction) {
@@ -141,14 +141,14 @@ impl PipelineState {
         oldest
     }
 
-    /// May another epoch begin, besides `undecided` ones that have begun already? Not if it would be the third in flight: a target that is
-    /// down then stalls the pipeline, and what waits there stays bounded.
+    /// Whether another epoch may begin, in addition to `undecided` open ones. At most two may be in
+    /// flight, so a target that is down stalls the pipeline, and its backlog stays bounded.
     pub fn may_begin(&self, undecided: usize) -> bool {
         self.unconfirmed.len().saturating_add(undecided) < MAX_EPOCHS_IN_FLIGHT
     }
 
-    /// The handles among them that a person has found to be lost. Their target is asked once more, because a person can be wrong: they are repaired unless it
-    /// knows better.
+    /// The unconfirmed handles that an operator has resolved as lost. The operator can be wrong, so
+    /// the host asks the target again, and repairs them unless the target confirms them.
     pub fn known_lost(&self) -> impl Iterator<Item = &PreparedHandle> {
         self.unconfirmed().filter(|handle| self.lost.contains(&handle.transaction.label))
     }
@@ -182,7 +182,7 @@ impl PipelineState {
         Ok(())
     }
 
-    /// The positions are known if the newest snapshot and everything after it are at hand, without a gap.
+    /// The positions are known if the newest snapshot and all later decisions are present.
     fn check_positions_known(&self, decisions: &[Decision]) -> Result<(), ProtocolError> {
         let Some(last) = decisions.last() else { return Ok(()) };
         let snapshot = decisions.iter().rposition(|decision| decision.snapshot);
@@ -197,7 +197,6 @@ impl PipelineState {
         Ok(())
     }
 
-    /// Puts a replacement in the place of the handle that it stands in for.
     fn replace_lost(&mut self, replacement: &Replacement) -> Result<(), ProtocolError> {
         let epoch = replacement.handle.transaction.epoch;
         let unnamed = || ProtocolError::Unnamed { label: replacement.lost.clone() };

@@ -1,5 +1,5 @@
-//! What the protocol says, as tables, properties and broken invariants. The builders here make small facts: one pipeline, the sinks `a` and `b`, one
-//! split.
+//! Tests of the protocol: tables, properties and broken invariants. The builders here make small
+//! facts with one pipeline, the sinks `a` and `b`, and one split.
 
 #![allow(
     clippy::unwrap_used,
@@ -132,7 +132,7 @@ fn lane(sinks: &[&str], generation: u64, epoch: u64, first: u64, end: u64) -> La
     LaneEpoch { positions: [(split("s"), position(end))].into(), prepared: sinks.iter().map(hold).collect(), read }
 }
 
-/// Seals what one lane has.
+/// Seals an epoch of one lane.
 fn seal(facts: &PipelineFacts, part: LaneEpoch) -> Result<Option<Decision>, ProtocolError> {
     let state = PipelineState::from_facts(facts).unwrap();
     let lanes = [(Lane(0), part)].into();

@@ -1,5 +1,5 @@
-//! What must not compile: a commit or an abort without the right to it, or with one right twice. `TRYBUILD=overwrite` writes the compiler's
-//! words anew.
+//! A commit or an abort must not compile without a permit, or with a used one. `TRYBUILD=overwrite`
+//! regenerates the expected compiler output.
 
 #![allow(missing_docs, reason = "a test")]
 

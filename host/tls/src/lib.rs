@@ -1,4 +1,5 @@
-//! The settings of a TLS client, from PEM files. The crate exists so that sources and the engine trust the same servers without knowing each other.
+//! Builds TLS client settings from PEM files. This crate lets sources and the engine trust the same
+//! servers without depending on each other.
 
 use std::fmt::Display;
 use std::path::Path;
@@ -34,7 +35,7 @@ pub fn client(ca_file: Option<&Path>, cert_file: Option<&Path>, key_file: Option
         (None, None) => Ok(builder.with_no_client_auth()),
         (Some(chain), Some(path)) => certificates(chain).and_then(|chain| {
             let key = PrivateKeyDer::from_pem_file(path).map_err(|_| about(path, "cannot be read as a PEM key without a passphrase"))?;
-            builder.with_client_auth_cert(chain, key).map_err(|error| about(path, format!("does not fit the certificate: {error}")))
+            builder.with_client_auth_cert(chain, key).map_err(|error| about(path, format!("does not match the certificate: {error}")))
         }),
         _ => Err("give both `cert_file` and `key_file`".to_owned()),
     };

@@ -18,9 +18,9 @@ pub type Header<'a> = (&'a [u8], Option<&'a [u8]>);
 
 /// Bytes of a batch before its records.
 const HEADER_BYTES: usize = 61;
-/// Bytes up to and with the field that holds the length of the rest.
+/// The end of the field that holds the length of the rest.
 const LENGTH_END: usize = 12;
-/// Bytes up to and with the checksum of the rest.
+/// The end of the field that holds the checksum of the rest.
 const CHECKSUM_END: usize = 21;
 const MAGIC: u8 = 2;
 

@@ -1,4 +1,4 @@
-//! A cluster as one client sees it: which broker serves what, connections to them, and retries up to a deadline.
+//! A client's view of a cluster: metadata, broker connections, and retries up to a deadline.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -17,7 +17,7 @@ use crate::{Address, Error, Leader, Login, Network, Partition, Topic, TopicId, c
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 /// Longest wait for an answer.
 const ANSWER_LIMIT: Duration = Duration::from_secs(30);
-/// Shortest one, so that the last try before the deadline reports the real cause.
+/// Shortest time limit, so that the last try before the deadline reports the real cause.
 const SHORTEST_LIMIT: Duration = Duration::from_millis(500);
 const FIRST_PAUSE: Duration = Duration::from_millis(5);
 const LONGEST_PAUSE: Duration = Duration::from_millis(500);
@@ -27,17 +27,17 @@ pub struct Cluster<N: Network> {
     network: N,
     login: Option<Login>,
     bootstrap: Vec<Address>,
-    /// The id that the first answer named.
+    /// The cluster id from the first metadata response.
     id: Option<String>,
     brokers: BTreeMap<i32, Address>,
     topics: BTreeMap<String, Topic>,
     connections: BTreeMap<Address, Connection<N::Stream>>,
-    /// Which of all known addresses answers general questions.
+    /// Selects the address for requests that any broker can answer.
     turn: usize,
     deadline: Instant,
 }
 
-/// What a coordinator is in charge of, with its code in `FindCoordinator`.
+/// The kind of coordinator, with its code in `FindCoordinator`.
 #[derive(Clone, Copy, Debug)]
 pub enum Coordinator {
     /// A consumer group.
@@ -46,7 +46,7 @@ pub enum Coordinator {
     Transaction = 1,
 }
 
-/// What has settings.
+/// A resource whose settings can be read.
 #[derive(Clone, Copy, Debug)]
 pub enum Resource<'a> {
     /// A topic.
@@ -56,7 +56,7 @@ pub enum Resource<'a> {
 }
 
 impl<N: Network> Cluster<N> {
-    /// Connects to nothing yet. Call [`Cluster::allow`] before each piece of work.
+    /// Does not connect yet. Call [`Cluster::allow`] before each operation.
     pub fn new(network: N, bootstrap: Vec<Address>, login: Option<Login>) -> Self {
         let (brokers, topics, connections) = Default::default();
         Self { network, login, bootstrap, id: None, brokers, topics, connections, turn: 0, deadline: Instant::now() }
@@ -114,14 +114,14 @@ impl<N: Network> Cluster<N> {
         connection.send(request, version, to_answer)
     }
 
-    /// The second half.
+    /// Waits for the response to [`Cluster::send`].
     pub fn receive<R: Request>(&mut self, address: &Address, version: i16) -> Result<R::Response, Error> {
         let limit = self.limit(ANSWER_LIMIT);
         let connection = self.connections.get_mut(address).ok_or_else(|| Error::unavailable(format!("nothing was sent to {address}")))?;
         connection.receive::<R>(version, limit)
     }
 
-    /// Asks any broker. After a failure the next one has its turn.
+    /// Asks any broker. After a failure, the next call uses the next address.
     pub fn call_any<R: Request>(&mut self, request: &R, version: i16) -> Result<R::Response, Error> {
         let known = self.bootstrap.len() + self.brokers.len();
         let address = self.bootstrap.iter().chain(self.brokers.values()).nth(self.turn % known.max(1)).cloned();
@@ -130,7 +130,8 @@ impl<N: Network> Cluster<N> {
         answer
     }
 
-    /// Describes those of these topics that exist, or all topics that the user may see except Kafka's own.
+    /// Describes the named topics that exist. With `None`, describes all non-internal topics that
+    /// the user may see.
     pub fn describe(&mut self, names: Option<&[String]>) -> Result<Vec<Topic>, Error> {
         let wanted = names.map(|names| names.iter().map(|name| MetadataRequestTopic::default().with_name(Some(text(name)))).collect());
         let request = MetadataRequest::default()
@@ -165,7 +166,7 @@ impl<N: Network> Cluster<N> {
         Ok(found)
     }
 
-    /// The cluster's id. An error if the addresses have come to lead to another cluster.
+    /// The cluster's id. Fails if the addresses now lead to a different cluster.
     pub fn identify(&mut self) -> Result<String, Error> {
         self.describe(Some(&[]))?;
         Ok(self.id.clone().unwrap_or_default())
@@ -176,7 +177,7 @@ impl<N: Network> Cluster<N> {
         self.brokers.values().cloned().collect()
     }
 
-    /// Makes the next use of each topic ask the cluster.
+    /// Clears the cached topic metadata.
     pub fn forget_topics(&mut self) {
         self.topics.clear();
     }
@@ -189,7 +190,8 @@ impl<N: Network> Cluster<N> {
         Ok(self.topics.get(name))
     }
 
-    /// The address and the epoch of a partition's leader. `None`: its topic was deleted, and perhaps made again.
+    /// The address and the epoch of a partition's leader. `None` if the topic was deleted, even if
+    /// it was recreated.
     pub fn leader(&mut self, partition: &Partition) -> Result<Option<(Address, i32)>, Error> {
         if self.topics.get(&partition.topic).is_some_and(|topic| topic.id != partition.id) {
             self.topics.remove(&partition.topic);

@@ -11,9 +11,10 @@ use kafka_protocol::protocol::{Decodable as _, Encodable as _, HeaderVersion as 
 
 use crate::{Address, Error, Login, Stream, check, text};
 
-/// Largest response: what a broker takes in one request by default.
+/// Largest response. Equals a broker's default limit for one request.
 const MAX_RESPONSE_BYTES: usize = 100 * 1024 * 1024;
-/// Brokers close a connection after ten idle minutes, and load balancers drop it without a word after four.
+/// Brokers close a connection after ten idle minutes, and load balancers silently drop it after
+/// four.
 const IDLE_LIMIT: Duration = Duration::from_secs(120);
 
 pub(crate) struct Connection<S> {
@@ -22,7 +23,7 @@ pub(crate) struct Connection<S> {
     /// By API key.
     versions: BTreeMap<i16, RangeInclusive<i16>>,
     correlation: i32,
-    /// Holds the last answer. The next one uses it again if the caller has let go of it.
+    /// Holds the last response. Reused for the next one if the caller has dropped it.
     buffer: Bytes,
     is_waiting: bool,
     /// The likely cause if the broker hangs up now.
@@ -65,7 +66,7 @@ impl<S: Stream> Connection<S> {
         if handshake.error_code != 0 {
             let offered: Vec<&str> = handshake.mechanisms.iter().map(|name| name.as_str()).collect();
             return Err(Error::refused(format!(
-                "{address} takes no login by {mechanism}; it offers [{}]. Change `sasl`",
+                "{address} does not accept a login with {mechanism}; it offers [{}]. Change `sasl`",
                 offered.join(", ")
             )));
         }
@@ -96,7 +97,7 @@ impl<S: Stream> Connection<S> {
         if !self.versions.get(&R::KEY).is_some_and(|known| known.contains(&version)) {
             let name = std::any::type_name::<R>().rsplit("::").next().unwrap_or_default();
             return Err(Error::refused(format!(
-                "{} does not know version {version} of {name}; Weir needs a broker of Kafka 3.1 or later",
+                "{} does not support version {version} of {name}; Weir needs Kafka 3.1 or later",
                 self.address
             )));
         }
@@ -127,7 +128,7 @@ impl<S: Stream> Connection<S> {
             // The beginning of a TLS alert.
             ([21, 3, ..], _) => return Err(Error::refused(format!("{address} speaks TLS: add `tls: true`"))),
             (_, size @ ..=MAX_RESPONSE_BYTES) => size,
-            _ => return Err(Error::refused(format!("{address} is no Kafka broker, or its answer exceeds 100 MiB: check `brokers`"))),
+            _ => return Err(Error::refused(format!("{address} is not a Kafka broker, or its answer exceeds 100 MiB: check `brokers`"))),
         };
         let used = std::mem::take(&mut self.buffer).try_into_mut().ok().filter(|used| (size..=2 * size).contains(&used.len()));
         let mut buffer = used.unwrap_or_else(|| BytesMut::zeroed(size));

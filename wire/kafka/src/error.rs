@@ -8,9 +8,9 @@ use kafka_protocol::ResponseError;
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct Error {
-    /// What the caller decides by.
+    /// Determines how the caller reacts.
     pub kind: ErrorKind,
-    /// For people, without credentials.
+    /// For display. Contains no credentials.
     pub message: String,
 }
 
@@ -57,7 +57,7 @@ impl Error {
         self.kind == ErrorKind::Broker(error)
     }
 
-    /// Whether the user lacks a right.
+    /// Whether the user lacks a permission.
     pub fn is_denial(&self) -> bool {
         use ResponseError as E;
         let denials = [

@@ -1,10 +1,10 @@
-//! The Kafka protocol, shared by the host's source and the sink plugin. The crate exists to keep sockets, TLS and Weir's own types out: its caller
-//! lends it a [`Network`].
+//! The Kafka protocol, shared by the host's source and the sink plugin. This crate keeps sockets,
+//! TLS and Weir's own types out. The caller provides a [`Network`].
 //!
-//! Modules in reading order: `network`; `connection` to one broker, and `sasl` its login; `cluster` finds brokers and retries; `log` asks for
-//! offsets and records; [`batch`] reads and writes record batches.
+//! Modules in reading order: `network`, `connection` (one broker), `sasl` (login), `cluster`
+//! (broker discovery and retries), `log` (offsets and records), and [`batch`] (record batches).
 //!
-//! It speaks to Kafka 3.1 and later, which have topic ids in `Fetch` and `DescribeTransactions`.
+//! It supports Kafka 3.1 and later, which have `DescribeTransactions`, and topic ids in `Fetch`.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
@@ -25,7 +25,7 @@ pub use network::{Address, Network, Stream};
 pub use sasl::{Login, Mechanism};
 pub use topic::{Leader, Partition, Topic, TopicId, is_topic_name};
 
-/// A text as requests hold it.
+/// Converts text to the string type of requests.
 pub fn text<T: From<kafka_protocol::protocol::StrBytes>>(text: &str) -> T {
     kafka_protocol::protocol::StrBytes::from_string(text.to_owned()).into()
 }

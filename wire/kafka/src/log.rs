@@ -1,4 +1,5 @@
-//! Questions about partitions' logs: their offsets and their records. Each leader gets one request for all its partitions.
+//! Reads the offsets and records of partitions. Each leader gets one request for all its
+//! partitions.
 
 use std::collections::BTreeMap;
 
@@ -39,7 +40,8 @@ pub struct Fetch {
     pub partition: Partition,
     /// The first offset wanted.
     pub offset: i64,
-    /// The leader epoch of the records before it, by which the broker notices that they are no longer in its log. -1: unknown.
+    /// The leader epoch of the records before `offset`, which lets the broker detect truncation. -1
+    /// if unknown.
     pub epoch: i32,
 }
 
@@ -48,7 +50,7 @@ pub struct Fetch {
 pub enum Fetched {
     /// The offset is in the log.
     Records {
-        /// Record batches. The first may begin before the offset, and the last may be cut.
+        /// Record batches. The first may begin before the offset, and the last may be incomplete.
         bytes: Bytes,
         /// The aborted transactions among them.
         aborted: Aborted,
@@ -59,11 +61,11 @@ pub enum Fetched {
         /// The high watermark.
         end: i64,
     },
-    /// The offset lies before the log's start or behind its end.
+    /// The offset is before the log's start or after its end.
     OutOfRange,
-    /// The log was cut, and what it holds from `end` on is not what was there before.
+    /// The log was truncated, and its records from `end` on have changed.
     Diverged {
-        /// Where the old and the new log part.
+        /// The offset where the old and the new log diverge.
         end: i64,
     },
     /// The topic was deleted.
@@ -142,14 +144,14 @@ impl<N: Network> Cluster<N> {
             }
             for (Fetch { partition, .. }, _) in topics.into_values().flatten() {
                 let data = answers.remove(&(partition.id.0, partition.index));
-                let data = data.ok_or_else(|| Error::unavailable(format!("{leader} holds back {partition}, as it does above a quota")))?;
+                let data = data.ok_or_else(|| Error::unavailable(format!("{leader} left {partition} out of its answer, probably because a quota is exceeded")))?;
                 fetched.insert(partition, Fetched::of(data, partition)?);
             }
         }
         Ok(wanted.iter().map(|fetch| fetched.remove(&fetch.partition).unwrap_or(Fetched::Deleted)).collect())
     }
 
-    /// The same for one partition.
+    /// Like [`Cluster::fetch_all`], for one partition.
     pub fn fetch(&mut self, wanted: &Fetch, isolation: Isolation, bytes: i32) -> Result<Fetched, Error> {
         Ok(self.fetch_all(std::slice::from_ref(wanted), isolation, bytes)?.pop().unwrap_or(Fetched::Deleted))
     }

@@ -1,4 +1,4 @@
-//! What the protocol needs from its caller: connections and random bytes.
+//! The caller provides connections and random bytes through these traits.
 
 use std::fmt;
 use std::io::{Read, Write};

@@ -17,7 +17,7 @@ const ITERATIONS: RangeInclusive<u32> = 4096..=65_536;
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Login {
-    /// How the password is proved.
+    /// The authentication method.
     pub mechanism: Mechanism,
     user: String,
     password: String,

@@ -8,7 +8,7 @@ use uuid::Uuid;
 
 use crate::Error;
 
-/// Tells a topic from an earlier one of the same name. Written as Kafka's tools print it.
+/// Distinguishes a topic from an earlier one of the same name. Formatted as Kafka's tools print it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct TopicId(pub(crate) Uuid);
@@ -53,23 +53,23 @@ impl Topic {
         Partition { topic: self.name.clone(), id: self.id, index }
     }
 
-    /// All of them.
+    /// All its partitions, in order.
     pub fn partitions(&self) -> impl Iterator<Item = Partition> {
         (0..).take(self.leaders.len()).map(|index| self.partition(index))
     }
 
-    /// Whether the user has the right Read.
+    /// Whether the user has the Read permission.
     pub fn may_read(&self) -> bool {
         self.allows(3)
     }
 
-    /// Whether the user has the right Write.
+    /// Whether the user has the Write permission.
     pub fn may_write(&self) -> bool {
         self.allows(4)
     }
 
     fn allows(&self, operation: u8) -> bool {
-        // A broker that does not say sends the smallest number.
+        // A broker that omits the permissions sends `i32::MIN`.
         self.operations == i32::MIN || self.operations & 1 << operation != 0
     }
 }
@@ -100,7 +100,7 @@ impl Partition {
         format!("kafka:{}:{}", self.id, self.index)
     }
 
-    /// The partition's index in such a name.
+    /// Parses the partition index from a split name.
     pub fn index_in(split: &str) -> Option<u32> {
         split.strip_prefix("kafka:")?.split_once(':')?.1.parse().ok()
     }

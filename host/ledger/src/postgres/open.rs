@@ -1,4 +1,4 @@
-//! From a URL to a ledger: creating one, recognising one, and refusing everything else before it is touched.
+//! Creates or recognises the ledger at a URL. Any other schema is refused and left unchanged.
 
 use std::cmp::Ordering;
 
@@ -15,7 +15,8 @@ use crate::migrations::POSTGRES as MIGRATIONS;
 use crate::rows;
 use crate::step::{self, Step};
 
-/// The first half of the advisory lock under which ledgers are made: "Weir". The other half is made of the schema's name.
+/// The first key of the advisory lock for creating a ledger: "Weir". The second key is a hash of
+/// the schema's name.
 const CREATION_LOCK: i32 = 0x5765_6972;
 
 /// The number of the newest migration.
@@ -23,10 +24,9 @@ fn schema_version() -> i64 {
     MIGRATIONS.iter().map(|migration| migration.version).max().unwrap_or_default()
 }
 
-/// What a schema holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Contents {
-    /// Nothing, or it does not exist.
+    /// The schema is empty or missing.
     Nothing,
     /// A ledger of this version.
     Ledger,
@@ -34,11 +34,11 @@ pub(super) enum Contents {
     NewerLedger(i64),
     /// A ledger that this program migrates.
     OlderLedger,
-    /// Somebody else's tables.
+    /// Tables of another application.
     Other,
 }
 
-/// Makes sure that the schema is a ledger of this version, creating or migrating it. Answers its id, and whether it was created now.
+/// Creates or migrates the ledger if needed. Returns its id, and whether it was created.
 pub(super) async fn prepare(url: &PostgresUrl, create: bool) -> Result<(LedgerId, bool), LedgerError> {
     let mut line = connect(url, Purpose::Decide).await?;
     line.check_server(Purpose::Decide).await?;
@@ -51,7 +51,7 @@ pub(super) async fn prepare(url: &PostgresUrl, create: bool) -> Result<(LedgerId
     Ok((rows::ledger_id(&mut line).await?, created))
 }
 
-/// Looks at a schema without changing it.
+/// Inspects a schema without changing it.
 pub(super) async fn contents(line: &mut Line, url: &PostgresUrl) -> Result<Contents, LedgerError> {
     answered(url, ANSWER_TIMEOUT, timeout(ANSWER_TIMEOUT, look(line.conn(), url.schema())).await)
 }
@@ -91,7 +91,7 @@ pub(super) fn refusal(url: &PostgresUrl, contents: Contents) -> LedgerError {
             )
         }
         Contents::OlderLedger => "it was written by an older program; start it once with this one".to_owned(),
-        Contents::Other => format!("the schema {schema} holds tables that are not a ledger's; name another with `?schema=`"),
+        Contents::Other => format!("the schema {schema} holds tables that are not a ledger's; choose another schema with `?schema=`"),
     };
     cannot_open(url, message)
 }
@@ -100,7 +100,7 @@ fn cannot_open(url: &PostgresUrl, message: String) -> LedgerError {
     LedgerError::CannotOpen { url: url.to_string(), message }
 }
 
-/// Why no ledger could be made.
+/// Why creation or migration failed.
 enum Failure {
     Sql(sqlx::Error),
     Migration(MigrateError),
@@ -120,7 +120,7 @@ impl Failure {
             Self::Sql(error) | Self::Migration(MigrateError::Execute(error) | MigrateError::ExecuteMigration(error, _)) => {
                 match explain(url, &error) {
                     LedgerError::CannotOpen { url, message } if message.contains("permission denied for database") => {
-                        let message = format!("{message}: this user may not create a schema in it; have one made that belongs to it");
+                        let message = format!("{message}: this user may not create a schema in it; ask an administrator to create a schema that this user owns");
                         LedgerError::CannotOpen { url, message }
                     }
                     error => error,
@@ -128,12 +128,12 @@ impl Failure {
             }
             Self::Migration(error) => cannot_open(url, error.to_string()),
             Self::Refused(contents) => refusal(url, contents),
-            Self::Random(error) => cannot_open(url, format!("no randomness for its id: {error}")),
+            Self::Random(error) => cannot_open(url, format!("cannot generate its random id: {error}")),
         }
     }
 }
 
-/// Creates or migrates. Answers whether the ledger is new.
+/// Creates or migrates the ledger. Returns whether it is new.
 async fn write_schema(line: &mut Line, url: &PostgresUrl) -> Result<bool, LedgerError> {
     match timeout(ANSWER_TIMEOUT, migrate(line.conn(), url.schema())).await {
         Ok(Ok(created)) => Ok(created),
@@ -142,7 +142,8 @@ async fn write_schema(line: &mut Line, url: &PostgresUrl) -> Result<bool, Ledger
     }
 }
 
-/// In one transaction, so that a kill leaves what was there before. Another host can have been faster.
+/// Runs in one transaction, so that a kill changes nothing. Another host may have done the work
+/// first.
 async fn migrate(conn: &mut PgConnection, schema: &str) -> Result<bool, Failure> {
     let mut tx = conn.begin().await?;
     query("SELECT pg_advisory_xact_lock($1, hashtext($2))").bind(CREATION_LOCK).bind(schema).execute(&mut *tx).await?;
@@ -155,7 +156,8 @@ async fn migrate(conn: &mut PgConnection, schema: &str) -> Result<bool, Failure>
     if created {
         let exists: bool = query_scalar("SELECT to_regnamespace($1) IS NOT NULL").bind(schema).fetch_one(&mut *tx).await?;
         if !exists {
-            // A name of small letters, digits and underscores, in quotes because it may be a word of SQL.
+            // The name has only lowercase letters, digits and underscores. It is quoted because it
+            // may be an SQL keyword.
             query(AssertSqlSafe(format!("CREATE SCHEMA \"{schema}\""))).execute(&mut *tx).await?;
         }
     }

@@ -1,4 +1,4 @@
-//! A ledger opened for reading only, beside running hosts or without one.
+//! Read-only access to a ledger, with or without running hosts.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ impl PostgresReader {
     pub(super) async fn open(url: &PostgresUrl) -> Result<Option<Self>, LedgerError> {
         let mut line = connect(url, Purpose::Read).await?;
         match contents(&mut line, url).await? {
-            // What a reader asks for is in every version of the tables.
+            // The reader's queries work on every schema version.
             Contents::Ledger | Contents::OlderLedger => {}
             Contents::Nothing => return Ok(None),
             other => return Err(refusal(url, other)),

@@ -1,16 +1,18 @@
 //! Connections, each with one purpose, and the transactions on them.
 //!
-//! A transaction takes its connection out of the seat and puts it back when it ends well. After an error, or when its caller stops waiting, the
-//! connection is closed, and the server rolls back; the next transaction opens another one with the same checks. So no doubt about a
-//! connection's state outlives a call.
+//! A transaction takes its connection out of the [`Seat`], and puts it back when it ends cleanly.
+//! After an error or a cancellation the connection is closed, and the server rolls back. The next
+//! transaction opens and checks a new one. So a connection in an unknown state is never reused.
 //!
-//! What keeps a wait from being endless:
-//! * [`CONNECT_TIMEOUT`] and [`ANSWER_TIMEOUT`], kept here: a server or a network that says nothing is an error after that, and its connection is closed.
-//! * `idle_in_transaction_session_timeout`, kept by the server: a host that is frozen, unplugged or cut off within a transaction loses it, and with it
-//!   its locks, although the server hears nothing from it, not even that its connection is gone.
-//! * `lock_timeout`, kept by the server and longer than that, so that whoever waits for a frozen host's lock gets it.
-//! * `statement_timeout` is off on purpose. It would also end the wait of a COMMIT for a synchronous standby, which PostgreSQL then reports as made although
-//!   the standby may not have it.
+//! These limits bound every wait:
+//! * The client enforces [`CONNECT_TIMEOUT`] and [`ANSWER_TIMEOUT`]. If the server or the network
+//!   is silent for longer, the call fails and the connection is closed.
+//! * The server enforces `idle_in_transaction_session_timeout`. A host that is frozen or cut off
+//!   loses its transaction and its locks, even if the server never sees the connection close.
+//! * The server enforces `lock_timeout`. It is longer than the idle limit, so that a host that
+//!   waits for a frozen host's lock gets it.
+//! * `statement_timeout` is off on purpose. It would also interrupt a COMMIT that waits for a
+//!   synchronous standby. PostgreSQL then reports success although the standby may lack the commit.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,27 +32,28 @@ use crate::rows;
 use crate::sql::{Columns, OverLabels, Sql, Value};
 use crate::step::{self, Step};
 
-/// How long a connection may take until it can be used.
+/// Time limit for establishing a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a statement's answer may take, or the next row of it. A decision of the largest size needs a network of some 1.1 MiB a second.
+/// Time limit for a statement's answer, or for its next row. The largest decision needs about 1.1
+/// MiB/s to meet it.
 pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
-/// The same for heartbeats: two of them fit into a lease period, so that a connection which has died silently does not cost the lease.
+/// The answer limit for heartbeats. It fits twice into a lease period, so that a silently dropped
+/// connection does not cost the lease.
 const BEAT_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long the server lets a transaction wait for its host's next statement.
 const IDLE_IN_TRANSACTION: &str = "4s";
 /// How long a statement waits for a lock.
 const LOCK_TIMEOUT: &str = "6s";
-/// The oldest server that is still mended by its makers.
+/// The oldest major version that still gets upstream fixes.
 const OLDEST_SERVER: u32 = 14;
 
-/// What a connection is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
-    /// Everything whose loss would break a promise: every commit is synced.
+    /// Writes that must be durable. Every commit is synced.
     Decide,
     /// Heartbeats: commits are written, not synced.
     Beat,
-    /// Reads beside a writer, perhaps on a standby server.
+    /// Reads concurrently with a writer, perhaps on a standby server.
     Read,
 }
 
@@ -69,20 +72,22 @@ impl Seat {
         Self { url: url.clone(), ledger, purpose, slot: Mutex::new(None), memory: memory.clone() }
     }
 
-    /// Begins a transaction that writes. Each of its statements sees what was committed before the statement.
+    /// Begins a write transaction. Each statement sees all commits made before it.
     pub(super) async fn begin(&self) -> Result<Session<'_>, LedgerError> {
         self.begin_with("BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; SELECT id FROM ledger").await
     }
 
-    /// Begins a transaction that reads one moment of the database.
+    /// Begins a transaction that reads one snapshot of the database.
     pub(super) async fn begin_reading(&self) -> Result<Session<'_>, LedgerError> {
         self.begin_with("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SELECT id FROM ledger").await
     }
 
-    /// Every transaction looks first whether it is in the ledger that was opened: a schema can be put in another's place at any time.
+    /// Every transaction first checks the ledger's id, because the schema can be replaced at any
+    /// time.
     async fn begin_with(&self, begin: &'static str) -> Result<Session<'_>, LedgerError> {
         let mut slot = self.slot.lock().await;
-        // The server can have closed a connection while nobody used it. Nothing rests on it yet.
+        // The server may have closed the idle connection. Nothing was written yet, so it is safe to
+        // reconnect.
         if let Some(mut line) = slot.take()
             && let Ok(found) = line.begin(begin).await
         {
@@ -103,7 +108,7 @@ impl Seat {
 
     fn check(&self, found: LedgerId) -> Result<(), LedgerError> {
         if found != self.ledger {
-            return Err(LedgerError::corrupt(format!("another ledger is in the place of {} at {}", self.ledger, self.url)));
+            return Err(LedgerError::corrupt(format!("another ledger has replaced ledger {} at {}", self.ledger, self.url)));
         }
         Ok(())
     }
@@ -120,14 +125,14 @@ impl Session<'_> {
         &mut self.line
     }
 
-    /// Commits. After an error nobody knows whether it did, and the same call again finds out.
+    /// After an error the outcome is unknown. A retry of the ledger call finds it out.
     pub(super) async fn commit(mut self, step: Step) -> Result<(), LedgerError> {
         step::commit(step, self.line.execute("COMMIT")).await.map_err(|error| LedgerError::Unavailable { message: error.to_string() })?;
         *self.slot = Some(self.line);
         Ok(())
     }
 
-    /// Ends a transaction that wrote nothing, or shall not have. If that cannot be said to the server, it is closed.
+    /// Closes the connection if the rollback fails.
     pub(super) async fn rollback(mut self) {
         if self.line.execute("ROLLBACK").await.is_ok() {
             *self.slot = Some(self.line);
@@ -135,7 +140,7 @@ impl Session<'_> {
     }
 }
 
-/// A connection whose every answer has its time.
+/// A connection with a time limit on every answer.
 #[derive(Debug)]
 pub(super) struct Line {
     conn: PgConnection,
@@ -144,8 +149,8 @@ pub(super) struct Line {
     answer: Duration,
 }
 
-/// Connects, with the settings that a purpose needs. They are sent with the first message: most poolers refuse it then, and some drop the settings in silence,
-/// so they are asked for afterwards.
+/// Connects with the settings for `purpose`, which go into the startup message. Most poolers refuse
+/// such a message. Some silently drop the settings, so they are checked afterwards.
 pub(super) async fn connect(url: &PostgresUrl, purpose: Purpose) -> Result<Line, LedgerError> {
     let options = url.options().map_err(|error| explain(url, &error))?;
     let settings = settings(options, url, purpose);
@@ -181,19 +186,20 @@ fn settings(options: PgConnectOptions, url: &PostgresUrl, purpose: Purpose) -> P
 }
 
 impl Line {
-    /// Begins a transaction, in one question with the ledger's id, which it answers.
+    /// Begins a transaction and returns the ledger's id, in one round trip.
     async fn begin(&mut self, begin: &'static str) -> Result<LedgerId, LedgerError> {
         let rows = answered(&self.url, self.answer, timeout(self.answer, raw_sql(begin).fetch_all(&mut self.conn)).await)?;
         let row = rows.first().ok_or_else(|| LedgerError::corrupt("it has no id"))?;
         rows::name(row.text("id")?)
     }
 
-    /// Has the connection what it was opened with? Without the time-outs a frozen host would keep its locks, and in another schema a second ledger would be made.
+    /// Checks that the startup settings took effect. Without the time-outs a frozen host would keep
+    /// its locks. With the wrong schema, Weir would create a second ledger.
     async fn check_settings(&mut self) -> Result<(), LedgerError> {
         let select = "SELECT current_setting('search_path') AS search_path, current_setting('lock_timeout') AS lock_timeout,
              current_setting('idle_in_transaction_session_timeout') AS idle_in_transaction_session_timeout,
              current_setting('statement_timeout') AS statement_timeout";
-        let row = self.row(select, &[]).await?.ok_or_else(|| LedgerError::corrupt("the server does not tell its settings"))?;
+        let row = self.row(select, &[]).await?.ok_or_else(|| LedgerError::corrupt("the server does not report its settings"))?;
         let wanted = [
             ("search_path", self.url.schema()),
             ("lock_timeout", LOCK_TIMEOUT),
@@ -204,7 +210,7 @@ impl Line {
             let found = row.text(name)?;
             if found != wanted {
                 let message = format!(
-                    "{name} is {found} on this connection, and {wanted} was asked for: a pooler before the server drops settings. Connect to the server itself"
+                    "{name} is {found} on this connection, but Weir asked for {wanted}: a pooler drops settings. Connect directly to the server"
                 );
                 return Err(LedgerError::CannotOpen { url: self.url.to_string(), message });
             }
@@ -212,13 +218,13 @@ impl Line {
         Ok(())
     }
 
-    /// May this server be written to, and does it keep what it says is written?
+    /// Checks that the server accepts writes and syncs commits.
     pub(super) async fn check_server(&mut self, purpose: Purpose) -> Result<(), LedgerError> {
         let select =
             "SELECT pg_is_in_recovery() AS standby, current_setting('fsync') AS fsync, current_setting('synchronous_commit') AS synced";
-        let row = self.row(select, &[]).await?.ok_or_else(|| LedgerError::corrupt("the server does not tell its settings"))?;
+        let row = self.row(select, &[]).await?.ok_or_else(|| LedgerError::corrupt("the server does not report its settings"))?;
         if row.flag("standby")? {
-            let message = format!("{} is a standby server, which writes nothing", self.url);
+            let message = format!("{} is a standby server, which is read-only", self.url);
             return Err(LedgerError::Unavailable { message });
         }
         let (fsync, synced) = (row.text("fsync")?, row.text("synced")?);
@@ -229,7 +235,7 @@ impl Line {
         Ok(())
     }
 
-    /// Runs a statement without values, as it is.
+    /// Runs a statement that has no parameters.
     pub(super) async fn execute(&mut self, sql: &'static str) -> Result<(), LedgerError> {
         answered(&self.url, self.answer, timeout(self.answer, raw_sql(sql).execute(&mut self.conn)).await).map(drop)
     }
@@ -298,12 +304,12 @@ impl Columns for PgRow {
     }
 }
 
-/// A value of another kind than its column.
+/// The error for a value of the wrong type.
 fn unreadable(error: &sqlx::Error) -> LedgerError {
     LedgerError::corrupt(error.to_string())
 }
 
-/// What came within the time, or why nothing did.
+/// Converts a time-out or a database error into a ledger error.
 pub(super) fn answered<T>(url: &PostgresUrl, limit: Duration, answer: Result<Result<T, sqlx::Error>, Elapsed>) -> Result<T, LedgerError> {
     match answer {
         Ok(answer) => answer.map_err(|error| explain(url, &error)),
@@ -311,29 +317,30 @@ pub(super) fn answered<T>(url: &PostgresUrl, limit: Duration, answer: Result<Res
     }
 }
 
-/// An error of anything but a commit, by its SQLSTATE (<https://www.postgresql.org/docs/current/errcodes-appendix.html>): nothing is written, so the
-/// caller may try again unless somebody has to act first.
+/// Classifies an error before the commit by its SQLSTATE
+/// (<https://www.postgresql.org/docs/current/errcodes-appendix.html>). Nothing was written, so the
+/// caller may retry unless an operator has to act first.
 pub(super) fn explain(url: &PostgresUrl, error: &sqlx::Error) -> LedgerError {
     let cannot_open = |message: String| LedgerError::CannotOpen { url: url.to_string(), message };
     let Some(database) = error.as_database_error() else {
         return match error {
             sqlx::Error::Tls(_) | sqlx::Error::Configuration(_) => cannot_open(error.to_string()),
-            // How the TLS library says that a certificate is not trusted.
+            // The TLS library reports an untrusted certificate this way.
             sqlx::Error::Io(io) if io.kind() == std::io::ErrorKind::InvalidData => cannot_open(error.to_string()),
             _ => LedgerError::Unavailable { message: format!("{url}: {error}") },
         };
     };
     let (code, message) = (database.code().unwrap_or_default().into_owned(), database.message().to_owned());
     match (code.get(..2).unwrap_or_default(), code.as_str()) {
-        // Password, user, database; rights.
+        // Wrong password, user or database, or missing permissions.
         ("28" | "3D", _) | (_, "42501") => cannot_open(message),
         // A setting that the server does not have or that a pooler does not pass on.
         (_, "42704" | "22023" | "0A000") => cannot_open(message),
         ("08", _) if message.contains("startup parameter") => cannot_open(format!(
-            "{message}: a pooler before the server does not take the settings that a ledger needs. Connect to the server itself"
+            "{message}: a pooler refuses the settings that a ledger needs. Connect directly to the server"
         )),
-        // Everything that a caller can get wrong is checked before: what a constraint still refuses contradicts facts. The rest are tables that are
-        // gone or damaged.
+        // The caller's input was already checked, so a constraint violation means inconsistent
+        // facts. The other codes mean missing or damaged tables.
         ("23" | "XX" | "3F", _) | (_, "42P01" | "42703") => LedgerError::corrupt(format!("{url}: {message}")),
         _ => LedgerError::Unavailable { message: format!("{url}: {message}") },
     }

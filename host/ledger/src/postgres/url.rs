@@ -1,4 +1,4 @@
-//! A `postgres://` URL: which database, which schema, and nothing that would weaken what a ledger promises.
+//! Parses a `postgres://` URL, and refuses options that could weaken the ledger's guarantees.
 
 use std::fmt;
 use std::path::Path;
@@ -9,13 +9,14 @@ use url::Url;
 
 /// The schema of a ledger unless the URL names another.
 const DEFAULT_SCHEMA: &str = "weir";
-/// Longest name that PostgreSQL does not cut, in bytes.
+/// PostgreSQL truncates longer names.
 const MAX_NAME_BYTES: usize = 63;
 
 /// Where a ledger in PostgreSQL is: `postgres://USER:PASSWORD@HOST:PORT/DATABASE?sslmode=…&schema=…`.
 ///
-/// What is missing is taken from where `psql` takes it: `PGHOST`, `PGPASSWORD` and their like, and `~/.pgpass`. The options are `sslmode`,
-/// `sslrootcert`, `sslcert`, `sslkey`, `host` (a folder with a Unix socket) and `schema`. It is shown without its password.
+/// Missing parts come from the same places as for `psql`: variables such as `PGHOST` and
+/// `PGPASSWORD`, and `~/.pgpass`. The options are `sslmode`, `sslrootcert`, `sslcert`, `sslkey`,
+/// `host` (a folder with a Unix socket) and `schema`. The URL is displayed without its password.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PostgresUrl {
     url: Url,
@@ -23,7 +24,7 @@ pub struct PostgresUrl {
 }
 
 impl PostgresUrl {
-    /// Reads a URL, and says what is wrong with it in words that show nothing of it.
+    /// Parses a URL. An error never quotes the URL, which may contain a password.
     pub fn parse(text: &str) -> Result<Self, String> {
         let mut url =
             Url::parse(text).map_err(|error| format!("it is not a URL ({error}); write special characters as `%` and two digits"))?;
@@ -40,10 +41,10 @@ impl PostgresUrl {
                 "sslcert" => kept.push(("sslcert", absolute("sslcert", &value)?)),
                 "sslkey" => kept.push(("sslkey", absolute("sslkey", &value)?)),
                 "host" => kept.push(("host", absolute("host", &value)?)),
-                "password" => return Err("its password is an option; write it before the `@`, or in `~/.pgpass`".to_owned()),
+                "password" => return Err("its password is given as an option; write it before the `@`, or in `~/.pgpass`".to_owned()),
                 other => {
                     let known = "`sslmode`, `sslrootcert`, `sslcert`, `sslkey`, `host` and `schema`";
-                    return Err(format!("`{other}` is not an option of a ledger; there are {known}"));
+                    return Err(format!("`{other}` is not an option of a ledger; the options are {known}"));
                 }
             }
         }
@@ -51,7 +52,7 @@ impl PostgresUrl {
             && schema.chars().all(|letter| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '_');
         if !is_name || schema.len() > MAX_NAME_BYTES || schema.starts_with("pg_") {
             return Err(
-                "`schema` is a name of small letters, digits and `_`, at most 63, that begins with a letter and not with `pg_`".to_owned()
+                "`schema` is invalid; use 1 to 63 lowercase letters, digits and `_`, and do not begin with a digit or `pg_`".to_owned()
             );
         }
         url.set_query(None);
@@ -73,18 +74,18 @@ impl PostgresUrl {
     }
 }
 
-/// Those that are kept as they are meant: the driver would take `allow` for `disable`.
+/// Refuses `allow`, which the driver would treat as `disable`.
 fn ssl_mode(value: &str) -> Result<String, String> {
     match value {
         "disable" | "prefer" | "require" | "verify-ca" | "verify-full" => Ok(value.to_owned()),
-        _ => Err("`sslmode` is `disable`, `prefer`, `require`, `verify-ca` or `verify-full`".to_owned()),
+        _ => Err("`sslmode` is invalid; use `disable`, `prefer`, `require`, `verify-ca` or `verify-full`".to_owned()),
     }
 }
 
 fn absolute(key: &str, value: &str) -> Result<String, String> {
     match Path::new(value).is_absolute() {
         true => Ok(value.to_owned()),
-        false => Err(format!("`{key}` is an absolute path, one that begins with `/`")),
+        false => Err(format!("`{key}` must be an absolute path, which begins with `/`")),
     }
 }
 

@@ -1,4 +1,4 @@
-//! A copy of a ledger in a file of its own.
+//! Copies a ledger to a separate file.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -13,32 +13,33 @@ use super::reader::{Question, read};
 use super::session::options;
 use crate::LedgerError;
 
-/// Why there is no copy. Nothing is left of one.
+/// Why a backup failed. No partial copy remains.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
     /// The ledger cannot be read.
     #[error(transparent)]
     Ledger(#[from] LedgerError),
-    /// The copy cannot be written where it was asked for.
+    /// The destination cannot be written.
     #[error("cannot write the copy {path}: {message}")]
     Copy {
-        /// Where.
+        /// The destination.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         message: String,
     },
 }
 
-/// Copies the ledger at `from` to `to`, which must not exist. The copy gets its name when it is whole and on the disk.
+/// Copies the ledger at `from` to `to`, which must not exist. The copy gets its final name when it
+/// is complete and synced.
 pub(super) async fn copy(from: &Path, to: &Path) -> Result<(), BackupError> {
     let failed = |message: String| BackupError::Copy { path: to.to_owned(), message };
     let from = check_path(from)?;
     let absolute = std::path::absolute(to).map_err(|error| failed(error.to_string()))?;
     if fs::symlink_metadata(&absolute).is_ok() {
-        return Err(failed("there is something of that name already, and a copy is never written over it".to_owned()));
+        return Err(failed("the path already exists; choose a new name, because a backup never overwrites anything".to_owned()));
     }
     let (Some(folder), Some(name)) = (absolute.parent(), absolute.file_name()) else {
-        return Err(failed("it is no name of a file".to_owned()));
+        return Err(failed("the path has no file name".to_owned()));
     };
     if !folder.is_dir() {
         return Err(failed(format!("the folder {} does not exist", folder.display())));
@@ -68,7 +69,7 @@ fn with_end(path: &Path, end: &str) -> PathBuf {
     name.into()
 }
 
-/// SQLite's own copy of one moment.
+/// Writes a snapshot with `VACUUM INTO`.
 struct Copy<'a> {
     to: &'a Path,
 }
@@ -78,7 +79,7 @@ impl Question for Copy<'_> {
     const IN_TRANSACTION: bool = false;
 
     async fn ask(&self, conn: &mut SqliteConnection) -> Result<Result<(), String>, LedgerError> {
-        // A try before this one can have been cut off by a host that came or went.
+        // A host that started or stopped may have interrupted an earlier try.
         match fs::remove_file(self.to) {
             Err(error) if error.kind() != ErrorKind::NotFound => return Ok(Err(error.to_string())),
             Ok(()) | Err(_) => {}
@@ -88,12 +89,12 @@ impl Question for Copy<'_> {
     }
 }
 
-/// No host holds the copy's lease, and whoever uses it first is told when it was made.
+/// Clears the copy's lease, and stores the time of the backup for the first host that uses it.
 async fn prepare(copy: &Path) -> Result<(), sqlx::Error> {
     let mut conn = options(copy).connect().await?;
     query("PRAGMA journal_mode = WAL").execute(&mut conn).await?;
     query("DELETE FROM lease").execute(&mut conn).await?;
-    // A copy of an older ledger is one that the older program can still use.
+    // An older ledger keeps its schema, so that the older program can still use the copy.
     if contents(&mut conn).await? == Contents::Ledger {
         query("UPDATE ledger SET copied_at = CAST(unixepoch('subsec') * 1000 AS INTEGER)").execute(&mut conn).await?;
     }
@@ -101,7 +102,8 @@ async fn prepare(copy: &Path) -> Result<(), sqlx::Error> {
     conn.close().await
 }
 
-/// Gives the copy its name. Not by a hard link, which many file systems that backups are kept on do not have: the name is taken first, and by this process alone.
+/// Reserves the final name exclusively, and then renames the copy. Avoids hard links, which many
+/// backup file systems lack.
 fn publish(made: &Path, to: &Path) -> io::Result<()> {
     File::options().write(true).open(made)?.sync_all()?;
     File::options().write(true).create_new(true).open(to)?;

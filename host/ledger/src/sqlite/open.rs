@@ -1,4 +1,4 @@
-//! From a path to a ledger: creating one, recognising one, and refusing everything else before it is touched.
+//! Creates or recognises the ledger at a path. Any other file is refused and left unchanged.
 
 use std::cmp::Ordering;
 use std::fs::{self, File};
@@ -23,7 +23,8 @@ use crate::step::{self, Step};
 
 /// SQLite's `application_id` of a ledger: "Weir".
 const APPLICATION_ID: i64 = 0x5765_6972;
-/// Pause between two tries while another process migrates the same ledger: a change of the journal mode does not wait for locks by itself.
+/// Pause between tries while another process migrates the ledger. SQLite does not wait for locks
+/// when it changes the journal mode.
 const MIGRATE_RETRY: Duration = Duration::from_millis(20);
 
 pub(super) const NOT_A_DATABASE: &str = "it is not a SQLite database";
@@ -33,10 +34,10 @@ pub(super) fn schema_version() -> i64 {
     MIGRATIONS.iter().map(|migration| migration.version).max().unwrap_or_default()
 }
 
-/// What a file holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Contents {
-    /// Nothing: a ledger that was cut, or a file that never was one. A new ledger has its content before it has its name.
+    /// An empty file, perhaps a truncated ledger. A new ledger is never empty, because it gets its
+    /// name only when complete.
     Nothing,
     /// A ledger of this version.
     Ledger,
@@ -44,12 +45,12 @@ pub(super) enum Contents {
     NewerLedger(i64),
     /// A ledger that this program migrates.
     OlderLedger,
-    /// Somebody else's database.
+    /// A database of another application.
     Other,
 }
 
-/// What can be said about a path without SQLite, in words that name the mistake. Returns the path in absolute form, which SQLite does not take
-/// for a URI.
+/// Checks a path before SQLite does, to give precise errors. Returns the absolute path, which
+/// SQLite cannot mistake for a URI.
 pub(super) fn check_path(path: &Path) -> Result<PathBuf, LedgerError> {
     let absolute = std::path::absolute(path).map_err(|error| cannot_open(path, error.to_string()))?;
     match fs::metadata(&absolute) {
@@ -61,7 +62,7 @@ pub(super) fn check_path(path: &Path) -> Result<PathBuf, LedgerError> {
     }
 }
 
-/// The same for a file that is to be written, or created.
+/// Like [`check_path`], for a file that will be written or created.
 pub(super) fn check_path_to_write(path: &Path, create: bool) -> Result<PathBuf, LedgerError> {
     let absolute = std::path::absolute(path).map_err(|error| cannot_open(path, error.to_string()))?;
     let is_missing = fs::metadata(&absolute).is_err_and(|error| error.kind() == ErrorKind::NotFound);
@@ -72,7 +73,7 @@ pub(super) fn check_path_to_write(path: &Path, create: bool) -> Result<PathBuf, 
     check_folder(path, absolute)
 }
 
-/// The folder must take the file and, beside it, its log.
+/// The folder must be writable, for the file and its log.
 fn check_folder(path: &Path, absolute: PathBuf) -> Result<PathBuf, LedgerError> {
     let Some(folder) = absolute.parent() else { return Ok(absolute) };
     if !folder.is_dir() {
@@ -84,15 +85,16 @@ fn check_folder(path: &Path, absolute: PathBuf) -> Result<PathBuf, LedgerError> 
     }
 }
 
-/// Asked before, because SQLite opens what it may not write for reading, and tells at the first write.
+/// Checked in advance, because SQLite opens a write-protected file for reading, and fails only at
+/// the first write.
 fn may_write(path: &Path) -> Result<(), Errno> {
     access(path, Access::READ_OK | Access::WRITE_OK)
 }
 
-/// Makes sure that the file is a ledger of this version, creating or migrating it. Answers whether it was created now.
+/// Creates or migrates the ledger if needed. Returns whether it was created.
 pub(super) async fn prepare(path: &Path, create: bool) -> Result<bool, LedgerError> {
     let created = match fs::metadata(path) {
-        // SQLite would throw its log away.
+        // SQLite would discard the log of an empty file.
         Ok(found) if found.len() == 0 => return Err(refusal(path, Contents::Nothing)),
         Err(error) if create && error.kind() == ErrorKind::NotFound => create_new(path).await?,
         Ok(_) | Err(_) => false,
@@ -109,11 +111,12 @@ pub(super) async fn prepare(path: &Path, create: bool) -> Result<bool, LedgerErr
     }
 }
 
-/// Makes a ledger beside the path, and gives it its name when it is whole. So a file of that name that holds nothing is no ledger that was just being made,
-/// but one that was cut, and nobody takes it for new. Answers whether it was this process that made it; another can have been faster.
+/// Builds a ledger under a temporary name, and links it to `path` when it is complete. So a
+/// truncated ledger cannot be mistaken for one that is being created. Returns false if another
+/// process created the ledger first.
 async fn create_new(path: &Path) -> Result<bool, LedgerError> {
     let mut random = [0; 8];
-    getrandom::fill(&mut random).map_err(|error| cannot_open(path, format!("no randomness for its id: {error}")))?;
+    getrandom::fill(&mut random).map_err(|error| cannot_open(path, format!("cannot generate its random id: {error}")))?;
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let made = path.with_file_name(format!(".{name}.{}.new", HEXLOWER.encode(&random)));
     let written =
@@ -121,10 +124,10 @@ async fn create_new(path: &Path) -> Result<bool, LedgerError> {
     let named = written.and_then(|()| match fs::hard_link(&made, path) {
         Ok(()) => Ok(true),
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(false),
-        Err(error) => Err(cannot_open(path, format!("a new one cannot be given its name: {error}"))),
+        Err(error) => Err(cannot_open(path, format!("the new file cannot be linked to this path: {error}"))),
     });
     if let Err(error) = fs::remove_file(&made) {
-        tracing::debug!(path = %made.display(), %error, "cannot remove the other name of a new ledger");
+        tracing::debug!(path = %made.display(), %error, "cannot remove the temporary name of a new ledger");
     }
     // The file's name must survive a crash as well as its content.
     let synced = path.parent().map_or(Ok(()), |folder| File::open(folder).and_then(|folder| folder.sync_all()));
@@ -132,8 +135,8 @@ async fn create_new(path: &Path) -> Result<bool, LedgerError> {
     named
 }
 
-/// Everything is moved from the log into the file, and synced, before the file gets its name. Closing the connection would do so, too, and not say whether it
-/// could: on a full disk it cannot.
+/// Checkpoints and syncs the log before the file gets its name. Closing the connection also
+/// checkpoints, but hides failures such as a full disk.
 async fn write_new(path: &Path, id: LedgerId) -> Result<Result<(), LedgerError>, SqlError> {
     let mut conn = options(path).create_if_missing(true).connect().await?;
     let written = write_schema(&mut conn, path, Some(id)).await?;
@@ -145,7 +148,7 @@ async fn write_new(path: &Path, id: LedgerId) -> Result<Result<(), LedgerError>,
     Ok(written)
 }
 
-/// SQLite's error, to be told in terms of the path.
+/// An SQLite error that will be reported with the ledger's path.
 struct SqlError(sqlx::Error);
 
 impl From<sqlx::Error> for SqlError {
@@ -159,7 +162,7 @@ impl SqlError {
         let words = match result_code(&self.0) {
             Some(SQLITE_NOTADB) => NOT_A_DATABASE.to_owned(),
             Some(SQLITE_READONLY) => "this user may not write it".to_owned(),
-            Some(SQLITE_CANTOPEN) => format!("this user may not open it, or not write its folder ({})", self.0),
+            Some(SQLITE_CANTOPEN) => format!("this user may not open it or write its folder ({})", self.0),
             Some(SQLITE_BUSY) => "another process keeps it locked".to_owned(),
             _ => self.0.to_string(),
         };
@@ -182,7 +185,7 @@ async fn try_prepare(path: &Path) -> Result<Result<(), LedgerError>, SqlError> {
 pub(super) fn refusal(path: &Path, contents: Contents) -> LedgerError {
     let message = match contents {
         Contents::Nothing => {
-            "the file is empty: bring back the ledger that was here from a copy; if there never was one, delete the file".to_owned()
+            "the file is empty: restore the ledger from a backup; if there never was one, delete the file".to_owned()
         }
         Contents::Ledger => "it is a ledger".to_owned(),
         Contents::NewerLedger(version) => {
@@ -201,7 +204,7 @@ pub(super) fn cannot_open(path: &Path, message: String) -> LedgerError {
     LedgerError::CannotOpen { url: format!("sqlite://{}", path.display()), message }
 }
 
-/// Looks at a file without changing it.
+/// Inspects a file without changing it.
 pub(super) async fn contents(conn: &mut SqliteConnection) -> Result<Contents, sqlx::Error> {
     let application: i64 = query_scalar("PRAGMA application_id").fetch_one(&mut *conn).await?;
     let version: i64 = query_scalar("PRAGMA user_version").fetch_one(&mut *conn).await?;
@@ -217,7 +220,8 @@ pub(super) async fn contents(conn: &mut SqliteConnection) -> Result<Contents, sq
     })
 }
 
-/// Writes the schema of a new ledger of that id, or migrates an old one, in one transaction: a kill leaves what was there before.
+/// Creates a ledger with the id `new`, or migrates an old one. Runs in one transaction, so that a
+/// kill changes nothing.
 async fn write_schema(conn: &mut SqliteConnection, path: &Path, new: Option<LedgerId>) -> Result<Result<(), LedgerError>, SqlError> {
     query("PRAGMA journal_mode = WAL").execute(&mut *conn).await?;
     query("PRAGMA synchronous = FULL").execute(&mut *conn).await?;
@@ -244,7 +248,8 @@ async fn write_schema(conn: &mut SqliteConnection, path: &Path, new: Option<Ledg
     Ok(Ok(()))
 }
 
-/// The first host that uses a copy is told how old it is. To be called in the transaction that takes the lease.
+/// Logs the age of a backup when a host first uses it. Call this in the transaction that takes the
+/// lease.
 pub(super) async fn take_copy(conn: &mut SqliteConnection, path: &Path) -> Result<(), LedgerError> {
     let Some(row) = conn.row("SELECT copied_at FROM ledger WHERE copied_at IS NOT NULL", &[]).await? else { return Ok(()) };
     let age = Duration::from_millis(u64::try_from(conn.now_ms().await?.saturating_sub(row.signed("copied_at")?)).unwrap_or_default());
@@ -252,13 +257,12 @@ pub(super) async fn take_copy(conn: &mut SqliteConnection, path: &Path) -> Resul
     tracing::warn!(
         ledger = %path.display(),
         copied_s_ago = age.as_secs(),
-        "this ledger is a copy that `weir backup` made. What was decided since then by the host that it was made beside is written a second time now, unless the targets \
-         were set back to that time as well"
+        "this ledger is a copy that `weir backup` made. Records that were delivered after the backup will be written a second time, unless the targets \
+         were also restored to that time"
     );
     Ok(())
 }
 
-/// The id of a ledger just prepared.
 pub(super) async fn read_id(conn: &mut SqliteConnection) -> Result<LedgerId, LedgerError> {
     rows::ledger_id(conn).await
 }

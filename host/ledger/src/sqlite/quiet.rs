@@ -1,5 +1,5 @@
-//! Moves the write-ahead log into the ledger's file whenever nothing was decided for a moment, and at a host's end, so that a copy of that one file is complete then.
-//! Many copy it so, whatever the manual says.
+//! Checkpoints the write-ahead log when decisions pause, and when the host stops. A copy of the
+//! main file alone is then complete. Many users copy only that file, despite the manual.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,12 +11,13 @@ use tokio::time::timeout;
 
 use super::session::{FileIdentity, Seat, options};
 
-/// How long nothing was committed. Shorter than the second after which confirmations are written that no decision carries.
+/// Idle time before a checkpoint. Shorter than the one second after which confirmations are written
+/// without a decision.
 const QUIET: Duration = Duration::from_millis(500);
-/// How often the log is moved although nothing was decided: heartbeats and sightings fill it, too.
+/// Checkpoint interval while there are no decisions. Heartbeats and sightings also fill the log.
 const AT_LEAST_EVERY: Duration = Duration::from_secs(600);
 
-/// Does so for as long as the seat is there.
+/// Checkpoints in the background until the seat is dropped.
 pub(super) fn keep_file_whole(decides: &Seat) {
     let (path, file, commits) = decides.watch();
     tokio::spawn(async move { watch_over(&path, &file, commits).await });
@@ -32,14 +33,15 @@ async fn watch_over(path: &Path, file: &FileIdentity, mut commits: watch::Receiv
                 return;
             }
         }
-        // Whatever is wrong with the file is told by the next write to it.
+        // The next write reports any problem with the file.
         if file.check(path).is_ok() {
             move_log(path).await;
         }
     }
 }
 
-/// Passively: a host that decides again does not wait for it. What fails leaves the log as it is, and the log is what counts.
+/// The checkpoint is passive, so it never blocks a decision. A failure is safe, because the log
+/// still has the data.
 pub(super) async fn move_log(path: &Path) {
     let moved = async {
         let mut conn = options(path).synchronous(SqliteSynchronous::Full).connect().await?;
@@ -47,6 +49,6 @@ pub(super) async fn move_log(path: &Path) {
         conn.close().await
     };
     if let Err(error) = moved.await {
-        tracing::debug!(path = %path.display(), %error, "the ledger's log stays as it is: a copy of the ledger needs both files");
+        tracing::debug!(path = %path.display(), %error, "cannot checkpoint the ledger's log; a copy of the ledger needs both files");
     }
 }

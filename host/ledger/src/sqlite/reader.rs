@@ -1,4 +1,4 @@
-//! A ledger opened for reading only, beside a running host or without one. It takes no lease, changes nothing and creates nothing.
+//! Read-only access to a ledger, with or without a running host.
 
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -14,21 +14,23 @@ use crate::rows::{self, Extent};
 use crate::times::{self, Times};
 use crate::{Holder, LedgerError, LedgerReader, PipelineSummary, write};
 
-/// How often a read begins again because a host came or went in the middle of it.
+/// Most tries of a read that is interrupted by hosts starting or stopping.
 const READ_TRIES: u32 = 10;
 
 /// A ledger opened for reading only.
 ///
-/// Every call opens the file anew. While its write-ahead log exists, SQLite reads both. Without a log no host has it open and the file alone is complete;
-/// it is then read as an immutable one, since SQLite would create a log for a mere reader too, and the read is repeated if the file or the log
-/// has changed meanwhile. The one file that can come into being is the log's index (`-shm`), where somebody has copied the log without it.
+/// Every call reopens the file. If a write-ahead log exists, SQLite reads both. Otherwise no host
+/// has the ledger open, and the file is complete. The reader then opens it as immutable, because
+/// SQLite would create a log even for reading. It repeats the read if the file or the log changed
+/// meanwhile. The only file that a read can create is the log's index (`-shm`), if the log was
+/// copied without it.
 #[derive(Debug)]
 pub struct SqliteReader {
     path: PathBuf,
     id: LedgerId,
 }
 
-/// What must be the same before and after a read that does not lock.
+/// File properties that must be equal before and after a read without locks.
 #[derive(Debug, PartialEq, Eq)]
 struct Stamp {
     log: bool,
@@ -75,10 +77,10 @@ impl LedgerReader for SqliteReader {
     }
 }
 
-/// What is to be read.
+/// A query for [`read`].
 pub(super) trait Question: Sync {
     type Answer: Send;
-    /// Whether it is asked of one moment. SQLite's own copy has a transaction of its own.
+    /// Whether the query runs in a read transaction. `VACUUM INTO` opens one itself.
     const IN_TRANSACTION: bool = true;
     fn ask(&self, conn: &mut SqliteConnection) -> impl Future<Output = Result<Self::Answer, LedgerError>> + Send;
 }
@@ -150,7 +152,7 @@ fn stamp(path: &Path) -> Result<Stamp, LedgerError> {
     Ok(Stamp { log: Path::new(&log).exists(), size: file.len(), modified: file.modified().ok() })
 }
 
-/// Runs one read on a connection of its own.
+/// Runs one query on a new connection.
 pub(super) async fn read<Q: Question>(path: &Path, question: &Q) -> Result<Q::Answer, LedgerError> {
     let mut last = None;
     for _ in 0..READ_TRIES {
@@ -158,7 +160,7 @@ pub(super) async fn read<Q: Question>(path: &Path, question: &Q) -> Result<Q::An
         let result = read_once(path, !before.log, question).await;
         if before.log {
             match result {
-                // The last host went away between the look and the open, and took its log along.
+                // The last host stopped between the check and the open, and removed the log.
                 Err(LedgerError::CannotOpen { .. }) if !stamp(path)?.log => last = result.err(),
                 result => return result,
             }
@@ -168,7 +170,7 @@ pub(super) async fn read<Q: Question>(path: &Path, question: &Q) -> Result<Q::An
             last = result.err();
         }
     }
-    Err(last.unwrap_or_else(|| LedgerError::Unavailable { message: "hosts come and go too fast to read it".to_owned() }))
+    Err(last.unwrap_or_else(|| LedgerError::Unavailable { message: "it changed during every read, because hosts keep starting and stopping".to_owned() }))
 }
 
 async fn read_once<Q: Question>(path: &Path, immutable: bool, question: &Q) -> Result<Q::Answer, LedgerError> {
@@ -182,7 +184,7 @@ async fn read_once<Q: Question>(path: &Path, immutable: bool, question: &Q) -> R
         query("BEGIN").execute(&mut conn).await.map_err(told)?;
     }
     let found = contents(&mut conn).await.map_err(told)?;
-    // What a reader asks for is in every version of the tables.
+    // The reader's queries work on every schema version.
     if !matches!(found, Contents::Ledger | Contents::OlderLedger) {
         return Err(refusal(path, found));
     }

@@ -1,8 +1,8 @@
 //! Connections, each with one purpose, and the transactions on them.
 //!
-//! A transaction takes its connection out of the seat and puts it back when it ends well. After an error, or when its caller stops waiting,
-//! the connection is closed, which rolls back; the next transaction opens another one with the same checks. So no doubt about a
-//! connection's state outlives a call.
+//! A transaction takes its connection out of the [`Seat`], and puts it back when it ends cleanly.
+//! After an error or a cancellation the connection is closed, which rolls back. The next
+//! transaction opens and checks a new one. So a connection in an unknown state is never reused.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -22,30 +22,30 @@ use crate::step::{self, Step};
 
 /// How long a call waits for a lock that another connection holds.
 pub(super) const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
-/// Pause between two tries while another connection moves the log: SQLite does not wait for that by itself.
+/// Pause between tries while another connection checkpoints. SQLite does not wait for that itself.
 const CHECKPOINT_RETRY: Duration = Duration::from_millis(20);
-/// What is left of the write-ahead log after it was checkpointed, in bytes.
+/// Size limit of the write-ahead log after a checkpoint.
 const WAL_KEPT_BYTES: &str = "16777216";
 /// `PRAGMA synchronous` of a connection whose commits are synced.
 const SYNCHRONOUS_FULL: i64 = 2;
 
-/// What a connection is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
-    /// Everything whose loss would break a promise: every commit is synced.
+    /// Writes that must be durable. Every commit is synced.
     Decide,
-    /// What may be lost: commits are written, not synced, and never checkpoint, which would sync.
+    /// Writes that may be lost. Commits are not synced. Checkpoints are off, because they would
+    /// sync.
     Beat,
-    /// Reads beside a writer.
+    /// Reads concurrently with a writer.
     Read,
 }
 
-/// Which file was opened, so that one put in its place is noticed, and one that was cut.
+/// Identifies the opened file, to detect replacement and truncation.
 #[derive(Clone, Debug)]
 pub(super) struct FileIdentity {
     device: u64,
     inode: u64,
-    /// The longest that it was seen to be, by any connection. A ledger never becomes shorter.
+    /// The largest size that any connection has seen. A ledger never shrinks.
     longest: Arc<AtomicU64>,
 }
 
@@ -55,19 +55,20 @@ impl FileIdentity {
         Ok(Self { device: file.dev(), inode: file.ino(), longest: Arc::new(AtomicU64::new(file.len())) })
     }
 
-    /// Is it still what it was? SQLite looks at the name and the length only when it opens a file.
+    /// Fails if the file was replaced or truncated. SQLite checks the name and the length only when
+    /// it opens a file.
     pub(super) fn check(&self, path: &Path) -> Result<(), LedgerError> {
         // Read first: another connection may make the file longer meanwhile.
         let longest = self.longest.load(Ordering::Acquire);
         let length = match std::fs::metadata(path) {
             Ok(file) if (file.dev(), file.ino()) == (self.device, self.inode) => file.len(),
-            // Writing on into a file that has lost its name would fence nobody.
+            // Other hosts cannot see writes to an unlinked file, so fencing would fail.
             Ok(_) | Err(_) => {
                 return Err(LedgerError::corrupt(format!("{} was moved, deleted or replaced while it was in use", path.display())));
             }
         };
         if length < longest {
-            return Err(LedgerError::corrupt(format!("{} was cut from {longest} to {length} bytes while it was in use", path.display())));
+            return Err(LedgerError::corrupt(format!("{} was truncated from {longest} to {length} bytes while it was in use", path.display())));
         }
         self.longest.fetch_max(length, Ordering::AcqRel);
         Ok(())
@@ -81,7 +82,7 @@ pub(super) struct Seat {
     file: FileIdentity,
     purpose: Purpose,
     slot: Mutex<Option<SqliteConnection>>,
-    /// Told of every commit.
+    /// Signals every commit.
     commits: watch::Sender<()>,
 }
 
@@ -90,7 +91,7 @@ impl Seat {
         Self { path: path.to_owned(), file: file.clone(), purpose, slot: Mutex::new(None), commits: watch::Sender::new(()) }
     }
 
-    /// Its file, and what tells of each commit until the seat is gone.
+    /// Returns the file, and a channel that signals each commit until the seat is dropped.
     pub(super) fn watch(&self) -> (PathBuf, FileIdentity, watch::Receiver<()>) {
         (self.path.clone(), self.file.clone(), self.commits.subscribe())
     }
@@ -106,7 +107,8 @@ impl Seat {
         Ok(Session { slot, conn, commits: &self.commits })
     }
 
-    /// Begins a transaction: one that reads for [`Purpose::Read`], else one that holds the write lock from its start, so that what it reads stays true.
+    /// Begins a transaction. Except for [`Purpose::Read`], it takes the write lock at once, so that
+    /// its reads stay valid.
     pub(super) async fn begin(&self) -> Result<Session<'_>, LedgerError> {
         let mut session = self.connection().await?;
         let begin = match self.purpose {
@@ -130,7 +132,8 @@ impl Session<'_> {
         &mut self.conn
     }
 
-    /// Commits. After [`LedgerError::MustRestart`] nobody in this process can tell whether it did.
+    /// After [`LedgerError::MustRestart`], this process cannot find out whether the commit
+    /// succeeded.
     pub(super) async fn commit(mut self, step: Step) -> Result<(), LedgerError> {
         step::commit(step, query("COMMIT").execute(&mut self.conn)).await.map_err(|error| at_commit(&error))?;
         self.commits.send_replace(());
@@ -138,7 +141,6 @@ impl Session<'_> {
         Ok(())
     }
 
-    /// Ends a transaction that wrote nothing, or shall not have.
     pub(super) async fn rollback(mut self) -> Result<(), LedgerError> {
         query("ROLLBACK").execute(&mut self.conn).await.map_err(|error| before_commit(&error))?;
         self.keep();
@@ -157,7 +159,7 @@ pub(super) fn options(path: &Path) -> SqliteConnectOptions {
         .filename(path)
         .busy_timeout(BUSY_TIMEOUT)
         .foreign_keys(true)
-        // Where a sync of a file does not reach the disk by itself (macOS); elsewhere they do nothing.
+        // On macOS a plain fsync does not reach the disk. Other systems ignore these two pragmas.
         .pragma("fullfsync", "ON")
         .pragma("checkpoint_fullfsync", "ON")
         .pragma("journal_size_limit", WAL_KEPT_BYTES)
@@ -186,18 +188,19 @@ async fn connect(path: &Path, purpose: Purpose) -> Result<SqliteConnection, Ledg
     Ok(conn)
 }
 
-/// Moves all that is in the write-ahead log into the database and syncs both. What a killed process wrote to the log may be in memory alone, and a later sync of the
-/// log proves nothing where an earlier one has failed: the system reports a page once and then takes it for written. So a reader that keeps the newest
-/// writes from being moved has to end first.
+/// Moves the whole write-ahead log into the database, and syncs both. The log writes of a killed
+/// process may be only in the page cache. Syncing the log is not enough, because the kernel reports
+/// a failed page once and then treats it as written. So any reader that blocks the checkpoint of
+/// the newest writes has to finish first.
 pub(super) async fn checkpoint(conn: &mut SqliteConnection) -> Result<(), LedgerError> {
-    // After a failed sync the system may have dropped what it could not write.
+    // After a failed sync the kernel may have dropped the unwritten pages.
     let failed = |error: sqlx::Error| LedgerError::MustRestart { message: error.to_string() };
     let deadline = Instant::now() + BUSY_TIMEOUT;
     loop {
         let row = query("PRAGMA wal_checkpoint(TRUNCATE)").fetch_one(&mut *conn).await.map_err(failed)?;
         let number = |at: usize| row.try_get::<i64, _>(at).map_err(|error| before_commit(&error));
         let (busy, logged, moved) = (number(0)?, number(1)?, number(2)?);
-        // Readers of the newest state do no harm: only the log cannot be cut.
+        // Readers of the newest state are harmless. They only prevent truncation of the log.
         if busy == 0 || (logged >= 0 && moved == logged) {
             return Ok(());
         }
@@ -223,23 +226,27 @@ pub(super) const SQLITE_CANTOPEN: i32 = 14;
 const SQLITE_CONSTRAINT: i32 = 19;
 pub(super) const SQLITE_NOTADB: i32 = 26;
 
-/// An error of anything but a commit: nothing is written, so the caller may try again unless the file is damaged.
+/// Classifies an error before the commit. Nothing was written, so the caller may retry unless the
+/// file is damaged.
 pub(super) fn before_commit(error: &sqlx::Error) -> LedgerError {
     let message = error.to_string();
     match result_code(error) {
-        // Whether it may be written was asked when it was opened, so something has changed since, or its header is not what it was.
+        // The file was writable when it was opened. Either that has changed, or its header is
+        // damaged.
         Some(SQLITE_READONLY) => {
-            LedgerError::corrupt(format!("it can be read and not written: its header is damaged, or its disk is read-only now ({message})"))
+            LedgerError::corrupt(format!("it is no longer writable: its header is damaged, or its disk is read-only now ({message})"))
         }
-        // The statements are always the same: one that means nothing any more finds another schema than the one that was written.
+        // The statements are fixed, so an invalid one means that the schema has changed.
         Some(SQLITE_ERROR) => LedgerError::corrupt(message),
-        // Everything that a caller can get wrong is checked before: what a constraint still refuses contradicts facts.
+        // The caller's input was already checked, so a constraint violation means inconsistent
+        // facts.
         Some(SQLITE_CORRUPT | SQLITE_NOTADB | SQLITE_CONSTRAINT) => LedgerError::Corrupt { message },
         _ => LedgerError::Unavailable { message },
     }
 }
 
-/// An error of a commit. Busy is definite: nothing was written. After anything else the log may hold the commit although it was not synced.
+/// Classifies a failed commit. After `SQLITE_BUSY` nothing was written. After any other error the
+/// log may hold an unsynced commit.
 fn at_commit(error: &sqlx::Error) -> LedgerError {
     let message = error.to_string();
     match result_code(error) {
@@ -264,7 +271,7 @@ impl Sql for SqliteConnection {
     }
 
     async fn lock(&mut self, _: &PipelineId) -> Result<(), LedgerError> {
-        // A transaction that writes holds the lock of the whole file from its begin.
+        // A write transaction already holds the lock on the whole file.
         Ok(())
     }
 
@@ -301,7 +308,7 @@ impl Columns for SqliteRow {
     }
 }
 
-/// A value of another kind than its column.
+/// The error for a value of the wrong type.
 fn unreadable(error: &sqlx::Error) -> LedgerError {
     LedgerError::corrupt(error.to_string())
 }

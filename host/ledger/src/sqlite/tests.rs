@@ -1,4 +1,5 @@
-//! What only the inside shows: answers that get lost at the commit, and what each connection syncs.
+//! Tests that need internals: answers lost at the commit, and the sync behaviour of each
+//! connection.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test may")]
 
@@ -91,7 +92,8 @@ async fn a_lost_answer_to_commit_is_told_apart_after_another_generation_came() {
     }
 }
 
-/// A caller can stop waiting at every point of a decision: before it was begun, within it, at the commit. Each is an answer lost for real.
+/// A caller can cancel a decision before its transaction, during it, or at the commit. Each case
+/// really loses the answer.
 #[tokio::test]
 async fn a_decision_that_nobody_waited_for_is_found_made_or_can_still_be_made() {
     let (_folder, ledger) = ledger().await;
@@ -134,7 +136,7 @@ async fn only_a_connection_that_decides_syncs_and_checkpoints() {
     assert!(written.is_err(), "a reading connection cannot write");
 }
 
-/// A connection that another program has switched to another journal is refused by the check at its start.
+/// A new connection refuses a ledger whose journal mode another program has changed.
 #[tokio::test]
 async fn a_ledger_whose_journal_mode_was_changed_is_refused() {
     let folder = tempfile::tempdir().unwrap();
@@ -149,8 +151,8 @@ async fn a_ledger_whose_journal_mode_was_changed_is_refused() {
     assert!(error.to_string().contains("journal mode is delete"), "{error}");
 }
 
-/// What was committed without a sync, by this process or by another, is synced by a call that says again that it is durable. The log grows by what a commit
-/// writes, and SQLite syncs it with that.
+/// A repeated call that reports a write as durable must sync it, whichever process committed it.
+/// The test watches the log grow, because SQLite syncs only a commit that writes.
 #[tokio::test]
 async fn a_call_that_finds_its_fact_already_there_writes_and_syncs_all_the_same() {
     let (folder, ledger) = ledger().await;

@@ -1,4 +1,4 @@
-//! The times that the databases note beside the facts.
+//! Reads the timestamps that the databases store with the facts.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -19,7 +19,6 @@ impl Written {
     }
 }
 
-/// Reads the times of a pipeline.
 pub(crate) async fn read(sql: &mut impl Sql, pipeline: &PipelineId) -> Result<Times, LedgerError> {
     let now = sql.now_ms().await?;
     let mut times = Times::default();

@@ -87,7 +87,7 @@ pub fn handle(transaction: Transaction, first: u64) -> PreparedHandle {
     }
 }
 
-/// A host that runs the pipeline: what the driver does with a ledger, less the sinks.
+/// A host that uses the ledger as the driver does, but without sinks.
 pub struct Host {
     pub ledger: Arc<dyn Ledger>,
     pub generation: Generation,
@@ -97,7 +97,7 @@ pub struct Host {
 }
 
 impl Host {
-    /// Raises the generation after whichever is there, and recovers.
+    /// Raises the next generation, and recovers.
     pub async fn start(ledger: Arc<dyn Ledger>) -> Self {
         let seen = ledger.peek(&pipeline()).await.unwrap().map_or(Generation(0), |facts| facts.generation);
         Self::start_after(ledger, seen).await.unwrap()
@@ -169,7 +169,7 @@ impl Host {
         }
     }
 
-    /// What a repair writes for the first handle of a decision.
+    /// The replacement that a repair writes for a decision's first handle.
     pub fn replacement(&self, decision: &Decision, attempt: u32) -> Replacement {
         let lost = &decision.handles[0];
         let first = lost.slices[0].first;

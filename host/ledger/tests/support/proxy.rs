@@ -1,4 +1,5 @@
-//! A way to PostgreSQL that can be cut: it forwards question by question, and fails at the one that a test chooses.
+//! A PostgreSQL proxy that forwards requests one by one, and fails at the request that a test
+//! chooses.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -8,18 +9,19 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use url::Url;
 
-/// What becomes of a question.
+/// How a request fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// The connection is cut before the server sees it.
     Before,
     /// The server has answered it, and the connection is cut before the client sees that.
     After,
-    /// Nothing more is heard on this connection, in either direction, and it stays open. The server does not see the question.
+    /// The connection stays open, but goes silent in both directions. The server does not see the
+    /// request.
     Silence,
 }
 
-/// Which question.
+/// Which request fails.
 #[derive(Clone, Copy, Debug)]
 pub enum At {
     /// The one with this number, from 1, over all connections.
@@ -28,12 +30,12 @@ pub enum At {
     Saying(&'static str),
 }
 
-/// How often the server was asked something.
+/// Counts the requests to the server.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Asked {
-    /// In all.
+    /// The total.
     pub all: u64,
-    /// The number of the newest question that began a transaction.
+    /// The number of the newest request that began a transaction.
     pub begin: u64,
 }
 
@@ -74,7 +76,7 @@ pub struct Proxy {
 }
 
 impl Proxy {
-    /// Starts one before the server of a URL.
+    /// Starts a proxy in front of the server at a URL.
     pub async fn before(url: &str) -> Self {
         let mut url = Url::parse(url).unwrap();
         let server = format!("{}:{}", url.host_str().unwrap(), url.port().unwrap_or(5432));
@@ -89,10 +91,11 @@ impl Proxy {
                 let (server, plan) = (server.clone(), shared.clone());
                 tokio::spawn(async move {
                     if let Ok(server) = TcpStream::connect(&server).await {
-                        // Many small messages: each would wait for the other side to acknowledge the one before it.
+                        // Otherwise each small message would wait for the acknowledgement of the
+                        // previous one.
                         client.set_nodelay(true).unwrap();
                         server.set_nodelay(true).unwrap();
-                        // Either side going away ends the other.
+                        // When one side closes, the other is closed too.
                         let _ = Relay { client, server, plan, started: false }.run().await;
                     }
                 });
@@ -106,17 +109,18 @@ impl Proxy {
         &self.url
     }
 
-    /// Counts from 1 again, and fails once at that question.
+    /// Restarts the count at 1, and fails once at that request.
     pub fn fail(&self, at: At, fault: Fault) {
         *self.plan.lock().unwrap() = Plan { fault: Some((at, fault)), ..Plan::default() };
     }
 
-    /// Takes the settings out of the first message of every new connection, as a pooler does that is told to ignore them.
+    /// Removes the settings from the startup message of every new connection, like a pooler that is
+    /// configured to ignore them.
     pub fn drop_settings(&self) {
         self.plan.lock().unwrap().drops_settings = true;
     }
 
-    /// What was asked since the proxy started, or since a fault was last chosen.
+    /// The requests since the proxy started, or since a fault was last set.
     pub fn asked(&self) -> Asked {
         self.plan.lock().unwrap().asked
     }
@@ -126,7 +130,7 @@ impl Proxy {
         self.plan.lock().unwrap().happened
     }
 
-    /// Takes back a fault that was not reached. Answers whether it had happened.
+    /// Cancels a pending fault. Returns whether the fault had already happened.
     pub fn heal(&self) -> bool {
         let mut plan = self.plan.lock().unwrap();
         plan.fault = None;
@@ -154,7 +158,7 @@ impl Relay {
             let mut left_there = [0];
             tokio::select! {
                 asked = self.client.peek(&mut left_there) => drop(asked?),
-                // What the server says unasked: that it ends the session.
+                // The server sends an unsolicited message when it ends the session.
                 said = self.server.read_u8() => {
                     self.client.write_u8(said?).await?;
                     tokio::io::copy(&mut self.server, &mut self.client).await?;
@@ -225,7 +229,7 @@ fn without_settings(message: &[u8]) -> Vec<u8> {
     [&length.to_be_bytes(), &head[4..], &body].concat()
 }
 
-/// Appends a message's length and what follows.
+/// Appends a message's length and body.
 async fn read_body(from: &mut TcpStream, message: &mut Vec<u8>) -> std::io::Result<()> {
     let length = from.read_u32().await?;
     message.extend(length.to_be_bytes());

@@ -1,27 +1,27 @@
-//! What earlier generations owe and a new manifest could not settle: a decided transaction to commit, or leftovers to abort, at a sink, a target or a source
-//! that the manifest does not have.
+//! Finds commits and sweeps that earlier generations owe, and that a new manifest could not settle
+//! because it lacks their sink, target or source.
 
 use crate::error::ProtocolError;
 use crate::facts::{Manifest, PipelineFacts, SinkManifest};
 use crate::ids::{Epoch, Generation, Label, SinkId};
 use crate::state::PipelineState;
 
-/// Something owed that the new manifest could not settle.
+/// A commit or a sweep that the new manifest could not settle.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Obligation {
-    /// What is owed.
+    /// The pending work.
     pub owed: Owed,
     /// Why it could not be settled.
     pub problem: Unsettled,
     /// The generation that decided the transaction, or that may have left some.
     pub by: Generation,
-    /// The transaction's epoch. Of a sweep: the newest epoch that was decided when its generation ended.
+    /// The transaction's epoch. For a sweep, the newest decided epoch when its generation ended.
     pub epoch: Epoch,
-    /// Every name of the target that it is owed at.
+    /// Every name of the affected target.
     pub at: Vec<String>,
 }
 
-/// What is owed.
+/// The pending work of an obligation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Owed {
     /// A decided handle is not known to be visible.
@@ -49,19 +49,19 @@ impl Owed {
     }
 }
 
-/// Why.
+/// Why the new manifest cannot settle an obligation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unsettled {
     /// The config has no such sink any more.
     SinkGone {
-        /// Where it wrote.
+        /// Its old target.
         from: String,
     },
     /// The sink writes somewhere else now.
     TargetMoved {
-        /// Where it wrote.
+        /// The old target.
         from: String,
-        /// Where it would write.
+        /// The new target.
         to: String,
     },
     /// The plugin does not commit handles of this format.
@@ -69,17 +69,18 @@ pub enum Unsettled {
         /// The format.
         format: String,
     },
-    /// The config reads something else now, so a handle that its target loses could not be filled again.
+    /// The config has a different source now, so a lost transaction could not be repaired.
     SourceMoved {
-        /// What was read.
+        /// The old source.
         from: String,
-        /// What would be read.
+        /// The new source.
         to: String,
     },
 }
 
-/// What a start under `wanted` would leave unsettled. Asked before the generation is raised, so that a mistaken config changes nothing. `wanted` has taken over
-/// the names that the targets had before: see [`Manifest::succeed`].
+/// The obligations that a start with `wanted` would leave unsettled. Call this before raising the
+/// generation, so that a wrong config changes nothing. `wanted` must already have the targets'
+/// earlier names from [`Manifest::succeed`].
 pub fn unsettled(facts: &PipelineFacts, wanted: &Manifest) -> Result<Vec<Obligation>, ProtocolError> {
     let state = PipelineState::from_facts(facts)?;
     let mut found = Vec::new();

@@ -1,4 +1,4 @@
-//! Setting a pipeline back to an older epoch, because a person wants its records read again.
+//! Rewinds a pipeline to an older epoch, when an operator wants to re-read its records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,30 +9,33 @@ use crate::facts::{Decision, PipelineFacts, Positions, PreparedHandle};
 use crate::ids::{Epoch, Label, SinkId};
 use crate::state::PipelineState;
 
-/// A decision that sets a pipeline back, and what follows from it.
+/// A decision that rewinds a pipeline, and its consequences.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rewind {
-    /// To be decided: a snapshot of the older epoch's positions, without handles. Its own epoch is the next one: epoch numbers never go back.
+    /// A snapshot of the older epoch's positions, without handles. It takes the next epoch number,
+    /// because epoch numbers never go back.
     pub decision: Decision,
     /// How many records each sink was given since that epoch. It shows them already, and will get them again.
     pub doubled: BTreeMap<SinkId, u64>,
-    /// Whether `doubled` is the whole truth. Not where some of the decisions since are no longer kept, or where one of them was a rewind too.
+    /// Whether `doubled` is exact. False if a decision since that epoch was pruned, or was itself a
+    /// rewind.
     pub counted: bool,
 }
 
-/// Why a pipeline cannot be set back as asked. Nothing has changed.
+/// Why a pipeline cannot be rewound. Nothing has changed.
 #[derive(Debug, Error)]
 pub enum CannotRewind {
-    /// Targets could show these transactions beside what is read again, and nobody would know which.
+    /// These transactions could appear at the targets in addition to the re-read records, and Weir
+    /// cannot know which of them will.
     #[error("{} decided transactions are not known to be visible", .0.len())]
     Unconfirmed(Vec<Label>),
-    /// Its positions are not known.
+    /// The epoch's positions are unknown.
     #[error("epoch {to} is not among the decisions that are kept")]
     NotKept {
-        /// What was asked for.
+        /// The requested epoch.
         to: Epoch,
     },
-    /// The pipeline stands there.
+    /// The pipeline is already at that epoch.
     #[error("epoch {0} is the newest: there is nothing to read again")]
     Newest(Epoch),
     /// The facts contradict themselves.
@@ -40,8 +43,8 @@ pub enum CannotRewind {
     Protocol(#[from] ProtocolError),
 }
 
-/// The epochs that a pipeline can be set back to: those whose positions the kept decisions still tell. [`Epoch::GENESIS`], before everything, is
-/// always among them.
+/// The epochs that a pipeline can be rewound to, because the kept decisions still give their
+/// positions. [`Epoch::GENESIS`] needs no positions. The newest epoch is left out.
 pub fn rewindable(history: &PipelineFacts) -> BTreeSet<Epoch> {
     let mut epochs: BTreeSet<Epoch> = known_positions(history).into_keys().collect();
     epochs.insert(Epoch::GENESIS);
@@ -49,9 +52,10 @@ pub fn rewindable(history: &PipelineFacts) -> BTreeSet<Epoch> {
     epochs
 }
 
-/// What sets the pipeline back to `to`. `history` holds every decision that is kept; its generation is the one that decides, so it is raised
-/// before. Every decided handle must be confirmed. What former generations owe is not touched: the labels of their transactions carry their own
-/// generation, and nothing that is read again gets one of them.
+/// Builds the decision that rewinds the pipeline to `to`. `history` holds every kept decision. Its
+/// generation makes the decision, so raise the generation first. Every decided handle must be
+/// confirmed. Debts of earlier generations are unaffected, because labels include the generation,
+/// and re-read records get new labels.
 pub fn rewind(history: &PipelineFacts, to: Epoch) -> Result<Rewind, CannotRewind> {
     let state = PipelineState::from_facts(history)?;
     let unconfirmed: Vec<Label> = state.unconfirmed().map(|handle| handle.transaction.label.clone()).collect();
@@ -97,7 +101,7 @@ fn known_positions(history: &PipelineFacts) -> BTreeMap<Epoch, Positions> {
     known
 }
 
-/// How many records each sink holds of the epochs after `to`, and whether every one of them was looked at and read once.
+/// How many records each sink holds from the epochs after `to`, and whether the count is exact.
 fn given_since(history: &PipelineFacts, to: Epoch) -> (BTreeMap<SinkId, u64>, bool) {
     let mut given: BTreeMap<SinkId, u64> = BTreeMap::new();
     let mut counted = true;

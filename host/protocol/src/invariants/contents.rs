@@ -1,4 +1,5 @@
-//! What decisions say about records: positions that fit the handles (EO-3), and every record once to every sink or to the dead letters (EO-6).
+//! Checks the records in decisions. Positions must match the handles (EO-3), and each record must
+//! go once to every sink or to the dead letters (EO-6).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,13 +8,13 @@ use crate::contents::Holdings;
 use crate::facts::{Decision, Slice};
 use crate::ids::{Lane, SinkId, SplitId};
 
-/// The records of one split in one decision: from the first to before the second.
+/// The record numbers of one split in one decision. The end is exclusive.
 type Range = (u64, u64);
 
-/// What the decisions so far have given to each sink.
+/// Tracks the records that decisions have given to each sink.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Contents {
-    /// The number of each split's next record that a sink has not been given under a decision.
+    /// The number of the next record that each sink expects from each split.
     next_record: BTreeMap<SplitId, BTreeMap<SinkId, u64>>,
     /// The sinks that this generation gives records to. Empty before its first decision with records.
     sinks: BTreeSet<SinkId>,
@@ -40,16 +41,16 @@ impl Contents {
             for sink in &sinks {
                 let due = next_record.get(*sink);
                 if due.is_some_and(|due| *due != first) {
-                    return broken("EO-6", format!("sink {sink} goes on at record {first} of split {split}, but {due:?} is due"));
+                    return broken("EO-6", format!("sink {sink} resumes at record {first} of split {split}, but {due:?} is due"));
                 }
             }
         }
         Ok(())
     }
 
-    /// Takes note of a decision that was made.
+    /// Records a decision that was made.
     pub(super) fn count(&mut self, decision: &Decision) {
-        // A person has set the pipeline back: what was read since is read again.
+        // After a rewind, records are read again.
         if decision.rewound_to.is_some() {
             self.next_record.clear();
         }
@@ -59,10 +60,11 @@ impl Contents {
             let next = slice.first.saturating_add(slice.records);
             let next_record = self.next_record.entry(slice.split.clone()).or_default();
             if sinks.is_empty() {
-                // Where nobody can decode anything no sink shows, and each that has come as far is due to go on after it.
+                // If every record is undecodable, the decision names no sink. Advance each sink
+                // that had reached this slice.
                 next_record.values_mut().filter(|due| **due == slice.follows()).for_each(|due| *due = next);
             } else {
-                // A sink that was taken out of the pipeline is due nothing, should it come back.
+                // Forget sinks that were removed, so that they may come back at a later record.
                 *next_record = sinks.iter().map(|sink| ((*sink).clone(), next)).collect();
             }
         }
@@ -70,8 +72,8 @@ impl Contents {
     }
 }
 
-/// What each lane has read and prepared. What was read is in the slices of every sink that gets each record; where none can take any, in those of the
-/// dead letters.
+/// Groups a decision's handles by lane. Each ordinary sink's handle lists the slices that the lane
+/// read. If there is no such handle, the dead-letter handle lists them.
 fn by_lane(decision: &Decision) -> Result<BTreeMap<Lane, Holdings<'_>>, Violation> {
     let mut lanes: BTreeMap<Lane, Holdings<'_>> = BTreeMap::new();
     for handle in decision.prepared() {
@@ -94,7 +96,7 @@ fn by_lane(decision: &Decision) -> Result<BTreeMap<Lane, Holdings<'_>>, Violatio
     Ok(lanes)
 }
 
-/// The sinks that are given every record, as far as a decision shows them: by what they hold, and by what they refuse.
+/// The sinks that get every record, as far as the decision's handles and refusals show.
 fn given<'a>(lanes: &BTreeMap<Lane, Holdings<'a>>) -> BTreeSet<&'a SinkId> {
     let mut sinks = BTreeSet::new();
     for holdings in lanes.values() {
@@ -105,7 +107,7 @@ fn given<'a>(lanes: &BTreeMap<Lane, Holdings<'a>>) -> BTreeSet<&'a SinkId> {
     sinks
 }
 
-/// Every split that a lane has records of goes on where its last slice ends (EO-3).
+/// Checks that each split's position is the end of its last slice (EO-3).
 fn check_positions(decision: &Decision, lanes: &BTreeMap<Lane, Holdings<'_>>) -> Result<(), Violation> {
     for holdings in lanes.values() {
         let ends: BTreeMap<_, _> = holdings.read.iter().map(|slice| (&slice.split, &slice.to)).collect();
@@ -118,7 +120,7 @@ fn check_positions(decision: &Decision, lanes: &BTreeMap<Lane, Holdings<'_>>) ->
     Ok(())
 }
 
-/// The records of each split, each once and without a gap that the source has not declared (EO-6).
+/// The record range of each split. Fails on a repeat or an undeclared gap (EO-6).
 fn ranges<'a>(lanes: &BTreeMap<Lane, Holdings<'a>>) -> Result<BTreeMap<&'a SplitId, Range>, Violation> {
     let mut ranges: BTreeMap<_, Range> = BTreeMap::new();
     for slice in lanes.values().flat_map(|holdings| holdings.read) {

@@ -1,8 +1,11 @@
-//! What EO-1, EO-2 and EO-7 say under each delivery. Exactly-once is the rule; the other two are held to what they promise:
+//! EO-1, EO-2 and EO-7 under each delivery. Exactly-once is the default. The other two have these
+//! rules:
 //!
-//! * at least once: an epoch is decided only when everything that it prepared is visible, so nothing is lost;
-//! * at most once: nothing is committed before the decision of its records' positions, and no commit is called twice, so nothing is doubled. And an epoch is
-//!   decided only when what the one before has to commit is committed or aborted, so that a sweep knows how far to look back.
+//! * At least once: an epoch is decided only when all its transactions are visible, so nothing is
+//!   lost.
+//! * At most once: each commit follows the decision of its positions and is called once, so nothing
+//!   is duplicated. An epoch is decided only when the previous epoch's transactions are committed
+//!   or aborted, so that a sweep knows how far to look back.
 
 use std::collections::BTreeSet;
 
@@ -10,18 +13,18 @@ use super::{Monitor, Stage, Violation, broken};
 use crate::facts::{Decision, Delivery, PipelineFacts};
 use crate::ids::{Epoch, Generation, Label};
 
-/// What has become of a transaction that is to be committed once.
+/// The stage of an at-most-once transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OnceStage {
     /// Its commit is still to be called.
     Due,
-    /// It was called, or may have been, and whether it is visible is not known.
+    /// Its commit may have been called, and the outcome is unknown.
     Called,
     /// It is visible, or was aborted.
     Over,
 }
 
-/// A transaction that is to be committed once.
+/// An at-most-once transaction.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Once {
     epoch: Epoch,
@@ -34,7 +37,8 @@ impl Monitor {
         self.deliveries.get(&generation).copied().unwrap_or(Delivery::ExactlyOnce)
     }
 
-    /// What facts say about transactions that were to be committed once: of the newest epochs of a generation that owes a sweep it is not known.
+    /// Loads the at-most-once transactions from the facts. The outcome is unknown for unconfirmed
+    /// ones in the newest epoch of a generation that owes a sweep.
     pub(super) fn read_once(&mut self, facts: &PipelineFacts) {
         self.deliveries = facts.debts.iter().map(|debt| (debt.generation, debt.manifest.delivery)).collect();
         self.deliveries.insert(facts.generation, facts.manifest.delivery);
@@ -50,7 +54,8 @@ impl Monitor {
     }
 
     pub(super) fn commit(&mut self, label: &Label) -> Result<(), Violation> {
-        // A host that was replaced may still try what was lost and repaired meanwhile: its target has made sure that it stays lost.
+        // A replaced host may still try to commit a transaction that was lost and repaired
+        // meanwhile. The target ensures that it stays lost.
         if let Some(named) = self.named.get(label) {
             return self.check_is_in_turn(label, named);
         }
@@ -67,7 +72,8 @@ impl Monitor {
         let running = self.generation;
         match self.undecided.get_mut(label) {
             Some(begun) if delivery == Some(Delivery::AtLeastOnce) => {
-                // One that was replaced may commit what is being aborted: then either the one or the other takes effect.
+                // A replaced host may commit a transaction during its abort. Only one of the two
+                // takes effect.
                 if begun.generation == running && begun.aborting {
                     return broken("EO-2", format!("commit of {label}, whose abort was called"));
                 }
@@ -103,37 +109,37 @@ impl Monitor {
         }
     }
 
-    /// A decision of the running generation is about to be sent: does it name what its delivery lets it name?
+    /// Checks that a decision of the running generation fits its delivery, before it is sent.
     pub(super) fn check_delivery(&self, decision: &Decision) -> Result<(), Violation> {
         let epoch = decision.epoch;
         match self.delivery_of(decision.generation) {
             Delivery::ExactlyOnce | Delivery::AtLeastOnce if decision.once.is_empty() => {}
             Delivery::ExactlyOnce | Delivery::AtLeastOnce => {
-                broken("EO-1", format!("epoch {epoch} is to be committed once, and that is not its generation's delivery"))?;
+                broken("EO-1", format!("epoch {epoch} is to be committed once, but its generation's delivery is not at-most-once"))?;
             }
             Delivery::AtMostOnce if decision.handles.is_empty() => {}
-            Delivery::AtMostOnce => broken("EO-1", format!("epoch {epoch} keeps handles, and what they name could be committed twice"))?,
+            Delivery::AtMostOnce => broken("EO-1", format!("epoch {epoch} keeps handles, so their transactions could be committed twice"))?,
         }
         let mut open = self.once.iter().filter(|(_, once)| once.generation == decision.generation && once.epoch < epoch);
         match open.find(|(_, once)| once.stage != OnceStage::Over) {
             Some((label, once)) => {
                 let before = once.epoch;
-                broken("EO-7", format!("{label} is open, and a sweep after epoch {epoch} would not look back as far as epoch {before}"))
+                broken("EO-7", format!("{label} is open, but a sweep after epoch {epoch} would not look back as far as epoch {before}"))
             }
             None => Ok(()),
         }
     }
 
-    /// Under at-least-once a decision names what is visible already.
+    /// Under at-least-once a decision may name only visible transactions.
     pub(super) fn check_is_visible(&self, label: &Label, generation: Generation) -> Result<(), Violation> {
         let visible = self.undecided.get(label).is_some_and(|begun| begun.visible);
         if self.delivery_of(generation) == Delivery::AtLeastOnce && !visible {
-            return broken("EO-1", format!("{label} is to be decided, and is not known to be visible"));
+            return broken("EO-1", format!("{label} is to be decided, but is not known to be visible"));
         }
         Ok(())
     }
 
-    /// A decision was made whose transactions are committed once from now on.
+    /// Records the at-most-once transactions of a decision that was made.
     pub(super) fn name_once(&mut self, decision: &Decision) {
         for once in &decision.once {
             let label = &once.transaction.label;
@@ -144,7 +150,8 @@ impl Monitor {
         }
     }
 
-    /// Under at-most-once the running generation aborts only what it has tried to commit, and in vain.
+    /// Under at-most-once the running generation may abort a decided transaction only after its
+    /// commit failed.
     pub(super) fn check_once_may_be_aborted(&self, label: &Label) -> Result<(), Violation> {
         let running = self.once.get(label).filter(|once| once.generation == self.generation);
         match running.map(|once| once.stage) {
@@ -161,7 +168,8 @@ impl Monitor {
         }
     }
 
-    /// One that is neither committed nor aborted, of a generation that fits.
+    /// Finds an at-most-once transaction that is neither committed nor aborted, in a generation
+    /// that `of` accepts.
     pub(super) fn open_once(&self, of: impl Fn(Generation) -> bool) -> Option<(&Label, Generation)> {
         let mut open = self.once.iter().filter(|(_, once)| once.stage != OnceStage::Over && of(once.generation));
         open.next().map(|(label, once)| (label, once.generation))

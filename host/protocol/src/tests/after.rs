@@ -1,4 +1,4 @@
-//! Answers to next steps: one row for each answer.
+//! The next step after each answer, as a table.
 
 use super::*;
 use crate::decide::{AbortAnswer, AfterAbort, AfterCommit, UNKNOWN_ANSWERS_ALLOWED, after_abort, after_commit};

@@ -1,4 +1,5 @@
-//! Records that a sink can never take, or that nobody can decode: for every sink each is either held or named, and what is named is a dead letter.
+//! Refused and undecodable records. Each sink either holds or rejects a record, and every rejected
+//! record is a dead letter.
 
 use super::*;
 use crate::invariants::{Event, Monitor};
@@ -38,7 +39,7 @@ fn part() -> LaneEpoch {
     LaneEpoch { positions: [(split("s"), position(10))].into(), read, prepared }
 }
 
-/// An epoch of which only its dead letters are left, because nobody can take any of its records.
+/// An epoch in which every record is a dead letter.
 fn all_refused(by: &[Option<&str>]) -> LaneEpoch {
     let mut part = part();
     part.prepared.retain(|name, _| *name == sink("dead"));
@@ -56,7 +57,7 @@ fn letters(part: &mut LaneEpoch) -> &mut Vec<DeadLetter> {
     &mut handle(part, "dead").dead_letters
 }
 
-/// A monitor that has seen everything begun that the decision names.
+/// A monitor that has seen the `begin` of every transaction in the decision.
 fn monitor(decision: &Decision) -> Monitor {
     let mut monitor = Monitor::default();
     monitor.observe(&Event::GenerationRaised(Generation(1))).unwrap();
@@ -92,7 +93,7 @@ fn an_epoch_that_nobody_can_decode_or_take_has_dead_letters_alone() {
     for by in [vec![None], vec![Some("a"), Some("b")]] {
         assert_eq!(accepted(all_refused(&by)).handles.len(), 1, "{by:?}");
     }
-    // One sink takes none of it, and has prepared nothing or what it has begun.
+    // One sink refuses every record. It prepares either nothing or an empty transaction.
     for prepares in [false, true] {
         let mut part = all_refused(&[Some("a")]);
         let read = part.read.clone();
@@ -119,9 +120,9 @@ fn what_does_not_add_up_is_refused() {
         ("a refused record is held, too", |part| reject(handle(part, "b"), &[2]), "b, lane 0: it holds record 7"),
         ("one that nobody can decode is held", |part| reject(handle(part, "b"), &[7]), "b, lane 0: it holds record 2"),
         ("a record is missing that is a dead letter for another", |part| reject(handle(part, "b"), &[2, 3, 7]), "does not hold record 3"),
-        ("a dead letter names nobody", |part| letters(part)[1].refusals.clear(), "nobody refuses"),
-        ("a dead letter names somebody twice", |part| letters(part)[1] = letter(3, &[Some("a"), Some("a")]), "refuses twice"),
-        ("a sink was given what nobody can decode", |part| letters(part)[1] = letter(3, &[None, Some("a")]), "cannot be decoded, and"),
+        ("a dead letter names nobody", |part| letters(part)[1].refusals.clear(), "without a refusal"),
+        ("a dead letter names somebody twice", |part| letters(part)[1] = letter(3, &[Some("a"), Some("a")]), "duplicate refusal"),
+        ("a sink was given what nobody can decode", |part| letters(part)[1] = letter(3, &[None, Some("a")]), "cannot be decoded, but"),
         ("a dead letter names a stranger", |part| letters(part)[1] = letter(3, &[Some("a"), Some("c")]), "was not given it"),
         ("a dead letter is refused by where it goes", |part| letters(part)[1] = letter(3, &[Some("dead")]), "was not given it"),
         ("a dead letter is there twice", |part| letters(part)[1] = letter(2, &[None]), "a dead letter twice, or out of order"),
@@ -132,7 +133,7 @@ fn what_does_not_add_up_is_refused() {
         ("a slice without dead letters is listed", |part| handle(part, "dead").slices.push(slice(8, 10)), "not those with dead letters"),
         ("a slice with dead letters is not", |part| drop(handle(part, "dead").slices.pop()), "not those with dead letters"),
         ("a dead letter is rejected", |part| reject(handle(part, "dead"), &[3]), "3 were sent and 1 rejected"),
-        ("there are none, and a handle", |part| letters(part).clear(), "there are no dead letters, and it prepared some"),
+        ("there are none, and a handle", |part| letters(part).clear(), "there are no dead letters, but it prepared some"),
         ("there are some, and no handle", |part| drop(part.prepared.remove(&sink("dead"))), "does not hold record 2"),
         ("a sink holds letters instead", |part| handle(part, "a").dead_letters = vec![letter(3, &[Some("b")])], "a, lane 0: "),
         ("a sink with something to hold is missing", |part| drop(part.prepared.remove(&sink("b"))), "10 records were read and 2 refused"),
@@ -152,7 +153,7 @@ fn without_a_sink_for_dead_letters_nothing_can_be_refused() {
     let mut part = lane(&["a", "b"], 1, 1, 0, 10);
     reject(handle(&mut part, "a"), &[3]);
     let found = words(seal(&no_facts(&["a", "b"]), part));
-    assert!(found.contains("it does not hold record 3 of split s, which is no dead letter"), "{found}");
+    assert!(found.contains("it does not hold record 3 of split s, which is not a dead letter"), "{found}");
 }
 
 #[test]
@@ -201,7 +202,7 @@ fn a_sink_that_refused_all_of_an_epoch_goes_on_with_the_next() {
     monitor.observe(&Event::DecisionSent(&due)).unwrap();
 }
 
-/// The epoch shows no sink, whether or not its generation has shown them before.
+/// The decision names no ordinary sink. Earlier decisions of its generation may have named some.
 #[test]
 fn after_an_epoch_that_nobody_can_decode_each_sink_goes_on_behind_it() {
     for raised in [false, true] {
@@ -249,7 +250,7 @@ fn what_is_given_up_before_the_decision_may_be_aborted_and_can_never_be_decided(
     monitor.observe(&Event::Aborted(&probe.label)).unwrap();
     assert_eq!(monitor.observe(&Event::DecisionSent(&named)).unwrap_err().invariant, "EO-2", "it is aborted");
     assert_eq!(monitor.give_up(&probe).unwrap_err().invariant, "EO-2", "it is gone");
-    // The first try, too, until a decision that names it was sent.
+    // The first attempt can also be given up, until a decision that names it is sent.
     let first = &decision.handles[0].transaction;
     assert!(monitor.clone().give_up(first).is_ok());
     monitor.observe(&Event::DecisionSent(&decision)).unwrap();

@@ -1,4 +1,4 @@
-//! The deliveries that promise less: what each of their rights needs, what a sweep looks for, and each invariant broken on purpose.
+//! The weaker deliveries: their rights, their sweeps, and each invariant broken on purpose.
 
 use super::*;
 use crate::invariants::{Event, Monitor, Violation};
@@ -9,7 +9,7 @@ fn facts_of(delivery: Delivery) -> PipelineFacts {
     PipelineFacts { manifest: Manifest { delivery, ..manifest(&SINKS) }, ..no_facts(&SINKS) }
 }
 
-/// What the next epoch prepares, sealed.
+/// The sealed decision of the next epoch.
 fn sealed(facts: &PipelineFacts) -> Decision {
     decide(&mut facts.clone())
 }
@@ -96,7 +96,7 @@ mod rights {
         ] {
             let manifest = Manifest { delivery, ..manifest(&["a"]) };
             let debt = SweepDebt { generation: Generation(1), base: Epoch(base), manifest, attempts: vec![] };
-            // Whatever is delivered now, it is what the generation delivered that counts.
+            // The delivery of the debt's generation counts, not the current one.
             let facts = PipelineFacts { generation: Generation(2), debts: vec![debt.clone()], ..no_facts(&["a"]) };
             let permits = durable(facts.clone()).sweep(&debt).unwrap();
             let found =
@@ -376,7 +376,7 @@ mod at_most_once {
         }
     }
 
-    /// What generation 1 had under way after its newest decision.
+    /// The debt of generation 1 after its newest decision.
     fn next_of(run: &Run) -> Decision {
         sealed(&PipelineFacts { generation: Generation(1), ..run.facts.clone() })
     }

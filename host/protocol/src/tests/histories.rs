@@ -1,5 +1,6 @@
-//! Random histories of two hosts on one ledger, either of which may crash, be replaced without knowing it, or lose answers. The monitor accepts all of them,
-//! and notices each mistake that the model is told to make.
+//! Random histories of two hosts on one ledger. Either host may crash, be replaced without knowing
+//! it, or lose answers. The monitor accepts all correct histories, and detects each injected
+//! mistake.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +16,7 @@ const SINKS: [&str; 2] = ["a", "b"];
 
 #[derive(Clone, Copy, Debug)]
 enum Act {
-    /// A host starts, also beside one that still runs.
+    /// A host starts, even if another one still runs.
     Start,
     Crash,
     Begin(usize),
@@ -25,11 +26,11 @@ enum Act {
     Decide(Answer),
     /// A sink's oldest epoch becomes visible.
     Commit(usize),
-    /// The oldest unconfirmed handle turns out lost and is filled again.
+    /// The oldest unconfirmed handle is lost and repaired.
     Repair,
-    /// A pass over the debts, paying what has settled.
+    /// A sweep pass, which pays the debts that have settled.
     Sweep,
-    /// Undecided transactions are aborted, and the host begins anew.
+    /// Undecided transactions are aborted, and the host starts again.
     Fail,
     StepDown,
 }
@@ -41,7 +42,7 @@ enum Answer {
     LostBefore,
 }
 
-/// What a host of the model does wrong.
+/// A mistake to inject into a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mistake {
     AbortsWhatIsUnknown,
@@ -119,7 +120,7 @@ impl World {
         Ok(())
     }
 
-    /// Does the ledger take a write of this host?
+    /// Whether the ledger accepts a write from this host.
     fn is_current(&self, host: &Host) -> bool {
         host.generation == self.ledger.generation
     }
@@ -183,7 +184,7 @@ impl World {
         self.begin(host, sink)
     }
 
-    /// Writes a try down before its begin.
+    /// Records an attempt before its `begin`.
     fn record(&mut self, host: &mut Host, sink: &SinkId, epoch: Epoch, attempt: u32) -> Step {
         host.tries.insert((sink.clone(), epoch), attempt);
         if self.makes(Mistake::DoesNotRecordTries) {
@@ -329,7 +330,8 @@ impl World {
         Ok(true)
     }
 
-    /// A host that lost its place aborts nothing any more; one whose decision may be made does not either.
+    /// A host must not abort after it was replaced, or while the outcome of its decision is
+    /// unknown.
     fn fail(&mut self, host: &Host) -> Step {
         if self.is_current(host) && host.unknown.is_none() {
             for transaction in host.open.values() {
@@ -347,7 +349,7 @@ impl World {
         Ok(true)
     }
 
-    /// Everybody is gone; one more host settles everything.
+    /// All hosts are gone, and a new one settles everything.
     fn settle(&mut self) -> Step {
         self.hosts = [None, None];
         self.start(0)?;
@@ -382,7 +384,7 @@ fn acts() -> impl Strategy<Value = Vec<(usize, Act)>> {
         1 => Just(Act::Fail),
         1 => Just(Act::StepDown),
     ];
-    // The first host does more, so that the other is a stranger rather than a twin.
+    // The first host acts more often, so that the other only interferes now and then.
     proptest::collection::vec((prop_oneof![3 => Just(0_usize), 1 => Just(1)], act), 1..200)
 }
 
@@ -405,7 +407,7 @@ proptest! {
     }
 }
 
-/// Shows too that the histories are long enough to find something.
+/// Also shows that the histories are long enough to find mistakes.
 #[test]
 fn every_mistake_is_found_as_the_invariant_that_it_breaks() {
     let table: &[(Mistake, &[&str])] = &[
@@ -416,7 +418,7 @@ fn every_mistake_is_found_as_the_invariant_that_it_breaks() {
         (Mistake::RetriesUnderTheSameLabel, &["EO-5"]),
         (Mistake::DoesNotRecordTries, &["EO-7"]),
         (Mistake::RewindsTooFar, &["EO-6"]),
-        // What it forgets was begun too, and a sweep after the decision does not look back at it.
+        // The forgotten transaction was also begun, and a sweep after the decision would miss it.
         (Mistake::ForgetsASink, &["EO-6", "EO-7"]),
         (Mistake::ForgetsThePosition, &["EO-3"]),
         (Mistake::DecidesUnderAnOldGeneration, &["EO-4"]),

@@ -6,11 +6,11 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// What a label stands for.
+/// The inputs of a label.
 type Key = (String, String, u64, u64, u32, u32, [u8; 8]);
 
 fn key() -> impl Strategy<Value = Key> {
-    // Few names and small numbers, and names that differ in little, so that collisions would show.
+    // Few, similar names and small numbers make collisions likely to show.
     let name = prop_oneof!["[a-b]{1,3}", "[a-z0-9][a-z0-9_-]{0,62}", Just("x".repeat(MAX_NAME_BYTES)), Just("g1-e1-l0-a1".to_owned())];
     let ledger = prop_oneof![Just([0; 8]), Just([255; 8]), any::<[u8; 8]>()];
     (name.clone(), name, 0..=MAX_GENERATION, 0..=MAX_EPOCH, 0..=MAX_LANE, 0..=MAX_ATTEMPT, ledger)
@@ -78,7 +78,7 @@ fn a_number_too_large_for_a_label_is_an_error_and_not_a_cut() {
         (generation, epoch, Lane(MAX_LANE + 1), attempt),
         (generation, epoch, lane, Attempt(MAX_ATTEMPT + 1)),
     ] {
-        assert!(words(labels().transaction(&sink("a"), generation, epoch, lane, attempt)).contains("larger than a label has room for"));
+        assert!(words(labels().transaction(&sink("a"), generation, epoch, lane, attempt)).contains("too large for a label"));
     }
 }
 

@@ -1,4 +1,5 @@
-//! Each invariant broken on purpose, and seen by the monitor. Every row begins with what a correct run does, which the monitor accepts.
+//! Breaks each invariant on purpose, and checks that the monitor detects it. Every case begins with
+//! a correct run, which the monitor accepts.
 
 use super::*;
 use crate::invariants::{EPOCHS_REMEMBERED, Event, Monitor, Violation};
@@ -243,7 +244,7 @@ fn eo_5_holds_for_tries_out_of_order() {
     run.decide();
     run.begin("a", 2);
     let generation = Generation(1);
-    // A repair of the epoch before begins after the next epoch's first try, with a label of its own.
+    // A repair of the previous epoch begins after the next epoch's first attempt, with a new label.
     let repair = transaction("a", 1, 1, 3);
     run.ok(&Event::AttemptRecorded(&repair));
     run.ok(&Event::Begin { transaction: &repair, generation, attempt: Attempt(3) });
@@ -357,7 +358,7 @@ fn eo_9_a_sinks_newer_epoch_before_its_older_one_is_visible() {
     run.ok(&Event::Commit(&label(&second, 0)));
     run.ok(&Event::Confirmed(&label(&second, 0)));
     assert_eq!(run.breaks(&Event::Commit(&label(&second, 1))), "EO-9", "the other sink has shown nothing");
-    // What stands in for a lost transaction is of its epoch, too.
+    // A replacement belongs to the epoch of the lost transaction.
     let repair = transaction("b", 1, 1, 2);
     run.ok(&Event::AttemptRecorded(&repair));
     run.ok(&Event::Begin { transaction: &repair, generation: Generation(1), attempt: Attempt(2) });
@@ -393,7 +394,7 @@ fn a_monitor_from_facts_knows_what_is_decided_owed_and_due() {
     assert_eq!(run.breaks(&Event::DecisionSent(&skipping)), "EO-6");
 }
 
-/// Its records of the time in between are not due to it.
+/// The sink is not owed the records that were read while it was away.
 #[test]
 fn a_sink_that_is_taken_out_of_the_pipeline_for_a_while_may_come_back() {
     let mut facts = no_facts(&["a", "b"]);

@@ -18,7 +18,7 @@ fn a_generation_with_fewer_lanes_looks_at_what_it_would_have_written_in_the_othe
     let in_second = |name, epoch| labels().transaction(&sink(name), Generation(2), Epoch(epoch), Lane(1), Attempt::FIRST).unwrap();
     let expected = [in_second("a", 2), in_second("b", 2), in_second("a", 3), in_second("b", 3)];
     assert_eq!(looked_at(&facts), expected);
-    // A host that stepped down owes nothing; its decisions still tell how many lanes there were.
+    // A host that stepped down owes nothing, but its decisions still show the number of lanes.
     facts.debts.clear();
     for handle in &mut facts.decisions[0].handles {
         handle.transaction.lane = Lane(1);
@@ -40,7 +40,7 @@ fn a_repair_that_a_newer_ledger_knows_of_is_looked_for_under_its_label() {
     assert_eq!(found.keys().collect::<Vec<_>>(), [&lost.label], "what is visible is not written anew");
     let under: Vec<_> = found[&lost.label].iter().map(|permit| permit.transaction().clone()).collect();
     assert_eq!(under, [2, 3, 4].map(|attempt| transaction("a", 1, 1, attempt)));
-    // One that this ledger knows of is to be committed, and never aborted.
+    // A repair that this ledger knows must be committed, never aborted.
     let handle = prepared(repair.clone(), decision.handles[0].slices.clone());
     facts.replacements.push(Replacement { lost: lost.label, handle });
     let found = looked_for(&facts);

@@ -1,10 +1,10 @@
-//! What a start makes of a configuration that is not the one before.
+//! Starts with a changed configuration.
 
 use super::*;
 use crate::decide::unsettled;
 use crate::past::{Gap, MAX_SINKS_REMEMBERED, Missed};
 
-/// A manifest whose sink `a` calls its target by these names, the first of them its own.
+/// A manifest in which the target of sink `a` has these names. The first is the main name.
 fn called(names: &[&str]) -> Manifest {
     let mut manifest = manifest(&["a"]);
     manifest.sinks[0].target = names[0].to_owned();
@@ -12,7 +12,7 @@ fn called(names: &[&str]) -> Manifest {
     manifest
 }
 
-/// The next generation runs these sinks, as a ledger would note it. What it is told of gaps.
+/// Raises a generation with these sinks, as a ledger would. Returns the gaps.
 fn start(facts: &mut PipelineFacts, mut wanted: Manifest, abandoned: &[Abandoned]) -> Vec<Gap> {
     let gaps = wanted.succeed(facts, abandoned).unwrap();
     facts.debts.extend(facts.under_way());
@@ -97,14 +97,14 @@ fn a_line_gives_up_what_was_owed_when_it_was_written_and_nothing_later() {
     assert_eq!(left_by(&facts, there(), &[line("b", "here", None)]), (2, 0));
     assert_eq!(left_by(&facts, there(), &old), (2, 2));
 
-    // It has done its work, and its sweep is still owed when the next generation is raised.
+    // The entry has taken effect, but the sweep is still owed when the next generation is raised.
     let decision = facts.decisions[0].clone();
     start(&mut facts, there(), &old);
     confirm(&mut facts, &decision);
     assert_eq!(left_by(&facts, there(), &old), (1, 1));
     facts.debts.clear();
 
-    // The line stays, the sink goes back, and owes something anew.
+    // The entry stays, and the sink returns to the target and gets a new obligation.
     start(&mut facts, here(), &old);
     facts.debts.clear();
     decide(&mut facts);
@@ -112,7 +112,7 @@ fn a_line_gives_up_what_was_owed_when_it_was_written_and_nothing_later() {
     let newly = [line("a", "here", Some(2))];
     assert_eq!(left_by(&facts, there(), &newly), (2, 2));
     assert_eq!(left_by(&facts, there(), &[line("a", "here", Some(1))]), (2, 0), "epoch 2 is newer than that");
-    // Taken out for one start and written again, it is a new one.
+    // An entry that is removed for one start and added again counts as new.
     start(&mut facts, here(), &[]);
     assert_eq!(left_by(&facts, there(), &old), (3, 3));
 }
@@ -147,7 +147,7 @@ fn a_sink_that_is_new_or_comes_back_is_told_what_it_misses() {
     decide(&mut facts);
     start(&mut facts, manifest(&["a"]), &[]);
     decide(&mut facts);
-    // Out for several starts.
+    // The sink is away for several starts.
     start(&mut facts, manifest(&["a"]), &[]);
     decide(&mut facts);
     let back = [gap("b", 4, 5, 6, Missed::Away), gap("c", 4, 5, 6, Missed::Away)];

@@ -1,10 +1,10 @@
-//! Setting a pipeline back: what may be decided, and what it doubles.
+//! Rewinds: which are allowed, and how many records they duplicate.
 
 use super::*;
 use crate::decide::{CannotRewind, DECISIONS_PER_SNAPSHOT, rewind, rewindable};
 use crate::invariants::{Event, Monitor};
 
-/// `count` epochs of ten records, each visible at both sinks, under a generation of its own for what follows.
+/// `count` epochs of ten records, each visible at both sinks, followed by a new generation.
 fn visible(count: u64) -> PipelineFacts {
     let mut facts = no_facts(&["a", "b"]);
     for _ in 0..count {
@@ -85,7 +85,8 @@ fn only_epochs_whose_positions_are_known_are_possible() {
     assert!(matches!(rewind(&facts, Epoch(newest)), Err(CannotRewind::Newest(_))));
     assert!(matches!(rewind(&facts, Epoch(newest + 1)), Err(CannotRewind::NotKept { .. })));
 
-    // The first snapshot is gone, so what builds on it means nothing any more; the second one stands alone.
+    // The first snapshot is pruned, so the decisions that build on it are unusable. The second
+    // snapshot is still usable.
     facts.decisions.drain(..10);
     let kept = facts.decisions.iter().map(|decision| decision.epoch).collect::<Vec<_>>();
     facts.confirmations.retain(|confirmation| kept.contains(&confirmation.epoch));
@@ -93,7 +94,7 @@ fn only_epochs_whose_positions_are_known_are_possible() {
     assert_eq!(rewindable(&facts), epochs(std::iter::once(0).chain(second..newest)));
     assert!(matches!(rewind(&facts, Epoch(second - 1)), Err(CannotRewind::NotKept { .. })));
 
-    // Everything from the beginning: possible without any position, but nobody can say any more how much that is.
+    // A rewind to the beginning needs no positions, but its duplicates can no longer be counted.
     let all = rewind(&facts, Epoch::GENESIS).unwrap();
     assert!(all.decision.positions.is_empty() && !all.counted);
 }

@@ -1,4 +1,4 @@
-//! From lanes at the barrier to a decision, and everything that a barrier refuses.
+//! Sealing the lanes' parts into a decision, and every way in which that fails.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! What is owed, and what a start under another config would leave unsettled.
+//! Debts, and the obligations that a start with another config would leave unsettled.
 
 use super::*;
 use crate::decide::{Obligation, Owed, Unsettled, unsettled};
@@ -19,7 +19,7 @@ fn sweep(name: &str, generation: u64) -> Owed {
     Owed::Sweep { sink: sink(name), generation: Generation(generation) }
 }
 
-/// What is unsettled under a manifest, in an order that does not depend on labels.
+/// The unsettled obligations under a manifest, in an order that does not depend on labels.
 fn found(facts: &PipelineFacts, wanted: &Manifest) -> Vec<(Owed, Unsettled)> {
     let mut all: Vec<_> = unsettled(facts, wanted).unwrap().into_iter().map(|Obligation { owed, problem, .. }| (owed, problem)).collect();
     all.sort_by_key(|(owed, _)| match owed {

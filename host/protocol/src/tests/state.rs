@@ -1,4 +1,4 @@
-//! Facts to state: what a start finds, and facts that contradict each other.
+//! Deriving state from facts, including contradictory ones.
 
 use super::*;
 
@@ -72,7 +72,7 @@ fn applying_what_was_written_is_reading_it_back() {
         }
         assert_eq!(PipelineState::from_facts(&facts).unwrap(), state, "round {round}");
     }
-    // What is older than the newest snapshot and confirmed is pruned, and nothing changes.
+    // Pruning confirmed decisions before the newest snapshot does not change the state.
     let needed =
         |decision: &Decision| decision.epoch >= Epoch(65) || state.unconfirmed().any(|handle| handle.transaction.epoch == decision.epoch);
     facts.decisions.retain(needed);
@@ -157,7 +157,7 @@ fn a_person_who_found_a_transaction_visible_settles_it_and_one_who_found_it_lost
     assert_eq!(state.known_lost().map(|handle| &handle.transaction.label).collect::<Vec<_>>(), [&b]);
     assert_eq!(state.oldest_unconfirmed(), Some(decision.epoch), "what is lost is still owed");
 
-    // What the facts know beside it wins: the answer came too late.
+    // The other facts take precedence over a late answer.
     facts.confirmations = [a, b].map(|label| Confirmation { epoch: decision.epoch, label, verdict: Verdict::Committed }).to_vec();
     let (state, _) = durable(facts).recover().unwrap();
     assert_eq!(state.oldest_unconfirmed(), None);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{Batch, Marker, TRANSACTIONAL};
 
-/// The aborted transactions that one answer to a fetch names.
+/// The aborted transactions that one fetch response lists.
 #[derive(Debug, Default)]
 pub struct Aborted {
     /// First offset and producer id. Sorted here, because the broker lists transactions in the order of their ends.

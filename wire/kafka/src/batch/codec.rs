@@ -8,12 +8,13 @@ use serde::Deserialize;
 
 /// Most bytes that one batch may decompress to.
 const MAX_PLAIN_BYTES: usize = 256 * 1024 * 1024;
-/// Java's clients frame snappy blocks: these bytes, two versions of four bytes, then each block behind its length. librdkafka sends one bare block.
+/// Java clients frame snappy as these bytes, two four-byte versions, and length-prefixed blocks.
+/// librdkafka sends one bare block.
 const XERIAL_MAGIC: &[u8] = b"\x82SNAPPY\0";
 const XERIAL_VERSIONS: [u8; 8] = [0, 0, 0, 1, 0, 0, 0, 1];
 const XERIAL_BLOCK_BYTES: usize = 32 * 1024;
 
-/// A compression, with its code in a batch's attributes.
+/// A compression format, with its code in a batch's attributes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[allow(missing_docs, reason = "the names of the formats")]

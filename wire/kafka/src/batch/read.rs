@@ -5,11 +5,11 @@ use bytes::{Buf as _, Bytes};
 use super::{CHECKSUM_END, CODEC, CONTROL, Codec, HEADER_BYTES, Header, LENGTH_END, LOG_APPEND_TIME, MAGIC};
 use crate::Error;
 
-/// A batch whose checksum is right.
+/// A batch with a verified checksum.
 #[derive(Debug)]
 pub struct Batch {
     base_offset: i64,
-    /// The last offset that it took. Compaction may have removed that record.
+    /// The batch's last offset. Compaction may have removed that record.
     pub last_offset: i64,
     /// The epoch of the leader that appended it.
     pub leader_epoch: i32,
@@ -45,7 +45,7 @@ pub struct Record<'a> {
 }
 
 impl Batch {
-    /// Takes the next batch off the front. `None`: no whole one is left.
+    /// Takes the next batch off the front. `None` if no complete batch is left.
     pub fn take(bytes: &mut Bytes) -> Result<Option<Self>, Error> {
         let Some(mut front) = bytes.get(..LENGTH_END) else { return Ok(None) };
         let (base_offset, length) = (front.get_i64(), front.get_u32() as usize);
@@ -71,7 +71,7 @@ impl Batch {
         self.attributes & CONTROL != 0
     }
 
-    /// What it says, if it ends a transaction.
+    /// The transaction's outcome, if this batch ends a transaction.
     pub fn marker(&self) -> Option<Marker> {
         // The key is a version and a type, two bytes each.
         match self.is_control().then(|| self.parse(&mut &*self.body))??.key? {
@@ -137,7 +137,7 @@ impl<'a> Record<'a> {
     }
 }
 
-/// Bytes behind their length. The inner `None` is null.
+/// Reads length-prefixed bytes. The inner `None` is null.
 #[inline(always)]
 fn field<'a>(bytes: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
     match varint(bytes)? {

@@ -1,4 +1,4 @@
-//! Batches against themselves. `tests/tests/kafka` holds them against Kafka's own clients.
+//! Round trips of batches. `tests/tests/kafka` checks them against Kafka's own clients.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
 
 use bytes::Bytes;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::{CHECKSUM_END, Codec, HEADER_BYTES, Header, LENGTH_END, MAGIC, TRANSACTIONAL};
 use crate::Error;
 
-/// The writer of a transaction, as its coordinator named it.
+/// A transactional producer's identity, assigned by its coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Producer {
     /// The producer id.
@@ -27,14 +27,14 @@ pub struct Builder {
 }
 
 impl Builder {
-    /// For at most `limit` bytes before compression, of which about `expected` will come.
+    /// A batch of at most `limit` bytes before compression. Reserves memory for `expected` bytes.
     pub fn new(limit: usize, expected: usize) -> Self {
         let mut bytes = Vec::with_capacity(HEADER_BYTES + limit.min(expected));
         bytes.resize(HEADER_BYTES, 0);
         Self { bytes, limit, count: 0, base_timestamp: 0, max_timestamp: -1 }
     }
 
-    /// Adds a record. False: it has no room. The first record always has.
+    /// Adds a record, or returns false if it does not fit. The first record always fits.
     #[inline(always)]
     pub fn push<'a>(
         &mut self,
