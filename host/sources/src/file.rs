@@ -1,14 +1,18 @@
-//! Files that a pattern names. A split is a file, or a range of a large one.
+//! Reads the files that match a pattern. A split is a file, or a byte range of a large file.
 //!
-//! Reading is block-wise: a block's bytes become the batch, and nothing is touched but to find where records end. What a file holds is trusted only as far
-//! as it was read: a position carries a hash of the bytes before it, and a file that was cut short, overwritten or taken away before it was read to its end is a
-//! coded stop that names what is missing. docs/sources.md says what becomes of every kind of bad input.
+//! The source reads blocks and scans them only to find record ends; a block's bytes become the
+//! batch. Each position carries a hash of the bytes before it. If a file is truncated, overwritten
+//! or removed before it is fully read, the source stops with an error that names the missing data.
+//! docs/sources.md lists the outcome for every kind of bad input.
 //!
-//! Modules in reading order: [`config`]; `patience` how long things are waited for; `pattern` which files there are; `identity`, `names`, `place` and `marks` what is known of
-//! a file; `contents` what one holds; `rank` how surely a file is the one that was read; `spots` the files that a look takes into account; `look` which of them are which;
-//! `judge` and `newcomers` what follows from it; `discover` what there is to read; `memory`, `sighting` and `held` what was seen; `forget`; `ranges` how a large file is cut;
-//! `open`; `reader`; `blocks` and `buffer` bytes, plain or decompressed; `cut` bytes into records; `separator` and `header` of CSV files; `kind` and `explain` what is wrong,
-//! for people; `watch` for changes; `shared`.
+//! Modules in reading order: [`config`] and `patience` hold settings and waiting times. `pattern`
+//! lists files. `identity`, `names`, `place`, `marks` and `contents` describe a file. `look` scans
+//! the files on disk (`spots`) and matches them to known files by `rank`. `judge` and `newcomers`
+//! act on the matches, and `discover` lists the splits to read. `memory`, `sighting`, `held` and
+//! `forget` keep state between scans. `ranges` splits large files. `open`, `reader`, `blocks` and
+//! `buffer` read bytes, and `cut` turns them into records. `separator` and `header` handle CSV,
+//! `kind` and `explain` build error messages, `watch` waits for changes, and `shared` holds common
+//! state.
 
 mod blocks;
 mod buffer;
@@ -66,33 +70,34 @@ use watch::FileWatch;
 use crate::{codes, cut_off};
 use weir_records::source::{Source, SourceError, SplitReader};
 
-/// Shortest time between two looks of one discovery.
+/// Minimum time between two scans of one discovery.
 const SHORTEST_WAIT: Duration = Duration::from_millis(100);
 
-/// Files that a pattern names.
+/// Reads the files that match a pattern.
 pub struct FileSource {
     shared: Arc<Shared>,
     catalog: Arc<Mutex<Catalog>>,
-    /// The decided positions, as the last discovery was told them.
+    /// The decided positions that the last discovery received.
     known: Arc<Known>,
     watch: Option<FileWatch>,
 }
 
 impl FileSource {
-    /// A source that opens nothing yet. A relative pattern counts from `base_folder`, the configuration file's.
+    /// Creates the source without opening any file. Relative patterns are resolved against
+    /// `base_folder`, the folder of the configuration file.
     pub fn new(config: FileSourceConfig, base_folder: &Path) -> Result<Self, SourceError> {
         let shared = Shared::new(config, base_folder)?;
         Ok(Self { shared: Arc::new(shared), catalog: Arc::default(), known: Arc::default(), watch: None })
     }
 
-    /// The same, read by so many lanes: a large file is cut into as many ranges.
+    /// Sets the number of lanes. A large file is split into at most one range per lane.
     #[must_use]
     pub fn for_lanes(mut self, lanes: u32) -> Self {
         self.shared = Arc::new(Shared { lanes, ..(*self.shared).clone() });
         self
     }
 
-    /// The first row of the first file that has one, and what sinks are told of the columns.
+    /// Returns the first row of the first file that has one, and the column names for the sinks.
     async fn first_header(&self) -> Result<Option<(Vec<String>, Vec<String>)>, SourceError> {
         let shared = self.shared.clone();
         let look = move || {
@@ -111,7 +116,7 @@ impl FileSource {
                         return Ok(Some((header.names, columns)));
                     }
                     Ok(None) => {}
-                    // It may be written to its end, or be readable, a moment later.
+                    // The file may be complete or readable a moment later.
                     Err(error) if shared.config.follow && (error.code == codes::UNREADABLE || error.code == codes::COMPRESSED_BROKEN) => {}
                     Err(error) => return Err(error),
                 }
@@ -133,14 +138,14 @@ impl Source for FileSource {
     }
 
     fn recall(&mut self, decided: &Positions, sighting: Option<&[u8]>) {
-        // Positions that cannot be read end the first discovery.
+        // The first discovery reports positions that cannot be decoded.
         self.known = Arc::new(discover::decode(decided).unwrap_or_default());
         let now = self.shared.config.patience.now();
         let mut memory = self.shared.config.memory.lock();
         memory.learn(&self.known, now);
         match sighting.map(Sighting::decode) {
             Some(Some(sighting)) => memory.recall(sighting, now),
-            Some(None) => tracing::warn!("what another version of Weir had seen of the files cannot be read; going on without it"),
+            Some(None) => tracing::warn!("cannot read the file observations that another version of Weir saved; continuing without them"),
             None => {}
         }
     }
@@ -186,7 +191,8 @@ impl Source for FileSource {
             let (shared, catalog, known) = (self.shared.clone(), self.catalog.clone(), self.known.clone());
             let look = move || catalog.lock().unwrap_or_else(PoisonError::into_inner).discover(&shared, &known);
             let Discovery { splits, wait } = tokio::task::spawn_blocking(look).await.map_err(|error| cut_off(&error))??;
-            // Who follows looks again anyway. Who does not has this one chance to see how a rotation ends.
+            // With `follow`, another scan comes anyway. Without it, this is the only chance to see
+            // how a rotation ends.
             match wait.filter(|_| !self.shared.config.follow) {
                 Some(wait) => tokio::time::sleep(wait.max(SHORTEST_WAIT)).await,
                 None => return Ok(splits),

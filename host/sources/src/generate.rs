@@ -1,7 +1,9 @@
-//! Records made up on the spot: orders of a shop, the same ones for the same seed, whenever and in however many splits they are made.
+//! Generates sample shop orders. The same seed gives the same orders, at any time and with any
+//! number of splits.
 //!
-//! Order n is a pure function of the seed and n. Split s of S has the orders s, s + S, s + 2S and so on, so record k of split s is a pure function of the seed,
-//! the number of splits, s and k, and all splits together hold each order once. No clock is asked: an order's time follows from its number.
+//! Order n is a pure function of the seed and n. Split s of S has the orders s, s + S, s + 2S and
+//! so on, so every split is reproducible and each order is in exactly one split. An order's time is
+//! derived from its number, not from a clock.
 
 mod orders;
 mod pace;
@@ -28,41 +30,43 @@ use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader};
 use orders::{COLUMNS, Orders};
 use pace::Pace;
 
-/// How many bytes are made at a time.
+/// Maximum bytes generated at a time.
 const BLOCK_BYTES: usize = 256 * 1024;
-/// How often a source without an end is asked for splits anew, though it never has any.
+/// The discovery interval of an unbounded source, although new splits never appear.
 const ASKED_AGAIN: Duration = Duration::from_secs(1);
 
-/// Orders of a shop that does not exist: id, customer, product, quantity, price, created. The same ones for the same seed.
+/// Generates sample shop orders with the fields id, customer, product, quantity, price and created.
+/// The same seed gives the same orders.
 #[derive(Clone, Debug, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct GenerateSourceConfig {
-    /// How many orders in all. Without it there is no end.
+    /// The total number of orders. By default the source never ends.
     #[serde(skip_serializing)]
     #[schemars(with = "Count")]
     pub(crate) records: Option<Count>,
-    /// At most so many orders a second, in all. Without it as fast as they are taken.
+    /// The maximum number of orders per second, across all splits. By default the rate is
+    /// unlimited.
     #[serde(skip_serializing)]
     #[schemars(with = "Count")]
     pub(crate) rate: Option<Count>,
-    /// Another seed gives other orders.
+    /// The random seed. A different seed gives different orders.
     pub(crate) seed: u64,
-    /// Into how many splits they are dealt out. A pipeline that has begun keeps the number that it began with.
+    /// The number of splits that share the orders. It cannot change after the pipeline's first run.
     #[schemars(range(min = 1, max = 10_000))]
     pub(crate) splits: u32,
-    /// How an order is written.
+    /// The record format.
     pub(crate) format: GenerateFormat,
 }
 
-/// How an order is written.
+/// The record format of generated orders.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(inline)]
 pub enum GenerateFormat {
-    /// One JSON object a line.
+    /// One JSON object per line.
     #[default]
     Json,
-    /// One CSV row a line.
+    /// One CSV row per line.
     Csv,
 }
 
@@ -82,7 +86,8 @@ impl Default for GenerateSourceConfig {
 }
 
 impl GenerateSourceConfig {
-    /// So many orders in that format, everything else as it is by default.
+    /// Creates a configuration with defaults for all other keys. With `None`, the source never
+    /// ends.
     pub fn new(records: Option<u64>, format: GenerateFormat) -> Self {
         Self { records: records.map(Count), format, ..Self::default() }
     }
@@ -102,14 +107,14 @@ impl SourceKind for GenerateSourceConfig {
     }
 }
 
-/// Orders of a shop.
+/// Generates reproducible shop orders.
 pub struct GenerateSource {
     config: GenerateSourceConfig,
     pace: Arc<Pace>,
 }
 
 impl GenerateSource {
-    /// A source of orders.
+    /// Creates the source. All its splits share one rate limit.
     pub fn new(config: GenerateSourceConfig) -> Self {
         let pace = Arc::new(Pace::new(config.rate.as_ref().map(|rate| rate.0)));
         Self { config, pace }
@@ -123,7 +128,7 @@ impl GenerateSource {
             SourceError::stop(
                 code,
                 format!(
-                    "the ledger holds a position of split {split}, and this source has {} splits of its own: it was changed. {}",
+                    "the ledger holds a position of split {split}, which is not one of this source's {} splits: the source was changed. {}",
                     self.config.splits(),
                     code.remedy
                 ),
@@ -214,7 +219,7 @@ fn split_id(number: u64, splits: u64) -> Result<SplitId, SourceError> {
 fn decode(split: &SplitId, position: &Position) -> Result<u64, SourceError> {
     std::str::from_utf8(&position.0).ok().and_then(|text| text.parse().ok()).ok_or_else(|| {
         let code = codes::BAD_POSITION;
-        SourceError::stop(code, format!("the position of split {split} is not a record's number. {}", code.remedy))
+        SourceError::stop(code, format!("the position of split {split} is not a record number. {}", code.remedy))
     })
 }
 
@@ -227,15 +232,15 @@ struct GenerateReader {
     next: u64,
     end: u64,
     pace: Arc<Pace>,
-    /// The batches made last, to be overwritten once nobody holds them any more.
+    /// The latest batches. Their buffers are reused once all other references are dropped.
     made: Vec<Bytes>,
 }
 
-/// Batches whose space is used again.
+/// Maximum number of buffers kept for reuse.
 const MAX_MADE: usize = 3;
 
 impl GenerateReader {
-    /// Makes at most so many records.
+    /// Generates at most `most` records.
     fn make(&mut self, limits: &BatchLimits, most: u64) -> Result<Batch, SourceError> {
         let first = self.next;
         let limit = limits.bytes.min(BLOCK_BYTES);
@@ -274,9 +279,9 @@ impl GenerateReader {
         Ok(Batch::new(self.split.clone(), first, count, Framing::LineFeed, bytes, with_ends.then(|| Arc::from(ends))))
     }
 
-    /// Empty space for a block, used before if nobody holds it any more.
+    /// Returns an empty buffer, reusing a free one if possible.
     fn space(&mut self) -> Vec<u8> {
-        // The last one: the processor has just been there.
+        // Prefer the newest buffer, which is still in the CPU cache.
         let free = self.made.iter().rposition(Bytes::is_unique);
         let mut space = match free {
             Some(index) => Vec::from(self.made.remove(index)),

@@ -1,8 +1,10 @@
-//! Topics of Apache Kafka. A split is a partition of a topic with a certain id, and a record's number is its offset. Positions come from the ledger
-//! alone: Weir joins no consumer group.
+//! Reads Apache Kafka topics. A split is a partition of a topic with a specific id, and a record's
+//! number is its offset. Positions come only from the ledger; Weir joins no consumer group.
 //!
-//! In reading order: `config`; `place` a position; `survey` which partitions there are and where they end; `reader` one partition, with `cursor`
-//! for one fetch and `columns` for one batch; `group` offsets for lag tools; `probe` for `check --connect`; `brokers` and `network` connections.
+//! Modules in reading order: `config` holds the keys, and `place` is a position. `survey` tracks
+//! partitions and their ends. `reader` reads one partition, with `cursor` for one fetch and
+//! `columns` for one batch. `group` reports offsets for lag tools, `probe` serves
+//! `check --connect`, and `brokers` and `network` manage connections.
 
 mod brokers;
 pub mod codes;
@@ -35,16 +37,18 @@ use place::Place;
 use reader::{KafkaReader, Purpose};
 use survey::Survey;
 
-/// How long the first answer is waited for. Less than `weir check --connect` waits for a source.
+/// The timeout for the first response. It is shorter than the source timeout of
+/// `weir check --connect`.
 const PREPARE_LIMIT: Duration = Duration::from_secs(5);
 
 struct KafkaSource {
     shared: Arc<Shared>,
-    /// Keep the survey and the group up to date from the first look on. They end with the source.
+    /// These tasks update the survey and the group after the first discovery. They end with the
+    /// source.
     tasks: JoinSet<()>,
 }
 
-/// What the source, its readers and its tasks have in common.
+/// State shared by the source, its readers and its tasks.
 struct Shared {
     config: KafkaSourceConfig,
     brokers: Arc<Brokers>,
@@ -76,7 +80,7 @@ impl KafkaSource {
 
 #[async_trait]
 impl Source for KafkaSource {
-    /// Neither addresses nor topics belong here: each position names its topic by an id that no other cluster has.
+    /// Omits addresses and topics, because each position names its topic by a globally unique id.
     fn identity(&self) -> String {
         "kafka".to_owned()
     }

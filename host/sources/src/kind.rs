@@ -1,4 +1,5 @@
-//! What every kind of source says of itself, and the list of them as a configuration has it.
+//! The trait that every kind of source implements, and the macro that lists the kinds for the
+//! configuration.
 
 use std::fmt::Debug;
 use std::path::Path;
@@ -7,54 +8,56 @@ use weir_protocol::Code;
 use weir_records::source::{Source, SourceError};
 use weir_records::{Format, Input};
 
-/// What a pipeline says about a source of one kind.
+/// The configuration of one kind of source.
 pub trait SourceKind: Debug + Send + Sync {
-    /// The source, for so many lanes, with nothing opened yet. Relative paths count from `folder`.
+    /// Creates the source for `lanes` lanes, without opening its input. Relative paths are resolved
+    /// against `folder`.
     fn open(&self, folder: &Path, lanes: u32) -> Result<Box<dyn Source>, SourceError>;
 
-    /// What its records are.
+    /// The format of the source's records.
     fn format(&self) -> Format;
 
-    /// What is known of the records without reading any: their format, and no names of columns.
+    /// Describes the input without reading it, so the column names are empty.
     fn input(&self) -> Input {
         Input { format: self.format(), columns: Vec::new() }
     }
 
-    /// Something that no schema can say and that cannot be meant.
+    /// Finds a configuration error that the schema cannot express.
     fn contradiction(&self, _folder: &Path) -> Option<Contradiction> {
         None
     }
 
-    /// Something that it asks for and no pipeline can do, as a sentence. A run does not refuse it, since it may never come to that.
+    /// Describes a setting that exceeds Weir's limits. A run accepts it, because the limit may
+    /// never be reached.
     fn too_much(&self) -> Option<String> {
         None
     }
 
-    /// What may be meant otherwise.
+    /// Warnings about settings that are probably mistakes.
     fn doubts(&self) -> Vec<String> {
         Vec::new()
     }
 }
 
-/// What cannot be meant, at one of a source's own keys.
+/// A configuration error at one of a source's keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Contradiction {
-    /// The key.
+    /// The key at which the error is reported.
     pub key: &'static str,
-    /// Its code; absent: the one of a bad value.
+    /// The error code. `None` selects the general code for a bad value.
     pub code: Option<Code>,
-    /// What is wrong.
+    /// Describes the error.
     pub message: String,
-    /// What to do.
+    /// Describes the fix.
     pub help: String,
-    /// Whether the message goes on after the value as it was written.
+    /// Whether the message follows the value as the user wrote it.
     pub is_about_value: bool,
 }
 
-/// Makes a choice among kinds of sources: `"key" Variant(Config) "What it is.";`.
+/// Defines `SourceConfig` from entries of the form `"key" Variant(Config) "Description.";`.
 macro_rules! sources {
     ($($key:literal $kind:ident($config:ty) $about:literal;)*) => {
-        /// What is read: one kind of source.
+        /// The configuration of a pipeline's source.
         #[derive(Clone, Debug, serde::Deserialize)]
         pub enum SourceConfig {
             $(
@@ -65,14 +68,14 @@ macro_rules! sources {
         }
 
         impl SourceConfig {
-            /// The kind's name, as a configuration has it.
+            /// The kind's key in the configuration.
             pub fn name(&self) -> &'static str {
                 match self {
                     $(Self::$kind(_) => $key,)*
                 }
             }
 
-            /// What it says of itself.
+            /// The configuration as a trait object.
             pub fn kind(&self) -> &dyn $crate::SourceKind {
                 match self {
                     $(Self::$kind(config) => &**config,)*
@@ -99,7 +102,7 @@ macro_rules! sources {
                     kinds.insert($key.to_owned(), kind.to_value());
                 )*
                 schemars::json_schema!({
-                    "description": "What to read: exactly one of these.",
+                    "description": "The source of the records. Set exactly one of these keys.",
                     "type": "object",
                     "properties": kinds,
                     "additionalProperties": false,

@@ -1,9 +1,10 @@
-//! Where records come from: one folder for each kind of source, with its configuration, its checks and what it can fail with. The crate exists to keep sinks and the
-//! protocol's decisions out.
+//! The sources of records. Each kind has one folder with its configuration, checks and errors. This
+//! crate knows nothing of sinks or the protocol's decisions.
 //!
-//! Modules in reading order: `kind` what every kind says of itself; [`file`], [`kafka`] and [`generate`]; [`values`] times, sizes and counts as people write them; [`codes`].
+//! Modules in reading order: `kind` has the common trait; [`file`], [`kafka`] and [`generate`] are
+//! the sources; [`values`] parses times, sizes and counts; [`codes`] lists the error codes.
 //!
-//! A new kind is a folder, and a line in the list below.
+//! To add a kind, add a folder and a line in the list below.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
@@ -17,12 +18,12 @@ pub mod values;
 pub use kind::{Contradiction, SourceKind};
 
 kind::sources! {
-    "file" File(file::FileSourceConfig) "Files that a pattern names.";
-    "kafka" Kafka(kafka::KafkaSourceConfig) "Topics of Apache Kafka.";
-    "generate" Generate(generate::GenerateSourceConfig) "Records made up on the spot, always the same ones, to try things out.";
+    "file" File(file::FileSourceConfig) "Files that match a pattern.";
+    "kafka" Kafka(kafka::KafkaSourceConfig) "Apache Kafka topics.";
+    "generate" Generate(generate::GenerateSourceConfig) "Generated sample records for trying out a pipeline. The same seed gives the same records.";
 }
 
-/// Blocking work was cut off, which only the end of the runtime does.
+/// The error for an interrupted blocking task, as at runtime shutdown.
 fn cut_off(error: &tokio::task::JoinError) -> weir_records::source::SourceError {
-    weir_records::source::SourceError { code: codes::UNREADABLE, message: format!("reading was cut off: {error}"), retry: true }
+    weir_records::source::SourceError { code: codes::UNREADABLE, message: format!("reading was interrupted: {error}"), retry: true }
 }

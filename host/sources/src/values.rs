@@ -1,4 +1,5 @@
-//! Values as people write them: times, sizes, counts. Each says in its schema what it looks like, and that is what errors and documentation show.
+//! Configuration values such as times, sizes and counts. Each schema describes its syntax, and
+//! errors and documentation show that description.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -19,7 +20,7 @@ pub struct Size(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Count(pub u64);
 
-/// A part of a whole, such as `5%`, in hundredths of a percent.
+/// A percentage, such as `5%`, in hundredths of a percent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Share(pub u32);
 
@@ -27,7 +28,7 @@ pub struct Share(pub u32);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Attempts(pub Option<u32>);
 
-/// A number or a string: a string where a variable gave it.
+/// A number or a string. Values from variables are strings.
 enum Written {
     Number(u64),
     Text(String),
@@ -37,10 +38,11 @@ impl<'de> Deserialize<'de> for Written {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         match serde_json::Value::deserialize(from)? {
             serde_json::Value::String(text) => Ok(Self::Text(text)),
-            // JSON Schema takes 500.0 for a whole number, and whoever writes `500.000` may mean half a million.
+            // JSON Schema accepts 500.0 as an integer, but a user who writes `500.000` may mean
+            // half a million.
             value => value.as_u64().map(Self::Number).ok_or_else(|| {
                 D::Error::custom(format!(
-                    "{value} is not a whole number. Write it without a point; underscores may part its digits: `500_000`"
+                    "{value} is not a whole number. Write it without a point; underscores may separate its digits: `500_000`"
                 ))
             }),
         }
@@ -117,7 +119,7 @@ impl Serialize for Time {
 
 impl Serialize for Size {
     fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        // The largest unit that divides it, so that what is written can be read back.
+        // Use the largest unit that divides the size, so that the value round-trips.
         let units = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10)];
         match units.into_iter().find(|(_, bytes)| self.0 >= *bytes && self.0.is_multiple_of(*bytes)) {
             Some((unit, bytes)) => to.collect_str(&format_args!("{}{unit}", self.0 / bytes)),
@@ -189,7 +191,7 @@ written!(
     json_schema!({
         "type": ["integer", "string"],
         "title": "a whole number from 1",
-        "x-weir-write": "write a whole number from 1; underscores may part its digits",
+        "x-weir-write": "write a whole number from 1; underscores may separate its digits",
         "examples": [500_000],
         "pattern": "^[1-9](_?[0-9]){0,17}$",
         "minimum": 1,

@@ -1,4 +1,4 @@
-//! Requests to a Doris cluster: which server, what a redirect means, when the next server is asked, and for how long.
+//! Sends requests to a Doris cluster, and handles server choice, redirects, failover and deadlines.
 
 use std::time::Duration;
 
@@ -18,12 +18,14 @@ const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const PAUSE_LIMIT: Duration = Duration::from_secs(2);
 /// Tries of one request within a call of the sink. The host repeats calls for longer than that.
 pub(crate) const TRY_LIMIT: u32 = 8;
-/// Part of the host's limit for a call that is left unused: an answer that comes after the limit is no answer.
+/// One in this many parts of the host's call limit stays unused, because a late result is useless.
 const SPARE_PART: u64 = 10;
-/// Part of a call kept for asking what became of a label after everything else failed.
+/// One in this many parts of a call is reserved for querying the label's state after all tries have
+/// failed.
 const RESOLVE_PART: u64 = 5;
 
-/// What `Bad authority` means: a follower puts user and password into a URL for its master (FE `RestBaseController.java`, `forwardToMaster`).
+/// Explains `Bad authority`: a follower puts the user and password into a URL for its master (FE
+/// `RestBaseController.java`, `forwardToMaster`).
 const COLON: &str =
     ". A front end that is not the master cannot pass on a password with a colon: name every front end in `fe`, or change the password";
 
@@ -31,7 +33,7 @@ const COLON: &str =
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Deadline {
     at_ms: u64,
-    /// The same, less the time to resolve a label.
+    /// `at_ms` minus the time reserved for resolving a label.
     work_until_ms: u64,
 }
 
@@ -93,7 +95,8 @@ impl<T: Transport> Client<T> {
         true
     }
 
-    /// The server for a load's body: one of the back ends in the config, else where a front end sends these headers.
+    /// Chooses the server for a load's body: a configured back end, or else the one that a front
+    /// end redirects to.
     pub(crate) fn load_server(&mut self, path: &str, headers: &[(String, String)], deadline: Deadline) -> Result<Endpoint, Error> {
         if let Some(server) = self.next_back_end() {
             return Ok(server);
@@ -104,7 +107,7 @@ impl<T: Transport> Client<T> {
         })
     }
 
-    /// One try of a two-phase commit request. An error says nothing about its outcome.
+    /// Sends a two-phase commit request once. After an error, the outcome is unknown.
     pub(crate) fn two_phase(&mut self, database: &str, headers: &[(String, String)], deadline: Deadline) -> Result<Reply, Error> {
         let path = format!("/api/{}/_stream_load_2pc", encode(database));
         let until_ms = deadline.work_until_ms;
@@ -118,19 +121,20 @@ impl<T: Transport> Client<T> {
         }
     }
 
-    /// What became of the label's latest transaction. Uses the part of the call that is kept for it.
+    /// Queries the state of the label's latest transaction. May use the call's reserved time.
     pub(crate) fn label_state(&mut self, database: &str, label: &str, deadline: Deadline) -> Result<LabelState, Error> {
         self.try_front_ends(|client, server| client.ask_state(server, database, label, deadline))
     }
 
-    /// The same from this front end, or from the master it names.
+    /// Like `label_state`, but asks only this front end or its master.
     pub(crate) fn label_state_from(&self, server: &Endpoint, database: &str, label: &str, deadline: Deadline) -> Result<LabelState, Error> {
         self.ask_state(server.clone(), database, label, deadline).map_err(Failed::into_error)
     }
 
-    /// Only the master knows. Before January 2025 (apache/doris#45921) a follower redirects to it; since then it asks by itself, and where
-    /// it cannot reach the master, that is its answer (FE `GetStreamLoadState.java`, `RestBaseController.java`). So an answer that is no
-    /// state says nothing about the next front end.
+    /// Only the master knows the state. Before January 2025 (apache/doris#45921), a follower
+    /// redirects to the master. Newer followers forward the request, and return an error if the
+    /// master is unreachable (FE `GetStreamLoadState.java`, `RestBaseController.java`). So after an
+    /// error, the next front end may still succeed.
     fn ask_state(&self, server: Endpoint, database: &str, label: &str, deadline: Deadline) -> Result<LabelState, Failed> {
         let asked = server.authority.clone();
         let path = format!("/api/{}/get_load_state?label={}", encode(database), encode(label));
@@ -140,7 +144,7 @@ impl<T: Transport> Client<T> {
             Reply::Entity { .. } | Reply::Load(_) | Reply::Short { .. } | Reply::Other { .. } => None,
         };
         state.ok_or_else(|| {
-            let mut error = refusal(&reply).while_doing(&format!("{asked} does not tell the state of label {label}"));
+            let mut error = refusal(&reply).while_doing(&format!("{asked} does not report the state of label {label}"));
             if error.message.contains("Bad authority") {
                 error.message.push_str(COLON);
             }
@@ -163,8 +167,9 @@ impl<T: Transport> Client<T> {
         self.follow(request, deadline.at_ms).map(|response| Reply::of(&response))
     }
 
-    /// Fetches the start of a list of bad rows, without credentials. Best effort: whatever goes wrong is nothing found. Only from the server that
-    /// took the load, or one that the config names: an address that is not granted would be a second error in place of the first.
+    /// Fetches the start of a load's error log, without credentials. Returns `None` on any failure.
+    /// Contacts only the load's server or a configured back end, because an address without a grant
+    /// would cause a second error that hides the first.
     pub(crate) fn error_log(&self, url: &str, loaded: &Endpoint, deadline: Deadline) -> Option<String> {
         let (server, path) = Endpoint::of_error_log(url, &self.config.addresses)?;
         if server != *loaded && !self.config.be.contains(&server) {
@@ -220,7 +225,8 @@ impl<T: Transport> Client<T> {
         Err(Failed::Here(unavailable(format!("Doris redirected more than {HOP_LIMIT} times"))))
     }
 
-    /// Sends a load's headers to a front end and answers where it sends the body. Nothing is loaded by this.
+    /// Sends a load's headers to a front end, and returns the server that it redirects to. Loads no
+    /// data.
     fn locate(&self, mut request: Request, until_ms: u64) -> Result<Endpoint, Failed> {
         for _ in 0..HOP_LIMIT {
             let response = self.send(&request, until_ms)?;
@@ -248,9 +254,10 @@ impl<T: Transport> Client<T> {
             return Ok(None);
         }
         self.redirect_of(request, response.location.as_deref()).map(Some).map_err(|error| match request.method {
-            // To the master by its registered address, which may be the next front end of the config by another one.
+            // The redirect uses the master's registered address. The configuration may list the
+            // master under another address.
             Method::Get => Failed::Here(redirect_error(&error)),
-            // To a back end, and every front end knows the same ones.
+            // The redirect goes to a back end, and all front ends know the same back ends.
             Method::Put => Failed::Everywhere(redirect_error(&error)),
         })
     }
@@ -291,7 +298,7 @@ fn no_body(headers: &[(String, String)]) -> Vec<(String, String)> {
     headers
 }
 
-/// One error for several servers' failures. As long as one of them may come back, it is worth another try.
+/// Combines the failures of several servers. The result is retriable if any of them may recover.
 fn one_of(failures: Vec<Error>) -> Error {
     let worth_a_try = failures.is_empty() || failures.iter().any(|error| error.kind == ErrorKind::Unavailable);
     let code = failures.iter().map(|error| error.code.clone()).next_back().unwrap_or_default();

@@ -1,6 +1,7 @@
 //! The sink's configuration: read once at `open`, checked as a whole, never changed afterwards.
 //!
-//! The host has checked the JSON against [`SCHEMA`] before; what a schema cannot say is checked here.
+//! The host has already validated the JSON against [`SCHEMA`]. This module checks the rules that a
+//! schema cannot express.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ use crate::prepared::MayDrop;
 /// JSON Schema (draft 2020-12) of [`Raw`], as `describe` shows it.
 pub(crate) const SCHEMA: &str = include_str!("config.schema.json");
 
-/// Headers of a load that the sink sets itself or must not be set at all, lower case, with what to do instead.
+/// Load headers that the user may not set, in lower case, each with the reason or the alternative.
 const OWNED_HEADERS: &[(&str, &str)] = &[
     ("label", "the host names transactions"),
     ("two_phase_commit", "it is always true"),
@@ -43,11 +44,13 @@ const OWNED_HEADERS: &[(&str, &str)] = &[
 
 /// An epoch stays open for longer than its checkpoint interval while the one before cannot be committed.
 const SHORTEST_LOAD_TIMEOUT: u32 = 600;
-/// What front ends accept unless they are told otherwise (FE `Config.java`, `max_stream_load_timeout_second`).
+/// The default maximum of the front ends (FE `Config.java`, `max_stream_load_timeout_second`).
 const LONGEST_LOAD_TIMEOUT: u32 = 259_200;
-/// A front end counts the milliseconds in 32 bits (FE `TransactionState.java`): with one second more it aborts everything at once.
+/// A front end counts milliseconds in 32 bits (FE `TransactionState.java`). With one more second,
+/// it aborts every prepared transaction at once.
 const LONGEST_PREPARED_LIFETIME: u32 = 2_147_483;
-/// Up to so many front ends, every choice of them is a name of the cluster: 2^6 - 1 names, and the host takes 64.
+/// With up to this many front ends, every subset is a name of the cluster. That gives 2^6 - 1
+/// names, and the host accepts 64.
 const FRONT_ENDS_IN_ANY_CHOICE: usize = 6;
 
 /// The JSON object as it is written. Every key is documented in `config.schema.json`.
@@ -89,8 +92,8 @@ struct Raw {
 fn yes() -> bool {
     true
 }
-/// How long an epoch may be open, unless the config says. The host compares what it does between two decisions with `prepared_lifetime`
-/// alone, so a load must not end before that.
+/// The default limit for an open epoch. The host checks the time between two decisions only against
+/// `prepared_lifetime`, so a load must not time out earlier.
 fn default_load_timeout(prepared_lifetime: u32) -> u32 {
     prepared_lifetime.clamp(SHORTEST_LOAD_TIMEOUT, LONGEST_LOAD_TIMEOUT)
 }
@@ -117,13 +120,14 @@ fn default_labels_kept() -> u32 {
 pub(crate) struct Config {
     /// Front ends, at least one.
     pub(crate) fe: Vec<Endpoint>,
-    /// Back ends to use without asking a front end; mostly empty.
+    /// Back ends to use without asking a front end; usually empty.
     pub(crate) be: Vec<Endpoint>,
     /// Registered address (`host:port`) to the one to use.
     pub(crate) addresses: BTreeMap<String, Endpoint>,
     pub(crate) database: String,
     pub(crate) table: String,
-    /// Value of the `Authorization` header. Goes to front ends and to where their redirects lead, and into no message.
+    /// The `Authorization` header. Sent to front ends and their redirect targets, and never shown
+    /// in messages.
     pub(crate) authorization: String,
     pub(crate) columns: Option<String>,
     pub(crate) load_headers: Vec<(String, String)>,
@@ -138,7 +142,7 @@ pub(crate) struct Config {
     cluster: Option<String>,
 }
 
-/// What is wrong with a configuration that its schema accepts. Each names the key.
+/// Configuration errors that the schema does not catch. Each names the key.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ConfigError {
     #[error("the configuration cannot be read: {0}")]
@@ -149,23 +153,23 @@ pub(crate) enum ConfigError {
     NoFrontEnd,
     #[error("key `{0}` is empty")]
     Empty(&'static str),
-    #[error("key `user`: a user's name cannot hold a colon")]
+    #[error("key `user`: a user's name cannot contain a colon")]
     Colon,
     #[error(
-        "key `database`: the name `{0}` cannot stand in a URL as it is, and Doris does not decode it when it commits: rows would be loaded and never \
+        "key `database`: the name `{0}` needs URL encoding, and Doris does not decode it when it commits: rows would be loaded and never \
          appear. Use a database whose name has ASCII letters, digits, `-` and `_` only"
     )]
     EncodedDatabase(String),
     #[error(
-        "key `prepared_lifetime`: {0} s are more than {LONGEST_PREPARED_LIFETIME} s. Doris counts the milliseconds in 32 bits, and with more it aborts every \
+        "key `prepared_lifetime`: {0} s is more than {LONGEST_PREPARED_LIFETIME} s. Doris counts the milliseconds in 32 bits, and with more it aborts every \
          prepared transaction at once: lower `stream_load_default_precommit_timeout_second` on every front end, too"
     )]
     PreparedLifetime(u32),
-    #[error("key `load_headers`: the sink decides about `{name}`: {instead}")]
+    #[error("key `load_headers`: you cannot set `{name}`: {instead}")]
     OwnedHeader { name: String, instead: &'static str },
-    #[error("key `load_headers`: `{0}` is not a header's name")]
+    #[error("key `load_headers`: `{0}` is not a valid header name")]
     HeaderName(String),
-    #[error("the value of header `{0}` holds characters that a header cannot carry")]
+    #[error("the value of header `{0}` contains characters that HTTP headers do not allow")]
     HeaderValue(String),
     #[error("key `max_filter_ratio`: {0} is not between 0 and 1")]
     Ratio(f64),
@@ -234,8 +238,9 @@ impl Config {
         self.table_at(self.cluster.as_deref().unwrap_or(&self.front_ends().join(",")))
     }
 
-    /// The names that the same table had, or will have, under another list of front ends or without `cluster`. Each front end alone is one, so that
-    /// two lists with a front end in common are one place. Versions that knew no other names kept the whole list: hence the choices of several.
+    /// The table's names under other lists of front ends, or without `cluster`. Each single front
+    /// end gives a name, so two lists that share a front end identify the same target. Larger
+    /// subsets are included because older versions stored only the whole list.
     pub(crate) fn other_names(&self) -> Vec<String> {
         let front_ends = self.front_ends();
         let mut lists: Vec<String> = match front_ends.len() {
@@ -247,7 +252,7 @@ impl Config {
         lists.iter().map(|list| self.table_at(list)).filter(|name| *name != target).collect()
     }
 
-    /// Their addresses, in order and each once.
+    /// The front ends' addresses, sorted and without duplicates.
     fn front_ends(&self) -> Vec<&str> {
         let mut hosts: Vec<&str> = self.fe.iter().map(|fe| fe.authority.as_str()).collect();
         hosts.sort_unstable();
@@ -368,7 +373,8 @@ mod tests {
         assert_eq!(with("cluster", json!("prod")).unwrap().target(), "doris://shop.orders@prod");
     }
 
-    /// Whether the host takes a debt at the one for a debt at the other: some name is the same.
+    /// Whether two configurations share a name, so that the host treats their debts as belonging to
+    /// one target.
     fn one_place(before: &Config, now: &Config) -> bool {
         let names = |config: &Config| [vec![config.target()], config.other_names()].concat();
         names(before).iter().any(|name| names(now).contains(name))
@@ -399,7 +405,7 @@ mod tests {
         assert!(!one_place(&at(&["a"], None), &at(&["b"], None)));
         assert!(!one_place(&at(&["a"], None), &with("table", json!("others")).unwrap()));
 
-        // What commit ec2396a kept is a target alone.
+        // Commit ec2396a stored only the target.
         let kept = at(&["a", "b"], None).target();
         assert_eq!(kept, "doris://shop.orders@a:8030,b:8030");
         for now in [at(&["b", "c", "a"], None), at(&["a", "b"], Some("prod")), at(&["c", "a", "b"], Some("prod"))] {

@@ -1,42 +1,45 @@
-//! CSV rows as Doris is given them: taken apart here, their values between two control characters.
+//! Parses CSV rows and re-encodes them for Doris, with control characters as separators.
 //!
-//! Doris can take quotes off by itself, but nothing that it can be told about them loads the same values in all versions. Quotes stay
-//! around a value before August 2025 (apache/doris#54937); `""` ends a value before June 2025 (#50101), and since then it stays doubled
-//! unless there is an `escape`; an `escape` of `"` joins rows before November 2025 (#57632), and one of `\` takes backslashes away (BE
-//! `csv_reader.cpp`, `new_plain_text_line_reader.cpp`, `data_type_string_serde.h`). Without `enclose` every version cuts at the separators
-//! and takes what is between them as it is. Only `\N` still means something: NULL.
+//! Doris can remove quotes itself, but no setting loads the same values in all versions. Before
+//! August 2025, quotes stay around a value (apache/doris#54937). Before June 2025, `""` ends a
+//! value (#50101); since then it stays doubled unless `escape` is set. Before November 2025, an
+//! `escape` of `"` joins rows (#57632). An `escape` of `\` removes backslashes (BE
+//! `csv_reader.cpp`, `new_plain_text_line_reader.cpp`, `data_type_string_serde.h`). Without
+//! `enclose`, every version splits at the separators and keeps the values unchanged, except that
+//! `\N` means NULL.
 
 /// NULL, as Doris reads it.
 const NULL: &[u8] = b"\\N";
 
-/// What is known of the fields of all rows.
+/// The field layout that all rows share.
 #[derive(Debug, Default)]
 pub(crate) struct Fields {
-    /// How many at the end have no name in the header. Spreadsheets leave such columns at the right of a table, with nothing in them.
+    /// The number of trailing fields without a name in the header. Spreadsheets often leave such
+    /// empty columns.
     pub(crate) unnamed: usize,
-    /// For each field whether an empty value means NULL: it does where the column holds something else than text.
+    /// For each field, whether an empty value means NULL. True for non-text columns.
     pub(crate) empty_is_null: Vec<bool>,
 }
 
 /// Between two values: ASCII's unit separator. One byte, since Doris looks for longer separators more slowly.
 const VALUE_END: u8 = 0x1f;
-/// Behind each row: ASCII's record separator.
+/// After each row: ASCII's record separator.
 const ROW_END: u8 = 0x1e;
 /// [`VALUE_END`] as the header `column_separator` writes it (FE `Separator.java`, `convertSeparator`).
 pub(crate) const COLUMN_SEPARATOR: &str = "\\x1f";
 /// [`ROW_END`] as the header `line_delimiter` writes it.
 pub(crate) const LINE_DELIMITER: &str = "\\x1e";
 
-// Why a record can never be a row.
+// Reasons for rejecting a record.
 const SEPARATOR: &str = "a value holds one of the control characters 0x1e and 0x1f, which separate values on their way to Doris";
-const QUOTED_NULL: &str = "a value is \\N in quotes, which is text, and Doris takes it for NULL";
+const QUOTED_NULL: &str = "a value is \\N in quotes, which is text, and Doris would read it as NULL";
 const NOTHING: &str = "the row is one empty value, and Doris skips such rows";
 const OPEN_QUOTE: &str = "a quote is not closed";
-const BEHIND_QUOTE: &str = "a value goes on behind its closing quote";
-const UNNAMED: &str = "a value stands in a column that has no name in the header; name the columns with `columns` at the source";
-const LINE_FEED: &str = "a line feed stands outside of quotes, so the record is more than one row";
+const BEHIND_QUOTE: &str = "a value continues after its closing quote";
+const UNNAMED: &str = "a value is in a column that has no name in the header; name the columns with `columns` at the source";
+const LINE_FEED: &str = "a line feed is outside quotes, so the record is more than one row";
 
-/// Appends the row of one record, or says why there can be none; then nothing is appended.
+/// Appends a record as a row. On failure, appends nothing and returns the reason.
 pub(crate) fn push_row(out: &mut Vec<u8>, record: &[u8], fields: &Fields) -> Result<(), &'static str> {
     let row = record.strip_suffix(b"\n").unwrap_or(record);
     let row = row.strip_suffix(b"\r").unwrap_or(row);
@@ -76,7 +79,7 @@ fn fit(out: &mut Vec<u8>, start: usize, fields: &Fields) -> Result<(), &'static 
     Ok(())
 }
 
-/// Is nothing between two separators, or before the first or behind the last? Eight bytes at a time, like everything that goes through every row.
+/// Checks eight bytes at a time, because it runs for every row.
 fn has_empty_value(row: &[u8]) -> bool {
     let (words, rest) = row.as_chunks();
     let mut after_end = true;
@@ -102,7 +105,7 @@ fn push_values(out: &mut Vec<u8>, row: &[u8]) -> Result<(), &'static str> {
     loop {
         let Some(behind) = push_text::<PLAIN>(out, rest)?.strip_prefix(b"\"") else { return Ok(()) };
         if out.len() > start && out.last() != Some(&VALUE_END) {
-            // Only at the beginning of a value does a quote mean anything.
+            // A quote is special only at the beginning of a value.
             out.push(b'"');
             rest = behind;
             continue;
@@ -116,7 +119,8 @@ fn push_values(out: &mut Vec<u8>, row: &[u8]) -> Result<(), &'static str> {
     }
 }
 
-/// Appends what stands between quotes, from behind the first of them, and returns what is behind the last.
+/// Appends a quoted value. `rest` starts after the opening quote. Returns the bytes after the
+/// closing quote.
 fn push_quoted<'a>(out: &mut Vec<u8>, mut rest: &'a [u8]) -> Result<&'a [u8], &'static str> {
     let start = out.len();
     loop {
@@ -132,10 +136,11 @@ fn push_quoted<'a>(out: &mut Vec<u8>, mut rest: &'a [u8]) -> Result<&'a [u8], &'
 
 /// Text outside of quotes: a comma ends a value.
 const PLAIN: bool = true;
-/// Text within quotes: nothing but a quote means anything.
+/// Text within quotes: commas and line feeds are ordinary characters.
 const QUOTED: bool = false;
 
-/// Appends text up to the next quote, and returns it from there on. It goes through every byte that is loaded, so it takes eight at a time.
+/// Appends text up to the next quote, and returns the rest. Processes eight bytes at a time,
+/// because every loaded byte passes through here.
 fn push_text<'a, const WHERE: bool>(out: &mut Vec<u8>, text: &'a [u8]) -> Result<&'a [u8], &'static str> {
     let (words, rest) = text.as_chunks();
     for (index, bytes) in words.iter().enumerate() {
@@ -162,7 +167,7 @@ fn push_text<'a, const WHERE: bool>(out: &mut Vec<u8>, text: &'a [u8]) -> Result
     Ok(&[])
 }
 
-/// Text from a byte on that stops [`push_text`].
+/// Handles the byte that stopped [`push_text`].
 fn from_stop(text: &[u8]) -> Result<&[u8], &'static str> {
     match text.first() {
         Some(b'"') => Ok(text),
@@ -171,12 +176,12 @@ fn from_stop(text: &[u8]) -> Result<&[u8], &'static str> {
     }
 }
 
-/// A word of eight times this byte.
+/// Repeats a byte eight times.
 const fn every(byte: u8) -> u64 {
     u64::from_le_bytes([byte; 8])
 }
 
-/// The highest bit of each byte of a word that is this one.
+/// Sets the highest bit of each byte in `word` that equals `byte`.
 fn equal(word: u64, byte: u8) -> u64 {
     let difference = word ^ every(byte);
     let low = every(0x7f);
@@ -188,7 +193,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
     use super::*;
 
-    /// What Doris makes of a row: it cuts at the separators, and nothing else.
+    /// Parses a row as Doris does, by splitting only at the separators.
     fn values(record: &str) -> Result<Vec<String>, &'static str> {
         fitted(record, &Fields::default())
     }
@@ -215,10 +220,10 @@ mod tests {
             (r#","""#, &["", ""]),
             (r"C:\new\,\N,\\N", &[r"C:\new\", r"\N", r"\\N"]),
             (r#""C:\","\""N""#, &[r"C:\", r#"\"N"#]),
-            // A quote that does not begin a value is one.
+            // A quote inside a value is an ordinary character.
             (r#"5" nail,a"b"c, "d""#, &[r#"5" nail"#, r#"a"b"c"#, r#" "d""#]),
             ("größe,日本", &["größe", "日本"]),
-            // What ends the record is no part of its last value.
+            // The line end is not part of the last value.
             ("1,2\n", &["1", "2"]),
             ("1,2\r\n", &["1", "2"]),
             ("1,\"2\"\r\n", &["1", "2"]),

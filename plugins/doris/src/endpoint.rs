@@ -9,7 +9,7 @@ use std::fmt;
 use http::Uri;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
-/// What stays as it is in a path segment or a query value: RFC 3986's unreserved characters.
+/// Percent-encodes everything except RFC 3986's unreserved characters.
 const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
 /// Where a back end serves the rows that a load could not take.
@@ -18,11 +18,11 @@ const ERROR_LOG_PATH: &str = "/api/_load_error_log";
 /// One server. Equal when scheme, host, port and path prefix are equal.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Endpoint {
-    /// TLS or not.
     pub(crate) https: bool,
     /// Lower-case host and explicit port.
     pub(crate) authority: String,
-    /// Path in front of `/api`, for servers behind a reverse proxy; mostly empty, never with a slash at its end.
+    /// The path before `/api`, for servers behind a reverse proxy. Usually empty, and never ends in
+    /// a slash.
     pub(crate) prefix: String,
 }
 
@@ -33,14 +33,14 @@ impl fmt::Display for Endpoint {
     }
 }
 
-/// Why a text is not an address that can be used. No message holds user info.
+/// Why an address cannot be used. Messages never contain credentials.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum EndpointError {
     #[error("`{0}` is not an http:// or https:// URL with a host")]
     NotAUrl(String),
-    #[error("the URL of {0} carries a user or a password; they have keys of their own")]
+    #[error("the URL of {0} contains a user or a password; use the keys `user` and `password` instead")]
     Credentials(String),
-    #[error("the URL of {0} carries a query")]
+    #[error("the URL of {0} contains a query; remove it")]
     Query(String),
     #[error("Doris answered with a redirect that names no address")]
     NoLocation,
@@ -93,7 +93,8 @@ impl Endpoint {
         Ok(target)
     }
 
-    /// Server and path with query of a load's list of bad rows, if it is one and may be fetched.
+    /// Splits an error log URL into server and path with query. `None`: the URL is not an error
+    /// log, or is not allowed.
     pub(crate) fn of_error_log(url: &str, addresses: &BTreeMap<String, Endpoint>) -> Option<(Self, String)> {
         let (plain, _) = strip_user_info(url)?;
         let (registered, path, query) = split(&plain).ok()?;
@@ -124,7 +125,8 @@ fn same_path(found: &str, asked: &str) -> bool {
     found == asked || percent_decode_str(found).eq(percent_decode_str(asked))
 }
 
-/// The URL without user info, and whether there was one. By hand, because Java leaves characters in it that no URL parser takes.
+/// Returns the URL without user info, and whether it had any. Uses no URL parser, because Java
+/// leaves invalid characters in the user info.
 fn strip_user_info(text: &str) -> Option<(String, bool)> {
     let (scheme, rest) = text.trim().split_once("://")?;
     let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
@@ -151,7 +153,7 @@ fn split(url: &str) -> Result<(Endpoint, String, Option<String>), EndpointError>
     Ok((endpoint, uri.path().to_owned(), query))
 }
 
-/// A URL for a message: nothing in front of an `@`.
+/// Hides everything before the last `@`, for messages.
 fn hide(text: &str) -> String {
     match text.rsplit_once('@') {
         Some((_, rest)) => format!("…@{rest}"),

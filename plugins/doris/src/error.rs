@@ -1,15 +1,15 @@
-//! The errors that the sink answers with: whose fault, whether to try again, and the target's own words.
+//! The sink's errors. Each says who is at fault and whether to retry, and quotes the target.
 //!
-//! The contract's `error` record is used as it is; these functions are the only places that make one, so that every kind has one meaning.
+//! Only these functions create the contract's `error` record, so that every kind has one meaning.
 
 use std::borrow::Cow;
 
 use crate::bindings::weir::sink::types::{Error, ErrorKind};
 
-/// Longest piece of a target's own text that goes into a message, in bytes. A stack trace of Doris 2.0 is longer than anybody reads.
+/// Maximum bytes of the target's text in a message. Doris 2.0 returns very long stack traces.
 const WORDS_LIMIT: usize = 2_000;
 
-/// The target cannot be reached or cannot now: the host tries again.
+/// The target is unreachable or temporarily failing. The host retries.
 pub(crate) fn unavailable(message: impl Into<String>) -> Error {
     error(ErrorKind::Unavailable, message)
 }
@@ -19,7 +19,7 @@ pub(crate) fn refused(message: impl Into<String>) -> Error {
     error(ErrorKind::Refused, message)
 }
 
-/// Some of the transaction's records cannot be rows, and Doris does not say which.
+/// Some of the transaction's records are invalid, and Doris does not say which.
 pub(crate) fn bad_data(message: impl Into<String>) -> Error {
     error(ErrorKind::BadData, message)
 }
@@ -38,11 +38,11 @@ fn error(kind: ErrorKind, message: impl Into<String>) -> Error {
     Error { kind, message: message.into(), code: String::new(), retry_after_ms: 0 }
 }
 
-/// Small changes to an error that exists.
+/// Adds context to an error.
 pub(crate) trait ErrorExt {
     /// Adds the target's own code (its `Status`, or an HTTP status).
     fn with_code(self, code: impl Into<String>) -> Self;
-    /// Puts what was being done in front.
+    /// Prefixes the message with the failed operation.
     fn while_doing(self, what: &str) -> Self;
 }
 
@@ -58,8 +58,9 @@ impl ErrorExt for Error {
     }
 }
 
-/// A target's text on one line, of bounded length and without the user and password of a URL: a front end that cannot reach its master
-/// names it with them (FE `RestBaseController.java`, `forwardToMaster`).
+/// Shortens the target's text to one bounded line, and removes credentials from URLs. A front end
+/// includes them when it reports an unreachable master (FE `RestBaseController.java`,
+/// `forwardToMaster`).
 pub(crate) fn words(text: &str) -> String {
     let mut line = String::with_capacity(text.len().min(WORDS_LIMIT));
     for word in text.split_whitespace().map(without_user_info) {

@@ -1,7 +1,8 @@
 //! Headers of a load and of a two-phase commit request.
 //!
-//! A load's body is chunked, and such a load may lose its label to group commit, also under two-phase commit: where a header asks for it, and since
-//! Doris 4.1 unless one says `off_mode` (BE `stream_load.cpp`, `_handle_group_commit`; apache/doris#61242). So every load says it.
+//! Group commit can replace the label of a chunked load, even under two-phase commit. That happens
+//! if a header requests it, and since Doris 4.1 unless the header is `off_mode` (BE
+//! `stream_load.cpp`, `_handle_group_commit`; apache/doris#61242). So every load sends `off_mode`.
 
 use crate::bindings::weir::sink::types::{Error, Format, Input};
 use crate::config::{Config, check_value};
@@ -9,22 +10,23 @@ use crate::csv::{self, Fields};
 use crate::error::refused;
 use crate::probe::Column;
 
-/// What a record is in the body.
+/// The encoding of a record in the body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RowFormat {
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
-    /// One CSV row, taken apart by the sink.
+    /// One CSV row, parsed by the sink.
     Csv,
-    /// One CSV row a line as it came, which Doris takes apart as the config says.
+    /// One unchanged CSV row per line, parsed by Doris as configured.
     CsvAsGiven,
 }
 
-/// Headers that say how Doris takes a row apart. Who gives one of them in `load_headers` decides about it alone.
+/// Headers that control CSV parsing in Doris. If `load_headers` has one, the sink leaves parsing to
+/// Doris.
 const CSV_HEADERS: [&str; 3] = ["column_separator", "enclose", "escape"];
 
 impl RowFormat {
-    /// The pipeline's input format as rows, where records are rows.
+    /// Chooses the row format. Fails for input formats without fields.
     pub(crate) fn of(format: Format, config: &Config) -> Result<Self, Error> {
         match format {
             Format::Json => Ok(Self::Json),
@@ -48,7 +50,7 @@ impl RowFormat {
 /// Headers of every load of this sink, without label and identity.
 pub(crate) fn load_headers(config: &Config, format: RowFormat, input: &Input) -> Result<Vec<(String, String)>, Error> {
     let mut headers: Vec<(String, String)> = vec![
-        // A front end insists on it; a back end checks everything it can before it asks for the body.
+        // Front ends require this header. A back end runs its checks before it asks for the body.
         ("Expect".into(), "100-continue".into()),
         ("two_phase_commit".into(), "true".into()),
         ("group_commit".into(), "off_mode".into()),
@@ -60,7 +62,7 @@ pub(crate) fn load_headers(config: &Config, format: RowFormat, input: &Input) ->
     match format {
         RowFormat::Json => {
             add("format", "json");
-            // Always explicit: what holds without them changed with 4.0.
+            // Always explicit, because the defaults changed in 4.0.
             add("read_json_by_line", "true");
             add("strip_outer_array", "false");
         }
@@ -85,13 +87,14 @@ pub(crate) fn load_headers(config: &Config, format: RowFormat, input: &Input) ->
     Ok(headers)
 }
 
-/// The columns that have a name. Those at the end that have none are left by spreadsheets.
+/// Drops trailing unnamed columns, which spreadsheets often leave.
 pub(crate) fn named(columns: &[String]) -> &[String] {
     let end = columns.iter().rposition(|name| !name.is_empty()).map_or(0, |last| last + 1);
     columns.get(..end).unwrap_or(columns)
 }
 
-/// What is known of the fields of CSV rows: by the sink's `columns` if that is a list of names, else by the header, else in the table's order.
+/// Derives the CSV field layout from the sink's `columns` if that is a list of names, else from the
+/// header, else from the table's column order.
 pub(crate) fn fields(header: &[String], config: &Config, table: &[Column]) -> Fields {
     let mapped = config.columns.as_deref().map(|columns| columns.split(',').map(|name| name.trim().trim_matches('`')).collect::<Vec<_>>());
     let names = match &mapped {
@@ -132,7 +135,7 @@ fn columns(config: &Config, format: RowFormat, input: &Input) -> Result<Option<S
                 "the CSV column `{name}` cannot be a column of Doris: name the columns with `columns` at the source"
             )));
         }
-        // Quoted, so that a name may be a word of SQL.
+        // Quoted, so that a name may be an SQL keyword.
         names.push(format!("`{name}`"));
     }
     let columns = names.join(",");
@@ -140,12 +143,13 @@ fn columns(config: &Config, format: RowFormat, input: &Input) -> Result<Option<S
     Ok(Some(columns))
 }
 
-/// Commit is by transaction id, where that is known to be ours: the answer tells what became of the transaction before, and why.
+/// Commits by transaction id, which must be known to be ours. The reply shows whether and why the
+/// transaction ended earlier.
 pub(crate) fn commit_headers(transaction_id: i64) -> Vec<(String, String)> {
     vec![("txn_id".into(), transaction_id.to_string()), ("txn_operation".into(), "commit".into())]
 }
 
-/// Commits what is prepared under a label. Known since Doris 2.1, like the next.
+/// Commits by label. Requires Doris 2.1, as does abort by label.
 pub(crate) fn commit_by_label_headers(label: &str) -> Vec<(String, String)> {
     vec![("label".into(), label.to_owned()), ("txn_operation".into(), "commit".into())]
 }

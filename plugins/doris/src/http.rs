@@ -1,8 +1,10 @@
-//! HTTP over wasi:http: blocking, one request at a time, with time-outs of its own on every wait.
+//! A blocking HTTP client over wasi:http. It sends one request at a time, and every wait has a
+//! timeout.
 //!
-//! The host connects, speaks TLS, checks grants and drives a connection also between two calls of the sink. It follows no redirect, and
-//! holds a body back until `100 Continue`; a response may arrive while the body still goes out. Fields of a struct are dropped in the order in which
-//! they stand, and children of a resource before it: the host traps otherwise.
+//! The host connects, handles TLS, checks grants, and drives the connection even between calls of
+//! the sink. It follows no redirects, and holds a body back until `100 Continue`. A response may
+//! arrive while the body is being sent. Field order matters in this module: child resources must be
+//! dropped before their parent, or the host traps.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -18,11 +20,11 @@ use wasip2::io::streams::{InputStream, OutputStream, StreamError};
 
 use crate::transport::{Limits, Method, REPLY_LIMIT, Request, Response, Transport, TransportError, Upload, Written};
 
-/// Most that the host takes in one write to a body; more is a trap.
+/// Maximum bytes in one write to a body. A larger write traps.
 const WRITE_LIMIT: u64 = 1024 * 1024;
 /// More writes than the host queues for a body.
 const EMPTY_WRITES: usize = 16;
-/// Most that is read of a response at once.
+/// Maximum bytes in one read of a response.
 const READ_LIMIT: u64 = 64 * 1024;
 const NANOS_PER_MS: u64 = 1_000_000;
 
@@ -61,13 +63,13 @@ impl Transport for WasiHttp {
 pub(crate) struct WasiUpload {
     writable: Pollable,
     stream: OutputStream,
-    /// Dropped without `finish`, it tells the host to break the connection off.
+    /// Dropping this without `finish` makes the host abort the connection.
     body: OutgoingBody,
     reply: Reply,
 }
 
 impl WasiUpload {
-    /// Waits until the host takes a write, and says of how many bytes.
+    /// Waits until the host accepts a write, and returns the allowed size.
     fn room(&self, until_ms: u64) -> Result<usize, Written> {
         loop {
             let allowed = self.stream.check_write().map_err(|_| Written::Ended)?;
@@ -132,7 +134,7 @@ impl Upload for WasiUpload {
     }
 }
 
-/// A response that is waited for.
+/// A pending response.
 struct Reply {
     ready: Pollable,
     future: FutureIncomingResponse,
@@ -201,7 +203,7 @@ impl Reply {
     }
 }
 
-/// Waits for a pollable; 0 only looks.
+/// Waits for a pollable. With `wait_ms` 0, only checks it.
 fn wait(pollable: &Pollable, wait_ms: u64) -> bool {
     if wait_ms > 0 && !pollable.ready() {
         poll(&[pollable, &timer(wait_ms)]);
@@ -213,7 +215,7 @@ fn timer(ms: u64) -> Pollable {
     monotonic_clock::subscribe_duration(ms.saturating_mul(NANOS_PER_MS))
 }
 
-/// The request as the host takes it.
+/// Converts a request to wasi:http types.
 fn prepare(request: &Request, limits: Limits) -> Result<(OutgoingRequest, RequestOptions), TransportError> {
     let entries: Vec<(String, Vec<u8>)> = request.headers.iter().map(|(name, value)| (name.clone(), value.clone().into_bytes())).collect();
     let fields = Fields::from_list(&entries).map_err(|error| malformed(request, &format!("{error:?}")))?;
@@ -239,7 +241,7 @@ fn malformed(request: &Request, why: &str) -> TransportError {
     TransportError::Malformed { authority: request.server.authority.clone(), why: why.to_owned() }
 }
 
-/// What the host's error means for whether something was sent.
+/// Classifies the host's error by whether the request may have been sent.
 fn failure(authority: &str, code: ErrorCode) -> TransportError {
     let authority = authority.to_owned();
     match code {

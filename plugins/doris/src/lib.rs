@@ -1,9 +1,11 @@
-//! Weir's sink for Apache Doris: Stream Load with two-phase commit, one streaming load an epoch.
+//! Weir's sink for Apache Doris. It uses Stream Load with two-phase commit, and streams one load
+//! per epoch.
 //!
-//! Modules in reading order: `sink` is the life of an instance, `load` the writing of a transaction, `settle` its commit and abort, `probe`
-//! the check before a run. They speak to Doris through `client` (which server, redirects, another try), which stands on `transport` (`http`
-//! is its one implementation). What Doris's words mean is in `reply`, `verdict` and `prepared`; what it is sent in `headers`, `rows` and
-//! `csv`.
+//! Modules in reading order: `sink` is the lifecycle of an instance, `load` writes a transaction,
+//! `settle` commits and aborts it, and `probe` runs the checks before a run. They reach Doris
+//! through `client`, which handles servers, redirects and retries. `client` uses `transport`, which
+//! `http` implements. `reply`, `verdict` and `prepared` interpret responses; `headers`, `rows` and
+//! `csv` build requests.
 
 mod client;
 mod config;

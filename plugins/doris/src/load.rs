@@ -13,7 +13,8 @@ use crate::verdict::{load_failure, refusal};
 
 /// How long a response may take when the connection has already ended.
 const EARLY_RESPONSE_WAIT: Duration = Duration::from_secs(2);
-/// A little less than a back end before Doris 4 takes in one load, unless its `streaming_load_max_mb` says otherwise. A longer body breaks off without a word.
+/// Slightly below the default `streaming_load_max_mb` before Doris 4. A back end drops a longer
+/// load without an error message.
 const OLD_LOAD_LIMIT: u64 = 10_000_000_000;
 /// Lines of a list of bad rows that go into a message.
 const ERROR_LOG_LINES: usize = 3;
@@ -28,8 +29,8 @@ pub(crate) struct Load<U> {
 }
 
 impl<T: Transport> Client<T> {
-    /// Opens a load: headers to a front end, then headers to the back end it names, which asks for the body or refuses.
-    /// Tries another server only as long as no back end can have seen the label.
+    /// Opens a load. Sends the headers to a front end and then to the back end that it names, which
+    /// accepts or refuses the body. Retries only if no back end can have seen the label.
     pub(crate) fn begin_load(&mut self, label: &str, headers: &[(String, String)], deadline: Deadline) -> Result<Load<T::Upload>, Error> {
         let path = format!("/api/{}/{}/_stream_load", encode(&self.config.database), encode(&self.config.table));
         let mut all = self.identity();
@@ -51,7 +52,8 @@ impl<T: Transport> Client<T> {
         Err(unavailable("the load cannot start"))
     }
 
-    /// Sends a load's headers to a back end; follows one more redirect, for a list of back ends that names a front end.
+    /// Sends a load's headers to a back end. Follows one more redirect, in case `be` lists a front
+    /// end.
     fn open(&mut self, label: &str, mut request: Request, deadline: Deadline) -> Result<Load<T::Upload>, Refusal> {
         for _ in 0..2 {
             let upload = self.transport.upload(&request, self.load_limits()).map_err(|error| self.seen(error, label, deadline))?;
@@ -72,7 +74,7 @@ impl<T: Transport> Client<T> {
         if error.nothing_sent() { Refusal::Unseen(error) } else { Refusal::Seen(self.unclear(label, &error.to_string(), true, deadline)) }
     }
 
-    /// Writes rows, and notices a response that comes before its time. After an error the load is over.
+    /// Writes rows, and detects an early response. An error ends the load.
     pub(crate) fn write_rows(
         &mut self,
         mut load: Load<T::Upload>,
@@ -91,12 +93,12 @@ impl<T: Transport> Client<T> {
             }
             Written::Ended => Err(self.early_end(load, deadline)),
             Written::Stalled => {
-                Err(unavailable(format!("{} takes no more of the load within the host's limit for a call", load.server.authority)))
+                Err(unavailable(format!("{} accepted no more data of the load within the host's limit for a call", load.server.authority)))
             }
         }
     }
 
-    /// Ends the body and reads what Doris made of it.
+    /// Ends the body and checks the load's result.
     pub(crate) fn finish_load(&mut self, load: Load<T::Upload>, deadline: Deadline) -> Result<Prepared, Error> {
         let Load { label, upload, rows, bytes, server } = load;
         let response = match upload.finish(deadline.work_until_ms()) {
@@ -114,7 +116,7 @@ impl<T: Transport> Client<T> {
         })
     }
 
-    /// The error behind a load that ended before its body.
+    /// The error for a load that ended before its body was complete.
     fn early_end(&mut self, load: Load<T::Upload>, deadline: Deadline) -> Error {
         let until_ms = deadline.work_until_ms().min(self.transport.now_ms() + EARLY_RESPONSE_WAIT.as_millis() as u64);
         let Load { label, upload, server, bytes, .. } = load;
@@ -125,7 +127,7 @@ impl<T: Transport> Client<T> {
         .while_doing(&format!("load {label} at {}", server.authority))
     }
 
-    /// The error that a response stands for which cannot be a load's success.
+    /// Converts an early or unexpected response into an error.
     fn refused_load(&self, response: &Response, server: &Endpoint, deadline: Deadline) -> Error {
         match Reply::of(response) {
             Reply::Load(load) if load.status == "Success" => {
@@ -136,7 +138,7 @@ impl<T: Transport> Client<T> {
         }
     }
 
-    /// Adds the first of the rows that Doris could not take, where it can be asked for them.
+    /// Adds the first rejected rows to the error, if the error log is available.
     fn with_bad_rows(&self, mut error: Error, load: &LoadReply, server: &Endpoint, deadline: Deadline) -> Error {
         if error.kind != ErrorKind::BadData || load.error_url.is_empty() {
             return error;
@@ -146,30 +148,30 @@ impl<T: Transport> Client<T> {
             let first: Vec<String> = log.lines().filter(|line| !line.trim().is_empty()).take(ERROR_LOG_LINES).map(words).collect();
             error.message.push_str(&format!("; the first: {}", first.join(" | ")));
             if log.contains("src value is .") {
-                error.message.push_str(". An empty field is NULL where the source says `null: \"\"`");
+                error.message.push_str(". To load empty fields as NULL, set `null: \"\"` at the source");
             }
         }
         error
     }
 
-    /// The error after an outcome that nobody knows: the label's state decides whether it is worth another try.
-    /// `writing`: the body was not ended, so nothing of this label can rightly be prepared.
+    /// The error after an unknown outcome. The label's state decides whether it is retriable.
+    /// `writing`: the body was incomplete, so a prepared transaction with this label is a conflict.
     fn unclear(&mut self, label: &str, said: &str, writing: bool, deadline: Deadline) -> Error {
         let database = self.config.database.clone();
         match self.label_state(&database, label, deadline) {
             Ok(state @ (LabelState::Committed | LabelState::Visible)) => {
-                conflict(format!("{said}; and Doris has label {label} as {state:?}, though nothing decided so"))
+                conflict(format!("{said}; and Doris has label {label} as {state:?}, although Weir never decided to commit it"))
             }
             Ok(state @ LabelState::Precommitted) if writing => {
                 conflict(format!("{said}; and Doris has label {label} as {state:?} before its load has ended"))
             }
             Ok(state) => unavailable(format!("{said}; Doris has label {label} as {state:?}")),
-            Err(error) => unavailable(format!("{said}; and the label's state cannot be asked: {}", error.message)),
+            Err(error) => unavailable(format!("{said}; and the label's state cannot be queried: {}", error.message)),
         }
     }
 }
 
-/// How a load ended without an answer after so many bytes, and what may be the reason besides.
+/// Describes a load that ended without a response, with a hint if it may have hit the size limit.
 fn broke_off(error: &TransportError, bytes: u64) -> String {
     if bytes < OLD_LOAD_LIMIT {
         return error.to_string();

@@ -1,4 +1,4 @@
-//! The end of a load: whether Doris holds exactly what was sent, and the handle that commits it.
+//! Checks that Doris received exactly the rows sent, and creates the handle for the commit.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +12,7 @@ pub(crate) const HANDLE_FORMAT: &str = "doris-txn-1";
 /// Version inside the handle; goes with [`HANDLE_FORMAT`].
 const VERSION: u32 = 1;
 
-/// All that a commit needs: the transaction's id, and where and under which label to ask when the id is forgotten.
+/// The transaction id for a commit, with the database and label for state queries.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Handle {
     v: u32,
@@ -24,7 +24,7 @@ pub(crate) struct Handle {
 impl Handle {
     /// Reads a handle of this version.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Error> {
-        let handle: Self = serde_json::from_slice(bytes).map_err(|error| broken(format!("the handle is none of this sink: {error}")))?;
+        let handle: Self = serde_json::from_slice(bytes).map_err(|error| broken(format!("the handle does not belong to this sink: {error}")))?;
         if handle.v != VERSION {
             return Err(refused(format!("the handle has version {}, and this plugin commits {VERSION} ({HANDLE_FORMAT})", handle.v)));
         }
@@ -48,7 +48,7 @@ pub(crate) struct MayDrop {
     pub(crate) unselected: bool,
 }
 
-/// What a load's reply must say before its transaction may be committed.
+/// Checks a load's reply before its transaction may be committed.
 pub(crate) fn prepared(load: &LoadReply, database: &str, label: &str, rows_sent: u64, may_drop: MayDrop) -> Result<Prepared, Error> {
     if load.status != "Success" {
         return Err(load_failure(load));
@@ -65,7 +65,7 @@ pub(crate) fn prepared(load: &LoadReply, database: &str, label: &str, rows_sent:
     if load.number_filtered_rows > 0 && !may_drop.filtered {
         return Err(bad_data(format!("Doris dropped {} of {} rows{}", load.number_filtered_rows, load.number_total_rows, first(load))));
     }
-    // `Success` says nothing of them (BE `vtablet_finder.cpp`, `is_mutable`).
+    // Doris reports `Success` even with unselected rows (BE `vtablet_finder.cpp`, `is_mutable`).
     if load.number_unselected_rows > 0 && !may_drop.unselected {
         return Err(bad_data(format!(
             "Doris left out {} of {} rows: their partitions take no loads (`mutable` is `false`)",

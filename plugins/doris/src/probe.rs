@@ -1,4 +1,4 @@
-//! What a probe asks: whether the target would take this sink, found out without writing anything.
+//! Checks that the target would accept this sink's loads, without writing anything.
 
 use serde_json::Value;
 
@@ -11,13 +11,14 @@ use crate::reply::Reply;
 use crate::transport::Transport;
 use crate::verdict::{AbortAnswer, abort_answer, is_success, refusal};
 
-/// A label that the host never makes: its own end in generation, epoch, lane and attempt.
+/// The host never creates this label, because its labels end in generation, epoch, lane and
+/// attempt.
 const PROBE_LABEL: &str = "weir-probe";
 
 impl<T: Transport> Client<T> {
-    /// Checks credentials and schema at the front ends, that one of them lets this user load, that the back end it names can be reached,
-    /// that two-phase commit by label is known there (by aborting a label that does not exist), and that somebody tells what became of a
-    /// label.
+    /// Checks the credentials, the schema, the right to load, and the connection to a back end.
+    /// Also checks that label states can be queried, and that two-phase commit by label works, by
+    /// aborting an unused label.
     pub(crate) fn probe(
         &mut self,
         format: RowFormat,
@@ -32,7 +33,7 @@ impl<T: Transport> Client<T> {
             }
             Some(_) => {}
             None if lacks_select(&reply) => {
-                eprintln!("the user may not read the table {} (SELECT), so nobody compares its columns with the input", self.config.table);
+                eprintln!("the user may not read the table {} (SELECT), so the sink cannot compare its columns with the input", self.config.table);
             }
             None => return Err(refusal(&reply).while_doing("Doris does not show the table's schema")),
         }
@@ -45,8 +46,9 @@ impl<T: Transport> Client<T> {
         self.states_are_told(deadline)
     }
 
-    /// The table's columns, to hold the input's names against them before anything is loaded: a name that the table does not have is no error for Doris, and fills
-    /// the columns with NULL. None where headers of the config map the names, or where no front end shows the table now: then the load has more to say.
+    /// Fetches the table's columns to check the input's names before a load. Doris accepts unknown
+    /// names and fills the columns with NULL. Returns no columns if configured headers map the
+    /// names, or if the schema is unavailable; the load then gives a better error.
     pub(crate) fn known_columns(&mut self, deadline: Deadline) -> Vec<Column> {
         if self.config.gives_header("hidden_columns") || self.config.gives_header("jsonpaths") {
             return Vec::new();
@@ -63,7 +65,8 @@ impl<T: Transport> Client<T> {
         format!("/api/{}/{}/_schema", encode(&self.config.database), encode(&self.config.table))
     }
 
-    /// Asks every front end, so that each missing grant and each wrong address shows now; one good answer is enough for those that are down.
+    /// Asks every front end, to detect each missing grant and wrong address now. Tolerates
+    /// unavailable front ends if one answers.
     fn schema(&mut self, deadline: Deadline) -> Result<Reply, Error> {
         let path = self.schema_path();
         let mut good = None;
@@ -81,7 +84,8 @@ impl<T: Transport> Client<T> {
         good.ok_or_else(|| last.unwrap_or_else(|| refused("no front end is given")))
     }
 
-    /// No abort ends without a label's state, and it is the one thing that only the master can say. One front end that tells is enough.
+    /// Checks that at least one front end reports label states. Aborts need the state, and only the
+    /// master knows it.
     fn states_are_told(&mut self, deadline: Deadline) -> Result<(), Error> {
         let mut told = false;
         let mut last = None;
@@ -89,7 +93,7 @@ impl<T: Transport> Client<T> {
             match self.label_state_from(&server, &self.config.database, PROBE_LABEL, deadline) {
                 Ok(_) => told = true,
                 Err(error) => {
-                    eprintln!("front end {} does not say what became of a label: {}", server.authority, error.message);
+                    eprintln!("front end {} does not report label states: {}", server.authority, error.message);
                     last = Some(error);
                 }
             }
@@ -101,12 +105,13 @@ impl<T: Transport> Client<T> {
         match self.storage(deadline)? {
             Storage::Integrated => Ok(()),
             Storage::Decoupled => Err(decoupled()),
-            Storage::Unclear(words) => Err(refused(format!("Doris does not abort by label, which it knows since 2.1: {words}"))),
+            Storage::Unclear(words) => Err(refused(format!("Doris does not abort by label, which requires version 2.1 or later: {words}"))),
         }
     }
 
-    /// Finds out how the cluster stores tables, by aborting a label that was never used. Where storage is a service of its own, the back end says `Success` to
-    /// that, whatever becomes of it (BE `cloud_stream_load_executor.cpp`, `operate_txn_2pc`), and the front end knows no state of such a label.
+    /// Detects the storage mode by aborting an unused label. In decoupled mode, the back end always
+    /// answers `Success` (BE `cloud_stream_load_executor.cpp`, `operate_txn_2pc`), and the front
+    /// end has no state for such a label.
     pub(crate) fn storage(&mut self, deadline: Deadline) -> Result<Storage, Error> {
         let mut headers = self.identity();
         headers.extend(abort_headers(PROBE_LABEL));
@@ -124,26 +129,26 @@ impl<T: Transport> Client<T> {
 pub(crate) enum Storage {
     /// On the back ends.
     Integrated,
-    /// In a service of its own: the compute-storage decoupled mode.
+    /// In a separate service: the compute-storage decoupled mode.
     Decoupled,
-    /// It did not say.
+    /// The reply does not show the mode.
     Unclear(String),
 }
 
 /// Why the decoupled mode is refused.
 pub(crate) fn decoupled() -> Error {
     refused(
-        "this Doris runs in compute-storage decoupled mode, where it says that it has aborted a prepared load and does not do so: what a crash leaves could not be \
+        "this Doris runs in compute-storage decoupled mode, where it reports a prepared load as aborted without aborting it, so loads left by a crash could not be \
          cleaned up. Use a cluster whose back ends store the tables",
     )
 }
 
-/// A column as a `_schema` reply has it.
+/// A column in a `_schema` reply.
 pub(crate) struct Column {
     pub(crate) name: String,
-    /// It holds numbers, times or the like.
+    /// The column has a non-text type, such as a number or a time.
     pub(crate) is_no_text: bool,
-    /// Versions before 2025 do not say.
+    /// Versions before 2025 do not report this.
     takes_null: Option<bool>,
 }
 
@@ -168,8 +173,9 @@ fn lacks_select(reply: &Reply) -> bool {
     words.contains("access denied; you need") && words.contains("select")
 }
 
-/// Holds the input's names against the table's. Names in a CSV header become SQL, which does not look at their case. Keys of JSON are taken by exact
-/// case, and a key that is no column's name is dropped without a word (BE `new_json_reader.cpp`).
+/// Compares the input's names with the table's columns. CSV names become SQL, so they are
+/// case-insensitive. JSON keys are case-sensitive, and Doris silently drops unknown keys (BE
+/// `new_json_reader.cpp`).
 pub(crate) fn compare(format: RowFormat, given: &[String], known: &[Column], table: &str) -> Result<(), Error> {
     let is_same = |column: &Column, name: &str| if format.is_csv() { column.name.eq_ignore_ascii_case(name) } else { column.name == name };
     let has = known.iter().map(|column| column.name.as_str()).collect::<Vec<_>>().join(", ");
@@ -190,7 +196,7 @@ pub(crate) fn compare(format: RowFormat, given: &[String], known: &[Column], tab
         (false, true) => {
             let other_separator = missing.iter().any(|name| name.contains([';', '\t', '|']));
             let hint = if other_separator {
-                ". If something else than a comma separates the fields, write it under `separator` at the source"
+                ". If the fields are not separated by commas, set `separator` at the source"
             } else if given.len() == 1 {
                 ". If that is a title above the header, remove it"
             } else {
@@ -207,7 +213,7 @@ pub(crate) fn compare(format: RowFormat, given: &[String], known: &[Column], tab
     }
     for column in known.iter().filter(|column| column.takes_null == Some(false) && !is_filled(column)) {
         eprintln!(
-            "nothing in the input fills the column {} of the table {table}, which takes no NULL: loads fail unless it has a default",
+            "nothing in the input fills the column {} of the table {table}, which is NOT NULL: loads fail unless it has a default",
             column.name
         );
     }

@@ -4,7 +4,7 @@
 //! * two-phase commit, and a front end's refusal: `{"status": "…", "msg": "…"}` (BE, `stream_load_2pc.cpp`; FE, `RestBaseResult`)
 //! * other calls of a front end, and its refusal of credentials: `{"code": 0, "msg": "…", "data": …}` (FE, `ResponseEntityBuilder`)
 //!
-//! Only one literal in the place where the asked question has its answer is success; everything else is not.
+//! A reply counts as success only if the expected field has the exact expected value.
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -12,7 +12,7 @@ use serde_json::Value;
 use crate::error::words;
 use crate::transport::Response;
 
-/// What a reply is, before anybody asks whether it is good.
+/// A parsed reply, successful or not.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Reply {
     /// A load's result.
@@ -41,25 +41,25 @@ pub(crate) struct LoadReply {
     pub(crate) message: String,
     pub(crate) number_total_rows: u64,
     pub(crate) number_filtered_rows: u64,
-    /// Rows that fit and were left out all the same: by the header `where`, or because their partition takes no loads. They count among the
-    /// total, and not among the filtered.
+    /// Valid rows that Doris skipped because of the `where` header or an immutable partition. They
+    /// count toward the total, but not as filtered.
     pub(crate) number_unselected_rows: u64,
-    /// Where the rows that do not fit are listed.
+    /// The URL of the list of invalid rows.
     #[serde(rename = "ErrorURL")]
     pub(crate) error_url: String,
     /// Since Doris 4.0. Holds the whole row, however long, and comes last.
     pub(crate) first_error_msg: String,
 }
 
-/// What a bare HTTP 403 of a back end means (BE `http_handler_with_auth.cpp`).
+/// Explains an empty HTTP 403 from a back end (BE `http_handler_with_auth.cpp`).
 const ALL_HTTP_AUTH: &str =
-    "a back end with `enable_all_http_auth = true` wants a user with the LOAD privilege on everything (`GRANT LOAD_PRIV ON *.*.*`)";
+    "a back end with `enable_all_http_auth = true` requires a user with the LOAD privilege on everything (`GRANT LOAD_PRIV ON *.*.*`)";
 
 /// The key of [`LoadReply::first_error_msg`]. Within a string its quotes would be escaped.
 const FIRST_ERROR: &str = "\"FirstErrorMsg\"";
 
 impl Reply {
-    /// Reads a response. Never fails: what cannot be read is [`Reply::Other`].
+    /// Parses a response. An unrecognized response becomes [`Reply::Other`].
     pub(crate) fn of(response: &Response) -> Self {
         let text = String::from_utf8_lossy(&response.body);
         let other = || Self::Other { http_status: response.status, text: words(&text) };
@@ -87,13 +87,14 @@ impl Reply {
             Self::Load(load) => words(&format!("{} {}", load.status, load.message)),
             Self::Short { status, msg } => words(&format!("{status} {msg}")),
             Self::Entity { code, msg, data } => words(&format!("{code} {msg} {}", text_of(Some(data)))),
-            Self::Other { http_status: 403, text } if text.is_empty() => format!("HTTP 403 without a word: {ALL_HTTP_AUTH}"),
+            Self::Other { http_status: 403, text } if text.is_empty() => format!("HTTP 403 with an empty body: {ALL_HTTP_AUTH}"),
             Self::Other { http_status, text } => words(&format!("HTTP {http_status} {text}")),
         }
     }
 }
 
-/// A reply that was cut because its last field, a row, is longer than anybody reads (BE `stream_load_context.cpp`, `to_json`).
+/// Parses a reply that was truncated because its last field, a row, exceeds the reply limit (BE
+/// `stream_load_context.cpp`, `to_json`).
 fn without_first_error(text: &str) -> Option<Value> {
     let (fields, _) = text.split_once(FIRST_ERROR)?;
     serde_json::from_str(&format!("{}}}", fields.trim_end().strip_suffix(',')?)).ok()

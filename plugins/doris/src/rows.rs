@@ -1,7 +1,8 @@
-//! Records as the bytes of a load's body: one row a line, or as [`csv`] makes them.
+//! Encodes records for a load's body, either one row per line or as [`csv`] encodes them.
 //!
-//! A batch framed by line feeds is mostly such a body already and is passed on as it is, without a look at its records. What that can let
-//! through, a blank line, shows at the end: Doris skips it, and its count of rows is not the number of records sent.
+//! A batch framed by line feeds can usually be sent unchanged, without checking each record. A
+//! blank line may pass this way. It is detected at the end, because Doris skips it and the row
+//! counts differ.
 
 use crate::bindings::weir::sink::types::{Column, Error, Framing, RecordBatch, Rejection};
 use crate::csv::{self, Fields};
@@ -17,7 +18,7 @@ pub(crate) struct Rows {
     pub(crate) rejections: Vec<Rejection>,
 }
 
-/// Why a record can never be a row.
+/// Reasons for rejecting a record.
 const NO_VALUE: &str = "the record has no value (null), and a row needs one";
 const EMPTY: &str = "the record is empty, and Doris skips empty lines";
 
@@ -58,24 +59,24 @@ pub(crate) fn rows(format: RowFormat, fields: &Fields, batch: RecordBatch) -> Re
     Ok(rows)
 }
 
-/// Appends one record as one row, or says why it can be none.
+/// Appends one record as one row, or returns the reason for rejecting it.
 fn push_row(bytes: &mut Vec<u8>, format: RowFormat, fields: &Fields, record: &[u8]) -> Result<(), &'static str> {
     match format {
         RowFormat::Csv => return csv::push_row(bytes, record, fields),
-        // Outside of strings a line feed is white space, and inside of one JSON does not allow it: a space means the same.
+        // Valid JSON has line feeds only as white space, so a space is equivalent.
         RowFormat::Json if record.contains(&b'\n') => bytes.extend(record.iter().map(|byte| if *byte == b'\n' { b' ' } else { *byte })),
-        // In CSV a line feed stands between quotes, where Doris takes it as part of the value.
+        // In CSV, a line feed is inside quotes, where Doris treats it as part of the value.
         RowFormat::Json | RowFormat::CsvAsGiven => bytes.extend_from_slice(record),
     }
     bytes.push(b'\n');
     Ok(())
 }
 
-/// Whether a batch that came with ends has a record without content. Without ends nobody looks.
+/// Whether the batch has an empty record. A batch without ends is not checked.
 fn has_blank_line(values: &Column) -> Result<bool, Error> {
     let mut start = 0;
     for end in values.ends.iter().copied() {
-        // A record longer than a line break cannot be blank but for white space, which Doris refuses by itself.
+        // A blank record longer than a line break contains white space, which Doris refuses itself.
         if end.saturating_sub(start) <= 2 && is_blank(slice(&values.bytes, start, end)?) {
             return Ok(true);
         }

@@ -1,4 +1,4 @@
-//! Commit and abort: what may run in any process, any number of times, at any time later.
+//! Commit and abort. Both may run in any process, at any later time, and any number of times.
 
 use crate::bindings::weir::sink::types::{Error, ErrorKind, Verdict};
 use crate::client::{Client, Deadline};
@@ -10,9 +10,10 @@ use crate::transport::Transport;
 use crate::verdict::{AbortAnswer, CommitAnswer, abort_answer, commit_answer};
 
 impl<T: Transport> Client<T> {
-    /// Commits what the handle names, and nothing else. A cluster that was set up anew, or brought back from a backup, gives transaction ids again, and the one
-    /// in the handle can be of somebody else's load by now. A label is used once, ever: where Doris knows it, the id is still ours. Where no front end says so, the
-    /// commit names the label and not the id. What stays unclear is asked again on other servers within the call, and at the end by state.
+    /// Commits only the handle's transaction. A recreated or restored cluster reuses transaction
+    /// ids, so the id may now belong to another load. Labels are never reused, so the id is still
+    /// ours if Doris knows the label. Otherwise the commit uses the label. Unclear results are
+    /// retried on other servers within the call, and finally resolved by the label's state.
     pub(crate) fn commit(&mut self, handle: &Handle, deadline: Deadline) -> Result<Verdict, Error> {
         let mut by_id = match self.label_state(&handle.db, &handle.label, deadline) {
             Ok(LabelState::Visible) => return Ok(Verdict::AlreadyCommitted),
@@ -27,7 +28,7 @@ impl<T: Transport> Client<T> {
                     CommitAnswer::Committed => return Ok(Verdict::Committed),
                     CommitAnswer::AlreadyCommitted => return Ok(Verdict::AlreadyCommitted),
                     CommitAnswer::Aborted(reason) => return Ok(lost(handle, &reason)),
-                    // The label is known after all, and by id Doris tells what became of it.
+                    // Doris knows the label after all. A commit by id reports the outcome.
                     CommitAnswer::NothingPrepared(_) if !by_id => {
                         by_id = true;
                         continue;
@@ -35,7 +36,7 @@ impl<T: Transport> Client<T> {
                     CommitAnswer::Missing => {
                         return Ok(match self.label_state(&handle.db, &handle.label, deadline)? {
                             LabelState::Visible => Verdict::AlreadyCommitted,
-                            LabelState::Aborted => lost(handle, "not told"),
+                            LabelState::Aborted => lost(handle, "not reported"),
                             LabelState::Prepare | LabelState::Precommitted | LabelState::Committed | LabelState::Unknown => {
                                 forgotten(handle)
                             }
@@ -62,15 +63,16 @@ impl<T: Transport> Client<T> {
         };
         match self.label_state(&handle.db, &handle.label, deadline) {
             Ok(LabelState::Visible) => Ok(Verdict::AlreadyCommitted),
-            Ok(LabelState::Aborted) => Ok(lost(handle, "not told")),
-            // A master shows COMMITTED before that is on its disk, and the next one may have it prepared again (apache/doris#59990).
+            Ok(LabelState::Aborted) => Ok(lost(handle, "not reported")),
+            // A master reports COMMITTED before that is durable, and the next master may see the
+            // transaction as prepared again (apache/doris#59990).
             Ok(LabelState::Prepare | LabelState::Precommitted | LabelState::Committed | LabelState::Unknown) | Err(_) => {
                 Err(last.while_doing(&format!("commit of {}", handle.label)))
             }
         }
     }
 
-    /// Aborts whatever has the label, and answers only when nothing of it is left and nothing of it is visible.
+    /// Aborts the label's transaction. Succeeds only when none of its data is pending or visible.
     pub(crate) fn abort(&mut self, label: &str, deadline: Deadline) -> Result<(), Error> {
         let database = self.config.database.clone();
         let headers = self.headers(abort_headers(label));
@@ -94,7 +96,8 @@ impl<T: Transport> Client<T> {
                 Ok(state @ (LabelState::Prepare | LabelState::Precommitted | LabelState::Committed)) => {
                     unavailable(format!("{said}; {label} is still {state:?}"))
                 }
-                // Refused or not: behind one address there can be several front ends, and the next try finds another.
+                // Retry even a refusal. One address can serve several front ends, and the next try
+                // may reach another.
                 Err(error) => error.while_doing(&said),
             };
             if !self.wait_for_another_try(attempt, deadline) {
@@ -112,7 +115,8 @@ impl<T: Transport> Client<T> {
     }
 }
 
-/// The verdict on an aborted transaction. The log is where a person learns why: a time-out of Doris's, or somebody's doing.
+/// The verdict on an aborted transaction. Logs the reason, such as a Doris timeout or a manual
+/// abort.
 fn lost(handle: &Handle, reason: &str) -> Verdict {
     eprintln!("Doris has aborted transaction {} of {}; its reason: {reason}", handle.txn, handle.label);
     Verdict::Lost
@@ -121,7 +125,7 @@ fn lost(handle: &Handle, reason: &str) -> Verdict {
 /// The verdict on a transaction that Doris does not know.
 fn forgotten(handle: &Handle) -> Verdict {
     eprintln!(
-        "Doris does not know transaction {} of {}: it has ended and forgotten it, or the cluster was set up anew or brought back from a backup",
+        "Doris does not know transaction {} of {}: it has ended and forgotten it, or the cluster was recreated or restored from a backup",
         handle.txn, handle.label
     );
     Verdict::Unknown

@@ -1,4 +1,4 @@
-//! The life of one instance: which call may follow which, and what each does.
+//! The lifecycle of an instance: the contract's calls and their allowed order.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use crate::probe::{Column, Storage, compare, decoupled};
 use crate::rows::{Rows, rows};
 use crate::transport::Transport;
 
-/// Wished size of a batch: what wasi:http takes in one write, and about what Doris reads at a time.
+/// The preferred batch size. It fits one wasi:http write, and is close to Doris's read size.
 const BATCH_BYTES: u32 = 1024 * 1024;
 
 /// How many JSON records have their keys compared with the table.
@@ -30,20 +30,20 @@ pub(crate) struct Sink<T: Transport> {
     state: State<T::Upload>,
 }
 
-/// What only a writer has.
+/// State that a committer does not need.
 struct Writer {
     format: RowFormat,
     headers: Vec<(String, String)>,
     /// Doris has said that its back ends store the tables.
     integrated: bool,
-    /// The table's columns, until the first record's keys were held against them.
+    /// The table's columns, kept until the input's names have been checked.
     columns: Vec<Column>,
-    /// What is known of the fields of CSV rows.
     fields: Fields,
 }
 
 impl Writer {
-    /// Refuses a cluster that does not abort what is prepared. One that cannot be asked now is asked again before the next load, which has more to say about it.
+    /// Refuses a cluster that cannot abort prepared loads. If the cluster is unavailable, the check
+    /// is repeated before the next load, and that load reports the failure.
     fn check_storage<T: Transport>(&mut self, client: &mut Client<T>, deadline: Deadline) -> Result<(), Error> {
         if !self.integrated {
             match client.storage(deadline) {
@@ -55,14 +55,16 @@ impl Writer {
         Ok(())
     }
 
-    /// Holds the names of the input against the table: a CSV's header when the sink opens, and the keys of the first JSON records when they come.
+    /// Compares the input's names with the table: the CSV header at `open`, or the keys of the
+    /// first JSON records.
     fn check_names(&mut self, names: &[String], table: &str) -> Result<(), Error> {
         let columns = std::mem::take(&mut self.columns);
         if columns.is_empty() || names.is_empty() { Ok(()) } else { compare(self.format, names, &columns, table) }
     }
 }
 
-/// The keys of the first JSON objects, with or without line feeds between them. Anything else is Doris's to refuse.
+/// The keys of the first JSON objects, with or without line feeds between them. Invalid input is
+/// left for Doris to refuse.
 fn first_keys(records: &[u8]) -> Vec<String> {
     let objects = serde_json::Deserializer::from_slice(records).into_iter::<BTreeMap<String, IgnoredAny>>();
     objects.take(SAMPLED_RECORDS).map_while(Result::ok).flat_map(BTreeMap::into_keys).collect::<BTreeSet<_>>().into_iter().collect()
@@ -72,7 +74,7 @@ fn first_keys(records: &[u8]) -> Vec<String> {
 enum State<U> {
     None,
     Writing(Load<U>),
-    /// It failed: it stays so until the host aborts it or drops the instance.
+    /// This state lasts until the host aborts the transaction or drops the instance.
     Failed {
         label: String,
         error: Error,
@@ -80,14 +82,15 @@ enum State<U> {
 }
 
 impl<T: Transport> Sink<T> {
-    /// `open` of the contract. A probe asks the target everything that it can, a writer whether it is one that can be written to, and a committer nothing.
+    /// `open` of the contract. A probe runs all checks, a writer checks that it can use the target,
+    /// and a committer sends no request.
     pub(crate) fn open(setup: &Setup, transport: T) -> Result<(Self, Profile), Error> {
         let config = Config::parse(&setup.config).map_err(|error| refused(error.to_string()))?;
-        // Who writes a blank behind each comma does so in the header, too.
+        // Files with a space after each comma have those spaces in the header too.
         let input = Input { format: setup.input.format, columns: setup.input.columns.iter().map(|name| name.trim().to_owned()).collect() };
         let format = RowFormat::of(setup.input.format, &config);
         let profile = profile(&config, format.as_ref().is_ok_and(|format| *format == RowFormat::Csv));
-        // A committer settles what is owed, whatever the pipeline reads today.
+        // A committer settles debts regardless of the pipeline's current input.
         let mut writer = match setup.role {
             Role::Committer => None,
             Role::Writer | Role::Probe => {
@@ -103,7 +106,7 @@ impl<T: Transport> Sink<T> {
                 Role::Probe => client.probe(writer.format, &input, &writer.headers, deadline)?,
                 Role::Writer | Role::Committer => {
                     writer.check_storage(&mut client, deadline)?;
-                    // A cluster that does not answer is not waited for again.
+                    // Do not wait twice for an unresponsive cluster.
                     if writer.integrated {
                         writer.columns = client.known_columns(deadline);
                     }
@@ -122,7 +125,7 @@ impl<T: Transport> Sink<T> {
     pub(crate) fn begin(&mut self, transaction: &Transaction) -> Result<(), Error> {
         let deadline = self.client.start_call();
         let (Role::Writer, Some(writer)) = (self.role, &mut self.writer) else {
-            return Err(broken("begin in an instance that is no writer"));
+            return Err(broken("begin in an instance that is not a writer"));
         };
         if !matches!(self.state, State::None) {
             return Err(broken(format!("begin of {} while another transaction is open", transaction.label)));
@@ -144,7 +147,7 @@ impl<T: Transport> Sink<T> {
     pub(crate) fn invoke(&mut self, label: &str, batch: RecordBatch) -> Result<Vec<Rejection>, Error> {
         let deadline = self.client.start_call();
         let load = self.take_load(label)?;
-        let Some(writer) = &mut self.writer else { return Err(broken("invoke in an instance that is no writer")) };
+        let Some(writer) = &mut self.writer else { return Err(broken("invoke in an instance that is not a writer")) };
         let keys =
             if writer.columns.is_empty() || self.client.config.columns.is_some() { Vec::new() } else { first_keys(&batch.values.bytes) };
         let checked = writer.check_names(&keys, &self.client.config.table);
@@ -194,7 +197,7 @@ impl<T: Transport> Sink<T> {
         self.client.abort(&transaction.label, deadline)
     }
 
-    /// The open load of that label; the instance has none afterwards. An earlier error is answered again.
+    /// Takes the label's open load out of the instance. Repeats the error of a failed load.
     fn take_load(&mut self, label: &str) -> Result<Load<T::Upload>, Error> {
         match std::mem::replace(&mut self.state, State::None) {
             State::Writing(load) if load.label == label => Ok(load),
@@ -210,7 +213,8 @@ impl<T: Transport> Sink<T> {
     }
 }
 
-/// `ends`: whether the sink has to know where each record ends. A row that it takes apart can hold line feeds.
+/// `ends`: whether the sink needs record ends. It does when it parses CSV rows, which can contain
+/// line feeds.
 fn profile(config: &Config, ends: bool) -> Profile {
     Profile {
         target: config.target(),

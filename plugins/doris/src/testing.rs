@@ -1,4 +1,5 @@
-//! A scripted target: answers in the order of a list, remembers what it was asked, and has a clock that moves only when somebody waits.
+//! A scripted target. It answers from a list and records the requests. Its clock advances only
+//! during waits.
 
 #![allow(clippy::panic, clippy::expect_used, reason = "a request that the script does not expect fails the test")]
 
@@ -8,15 +9,15 @@ use std::rc::Rc;
 
 use crate::transport::{Limits, Request, Response, Transport, TransportError, Upload, Written};
 
-/// What happens to the next request.
+/// The outcome of the next request.
 pub(crate) enum Step {
     Answer(Response),
     Fail(TransportError),
-    /// A request with a body, and what becomes of it.
+    /// A request with a body, and its outcome.
     Upload(UploadScript),
 }
 
-/// What becomes of a load.
+/// The outcome of a load.
 pub(crate) struct UploadScript {
     /// Body bytes after which the response comes; beyond the body's length: only at its end.
     pub(crate) ends_after: usize,
@@ -195,12 +196,12 @@ pub(crate) fn redirect(server: &str, path: &str) -> Step {
     Step::Answer(Response { status: 307, location: Some(format!("{scheme}://root:s3cret@{rest}{path}?")), body: vec![] })
 }
 
-/// A load that is taken whole and answered so.
+/// A load that is answered after its complete body.
 pub(crate) fn load(reply: &str) -> Step {
     Step::Upload(UploadScript { ends_after: usize::MAX, stalls_after: usize::MAX, response: Ok(ok(reply)) })
 }
 
-/// A load that is answered after so many bytes of its body.
+/// A load that is answered after the given number of body bytes.
 pub(crate) fn load_ended(ends_after: usize, response: Result<Response, TransportError>) -> Step {
     Step::Upload(UploadScript { ends_after, stalls_after: usize::MAX, response })
 }

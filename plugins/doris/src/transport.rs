@@ -1,10 +1,9 @@
-//! What the sink needs of HTTP, so that everything above it can be tested with a scripted target.
+//! The sink's HTTP interface, which lets tests substitute a scripted target.
 //!
-//! The one implementation over wasi:http is [`crate::http`]. No implementation follows a redirect or tries anything twice.
+//! [`crate::http`] implements it over wasi:http. Implementations never retry or follow redirects.
 
 use crate::endpoint::Endpoint;
 
-/// A request's method.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Method {
     Get,
@@ -32,10 +31,10 @@ pub(crate) struct Response {
 /// Largest reply that is read, in bytes. Doris's are a few KiB; an error log can be long and is cut.
 pub(crate) const REPLY_LIMIT: usize = 256 * 1024;
 
-/// How a request failed on its way. What a server answers is never one of these.
+/// A failure to send a request or receive its response. HTTP error statuses are not included.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum TransportError {
-    /// The host does not let this sink go there. Nothing was sent.
+    /// The sink has no grant for this address. Nothing was sent.
     #[error("the host does not allow requests to {authority}: add `{authority}` to the sink's `grant: {{ http: [...] }}`")]
     NotGranted { authority: String },
     /// The request cannot be made at all. Nothing was sent.
@@ -44,7 +43,7 @@ pub(crate) enum TransportError {
     /// No connection. Nothing was sent.
     #[error("{authority} cannot be reached: {why}")]
     Unreachable { authority: String, why: String },
-    /// The connection ended, or what came back is no HTTP. The request may have had its effect.
+    /// The connection ended, or the response is not HTTP. The request may have taken effect.
     #[error("the connection to {authority} broke: {why}")]
     Broken { authority: String, why: String },
     /// No answer in time. The request may have had its effect.
@@ -75,21 +74,20 @@ pub(crate) struct Limits {
 pub(crate) enum Written {
     /// Everything is on its way.
     All,
-    /// The response is there, or the connection ended: no more is taken.
+    /// The response has arrived or the connection has ended, so writing has stopped.
     Ended,
-    /// The server took nothing more until the time was over.
+    /// The server accepted no more data before the deadline.
     Stalled,
 }
 
-/// Sends requests and tells the time.
+/// An HTTP client and a clock.
 pub(crate) trait Transport {
     /// A request whose body is still being written.
     type Upload: Upload;
 
-    /// Milliseconds on a clock that never goes back; only differences mean something.
+    /// Milliseconds on a monotonic clock.
     fn now_ms(&self) -> u64;
 
-    /// Waits.
     fn pause(&self, ms: u64);
 
     /// Sends a request without body and waits for the whole response.

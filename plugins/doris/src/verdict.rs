@@ -1,9 +1,11 @@
-//! What Doris's words mean. Tables, no I/O.
+//! Classifies Doris's messages with phrase tables, without I/O.
 //!
-//! The texts changed between versions (`TStatus:` in front since 2.1, C++ stacks in 2.0, `Internal error` as a status in 1.x, other tails in
-//! cloud mode), so phrases are looked for anywhere in a message, the first one in it counts, and only the literal `Success` is success.
-//! Sources: FE `DatabaseTransactionMgr.java`, `FrontendServiceImpl.java`, `CloudGlobalTransactionMgr.java`; BE `stream_load_2pc.cpp`,
-//! `thrift_rpc_helper.cpp`; cloud `meta_service_txn.cpp`.
+//! The texts differ between versions: a `TStatus:` prefix since 2.1, C++ stacks in 2.0,
+//! `Internal error` as a status in 1.x, and other suffixes in cloud mode. So a phrase may match
+//! anywhere in a message, and the earliest match counts. Only the literal `Success` is success.
+//! Sources: FE `DatabaseTransactionMgr.java`, `FrontendServiceImpl.java`,
+//! `CloudGlobalTransactionMgr.java`; BE `stream_load_2pc.cpp`, `thrift_rpc_helper.cpp`; cloud
+//! `meta_service_txn.cpp`.
 
 use crate::bindings::weir::sink::types::Error;
 use crate::error::{ErrorExt, bad_data, conflict, refused, unavailable, words};
@@ -15,24 +17,25 @@ pub(crate) enum CommitAnswer {
     Committed,
     /// Committed before. Also the answer to a first request: a back end repeats its call to the front end when the reply is late.
     AlreadyCommitted,
-    /// Aborted by somebody or by time; final. With the reason that Doris gives.
+    /// Aborted by a request or a timeout, with Doris's reason. This is final.
     Aborted(String),
-    /// The label is remembered, and nothing that is prepared has it: committed or aborted before.
+    /// Doris knows the label, but its transaction was already committed or aborted.
     NothingPrepared(String),
-    /// Not remembered under this name: never there, or finished and forgotten.
+    /// The transaction never existed, or has ended and been forgotten.
     Missing,
     /// Its table was dropped.
     TableGone(String),
-    /// Not now, or not known: ask again.
+    /// A temporary failure or an unknown outcome. Retry.
     Again(String),
     /// A person must change something.
     Refused(String),
 }
 
-/// Answer to "abort whatever has this label".
+/// Answer to an abort by label.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum AbortAnswer {
-    /// Done, or nothing that runs has the label: the label's state tells which. Cloud mode says so whatever happened.
+    /// The abort succeeded, or no running transaction has the label; the label's state shows which.
+    /// Cloud mode always gives this answer.
     CheckState,
     /// Aborted before, or never there.
     Gone,
@@ -56,7 +59,7 @@ enum Meaning {
     Again,
 }
 
-/// Lower case. The same place in a message can match two; then the one further up counts.
+/// In lower case. If two phrases match at the same offset, the earlier entry wins.
 const PHRASES: &[(&str, Meaning)] = &[
     ("is already committed", Meaning::Finished),
     ("is already visible", Meaning::Finished),
@@ -89,7 +92,7 @@ fn meaning(msg: &str) -> Option<Meaning> {
     phrases.chain(missing).min_by_key(|(at, _)| *at).map(|(_, meaning)| meaning)
 }
 
-/// Where `transaction [N] not found` stands.
+/// The offset of `transaction [N] not found`.
 fn missing_transaction(lower: &str) -> Option<usize> {
     lower.match_indices("transaction [").find_map(|(at, opening)| {
         let (id, rest) = lower.get(at + opening.len()..)?.split_once(']')?;
@@ -98,7 +101,7 @@ fn missing_transaction(lower: &str) -> Option<usize> {
     })
 }
 
-/// Why an aborted transaction was aborted, in Doris's words: what stands behind `abort reason:`, or else all that it said.
+/// The text after `abort reason:`, or else the whole message.
 fn abort_reason(words: &str) -> String {
     words.split_once("abort reason: ").map_or(words, |(_, reason)| reason).to_owned()
 }
@@ -149,7 +152,7 @@ pub(crate) fn is_success(reply: &Reply) -> bool {
     matches!(reply, Reply::Short { status, .. } if status == "Success")
 }
 
-/// Whether a reply that is not in the expected dialect is one that only a person can change.
+/// Whether a reply in an unexpected dialect is an error that the user must fix.
 fn is_refusal(reply: &Reply) -> bool {
     match reply {
         Reply::Load(_) | Reply::Short { .. } => false,
@@ -158,7 +161,7 @@ fn is_refusal(reply: &Reply) -> bool {
     }
 }
 
-/// The error that a reply which cannot be success in its place stands for: a front end's refusal, a proxy's page.
+/// Converts an unsuccessful reply, such as a front end's refusal or a proxy's page, into an error.
 pub(crate) fn refusal(reply: &Reply) -> Error {
     let words = reply.words();
     let code = match reply {
@@ -167,7 +170,7 @@ pub(crate) fn refusal(reply: &Reply) -> Error {
         Reply::Entity { code, .. } => code.to_string(),
         Reply::Other { http_status, .. } => http_status.to_string(),
     };
-    // A front end that cannot find a back end says so in the same shape as one that refuses; the words tell.
+    // A missing back end and a refusal have the same reply format. Only the text differs.
     let text = words.to_ascii_lowercase();
     let later = LATER.iter().any(|phrase| text.contains(phrase));
     let person = is_refusal(reply) || matches!(reply, Reply::Short { .. }) || PERSON.iter().any(|phrase| text.contains(phrase));
@@ -175,7 +178,7 @@ pub(crate) fn refusal(reply: &Reply) -> Error {
     error.with_code(code)
 }
 
-/// Phrases of conditions that pass by themselves, lower case.
+/// Phrases of temporary conditions, in lower case.
 const LATER: &[&str] = &[
     "current running txns on db",
     "current committed txns on table",
@@ -201,19 +204,20 @@ const LATER: &[&str] = &[
     "mem_alloc_failed",
 ];
 
-/// Phrases of a load whose records are the fault, lower case.
+/// Phrases of failures caused by bad records, in lower case.
 const DATA: &[&str] = &[
     "data_quality_error",
     "too many filtered rows",
     "unqualified data",
     "parse json data",
-    // With `max_filter_ratio` 0 a back end stops reading at the 52nd bad row (BE `runtime_state.cpp`, `MAX_ERROR_NUM`). Before March 2025
-    // (apache/doris#47617) it then says no more than this, if the body still flows (#43241). Where something else ends a load, its reason
-    // stands behind `cancelled:` (BE `pipeline_fragment_context.cpp`, `cancel`).
+    // With `max_filter_ratio` 0, a back end stops reading at the 52nd bad row (BE
+    // `runtime_state.cpp`, `MAX_ERROR_NUM`). Before March 2025 (apache/doris#47617), it reports
+    // only this phrase if the body is still being sent (#43241). Other causes put their reason
+    // after `cancelled:` (BE `pipeline_fragment_context.cpp`, `cancel`).
     "cancelled: closed",
 ];
 
-/// Phrases that a person must change something for, lower case.
+/// Phrases of errors that the user must fix, in lower case.
 const PERSON: &[&str] = &[
     "access denied",
     "not_authorized",
@@ -240,8 +244,9 @@ const PERSON: &[&str] = &[
     "syntaxparseexception",
 ];
 
-/// The error that a load's reply other than `Success` stands for. `Message` decides, in the order: the data,
-/// what passes by itself, a person. Words that no table knows are tried again: a stop that nobody needed is worse than a loud repeat.
+/// Converts a failed load's reply into an error. Checks `Message` for bad data, then temporary
+/// conditions, then errors that the user must fix. Unknown messages are retried, because a needless
+/// stop is worse than a logged retry.
 pub(crate) fn load_failure(load: &LoadReply) -> Error {
     let said = words(&format!("{} ({})", load.message, load.status));
     let error = match load.status.as_str() {

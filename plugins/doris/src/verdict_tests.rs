@@ -1,4 +1,4 @@
-//! Every string of Doris that the sink decides on, in the wordings of its versions.
+//! Tests every Doris message that the sink classifies, in the wording of each version.
 
 #![allow(clippy::panic, reason = "a panic is a failed test")]
 
@@ -11,7 +11,7 @@ fn short(status: &str, msg: &str) -> Reply {
 
 /// The prefixes of 2.0 and of 2.1 and later.
 const PREFIXES: [&str; 2] = ["errCode = 2, detailMessage = ", "TStatus: errCode = 2, detailMessage = "];
-/// What versions say instead of `Success`.
+/// The failure statuses of different versions.
 const FAILURES: [&str; 5] = ["ANALYSIS_ERROR", "Fail", "Internal error", "Analysis error", "INTERNAL_ERROR"];
 
 fn in_all_versions(msg: &str) -> impl Iterator<Item = Reply> {

@@ -1,4 +1,5 @@
-//! What the partitions' logs say of a transaction. The coordinator knows neither that its records were deleted nor, after a while, how it ended.
+//! Checks a transaction against the partitions' logs. The coordinator does not know whether its
+//! records were deleted, and eventually forgets how it ended.
 
 use std::collections::BTreeMap;
 
@@ -16,17 +17,18 @@ const MAX_SEARCH_BYTES: i32 = 1024 * 1024;
 /// Where each partition ended just before this call's commit.
 pub(crate) type Seen = BTreeMap<Partition, i64>;
 
-/// What one partition shows of a transaction's end.
+/// How a transaction ended in one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Ending {
     Marked(Marker),
     /// No marker up to the log's end.
     Open,
-    /// The log no longer has that place.
+    /// The log no longer contains the offset.
     Gone,
 }
 
-/// Why an open transaction could not show all its records. While all is well, this is one fetch for each leader, and it brings no records.
+/// Returns the reason if an open transaction has lost records. Normally this costs one empty fetch
+/// per leader.
 pub(crate) fn damage(client: &mut Client, handle: &Handle, seen: &mut Seen) -> Result<Option<String>, Error> {
     let wanted: Vec<Fetch> =
         handle.spans().map(|(partition, span)| Fetch { partition, offset: span.last + 1, epoch: span.epoch }).collect();
@@ -66,7 +68,8 @@ fn last_batch(client: &mut Client, handle: &Handle, partition: &Partition, span:
     Ok(fetched)
 }
 
-/// The verdict on a transaction that its coordinator has aborted or forgotten. Unknown if the partitions disagree, or if none of them can tell.
+/// The verdict on a transaction that its coordinator has aborted or forgotten. Unknown if the
+/// partitions disagree or there is no evidence.
 pub(crate) fn verdict(client: &mut Client, handle: &Handle, is_aborted: bool) -> Result<Verdict, Error> {
     let endings = endings(client, handle, &Seen::new())?;
     let [committed, aborted, open] =
@@ -78,7 +81,8 @@ pub(crate) fn verdict(client: &mut Client, handle: &Handle, is_aborted: bool) ->
     })
 }
 
-/// The partitions by their ending. Right after a commit, those that readers have passed are left out, which spares reading any record.
+/// Groups the partitions by their ending. Right after a commit, omits those whose stable offset has
+/// passed the transaction's start, which avoids reading records.
 pub(crate) fn endings(client: &mut Client, handle: &Handle, seen: &Seen) -> Result<BTreeMap<Ending, Vec<Partition>>, Error> {
     let stable = client.offsets(&seen.keys().cloned().collect::<Vec<_>>(), Moment::Latest)?;
     let mut endings: BTreeMap<Ending, Vec<Partition>> = BTreeMap::new();
@@ -98,7 +102,7 @@ fn ending(client: &mut Client, handle: &Handle, partition: &Partition, offset: i
     let (mut wanted, mut size, mut until) = (Fetch { partition: partition.clone(), offset, epoch: -1 }, FIRST_SEARCH_BYTES, None);
     while !client.time_left().is_zero() {
         let Fetched::Records { mut bytes, end, .. } = client.fetch(&wanted, Isolation::Uncommitted, size)? else { return Ok(Ending::Gone) };
-        // A busy log never ends.
+        // Stop at the first end seen, because a busy log keeps growing.
         if bytes.is_empty() || wanted.offset >= *until.get_or_insert(end) {
             return Ok(Ending::Open);
         }

@@ -51,7 +51,7 @@ pub(crate) enum Timestamp {
     Now,
 }
 
-/// The most that brokers allow by default.
+/// The brokers' default maximum.
 fn default_timeout_ms() -> i32 {
     900_000
 }
@@ -64,7 +64,8 @@ fn timeout_ms<'de, D: Deserializer<'de>>(from: D) -> Result<i32, D::Error> {
 
 impl Config {
     pub(crate) fn parse(json: &str) -> Result<Self, Error> {
-        // By way of a value, so that no message names a line of JSON that the user never wrote.
+        // Parse through a value, so that errors do not cite lines of JSON that the user never
+        // wrote.
         let config: Self = serde_json::from_str(json).and_then(serde_json::from_value).map_err(refused)?;
         if config.topic.is_some() == config.topic_field.is_some() {
             return Err(refused("the sink needs either `topic` or `topic_field`"));

@@ -9,7 +9,8 @@ use weir_kafka::{Address, Error, Partition, ResponseError, check, text};
 
 use crate::Client;
 
-/// The time-out of a producer that never writes. It is below any that a configuration can give, and so marks that producer.
+/// The timeout of the fencing producer, which never writes. It is below the configurable minimum,
+/// so it identifies that producer.
 const FENCE_TIMEOUT_MS: i32 = 999;
 
 pub(crate) struct Coordinator<'a> {
@@ -17,12 +18,12 @@ pub(crate) struct Coordinator<'a> {
     address: Address,
 }
 
-/// What a coordinator knows of an id.
+/// The state of a transactional id at its coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
     /// It was never used, or has expired.
     NotFound,
-    /// No transaction since the last `InitProducerId`, which wipes the memory of earlier ones.
+    /// No transaction since the last `InitProducerId`, which erases earlier outcomes.
     Empty(Producer),
     Ongoing(Producer),
     /// Open under the producer of [`Coordinator::fence`], only to be aborted.
@@ -84,9 +85,10 @@ impl<'a> Coordinator<'a> {
         self.init(client, FENCE_TIMEOUT_MS)
     }
 
-    /// Has markers written once more, by a transaction without records. A marker ends whatever its producer id has open in a partition.
+    /// Writes the markers again, using an empty transaction. A marker ends any transaction that its
+    /// producer id has open in the partition.
     pub(crate) fn mark_again(&self, client: &mut Client, producer: Producer, end: End, partitions: &[Partition]) -> Result<(), Error> {
-        eprintln!("warning: Kafka has ended {} without a marker in {} partitions; having it written", self.label, partitions.len());
+        eprintln!("warning: Kafka has ended {} without a marker in {} partitions; requesting the marker again", self.label, partitions.len());
         let producer = if end == End::Abort { self.fence(client)? } else { producer };
         self.add(client, producer, &partitions.iter().collect::<Vec<_>>())?;
         self.end(client, producer, end, false).map(drop)
@@ -109,8 +111,9 @@ impl<'a> Coordinator<'a> {
         codes.filter(|code| *code != ResponseError::OperationNotAttempted.code()).try_for_each(|code| self.check(code))
     }
 
-    /// True: the coordinator accepted the request. Only [`Coordinator::describe`] tells the outcome, since success may be another process's, and a
-    /// fenced producer may have committed.
+    /// Returns true if the coordinator accepted the request. Only [`Coordinator::describe`] shows
+    /// the outcome, because the success may belong to another process, and a fenced producer may
+    /// have committed.
     pub(crate) fn end(&self, client: &mut Client, producer: Producer, end: End, v2: bool) -> Result<bool, Error> {
         use ResponseError::{InvalidProducerEpoch, InvalidProducerIdMapping, InvalidTxnState, ProducerFenced};
         let request = EndTxnRequest::default()

@@ -1,4 +1,5 @@
-//! Errors as the contract has them. None is `bad-data`: the host would write the epoch again beside the next one, and keys would lose their order.
+//! Creates the contract's errors. The sink never returns `bad-data`, because the host would rewrite
+//! the epoch in parallel with the next one and break the order within a key.
 
 use std::fmt::Display;
 

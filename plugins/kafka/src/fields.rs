@@ -53,7 +53,7 @@ impl Fields {
 
 /// A string counts without its quotes, and any other value as it is written.
 fn of_json(names: &Three<String>, record: &[u8]) -> Result<Three<Vec<u8>>, String> {
-    let invalid = |error| format!("the record is no JSON object: {error}");
+    let invalid = |error| format!("the record is not a JSON object: {error}");
     let object: BTreeMap<String, &RawValue> = serde_json::from_slice(record).map_err(invalid)?;
     let mut values = Three::default();
     for (value, name) in values.iter_mut().zip(names) {

@@ -1,4 +1,5 @@
-//! What another process needs to commit a transaction, and to see whether its records are still there.
+//! The data that another process needs to commit a transaction and to check that its records still
+//! exist.
 
 use std::collections::BTreeMap;
 
@@ -60,5 +61,5 @@ impl Handle {
 }
 
 pub(crate) fn foreign(label: &str) -> Error {
-    broken(format!("the handle is not that of transaction {label}"))
+    broken(format!("the handle does not belong to transaction {label}"))
 }

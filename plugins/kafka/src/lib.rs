@@ -1,9 +1,10 @@
-//! Weir's sink for Apache Kafka. A transaction's label is its transactional id, so each id has one transaction ever, and its coordinator is the
-//! target's memory of it.
+//! Weir's sink for Apache Kafka. A transaction's label is its transactional id, so each id is used
+//! for one transaction, and its coordinator stores the outcome.
 //!
-//! Modules in reading order: `sink` is the life of an instance, and `probe` its checks. `records`, `fields` and `route` find each record's
-//! partition, and `produce` writes it there. `settle` commits and aborts, by what `coordinator`, `audit` and `hanging` find out.
-//! `network` makes connections.
+//! Modules in reading order: `sink` is the lifecycle of an instance, and `probe` has its checks.
+//! `records`, `fields` and `route` find each record's partition, and `produce` writes it there.
+//! `settle` commits and aborts, using `coordinator`, `audit` and `hanging`. `network` makes
+//! connections.
 
 mod audit;
 mod config;

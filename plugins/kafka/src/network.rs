@@ -28,7 +28,7 @@ pub(crate) struct Sockets {
     pub(crate) tls: bool,
 }
 
-/// The streams stand first, because they must be dropped before their socket.
+/// The streams come first, because they must be dropped before their socket.
 pub(crate) struct Socket {
     input: InputStream,
     output: OutputStream,

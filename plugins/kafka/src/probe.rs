@@ -9,13 +9,14 @@ use crate::coordinator::{Coordinator, End};
 use crate::error::refused;
 use crate::types::Error;
 
-/// Labels shorten the pipeline's name as their numbers grow. So many characters stay up to a billion epochs and 99,999 restarts.
+/// Labels shorten the pipeline's name as their numbers grow. This many characters remain for up to
+/// a billion epochs and 99,999 restarts.
 const STABLE_PREFIX: usize = 15;
 
 /// The topic, or why records cannot go there.
 pub(crate) fn usable_topic(client: &mut Client, name: &str) -> Result<Result<Topic, String>, Error> {
     let lacks_rights =
-        || Err(format!("the user needs the rights Write, Read and Describe on topic {name}; Read serves the check before each commit"));
+        || Err(format!("the user needs the rights Write, Read and Describe on topic {name}; Read is needed for the check before each commit"));
     Ok(match client.retry(|client| Ok(client.topic(name)?.cloned())) {
         Ok(Some(topic)) if topic.may_write() && topic.may_read() => Ok(topic),
         Ok(Some(_)) => lacks_rights(),
@@ -37,12 +38,12 @@ pub(crate) fn check_all(client: &mut Client, config: &Config, pipeline: &str) ->
     }
     let prefix: String = pipeline.chars().filter(|letter| *letter != '_').take(STABLE_PREFIX).collect();
     let label = format!("{prefix}-probe");
-    // Ending a transaction that does not exist changes nothing, and takes the right Write.
+    // Ending a nonexistent transaction changes nothing, but requires the Write permission.
     client.retry(|client| Coordinator::find(client, &label)?.end(client, Producer { id: -1, epoch: 0 }, End::Abort, false))?;
     let timeout_ms = i64::from(config.timeout_ms);
     if let Some(most) = setting(client, Resource::Broker, "transaction.max.timeout.ms")?.filter(|most| *most < timeout_ms) {
         return Err(refused(format!(
-            "`transaction_timeout` exceeds the brokers' `transaction.max.timeout.ms` of {most}; lower the one or raise the other"
+            "`transaction_timeout` exceeds the brokers' `transaction.max.timeout.ms` of {most}; lower the first or raise the second"
         )));
     }
     if let Some(topic) = &config.topic {
@@ -52,7 +53,7 @@ pub(crate) fn check_all(client: &mut Client, config: &Config, pipeline: &str) ->
             );
         }
         if setting(client, Resource::Topic(topic), "min.insync.replicas")? == Some(1) {
-            eprintln!("warning: topic {topic} may lose committed records with one broker; set its `min.insync.replicas` to 2 or more");
+            eprintln!("warning: topic {topic} may lose committed records if one broker fails; set its `min.insync.replicas` to 2 or more");
         }
     }
     Ok(())

@@ -42,7 +42,7 @@ impl Open {
             let coordinator = Coordinator::find(client, &label)?;
             match coordinator.describe(client)? {
                 State::NotFound => {}
-                State::Empty(_) if has_asked => return Ok(Err(unavailable(format!("the coordinator of {label} moved while it began")))),
+                State::Empty(_) if has_asked => return Ok(Err(unavailable(format!("the coordinator of {label} moved while the transaction began")))),
                 _ => return Ok(Err(conflict(format!("Kafka knows the transactional id {label} already")))),
             }
             let v2 = coordinator.has_v2(client)?;
@@ -50,7 +50,8 @@ impl Open {
             match coordinator.init(client, timeout_ms) {
                 Ok(producer) if producer.epoch == 0 => Ok(Ok((producer, v2))),
                 Ok(_) => Ok(Err(unavailable(format!("the transactional id {label} was initialised twice")))),
-                // Without an answer, the request may still arrive after the commit, and wipe the memory of it. The next label is safe.
+                // An unanswered request may still arrive after the commit and erase its outcome.
+                // The next label is safe.
                 Err(error) if error.kind == ErrorKind::Unavailable => Ok(Err(error.into())),
                 Err(error) => Err(error),
             }

@@ -9,13 +9,13 @@ use crate::config::Config;
 use crate::error::broken;
 use crate::types::{Column, Error, Framing, RecordBatch, Rejection};
 
-/// About what a record takes beside its key and value.
+/// The approximate size of a record without its key and value.
 const OVERHEAD_BYTES: usize = 16;
 
 pub(crate) struct Records<'a> {
     pub(crate) batch: &'a RecordBatch,
     pub(crate) codec: Codec,
-    /// One for each record where keys come from a field.
+    /// One entry per record if keys come from a field.
     pub(crate) field_keys: Vec<Option<Vec<u8>>>,
     pub(crate) rejections: Vec<Rejection>,
     added_headers: Vec<Header<'a>>,

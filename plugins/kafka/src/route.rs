@@ -17,9 +17,10 @@ pub(crate) type Routes = Vec<(Partition, Vec<u32>)>;
 
 /// Routes the records of one transaction.
 pub(crate) struct Router {
-    /// As they were at their first record, so that a key keeps its partition within the transaction. Or why they take no records.
+    /// Each topic's metadata at its first record, or the reason why it is unusable. Cached so that
+    /// a key keeps its partition within the transaction.
     topics: BTreeMap<String, Result<Topic, String>>,
-    /// Records without a key go to one partition for a whole batch, and to the next one then.
+    /// Records without a key go to one partition per batch, in round-robin order.
     turn: u32,
 }
 
@@ -86,7 +87,7 @@ fn by_topic(
         let routed = values.and_then(|[topic, _, hashed]| {
             // Names that begin with two underscores are Kafka's own.
             let named = topic.and_then(|name| String::from_utf8(name).ok()).filter(|name| is_topic_name(name) && !name.starts_with("__"));
-            let topic = config.topic.clone().or(named).ok_or("the field of `topic_field` holds no valid name of a topic")?;
+            let topic = config.topic.clone().or(named).ok_or("the field of `topic_field` is not a valid topic name")?;
             Ok((topic, number(if config.partition_field.is_some() { hashed.as_deref() } else { records.key(index) })))
         });
         match routed {

@@ -1,7 +1,8 @@
 //! Commit and abort, from any process. Both ask the coordinator, act on its answer, and ask again until the transaction has ended.
 //!
-//! The coordinator's word is not enough. A broker of Kafka 4.4 that is killed while it ends a transaction can call it complete after the restart,
-//! although no partition got its marker. Readers would wait there for ever. So both look at the partitions, too.
+//! The coordinator's answer is not enough. If a Kafka 4.4 broker is killed while it ends a
+//! transaction, it can report the transaction as complete after the restart, although no partition
+//! got its marker. Readers would wait forever. So commit and abort also check the partitions.
 
 use std::collections::BTreeMap;
 
@@ -46,7 +47,8 @@ pub(crate) fn commit(client: &mut Client, handle: &Handle) -> Result<Verdict, Er
             }
             State::Ongoing(_) | State::Committed(_) => return Ok(Err(foreign(label))),
             State::Doomed(_) => {}
-            // The end of a transaction raises the epoch by one at most. After that, the coordinator speaks of a later one.
+            // Ending a transaction raises the producer epoch by at most one. A higher epoch belongs
+            // to a later transaction.
             State::Aborted(producer) => {
                 return audit::verdict(client, handle, is_ours(producer) && producer.epoch - ours.epoch <= 1).map(Ok);
             }
@@ -56,8 +58,8 @@ pub(crate) fn commit(client: &mut Client, handle: &Handle) -> Result<Verdict, Er
     })?
 }
 
-/// Ends the transaction by `EndTxn`, which fails if a late commit wins. `InitProducerId` would report success, and wipe the memory of that commit.
-/// `topic` is the sink's, if it has only one.
+/// Aborts with `EndTxn`, which fails if a late commit wins. `InitProducerId` would report success
+/// and erase the outcome of that commit. `topic` is set if the sink has only one topic.
 pub(crate) fn abort(client: &mut Client, label: &str, topic: Option<&String>) -> Result<(), Error> {
     client.retry(|client| {
         let coordinator = Coordinator::find(client, label)?;

@@ -1,4 +1,4 @@
-//! The life of one instance.
+//! The lifecycle of an instance.
 
 use std::time::Duration;
 
@@ -13,9 +13,11 @@ use crate::route::Router;
 use crate::types::{Error, Prepared, Profile, RecordBatch, Rejection, Role, Setup, Transaction, Verdict};
 use crate::{Client, probe, settle};
 
-/// How long `open` retries. The host opens the sink again after a pause, and says why meanwhile.
+/// How long `open` retries. After that, the host reports the error and reopens the sink after a
+/// pause.
 const OPEN_LIMIT: Duration = Duration::from_secs(8);
-/// With the framing of its records, such a batch mostly fits into one of Kafka's, and takes one round trip.
+/// A batch of this size, plus record framing, usually fits one Kafka batch and takes one round
+/// trip.
 const BATCH_BYTES: u32 = 768 * 1024;
 /// An abort fences the writer. Only a dead writer's `InitProducerId` can come later, and it leaves an id without records.
 const SETTLE_MS: u32 = 1000;
@@ -35,7 +37,8 @@ pub(crate) struct Sink {
 impl Sink {
     pub(crate) fn open(setup: &Setup) -> Result<(Self, Profile), Error> {
         let config = Config::parse(&setup.config)?;
-        // A committer settles what is owed, whatever the pipeline reads today and whatever became of the topic.
+        // A committer settles debts regardless of the pipeline's current input and the state of the
+        // topic.
         let fields = if setup.role == Role::Committer { Fields::None } else { Fields::new(&config, &setup.input)? };
         let brokers = config.brokers.iter().map(|broker| broker.parse()).collect::<Result<_, weir_kafka::Error>>()?;
         let mut client = Client::new(Sockets { tls: config.tls }, brokers, config.sasl.clone());
@@ -110,7 +113,8 @@ impl Sink {
         settle::abort(&mut self.client, label, self.config.topic.as_ref())
     }
 
-    /// Takes the open transaction out, so that one whose call fails can never be prepared.
+    /// Takes the open transaction out of the sink, so that it cannot be prepared after a failed
+    /// call.
     fn take(&mut self, label: &str) -> Result<(Open, Router), Error> {
         self.open.take_if(|(open, _)| open.label == label).ok_or_else(|| broken(format!("no transaction {label} is open")))
     }

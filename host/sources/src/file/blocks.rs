@@ -1,4 +1,5 @@
-//! The bytes of one file in order, plain or decompressed. Everything here blocks, and runs where that is allowed.
+//! Reads one file's bytes in order, and decompresses them if needed. Calls may block, except
+//! `fetch_cached`.
 
 use std::fs::File;
 use std::io::{self, BufReader, Read};
@@ -10,7 +11,6 @@ use flate2::read::MultiGzDecoder;
 use super::buffer::{BLOCK_BYTES, Buffer};
 use super::identity::{MAX_TAIL_BYTES, read_at_most, read_cached_at, read_full_at, short_hash};
 
-/// How a file is compressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Compression {
     None,
@@ -19,7 +19,7 @@ pub(super) enum Compression {
 }
 
 impl Compression {
-    /// By the end of the file's name.
+    /// Detects the compression from the file extension.
     pub(super) fn of(path: &Path) -> Self {
         let is = |ending| path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case(ending));
         match () {
@@ -29,7 +29,7 @@ impl Compression {
         }
     }
 
-    /// By its first bytes.
+    /// Detects the compression from the file's first bytes.
     pub(super) fn by_content(first: &[u8]) -> Self {
         match first {
             [0x1f, 0x8b, ..] => Self::Gzip,
@@ -39,34 +39,34 @@ impl Compression {
     }
 }
 
-/// Where bytes come from.
 enum Input {
     Plain(File),
     Gzip(Box<MultiGzDecoder<BufReader<File>>>),
     Zstd(Box<zstd::stream::read::Decoder<'static, BufReader<File>>>),
 }
 
-/// A file that is being read, with what was read and not cut off yet.
+/// An open file and its buffer of unconsumed bytes.
 pub(super) struct Blocks {
     input: Input,
     pub(super) path: PathBuf,
     pub(super) buffer: Buffer,
     /// The first byte that has not been read.
     next: u64,
-    /// Where reading ends; `None`: wherever the file does.
+    /// The offset at which reading stops. `None`: the end of the file.
     pub(super) end: Option<u64>,
     /// The last bytes before `next`, as they were read.
     recent: Vec<u8>,
 }
 
-/// What a look for more bytes found.
+/// The result of one attempt to read more bytes.
 #[derive(Debug)]
 pub(super) enum Fetched {
-    /// More. The file has that size on disk.
+    /// More bytes were read. `size` is the file's size on disk.
     More { size: u64 },
-    /// None, for now or for good. The file has that size on disk, and so many names.
+    /// End of file, at least for now. `size` is the size on disk, `links` the number of hard links.
     Nothing { size: u64, links: u64 },
-    /// The file no longer holds what was read from it: it was cut short, or overwritten. It has that size now, and was seen to have had `unread` before.
+    /// The file was truncated or overwritten. `size` is its current size, and `unread` a size seen
+    /// before the change.
     Replaced { size: u64, unread: u64 },
     /// The compressed data ends too early or is damaged.
     Broken(io::Error),
@@ -83,7 +83,8 @@ impl Blocks {
         Ok(Self { input, path, buffer: Buffer::default(), next: 0, end, recent: Vec::new() })
     }
 
-    /// Goes to a place that was read up to before. False: what lies before it is not what was read then.
+    /// Seeks to an offset that was reached before. Returns false if the bytes before it have
+    /// changed.
     pub(super) fn go_to(&mut self, offset: u64, tail: &str, tail_bytes: usize) -> io::Result<bool> {
         let before = match &mut self.input {
             Input::Plain(file) => read_at_most(file, offset.saturating_sub(tail_bytes as u64), tail_bytes)?,
@@ -98,7 +99,7 @@ impl Blocks {
         Ok(true)
     }
 
-    /// The last bytes before what was read last.
+    /// The last bytes before the read offset.
     pub(super) fn recent(&self) -> &[u8] {
         &self.recent
     }
@@ -108,7 +109,8 @@ impl Blocks {
         self.next
     }
 
-    /// Reads on, at most as much as makes up a block with what is there, or twice as much where that is not enough.
+    /// Fills the buffer up to one block. If it already holds a block, reads up to the same amount
+    /// again.
     pub(super) fn fetch(&mut self) -> io::Result<Fetched> {
         let room = self.room();
         match &mut self.input {
@@ -118,7 +120,8 @@ impl Blocks {
         }
     }
 
-    /// The same without waiting for the disk. `None`: that cannot be done, and nothing has changed.
+    /// Like `fetch`, but never waits for the disk. Returns `None` and changes nothing if that is
+    /// impossible.
     pub(super) fn fetch_cached(&mut self) -> Option<Fetched> {
         match &self.input {
             Input::Plain(_) => self.fetch_plain(self.room(), read_cached_at).ok(),
@@ -144,7 +147,8 @@ impl Blocks {
         let next = self.next;
         let held = self.buffer.window().len();
         let bytes = if more > 0 { self.buffer.fill(next, more, |space| read_at(file, next, space))? } else { 0 };
-        // Once more: what was just read is worth nothing if the file was overwritten meanwhile, and what was there before that is lost.
+        // Check again. If the file was overwritten during the read, the new bytes are invalid and
+        // the old ones are lost.
         match follows(file, next, &self.recent, read_at) {
             Ok(true) => {}
             Ok(false) => {
@@ -185,10 +189,10 @@ impl Blocks {
     }
 }
 
-/// Fills a buffer from a place in a file, as far as the file goes.
+/// Fills a buffer from an offset, stopping at the end of the file.
 type ReadAt = fn(&File, u64, &mut [u8]) -> io::Result<usize>;
 
-/// Do these bytes still lie before that place?
+/// Whether the file still has the bytes `before` just before the offset `place`.
 fn follows(file: &File, place: u64, before: &[u8], read_at: ReadAt) -> io::Result<bool> {
     let mut space = [0; MAX_TAIL_BYTES];
     let space = space.get_mut(..before.len()).unwrap_or_default();
@@ -196,7 +200,8 @@ fn follows(file: &File, place: u64, before: &[u8], read_at: ReadAt) -> io::Resul
     Ok(space.get(..got) == Some(before))
 }
 
-/// Decompresses up to a place, and gives the last bytes before it; fewer where the data ends before.
+/// Decompresses up to `offset` and returns the last bytes before it, or fewer if the data ends
+/// early.
 fn skip(decoder: &mut impl Read, offset: u64, tail_bytes: usize) -> io::Result<Vec<u8>> {
     let far = offset.saturating_sub(tail_bytes as u64);
     let skipped = io::copy(&mut decoder.take(far), &mut io::sink())?;
@@ -207,7 +212,7 @@ fn skip(decoder: &mut impl Read, offset: u64, tail_bytes: usize) -> io::Result<V
     Ok(before)
 }
 
-/// Notes bytes that follow on the ones noted before, and forgets all but the last.
+/// Appends `bytes` to `recent`, and keeps only the last `MAX_TAIL_BYTES`.
 pub(super) fn remember(recent: &mut Vec<u8>, bytes: &[u8]) {
     let news = bytes.get(bytes.len().saturating_sub(MAX_TAIL_BYTES)..).unwrap_or(bytes);
     let keep = MAX_TAIL_BYTES - news.len();
@@ -215,9 +220,9 @@ pub(super) fn remember(recent: &mut Vec<u8>, bytes: &[u8]) {
     recent.extend_from_slice(news);
 }
 
-/// Whether an error of a decoder is about the data, not about the disk.
+/// Whether a decoder error means corrupt data rather than an I/O failure.
 pub(super) fn is_broken(error: &io::Error) -> bool {
     use io::ErrorKind::{InvalidData, InvalidInput, Other, UnexpectedEof};
-    // zstd's own errors carry no code of the system.
+    // zstd's own errors have no OS error code.
     error.raw_os_error().is_none() && matches!(error.kind(), InvalidData | InvalidInput | Other | UnexpectedEof)
 }

@@ -1,16 +1,16 @@
-//! Blocks of bytes. What is cut off a block becomes a batch without being copied; the rest is carried over into the next block.
+//! The read buffer. Bytes taken from a block become a batch without a copy; the rest moves to the
+//! next block.
 
 use bytes::{Bytes, BytesMut};
 
-/// How many bytes are read at a time, and held at most of what is not cut off yet, unless one record is longer.
+/// The size of one read, and the maximum of unconsumed bytes unless one record is longer.
 ///
-/// Small enough to stay in a processor's own cache on its way from the file over the search for line feeds into a plugin's memory: with blocks of a mebibyte each of these
-/// steps fetches the bytes from further away.
+/// A block of this size stays in the core's cache while it is read, searched for line feeds and
+/// copied into a plugin's memory. With blocks of 1 MiB, each of these steps misses that cache.
 pub(super) const BLOCK_BYTES: usize = 256 * 1024;
 
 const CACHE_LINE_BYTES: usize = 64;
 
-/// What was read and not cut off yet.
 #[derive(Debug, Default)]
 pub(super) struct Buffer {
     block: Bytes,
@@ -19,12 +19,12 @@ pub(super) struct Buffer {
 }
 
 impl Buffer {
-    /// What was read and not cut off yet.
+    /// The bytes that were read but not yet consumed.
     pub(super) fn window(&self) -> &[u8] {
         self.block.get(self.start..self.end).unwrap_or_default()
     }
 
-    /// Cuts off the first `length` bytes and gives a part of them.
+    /// Consumes the first `length` bytes and returns `part` of them.
     pub(super) fn take(&mut self, length: usize, part: std::ops::Range<usize>) -> Bytes {
         let end = (self.start + part.end).min(self.end);
         let begin = (self.start + part.start).min(end);
@@ -33,18 +33,18 @@ impl Buffer {
         bytes
     }
 
-    /// Cuts off the first `length` bytes.
+    /// Consumes the first `length` bytes.
     pub(super) fn skip(&mut self, length: usize) {
         self.start = (self.start + length).min(self.end);
     }
 
-    /// Forgets what was read last: all but the first `length` bytes.
+    /// Discards all but the first `length` bytes.
     pub(super) fn keep(&mut self, length: usize) {
         self.end = self.end.min(self.start + length);
     }
 
-    /// Reads at most `more` bytes behind what is there, from `offset` in a file. `read` says how many it wrote into the space it was given. After an
-    /// error nothing has changed.
+    /// Appends at most `more` bytes from the file offset `offset`. `read` returns the number of
+    /// bytes that it wrote. An error leaves the window unchanged.
     pub(super) fn fill<E>(&mut self, offset: u64, more: usize, read: impl FnOnce(&mut [u8]) -> Result<usize, E>) -> Result<usize, E> {
         let carried = self.window().len();
         let (mut block, start) = self.space(carried + more + CACHE_LINE_BYTES, offset.wrapping_sub(carried as u64));
@@ -56,15 +56,16 @@ impl Buffer {
         got
     }
 
-    /// Gives back everything that is not needed to hold what was not cut off yet. For readers that rest.
+    /// Frees all memory except the unconsumed bytes. Used for idle readers.
     pub(super) fn shrink(&mut self) {
         self.block = Bytes::copy_from_slice(self.window());
         self.start = 0;
         self.end = self.block.len();
     }
 
-    /// A block of at least that size that holds the window, and where the window starts in it. `offset` is the window's in its file. The block is
-    /// used again if no batch holds any of it, because it is still in the processor's cache.
+    /// Returns a block of at least `size` bytes that contains the window, and the window's start in
+    /// it. `offset` is the window's file offset. Reuses the old block if no batch refers to it,
+    /// because it is still in the CPU cache.
     fn space(&mut self, size: usize, offset: u64) -> (BytesMut, usize) {
         let window = self.start..self.end;
         match std::mem::take(&mut self.block).try_into_mut() {
@@ -87,10 +88,11 @@ impl Buffer {
     }
 }
 
-/// The first index of the block that lies in a cache line as `offset` lies in the page cache.
+/// The first index in the block with the same cache-line alignment that `offset` has in the page
+/// cache.
 ///
-/// AMD's Zen 3 copies five times more slowly where the destination lies 1 to 31 bytes behind the source, modulo 4096. With records of 2^n bytes
-/// every read would hit that case.
+/// AMD's Zen 3 copies five times more slowly if the destination is 1 to 31 bytes after the source,
+/// modulo 4096. With records of 2^n bytes, every read would hit that case.
 fn aligned_start(block: &[u8], offset: u64) -> usize {
     (offset as usize).wrapping_sub(block.as_ptr().addr()) % CACHE_LINE_BYTES
 }

@@ -1,4 +1,4 @@
-//! What a pipeline says about the files it reads.
+//! The configuration of a file source.
 
 use std::borrow::Cow;
 use std::path::Path;
@@ -17,88 +17,103 @@ use crate::values::{Size, Time};
 use crate::{Contradiction, SourceKind};
 use weir_records::source::{MAX_RECORD_BYTES, Source, SourceError};
 
-/// Files that a pattern names, read in the order of their names.
+/// Reads the files that match a pattern, in name order.
 #[derive(Clone, Debug, Deserialize, Serialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FileSourceConfig {
-    /// Which files: a path with `*`, `?` and `[…]` for characters of a name and `**` for folders. A relative path counts from the folder of the configuration
-    /// file. Names that begin with a dot match only a pattern that says so. Regular files only; links are followed. Several patterns are written as a list.
+    /// The files to read: one pattern or a list of patterns. `*`, `?` and `[…]` match characters in
+    /// a name, and `**` matches any number of folders. A relative path starts at the folder of the
+    /// configuration file. A name that begins with a dot matches only if the pattern has that dot.
+    /// Weir reads only regular files, and follows symbolic links.
     #[schemars(extend("examples" = ["data/orders-*.jsonl", "/var/log/shop/*.log"]))]
     pub(crate) path: Patterns,
-    /// Which of these files to leave out: patterns as in `path`. One without a `/` is held against the file's name, wherever it lies.
+    /// The files to skip, as patterns like those in `path`. A pattern without a `/` matches the
+    /// file name in any folder.
     #[serde(default, skip_serializing_if = "Patterns::is_empty")]
     #[schemars(extend("examples" = ["*.gz"]))]
     pub(crate) exclude: Patterns,
-    /// What a record is. `lines`: a line of any bytes. `json`: a line that holds one JSON value. `csv`: a row, with quotes as RFC 4180 has them; the first row of every file
-    /// is the header. `tsv`: the same with tabs.
+    /// The record format. `lines`: a line of any bytes. `json`: a line with one JSON value. `csv`:
+    /// a row with RFC 4180 quoting; by default, the first row of each file is the header. `tsv`:
+    /// like `csv`, with tabs.
     #[serde(default)]
     pub(crate) format: FileFormat,
-    /// Whether to go on when the end is reached: wait for appended data and for new files. Without it each file is read to the size it has at the start, and
-    /// the pipeline ends.
+    /// Keep running at the end of the files, and wait for appended data and new files. With
+    /// `false`, Weir reads each file up to the size that it had at the start, and then the pipeline
+    /// ends.
     #[serde(default)]
     pub(crate) follow: bool,
-    /// For `json`: whether to parse every line and to stop at one that is not a JSON value. Without it only UTF-8 is checked, and the sink judges the rest.
+    /// For `json`: parse every line, and stop at a line that is not a JSON value. With `false`,
+    /// Weir checks only that the line is UTF-8, and leaves other checks to the sink.
     #[serde(default)]
     pub(crate) validate: bool,
-    /// For `csv`: what stands between two fields: `","`, `";"`, `"|"` or `tab`. Sinks get rows with commas, whatever the files have.
+    /// For `csv`: the field separator, one of `","`, `";"`, `"|"` or `tab`. Sinks always receive
+    /// comma-separated rows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Separator", extend("default" = ","))]
     pub(crate) separator: Option<Separator>,
-    /// For `csv`: whether the first row of every file names the columns. With `false` it is a record like the others.
+    /// For `csv`: whether the first row of each file contains the column names. With `false`, the
+    /// first row is an ordinary record.
     #[serde(default = "yes")]
     pub(crate) header: bool,
-    /// For `csv`: the names of the columns, in their order in the files. They take the place of the header's.
+    /// For `csv`: the column names, in the order of the fields. They replace the names in the
+    /// header.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("examples" = [["id", "customer", "price"]]))]
     pub(crate) columns: Vec<String>,
-    /// For `csv`: what a field says without quotes that means NULL, such as `""` for an empty one, or `"NULL"`. Sinks get `\N` for it. In quotes it is text.
+    /// For `csv`: the field text that means NULL, such as `"NULL"`, or `""` for an empty field.
+    /// Sinks receive `\N` instead. A quoted field is always text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "String", extend("x-weir-write" = "write the text in quotes, such as `\"\"` or `\"NULL\"`"))]
     pub(crate) null: Option<String>,
-    /// For `csv`: whether a quoted field may hold line feeds. With `false` every row is one line, as most are: a row that is not stops the pipeline, and a large file can be
-    /// read by several lanes.
+    /// For `csv`: whether a quoted field may contain line feeds. With `false`, several lanes can
+    /// read one large file, but a row that spans several lines stops the pipeline.
     #[serde(default = "yes")]
     pub(crate) multiline: bool,
-    /// The longest record, with its line feed; at most `32MiB`. A longer one stops the pipeline.
+    /// The maximum size of a record, including its line feed; at most `32MiB`. A longer record
+    /// stops the pipeline.
     #[serde(default = "default_max_record")]
     pub(crate) max_record_bytes: Size,
-    /// For `follow`: how often to look at least, for file systems that do not tell of changes.
+    /// For `follow`: the maximum time between two checks for changes. This matters on file systems
+    /// that do not report changes.
     #[serde(default = "default_poll")]
     pub(crate) poll: Time,
-    /// For `follow`: how long a last line without a line feed must have rested to be taken as whole. Without it such a line waits for its line feed, except a JSON object or
-    /// list that is closed: it is taken after 2 seconds.
+    /// For `follow`: how long a last line without a line feed must stay unchanged before Weir
+    /// accepts it as complete. By default Weir waits for the line feed, except that `format: json`
+    /// accepts a complete object or array after 2 seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Time")]
     pub(crate) complete_after: Option<Time>,
-    /// What decides where neither the file system nor the contents say whether a file is new.
+    /// How Weir decides whether a file is new in unclear cases. `auto`: choose the more likely
+    /// case, and log a warning. `content`: do not read the same contents again. `file`: read a
+    /// newly created file from its beginning, even if it is a copy.
     #[serde(default, skip_serializing_if = "Identity::is_auto")]
     pub(crate) identity: Identity,
-    /// Splits whose unread rest is given up for lost, by the id that an error named. Nothing is ever given up without being named here.
+    /// The splits whose unread data you accept as lost. Copy each split id from the error message.
+    /// Weir gives up unread data only for the splits listed here.
     #[serde(default)]
     pub(crate) abandon: Vec<String>,
-    /// What the pipeline's generations tell each other, for as long as the process lives.
+    /// State that the pipeline's generations share for the life of the process.
     #[serde(skip)]
     pub(super) memory: Memory,
-    /// How long the source waits before it believes what it sees.
     #[serde(skip)]
     pub(super) patience: Patience,
 }
 
-/// Patterns of files: one, or a list.
+/// One file pattern, or a list of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Patterns(pub(crate) Vec<String>);
 
-/// What decides whether a file is new, in doubt.
+/// How Weir decides whether a file is new in unclear cases.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(inline)]
 pub enum Identity {
-    /// The likelier of both, with a warning.
+    /// Choose the more likely case, and log a warning.
     #[default]
     Auto,
-    /// The contents: what holds the same again is not read again.
+    /// Decide by contents: a file with the same contents is not read again.
     Content,
-    /// The file: one that was made anew is read from its beginning, also if it is a copy.
+    /// Decide by file: a newly created file is read from its beginning, even if it is a copy.
     File,
 }
 
@@ -170,7 +185,7 @@ impl JsonSchema for Patterns {
         json_schema!({
             "type": ["string", "array"],
             "title": "a pattern or a list of patterns",
-            "x-weir-write": "write a pattern of files, or several in a list",
+            "x-weir-write": "write a file pattern, or a list of patterns",
             "minLength": 1,
             "minItems": 1,
             "items": { "type": "string", "minLength": 1 },
@@ -178,7 +193,7 @@ impl JsonSchema for Patterns {
     }
 }
 
-/// What a record of a file is.
+/// The record format of a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(inline)]
@@ -186,11 +201,11 @@ pub enum FileFormat {
     /// A line of any bytes.
     #[default]
     Lines,
-    /// A line that holds one JSON value.
+    /// A line that contains one JSON value.
     Json,
-    /// A row by RFC 4180, below a header.
+    /// A row as defined by RFC 4180.
     Csv,
-    /// The same with tabs.
+    /// Like `csv`, with tabs as separators.
     Tsv,
 }
 
@@ -204,11 +219,11 @@ impl From<FileFormat> for Format {
     }
 }
 
-/// Shortest time between two looks at the files: a smaller `poll` is raised to it.
+/// Minimum time between two scans. A smaller `poll` is raised to this value.
 pub(super) const MIN_POLL: Duration = Duration::from_millis(50);
 
 impl FileSourceConfig {
-    /// Files by a pattern, everything else as it is by default.
+    /// Creates a configuration with defaults for all other keys.
     pub fn new(path: impl Into<String>, format: FileFormat) -> Self {
         Self {
             path: Patterns::from(path.into()),
@@ -231,7 +246,7 @@ impl FileSourceConfig {
         }
     }
 
-    /// The same, followed.
+    /// Turns on `follow`.
     #[must_use]
     pub fn followed(mut self) -> Self {
         self.follow = true;
@@ -246,7 +261,7 @@ impl FileSourceConfig {
         matches!(self.format, FileFormat::Csv | FileFormat::Tsv)
     }
 
-    /// How its CSV files are written, as far as the configuration says so.
+    /// The configured part of the CSV dialect.
     pub(super) fn dialect(&self) -> Dialect {
         let usual = if self.format == FileFormat::Tsv { Separator::Tab } else { Separator::Comma };
         Dialect::new(self.separator.unwrap_or(usual).byte(), self.null.as_deref())
@@ -277,24 +292,24 @@ impl SourceKind for FileSourceConfig {
             ("null", self.null.is_some()),
         ];
         if let Some((key, _)) = csv_keys.into_iter().find(|(_, is_set)| *is_set && !self.is_csv()) {
-            return wrong(key, format!("`{key}` is about CSV, and `format` says something else"), "write `format: csv`, or remove it");
+            return wrong(key, format!("`{key}` applies only to CSV, but `format` is not `csv` or `tsv`"), "write `format: csv`, or remove it");
         }
         if self.format == FileFormat::Tsv && self.separator.is_some_and(|separator| separator != Separator::Tab) {
-            return wrong("separator", "`format: tsv` stands for tabs".to_owned(), "write `format: csv`");
+            return wrong("separator", "`format: tsv` allows only tabs as the separator".to_owned(), "write `format: csv`");
         }
         let twice = self.columns.iter().enumerate().find(|(at, name)| self.columns.iter().take(*at).any(|other| other == *name));
         if let Some((_, name)) = twice {
-            return wrong("columns", format!("`{name}` is there twice"), "give each column a name of its own");
+            return wrong("columns", format!("`{name}` appears twice"), "give each column a unique name");
         }
         let separator = char::from(self.dialect().separator);
         if self.null.as_ref().is_some_and(|null| null.contains([separator, '"', '\r', '\n'])) {
-            return wrong("null", "no field without quotes can say this".to_owned(), "write the text as it stands between two separators");
+            return wrong("null", "`null` cannot contain the separator, a quote or a line break".to_owned(), "write the text as it appears between two separators");
         }
         let no_pattern = FileSource::new(self.clone(), folder).err()?;
         Some(Contradiction {
             key: "path",
             code: Some(no_pattern.code),
-            message: "is not a pattern of files".to_owned(),
+            message: "is not a valid file pattern".to_owned(),
             help: no_pattern.code.remedy.to_owned(),
             is_about_value: true,
         })
@@ -303,7 +318,7 @@ impl SourceKind for FileSourceConfig {
     fn too_much(&self) -> Option<String> {
         let Size(bytes) = self.max_record_bytes;
         (bytes > MAX_RECORD_BYTES as u64).then(|| {
-            format!("`max_record_bytes` is {bytes} bytes, and no record can have more than {MAX_RECORD_BYTES}. Write at most `32MiB`")
+            format!("`max_record_bytes` is {bytes} bytes, but a record can have at most {MAX_RECORD_BYTES}. Write at most `32MiB`")
         })
     }
 

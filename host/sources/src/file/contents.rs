@@ -1,4 +1,5 @@
-//! What a file holds, as far as a look asks: its first line, and the bytes before places that were read up to. Of a compressed file all this is asked of what is in it.
+//! The parts of a file that a scan compares: its first line, and the bytes before known positions.
+//! For a compressed file, these refer to the decompressed data.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -13,23 +14,22 @@ use super::rank::Proof;
 /// How many bytes are searched at a time for the end of a hole.
 const SEARCHED_BYTES: usize = 256 * 1024;
 
-/// An open file and what is in it.
 #[derive(Debug)]
 pub(super) struct Contents {
     pub(super) file: File,
-    /// How many bytes it holds, decompressed.
+    /// The decompressed size in bytes.
     pub(super) length: u64,
     decoded: Option<Decoded>,
 }
 
-/// What was noted of a compressed file on the way through it.
+/// Samples taken while a file was decompressed.
 #[derive(Debug, Default)]
 struct Decoded {
-    /// How many NULs it begins with.
+    /// The number of leading NULs.
     nuls: u64,
-    /// The first bytes behind them.
+    /// The first bytes after the NULs.
     first: Vec<u8>,
-    /// The bytes that come before a place.
+    /// The bytes before each requested offset.
     before: BTreeMap<u64, Vec<u8>>,
 }
 
@@ -38,7 +38,8 @@ impl Contents {
         Self { file, length: size, decoded: None }
     }
 
-    /// Decompresses a file to its end, and notes what lies before these places. An error of kind `InvalidData` or `UnexpectedEof` is about the data.
+    /// Decompresses the whole file, and records the bytes before each offset in `ends`. An error of
+    /// kind `InvalidData` or `UnexpectedEof` means corrupt data.
     pub(super) fn decompress(path: &Path, file: File, compression: Compression, ends: &BTreeSet<u64>) -> io::Result<Self> {
         let mut blocks = Blocks::open(path.to_owned(), file.try_clone()?, compression, None)?;
         let mut decoded = Decoded::default();
@@ -83,7 +84,7 @@ impl Contents {
         self.decoded.as_ref().map_or(0, |decoded| decoded.nuls)
     }
 
-    /// Up to so many bytes before a place; `None` if it does not hold them.
+    /// Returns `bytes` bytes before `end`, or `None` if they are not available.
     fn before(&self, end: u64, bytes: usize) -> io::Result<Option<Vec<u8>>> {
         if end > self.length {
             return Ok(None);
@@ -100,7 +101,7 @@ impl Contents {
         }
     }
 
-    /// What it proves of a place in a split's file.
+    /// Compares the contents with the hashes of a split's position.
     pub(super) fn proof(&self, id: &FileId, place: &Place) -> io::Result<Proof> {
         let begins = if place.has_old_head() {
             id.head.begins(&read_at_most(&self.file, 0, MAX_HEAD_BYTES)?)
@@ -118,7 +119,8 @@ impl Contents {
         Ok(Proof { begins, tail, mark })
     }
 
-    /// Does the other file begin with all that this one holds? Looks at its first line, its last bytes and some in the middle.
+    /// Whether this file is a prefix of `other`. Compares only the first bytes, the last bytes and
+    /// some in the middle.
     pub(super) fn is_beginning_of(&self, other: &Self) -> io::Result<bool> {
         if self.length > other.length || self.first(0)? != read_at_most(&other.file, 0, MAX_HEAD_BYTES.min(self.length as usize))? {
             return Ok(false);
@@ -133,19 +135,20 @@ impl Contents {
     }
 }
 
-/// The places in a file that a proof asks about.
+/// The offsets that a proof checks.
 pub(super) fn asked(place: &Place) -> impl Iterator<Item = u64> {
     [Some(place.offset), place.mark_end()].into_iter().flatten()
 }
 
-/// The beginning of the contents of a compressed file, also if it is not whole.
+/// The head of a compressed file's contents, even if the file is incomplete.
 pub(super) fn packed_head(path: &Path, file: File, compression: Compression) -> io::Result<Head> {
     let mut blocks = Blocks::open(path.to_owned(), file, compression, None)?;
     let _ = blocks.fetch()?;
     Ok(Head::of_whole(blocks.buffer.window()))
 }
 
-/// How many NULs a file begins with, if it was cut short under a program that wrote on where it had been.
+/// Counts leading NULs. They appear when a file is truncated and its writer continues at the old
+/// offset.
 pub(super) fn leading_nuls(file: &File, size: u64) -> io::Result<u64> {
     if read_at_most(file, 0, 1)? != [0] {
         return Ok(0);
@@ -161,7 +164,7 @@ pub(super) fn leading_nuls(file: &File, size: u64) -> io::Result<u64> {
     }
 }
 
-/// Where a file's first hole ends, where the file system says so.
+/// The end of the file's leading hole, if the file system reports it.
 #[cfg(target_os = "linux")]
 fn first_data(file: &File) -> u64 {
     rustix::fs::seek(file, rustix::fs::SeekFrom::Data(0)).unwrap_or(0)
@@ -172,7 +175,7 @@ fn first_data(_: &File) -> u64 {
     0
 }
 
-/// The hash of the bytes before a place that were just read, at most so many.
+/// Hashes at most the last `bytes` bytes of `recent`.
 pub(super) fn hash_before(recent: &[u8], bytes: usize) -> String {
     let bytes = bytes.min(MAX_TAIL_BYTES);
     short_hash(recent.get(recent.len().saturating_sub(bytes)..).unwrap_or(recent))

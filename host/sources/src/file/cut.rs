@@ -1,6 +1,8 @@
-//! Cutting bytes into records. Pure: what lies in front is looked at, and what comes out says how much of it was taken.
+//! Cuts bytes into records, without I/O. A cutter examines a window of bytes and reports how many
+//! it consumed.
 //!
-//! One module a format: `lines`, `json`, `csv`; `utf16` for text in another encoding, `dialect` how a CSV file is written, and `bad` for what cannot be cut.
+//! Each format has a module: `lines`, `json` and `csv`. `utf16` decodes UTF-16, `dialect` describes
+//! CSV variants, and `bad` locates undecodable records.
 
 mod bad;
 mod csv;
@@ -23,58 +25,57 @@ use utf16::Decoded;
 
 use super::config::{FileFormat, FileSourceConfig};
 
-/// What a piece may hold at most.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CutLimits {
-    /// Bytes in all.
+    /// Total bytes of one cut.
     pub(super) bytes: usize,
-    /// Records.
     pub(super) records: u32,
     /// Bytes of one record, with its line feed. Not more than `bytes`.
     pub(super) record_bytes: usize,
-    /// Bytes of one record that comes alone.
+    /// Bytes of a record that is alone in its batch.
     pub(super) longest: usize,
-    /// Whether to note where each record ends, also where line feeds tell.
+    /// Whether to list the record ends even if line feeds mark them.
     pub(super) ends: bool,
 }
 
-/// What lies in front.
+/// The unconsumed bytes of a file.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Window<'a> {
     pub(super) bytes: &'a [u8],
-    /// It begins at the beginning of the file.
+    /// The window starts at the beginning of the file.
     pub(super) first: bool,
-    /// Nothing comes after it.
+    /// No more bytes follow the window.
     pub(super) last: bool,
-    /// Rows of nothing but separators that lie before it and have not been handed out.
+    /// The number of separator-only rows before the window that have not been emitted.
     pub(super) held: u64,
 }
 
-/// What was cut off. Nothing taken: there is no whole record yet.
+/// The result of a cut. If `taken` is 0, the window has no complete record yet.
 #[derive(Debug, Default)]
 pub(super) struct Cut {
-    /// How many bytes were taken from the front, with what belongs to no record.
+    /// Bytes consumed, including those that belong to no record.
     pub(super) taken: usize,
-    /// How many line feeds are in them.
+    /// Line feeds consumed.
     pub(super) lines: u64,
-    /// How many records they hold.
+    /// The number of records.
     pub(super) count: u32,
-    /// The records, each with one line feed behind it.
+    /// The records, each followed by one line feed.
     pub(super) records: Records,
     /// Where each record ends.
     pub(super) ends: Option<Vec<u32>>,
-    /// The record has got a line feed that the file does not have.
+    /// The cutter added a line feed that the file lacks.
     pub(super) unterminated: bool,
-    /// Rows of nothing but separators that were taken and are not among the records: they are some only if a row with values follows.
+    /// Separator-only rows that were consumed but held back. They become records only if a row with
+    /// values follows.
     pub(super) held: u64,
 }
 
 /// The bytes of records.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Records {
-    /// As they lie in the window.
+    /// An unchanged range of the window.
     Window(Range<usize>),
-    /// Put together anew, because something between them was left out or added.
+    /// A copy, because bytes were removed or added.
     Copied(Vec<u8>),
 }
 
@@ -84,28 +85,27 @@ impl Default for Records {
     }
 }
 
-/// Why what lies in front cannot be cut.
+/// Why the window cannot be cut.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Problem {
-    /// Which byte of the window it is about.
+    /// The offset in the window.
     pub(super) at: usize,
     pub(super) kind: ProblemKind,
 }
 
-/// What is wrong.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum ProblemKind {
-    /// The record that begins there is longer than this many bytes.
+    /// The record is longer than `limit` bytes.
     TooLong { limit: usize },
     /// The byte there is not UTF-8.
     NotUtf8,
     /// The line that begins there is not one JSON value.
     NotJson { why: String },
-    /// The row that begins there has another number of fields than the header.
+    /// The row and the header have different numbers of fields.
     Fields { found: usize, expected: usize },
-    /// A field of the row that begins there has a quote that never ends, or not where it has to.
+    /// A quote in the row is never closed, or is closed too late.
     OpenQuote,
-    /// The file says in its first line which separator it has, and it is not the configured one.
+    /// The file's first line declares a separator that differs from the configured one.
     OtherSeparator { said: char },
 }
 
@@ -124,19 +124,19 @@ enum Format {
     Csv(Box<CsvCutter>),
 }
 
-/// What stands in front where a line end is missing.
+/// The result of checking for a line end that arrives after its record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LateEnd {
-    /// The line end, of so many bytes.
+    /// The line end, with its length in bytes.
     Here(usize),
-    /// More must be seen to tell.
+    /// More bytes are needed.
     Open,
     /// Something else.
     Other,
 }
 
 impl Cutter {
-    /// For rows of so many fields, if it is CSV. In UTF-8, until it is told otherwise.
+    /// `fields` is the number of fields in a CSV row. The initial encoding is UTF-8.
     pub(super) fn new(config: &FileSourceConfig, fields: usize) -> Self {
         let format = match config.format {
             FileFormat::Lines => Format::Lines,
@@ -146,14 +146,13 @@ impl Cutter {
         Self { format, encoding: Encoding::Utf8 }
     }
 
-    /// The file's beginning has told its encoding. Lines are any bytes, whatever they mean.
+    /// Sets the detected encoding. The `lines` format ignores it, because lines are raw bytes.
     pub(super) fn set_encoding(&mut self, encoding: Encoding) {
         if !matches!(self.format, Format::Lines) {
             self.encoding = encoding;
         }
     }
 
-    /// The file's beginning has told how it is written.
     pub(super) fn set_dialect(&mut self, dialect: Dialect) {
         self.encoding = dialect.encoding;
         if let Format::Csv(csv) = &mut self.format {
@@ -175,7 +174,7 @@ impl Cutter {
         Ok(Cut { taken: decoded.outside(cut.taken), records, ..cut })
     }
 
-    /// Rows of nothing but separators as records, as many as the limits allow.
+    /// Emits held separator-only rows as records, up to the limits.
     pub(super) fn held_rows(&self, held: u64, limits: &CutLimits) -> Cut {
         match &self.format {
             Format::Csv(csv) => csv.held_rows(held, limits),
@@ -183,7 +182,8 @@ impl Cutter {
         }
     }
 
-    /// A record was taken without its line end, because the file ended there. Is that what comes now? `grows`: more may come.
+    /// Checks whether the window starts with the line end of a record that was taken without one at
+    /// the end of the file. `grows`: more bytes may arrive.
     pub(super) fn late_end(&self, window: &[u8], grows: bool) -> LateEnd {
         let (text, width) = match self.encoding {
             Encoding::Utf8 => (window.get(..2).unwrap_or(window).to_vec(), 1),
@@ -200,7 +200,8 @@ impl Cutter {
         }
     }
 
-    /// How much of what is in front belongs to the line that has begun before, and whether the line ends there.
+    /// Returns how many bytes of the window belong to the current line, and whether the line ends
+    /// there.
     pub(super) fn rest_of_line(&self, window: &[u8], last: bool) -> (usize, bool) {
         let line_end = match &self.format {
             Format::Csv(csv) => csv.line_end(),
@@ -235,7 +236,7 @@ fn line_feeds(bytes: &[u8]) -> u64 {
     bytecount::count(bytes, b'\n') as u64
 }
 
-/// No record has its end within the limit.
+/// Checks the length limit for a window in which no record ends.
 fn too_long(window: &[u8], limits: &CutLimits, last: bool) -> Option<Problem> {
     let limit = limits.record_bytes.min(limits.bytes);
     // At the end, a line feed is added and counts.

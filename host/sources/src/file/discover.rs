@@ -1,4 +1,4 @@
-//! What there is to read: a look at all files, what follows from it, and in which order the splits are read.
+//! Scans the files, and lists the splits to read in order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -21,7 +21,7 @@ use weir_records::source::SourceError;
 /// The splits that have a decided position.
 pub(super) type Known = BTreeMap<SplitId, (SplitName, Place)>;
 
-/// Takes the positions of the ledger apart.
+/// Decodes the ledger's positions.
 pub(super) fn decode(positions: &Positions) -> Result<Known, SourceError> {
     let mut known = Known::new();
     for (split, position) in positions {
@@ -30,31 +30,30 @@ pub(super) fn decode(positions: &Positions) -> Result<Known, SourceError> {
     Ok(known)
 }
 
-/// What a split's id names.
 pub(super) fn split_name(split: &SplitId) -> Result<SplitName, SourceError> {
     split.as_str().parse().map_err(|_| {
         SourceError::stop(
             codes::BAD_POSITION,
             format!(
-                "the ledger holds a position of split {split}, which is not a file's: this pipeline read from elsewhere before. {}",
+                "the ledger holds a position of split {split}, which is not a file split: this pipeline used another source before. {}",
                 codes::BAD_POSITION.remedy
             ),
         )
     })
 }
 
-/// What earlier looks have found, in this generation.
+/// The results of earlier scans in this generation.
 #[derive(Debug, Default)]
 pub(super) struct Catalog {
     pub(super) stamps: Stamps,
     pub(super) listings: BTreeMap<SplitId, Listing>,
-    /// Where ranges begin that have no decided position.
+    /// The start positions of ranges that have no decided position.
     pub(super) beginnings: Positions,
-    /// Since when a file is nowhere.
+    /// When each missing file was first missed.
     pub(super) missing: BTreeMap<FileId, Instant>,
-    /// Since when something is waited for that should happen to a file soon.
+    /// Files that are expected to change soon, and when the wait began.
     pub(super) waiting: BTreeMap<PathBuf, (Stamp, Instant)>,
-    /// Files that are old: they were there before the pipeline, and are none of its business.
+    /// Files that are ignored because they are older than the pipeline.
     pub(super) passed_over: BTreeSet<(u64, u64)>,
 }
 
@@ -62,21 +61,21 @@ pub(super) struct Catalog {
 #[derive(Clone, Debug)]
 pub(super) struct Listing {
     pub(super) path: PathBuf,
-    /// How much of the file there was up to the split's end when it was found first. A bounded file is read that far.
+    /// The file's size when it was first found, limited to the split's end. A bounded source reads
+    /// up to here.
     pub(super) size: u64,
-    /// How many bytes a compressed file holds, where that is known.
+    /// The decompressed size of a compressed file, if known.
     pub(super) length: Option<u64>,
     pub(super) compressed: bool,
-    /// Its file was read to its end, and whoever has it open may let go of it.
+    /// The file was fully read, so its reader may close it.
     pub(super) vanished: bool,
 }
 
-/// What a look has found.
 #[derive(Debug)]
 pub(super) struct Discovery {
     /// The splits that may have something to read, in the order to read them.
     pub(super) splits: Vec<SplitId>,
-    /// Something is open, and another look after this time may tell.
+    /// Set if a file's state is unclear. Another scan after this time may resolve it.
     pub(super) wait: Option<Duration>,
 }
 
@@ -85,12 +84,12 @@ impl Catalog {
         self.listings.get(split)
     }
 
-    /// Where ranges begin that are listed, and have no decided position.
+    /// The start positions of listed ranges that have no decided position.
     pub(super) fn beginnings(&self) -> &Positions {
         &self.beginnings
     }
 
-    /// Looks at the files.
+    /// Runs one scan.
     pub(super) fn discover(&mut self, shared: &Shared, known: &Known) -> Result<Discovery, SourceError> {
         shared.config.memory.lock().learn(known, shared.config.patience.now());
         let mut look = Look::new(shared)?;
@@ -127,7 +126,7 @@ impl Catalog {
         Ok(())
     }
 
-    /// May there be something to read?
+    /// Whether the split may have unread data.
     fn has_more(&self, split: &SplitId, shared: &Shared, known: &Known) -> bool {
         let Some(listing) = self.listings.get(split) else { return false };
         if listing.vanished {
@@ -154,7 +153,7 @@ impl Listing {
     }
 }
 
-/// How far a split has been read in this generation, or was when it began.
+/// The split's read position in this generation, or its decided position if that is farther.
 pub(super) fn farthest(split: &SplitId, shared: &Shared, known: &Known) -> Option<Place> {
     let decided = known.get(split).map(|(_, place)| place);
     let read = shared.progress.of(split);

@@ -1,4 +1,4 @@
-//! What is wrong with a file, for people: the file, the line, the record, the byte, and what to do.
+//! Builds error messages that name the file, line, record and byte, and the remedy.
 
 use std::io;
 use std::ops::Range;
@@ -11,7 +11,7 @@ use crate::codes;
 use weir_protocol::Code;
 use weir_records::source::SourceError;
 
-/// What cannot be cut into records. The window begins at the place.
+/// The error for bytes that cannot be cut into records. `window` begins at `place`.
 pub(super) fn problem(problem: &Problem, place: &Place, window: &[u8], shared: &Shared) -> SourceError {
     let config = &shared.config;
     let before = window.get(..problem.at).unwrap_or(window);
@@ -25,14 +25,14 @@ pub(super) fn problem(problem: &Problem, place: &Place, window: &[u8], shared: &
         }
         ProblemKind::NotUtf8 => match kind::no_text(window).filter(|_| place.offset == 0) {
             Some(kind) => return header::wrong_kind(place.path(), kind),
-            None => (codes::BAD_UTF8, "this byte is not UTF-8, and JSON is promised".to_owned()),
+            None => (codes::BAD_UTF8, "this byte is not UTF-8, which `format: json` requires".to_owned()),
         },
         ProblemKind::NotJson { why } => (codes::BAD_JSON, format!("the line is not one JSON value: {why}")),
         ProblemKind::Fields { found, expected } => {
             let many = if found < expected { "too few" } else { "too many" };
             let first = if config.header { "header" } else { "first row" };
             let hint = header::doubt(&shared.header, config).map_or_else(
-                || if shared.header.len() == 1 { ". A title above the header must go".to_owned() } else { String::new() },
+                || if shared.header.len() == 1 { ". If there is a title above the header, remove it".to_owned() } else { String::new() },
                 |doubt| format!(": {doubt}"),
             );
             let shown = header::show(&shared.header, config);
@@ -41,7 +41,7 @@ pub(super) fn problem(problem: &Problem, place: &Place, window: &[u8], shared: &
         }
         ProblemKind::OtherSeparator { said } => (codes::CSV_HEADER, format!("the file says `sep={said}` within its rows")),
         ProblemKind::OpenQuote if !config.multiline => {
-            let what = "the row that begins here has a quote that is not closed before its line ends, and `multiline: false` promises that every row is one line";
+            let what = "the row that begins here has a quote that is not closed before its line ends, but `multiline: false` requires every row to be one line";
             (codes::CSV_QUOTE, what.to_owned())
         }
         ProblemKind::OpenQuote => {
@@ -51,32 +51,32 @@ pub(super) fn problem(problem: &Problem, place: &Place, window: &[u8], shared: &
     SourceError::stop(code, format!("{}, {}, byte {byte}: {what}. {}", place.path, place.show_line(line), code.remedy))
 }
 
-/// Bytes that were there, have not been read, and cannot be read any more.
+/// The error for bytes that were lost before they were read.
 pub(super) fn unread(code: Code, what: &str, place: &Place, range: Range<u64>) -> SourceError {
     let Place { path, record, .. } = place;
     let Range { start, end } = range;
     let missing = if end > start {
         format!("bytes {start} to {end}, from record {record} on, were there")
     } else {
-        format!("what it held from record {record} on is gone")
+        format!("its data from record {record} on is gone")
     };
     SourceError::stop(code, format!("{path} {what}: {missing} and cannot be read any more. {}", code.remedy))
 }
 
-/// A line that grew after it was taken as the last.
+/// The error for a line that grew after it was read as the last line.
 pub(super) fn line_went_on(place: &Place) -> SourceError {
     let code = codes::CHANGED;
     let last = place.record.saturating_sub(1);
     SourceError::stop(
         code,
         format!(
-            "{} goes on at byte {} within the line that was taken as its last, record {last}. {}",
+            "{} continues at byte {} within a line that was already read as its last line, record {last}. {}",
             place.path, place.offset, code.remedy
         ),
     )
 }
 
-/// A compressed file that is not whole.
+/// The error for a truncated or corrupt compressed file.
 pub(super) fn broken(place: &Place, error: &io::Error) -> SourceError {
     let code = codes::COMPRESSED_BROKEN;
     SourceError::stop(

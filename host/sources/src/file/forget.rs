@@ -1,4 +1,4 @@
-//! Which splits need not be remembered any longer: their files were read to their end, and are long gone.
+//! Finds the splits that can be forgotten, because their files were fully read and are long gone.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,16 +9,17 @@ use super::identity::FileId;
 use super::memory::{Memory, Trace};
 use super::place::Place;
 
-/// Files that are gone are remembered for 30 days, in case they are brought back.
+/// Removed files are remembered for 30 days, in case they are restored.
 const REMEMBERED_NANOS: u64 = 30 * 24 * 3600 * 1_000_000_000;
-/// Most files that are gone and remembered. A decision has room for the positions of some 48,000 files.
+/// Maximum number of removed files to remember. A decision has room for about 48,000 file
+/// positions.
 const MAX_GONE: usize = 20_000;
-/// So many files that are there are worth a warning.
+/// More existing files than this cause a warning.
 const MANY_FILES: usize = 25_000;
 
-/// The splits that may be left out where a decision lists every position.
+/// The splits that a decision may omit when it lists every position.
 pub(super) fn forgettable(memory: &Memory, catalog: &Catalog, decided: &Positions) -> BTreeSet<SplitId> {
-    // Without any file the disk is perhaps not mounted.
+    // If there are no files, the disk may be unmounted.
     if catalog.stamps.is_empty() {
         return BTreeSet::new();
     }
@@ -26,7 +27,7 @@ pub(super) fn forgettable(memory: &Memory, catalog: &Catalog, decided: &Position
         let files = catalog.stamps.len();
         tracing::warn!(
             files,
-            "the pipeline remembers a position for each file that is there, and has room for some 48,000: remove files that are read"
+            "the pipeline stores a position for each existing file, and has room for about 48,000; remove files that it has finished reading"
         );
     }
     let mut memory = memory.lock();
@@ -39,7 +40,7 @@ pub(super) fn forgettable(memory: &Memory, catalog: &Catalog, decided: &Position
         *newest = id.incarnation.max(*newest);
         files.entry(id).or_default().push((split, trace));
     }
-    // Its name must not be given to another file of the same inode.
+    // The split id must not be reused for another file with the same inode.
     let may_return = |id: &FileId| there.contains(&id.inode) && newest.get(&id.inode) == Some(&id.incarnation);
     let is_done = |(split, trace): &(&SplitId, &Trace)| {
         let place = decided.get(*split).and_then(|position| Place::decode(split, position).ok());

@@ -1,4 +1,4 @@
-//! The header of CSV files: found in a file's first bytes, and the same in all of them.
+//! Reads CSV headers, and checks that all files have the same header.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -13,10 +13,10 @@ use super::shared::Shared;
 use crate::codes;
 use weir_records::source::SourceError;
 
-/// Letters of a header that a message shows.
+/// Maximum number of header characters in a message.
 const SHOWN: usize = 200;
 
-/// Reads the first row of a file: the header, if there is one. `None`: it is not written to its end yet, or the file holds none.
+/// Reads a file's first row. `None`: the row is still incomplete, or the file has no rows.
 pub(super) fn read_header(
     path: &Path,
     compression: Compression,
@@ -42,7 +42,8 @@ pub(super) fn read_header(
     }
 }
 
-/// What sinks are told of the columns: the names that the configuration gives, else those of the first file's header, which must tell the columns apart.
+/// The column names for the sinks: the configured names, or else those in the first file's header,
+/// which must be unique.
 pub(super) fn columns(names: &[String], config: &FileSourceConfig, path: &Path) -> Result<Vec<String>, SourceError> {
     let refused = |what: String| {
         let code = codes::CSV_HEADER;
@@ -59,21 +60,21 @@ pub(super) fn columns(names: &[String], config: &FileSourceConfig, path: &Path) 
         return Ok(Vec::new());
     }
     let mut seen = BTreeSet::new();
-    // A column without a name is one that nobody means, such as those that a spreadsheet leaves at the right.
+    // Unnamed columns may repeat. Spreadsheets often leave them at the right.
     match names.iter().find(|name| !name.is_empty() && !seen.insert(*name)) {
         Some(twice) => refused(format!("the header names the column `{twice}` twice")),
         None => Ok(names.to_vec()),
     }
 }
 
-/// What may be meant otherwise: a header that is a single column for the configured separator, or that looks like a record.
+/// Returns a warning if the header suggests a wrong separator, or looks like a title or a record.
 pub(super) fn doubt(names: &[String], config: &FileSourceConfig) -> Option<String> {
     let current = config.dialect().separator;
     if let [name] = names {
         let others = [Separator::Comma].into_iter().chain(Separator::OTHERS);
         let other = others.filter(|other| other.byte() != current).find(|other| name.contains(char::from(other.byte())))?;
         return Some(format!(
-            "the first row is one field, `{}`. If that is not so, write `separator: {}`",
+            "the first row is one field, `{}`. If it should be several, write `separator: {}`",
             show(names, config),
             other.written()
         ));
@@ -89,13 +90,13 @@ pub(super) fn doubt(names: &[String], config: &FileSourceConfig) -> Option<Strin
         .then(|| format!("the header is `{}`. If that is a record, write `header: false`", show(names, config)))
 }
 
-/// Names as they stand in a file, for a message.
+/// Formats the names as a row, for a message.
 pub(super) fn show(names: &[String], config: &FileSourceConfig) -> String {
     let row = names.join(&char::from(config.dialect().separator).to_string());
     if row.chars().count() <= SHOWN { row } else { row.chars().take(SHOWN).chain(['…']).collect() }
 }
 
-/// Refuses a header that is not the one of the other files.
+/// Refuses a header that differs from the first file's.
 pub(super) fn check_same(header: &Header, shared: &Shared, path: &Path) -> Result<(), SourceError> {
     if !shared.config.header || header.names == shared.header {
         return Ok(());
@@ -103,7 +104,7 @@ pub(super) fn check_same(header: &Header, shared: &Shared, path: &Path) -> Resul
     Err(SourceError::stop(
         codes::CSV_HEADER,
         format!(
-            "{}: the header is `{}`, and that of the first file is `{}`. {}",
+            "{}: the header is `{}`, but the first file's header is `{}`. {}",
             path.display(),
             show(&header.names, &shared.config),
             show(&shared.header, &shared.config),
@@ -112,7 +113,7 @@ pub(super) fn check_same(header: &Header, shared: &Shared, path: &Path) -> Resul
     ))
 }
 
-/// What is wrong with a header, given the file's first bytes.
+/// The error for a bad header. `first` holds the file's first bytes.
 pub(super) fn explain(path: &Path, first: &[u8], problem: &Problem) -> SourceError {
     let (code, what) = match &problem.kind {
         ProblemKind::NotUtf8 => match kind::no_text(first) {
@@ -129,7 +130,7 @@ pub(super) fn explain(path: &Path, first: &[u8], problem: &Problem) -> SourceErr
         },
         ProblemKind::OtherSeparator { said } => (
             codes::CSV_HEADER,
-            format!("the file says `sep={said}` in its first line, and `separator` in the configuration says something else"),
+            format!("the file says `sep={said}` in its first line, but the configured `separator` is different"),
         ),
         ProblemKind::NotJson { why } => (codes::CSV_HEADER, why.clone()),
         ProblemKind::Fields { found, expected } => (codes::CSV_HEADER, format!("the header has {found} fields, not {expected}")),
@@ -137,13 +138,13 @@ pub(super) fn explain(path: &Path, first: &[u8], problem: &Problem) -> SourceErr
     SourceError::stop(code, format!("{}, line 1, byte {}: {what}. {}", path.display(), problem.at, code.remedy))
 }
 
-/// A file that is not what its name or the configuration says.
+/// The error for a file whose type does not match its name or the configured format.
 pub(super) fn wrong_kind(path: &Path, what: &str) -> SourceError {
     let code = codes::WRONG_KIND;
     SourceError::stop(code, format!("{} cannot be read as it is: {what}. {}", path.display(), code.remedy))
 }
 
-/// A compressed file that is not whole.
+/// The error for a truncated or corrupt compressed file.
 pub(super) fn broken(path: &Path, error: &std::io::Error) -> SourceError {
     let code = codes::COMPRESSED_BROKEN;
     SourceError::stop(code, format!("{} cannot be decompressed: {error}. {}", path.display(), code.remedy))

@@ -1,4 +1,4 @@
-//! Followed files that are kept open, so that what a program still writes to them can be read when their names are gone.
+//! Keeps followed files open, so that data written after they are unlinked can still be read.
 
 use std::fs::File;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ impl Held {
         Self { file: Arc::new(file), size, grew: now }
     }
 
-    /// How large it is by now.
+    /// Refreshes and returns the size.
     pub(super) fn look(&mut self, now: Instant) -> u64 {
         let size = self.file.metadata().map_or(self.size, |meta| meta.len());
         if size != self.size {

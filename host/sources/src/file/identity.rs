@@ -1,5 +1,5 @@
-//! What tells files apart: names of splits, hashes of contents, and what the file system says of a file. The device's number is no part of it, because a
-//! remount changes it.
+//! File identity: split ids, content hashes and file system metadata. The device number is
+//! excluded, because a remount changes it.
 
 use std::fmt;
 use std::fs::{File, Metadata};
@@ -12,9 +12,9 @@ use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-/// Most bytes at a file's beginning that its identity is over.
+/// Maximum number of leading bytes in a file's identity hash.
 pub(super) const MAX_HEAD_BYTES: usize = 1024;
-/// Most bytes before a position that the position's hash is over.
+/// Maximum number of bytes in a position's hash.
 pub(super) const MAX_TAIL_BYTES: usize = 256;
 
 /// The first 8 bytes of a SHA-256, in hexadecimal. Enough to tell two contents of one inode apart.
@@ -22,8 +22,9 @@ pub(super) fn short_hash(bytes: &[u8]) -> String {
     HEXLOWER.encode(Sha256::digest(bytes).get(..8).unwrap_or_default())
 }
 
-/// The name of a split: `file:<inode>:<bytes hashed>:<hash>:<n>`. It was true of the file when it was found, and stays when the file moves on. `n` tells files with the
-/// same three apart: the second in which the file was made, or a later one that is free.
+/// A split id: `file:<inode>:<bytes hashed>:<hash>:<n>`. It describes the file when it was found,
+/// and never changes. `n` distinguishes files whose other parts are equal. It is the file's
+/// creation time in seconds, or a later unused number.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct FileId {
     pub(super) inode: u64,
@@ -39,7 +40,8 @@ pub(super) struct Head {
 }
 
 impl Head {
-    /// The first line, if the bytes hold all of it that counts. It stays the same while a file grows, so the split has the same id before and after.
+    /// The first line, if it is complete or reaches the size limit. It does not change when the
+    /// file grows, so the split id is stable.
     pub(super) fn first_line(bytes: &[u8]) -> Option<Self> {
         let bytes = bytes.get(..MAX_HEAD_BYTES).unwrap_or(bytes);
         let line = memchr::memchr(b'\n', bytes).map(|at| at + 1);
@@ -47,7 +49,7 @@ impl Head {
         bytes.get(..whole).map(Self::of)
     }
 
-    /// The same of a file that does not grow, whose only line may lack its line feed.
+    /// Like `first_line`, for a complete file whose only line may lack its line feed.
     pub(super) fn of_whole(bytes: &[u8]) -> Self {
         Self::first_line(bytes).unwrap_or_else(|| Self::of(bytes))
     }
@@ -56,7 +58,7 @@ impl Head {
         Self { bytes: bytes.len() as u32, hash: short_hash(bytes) }
     }
 
-    /// Do the bytes begin like this? Nothing is the beginning of nothing only.
+    /// Whether `bytes` begin with this head. An empty head matches only empty input.
     pub(super) fn begins(&self, bytes: &[u8]) -> bool {
         if self.bytes == 0 {
             return bytes.is_empty();
@@ -65,7 +67,7 @@ impl Head {
     }
 }
 
-/// Reads a stretch of a file; less where it ends.
+/// Reads up to `most` bytes, stopping at the end of the file.
 pub(super) fn read_at_most(file: &File, from: u64, most: usize) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; most];
     let got = read_full_at(file, from, &mut bytes)?;
@@ -73,7 +75,7 @@ pub(super) fn read_at_most(file: &File, from: u64, most: usize) -> io::Result<Ve
     Ok(bytes)
 }
 
-/// Fills a buffer from a place in a file, as far as the file goes.
+/// Fills a buffer from an offset, stopping at the end of the file.
 pub(super) fn read_full_at(file: &File, from: u64, into: &mut [u8]) -> io::Result<usize> {
     let mut got = 0;
     while let Some(rest) = into.get_mut(got..).filter(|rest| !rest.is_empty()) {
@@ -87,14 +89,15 @@ pub(super) fn read_full_at(file: &File, from: u64, into: &mut [u8]) -> io::Resul
     Ok(got)
 }
 
-/// The same without waiting for the disk: an error unless all of it is there, and in the system's memory.
+/// Fills a buffer without waiting for the disk. Fails unless all the bytes are in the page cache.
 #[cfg(target_os = "linux")]
 pub(super) fn read_cached_at(file: &File, from: u64, into: &mut [u8]) -> io::Result<usize> {
     use rustix::io::{ReadWriteFlags, preadv2};
     let mut got = 0;
     while let Some(rest) = into.get_mut(got..).filter(|rest| !rest.is_empty()) {
         match preadv2(file, &mut [io::IoSliceMut::new(rest)], from + got as u64, ReadWriteFlags::NOWAIT)? {
-            // Linux 5.9 and 5.10 also say so before the file's end. Who may wait finds out.
+            // Linux 5.9 and 5.10 can return 0 before the end of the file. A blocking read finds
+            // out.
             0 => return Err(io::ErrorKind::WouldBlock.into()),
             more => got += more,
         }
@@ -102,24 +105,24 @@ pub(super) fn read_cached_at(file: &File, from: u64, into: &mut [u8]) -> io::Res
     Ok(got)
 }
 
-/// The same without waiting for the disk, which only Linux can promise.
+/// Always fails, because only Linux can read without waiting for the disk.
 #[cfg(not(target_os = "linux"))]
 pub(super) fn read_cached_at(_: &File, _: u64, _: &mut [u8]) -> io::Result<usize> {
     Err(io::ErrorKind::WouldBlock.into())
 }
 
-/// When the file was made, in nanoseconds since 1970, where its file system says so.
+/// The creation time in nanoseconds since 1970, if the file system reports it.
 pub(super) fn born(meta: &Metadata) -> Option<u64> {
     let time = meta.created().ok()?.duration_since(UNIX_EPOCH).ok()?;
     u64::try_from(time.as_nanos()).ok()
 }
 
-/// What tells cheaply that a file has not changed since the last look.
+/// Metadata for a cheap check that a file has not changed since the last scan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Stamp {
     pub(super) inode: u64,
     pub(super) size: u64,
-    /// When it was changed last, in nanoseconds since 1970.
+    /// The modification time in nanoseconds since 1970.
     pub(super) changed: u64,
     pub(super) born: Option<u64>,
 }
@@ -130,7 +133,7 @@ impl Stamp {
     }
 }
 
-/// When the file was changed last, in nanoseconds since 1970.
+/// The modification time in nanoseconds since 1970.
 pub(super) fn changed(meta: &Metadata) -> u64 {
     let nanos = i128::from(meta.mtime()) * 1_000_000_000 + i128::from(meta.mtime_nsec());
     u64::try_from(nanos).unwrap_or_default()

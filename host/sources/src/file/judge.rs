@@ -1,4 +1,5 @@
-//! What follows from a look: known files go on, are waited for or are missing; others are new, old or copies.
+//! Acts on the results of a scan. A known file is continued, awaited or reported as missing. Any
+//! other file is new, old or a copy.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -23,22 +24,23 @@ use super::spots::unreadable;
 use crate::codes;
 use weir_records::source::SourceError;
 
-/// Judges what a look has found.
 pub(super) struct Judge<'a> {
     pub(super) look: Look<'a>,
     pub(super) known: &'a Known,
     pub(super) catalog: &'a mut Catalog,
-    /// What may have something to read, with what its turn depends on.
+    /// Splits that may have unread data, with their sort keys.
     order: Vec<(Turn, Vec<SplitId>)>,
     wait: Option<Duration>,
-    /// Paths and inodes of files that are being waited for: what is there now is not read before they are placed.
+    /// Paths and inodes of awaited files. A file that now has one of them is not read until the
+    /// wait ends.
     pub(super) withheld: (BTreeSet<PathBuf>, BTreeSet<u64>),
     pub(super) tables: Tables,
-    /// The oldest time of change of a file that is left for another look.
+    /// The oldest modification time among the files left for a later scan.
     pub(super) oldest_open: u64,
 }
 
-/// A file that has been renamed since it was read was most likely rotated, and is older than what has its name now.
+/// The read order. A renamed file was probably rotated, so it is older than the file that now has
+/// its name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Turn {
     Rotated { changed: u64 },
@@ -91,16 +93,17 @@ impl<'a> Judge<'a> {
         Ok(())
     }
 
-    /// A file holds less than what was read of it: the reader had more through its open file, or a power cut took the rest.
+    /// Warns that a file is shorter than the part already read. Either the reader got more through
+    /// its open file, or a power cut lost the rest.
     fn tell_read_already(&self, number: usize, at: usize) {
         let (Some(group), Some(spot)) = (self.look.groups.get(number), self.look.spots.get(at)) else { return };
         let (file, memory) = (spot.path.display(), &self.look.shared.config.memory);
         if let Some(part) = group.last().filter(|part| memory.tell_once(format!("shorter {}", part.split))) {
-            tracing::warn!(%file, split = %part.split, read = part.place.offset, "the file holds less than what was read of it before it was rotated; nothing of it is read again");
+            tracing::warn!(%file, split = %part.split, read = part.place.offset, "the file is shorter than the part that was read before its rotation; it is not read again");
         }
     }
 
-    /// Has a file listed once more, so that whoever has it open reads what was written since and lets go of it.
+    /// Lists a file once more, so that its reader reads any new data and closes it.
     fn let_go(&mut self, number: usize) {
         let Some(group) = self.look.groups.get(number) else { return };
         for part in &group.parts {
@@ -111,7 +114,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// The splits to read, and how long something is waited for that may tell more.
+    /// Returns the splits to read, and the time until another scan may resolve unclear files.
     pub(super) fn end(mut self) -> (Vec<SplitId>, Option<Duration>) {
         self.catalog.stamps.clear();
         for spot in &self.look.spots {
@@ -126,12 +129,12 @@ impl<'a> Judge<'a> {
         (self.order.into_iter().flat_map(|(_, splits)| splits).collect(), self.wait)
     }
 
-    /// Another look after that time may tell.
+    /// Requests another scan after at most `time`.
     pub(super) fn wait_for(&mut self, time: Duration) {
         self.wait = Some(self.wait.map_or(time, |wait| wait.min(time)));
     }
 
-    /// A file is there, and goes on.
+    /// Lists a known file that the scan found.
     pub(super) fn found(&mut self, number: usize, at: usize) -> Result<(), SourceError> {
         let shared = self.look.shared;
         let (Some(group), Some(spot)) = (self.look.groups.get(number), self.look.spots.get(at)) else { return Ok(()) };
@@ -145,7 +148,7 @@ impl<'a> Judge<'a> {
         {
             tracing::warn!(
                 file = %spot.path.display(), split = %last.split,
-                "the file was written again with the contents that it had; it is not read again. To have it read, make a new file"
+                "the file was rewritten with the same contents; it is not read again. To read it again, create a new file"
             );
         }
         let facts = Facts {
@@ -164,7 +167,7 @@ impl<'a> Judge<'a> {
             let listing = Listing::new(&part.name, &facts);
             match self.catalog.listings.get_mut(&part.split) {
                 Some(listed) if shared.config.follow => *listed = listing,
-                // A bounded file is read as far as it went when it was found first.
+                // A bounded source reads a file up to its size when it was first found.
                 Some(listed) => *listed = Listing { size: listed.size, ..listing },
                 None => {
                     self.catalog.listings.insert(part.split.clone(), listing);
@@ -183,13 +186,13 @@ impl<'a> Judge<'a> {
         Ok(())
     }
 
-    /// Where reading a part goes on.
+    /// The position at which reading of a part continues.
     fn standing(&self, part: &Part) -> Place {
         let standing = farthest(&part.split, self.look.shared, self.known).unwrap_or_else(|| part.place.at_beginning());
         Place { path: part.place.path.clone(), ..standing }
     }
 
-    /// What of a part was there to be read, and has not been.
+    /// The bytes of a part that were seen but not read.
     fn unread(&self, part: &Part) -> Option<Range<u64>> {
         let (place, standing) = (&part.place, self.standing(part));
         if place.compressed {
@@ -203,17 +206,18 @@ impl<'a> Judge<'a> {
         self.look.groups.get(number).is_some_and(|group| group.parts.iter().any(|part| self.unread(part).is_some()))
     }
 
-    /// Has what is unread of it been given up by name? Says so once.
+    /// Whether `abandon` lists the split. Warns once.
     fn is_abandoned(&self, part: &Part) -> bool {
         let shared = self.look.shared;
         let abandoned = shared.abandoned(&part.split);
         if abandoned && shared.config.memory.tell_once(format!("abandoned {}", part.split)) {
-            tracing::warn!(split = %part.split, path = %part.place.path, "the unread rest of this split is given up, as configured");
+            tracing::warn!(split = %part.split, path = %part.place.path, "the unread rest of this split is skipped, as configured in `abandon`");
         }
         abandoned
     }
 
-    /// Was a file written anew that is not followed, before anything of it was decided? People do that to mend what a coded stop has named, so it is read from its beginning.
+    /// Whether a file was rewritten, without `follow`, before any of it was decided. Users do that
+    /// to fix a reported error, so the file is read from its beginning.
     fn is_mended(&self, number: usize) -> bool {
         let Some(group) = self.look.groups.get(number).filter(|group| !self.look.shared.config.follow && group.parts.len() == 1) else {
             return false;
@@ -221,17 +225,18 @@ impl<'a> Judge<'a> {
         let Some(part) = group.last().filter(|part| !self.known.contains_key(&part.split)) else { return false };
         let is_mended = group.was_cut || self.look.spots.iter().any(|spot| spot.owner.is_none() && spot.path == part.place.path());
         if is_mended {
-            tracing::warn!(file = %part.place.path, split = %part.split, "the file was changed before anything of it was delivered; it is read from its beginning");
+            tracing::warn!(file = %part.place.path, split = %part.split, "the file was changed before any of its records were delivered; it is read from its beginning");
         }
         is_mended
     }
 
-    /// Is it still too early to say that the file is missing? Until then what has its name or its inode is not read.
+    /// Whether it is too early to report the file as missing. Meanwhile, files with its name or
+    /// inode are not read.
     fn waits_for(&mut self, number: usize) -> bool {
         let Some(group) = self.look.groups.get(number) else { return false };
         let since = *self.catalog.missing.entry(group.id.clone()).or_insert(self.look.now);
         let left = self.look.shared.config.patience.missing.saturating_sub(self.look.now.duration_since(since));
-        // What could not be listed may hold it.
+        // The file may be in a folder that could not be listed.
         if left.is_zero() && self.look.listed.problems.is_empty() {
             return false;
         }
@@ -243,7 +248,7 @@ impl<'a> Judge<'a> {
         true
     }
 
-    /// A file is nowhere.
+    /// Handles a known file that the scan did not find.
     fn nowhere(&mut self, number: usize) -> Result<(), SourceError> {
         let shared = self.look.shared;
         let Some(group) = self.look.groups.get(number) else { return Ok(()) };
@@ -259,7 +264,7 @@ impl<'a> Judge<'a> {
         let Some(group) = self.look.groups.get(number) else { return Ok(()) };
         let grew = group.parts.iter().any(|part| part.place.grew);
         if has_unread && self.is_mended(number) {
-            // No decision names it, so nothing has to remember it.
+            // No decision names the split, so it can be forgotten.
             let mut memory = shared.config.memory.lock();
             if let Some(group) = self.look.groups.get(number) {
                 memory.files.retain(|_, trace| trace.name.file != group.id);
@@ -278,9 +283,9 @@ impl<'a> Judge<'a> {
             let (code, what) = match was_cut {
                 true => (codes::TRUNCATED, "was cut short or overwritten in place"),
                 false if group.parts.len() > 1 => {
-                    (codes::LOST_FILE, "was read in ranges and is not there any more; if it was compressed, decompress it beside")
+                    (codes::LOST_FILE, "was read in ranges and is missing; if it was compressed, decompress it in the same folder")
                 }
-                false => (codes::LOST_FILE, "is not there any more, nor under another name in its folder"),
+                false => (codes::LOST_FILE, "is missing, and was not found under another name in its folder"),
             };
             return Err(named(&part.split, explain::unread(code, what, &self.standing(part), unread)));
         }
@@ -289,11 +294,11 @@ impl<'a> Judge<'a> {
             if was_cut && (shared.config.follow || grew) {
                 tracing::warn!(
                     %file, %split, read,
-                    "the file was cut short or overwritten after everything that was seen of it had been read; it begins anew. \
-                     What was appended and never seen cannot be known: rotate by rename instead"
+                    "the file was cut short or overwritten after Weir had read all the data that it saw; it is read from its beginning. \
+                     Data appended just before that may be lost unnoticed; rotate by rename instead"
                 );
             } else if grew && self.look.is_first && !has_unread {
-                tracing::warn!(%file, %split, read, "the file was written to and is gone; what came after this byte is not known");
+                tracing::warn!(%file, %split, read, "the file was growing and is now gone; it may have had more data after this byte");
             }
         }
         let mut memory = shared.config.memory.lock();
@@ -310,7 +315,7 @@ impl<'a> Judge<'a> {
         Ok(())
     }
 
-    /// A file is there, and has lost what was not read yet.
+    /// Handles a file that has lost unread data.
     fn shrunk(&mut self, number: usize, at: usize) -> Result<(), SourceError> {
         let size = self.look.spots.get(at).map_or(0, |spot| spot.stamp.size);
         let follow = self.look.shared.config.follow;
@@ -328,7 +333,8 @@ impl<'a> Judge<'a> {
         self.found(number, at)
     }
 
-    /// A file was cut short while no host ran, as by a power cut: what is left of it was read before.
+    /// Handles a file that was truncated while no host ran, for example by a power cut. Its
+    /// remaining data was already read.
     fn end_lost(&mut self, number: usize, at: usize) -> Result<(), SourceError> {
         let (Some(group), Some(spot)) = (self.look.groups.get(number), self.look.spots.get(at)) else { return Ok(()) };
         let size = spot.stamp.size;
@@ -336,12 +342,12 @@ impl<'a> Judge<'a> {
         let start = part.place.start;
         tracing::warn!(
             file = %spot.path.display(), split = %part.split, read = part.place.offset, size,
-            "the file has lost its end, as by a power cut, and some of that had been read; reading goes on at its present end"
+            "the file has lost its end, for example in a power cut, including data that was already read; reading continues at its current end"
         );
         if self.goes_back(number, at)? {
             return Ok(());
         }
-        // What is appended from now on is another split: numbers of records never go back.
+        // Data appended from now on becomes a new split, because record numbers never decrease.
         if let Some(group) = self.look.groups.get_mut(number) {
             group.home = None;
             group.was_cut = true;
@@ -352,7 +358,8 @@ impl<'a> Judge<'a> {
         self.begin_after(at, size, start)
     }
 
-    /// Reads on in a file that holds less than what was read, but more than what is decided: what it has lost counts as never seen. False: it does not even hold that.
+    /// Rewinds in a file that has lost read data but still contains all decided data. The lost data
+    /// counts as never seen. Returns false if decided data is missing too.
     fn goes_back(&mut self, number: usize, at: usize) -> Result<bool, SourceError> {
         let (Some(group), Some(spot)) = (self.look.groups.get(number), self.look.spots.get(at)) else { return Ok(false) };
         let Some(part) = group.last().filter(|part| group.parts.len() == 1 && part.place.after == 0) else { return Ok(false) };
@@ -369,7 +376,7 @@ impl<'a> Judge<'a> {
         let place = Place { seen: contents.length, grew: true, gone: false, ..standing };
         tracing::warn!(
             file = %spot.path.display(), split = %part.split, read = part.place.offset, size = contents.length,
-            "the file holds less than what was read of it and not delivered yet; reading goes back to what was delivered"
+            "the file has lost data that was read but not yet delivered; reading restarts after the delivered data"
         );
         if let Some(trace) = self.look.shared.config.memory.lock().files.get_mut(&part.split) {
             trace.place = Arc::new(place);
@@ -378,7 +385,8 @@ impl<'a> Judge<'a> {
         Ok(true)
     }
 
-    /// Goes on through the file that was kept open, as long as something may come that way. `there`: how many bytes another file has that stands for it.
+    /// Continues reading through the held open file while it may yield more data. `there` is the
+    /// size of another file that matches the split.
     fn reads_through_handle(&mut self, number: usize, there: u64) -> bool {
         let shared = self.look.shared;
         let now = self.look.now;
@@ -386,7 +394,7 @@ impl<'a> Judge<'a> {
         let Some(part) = group.last() else { return false };
         let mut memory = shared.config.memory.lock();
         let decided = self.known.get(&part.split).map_or(0, |(_, place)| place.offset);
-        // What is left may be a last line that nobody will end.
+        // The remaining bytes may be a last line that will never be completed.
         let dangles = memory.files.get(&part.split).and_then(|trace| trace.dangles);
         let Some(held) = memory.held.get_mut(&group.id) else { return false };
         let size = held.look(now);
@@ -406,7 +414,7 @@ impl<'a> Judge<'a> {
         }
         if there == 0 && now.duration_since(*self.catalog.missing.entry(group.id.clone()).or_insert(now)) >= shared.config.patience.missing
         {
-            // Whatever takes its name or begins like it from now on is another.
+            // From now on, a file with the same name or beginning is a different file.
             for part in &group.parts {
                 if let Some(trace) = memory.files.get_mut(&part.split) {
                     Arc::make_mut(&mut trace.place).gone = true;
@@ -424,7 +432,7 @@ impl<'a> Judge<'a> {
         true
     }
 
-    /// Keeps those files open that were written to last.
+    /// Keeps the most recently modified files open.
     pub(super) fn hold_open(&mut self) {
         let shared = self.look.shared;
         if !shared.config.follow {
@@ -463,7 +471,7 @@ impl<'a> Judge<'a> {
     }
 }
 
-/// Says which split an error is about: `abandon` wants to know.
+/// Adds the split id to an error, because the user needs it for `abandon`.
 fn named(split: &SplitId, error: SourceError) -> SourceError {
     debug_assert!(split_name(split).is_ok());
     SourceError { message: format!("{} (split {split})", error.message), ..error }

@@ -1,37 +1,37 @@
-//! Files of another kind than they seem, told by their first bytes.
+//! Detects files of an unexpected type from their first bytes.
 
 use serde::de::IgnoredAny;
 
 use super::cut::BYTE_ORDER_MARK;
 
-/// Beginnings of files that are no text, with what such a file is and what to do with it.
+/// Magic bytes of binary formats, each with a description and a remedy.
 const NO_TEXT: [(&[u8], &str); 10] = [
     (b"\x1f\x8b", "it is a gzip file. Give it a name that ends in `.gz`, and Weir decompresses it"),
     (b"\x28\xb5\x2f\xfd", "it is a zstd file. Give it a name that ends in `.zst`, and Weir decompresses it"),
     (b"BZh", "it is a bzip2 file. Decompress it with `bunzip2`"),
     (b"\xfd7zXZ", "it is an xz file. Decompress it with `unxz`"),
     (b"PK\x03\x04", "it is a ZIP archive, or a spreadsheet such as `.xlsx`. Unpack it, or save the sheet as CSV"),
-    (b"\xd0\xcf\x11\xe0", "it is a spreadsheet of an old kind, such as `.xls`. Save the sheet as CSV"),
+    (b"\xd0\xcf\x11\xe0", "it is a spreadsheet in an old format, such as `.xls`. Save the sheet as CSV"),
     (b"PAR1", "it is a Parquet file. Convert it to CSV or JSON lines"),
     (b"Obj\x01", "it is an Avro file. Convert it to JSON lines"),
     (b"SQLite format 3\0", "it is a SQLite database. Export the table as CSV"),
     (b"%PDF-", "it is a PDF document"),
 ];
 
-/// What a file is that is no text, and what to do with it.
+/// Returns the description and remedy for a known binary format.
 pub(super) fn no_text(first: &[u8]) -> Option<&'static str> {
     let found = NO_TEXT.iter().find(|(beginning, _)| first.starts_with(beginning));
     found.map(|(_, what)| *what)
 }
 
-/// What is wrong with a file whose first line is no JSON value because its values do not end where lines do.
+/// Returns a description and remedy if the file contains JSON, but not one value per line.
 pub(super) fn no_json_lines(beginning: &[u8]) -> Option<&'static str> {
     let text = beginning.strip_prefix(BYTE_ORDER_MARK).unwrap_or(beginning);
     let line = text.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii).find(|line| !line.is_empty())?;
     let is_cut = || serde_json::from_slice::<IgnoredAny>(line).is_err_and(|error| error.is_eof());
     if matches!(line, b"[" | b"{") || line.first() == Some(&b'[') && is_cut() {
         return Some(
-            "it holds JSON that goes on over several lines, and a record is one line. Write each value on a line: `jq -c '.[]' FILE` for a list, `jq -c . FILE` for other values",
+            "it holds JSON that spans several lines, but a record must be one line. Write each value on a line: `jq -c '.[]' FILE` for a list, `jq -c . FILE` for other values",
         );
     }
     let is_value = |text: &[u8]| text.starts_with(b"{") && serde_json::from_slice::<IgnoredAny>(text).is_ok();
@@ -41,7 +41,7 @@ pub(super) fn no_json_lines(beginning: &[u8]) -> Option<&'static str> {
     None
 }
 
-/// Is the first line a JSON value? Nothing but white space is no line.
+/// Whether the first non-blank line, if any, is a JSON value.
 pub(super) fn begins_with_json(beginning: &[u8]) -> bool {
     let text = beginning.strip_prefix(BYTE_ORDER_MARK).unwrap_or(beginning);
     let line = text.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii).find(|line| !line.is_empty());

@@ -1,4 +1,5 @@
-//! One look at all files: ranks every pair of known and found file that can belong together, and takes the surest first, one file a split.
+//! A look is one scan of all files. It ranks every plausible pair of a known and a found file, and
+//! takes the most certain matches first. Each split gets one file.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ffi::OsString;
@@ -23,10 +24,11 @@ use super::spots::{self, Spot, Wanted, links, tell_unreadable, unreadable};
 use crate::codes;
 use weir_records::source::SourceError;
 
-/// Known files that a found one is held against for one reason: of more, the nearest by their time of change.
+/// Maximum number of known files to compare with a found file, per index key. Those with the
+/// closest modification time are chosen.
 const MAX_CANDIDATES: usize = 32;
 
-/// How each file was at the newest look, and which it was how surely.
+/// The metadata, identity and match rank of each path at the latest scan.
 pub(super) type Stamps = BTreeMap<PathBuf, (Stamp, FileId, Rank)>;
 
 /// A file that was read or found before, with all its ranges.
@@ -35,11 +37,11 @@ pub(super) struct Group {
     pub(super) id: FileId,
     /// In ascending order.
     pub(super) parts: Vec<Part>,
-    /// Which of the found files it is.
+    /// The index and rank of the matching found file.
     pub(super) home: Option<(usize, Rank)>,
-    /// Its own inode holds something else now.
+    /// The file's inode now has different contents.
     pub(super) was_cut: bool,
-    /// Its own inode is there, and cannot be judged in this look.
+    /// The file's inode exists, but this scan cannot examine it.
     pub(super) is_hidden: bool,
 }
 
@@ -48,7 +50,7 @@ pub(super) struct Group {
 pub(super) struct Part {
     pub(super) split: SplitId,
     pub(super) name: SplitName,
-    /// The farthest place that was ever read, decided or not.
+    /// The farthest position ever read, decided or not.
     pub(super) place: Arc<Place>,
 }
 
@@ -67,7 +69,7 @@ impl Group {
     }
 }
 
-/// What a look works with.
+/// The state of one scan.
 pub(super) struct Look<'a> {
     pub(super) shared: &'a Shared,
     pub(super) now: Instant,
@@ -75,12 +77,12 @@ pub(super) struct Look<'a> {
     pub(super) groups: Vec<Group>,
     pub(super) spots: Vec<Spot>,
     pub(super) listed: Listed,
-    /// Whether times of birth mean something on a device.
+    /// Whether creation times are reliable, per device.
     births: BTreeMap<u64, bool>,
 }
 
 impl<'a> Look<'a> {
-    /// Lists what the patterns name, and what is known.
+    /// Lists the matching paths and the known files.
     pub(super) fn new(shared: &'a Shared) -> Result<Self, SourceError> {
         let listed = shared.list();
         if let Some((path, error)) = listed.problems.first() {
@@ -115,17 +117,17 @@ impl<'a> Look<'a> {
         Ok(Self { shared, now, is_first, groups, spots, listed, births: BTreeMap::new() })
     }
 
-    /// Leaves all known files out but one: for a split that is to be opened.
+    /// Keeps only one known file, in order to open its split.
     pub(super) fn only(&mut self, id: &FileId) {
         self.groups.retain(|group| group.id == *id);
     }
 
-    /// Leaves files out that are known to be others.
+    /// Removes found files that are known to have another identity.
     pub(super) fn pass_over(&mut self, known: &Stamps, id: &FileId) {
         self.spots.retain(|spot| known.get(&spot.path).is_none_or(|(stamp, other, _)| other == id || stamp.inode != spot.stamp.inode));
     }
 
-    /// Finds out which file is which. `before`: what the newest look said of a path, and how the file was then.
+    /// Matches found files to known files. `before` holds the results of the previous scan.
     pub(super) fn match_all(&mut self, before: &Stamps) -> Result<(), SourceError> {
         let numbers: BTreeMap<FileId, usize> = self.groups.iter().enumerate().map(|(number, group)| (group.id.clone(), number)).collect();
         self.match_unchanged(before, &numbers, 0);
@@ -138,7 +140,7 @@ impl<'a> Look<'a> {
         self.match_others()
     }
 
-    /// A file that has not changed since the newest look is what it was.
+    /// A file that is unchanged since the previous scan keeps its match.
     fn match_unchanged(&mut self, before: &Stamps, numbers: &BTreeMap<FileId, usize>, from: usize) {
         for (at, spot) in self.spots.iter_mut().enumerate().skip(from) {
             let Some((_, id, rank)) = before.get(&spot.path).filter(|(stamp, ..)| *stamp == spot.stamp) else { continue };
@@ -158,7 +160,7 @@ impl<'a> Look<'a> {
         inodes
     }
 
-    /// Finds the files that have kept their inode, which is the surest sign.
+    /// Matches files by inode, which is the strongest evidence.
     fn match_own(&mut self, inodes: &HashMap<u64, Vec<usize>>, from: usize) -> Result<(), SourceError> {
         for at in from..self.spots.len() {
             let Some(spot) = self.spots.get_mut(at).filter(|spot| spot.owner.is_none()) else { continue };
@@ -175,7 +177,7 @@ impl<'a> Look<'a> {
         Ok(())
     }
 
-    /// Adds the files beside those that the patterns name, as far as they may matter.
+    /// Adds nearby files that do not match the patterns but may be rotated files.
     fn look_beside(&mut self) {
         let follow = self.shared.config.follow;
         let mut wanted = Wanted::default();
@@ -227,7 +229,7 @@ impl<'a> Look<'a> {
             if spot.candidates.is_empty() {
                 continue;
             }
-            // What was noted of its contents may not be all that is asked now.
+            // The new candidates may need samples at other offsets.
             if spot.candidates.len() > before && spot.is_compressed() {
                 spot.contents = None;
             }
@@ -235,7 +237,7 @@ impl<'a> Look<'a> {
         }
         self.match_pairs(pairs);
         self.mark_cut();
-        // What was cut short looks for its contents elsewhere, also for a part of them.
+        // For a truncated file, accept a partial copy too.
         let mut pairs = Vec::new();
         for at in 0..self.spots.len() {
             let Some(spot) = self.spots.get(at).filter(|spot| spot.owner.is_none()) else { continue };
@@ -248,7 +250,8 @@ impl<'a> Look<'a> {
         Ok(())
     }
 
-    /// A compressed file counts only once its plain file is gone: until then it may still be written, and the plain one says more.
+    /// Ignores a compressed file while its uncompressed original exists. The compressed file may be
+    /// incomplete, and the original is better evidence.
     fn pass_over_packed_twins(&mut self) {
         let plain: BTreeSet<PathBuf> = self.spots.iter().filter(|spot| !spot.is_compressed()).map(|spot| spot.path.clone()).collect();
         for spot in self.spots.iter_mut().filter(|spot| spot.owner.is_none()) {
@@ -257,7 +260,7 @@ impl<'a> Look<'a> {
         }
     }
 
-    /// Notes the known files whose inode is there and holds something else, or nothing.
+    /// Marks the known files whose inode exists but is empty or has different contents.
     fn mark_cut(&mut self) {
         let there: HashMap<u64, &Spot> = self.spots.iter().map(|spot| (spot.stamp.inode, spot)).collect();
         for group in self.groups.iter_mut().filter(|group| group.home.is_none()) {
@@ -270,7 +273,7 @@ impl<'a> Look<'a> {
         }
     }
 
-    /// Takes the surest first, one file a split.
+    /// Takes the most certain matches first, one file per split.
     fn match_pairs(&mut self, mut pairs: Vec<(usize, usize, Verdict)>) {
         let key = |(at, number, verdict): &(usize, usize, Verdict)| {
             let place = self.groups.get(*number).and_then(Group::last).map(|part| &part.place);
@@ -307,7 +310,7 @@ impl<'a> Look<'a> {
         self.groups.get(number).and_then(Group::last).map_or(0, |part| part.place.offset)
     }
 
-    /// What a found file is to each known one that it may be.
+    /// Compares a found file with each of its candidates.
     fn verdicts(&mut self, at: usize, cut_short: bool) -> Result<Vec<(usize, Verdict)>, SourceError> {
         let Some(spot) = self.spots.get_mut(at) else { return Ok(Vec::new()) };
         let open = |number: &&usize| self.groups.get(**number).is_some_and(|group| group.home.is_none());
@@ -365,9 +368,10 @@ impl<'a> Look<'a> {
     }
 }
 
-/// What a file is to all ranges of another.
+/// Compares a found file with all ranges of a known file.
 fn of_all_parts(group: &Group, seen: &Seen<'_>, contents: &Contents, context: &Context<'_>) -> io::Result<Verdict> {
-    // A compressed file is read from its beginning, so one that was cut can be found in it only if nothing of it is left to read.
+    // A compressed file can only be read from its beginning, so it matches a file with several
+    // ranges only if all of them are fully read.
     if seen.compressed && group.parts.len() > 1 {
         let last = group.last().filter(|_| group.parts.iter().all(|part| part.place.read_to_the_end()));
         return last.map_or(Ok(Verdict::default()), |part| of_part(part, seen, contents, context));
@@ -389,7 +393,7 @@ fn of_part(part: &Part, seen: &Seen<'_>, contents: &Contents, context: &Context<
     Ok(rank(&name.file, place, seen, contents.proof(&name.file, place)?, context))
 }
 
-/// A compressed file that was read, and is as it was then, need not be decompressed to know it.
+/// Recognizes an unchanged compressed file without decompressing it.
 fn unchanged_compressed(spot: &Spot, known: &[(usize, &Group)]) -> Option<usize> {
     let Stamp { inode, size, changed, born } = spot.stamp;
     let is_it = |group: &Group| {
@@ -400,7 +404,7 @@ fn unchanged_compressed(spot: &Spot, known: &[(usize, &Group)]) -> Option<usize>
     known.iter().find(|(_, group)| is_it(group)).map(|(number, _)| *number)
 }
 
-/// Opens a file for the questions that the known ones ask.
+/// Opens a file for comparison with the known files.
 fn open_contents(spot: &mut Spot, known: &[(usize, &Group)]) -> io::Result<()> {
     let file = File::open(&spot.path)?;
     let meta = file.metadata()?;
@@ -419,7 +423,7 @@ fn open_contents(spot: &mut Spot, known: &[(usize, &Group)]) -> io::Result<()> {
     Ok(())
 }
 
-/// Overlayfs copies a file up when it is first written to, and gives it another time of birth.
+/// Overlayfs copies a file up on the first write, which changes its creation time.
 #[cfg(target_os = "linux")]
 fn knows_birth(path: &Path) -> bool {
     const OVERLAYFS: u32 = 0x794c_7630;
@@ -431,7 +435,7 @@ fn knows_birth(_: &Path) -> bool {
     true
 }
 
-/// The known files that have no home yet, by what may lead to them: never all pairs are tried.
+/// An index of the unmatched known files, which avoids comparing all pairs.
 #[derive(Default)]
 struct Index {
     names: HashMap<OsString, Vec<usize>>,

@@ -1,4 +1,4 @@
-//! The marks of a place: hashes of bytes that lie well before it, by which a file that became shorter is recognised.
+//! Marks are hashes of bytes well before a position. They identify a file that has become shorter.
 
 use std::fs::File;
 use std::io;
@@ -8,7 +8,8 @@ use super::contents::hash_before;
 use super::identity::{read_at_most, short_hash};
 use super::place::{Place, before};
 
-/// Hashes of the bytes before the two largest powers of two that were passed. The smaller is the mark; the larger will be.
+/// Hashes of the bytes before the two largest powers of two passed so far. The smaller is the
+/// current mark, and the larger is the next.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Marks {
     start: u64,
@@ -17,7 +18,7 @@ pub(super) struct Marks {
 }
 
 impl Marks {
-    /// Reads them again from a plain file that was read up to `offset`.
+    /// Recomputes the marks of an uncompressed file that was read up to `offset`.
     pub(super) fn read(file: &File, start: u64, offset: u64) -> io::Result<Self> {
         let hash = |power: Option<u64>| {
             let Some(end) = power.map(|power| start + power) else { return Ok(None) };
@@ -29,12 +30,13 @@ impl Marks {
         Ok(Self { start, mark: hash(mark)?, next: hash(newest)? })
     }
 
-    /// Those that the place itself says. Of a compressed file nothing more is known without reading it again.
+    /// Takes the mark stored in the position. Recomputing it would require decompressing the file
+    /// again.
     pub(super) fn noted(place: &Place) -> Self {
         Self { start: place.start, mark: place.mark.clone(), next: None }
     }
 
-    /// Bytes were read behind `offset`; `recent` are those before it.
+    /// Advances over `bytes`, which start at `offset`. `recent` holds the bytes before them.
     pub(super) fn pass(&mut self, offset: u64, recent: &[u8], bytes: &[u8]) {
         let from = offset.saturating_sub(self.start);
         let to = from + bytes.len() as u64;
@@ -65,7 +67,7 @@ mod tests {
     use super::*;
 
     proptest! {
-        /// However a file is read, the mark is the one that a place asks for.
+        /// The mark matches the position for any sequence of read sizes.
         #[test]
         fn marks_are_the_same_in_pieces_and_at_once(start in 0..20u64, pieces in prop::collection::vec(0..700usize, 0..12)) {
             let mut file = tempfile::tempfile().unwrap();

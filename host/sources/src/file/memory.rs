@@ -1,7 +1,10 @@
-//! What is known of files beside the positions of the ledger: how far each was ever read, and how the newest look found it.
+//! File state beyond the ledger's positions: how far each file was ever read, and its state at the
+//! latest scan.
 //!
-//! Two places must not be mixed up. *Reading* goes on where the newest decision says. What *proves* which file is which, and what was there to be read, is the farthest place
-//! that was ever seen, decided or not. The second one is kept here for as long as the process lives, and in the ledger as the [`Sighting`].
+//! Each split has two positions. Reading continues at the *decided* position. The *farthest*
+//! position ever seen, decided or not, identifies the file and shows how much data it had. The
+//! farthest position is kept here for the life of the process, and in the ledger as the
+//! [`Sighting`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,39 +20,38 @@ use super::place::Place;
 use super::ranges::SplitName;
 use super::sighting::{Partial, Sighting};
 
-/// What is known of files. All clones are one memory, so it outlives a generation's source with the configuration that the source is made of.
+/// Shared by all clones. The configuration holds it, so it outlives each generation's source.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Memory(Arc<Mutex<Remembered>>);
 
-/// What is known of files.
 #[derive(Debug, Default)]
 pub(super) struct Remembered {
     pub(super) files: BTreeMap<SplitId, Trace>,
     /// Files that have no whole line yet, by inode.
     pub(super) partial: BTreeMap<u64, Partial>,
-    /// What was changed at this time or later, in nanoseconds since 1970, may not have been seen yet.
+    /// Changes at or after this time, in nanoseconds since 1970, may be unseen.
     pub(super) looked: Option<u64>,
-    /// The newest time of change that the newest look saw.
+    /// The newest modification time in the latest scan.
     newest: u64,
-    /// Whether a look has ended in this process.
+    /// Whether this process has completed a scan.
     pub(super) has_looked: bool,
-    /// Files that are open for when their names are gone.
+    /// Files kept open in case they are unlinked.
     pub(super) held: BTreeMap<FileId, Held>,
-    /// What has been told once.
+    /// Keys of the warnings already logged.
     told: BTreeSet<String>,
     /// Splits whose positions the next decision may leave out.
     pub(super) offered: BTreeSet<SplitId>,
 }
 
-/// What is known of a split's file.
+/// The known state of a split's file.
 #[derive(Clone, Debug)]
 pub(super) struct Trace {
     pub(super) name: SplitName,
-    /// The farthest place, with the file as it was found last.
+    /// The farthest position, with the file's latest metadata.
     pub(super) place: Arc<Place>,
-    /// Since when it has not grown.
+    /// When the file last grew.
     pub(super) rests_since: Instant,
-    /// From this byte on there is only a line without its end.
+    /// The offset of an incomplete last line.
     pub(super) dangles: Option<u64>,
 }
 
@@ -59,13 +61,13 @@ impl Trace {
     }
 }
 
-/// A file as a look has found it.
+/// A file's state in one scan.
 #[derive(Clone, Debug)]
 pub(super) struct Facts {
     pub(super) path: String,
     /// Size and times, on disk.
     pub(super) stamp: Stamp,
-    /// How many bytes it holds, decompressed, where that is known.
+    /// The decompressed size, if known.
     pub(super) length: Option<u64>,
     pub(super) compressed: bool,
 }
@@ -75,12 +77,12 @@ impl Memory {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The farthest place of a split.
+    /// The farthest position of a split.
     pub(super) fn place(&self, split: &SplitId) -> Option<Arc<Place>> {
         self.lock().files.get(split).map(|trace| trace.place.clone())
     }
 
-    /// A reader has come that far. One that replays an older stretch changes nothing.
+    /// Records a reader's progress. Replays of older data are ignored.
     pub(super) fn read(&self, split: &SplitId, place: &Place) {
         let mut all = self.lock();
         let Some(trace) = all.files.get_mut(split).filter(|trace| trace.place.offset <= place.offset) else { return };
@@ -98,7 +100,7 @@ impl Memory {
         }
     }
 
-    /// A reader has seen that its plain file has that size.
+    /// Records the size that a reader saw for an uncompressed file.
     pub(super) fn saw(&self, split: &SplitId, size: u64, now: Instant) {
         let mut all = self.lock();
         let grown = |trace: &&mut Trace| !trace.place.compressed && trace.place.seen < size;
@@ -109,37 +111,37 @@ impl Memory {
         trace.rests_since = now;
     }
 
-    /// A reader has found nothing more from this byte on but a line without its end, or nothing at all.
+    /// Records that a reader found at most an incomplete line after `from`.
     pub(super) fn dangles(&self, split: &SplitId, from: Option<u64>) {
         if let Some(trace) = self.lock().files.get_mut(split) {
             trace.dangles = from;
         }
     }
 
-    /// For how long a split's file has not grown.
+    /// The time since the split's file last grew.
     pub(super) fn rested(&self, split: &SplitId, now: Instant) -> Duration {
         self.lock().files.get(split).map_or(Duration::ZERO, |trace| now.saturating_duration_since(trace.rests_since))
     }
 
-    /// Is the split's file kept open, whatever becomes of its name?
+    /// Whether the file is kept open.
     pub(super) fn holds(&self, file: &FileId) -> bool {
         self.lock().held.contains_key(file)
     }
 
-    /// True once for each text.
+    /// Returns true only the first time for each key.
     pub(super) fn tell_once(&self, what: String) -> bool {
         self.lock().told.insert(what)
     }
 }
 
 impl Remembered {
-    /// Takes note of the decided positions.
+    /// Merges the decided positions.
     pub(super) fn learn(&mut self, decided: &Known, now: Instant) {
         let files = &mut self.files;
         self.offered.retain(|split| decided.contains_key(split) || files.remove(split).is_none());
         for (split, (name, place)) in decided {
             match self.files.get_mut(split) {
-                // Another host may have gone on with it.
+                // Another host may have read further.
                 Some(trace) if trace.place.offset < place.offset => trace.place = Arc::new(place.clone()),
                 Some(_) => {}
                 None => {
@@ -149,7 +151,7 @@ impl Remembered {
         }
     }
 
-    /// Takes note of what an earlier process had seen.
+    /// Merges the observations of an earlier process.
     pub(super) fn recall(&mut self, sighting: Sighting, now: Instant) {
         let is_newer = self.looked < sighting.looked;
         for (split, place) in sighting.files {
@@ -170,7 +172,7 @@ impl Remembered {
         }
     }
 
-    /// A look has found the split's file.
+    /// Records that a scan found the split's file.
     pub(super) fn found(&mut self, split: &SplitId, name: &SplitName, facts: &Facts, now: Instant) {
         let size = if facts.compressed { facts.stamp.size } else { name.range.clamp(facts.stamp.size) };
         let Some(trace) = self.files.get_mut(split) else { return };
@@ -204,9 +206,11 @@ impl Remembered {
         place.compressed = facts.compressed;
     }
 
-    /// A look has ended that saw this newest time of change, and left files for another look that were changed at `oldest_open` or later.
+    /// Ends a scan. `newest` is the newest modification time that it saw, and `oldest_open` the
+    /// oldest among the files that it postponed.
     pub(super) fn end_look(&mut self, newest: u64, oldest_open: u64) {
-        // What changed while the look before it was going on may have been missed by that, so its newest time counts only now.
+        // The previous scan may have missed changes made while it ran, so its newest time counts
+        // only now.
         self.looked = Some(match self.looked {
             Some(looked) => self.newest.min(oldest_open).max(looked),
             None => newest + 1,
@@ -221,7 +225,7 @@ impl Remembered {
 pub(super) struct Progress(Arc<Mutex<BTreeMap<SplitId, Place>>>);
 
 impl Progress {
-    /// A reader has come that far. One that replays an older stretch changes nothing.
+    /// Records a reader's progress. Replays of older data are ignored.
     pub(super) fn note(&self, split: &SplitId, place: &Place) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match all.get_mut(split) {

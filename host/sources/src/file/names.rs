@@ -1,4 +1,4 @@
-//! What names say of files: which belong to one log, and which path stands for which after a folder has moved.
+//! Compares file names, to find the files of one log and to match paths after a folder has moved.
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -20,7 +20,8 @@ pub(super) fn family(path: &Path) -> String {
     }
 }
 
-/// Where the numbers begin that end a name, with at least so many digits and signs, if a letter comes before them.
+/// The start of a numeric suffix of at least `at_least` digits and separators, if a letter comes
+/// before it.
 fn numbered(name: &str, at_least: usize) -> Option<usize> {
     let is_sign = |byte: u8| matches!(byte, b'-' | b'.' | b'_');
     let bytes = name.as_bytes();
@@ -34,12 +35,12 @@ fn numbered(name: &str, at_least: usize) -> Option<usize> {
     (from..bytes.len()).find(|&at| begins(at))
 }
 
-/// Has something been added to the name that its family has?
+/// Whether the file name differs from its family's name.
 pub(super) fn is_derived(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name.to_string_lossy() != family(path))
 }
 
-/// Do both paths end in the same names, as many as that?
+/// Whether the last `names` components of both paths are equal.
 pub(super) fn same_end(one: &Path, other: &Path, names: usize) -> bool {
     let end = |path: &Path| path.components().rev().take(names.max(1)).map(|name| name.as_os_str().to_owned()).collect::<Vec<_>>();
     end(one) == end(other)

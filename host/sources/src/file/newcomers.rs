@@ -1,4 +1,5 @@
-//! Files that no known split was read from: new ones, old ones that are none of the pipeline's business, and copies of what is read already.
+//! Handles files that belong to no known split: new files, old files to ignore, and copies of data
+//! already read.
 
 use std::collections::{HashMap, HashSet};
 use std::ffi::OsString;
@@ -27,21 +28,21 @@ use super::spots::{tell_unreadable, unreadable};
 use crate::codes;
 use weir_records::source::SourceError;
 
-/// Files of one size that keep a lane busy without being cut. With more of them the lanes end at about the same time anyway, and one decision could not
-/// list all the ranges.
+/// With more equal-sized files per lane than this, files are not split. The lanes then finish at
+/// about the same time anyway, and one decision could not list all the ranges.
 const FILES_A_LANE: u64 = 4;
 
-/// So many bytes that are the same prove a copy.
+/// The number of identical bytes that proves a copy.
 const COPY_BYTES: u64 = 256;
 
-/// What is asked of all files for each new one.
+/// Lookup tables over all files, used for each new file.
 #[derive(Debug, Default)]
 pub(super) struct Tables {
-    /// The known files by the inodes in their names.
+    /// The known files, by the inode in their id.
     inodes: HashMap<u64, Vec<usize>>,
     /// The found files by name.
     names: HashMap<OsString, Vec<usize>>,
-    /// What all files hold that the patterns name.
+    /// The total size of the files that match the patterns.
     bytes: u64,
 }
 
@@ -61,19 +62,19 @@ impl Tables {
     }
 }
 
-/// What a file is that is nobody's.
+/// How to handle a file that belongs to no split.
 #[derive(Debug)]
 enum Newcomer {
-    /// It is to be read, from this byte on; so many NULs lie before its first line.
+    /// Read it from offset `after`. `start` is the number of leading NULs.
     Read { after: u64, start: u64 },
-    /// It is left for another look.
+    /// Leave it for a later scan.
     Later,
-    /// It is left out for good.
+    /// Ignore it permanently.
     Old,
 }
 
 impl Judge<'_> {
-    /// Goes through the files that no known split was read from.
+    /// Handles all files that belong to no known split.
     pub(super) fn new_files(&mut self) -> Result<(), SourceError> {
         if self.look.spots.iter().all(|spot| spot.owner.is_some()) {
             self.forget_partial();
@@ -87,7 +88,7 @@ impl Judge<'_> {
             let judged = self.judge(at)?;
             if let Some(spot) = self.look.spots.get(at) {
                 let (file, changed, size) = (spot.path.display(), spot.stamp.changed, spot.stamp.size);
-                tracing::debug!(%file, changed, size, ?judged, "a file that no known split was read from");
+                tracing::debug!(%file, changed, size, ?judged, "found a file that belongs to no known split");
             }
             match judged {
                 Newcomer::Read { after, start } => self.begin(at, after, start)?,
@@ -112,7 +113,7 @@ impl Judge<'_> {
         if let Some(first) = history.first() {
             tracing::warn!(
                 files = history.len(), %first,
-                "compressed files are left out: they are older than what is followed. To have them read, name them in a pipeline without `follow`"
+                "compressed files are left out: they are older than the followed data. To read them, use a pipeline without `follow`"
             );
         }
         self.forget_partial();
@@ -130,7 +131,7 @@ impl Judge<'_> {
         let is_recent = looked.is_some_and(|looked| spot.stamp.changed >= looked);
         let was_passed = self.catalog.passed_over.contains(&(spot.device, spot.stamp.inode));
         if spot.lies != Lies::Named {
-            // Made and rotated between two looks.
+            // The file may have been created and rotated between two scans.
             let is_rotated = follow && spot.lies == Lies::Beside && is_derived(&spot.path) && !shared.excludes(&spot.path);
             if !is_rotated || was_passed || !is_recent && !was_partial {
                 return Ok(Newcomer::Old);
@@ -172,7 +173,8 @@ impl Judge<'_> {
         Ok(Newcomer::Read { after: if goes_on { spot.stamp.size } else { 0 }, start })
     }
 
-    /// Opens a file that no known one was held against. False: it is gone, or cannot be read for now.
+    /// Opens a file unless the matching already did. Returns false if it is gone or currently
+    /// unreadable.
     fn open(&mut self, at: usize) -> Result<bool, SourceError> {
         let shared = self.look.shared;
         let Some(spot) = self.look.spots.get_mut(at).filter(|spot| !spot.waits) else { return Ok(false) };
@@ -200,7 +202,7 @@ impl Judge<'_> {
         }
     }
 
-    /// A compressed file that is new. While it is followed, it must be whole before it is read.
+    /// Handles a new compressed file. With `follow`, it is read only once it is complete.
     fn judge_compressed(&mut self, at: usize) -> Result<Newcomer, SourceError> {
         let shared = self.look.shared;
         let read = Ok(Newcomer::Read { after: 0, start: 0 });
@@ -245,7 +247,7 @@ impl Judge<'_> {
             return Ok(Newcomer::Later);
         }
         let Some(spot) = self.look.spots.get(at) else { return read };
-        // A split that misses its file may need it.
+        // A split whose file is missing may need this one.
         let relative = |group: &Group| {
             group.home.is_none() && !group.is_gone() && group.last().is_some_and(|part| family(part.place.path()) == family(&spot.path))
         };
@@ -261,7 +263,7 @@ impl Judge<'_> {
         Ok(Newcomer::Later)
     }
 
-    /// Is it still too early to decide about a file that has not changed since? Begins anew when it changes.
+    /// Whether the file has been unchanged for less than `patience`.
     fn still_waits(&mut self, at: usize, patience: Duration) -> bool {
         let now = self.look.now;
         let Some(spot) = self.look.spots.get(at) else { return false };
@@ -276,7 +278,8 @@ impl Judge<'_> {
         !left.is_zero()
     }
 
-    /// Is it a copy of a log that is still there? Copy-and-truncate makes one, and empties the log a moment later; a backup does not.
+    /// Checks for a copy of an existing log. Copy-and-truncate rotation empties the log soon after
+    /// the copy; a backup does not.
     fn judge_copy(&mut self, at: usize) -> Result<Option<Newcomer>, SourceError> {
         let shared = self.look.shared;
         let Some(spot) = self.look.spots.get(at).filter(|spot| is_derived(&spot.path)) else { return Ok(None) };
@@ -301,11 +304,11 @@ impl Judge<'_> {
             Identity::Auto => size >= COPY_BYTES && has_birth,
         };
         let done = if is_copy { "it is not read" } else { "it is read as a new file" };
-        tracing::warn!(%file, "the file holds what {from} begins with; {done}. `identity: content` or `identity: file` says which is right");
+        tracing::warn!(%file, "the file is identical to the beginning of {from}; {done}. Set `identity: content` to skip such files, or `identity: file` to read them");
         Ok(is_copy.then_some(Newcomer::Read { after: size, start: 0 }))
     }
 
-    /// Says what was decided where names and contents speak for an older file, and not surely.
+    /// Logs the choice made for a file that resembles a known file without a certain match.
     fn tell_doubt(&self, at: usize) {
         let Some(spot) = self.look.spots.get(at) else { return };
         let Some((doubt, number)) = spot.doubt else { return };
@@ -314,31 +317,31 @@ impl Judge<'_> {
         let content = "If it is the old one, set `identity: content`";
         match doubt {
             Doubt::SameWords => {
-                tracing::warn!(%file, %split, "the file was made again with the contents that it had; it is read again as a new file. {content}");
+                tracing::warn!(%file, %split, "the file was recreated with the same contents; it is read again as a new file. {content}");
             }
             Doubt::SameBanner => {
-                tracing::warn!(%file, %split, "the file is new and begins with all that was read of the one before; it is read from its beginning. {content}");
+                tracing::warn!(%file, %split, "the file is new and begins with all the data read from the previous file; it is read from its beginning. {content}");
             }
             Doubt::OlderState if self.look.shared.config.identity == Identity::Content => {
-                tracing::warn!(%file, %split, "an older state of the file is back; reading goes on at its end");
+                tracing::warn!(%file, %split, "an older state of the file is back; reading continues at its end");
             }
             Doubt::OlderState => {
                 tracing::warn!(%file, %split, "an older state of the file is back; it is read again as a new file. {content}");
             }
             Doubt::Edited => tracing::warn!(
                 %file, %split, read = part.place.offset,
-                "the file begins like one that was read, and differs from it before the byte that was read to; it is read from its beginning"
+                "the file begins like one that was read, but differs from it before the read position; it is read from its beginning"
             ),
             Doubt::Rewritten => {}
         }
     }
 
-    /// Begins a file behind what was read of it as another split.
+    /// Starts a new split at `after`. The earlier bytes were read as another split.
     pub(super) fn begin_after(&mut self, at: usize, after: u64, start: u64) -> Result<(), SourceError> {
         if self.open(at)? { self.begin(at, after, start) } else { Ok(()) }
     }
 
-    /// Makes splits of a file that is read from now on.
+    /// Creates the splits of a new file.
     fn begin(&mut self, at: usize, after: u64, start: u64) -> Result<(), SourceError> {
         let shared = self.look.shared;
         let Some(head) = self.head(at, start)? else { return Ok(()) };
@@ -353,7 +356,8 @@ impl Judge<'_> {
         let io = |error| unreadable(&spot.path, &error);
         if let Some(contents) = spot.contents.as_ref().filter(|_| shared.may_cut() && !spot.is_compressed() && after == 0) {
             let cut_from = self.tables.bytes / (u64::from(shared.lanes) * FILES_A_LANE);
-            // In UTF-16, a line feed is two bytes, and each of them is part of other letters, too.
+            // In UTF-16, a line feed is two bytes, and each of them also occurs in other
+            // characters.
             let has_line_feeds =
                 shared.config.format == FileFormat::Lines || Encoding::of(&contents.first(0).map_err(io)?) == Some(Encoding::Utf8);
             if spot.stamp.size >= cut_from && has_line_feeds {
@@ -389,7 +393,7 @@ impl Judge<'_> {
         self.found(number, at)
     }
 
-    /// The beginning of a new file. `None`: a followed one has no whole line yet.
+    /// The head of a new file. `None`: a followed file has no complete line yet.
     fn head(&mut self, at: usize, start: u64) -> Result<Option<Head>, SourceError> {
         let shared = self.look.shared;
         let Some(spot) = self.look.spots.get(at) else { return Ok(None) };
@@ -400,7 +404,7 @@ impl Judge<'_> {
             }
             let file = File::open(&spot.path).map_err(io)?;
             let raw = read_at_most(&file, 0, MAX_HEAD_BYTES).map_err(io)?;
-            // One that cannot be decompressed is told when it is read.
+            // A decompression error is reported when the file is read.
             return Ok(Some(packed_head(&spot.path, file, spot.compression).unwrap_or_else(|_| Head::of_whole(&raw))));
         }
         let Some(contents) = &spot.contents else { return Ok(None) };
@@ -414,7 +418,7 @@ impl Judge<'_> {
         Ok(shared.is_complete(&first, &path, rested).then(|| Head::of_whole(&first)))
     }
 
-    /// Notes a file that has no whole line yet, and for how long it has been as it is.
+    /// Records a file that has no complete line yet, and returns how long it has been unchanged.
     fn note_partial(&mut self, at: usize, size: u64) -> Duration {
         let now = self.look.now;
         let Some(spot) = self.look.spots.get(at) else { return Duration::ZERO };
@@ -427,7 +431,8 @@ impl Judge<'_> {
         now.duration_since(entry.1)
     }
 
-    /// Forgets files that were left for another look and have a split now or are gone, and says so where something of them was never read.
+    /// Forgets postponed files that now have a split or are gone. Warns if a file disappeared with
+    /// unread data.
     fn forget_partial(&mut self) {
         let shared = self.look.shared;
         if !self.look.listed.problems.is_empty() {
@@ -445,7 +450,7 @@ impl Judge<'_> {
         });
         let is_packed = |path: &str| spots().any(|spot| spot.is_compressed() && family(&spot.path) == family(Path::new(path)));
         for Partial { path, size, .. } in lost.into_iter().filter(|partial| !is_packed(&partial.path)) {
-            tracing::warn!(file = %path, bytes = size, "the file is gone before it was read: it had no line feed yet, or had just been found");
+            tracing::warn!(file = %path, bytes = size, "the file disappeared before it was read: it had no line feed yet, or had just been found");
         }
         let paths: HashSet<&Path> = spots().map(|spot| &*spot.path).collect();
         self.catalog.waiting.retain(|path, _| paths.contains(&**path));
@@ -453,7 +458,8 @@ impl Judge<'_> {
 }
 
 impl super::shared::Shared {
-    /// May a last line without a line feed that has rested for so long be taken as whole? Says once that it waits.
+    /// Whether a last line without a line feed counts as complete after being idle for `rested`.
+    /// Warns once about a line that keeps waiting.
     pub(super) fn is_complete(&self, line: &[u8], path: &Path, rested: Duration) -> bool {
         let patience = &self.config.patience;
         if let Some(after) = self.config.complete_after {
@@ -467,7 +473,7 @@ impl super::shared::Shared {
             return true;
         }
         if rested >= patience.unfinished && self.config.memory.tell_once(format!("unfinished {}", path.display())) {
-            tracing::warn!(file = %path.display(), "the last line has no line feed yet, and waits for it. `complete_after` says after which rest it is taken as whole");
+            tracing::warn!(file = %path.display(), "the last line has no line feed yet, so Weir waits for one. Set `complete_after` to accept such a line after an idle time");
         }
         false
     }

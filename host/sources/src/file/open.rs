@@ -1,4 +1,4 @@
-//! Opens a split: finds its file, makes sure that it is the one that was read, and goes to where reading goes on.
+//! Opens a split: finds its file, verifies its identity, and seeks to the read position.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -23,16 +23,16 @@ use super::spots::unreadable;
 use crate::codes;
 use weir_records::source::SourceError;
 
-/// What is known of the split that is to be opened.
+/// The inputs for opening a split.
 pub(super) struct Opening {
     pub(super) shared: Arc<Shared>,
     pub(super) catalog: Arc<Mutex<Catalog>>,
     pub(super) split: SplitId,
-    /// Where reading goes on; `None`: at the beginning.
+    /// The read position. `None`: the beginning.
     pub(super) from: Option<Place>,
-    /// Where a discovery has found it.
+    /// Where discovery found the file.
     pub(super) listing: Option<Listing>,
-    /// The farthest place that it was ever read to.
+    /// The farthest position ever read.
     pub(super) farthest: Option<Arc<Place>>,
 }
 
@@ -45,7 +45,7 @@ struct Opened {
 }
 
 impl Opening {
-    /// Opens it. Blocks.
+    /// Opens the split. This call blocks.
     pub(super) fn run(self) -> Result<FileReader, SourceError> {
         let name = split_name(&self.split)?;
         let is_done = self.listing.as_ref().is_some_and(|listing| listing.vanished) && self.is_done();
@@ -56,7 +56,7 @@ impl Opening {
         let compressed = compression != Compression::None;
         let on_disk = if compressed { stamp.size } else { range.clamp(stamp.size) };
         let size = self.listing.as_ref().map_or(on_disk, |listing| listing.size);
-        // A followed file goes on, and a range within it does not.
+        // A followed file can grow, but a closed range cannot.
         let end = if self.shared.config.follow { range.to } else { Some(size) }.filter(|_| !compressed);
         let io = |error| unreadable(&path, &error);
         let facts = |place: Place| {
@@ -106,7 +106,7 @@ impl Opening {
         Ok(FileReader::new(self.split, self.shared, blocks, (place, range), marks, (cutter, wants_header)))
     }
 
-    /// The file: where it was last, the one that was kept open, or whatever a look finds.
+    /// Tries the last known path, then the held open file, then a new scan.
     fn find(&self, name: &SplitName) -> Result<Option<Opened>, SourceError> {
         if let Some(listing) = &self.listing
             && let Ok(file) = File::open(&listing.path)
@@ -137,8 +137,8 @@ impl Opening {
         Ok((stamp.inode == spot.stamp.inode).then(|| Opened { path: spot.path.clone(), file, stamp, compression: spot.compression }))
     }
 
-    /// Is it still the file that a look found there? Of a plain one the bytes before the farthest place must be there, too: what is read up to it is then what was read
-    /// before.
+    /// Checks that this is still the file that the scan found. An uncompressed file must also match
+    /// at the farthest position, so that re-reading gives the same data.
     fn check(&self, name: &SplitName, path: PathBuf, file: File, compression: Compression) -> Result<Option<Opened>, SourceError> {
         let io = |error| unreadable(&path, &error);
         let meta = file.metadata().map_err(io)?;
@@ -166,7 +166,7 @@ impl Opening {
         Ok(Some(Opened { path, file, stamp, compression }))
     }
 
-    /// Does the place lie behind everything that the file was ever seen to hold?
+    /// Whether the position is past all the data ever seen in the file.
     fn is_done(&self) -> bool {
         let Some(from) = self.from.as_ref().filter(|from| from.offset > 0) else { return false };
         match self.farthest.as_deref() {
@@ -192,13 +192,13 @@ impl Opening {
         let largest = newest.filter(|place| !place.compressed).map_or(0, |place| place.seen).max(from.seen);
         let in_place = std::fs::metadata(&from.path).is_ok_and(|meta| std::os::unix::fs::MetadataExt::ino(&meta) == name.file.inode);
         if in_place {
-            return Err(explain::unread(codes::CHANGED, "does not hold any more what was read from it", &from, from.offset..largest));
+            return Err(explain::unread(codes::CHANGED, "no longer contains the data that was read from it", &from, from.offset..largest));
         }
-        Err(explain::unread(codes::LOST_FILE, "is not there any more, nor under another name in its folder", &from, from.offset..largest))
+        Err(explain::unread(codes::LOST_FILE, "is missing, and was not found under another name in its folder", &from, from.offset..largest))
     }
 }
 
-/// How the text of a file is encoded that has been read before.
+/// Detects the encoding of a file whose reading resumes in the middle.
 fn encoding(path: &Path, compression: Compression) -> std::io::Result<Encoding> {
     let file = File::open(path)?;
     let first = if compression == Compression::None {
@@ -216,7 +216,7 @@ fn changed(path: &Path, from: &Place) -> SourceError {
     SourceError::stop(
         code,
         format!(
-            "{} does not hold any more what was read from it before byte {}, record {}. {}",
+            "{} no longer contains the data that was read from it before byte {}, record {}. {}",
             path.display(),
             from.offset,
             from.record,

@@ -1,4 +1,4 @@
-//! How long the source waits before it believes what it sees, and the clock by which it does.
+//! The file source's waiting times and its clock.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -6,22 +6,24 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// How long the source waits before it believes what it sees: rotation has several steps, and a look can fall between two of them.
+/// How long the source waits before it acts on an observation. Rotation has several steps, and a
+/// scan can fall between two of them.
 #[derive(Clone, Debug)]
 pub(super) struct Patience {
-    /// A file that is nowhere is missing once two looks so far apart have not found it.
+    /// A file counts as missing if two scans this far apart fail to find it.
     pub(super) missing: Duration,
-    /// A copy of a log whose original is still there is one for good if the original has not been emptied by then.
+    /// A copy of a log counts as a backup if the original is not emptied within this time.
     pub(super) copied: Duration,
-    /// A compressed file that ends too early is still being written until then.
+    /// For this long, an incomplete compressed file is assumed to be still growing.
     pub(super) packed: Duration,
-    /// A file that has no name any more is kept open until it has not been written to for so long.
+    /// An unlinked file stays open until it has been idle for this long.
     pub(super) quiet: Duration,
-    /// A last line without a line feed is reported after that.
+    /// A last line without a line feed causes a warning after this time.
     pub(super) unfinished: Duration,
-    /// A closed JSON object without a line feed is whole after that.
+    /// A closed JSON object without a line feed counts as complete after this time.
     pub(super) closed: Duration,
-    /// Most followed files that are kept open, so that they can be read to their end when their names are gone.
+    /// Maximum number of followed files kept open, so that they can be fully read after they are
+    /// unlinked.
     pub(super) held: usize,
     /// How many milliseconds a test has moved the clock forward.
     moved: Arc<AtomicU64>,
@@ -43,7 +45,7 @@ impl Default for Patience {
 }
 
 impl Patience {
-    /// The time by which is waited.
+    /// The current time, including any offset set by a test.
     pub(super) fn now(&self) -> Instant {
         Instant::now() + Duration::from_millis(self.moved.load(Ordering::Relaxed))
     }
@@ -51,7 +53,7 @@ impl Patience {
 
 #[cfg(test)]
 impl Patience {
-    /// Believes at once, and holds no file open.
+    /// Acts on observations at once, and keeps no file open.
     pub(super) fn none() -> Self {
         let none = Duration::ZERO;
         let never = Duration::from_secs(1 << 30);

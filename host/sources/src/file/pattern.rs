@@ -1,7 +1,8 @@
-//! The files that a pattern names.
+//! Lists the files that match a pattern.
 //!
-//! `glob` says which names match, but does not list them: it panics at a name that is not UTF-8, and goes round and round where a link leads back up. `walkdir`
-//! would take every such link for a mistake, and read folders that the pattern does not name.
+//! `glob` is used only for matching. Its listing panics on names that are not UTF-8, and loops on
+//! links to a parent folder. `walkdir` would treat every such link as an error, and read folders
+//! outside the pattern.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fs::DirEntry;
@@ -11,32 +12,33 @@ use std::path::{Path, PathBuf};
 
 use glob::{MatchOptions, Pattern, PatternError};
 
-/// How names are compared: hidden files are left alone.
+/// Wildcards do not match hidden files.
 const MATCHING: MatchOptions = MatchOptions { case_sensitive: true, require_literal_separator: true, require_literal_leading_dot: true };
 
-/// Signs in a pattern that may be meant otherwise.
+/// Returns a warning about characters that the user probably did not mean literally.
 pub(crate) fn doubt(text: &str) -> Option<&'static str> {
     if text.contains(['“', '”', '„', '‘', '’', '«', '»']) {
         return Some("typographic quotes are part of the name; write straight ones around the pattern");
     }
-    text.contains(['{', '~', '$']).then_some("braces, `~` and `$` stand for themselves; `path` takes a list")
+    text.contains(['{', '~', '$']).then_some("braces, `~` and `$` are not expanded; for several patterns, give `path` a list")
 }
 
-/// One pattern, absolute and cut between its folders: a part for a name, `**` for any folders.
+/// An absolute pattern, split into path components. `**` matches any number of folders.
 #[derive(Clone, Debug)]
 pub(super) struct FilePattern {
     pub(super) text: String,
     parts: Vec<Pattern>,
 }
 
-/// What patterns name now.
+/// The current matches of the patterns.
 #[derive(Debug, Default)]
 pub(super) struct Listed {
-    /// The files and whatever else, in the order of the names, each with the number of names at its end that the pattern leaves open.
+    /// Matching paths of any file type, in name order. The value is the number of trailing
+    /// components that the pattern leaves open.
     pub(super) paths: BTreeMap<PathBuf, usize>,
-    /// The folders in which names were held against a pattern's last part.
+    /// The folders searched for a pattern's last component.
     pub(super) folders: BTreeSet<PathBuf>,
-    /// What could not be listed.
+    /// Paths that could not be listed.
     pub(super) problems: Vec<(PathBuf, io::Error)>,
 }
 
@@ -46,32 +48,32 @@ impl FilePattern {
         Ok(Self { text, parts })
     }
 
-    /// Does it stand for one file, whatever there is?
+    /// Whether the pattern has no wildcards.
     pub(super) fn is_one_path(&self) -> bool {
         self.parts.iter().all(|part| only_name(part.as_str()).is_some())
     }
 
-    /// Does it name compressed files only?
+    /// Whether the pattern matches only compressed files.
     pub(super) fn wants_compressed(&self) -> bool {
         let text = self.text.to_ascii_lowercase();
         text.ends_with(".gz") || text.ends_with(".zst")
     }
 
-    /// Does it name the path? Asked without looking at the disk.
+    /// Whether the pattern matches the path. Does no I/O.
     pub(super) fn names(&self, path: &Path) -> bool {
         let names: Vec<_> = path.iter().filter(|name| *name != "/").map(|name| name.to_string_lossy()).collect();
         names_match(&self.parts, &names)
     }
 
-    /// How many names at the end of a path that it names are not written out in it.
+    /// The number of components of a matching path after the pattern's literal prefix; at least 1.
     fn open_names(&self, path: &Path) -> usize {
         let fixed = self.parts.iter().take_while(|part| only_name(part.as_str()).is_some()).count();
         path.iter().count().saturating_sub(1 + fixed).max(1)
     }
 
-    /// Adds what it names now.
+    /// Adds the current matches to `listed`.
     pub(super) fn list(&self, listed: &mut Listed) {
-        // What `**` finds below a folder is the same on every way there.
+        // `**` visits each folder once, even if several paths lead to it.
         let mut walked = HashSet::new();
         let mut left = vec![(PathBuf::from("/"), &*self.parts)];
         while let Some((path, parts)) = left.pop() {
@@ -117,7 +119,8 @@ fn names_match(parts: &[Pattern], names: &[std::borrow::Cow<'_, str>]) -> bool {
     names.split_first().is_some_and(|(name, others)| part.matches_with(name, MATCHING) && names_match(rest, others))
 }
 
-/// The name that a part of a pattern stands for, if it is only one. `[x]` stands for x alone: that is how a character is escaped.
+/// The literal name of a pattern component without wildcards. `[x]` escapes the special character
+/// x.
 pub(super) fn only_name(part: &str) -> Option<String> {
     let replaced = |by: fn(char) -> String| {
         ['?', '*', '[', ']'].into_iter().fold(part.to_owned(), |text, special| text.replace(&format!("[{special}]"), &by(special)))
@@ -130,7 +133,8 @@ fn is_folder(entry: &DirEntry) -> bool {
     entry.file_type().is_ok_and(|kind| kind.is_dir() || (kind.is_symlink() && entry.path().is_dir()))
 }
 
-/// `None`: there is nothing, or no longer, or it cannot be listed, which is noted.
+/// Returns `None` if the path is missing or cannot be listed. The second case is recorded in
+/// `listed`.
 fn there<T>(found: io::Result<T>, path: &Path, listed: &mut Listed) -> Option<T> {
     match found {
         Ok(found) => Some(found),

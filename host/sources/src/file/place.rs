@@ -1,4 +1,4 @@
-//! Where reading a file would go on, and what is known of the file that has been read up to there.
+//! A file position: the read offset, and the evidence that identifies the file.
 
 use std::path::Path;
 
@@ -9,10 +9,11 @@ use super::identity::{Head, MAX_TAIL_BYTES, short_hash};
 use crate::codes;
 use weir_records::source::SourceError;
 
-/// The version of a position's bytes that is written. Version 1 is read, too.
+/// The version of the position format. Version 1 can still be read.
 const VERSION: u32 = 2;
 
-/// A position, as it is kept: JSON, so that a person can read a ledger. Bytes count in the decompressed data of a compressed file.
+/// A position, stored as JSON to keep the ledger readable. In a compressed file, offsets refer to
+/// the decompressed data.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Place {
@@ -21,19 +22,21 @@ pub(super) struct Place {
     pub(super) offset: u64,
     /// The number of the next record.
     pub(super) record: u64,
-    /// How many line feeds lie before: the next line's number, from 0.
+    /// The next line's number, from 0.
     pub(super) line: u64,
     /// Hash of the bytes before the offset, at most [`MAX_TAIL_BYTES`] of them.
     pub(super) tail: String,
-    /// The largest size that the file was seen to have, on disk. Of a plain file, what lies between the offset and this was there to be read.
+    /// The largest size seen on disk. In an uncompressed file, the bytes between `offset` and this
+    /// size are unread.
     pub(super) seen: u64,
     /// The last record was taken without a line feed, because the file ended there.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) unterminated: bool,
-    /// The record before is longer than it may be: what follows up to the next line feed is the rest of it, and no record.
+    /// The offset is inside an oversized record. The bytes up to the next line feed are skipped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) within: bool,
-    /// Rows of nothing but separators before the offset that are no records yet: they are some only if a row with values follows.
+    /// Separator-only rows held back before the offset. They become records only if a row with
+    /// values follows.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(super) held: u64,
     /// A compressed file has been read to its end.
@@ -42,37 +45,38 @@ pub(super) struct Place {
     /// Whether the offset counts in decompressed data.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) compressed: bool,
-    /// Where in the file the split begins, if it is a range of one: records and lines are counted from there.
+    /// The start of the split's byte range. Records and lines are counted from there.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(super) begins: u64,
-    /// When the file was made, in nanoseconds since 1970, where its file system says so.
+    /// The creation time in nanoseconds since 1970, if the file system reports it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) born: Option<u64>,
-    /// When the file was changed last, as the newest look found it, in nanoseconds since 1970. Version 1 does not know it.
+    /// The modification time at the latest scan, in nanoseconds since 1970. Absent in version 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) changed: Option<u64>,
     /// Hash of the bytes before [`Place::mark_end`], at most [`MAX_TAIL_BYTES`] of them: it recognises a file that has become shorter than the offset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) mark: Option<String>,
-    /// The file was once larger than when it was found: it is written to as a log, not once as a result.
+    /// The file has grown since it was found, so it is a log rather than a file written once.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) grew: bool,
-    /// The file was nowhere at the end of a look.
+    /// A scan did not find the file.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) gone: bool,
-    /// So many NULs lie before the first byte: the file was cut short under a program that wrote on behind them.
+    /// The number of leading NULs. They appear when a file is truncated and its writer continues at
+    /// the old offset.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(super) start: u64,
-    /// What lies before this byte was read as another split.
+    /// The bytes before this offset were read as another split.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(super) after: u64,
-    /// The file's inode, where that is not the one in the split's id.
+    /// The file's inode, if it differs from the one in the split id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) inode: Option<u64>,
-    /// The beginning of its contents, where that is not the one in the split's id.
+    /// The file's head, if it differs from the one in the split id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) head: Option<Head>,
-    /// Where the file was, for people and as the first place to look.
+    /// The last known path, used in messages and as the first path to try.
     pub(super) path: String,
 }
 
@@ -114,19 +118,18 @@ impl Place {
         self.begins.max(self.start).max(self.after)
     }
 
-    /// The place where reading the file begins, if nothing of it belongs to another split.
+    /// This position, rewound to the split's first byte.
     pub(super) fn at_beginning(&self) -> Self {
         let beginning = Self::beginning(self.path.clone(), self.seen, self.born, self.compressed);
         let (changed, inode, head) = (self.changed, self.inode, self.head.clone());
         Self { offset: self.first_byte(), start: self.start, after: self.after, begins: self.begins, changed, inode, head, ..beginning }
     }
 
-    /// Has nothing been read?
     pub(super) fn is_unread(&self) -> bool {
         self.offset <= self.first_byte()
     }
 
-    /// A line's number, from 1, for people.
+    /// Formats a line number, counted from 1, for a message.
     pub(super) fn show_line(&self, line: u64) -> String {
         match self.begins.max(self.after) {
             0 => format!("line {line}"),
@@ -134,18 +137,19 @@ impl Place {
         }
     }
 
-    /// How many bytes before the offset the hash is over.
+    /// The number of bytes that the `tail` hash covers.
     pub(super) fn tail_bytes(&self) -> usize {
         before(self.start, self.offset)
     }
 
-    /// Where the bytes end whose hash is the mark: behind the largest power of two that is at most half of what was read.
+    /// The end of the bytes that the mark covers: the largest power of two that is at most half the
+    /// bytes read.
     pub(super) fn mark_end(&self) -> Option<u64> {
         let half = self.offset.saturating_sub(self.start) / 2;
         Some(self.start + (1 << half.checked_ilog2()?))
     }
 
-    /// Was everything read that the file was ever seen to hold?
+    /// Whether all the data ever seen in the file was read.
     pub(super) fn read_to_the_end(&self) -> bool {
         if self.compressed { self.whole } else { self.offset >= self.seen }
     }
@@ -167,23 +171,23 @@ impl Place {
         };
         let place: Self = serde_json::from_slice(&position.0).map_err(|error| bad(error.to_string()))?;
         if !(1..=VERSION).contains(&place.v) {
-            return Err(bad(format!("it has version {}, known is {VERSION}", place.v)));
+            return Err(bad(format!("it has version {}, and the newest supported version is {VERSION}", place.v)));
         }
         Ok(place)
     }
 
-    /// Was it written by a version that took a compressed file's own first bytes for its beginning?
+    /// Whether the head is a hash of compressed bytes, as in version 1.
     pub(super) fn has_old_head(&self) -> bool {
         self.v == 1 && self.compressed && self.head.is_none()
     }
 
-    /// The same, as this version writes it.
+    /// Upgrades the position to the current version.
     pub(super) fn renewed(self) -> Self {
         Self { v: VERSION, ..self }
     }
 }
 
-/// How many bytes a hash is over that ends at a place, where the file's contents begin at `start`.
+/// The number of bytes in a hash that ends at `end`, if the file's contents begin at `start`.
 pub(super) fn before(start: u64, end: u64) -> usize {
     usize::try_from(end.saturating_sub(start)).unwrap_or(usize::MAX).min(MAX_TAIL_BYTES)
 }

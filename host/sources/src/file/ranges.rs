@@ -1,7 +1,8 @@
-//! One large file, cut so that several lanes can read it: ranges of bytes that begin and end where a record does, each a split of its own.
+//! Splits a large file into byte ranges at record boundaries, so that several lanes can read it.
+//! Each range is a split.
 //!
-//! A file is cut once, before anything of it is decided. The first decision lists where every range begins, and from then on the ranges are what the splits'
-//! ids say, whatever the number of lanes.
+//! A file is split once, before any of it is decided. The first decision lists the start of every
+//! range. From then on the split ids define the ranges, even if the number of lanes changes.
 
 use std::fmt;
 use std::fs::{File, Metadata};
@@ -11,36 +12,37 @@ use std::str::FromStr;
 use super::identity::{FileId, MAX_TAIL_BYTES, NotAFileId, born, read_at_most, short_hash};
 use super::place::Place;
 
-/// A file is cut into ranges that are not shorter than this.
 pub(super) const MIN_RANGE_BYTES: u64 = 16 * 1024 * 1024;
 /// How many bytes are searched at a time for the end of a record.
 const SEARCHED_BYTES: usize = 64 * 1024;
 
-/// What the id of a split says: `<file>` for a whole file, `<file>@<from>-<to>` for a range, without `<to>` for the last one.
+/// A parsed split id: `<file>` for a whole file, or `<file>@<from>-<to>` for a range. The last
+/// range omits `<to>`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct SplitName {
     pub(super) file: FileId,
     pub(super) range: ByteRange,
 }
 
-/// The bytes of a file that a split has. The whole file is one, too.
+/// The bytes of a file that belong to one split, possibly all of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct ByteRange {
     pub(super) from: u64,
-    /// `None`: to wherever the file ends.
+    /// `None`: the end of the file.
     pub(super) to: Option<u64>,
 }
 
 impl ByteRange {
     pub(super) const WHOLE: Self = Self { from: 0, to: None };
 
-    /// How much of a file there is up to the range's end, if the file is so large.
+    /// Limits a file size to the range's end.
     pub(super) fn clamp(self, size: u64) -> u64 {
         self.to.map_or(size, |to| to.min(size))
     }
 }
 
-/// Cuts a file of so many bytes into at most so many ranges. A record longer than `record_bytes` is not cut behind.
+/// Splits a file of `size` bytes into at most `ranges` ranges. Omits a boundary if no record ends
+/// within `record_bytes` of it.
 pub(super) fn cut(file: &File, size: u64, ranges: u32, record_bytes: usize) -> io::Result<Vec<ByteRange>> {
     let ranges = u64::from(ranges).min(size / MIN_RANGE_BYTES).max(1);
     let mut bounds = vec![0];
@@ -55,7 +57,7 @@ pub(super) fn cut(file: &File, size: u64, ranges: u32, record_bytes: usize) -> i
     Ok(bounds.iter().zip(ends).map(|(from, to)| ByteRange { from: *from, to }).collect())
 }
 
-/// The first byte behind a line feed, from a place on.
+/// The offset after the first line feed at or after `from`.
 fn record_end(file: &File, from: u64, most: usize) -> io::Result<Option<u64>> {
     let mut searched = 0;
     while searched < most {
@@ -71,7 +73,8 @@ fn record_end(file: &File, from: u64, most: usize) -> io::Result<Option<u64>> {
     Ok(None)
 }
 
-/// Does a record begin there? Asked of a range that nothing is decided of, whose file may have been written anew since it was cut.
+/// Whether a record begins at `from`. Used for an undecided range, because the file may have been
+/// rewritten since it was split.
 pub(super) fn begins_a_record(file: &File, from: u64) -> io::Result<bool> {
     Ok(from == 0 || read_at_most(file, from - 1, 1)? == b"\n")
 }
@@ -84,7 +87,7 @@ pub(super) fn beginning(file: &File, meta: &Metadata, path: String, range: ByteR
     Ok(Place { offset: range.from, begins: range.from, tail, ..begins })
 }
 
-/// Do the ranges lie one behind the other, from the file's beginning to its end? Given in ascending order.
+/// Whether the ranges, given in ascending order, cover the whole file without gaps or overlaps.
 pub(super) fn are_complete(ranges: impl IntoIterator<Item = ByteRange>) -> bool {
     let mut next = Some(0);
     for ByteRange { from, to } in ranges {

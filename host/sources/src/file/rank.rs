@@ -1,7 +1,9 @@
-//! How surely a file on disk is the one that a split was read from. Pure: one table, which the tests write down row by row.
+//! Ranks how certainly a file on disk is a split's file. This is a pure decision table, and the
+//! tests cover it row by row.
 //!
-//! The contents alone do not say it: two logs begin with the same banner, a nightly job writes the same words again. So the table also asks for the inode with its time of
-//! birth, the name, and the time of the last change, which copies and compressed files keep.
+//! Contents alone are not enough: two logs may begin with the same banner, and a nightly job may
+//! write the same data again. So the table also uses the inode, the creation time, the name, and
+//! the modification time, which copies and compressed files keep.
 
 use std::path::{Path, PathBuf};
 
@@ -10,105 +12,106 @@ use super::identity::FileId;
 use super::names::{family, is_derived, same_end};
 use super::place::Place;
 
-/// So many bytes before a position prove that contents are the same, not only alike.
+/// The number of matching bytes before a position that proves identical contents.
 const ENOUGH_BYTES: u64 = 256;
 
-/// Archives keep times in whole seconds, and some only every other second.
+/// Archives round times to one second, and some to two seconds.
 const TIMES_KEPT_WITHIN_NANOS: u64 = 2_000_000_000;
 
-/// A file as a look finds it.
+/// A file found by a scan.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Seen<'a> {
     pub(super) path: &'a Path,
     pub(super) inode: u64,
     pub(super) born: Option<u64>,
-    /// When it was changed last, in nanoseconds since 1970.
+    /// The modification time in nanoseconds since 1970.
     pub(super) changed: u64,
-    /// How many bytes it holds, decompressed.
+    /// The decompressed size in bytes.
     pub(super) length: u64,
     pub(super) compressed: bool,
     pub(super) lies: Lies,
-    /// How many names at the end of its path are its own; what is before them may be another folder on another machine.
+    /// The number of trailing path components that identify the file. The rest may differ on
+    /// another machine.
     pub(super) names: usize,
 }
 
-/// Where a file lies.
+/// A file's location relative to the pattern.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Lies {
-    /// The pattern names it.
+    /// The file matches the pattern.
     Named,
-    /// Beside files that the pattern can name, or in a folder directly below them.
+    /// In a folder that the pattern searches, or directly below one.
     Beside,
     /// In a folder that the pattern no longer reaches.
     Beyond,
 }
 
-/// What a file's contents prove of a place in it.
+/// Which of a position's hashes match a file's contents.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Proof {
-    /// It begins with the same line.
+    /// The first line matches.
     pub(super) begins: bool,
-    /// The bytes before the place are the same.
+    /// The bytes before the position match.
     pub(super) tail: bool,
-    /// The bytes before the place's mark are the same.
+    /// The bytes before the position's mark match.
     pub(super) mark: bool,
 }
 
-/// What else matters.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Context<'a> {
     pub(super) identity: Identity,
-    /// It is the first look of this process.
+    /// This is the first scan of this process.
     pub(super) first_look: bool,
-    /// The split's own file holds something else now.
+    /// The split's original file now has different contents.
     pub(super) cut_short: bool,
-    /// Times of birth mean something: overlayfs gives a file another one when it copies it up.
+    /// Whether creation times are reliable. Overlayfs changes them when it copies a file up.
     pub(super) knows_birth: bool,
-    /// What the place's path leads to, if it is a link.
+    /// The link targets of the position's path.
     pub(super) leads_to: &'a [PathBuf],
 }
 
-/// How surely, the surest last.
+/// Kinds of match, from the least to the most certain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
-    /// The same file, which has lost what was there to be read.
+    /// The same file, which has lost unread data.
     Shrunk,
     /// The same file in a folder that the pattern no longer reaches.
     Beyond,
-    /// The same file, whose end is lost: a power cut took what had been read already.
+    /// The same file, which has lost already read data at its end, as in a power cut.
     EndLost,
-    /// A copy that holds less than what was read.
+    /// A copy that is shorter than the part already read.
     ReadAlready,
-    /// It took the file's place, and goes on where that ended.
+    /// A replacement that continues where the file ended.
     Successor,
-    /// It was made of the file by rotation.
+    /// A copy made by rotation.
     Rotated,
-    /// A copy that kept the file's time of change.
+    /// A copy with the same modification time.
     Kept,
-    /// The same file under a name that the pattern does not have.
+    /// The same file under a name that does not match the pattern.
     Beside,
-    /// A copy under the same name that kept the file's time of change.
+    /// A copy with the same name and modification time.
     Restored,
     /// The same file.
     Itself,
 }
 
-/// Where contents and names alone cannot tell.
+/// Cases that contents and names cannot resolve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Doubt {
-    /// A new file under the old name holds the same again.
+    /// A new file has the old name and the same contents.
     SameWords,
-    /// The file was changed and holds the same as before.
+    /// The file was modified but has the same contents.
     Rewritten,
     /// A new file under the old name begins with the few bytes that are known of the old one.
     SameBanner,
     /// An older and shorter state of the file is back.
     OlderState,
-    /// The file begins as before, and is shorter or holds something else where reading ended: it was edited, or written on after a power cut.
+    /// The file begins as before, but is shorter or differs at the read position. It was edited, or
+    /// appended to after a power cut.
     Edited,
 }
 
-/// What a file is to a split.
+/// The result of comparing a file with a split.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Verdict {
     /// It is the split's file.
@@ -127,16 +130,16 @@ impl Verdict {
         Self { doubt: Some(doubt), ..Self::default() }
     }
 
-    /// All ranges of a file move together, so the least sure one speaks for them.
+    /// All ranges of a file move together, so the least certain verdict applies to all.
     pub(super) fn worse(self, other: Self) -> Self {
         Self { is: self.is.min(other.is), was: self.was || other.was, doubt: self.doubt.or(other.doubt) }
     }
 }
 
-/// What is the file to the split that was read up to the place?
+/// Compares a found file with the split that was read up to `place`.
 pub(super) fn rank(id: &FileId, place: &Place, seen: &Seen<'_>, proof: Proof, context: &Context<'_>) -> Verdict {
     let pair = Pair { id, place, seen, context };
-    // Nothing proves a file of which nothing was read but that it is not shorter.
+    // For an unread file, the only evidence is that it has not become shorter.
     let known = if place.is_unread() && !place.compressed { place.seen } else { place.offset };
     if proof.begins && proof.tail && seen.length >= known {
         return pair.holds();
@@ -151,7 +154,6 @@ pub(super) fn rank(id: &FileId, place: &Place, seen: &Seen<'_>, proof: Proof, co
     Verdict { is: None, was: pair.is_own(), doubt }
 }
 
-/// A place and a file.
 struct Pair<'a> {
     id: &'a FileId,
     place: &'a Place,
@@ -160,7 +162,7 @@ struct Pair<'a> {
 }
 
 impl Pair<'_> {
-    /// The file holds all that was read.
+    /// The verdict for a file that contains all the data read.
     fn holds(&self) -> Verdict {
         let Self { place, seen, context, .. } = self;
         let equal = seen.length == place.offset;
@@ -206,7 +208,7 @@ impl Pair<'_> {
         }
     }
 
-    /// The file holds the first part of what was read.
+    /// The verdict for a file that contains only a prefix of the data read.
     fn is_shorter(&self) -> Option<Verdict> {
         let Self { place, seen, context, .. } = self;
         if self.is_own() {
@@ -224,7 +226,7 @@ impl Pair<'_> {
         self.place.inode.unwrap_or(self.id.inode)
     }
 
-    /// Is it the inode that was read, not merely one with its number?
+    /// Whether this is the original inode, rather than a reuse of its number.
     fn is_own(&self) -> bool {
         let Self { place, seen, context, .. } = self;
         if seen.inode != self.inode() || seen.compressed != place.compressed {
@@ -240,12 +242,12 @@ impl Pair<'_> {
         let now = self.seen.changed;
         match self.place.changed {
             Some(then) => now == then || now.is_multiple_of(1_000_000_000) && then >= now && then - now < TIMES_KEPT_WITHIN_NANOS,
-            // Version 1 did not note it.
+            // Version 1 did not store the time.
             None => same_end(self.seen.path, self.place.path(), self.seen.names),
         }
     }
 
-    /// Does the pattern find it under the name that the split's file had?
+    /// Whether the file matches the pattern under the same name as the split's file.
     fn is_namesake(&self) -> bool {
         self.seen.lies == Lies::Named && same_end(self.seen.path, self.place.path(), self.seen.names)
     }
@@ -316,7 +318,8 @@ mod tests {
         let again = Seen { born: Some(NEWER), changed: NEWER, ..seen("/in/new") };
         is(&place(), &again, HOLDS, None);
         assert!(!ask(&place(), &again, OTHER, &context()).was);
-        // Without times of birth the name, the time of change or more bytes have to speak for it.
+        // Without creation times, a match needs the same name, the same modification time or more
+        // bytes.
         let hidden = Seen { born: None, ..again };
         is(&place(), &hidden, HOLDS, None);
         is(&place(), &Seen { length: 1001, ..hidden }, HOLDS, Some(Rank::Itself));
@@ -351,7 +354,7 @@ mod tests {
             is(&Place { gone: true, ..place() }, &Seen { changed: NEWER, ..found }, HOLDS, None);
             is(&place(), &found, OTHER, None);
         }
-        // Of another family: only in the pattern, and if enough is known.
+        // A file of another family must match the pattern, and enough bytes must be known.
         is(&place(), &copy("/in/other.log"), HOLDS, Some(Rank::Kept));
         is(&place(), &Seen { lies: Lies::Beside, ..copy("/in/other.log") }, HOLDS, None);
         let little = Place { offset: 100, seen: 100, ..place() };

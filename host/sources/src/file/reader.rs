@@ -1,4 +1,4 @@
-//! Reads one file, block by block: fetches a block where blocking is allowed, cuts it into records, and hands them on without copying them.
+//! Reads one file block by block, cuts each block into records, and returns them without a copy.
 
 use std::sync::Arc;
 
@@ -28,50 +28,50 @@ pub(super) struct FileReader {
     shared: Arc<Shared>,
     blocks: Held,
     cutter: Cutter,
-    /// Where reading would go on after what was handed out.
+    /// The position after the records returned so far.
     place: Place,
-    /// The last bytes before the place.
+    /// The last bytes before the position.
     tail: Vec<u8>,
     marks: Marks,
     /// More may come: the file is followed, and not compressed.
     grows: bool,
-    /// The last line is taken as whole, though it has no line feed yet.
+    /// The last line counts as complete, although it has no line feed yet.
     is_complete: bool,
-    /// Which of the file's bytes the split has.
     range: ByteRange,
-    /// A plain file that is not followed is read this far, and to the end of the record that lies across it.
+    /// Without `follow`, an uncompressed file is read up to this offset, plus the rest of a record
+    /// that crosses it.
     bound: Option<u64>,
     /// A CSV file whose header has not been read yet.
     wants_header: bool,
-    /// Nothing more was there at the last look.
+    /// Set if the last fetch returned no bytes.
     dry: Option<Dry>,
 }
 
-/// The file, or the look for more of it that is under way.
+/// The file, or the running fetch that owns it.
 enum Held {
     Here(Box<Blocks>),
     Fetching(JoinHandle<(Box<Blocks>, std::io::Result<Fetched>)>),
-    /// There is nothing left to read, or no way.
+    /// Reading has ended or cannot continue.
     Gone,
 }
 
-/// What lies in front.
+/// The next item in the window.
 enum Front {
     Records(Cut),
     Undecodable(Bad, SourceError),
 }
 
-/// Why nothing more is there.
+/// Why a fetch returned no bytes.
 #[derive(Clone, Copy, Debug)]
 enum Dry {
-    /// The file ends here, for now or for good. `links`: how many names it has.
+    /// End of file, at least for now. `links` is the number of hard links.
     End { links: u64 },
-    /// The file no longer holds what was read from it.
+    /// The file was truncated or overwritten.
     Replaced { size: u64 },
 }
 
 impl FileReader {
-    /// A reader of an open file that stands at a place.
+    /// `blocks` must already be positioned at `place`.
     pub(super) fn new(
         split: SplitId,
         shared: Arc<Shared>,
@@ -108,7 +108,7 @@ impl FileReader {
         let mut starved = false;
         loop {
             if self.bound.is_some_and(|bound| self.place.offset >= bound) {
-                // Behind a range there are more rows.
+                // More rows follow this range, so the held rows are records.
                 let held = if self.range.to.is_some() { self.place.held } else { 0 };
                 let batch = self.hand_out(self.cutter.held_rows(held, &limits));
                 return Ok(batch.map_or_else(|| self.end(), Read::Batch));
@@ -145,7 +145,8 @@ impl FileReader {
         }
     }
 
-    /// May the last line be taken as whole, though the file may go on? It must have rested, or have been taken before.
+    /// Whether the last line of a growing file counts as complete. It must have been idle long
+    /// enough, or have been accepted before.
     fn may_complete(&mut self) -> bool {
         if !self.grows || self.is_complete || !matches!(self.dry, Some(Dry::End { .. })) || self.window().is_empty() || self.place.within {
             return false;
@@ -158,18 +159,18 @@ impl FileReader {
         self.is_complete
     }
 
-    /// The file, after a look that was under way has ended.
+    /// Returns the file after any running fetch has finished.
     async fn blocks(&mut self) -> Result<&mut Blocks, SourceError> {
         self.finish_fetch().await?;
         match &mut self.blocks {
             Held::Here(blocks) => Ok(blocks),
             Held::Fetching(_) | Held::Gone => {
-                Err(SourceError::stop(codes::UNREADABLE, format!("{}: reading has ended before", self.place.path)))
+                Err(SourceError::stop(codes::UNREADABLE, format!("{}: reading has already ended", self.place.path)))
             }
         }
     }
 
-    /// Looks for more. What the system has in memory is taken from there at once; waiting for the disk is for a thread that may.
+    /// Reads more bytes, directly from the page cache if possible, or else on a blocking thread.
     async fn fetch(&mut self) -> Result<(), SourceError> {
         if let Held::Here(blocks) = &mut self.blocks
             && let Some(fetched) = blocks.fetch_cached()
@@ -185,7 +186,7 @@ impl FileReader {
         self.finish_fetch().await
     }
 
-    /// Waits for the look that is under way. A caller that was dropped while it waited finds it here the next time.
+    /// Waits for the running fetch. If this call is cancelled, the next call resumes the wait.
     async fn finish_fetch(&mut self) -> Result<(), SourceError> {
         let Held::Fetching(job) = &mut self.blocks else { return Ok(()) };
         let (blocks, fetched) = job.await.map_err(|error| cut_off(&error))?;
@@ -193,7 +194,7 @@ impl FileReader {
         self.take_note(fetched)
     }
 
-    /// Takes note of what a look has found.
+    /// Applies the result of a fetch.
     fn take_note(&mut self, fetched: std::io::Result<Fetched>) -> Result<(), SourceError> {
         let unreadable = |error| {
             SourceError::io(codes::UNREADABLE, &format!("cannot read {} after byte {}", self.place.path, self.place.offset), &error)
@@ -214,7 +215,7 @@ impl FileReader {
         Ok(())
     }
 
-    /// Notes the file's size on disk. That of a compressed file is known from before.
+    /// Records the size on disk. The size of a compressed file is already known.
     fn saw(&mut self, size: u64) {
         if !self.place.compressed {
             let size = self.range.clamp(size);
@@ -237,16 +238,17 @@ impl FileReader {
         self.here().map(|blocks| blocks.buffer.window()).unwrap_or_default()
     }
 
-    /// Has everything been fetched that lies before the bound?
+    /// Whether all bytes before the bound have been fetched.
     fn at_bound(&self) -> bool {
         self.here().is_some_and(|blocks| blocks.end.is_some_and(|end| blocks.next() >= end))
     }
 
-    /// A record lies across the bound: the file has grown since it was found, or its last line has no line feed. It is read to its end.
-    /// A range ends where a record does, so there the file is not what it was.
+    /// Lets the reader finish a record that crosses the bound, because the file has grown or its
+    /// last line has no line feed. Fails for a range: ranges end at record boundaries, so the file
+    /// must have changed.
     fn cross_bound(&mut self) -> Result<(), SourceError> {
         if let Some(to) = self.range.to {
-            let what = "has no record's end any more where one of its ranges ends";
+            let what = "no longer has a record boundary at the end of one of its ranges";
             return Err(explain::unread(codes::CHANGED, what, &self.place, self.place.offset..to));
         }
         if let Held::Here(blocks) = &mut self.blocks {
@@ -259,7 +261,8 @@ impl FileReader {
         self.bound.is_some() && self.here().is_some_and(|blocks| blocks.end.is_none())
     }
 
-    /// Takes the line feed that came after its record was taken without one. False: more must be seen to tell.
+    /// Consumes a line feed that arrived after its record was taken. Returns false if more bytes
+    /// are needed.
     fn go_past_late_line_feed(&mut self) -> Result<bool, SourceError> {
         if !self.place.unterminated {
             return Ok(true);
@@ -271,15 +274,16 @@ impl FileReader {
             LateEnd::Here(length) => length,
             LateEnd::Open => return Ok(false),
             LateEnd::Other if self.shared.abandoned(&self.split) => {
-                tracing::warn!(file = %self.place.path, split = %self.split, byte = self.place.offset, "the rest of a line is given up, as configured");
+                tracing::warn!(file = %self.place.path, split = %self.split, byte = self.place.offset, "the rest of a line is skipped, as configured in `abandon`");
                 self.place.unterminated = false;
                 self.place.within = true;
                 return Ok(true);
             }
-            // It was taken as whole because it had rested, and the configuration says so or the format.
+            // The line was accepted after an idle time, because of `complete_after` or the JSON
+            // format.
             LateEnd::Other if self.grows => {
                 let (file, byte, split) = (&self.place.path, self.place.offset, &self.split);
-                tracing::warn!(%file, byte, %split, "a line goes on that was taken as whole after its rest; what comes is read as a line of its own");
+                tracing::warn!(%file, byte, %split, "a line grew after Weir had accepted it as complete; the new part is read as a separate line");
                 self.place.unterminated = false;
                 return Ok(true);
             }
@@ -291,14 +295,14 @@ impl FileReader {
         Ok(true)
     }
 
-    /// Nothing comes after what is in front.
+    /// Whether the window holds the last bytes.
     fn is_last(&self) -> bool {
         let bound = self.bound.unwrap_or_default();
         let whole = self.here().is_some_and(|blocks| blocks.next() >= bound);
         (!self.grows && whole || self.is_complete) && matches!(self.dry, Some(Dry::End { .. }))
     }
 
-    /// Cuts off the records in front, those before the first that cannot be decoded.
+    /// Cuts records from the window, up to the first undecodable one.
     fn cut(&mut self, limits: &CutLimits) -> Result<Front, SourceError> {
         let (first, last) = (self.place.offset == 0, self.is_last());
         if first && !self.look_at_beginning(last)? {
@@ -309,7 +313,7 @@ impl FileReader {
         let explained = |problem| explain::problem(&problem, &self.place, window.bytes, &self.shared);
         let problem = match self.cutter.cut(window, limits) {
             Ok(cut) => return Ok(Front::Records(cut)),
-            // A record that is longer than a batch of several comes alone.
+            // A record that exceeds the batch size is sent alone.
             Err(Problem { kind: ProblemKind::TooLong { .. }, .. }) if limits.longest > limits.record_bytes => {
                 return self.cut(&CutLimits { bytes: limits.longest, record_bytes: limits.longest, records: 1, ..*limits });
             }
@@ -330,7 +334,8 @@ impl FileReader {
         }
     }
 
-    /// Finds out how the file's text is encoded, and refuses one that does not hold what is promised. False: more must be seen to tell.
+    /// Detects the encoding, and refuses a file that does not match the format. Returns false if
+    /// more bytes are needed.
     fn look_at_beginning(&mut self, last: bool) -> Result<bool, SourceError> {
         let window = self.window();
         let path = self.place.path();
@@ -355,17 +360,18 @@ impl FileReader {
                     && !kind::begins_with_json(window)
                     && config.memory.tell_once("no JSON".to_owned())
                 {
-                    tracing::warn!(file = %path.display(), "the first line is no JSON value. Lines go to the sinks as they are, unless `validate: true` stops at such a one");
+                    tracing::warn!(file = %path.display(), "the first line is not a JSON value. Lines go to the sinks unchanged; set `validate: true` to stop at invalid lines");
                 }
                 self.cutter.set_encoding(encoding);
             }
-            // The header has told.
+            // Already checked with the header.
             FileFormat::Csv | FileFormat::Tsv => {}
         }
         Ok(true)
     }
 
-    /// Takes a record that cannot be decoded. Its bytes are copied: there are few of them, and a block is large.
+    /// Takes an undecodable record. Copies its few bytes, so that they do not keep a large block
+    /// alive.
     fn hand_out_undecodable(&mut self, bad: &Bad, error: SourceError) -> Undecodable {
         let lines = memchr::memchr_iter(b'\n', self.window().get(..bad.end).unwrap_or_default()).count() as u64;
         let bytes = Bytes::copy_from_slice(self.window().get(bad.content.clone()).unwrap_or_default());
@@ -378,7 +384,7 @@ impl FileReader {
         Undecodable { split: self.split.clone(), record, bytes, is_cut: bad.is_cut, error }
     }
 
-    /// Takes what belongs to the record before, which is too long. False: nothing is there.
+    /// Skips the rest of an oversized record. Returns false if no bytes were available.
     fn go_past_rest(&mut self) -> bool {
         let (length, ends) = self.cutter.rest_of_line(self.window(), self.is_last());
         self.take(length, u64::from(ends), Records::default());
@@ -387,7 +393,7 @@ impl FileReader {
         length > 0
     }
 
-    /// Takes what was cut off, and makes a batch of it if it holds records.
+    /// Consumes a cut, and returns a batch if the cut has records.
     fn hand_out(&mut self, cut: Cut) -> Option<Batch> {
         let bytes = self.take(cut.taken, cut.lines, cut.records);
         if cut.taken > 0 || cut.count > 0 {
@@ -403,7 +409,7 @@ impl FileReader {
         Some(Batch::new(self.split.clone(), first, cut.count, Framing::LineFeed, bytes, cut.ends.map(Arc::from)))
     }
 
-    /// Takes bytes off the front, and moves the place behind them.
+    /// Consumes bytes and advances the position.
     fn take(&mut self, length: usize, lines: u64, records: Records) -> Bytes {
         let Held::Here(blocks) = &mut self.blocks else { return Bytes::new() };
         let taken = blocks.buffer.window().get(..length).unwrap_or_default();
@@ -420,14 +426,14 @@ impl FileReader {
         }
     }
 
-    /// Makes the place true, after it was moved.
+    /// Updates the position's hashes after a move, and publishes the position.
     fn note_place(&mut self) {
         self.place.tail = short_hash(&self.tail);
         self.place.mark = self.marks.mark().cloned();
         self.shared.note(&self.split, &self.place);
     }
 
-    /// There are no records left in front, and nothing more to fetch.
+    /// Handles the case that the window has no records and the file has no more bytes.
     fn nothing_left(&mut self) -> Result<Read, SourceError> {
         match self.dry {
             Some(Dry::Replaced { size }) => self.after_replacement(size),
@@ -435,7 +441,7 @@ impl FileReader {
                 if self.window().is_empty() {
                     return Ok(self.end());
                 }
-                let what = "was removed before its last line was written to its end";
+                let what = "was removed before its last line was complete";
                 Err(explain::unread(codes::LOST_FILE, what, &self.place, self.place.offset..self.place.seen))
             }
             Some(Dry::End { .. }) | None if self.grows => Ok(self.pause()),
@@ -448,15 +454,15 @@ impl FileReader {
         }
     }
 
-    /// Has the file no name any more that a look could find, and is it not kept open for what may still come?
+    /// Whether the file is unlinked or missing, and is no longer kept open for late writes.
     fn has_left(&self, links: u64) -> bool {
         let memory = &self.shared.config.memory;
         let is_held = split_name(&self.split).is_ok_and(|name| memory.holds(&name.file));
         !is_held && (links == 0 || memory.place(&self.split).is_some_and(|place| place.gone))
     }
 
-    /// The file was cut short or overwritten. What was read from it and handed out is safe. What was there beyond that may lie in a copy, which the next look finds,
-    /// or misses.
+    /// Handles a truncated or overwritten file. Records already returned are safe. The unread data
+    /// may be in a copy; the next scan finds the copy or reports the loss.
     fn after_replacement(&mut self, size: u64) -> Result<Read, SourceError> {
         let seen = self.place.seen.max(self.place.offset + self.window().len() as u64);
         if self.grows {
@@ -484,7 +490,8 @@ impl FileReader {
         Read::Idle
     }
 
-    /// Goes past the header of a CSV file, unless there is none, or none that has been written to its end.
+    /// Consumes the CSV header. Returns the read's result instead if the header is missing or
+    /// incomplete.
     async fn read_header(&mut self) -> Result<Option<Read>, SourceError> {
         loop {
             let ended = self.dry.is_some();
@@ -500,7 +507,7 @@ impl FileReader {
                     self.wants_header = false;
                     return Ok(None);
                 }
-                // The place stays at the beginning: a header that comes later is looked for from there.
+                // The position stays at the beginning, so that a header written later is found.
                 HeaderFound::Empty => return Ok(Some(self.end())),
                 HeaderFound::Open if ended => return self.nothing_left().map(Some),
                 HeaderFound::Open => self.fetch().await?,

@@ -1,11 +1,10 @@
-//! What stands between two fields of a CSV file.
+//! The field separator of a CSV file.
 
 use std::borrow::Cow;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
-/// What stands between two fields of a CSV file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Separator {
     #[default]
@@ -16,7 +15,7 @@ pub(crate) enum Separator {
 }
 
 impl Separator {
-    /// All but the comma, which nobody has to name.
+    /// All separators except the default comma.
     pub(super) const OTHERS: [Self; 3] = [Self::Semicolon, Self::Tab, Self::Pipe];
 
     pub(super) fn byte(self) -> u8 {
@@ -28,7 +27,7 @@ impl Separator {
         }
     }
 
-    /// As one writes it in YAML, where a tab cannot be seen.
+    /// The YAML spelling. A tab is spelled out, because it is invisible.
     pub(super) fn written(self) -> &'static str {
         match self {
             Self::Comma => "\",\"",

@@ -1,4 +1,4 @@
-//! What a file source and its readers have in common.
+//! State shared by a file source and its readers.
 
 use std::path::{Path, PathBuf};
 
@@ -12,18 +12,15 @@ use super::place::Place;
 use crate::codes;
 use weir_records::source::SourceError;
 
-/// What a file source and its readers have in common.
 #[derive(Clone, Debug)]
 pub(super) struct Shared {
     pub(super) config: FileSourceConfig,
-    /// What it reads.
     pub(super) patterns: Vec<FilePattern>,
-    /// What it leaves out of that.
     pub(super) excluded: Vec<FilePattern>,
     /// The first row of a CSV source's first file, once it is known: the header, if there is one.
     pub(super) header: Vec<String>,
     pub(super) progress: Progress,
-    /// How many lanes read. A large file is cut into as many ranges.
+    /// A large file is split into at most one range per lane.
     pub(super) lanes: u32,
 }
 
@@ -32,7 +29,7 @@ impl Shared {
         let bad = |pattern: &str, why: String| {
             SourceError::stop(
                 codes::BAD_PATTERN,
-                format!("the pattern `{pattern}` of a file source is not one: {why}. {}", codes::BAD_PATTERN.remedy),
+                format!("the pattern `{pattern}` of a file source is not valid: {why}. {}", codes::BAD_PATTERN.remedy),
             )
         };
         let folder = std::path::absolute(folder).map_err(|error| bad("", error.to_string()))?;
@@ -50,7 +47,7 @@ impl Shared {
         Ok(Self { config, patterns, excluded, header: Vec::new(), progress: Progress::default(), lanes: 1 })
     }
 
-    /// What the patterns name now, without what is left out.
+    /// The current matches of the patterns, without the excluded paths.
     pub(super) fn list(&self) -> Listed {
         let mut listed = Listed::default();
         for pattern in &self.patterns {
@@ -60,7 +57,7 @@ impl Shared {
         listed
     }
 
-    /// The files that the patterns name now, in the order of their names.
+    /// The matching paths in name order.
     pub(super) fn paths(&self) -> Result<Vec<PathBuf>, SourceError> {
         let Listed { paths, mut problems, .. } = self.list();
         match problems.pop() {
@@ -79,8 +76,9 @@ impl Shared {
         self.config.abandon.iter().any(|given_up| given_up == split.as_str())
     }
 
-    /// Whether files may be cut into ranges. Followed ones grow, and whether a line feed of a CSV file ends a record or lies within quotes can be told
-    /// only from the file's beginning, unless the configuration says that none lies within quotes.
+    /// Whether files may be split into ranges. Followed files may not, because they grow. Multiline
+    /// CSV may not either, because only parsing from the beginning shows whether a line feed is
+    /// inside quotes.
     pub(super) fn may_cut(&self) -> bool {
         self.lanes > 1 && !self.config.follow && !(self.is_csv() && self.config.multiline)
     }
@@ -89,13 +87,13 @@ impl Shared {
         self.config.is_csv()
     }
 
-    /// A reader has come that far.
+    /// Records a reader's progress.
     pub(super) fn note(&self, split: &SplitId, place: &Place) {
         self.progress.note(split, place);
         self.config.memory.read(split, place);
     }
 
-    /// The patterns, for people.
+    /// The patterns, formatted for a message.
     pub(super) fn shown(&self) -> String {
         self.patterns.iter().map(|pattern| &*pattern.text).collect::<Vec<_>>().join(", ")
     }

@@ -1,4 +1,5 @@
-//! What the ledger keeps of files beside their positions, so that a second start does not forget what the first one had seen.
+//! File observations that the ledger stores in addition to positions, so that they survive a
+//! restart.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,16 +13,16 @@ use weir_records::source::MAX_SIGHTING_BYTES;
 
 const VERSION: u32 = 1;
 
-/// What was seen of files and no decided position says.
+/// Observations that the decided positions do not contain.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Sighting {
     v: u32,
-    /// What was changed at this time or later, in nanoseconds since 1970, may not have been seen yet.
+    /// Changes at or after this time, in nanoseconds since 1970, may be unseen.
     pub(super) looked: Option<u64>,
-    /// The farthest places, where they are not the decided ones.
+    /// The farthest positions, if they differ from the decided ones.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) files: BTreeMap<SplitId, Place>,
-    /// Splits whose files were nowhere.
+    /// Splits whose files were not found.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) gone: BTreeSet<SplitId>,
     /// Files that have no whole line yet.
@@ -38,7 +39,8 @@ pub(super) struct Partial {
 }
 
 impl Sighting {
-    /// What is remembered and not decided. What matters less is left out if it is too much: then a file is found by its older traces.
+    /// Collects the undecided state. Omits less important entries if space runs out; those files
+    /// are then identified by their older metadata.
     pub(super) fn of(memory: &Remembered, decided: &Known) -> Self {
         let mut sighting =
             Self { v: VERSION, looked: memory.looked, partial: memory.partial.values().cloned().collect(), ..Self::default() };
@@ -69,7 +71,7 @@ impl Sighting {
         sighting
     }
 
-    /// About how many bytes a place takes.
+    /// Estimates the encoded size of an entry.
     fn bytes(split: &SplitId, place: &Place) -> usize {
         split.as_str().len() + place.path.len() + 400
     }
@@ -78,7 +80,8 @@ impl Sighting {
         serde_json::to_vec(self).ok().filter(|bytes| bytes.len() <= MAX_SIGHTING_BYTES)
     }
 
-    /// `None`: another version wrote it, or nothing sensible. It is only evidence, so the source goes on without it.
+    /// Returns `None` for another version or invalid data. A sighting is only evidence, so the
+    /// source continues without it.
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         serde_json::from_slice(bytes).ok().filter(|sighting: &Self| sighting.v == VERSION)
     }

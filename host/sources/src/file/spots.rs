@@ -1,4 +1,5 @@
-//! The files that a look takes into account: those that the patterns name, and those beside them that may have been made of one by rotation.
+//! Collects the files for a scan: those that match the patterns, and nearby files that rotation may
+//! have created from them.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fs::{DirEntry, Metadata};
@@ -16,30 +17,30 @@ use super::shared::Shared;
 use crate::codes;
 use weir_records::source::SourceError;
 
-/// Linux follows no more links than that, either.
+/// The same limit as in Linux.
 const MAX_LINKS: usize = 40;
-/// Folders directly below those of the pattern that are searched for rotated files.
+/// Maximum number of direct subfolders to search for rotated files, per folder.
 const MAX_FOLDERS_BELOW: usize = 1000;
 
-/// A file that a look has found.
+/// A file found by a scan.
 #[derive(Debug)]
 pub(super) struct Spot {
     pub(super) path: PathBuf,
     pub(super) stamp: Stamp,
     pub(super) device: u64,
     pub(super) lies: Lies,
-    /// How many names at the end of its path are its own.
+    /// The number of trailing path components that identify the file.
     pub(super) names: usize,
     pub(super) compression: Compression,
-    /// Which of the known files it is, by their number in the look.
+    /// The index of the matching known file.
     pub(super) owner: Option<usize>,
-    /// The known files that it may be.
+    /// The known files that may match.
     pub(super) candidates: Vec<usize>,
     pub(super) doubt: Option<(Doubt, usize)>,
     pub(super) contents: Option<Contents>,
-    /// It cannot be judged in this look: it cannot be read, or changes while it is read.
+    /// This scan cannot examine the file, because it is unreadable or changing.
     pub(super) waits: bool,
-    /// It is compressed, and its plain file is still there.
+    /// The file is compressed, and its uncompressed original still exists.
     pub(super) is_twin: bool,
 }
 
@@ -61,7 +62,7 @@ impl Spot {
     }
 }
 
-/// The regular files that the patterns name, in the order of their names. A file that is named twice is there once.
+/// The regular files that match the patterns, in name order and without duplicates.
 pub(super) fn named(shared: &Shared, listed: &Listed) -> Result<Vec<Spot>, SourceError> {
     let follow = shared.config.follow;
     let mut files = HashSet::new();
@@ -74,7 +75,7 @@ pub(super) fn named(shared: &Shared, listed: &Listed) -> Result<Vec<Spot>, Sourc
                 }
             }
             Ok(meta) => {
-                let what = if meta.is_dir() { "a folder" } else { "no regular file" };
+                let what = if meta.is_dir() { "a folder" } else { "not a regular file" };
                 if !follow || shared.patterns.iter().any(|pattern| pattern.is_one_path() && pattern.names(path)) {
                     return Err(SourceError::stop(
                         codes::NOT_A_FILE,
@@ -93,7 +94,7 @@ pub(super) fn named(shared: &Shared, listed: &Listed) -> Result<Vec<Spot>, Sourc
     Ok(spots)
 }
 
-/// What is searched for beside the files that the patterns name.
+/// Search criteria for files outside the patterns.
 #[derive(Debug, Default)]
 pub(super) struct Wanted {
     pub(super) inodes: HashSet<u64>,
@@ -103,7 +104,7 @@ pub(super) struct Wanted {
 }
 
 impl Wanted {
-    /// Adds the folder of a path, and if it is a link, those that it leads through, also if it leads to nothing.
+    /// Adds the folder of a path and the folders of its link targets, even if the link dangles.
     pub(super) fn add_folders(&mut self, path: &Path, reached: &BTreeSet<PathBuf>) {
         let mut lies = Lies::Beyond;
         for at in links(path) {
@@ -119,13 +120,13 @@ impl Wanted {
     }
 }
 
-/// The path, and what it leads to if it is a link.
+/// The path, followed by its chain of link targets.
 pub(super) fn links(path: &Path) -> impl Iterator<Item = PathBuf> {
     let next = |at: &PathBuf| Some(at.parent()?.join(std::fs::read_link(at).ok()?));
     std::iter::successors(Some(path.to_owned()), next).take(MAX_LINKS)
 }
 
-/// The files beside those that the patterns name, and in the folders directly below, that may be what is wanted.
+/// Searches the wanted folders and their direct subfolders for files that are not in `named`.
 pub(super) fn beside(wanted: &Wanted, named: &[Spot]) -> Vec<Spot> {
     let mut files: HashSet<(u64, u64)> = named.iter().map(|spot| (spot.device, spot.stamp.inode)).collect();
     let mut spots = Vec::new();
@@ -138,7 +139,7 @@ pub(super) fn beside(wanted: &Wanted, named: &[Spot]) -> Vec<Spot> {
             if !wanted.inodes.contains(&entry.ino()) && !wanted.families.contains(&family(&path)) {
                 continue;
             }
-            // Opening a pipe would wait until somebody writes to it.
+            // Opening a pipe would block until it has a writer.
             let Ok(meta) = std::fs::metadata(&path) else { continue };
             if meta.is_file() && files.insert((meta.dev(), meta.ino())) {
                 spots.push(Spot::new(path, &meta, *lies, 1));
@@ -148,7 +149,7 @@ pub(super) fn beside(wanted: &Wanted, named: &[Spot]) -> Vec<Spot> {
     spots
 }
 
-/// What is in a folder. One that cannot be read has nothing.
+/// Lists a folder. An unreadable folder counts as empty.
 fn entries(folder: &Path) -> Vec<DirEntry> {
     std::fs::read_dir(folder).into_iter().flatten().flatten().collect()
 }
@@ -157,9 +158,9 @@ pub(super) fn unreadable(path: &Path, error: &std::io::Error) -> SourceError {
     SourceError::io(codes::UNREADABLE, &format!("cannot read {}", path.display()), error)
 }
 
-/// Says once that a followed file cannot be read. It is tried again at each look.
+/// Warns once that a followed file is unreadable. Each scan retries it.
 pub(super) fn tell_unreadable(shared: &Shared, path: &Path, error: &std::io::Error) {
     if shared.config.memory.tell_once(format!("unreadable {} {:?}", path.display(), error.kind())) {
-        tracing::warn!(path = %path.display(), %error, "left out for now: it cannot be read. It is tried again at each look");
+        tracing::warn!(path = %path.display(), %error, "left out for now: it cannot be read. Weir retries at each scan");
     }
 }

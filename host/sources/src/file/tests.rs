@@ -37,12 +37,12 @@ use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader};
 const PATIENCE: Duration = Duration::from_secs(60);
 const LIMITS: BatchLimits = BatchLimits { bytes: 1024 * 1024, record_bytes: 1024 * 1024, records: 65_536, ends: false };
 
-/// A folder with files, and what a ledger would know of them.
+/// A folder of files, and a model of the ledger.
 struct Folder {
     dir: TempDir,
     config: FileSourceConfig,
     limits: BatchLimits,
-    /// What is decided.
+    /// The decided positions.
     known: Positions,
 }
 
@@ -50,7 +50,7 @@ struct Folder {
 struct Run {
     source: FileSource,
     limits: BatchLimits,
-    /// Where each split stands, decided or not.
+    /// The position of each split, decided or not.
     positions: Positions,
     readers: BTreeMap<SplitId, Box<dyn SplitReader>>,
 }
@@ -72,14 +72,14 @@ impl Folder {
         folder
     }
 
-    /// The same, as patient as a host is.
+    /// Uses a host's real waiting times.
     fn patient(format: FileFormat) -> Self {
         let mut folder = Self::followed(format);
         folder.config.patience = Patience::default();
         folder
     }
 
-    /// Another process: it remembers what the ledger keeps.
+    /// Simulates a new process, which knows only the ledger's contents.
     fn forget(&mut self, run: &Run) {
         let sighting = run.source.sighting();
         self.config.memory = Memory::default();
@@ -170,7 +170,7 @@ impl Run {
     }
 }
 
-/// Takes a batch apart, and checks that it is what it says.
+/// Splits a batch into records, and checks its metadata.
 fn collect(batch: &Batch, records: &mut Records) {
     let feeds: Vec<u32> = memchr::memchr_iter(b'\n', &batch.bytes).map(|feed| feed as u32 + 1).collect();
     let ends = batch.ends.as_deref().unwrap_or(&feeds);

@@ -1,4 +1,4 @@
-//! Tells when files may have changed: at once where the file system says so, and now and then in any case.
+//! Signals that files may have changed, using file system notifications and polling.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::pattern::only_name;
 
-/// Shortest time between two answers, so that a file that is appended to all the time does not keep the host busy with looking.
+/// Minimum time between two signals, so that constant appends do not keep the host busy with scans.
 const MIN_GAP: Duration = Duration::from_millis(200);
 
 /// Watches the folders of a pattern.
@@ -19,11 +19,11 @@ pub(super) struct FileWatch {
     changes: watch::Receiver<u64>,
     poll: Duration,
     turn: Mutex<Turn>,
-    /// Watches as long as it lives. `None`: the file system does not tell, and only time does.
+    /// Watches until dropped. `None`: notifications are unavailable, so only polling is used.
     _watcher: Option<RecommendedWatcher>,
 }
 
-/// What the last answer was about.
+/// The change count and time of the last signal.
 #[derive(Clone, Copy, Debug)]
 struct Turn {
     answered: u64,
@@ -35,17 +35,17 @@ impl FileWatch {
         let (changed, changes) = watch::channel(0);
         let watcher = start(patterns, changed);
         if let Err(error) = &watcher {
-            tracing::debug!(%error, ?poll, "cannot watch for changes; looking from time to time instead");
+            tracing::debug!(%error, ?poll, "cannot watch for changes; polling instead");
         }
         Self { changes, poll, turn: Mutex::new(Turn { answered: 0, last: Instant::now() }), _watcher: watcher.ok() }
     }
 
-    /// Returns when something has changed since it returned last, or when it is time to look anyway. Dropped while it waits, it loses nothing.
+    /// Waits for a change since the last call returned, or for the poll interval. Cancel-safe.
     pub(super) async fn changed(&self) {
         let Turn { answered, last } = *self.turn.lock().unwrap_or_else(PoisonError::into_inner);
         let mut changes = self.changes.clone();
         let something = async {
-            // The sender lives in the watcher; without one, only time tells.
+            // The watcher owns the sender. Without a watcher, only polling remains.
             if changes.wait_for(|count| *count != answered).await.is_err() {
                 std::future::pending::<()>().await;
             }
@@ -67,15 +67,15 @@ fn start<'p>(patterns: impl Iterator<Item = &'p str>, changed: watch::Sender<u64
         }
     })?;
     for (folder, mode) in patterns.map(watched) {
-        // One that is not there yet is looked at from time to time.
+        // Polling covers a folder that does not exist yet.
         if let Err(error) = watcher.watch(&folder, mode) {
-            tracing::debug!(folder = %folder.display(), %error, "cannot watch for changes; looking from time to time instead");
+            tracing::debug!(folder = %folder.display(), %error, "cannot watch for changes; polling instead");
         }
     }
     Ok(watcher)
 }
 
-/// Reading a file is no change of it.
+/// Ignores events caused by reading.
 fn matters(kind: EventKind) -> bool {
     match kind {
         EventKind::Access(AccessKind::Close(AccessMode::Write)) => true,
@@ -84,7 +84,7 @@ fn matters(kind: EventKind) -> bool {
     }
 }
 
-/// The folder below which everything lies that a pattern can name, and whether folders in it matter.
+/// The folder that contains all possible matches, and whether to watch its subfolders.
 fn watched(pattern: &str) -> (PathBuf, RecursiveMode) {
     let path = Path::new(pattern);
     let parent = path.parent().unwrap_or(Path::new("/"));

@@ -1,10 +1,9 @@
-//! One order, written. Nothing is allocated, and nothing is asked of the machine.
+//! Formats orders, without system calls or an allocation per order.
 
 use super::GenerateFormat;
 
-/// The columns, in their order.
 pub(super) const COLUMNS: [&str; 6] = ["id", "customer", "product", "quantity", "price", "created"];
-/// No order is longer, with its line feed.
+/// Includes the line feed.
 pub(super) const MAX_ORDER_BYTES: usize = 160;
 
 const PRODUCTS: [&str; 16] = [
@@ -15,10 +14,10 @@ const CUSTOMERS: u64 = 100_000;
 const MAX_QUANTITY: u64 = 9;
 /// Prices run from 0.50 to 500.49.
 const CENTS: (u64, u64) = (50, 50_000);
-/// Days from 1970-01-01 to 2024-01-01, when order 0 was made; one follows each second.
+/// Days from 1970-01-01 to 2024-01-01, the date of order 0. Orders are one second apart.
 const FIRST_DAY: u64 = 19_723;
 const SECONDS_A_DAY: u64 = 86_400;
-/// After so many days the dates begin anew, so that a year has four digits.
+/// Dates wrap around after this many days, so that the year keeps four digits.
 const DAYS: u64 = 365_250;
 
 /// Writes orders.
@@ -26,7 +25,7 @@ const DAYS: u64 = 365_250;
 pub(super) struct Orders {
     seed: u64,
     format: GenerateFormat,
-    /// The day that was written last, since the next order is mostly of the same one.
+    /// Caches the last date, because the next order usually has the same one.
     day: Day,
 }
 
@@ -104,7 +103,8 @@ impl Orders {
 }
 
 impl Day {
-    /// The day so many days after the first order's. A year is counted from March, so that the leap day is its last; eras have 400 years.
+    /// The date `number` days after the first order. Years start in March, so that the leap day
+    /// comes last. An era has 400 years.
     fn of(number: u64) -> Self {
         let since_march_of_year_0 = number + FIRST_DAY + 719_468;
         let (era, day_of_era) = (since_march_of_year_0 / 146_097, since_march_of_year_0 % 146_097);
@@ -124,7 +124,7 @@ impl Day {
     }
 }
 
-/// Two 64-bit numbers to one that looks random: the finisher of the splitmix64 generator, twice.
+/// Mixes two numbers into a pseudo-random one by applying the splitmix64 finalizer twice.
 fn mix(seed: u64, id: u64) -> u64 {
     fn finish(mut z: u64) -> u64 {
         z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

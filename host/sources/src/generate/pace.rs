@@ -1,17 +1,17 @@
-//! A rate kept over time. What was not taken in time is not made up for, beyond one second's worth.
+//! A token-bucket rate limiter. Unused capacity accumulates for at most one second.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Records gather for this long before they go, so that a high rate is not made of single records.
+/// Records accumulate for this long, so that a high rate does not produce single-record batches.
 const GATHER_SECONDS: f64 = 0.02;
 
 /// Lets records through at a rate, over all splits of a source.
 #[derive(Debug)]
 pub(super) struct Pace {
-    /// Records a second; `None`: as fast as they are taken.
+    /// Records per second. `None`: unlimited.
     rate: Option<f64>,
     state: Mutex<Option<State>>,
 }
@@ -24,12 +24,13 @@ struct State {
 }
 
 impl Pace {
-    /// So many records a second.
+    /// `rate` is in records per second.
     pub(super) fn new(rate: Option<u64>) -> Self {
         Self { rate: rate.map(|rate| rate.max(1) as f64), state: Mutex::new(None) }
     }
 
-    /// How many of `most` records may go now, at least one. Waits until it is so, a second at the longest unless others take them.
+    /// Waits until records are allowed, and returns their number, from 1 to `most`. Waits at most
+    /// one second, unless other readers use the allowance.
     pub(super) async fn due(&self, most: u64) -> u64 {
         let Some(rate) = self.rate else { return most };
         let wanted = (rate * GATHER_SECONDS).max(1.0).min(most as f64);
@@ -42,7 +43,7 @@ impl Pace {
         }
     }
 
-    /// So many records have gone.
+    /// Subtracts emitted records from the allowance.
     pub(super) fn took(&self, records: u64) {
         if let Some(state) = self.state.lock().unwrap_or_else(PoisonError::into_inner).as_mut() {
             state.allowed -= records as f64;

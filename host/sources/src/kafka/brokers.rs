@@ -40,7 +40,7 @@ impl Brokers {
         self.ask_within(self.timeout, work)
     }
 
-    /// The same for a shorter time.
+    /// Like `ask`, with a shorter time limit.
     pub(super) fn ask_within<T, W>(self: &Arc<Self>, limit: Duration, work: W) -> impl Future<Output = Result<T, SourceError>> + use<T, W>
     where
         T: Send + 'static,

@@ -1,4 +1,4 @@
-//! Collects Kafka's records in the columns of a batch, and finds those that no sink can be given.
+//! Collects Kafka records into the columns of a batch, and detects undecodable records.
 
 use bytes::Bytes;
 use serde::de::IgnoredAny;
@@ -17,7 +17,7 @@ pub(super) struct Columns<'a> {
     limits: &'a BatchLimits,
     is_json: bool,
     validate: bool,
-    /// Of all columns together.
+    /// The total size of all columns.
     bytes: usize,
     values: Growing,
     keys: Growing,
@@ -66,7 +66,7 @@ impl<'a> Columns<'a> {
         count == 0 || count < self.limits.records as usize && self.bytes + record.size() <= self.limits.bytes
     }
 
-    /// Why the record at this place cannot be decoded, if that is so.
+    /// Returns the record with its error if it cannot be decoded.
     #[inline(always)]
     pub(super) fn refusal(&self, record: &Record<'_>, place: &Place) -> Option<Box<Undecodable>> {
         if self.is_json || record.size() > self.limits.bytes { self.examine(*record, place) } else { None }

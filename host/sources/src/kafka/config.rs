@@ -16,55 +16,62 @@ use crate::{Contradiction, SourceKind};
 
 const LONGEST_TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// Committed records of Kafka topics. See [kafka.md](kafka.md).
+/// Reads committed records from Kafka topics. See [kafka.md](kafka.md).
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct KafkaSourceConfig {
-    /// Brokers to ask first, each `host:port`. They name the others.
+    /// The bootstrap brokers, each as `host:port`. Weir discovers the other brokers from them.
     #[schemars(length(min = 1), extend("examples" = [["kafka1:9092"]]))]
     brokers: Vec<String>,
-    /// Topics by name.
+    /// The names of the topics to read. Set either `topics` or `pattern`.
     #[serde(default)]
     pub(super) topics: Vec<String>,
-    /// A regular expression that the whole name of a topic must match, instead of `topics`.
+    /// A regular expression that selects the topics, instead of `topics`. It must match the whole
+    /// topic name.
     #[serde(default, skip_serializing)]
     #[schemars(with = "String", extend("examples" = ["orders-.*"]))]
     pattern: Option<String>,
-    /// Where the first run begins: `earliest`, `latest`, or a time in UTC such as `2026-03-01T00:00:00Z`. Partitions that appear later begin at their earliest.
+    /// Where the first run starts reading: `earliest`, `latest`, or a time in UTC such as
+    /// `2026-03-01T00:00:00Z`. This also applies to a topic that you add to `topics` later. Other
+    /// partitions that appear later start at their earliest offset.
     #[serde(default = "earliest")]
     start: String,
-    /// With `false`, the pipeline ends at the offsets that were the latest when it started.
+    /// Keep running and wait for new records. With `false`, the pipeline ends at the offsets that
+    /// were the latest when it started.
     #[serde(default = "yes")]
     pub(super) follow: bool,
-    /// What the values are.
+    /// The format of the record values. `opaque`: any bytes. `lines`: plain text. `json`: one JSON
+    /// value. `csv`: one comma-separated row.
     #[serde(default)]
     format: ValueFormat,
-    /// The names of the columns, for `format: csv`.
+    /// The column names. Required for `format: csv`.
     #[serde(default)]
     pub(super) columns: Vec<String>,
-    /// Parse each value of `format: json`. Otherwise Weir only checks that it is UTF-8.
+    /// For `format: json`: check that each value is valid JSON. With `false`, Weir checks only that
+    /// it is UTF-8.
     #[serde(default)]
     pub(super) validate: bool,
     /// A consumer group to which Weir reports decided offsets, for tools that show lag. Weir never reads them.
     #[serde(default, skip_serializing)]
     #[schemars(with = "String", length(min = 1))]
     pub(super) group: Option<String>,
-    /// Encrypt the connections.
+    /// Encrypt the connections with TLS.
     #[serde(default)]
     pub(super) tls: bool,
-    /// Certificate authorities (PEM) to trust beside the public ones. A relative path counts from the folder of this file.
+    /// A PEM file of certificate authorities to trust in addition to the public ones. A relative
+    /// path starts at the folder of the configuration file.
     #[serde(default, skip_serializing)]
     #[schemars(with = "String")]
     pub(super) ca_file: Option<PathBuf>,
-    /// A client certificate (PEM).
+    /// A PEM file with the client certificate, for mutual TLS.
     #[serde(default, skip_serializing)]
     #[schemars(with = "String")]
     pub(super) cert_file: Option<PathBuf>,
-    /// That certificate's key (PEM, without a passphrase).
+    /// A PEM file with the private key for `cert_file`, without a passphrase.
     #[serde(default, skip_serializing)]
     #[schemars(with = "String")]
     pub(super) key_file: Option<PathBuf>,
-    /// The login.
+    /// The credentials for SASL authentication.
     #[serde(default, skip_serializing)]
     #[schemars(schema_with = "login_schema")]
     pub(super) sasl: Option<Login>,
@@ -74,13 +81,14 @@ pub struct KafkaSourceConfig {
     /// How long Weir retries a request before the pipeline restarts from its last decision.
     #[serde(default = "seconds::<15>")]
     pub(super) timeout: Time,
-    /// Losses to accept. Each error about a loss names its entry, which covers that loss alone.
+    /// The data losses that you accept. Copy each entry from the error that reports the loss. An
+    /// entry covers only that loss.
     #[serde(default)]
     #[schemars(extend("examples" = [["orders/3@1200"]]))]
     pub(super) abandon: Vec<String>,
 }
 
-/// What the values are.
+/// The format of the record values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(inline)]
@@ -114,9 +122,9 @@ fn login_schema(_: &mut SchemaGenerator) -> Schema {
         "additionalProperties": false,
         "required": ["mechanism", "user", "password"],
         "properties": {
-            "mechanism": { "type": "string", "enum": ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"], "description": "As the listener has it." },
-            "user": { "type": "string", "description": "The user's name." },
-            "password": { "type": "string", "writeOnly": true, "description": "Best from a variable: `${KAFKA_PASSWORD}`." },
+            "mechanism": { "type": "string", "enum": ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"], "description": "The SASL mechanism that the broker's listener uses." },
+            "user": { "type": "string", "description": "The user name." },
+            "password": { "type": "string", "writeOnly": true, "description": "The password. Prefer an environment variable: `${KAFKA_PASSWORD}`." },
         },
     })
 }
@@ -131,7 +139,7 @@ impl KafkaSourceConfig {
         let whole = self.pattern.as_ref().map(|pattern| Regex::new(pattern).and_then(|_| Regex::new(&format!("^(?:{pattern})$"))));
         whole
             .transpose()
-            .map_err(|error| wrong("pattern", &format!("`pattern` is no regular expression: {error}"), "write one such as `orders-.*`"))
+            .map_err(|error| wrong("pattern", &format!("`pattern` is not a valid regular expression: {error}"), "write one such as `orders-.*`"))
     }
 
     pub(super) fn start(&self) -> Result<Moment, Box<Contradiction>> {
@@ -140,7 +148,7 @@ impl KafkaSourceConfig {
             "earliest" => Ok(Moment::Earliest),
             "latest" => Ok(Moment::Latest),
             time => millis(time).map(Moment::Time).ok_or_else(|| {
-                wrong("start", "`start` is not understood", "write `earliest`, `latest`, or a time in UTC such as `2026-03-01T00:00:00Z`")
+                wrong("start", "`start` is not valid", "write `earliest`, `latest`, or a time in UTC such as `2026-03-01T00:00:00Z`")
             }),
         }
     }
@@ -159,17 +167,17 @@ impl KafkaSourceConfig {
         refuse(
             !self.topics.iter().all(|name| is_topic_name(name)),
             "topics",
-            "a topic's name has only letters, digits, `.`, `_` and `-`",
+            "a topic name may contain only letters, digits, `.`, `_` and `-`",
             "write a regular expression under `pattern`",
         )?;
         refuse(
             (self.format == ValueFormat::Csv) == self.columns.is_empty(),
             "format",
-            "`format: csv` and `columns` belong together",
+            "`format: csv` and `columns` must be used together",
             "write both or neither",
         )?;
         refuse(self.validate && self.format != ValueFormat::Json, "validate", "only JSON can be validated", "add `format: json`")?;
-        refuse(has_files && !self.tls, "tls", "certificates are named, and TLS is off", "add `tls: true`")?;
+        refuse(has_files && !self.tls, "tls", "certificate files are set, but TLS is off", "add `tls: true`")?;
         refuse(self.timeout.0 > LONGEST_TIMEOUT, "timeout", "`timeout` is too long", "write at most `1h`")
     }
 }
@@ -178,7 +186,7 @@ fn wrong(key: &'static str, message: &str, help: &str) -> Box<Contradiction> {
     Box::new(Contradiction { key, code: None, message: message.to_owned(), help: help.to_owned(), is_about_value: false })
 }
 
-/// For a source that was opened without the configuration's check.
+/// The error for a source that was opened with an unchecked, invalid configuration.
 pub(super) fn unchecked(wrong: impl AsRef<Contradiction>) -> SourceError {
     let Contradiction { message, help, .. } = wrong.as_ref();
     SourceError::stop(codes::REFUSED, format!("{message}; {help}"))

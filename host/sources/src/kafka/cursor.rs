@@ -1,4 +1,5 @@
-//! Walks through the answer to one fetch. Markers, aborted transactions and compaction leave gaps between offsets, and a batch for the sinks ends at each.
+//! Iterates over one fetch response. Markers, aborted transactions and compaction leave gaps
+//! between offsets, and each gap ends a batch for the sinks.
 
 use bytes::{Buf as _, Bytes};
 use weir_kafka::Error;
@@ -12,7 +13,7 @@ use super::place::Place;
 pub(super) struct Cursor {
     batches: Bytes,
     aborted: Aborted,
-    /// The Kafka batch in front, and its records that are still to come.
+    /// The current Kafka batch and its remaining records.
     open: Option<Box<(Batch, Bytes)>>,
 }
 
@@ -21,7 +22,8 @@ impl Cursor {
         Self { batches, aborted, open: None }
     }
 
-    /// Reads from the place on and before `end`, and moves the place. `None`: the answer holds nothing more.
+    /// Reads from `place` up to `end` (exclusive), and advances `place`. `None`: the response has
+    /// no more records.
     pub(super) fn read(&mut self, place: &mut Place, end: i64, mut columns: Columns<'_>) -> Result<Option<Read>, Error> {
         if self.skip_gap(place, end)? {
             return Ok(Some(Read::Skipped));
@@ -39,7 +41,7 @@ impl Cursor {
                     None => columns.push(&record),
                     Some(_) if place.number() > first => break 'batches,
                     Some(bad) => {
-                        // The next read drops it, as it does every record before the place.
+                        // The next read drops this record, because it is then before the position.
                         place.step(batch.leader_epoch);
                         return Ok(Some(Read::Undecodable(*bad)));
                     }
@@ -55,7 +57,8 @@ impl Cursor {
         Ok(columns.finish(first).map(Read::Batch))
     }
 
-    /// Drops the records before the place, and moves the place to the next record. True: it has moved.
+    /// Drops the records before `place`, and advances `place` to the next record. Returns true if
+    /// it moved.
     fn skip_gap(&mut self, place: &mut Place, end: i64) -> Result<bool, Error> {
         let before = place.offset;
         while place.offset < end

@@ -22,7 +22,7 @@ pub(super) async fn keep_reporting(shared: Arc<Shared>) {
         tokio::time::sleep(REPORT_EVERY).await;
         let reported = report(&shared).await;
         if let (Err(error), false) = (&reported, has_warned) {
-            tracing::warn!("lag tools show old offsets, and the pipeline goes on: {error}");
+            tracing::warn!("cannot report offsets, so lag tools show old offsets; the pipeline continues: {error}");
         }
         has_warned = reported.is_err();
     }

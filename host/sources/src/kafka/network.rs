@@ -15,7 +15,7 @@ pub struct Sockets {
     pub(super) tls: Option<Arc<ClientConfig>>,
 }
 
-/// One of them.
+/// A blocking connection to a broker, with optional TLS.
 #[derive(Debug)]
 pub struct Socket {
     tcp: TcpStream,

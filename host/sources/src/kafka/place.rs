@@ -1,4 +1,4 @@
-//! Where reading a partition goes on.
+//! The read position in a partition.
 
 use std::fmt;
 
@@ -20,7 +20,7 @@ pub(super) struct Place {
     pub(super) offset: i64,
     /// The leader epoch of the last batch that was read. An offset alone does not name a record: a truncated log uses offsets again.
     epoch: i32,
-    /// Offsets since the last record that hold none.
+    /// The number of offsets skipped since the last record.
     pub(super) skipped: u64,
     /// Added to an offset to make a record's number. 0 unless the user has accepted a truncation.
     shift: u64,
@@ -51,7 +51,8 @@ impl Place {
         (self.offset, self.epoch) = (offset, epoch);
     }
 
-    /// Goes on elsewhere after a loss. Numbers never go back, and a gap of at least one keeps any slice from spanning the jump.
+    /// Continues at another offset after a loss. Record numbers never decrease, and a gap of at
+    /// least one keeps any slice from spanning the jump.
     pub(super) fn jump_to(&mut self, offset: i64) {
         let number = (offset.unsigned_abs() + self.shift).max(self.number() + 1);
         self.skipped += number - self.number();
@@ -69,7 +70,7 @@ impl Place {
 }
 
 pub(super) fn foreign(split: impl fmt::Display) -> SourceError {
-    SourceError::stop(BAD_POSITION, format!("split {split} is no partition that this Kafka source knows. {}", BAD_POSITION.remedy))
+    SourceError::stop(BAD_POSITION, format!("split {split} is not a partition that this Kafka source knows. {}", BAD_POSITION.remedy))
 }
 
 impl fmt::Display for Place {

@@ -1,4 +1,4 @@
-//! What `weir check --connect` asks Kafka about a source.
+//! The checks of `weir check --connect` for a Kafka source.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use weir_records::source::SourceError;
 use super::brokers::Client;
 use super::{Shared, survey};
 
-/// Enough for the first record behind some markers.
+/// Enough to reach the first record after a few markers.
 const SAMPLE_BYTES: i32 = 64 * 1024;
 
 /// Fails where a run would fail, and returns warnings.
@@ -25,7 +25,7 @@ pub(super) async fn probe(shared: &Shared, replay_within: Option<Duration>) -> R
 
 fn warnings(cluster: &mut Client, topic: &Topic, replay_within: Option<Duration>) -> Result<Vec<String>, Error> {
     let (name, mut warnings) = (&topic.name, Vec::new());
-    // A zero, and a schema's id of four bytes.
+    // A zero byte, followed by a four-byte schema id.
     if let Some([0, _, _, _, _, ..]) = first_value(cluster, topic)?.as_deref() {
         warnings.push(format!(
             "the first record of topic {name} begins with the magic byte of a schema registry. Weir does not decode Avro or Protobuf; \

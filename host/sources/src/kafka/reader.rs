@@ -1,4 +1,4 @@
-//! Reads one partition: fetches where its place is, and stops where the log no longer has that place.
+//! Reads one partition from its position, and stops if the log no longer contains that position.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ pub(super) enum Purpose {
     Follow,
     /// Up to this offset.
     ReadTo(i64),
-    /// So many records that were read before.
+    /// Re-reads a given number of records.
     Replay {
         records: u64,
     },
@@ -39,7 +39,7 @@ pub(super) struct KafkaReader {
     end: Option<i64>,
     is_replay: bool,
     cursor: Cursor,
-    /// Kept here, so that a read that is dropped loses nothing.
+    /// Stored here, so that a cancelled read loses nothing.
     fetching: Option<Fetching>,
 }
 
@@ -50,7 +50,7 @@ enum Answer {
     Nothing,
     /// The log begins here now.
     Overtaken(i64),
-    /// The log is another one from here on.
+    /// The log has diverged from this offset on.
     Truncated(i64),
     Deleted,
 }
@@ -79,7 +79,7 @@ impl KafkaReader {
         answer
     }
 
-    /// Goes on at another offset if the configuration accepts this very loss.
+    /// Continues at `next` if `abandon` lists exactly this loss.
     fn after_loss(&mut self, code: Code, what: &str, next: i64) -> Result<Read, SourceError> {
         let partition = &self.place.partition;
         let (what, entry) = (format!("{}: {what}", self.place), format!("{}/{}@{}", partition.topic, partition.index, self.place.number()));
@@ -87,9 +87,9 @@ impl KafkaReader {
             return Err(SourceError::stop(code, what));
         }
         if !self.shared.config.abandon.contains(&entry) {
-            return Err(SourceError::stop(code, format!("{what}. To go on at offset {next}, add `abandon: [\"{entry}\"]` to the source")));
+            return Err(SourceError::stop(code, format!("{what}. To continue at offset {next}, add `abandon: [\"{entry}\"]` to the source")));
         }
-        tracing::warn!(code = code.text, "{what}. Going on at offset {next}, as `abandon` says");
+        tracing::warn!(code = code.text, "{what}. Continuing at offset {next}, as configured in `abandon`");
         self.place.jump_to(next);
         Ok(Read::Skipped)
     }
@@ -105,7 +105,7 @@ fn fetch(cluster: &mut Client, wanted: &Fetch, end: Option<i64>, bytes: i32) -> 
     }
     match fetched {
         Fetched::Records { bytes, aborted, .. } if !bytes.is_empty() => Ok(Answer::Records(Cursor::new(bytes, aborted))),
-        // A new leader shows less for a moment. That is not the end.
+        // A new leader briefly reports a lower stable offset. That is not the end.
         Fetched::Records { stable, .. } if end.is_some_and(|end| stable < end) => behind(),
         Fetched::Records { .. } => Ok(Answer::Nothing),
         Fetched::Diverged { end } => Ok(Answer::Truncated(end.min(*offset))),
@@ -134,7 +134,7 @@ impl SplitReader for KafkaReader {
             self.cursor = Cursor::default();
             let end = self.end.or_else(|| self.shared.survey().end(&self.split));
             if has_fetched && self.end.is_some_and(|end| self.place.offset < end) {
-                return Err(coded(Error::unavailable(format!("{}: the broker sent no whole batch", self.place))));
+                return Err(coded(Error::unavailable(format!("{}: the broker sent no complete batch", self.place))));
             }
             if has_fetched || end == Some(self.place.offset) {
                 break;

@@ -1,4 +1,5 @@
-//! Which partitions there are, where each begins and ends, and how far it is decided. A task keeps this up to date, so the driver never waits for a broker.
+//! Tracks the partitions with their start, end and decided offsets. A task updates them, so the
+//! driver never waits for a broker.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,17 +14,17 @@ use super::config::unchecked;
 use super::place::{Place, foreign};
 use super::{Shared, codes};
 
-/// How often the ends of the partitions are asked for, in one request to each leader.
+/// How often the end offsets are fetched, with one request per leader.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// Brokers learn of a new topic one after the other, so a topic counts as deleted only if it is still missing after this time.
 pub(super) const METADATA_DELAY: Duration = Duration::from_secs(2);
-/// A position without records that says that the pipeline has started. Without it, a pattern that matched nothing at first would apply
-/// `start: latest` to its first topic after a restart.
+/// A marker position that shows that the pipeline has started. Without it, a pattern that matched
+/// nothing at first would apply `start: latest` to its first topic after a restart.
 const STARTED: &str = "kafka:started";
 
 #[derive(Default)]
 pub(super) struct Survey {
-    /// The decided place of each split, or its beginning.
+    /// The decided position of each split, or its beginning.
     places: BTreeMap<SplitId, Place>,
     /// Splits whose beginning is not decided yet.
     undecided: BTreeSet<SplitId>,
@@ -59,17 +60,18 @@ impl Survey {
         self.ends.len()
     }
 
-    /// The splits that are read, each with its place and its end.
+    /// The splits being read, each with its position and end offset.
     fn splits(&self) -> impl Iterator<Item = (&SplitId, &Place, i64)> {
         self.places.iter().filter_map(|(split, place)| Some((split, place, *self.ends.get(&place.partition)?)))
     }
 
-    /// The places of those that a decision names.
+    /// The positions of the splits that a decision names.
     pub(super) fn decided(&self) -> impl Iterator<Item = &Place> {
         self.splits().filter(|(split, ..)| !self.undecided.contains(split)).map(|(_, place, _)| place)
     }
 
-    /// A split whose end lies before its place is listed, too: its reader finds out whether the log was truncated.
+    /// Includes a split whose end is before its position. Its reader checks whether the log was
+    /// truncated.
     pub(super) fn unread(&self) -> Vec<SplitId> {
         self.splits().filter(|(_, place, end)| place.offset != *end).map(|(split, ..)| split.clone()).collect()
     }
@@ -82,7 +84,7 @@ impl Survey {
 /// `is_first_run`: the ledger has no position of the pipeline.
 pub(super) async fn first_look(shared: &Shared, is_first_run: bool) -> Result<(), SourceError> {
     let known: BTreeSet<String> = shared.survey().places.values().map(|place| place.partition.topic.clone()).collect();
-    // `start` also holds for a topic that the user has just added by name.
+    // `start` also applies to a topic that the user has just added by name.
     look_at_topics(shared, |topic| is_first_run || shared.config.topics.contains(topic) && !known.contains(topic)).await?;
     if shared.survey().ends.is_empty() {
         tracing::warn!("no Kafka topic matches `pattern` yet; waiting for one");
@@ -126,13 +128,14 @@ async fn look_at_topics(shared: &Shared, obeys_start: impl Fn(&String) -> bool) 
     let known: BTreeSet<Partition> = shared.survey().places.values().map(|place| place.partition.clone()).collect();
     let new = partitions.iter().filter(|partition| !known.contains(partition)).cloned();
     let (at_start, at_earliest): (Vec<_>, Vec<_>) = new.partition(|partition| obeys_start(&partition.topic));
-    // A partition without a record from the time on begins at its end. That is asked first, so no record slips in between.
+    // A partition with no record at or after the start time begins at its end. Fetch the end first,
+    // so that no record is missed between the requests.
     let mut beginnings = offsets(shared, at_start.clone(), Moment::Latest).await?;
     beginnings.extend(offsets(shared, at_start, shared.config.start().map_err(unchecked)?).await?);
     beginnings.extend(offsets(shared, at_earliest, Moment::Earliest).await?);
     let ends = offsets(shared, partitions.clone(), Moment::Latest).await?;
     if let Some(missing) = partitions.iter().find(|one| !ends.contains_key(one) || !known.contains(one) && !beginnings.contains_key(one)) {
-        return Err(SourceError { code: codes::UNAVAILABLE, message: format!("the brokers name no offset of {missing}"), retry: true });
+        return Err(SourceError { code: codes::UNAVAILABLE, message: format!("the brokers returned no offset for {missing}"), retry: true });
     }
     let mut survey = shared.survey();
     for (partition, offset) in beginnings {

@@ -1,4 +1,4 @@
-//! Whole calls of the sink against a scripted Doris: which requests go where, in which order, and what is answered to the host.
+//! Runs sink calls against a scripted Doris, and checks the requests, their order and the results.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a failed unwrap is a failed test")]
 
@@ -41,7 +41,7 @@ fn integrated() -> Step {
     two_phase("ANALYSIS_ERROR", "TStatus: errCode = 2, detailMessage = transaction not found, label=weir-probe")
 }
 
-/// The schema of a table as nobody has it, so that no name is held against it.
+/// A schema reply that makes the sink skip the check of names.
 fn table_without_columns() -> Step {
     answer(r#"{"msg":"success","code":0,"data":{"properties":[],"status":200}}"#)
 }

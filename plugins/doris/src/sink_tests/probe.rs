@@ -72,7 +72,7 @@ fn a_probe_finds_what_would_stop_the_run() {
     assert!(error.is_none(), "one front end is enough: {error:?}");
 }
 
-/// The steps behind a good schema.
+/// The steps after a valid schema.
 fn fine() -> Vec<Step> {
     vec![to_be(), to_be_2pc(), integrated(), state("UNKNOWN"), state("UNKNOWN")]
 }

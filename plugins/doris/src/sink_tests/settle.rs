@@ -11,7 +11,7 @@ fn committer(steps: Vec<Step>) -> (Result<Verdict, Error>, Script) {
     (verdict, script)
 }
 
-/// What Doris says, behind its prefix.
+/// A Doris message after its prefix.
 fn said(status: &str, msg: &str) -> Vec<Step> {
     vec![to_be_2pc(), two_phase(status, &format!("TStatus: errCode = 2, detailMessage = {msg}"))]
 }
@@ -37,7 +37,8 @@ fn commit_answers_with_a_verdict_after_whatever_came_before() {
     let unknown_label = || vec![is("UNKNOWN"), refused("transaction not found, label=weir-l"), is("UNKNOWN")];
     let nobody_tells = || vec![Step::Fail(connection_broke("fe1:8030")), answer("<html>")];
     use Verdict::{AlreadyCommitted, Committed, Lost, Unknown};
-    // What happened, what Doris answers, and the verdict. The id in the handle goes only to a cluster that knows the label.
+    // The scenario, Doris's replies, and the verdict. The handle's id is sent only to a cluster
+    // that knows the label.
     let prepared = || is("PRECOMMITTED");
     let cases: Vec<(&str, Vec<Vec<Step>>, Verdict)> = vec![
         ("prepared, and asked for the first time", vec![prepared(), done()], Committed),

@@ -1,4 +1,4 @@
-//! One partition's records of one call, and what each answer of its leader means for them.
+//! Queues one call's records for one partition, and handles the leader's responses.
 
 use std::collections::BTreeMap;
 
@@ -15,11 +15,12 @@ use crate::records::Records;
 /// The default of `max.message.bytes`.
 const BATCH_BYTES: usize = 1024 * 1024 + 12;
 
-/// What a transaction has written to one partition.
+/// A transaction's writes to one partition.
 pub(super) struct Log {
     pub(super) records: u64,
     pub(super) span: Option<Span>,
-    /// Most bytes in a batch of several records. Lowered when the broker finds one too large.
+    /// Maximum bytes in a batch of several records. Lowered when the broker refuses a batch as too
+    /// large.
     limit: usize,
 }
 
@@ -30,7 +31,7 @@ impl Default for Log {
 }
 
 impl Log {
-    /// Of the next record. The broker drops a repeated batch by it.
+    /// The next record's sequence number. The broker uses it to drop duplicate batches.
     pub(super) fn sequence(&self) -> i32 {
         self.records as i32 & i32::MAX
     }

@@ -1,4 +1,4 @@
-//! Which record a problem is about, so that reading can go on behind it.
+//! Locates the record that caused a problem, so that reading can continue after it.
 
 use std::ops::Range;
 
@@ -8,37 +8,36 @@ use super::utf16::Decoded;
 use super::{BYTE_ORDER_MARK, CutLimits, Cutter, Encoding, Format, Problem, ProblemKind, Window};
 use weir_records::source::MAX_UNDECODABLE_BYTES;
 
-/// A record that cannot be decoded, as it lies in the window.
+/// The location of an undecodable record in the window.
 #[derive(Debug, PartialEq, Eq)]
 pub(in crate::file) struct Bad {
-    /// Where it begins. What lies before it can be cut.
+    /// The bytes before this offset can be cut normally.
     pub(in crate::file) start: usize,
-    /// Its bytes, without what ends it.
+    /// The record's bytes, without the line end.
     pub(in crate::file) content: Range<usize>,
-    /// Whether the record has more bytes than its content.
+    /// Whether `content` is truncated.
     pub(in crate::file) is_cut: bool,
-    /// Where what is seen of it ends, with what ends it.
+    /// The end of the record's part in the window, including the line end.
     pub(in crate::file) end: usize,
-    /// How it ends.
     pub(in crate::file) ending: Ending,
 }
 
 /// How a record that cannot be decoded ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::file) enum Ending {
-    /// In a line end.
     LineEnd,
-    /// The file ends in it.
+    /// At the end of the file.
     File,
-    /// Later: up to the next line feed everything belongs to it.
+    /// At the next line feed, beyond the window.
     Later,
 }
 
 impl Cutter {
-    /// The record that a problem is about.
+    /// Locates the record that caused `problem`.
     ///
-    /// A line ends at its line feed. So does a CSV row, except where a quoted field holds one; but a row whose quote is never closed, or whose end is too
-    /// far away, is given up at its first line feed, so that a single stray quote does not swallow what comes after it.
+    /// A record ends at its line feed, unless that is inside a quoted CSV field. A row that is too
+    /// long or has an unclosed quote ends at its first line feed, so that one stray quote does not
+    /// swallow the following rows.
     pub(in crate::file) fn bad_record(&mut self, window: Window<'_>, problem: &Problem, limits: &CutLimits) -> Bad {
         let Encoding::Utf16 { big_endian } = self.encoding else { return self.format.bad_record(window, problem.at, problem, limits) };
         let decoded = Decoded::new(window.bytes, big_endian, window.first, window.last);
@@ -63,7 +62,7 @@ impl Format {
             Self::Csv(csv) => csv.content(ended),
             Self::Lines | Self::Json { .. } => ended.strip_suffix(b"\n").unwrap_or(ended),
         };
-        // What is known of a record that is too long depends on how much was read so far; what is kept of it does not.
+        // The kept part of an oversized record must not depend on how much has been read so far.
         let most = match problem.kind {
             ProblemKind::TooLong { .. } => limits.record_bytes.min(limits.bytes).min(MAX_UNDECODABLE_BYTES),
             _ => usize::MAX,

@@ -1,6 +1,7 @@
-//! Rows by RFC 4180, or of a file that has another separator or line end; sinks get all of them as `row` writes them. A quoted field may hold line feeds, so a row
-//! ends where csv-core says it does. A carriage return before the line feed that ends a row belongs to the row's end and is left out. An empty line is no row, and
-//! rows of nothing but separators are none below the last row with values, where spreadsheets leave them.
+//! Cuts RFC 4180 rows, also with other separators or line ends; `row` normalizes them for the
+//! sinks. A quoted field may contain line feeds, so csv-core decides where a row ends. A carriage
+//! return before the final line feed is removed. Empty lines are skipped. So are separator-only
+//! rows after the last row with values, which spreadsheets often leave.
 
 mod header;
 mod regular;
@@ -22,9 +23,9 @@ pub(in crate::file) struct CsvCutter {
     multiline: bool,
     dialect: Dialect,
     rows: Rows,
-    /// A row that had to be written anew.
+    /// Scratch space for a normalized row.
     written: Vec<u8>,
-    /// Where the regular rows in front end.
+    /// The ends of the regular rows at the start of the window.
     regular: Vec<u32>,
 }
 
@@ -35,7 +36,6 @@ impl std::fmt::Debug for CsvCutter {
 }
 
 impl CsvCutter {
-    /// For rows of so many fields.
     pub(super) fn new(fields: usize, multiline: bool, dialect: Dialect) -> Self {
         Self { fields, multiline, rows: Rows::new(&dialect), dialect, written: Vec::new(), regular: Vec::new() }
     }
@@ -66,12 +66,12 @@ impl CsvCutter {
             start += blank_lines(bytes.get(start..).unwrap_or_default(), &self.dialect);
             let rest = bytes.get(start..).unwrap_or_default();
             if rest.is_empty() || rest == b"\r" && !window.last {
-                // It cannot be told yet whether a carriage return is an empty line.
+                // A lone carriage return may still become an empty line.
                 break;
             }
             // A row that is longer than the limit is not searched to its end.
             let limit = limits.record_bytes.min(limits.bytes);
-            // Two more: the row's line feed may have a carriage return before it that does not count.
+            // Allow for a carriage return before the line feed; it does not count toward the limit.
             let reach = rest.get(..limit + 1).unwrap_or(rest);
             let line = if self.multiline { None } else { memchr::memchr(self.line_end(), reach) };
             let reach = line.and_then(|end| reach.get(..=end)).unwrap_or(reach);
@@ -130,7 +130,7 @@ impl CsvCutter {
         Ok(found.into_cut(bytes, start, held))
     }
 
-    /// Takes the regular rows from `start` on, as many as the limits allow, and says where they end.
+    /// Takes regular rows from `start`, up to the limits, and returns their end.
     fn take_regular(&mut self, found: &mut Taken, window: &[u8], start: usize, limits: &CutLimits) -> usize {
         if self.dialect.returns {
             return start;
@@ -166,14 +166,14 @@ impl CsvCutter {
         start + taken
     }
 
-    /// Rows of nothing but separators as records, as many as the limits allow.
+    /// Emits held separator-only rows as records, up to the limits.
     pub(super) fn held_rows(&self, held: u64, limits: &CutLimits) -> Cut {
         let mut found = Taken::default();
         let held = self.add_held(&mut found, &[], held, limits);
         found.into_cut(&[], 0, held)
     }
 
-    /// Adds such rows, and gives how many are left.
+    /// Adds held rows, and returns how many remain.
     fn add_held(&self, found: &mut Taken, window: &[u8], held: u64, limits: &CutLimits) -> u64 {
         let mut row = Vec::new();
         push_row(&mut row, &vec![self.dialect.separator; self.fields.saturating_sub(1)], &self.dialect);
@@ -185,7 +185,7 @@ impl CsvCutter {
         left
     }
 
-    /// Is the row nothing but separators?
+    /// Whether the row contains only separators.
     fn is_bare(&self, row: &[u8]) -> bool {
         self.fields > 1 && row.len() == self.fields - 1 && row.iter().all(|byte| *byte == self.dialect.separator)
     }
@@ -195,7 +195,7 @@ impl CsvCutter {
         content(row, &self.dialect)
     }
 
-    /// A row in front has no end: not yet, or never.
+    /// Handles a row that does not end in the window.
     fn open_row(&self, window: Window<'_>, (start, held): (usize, u64), quoted: bool, limits: &CutLimits) -> Result<Cut, Problem> {
         let rest = window.bytes.get(start..).unwrap_or_default();
         if let Some(problem) = too_long(rest, limits, false) {
@@ -208,7 +208,7 @@ impl CsvCutter {
         Ok(Cut { taken: start, lines, held, ..Cut::default() })
     }
 
-    /// How long the row in front is, with what ends it, if it ends in what is there.
+    /// The length of the first row including its line end, if the row ends within `bytes`.
     pub(super) fn row_length(&mut self, bytes: &[u8], last: bool) -> Option<usize> {
         match self.rows.next(bytes, last) {
             Row::Whole { length, .. } => Some(length),
@@ -224,7 +224,7 @@ impl CsvCutter {
     }
 }
 
-/// The rows found so far: a stretch of the window until something between two of them had to be left out.
+/// The rows found so far. They are a range of the window until a gap forces a copy.
 #[derive(Default)]
 struct Taken {
     stretch: Range<usize>,
@@ -238,7 +238,7 @@ impl Taken {
         self.copied.as_ref().map_or(self.stretch.len(), Vec::len)
     }
 
-    /// Adds a row: its content, and where what belongs to it ends in the window.
+    /// Adds a row. `end` is the window offset after its line end.
     fn add(&mut self, window: &[u8], content: Range<usize>, end: usize, terminated: bool) {
         if self.ends.is_empty() {
             self.stretch = content.start..content.start;
@@ -252,7 +252,7 @@ impl Taken {
         }
     }
 
-    /// Adds rows as they lie in the window, and says where the last one ends. `ends` count from `start`.
+    /// Adds rows unchanged, and returns the end of the last one. `ends` are relative to `start`.
     fn add_unchanged(&mut self, window: &[u8], start: usize, ends: &[u32]) -> usize {
         let Some(end) = ends.last().map(|end| start + *end as usize) else { return start };
         let before = self.length() as u32;
@@ -262,7 +262,7 @@ impl Taken {
         end
     }
 
-    /// Adds a row that does not lie in the window as it is.
+    /// Adds a copy of a row.
     fn add_written(&mut self, window: &[u8], row: &[u8]) {
         let stretch = self.stretch.clone();
         let copy = self.copied.get_or_insert_with(|| window.get(stretch).unwrap_or_default().to_vec());
@@ -281,7 +281,7 @@ impl Taken {
     }
 }
 
-/// A row without its end. What a line end becomes that was converted twice has several carriage returns.
+/// Strips the line end. A line end that was converted twice has several carriage returns.
 fn content<'a>(row: &'a [u8], dialect: &Dialect) -> &'a [u8] {
     let mut row = row.strip_suffix(&[dialect.line_end()]).unwrap_or(row);
     while let Some(shorter) = row.strip_suffix(b"\r").filter(|_| !dialect.returns) {
@@ -290,7 +290,7 @@ fn content<'a>(row: &'a [u8], dialect: &Dialect) -> &'a [u8] {
     row
 }
 
-/// How many bytes of empty lines lie in front.
+/// The length in bytes of the leading empty lines.
 fn blank_lines(bytes: &[u8], dialect: &Dialect) -> usize {
     let mut length = 0;
     loop {

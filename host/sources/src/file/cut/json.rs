@@ -1,4 +1,5 @@
-//! Lines that hold one JSON value each, in UTF-8. A line of nothing but white space holds no value: it is no record, and has no number.
+//! Cuts UTF-8 lines that contain one JSON value each. Blank lines are skipped and get no record
+//! number.
 
 mod block;
 
@@ -23,7 +24,7 @@ pub(super) fn cut(window: Window<'_>, validate: bool, limits: &CutLimits) -> Res
     Ok(cut)
 }
 
-/// How long the byte order mark in front is. `None`: more must be seen to tell.
+/// The length of the byte order mark. `None`: more bytes are needed.
 fn mark_length(window: Window<'_>) -> Option<usize> {
     let mark = window.bytes.iter().zip(BYTE_ORDER_MARK).take_while(|(a, b)| a == b).count();
     match (window.first, mark) {
@@ -51,7 +52,8 @@ fn cut_lines(window: Window<'_>, validate: bool, limits: &CutLimits) -> Result<C
             found.leave_out(fits);
         } else {
             if validate && let Err(problem) = check_value(line, start) {
-                // Bad UTF-8 up to here is reported first: it is the graver problem, and has a byte to point at.
+                // Report bad UTF-8 first. It is the more serious problem, and it has an exact
+                // offset.
                 check_utf8(fits.get(..feed).unwrap_or(fits))?;
                 return Err(problem);
             }
@@ -68,7 +70,8 @@ fn cut_lines(window: Window<'_>, validate: bool, limits: &CutLimits) -> Result<C
     without_feed(window, validate, limits)
 }
 
-/// Takes whole lines without a look at each. `None`: a line may be blank or no UTF-8, or the limits ask for more.
+/// Takes complete lines in bulk. `None`: a line may be blank or invalid UTF-8, or the limits
+/// require a check of each line.
 fn cut_block(whole: &[u8], limits: &CutLimits) -> Option<Cut> {
     if limits.ends || whole.len() > limits.record_bytes {
         return None;
@@ -100,7 +103,7 @@ fn without_feed(window: Window<'_>, validate: bool, limits: &CutLimits) -> Resul
     Ok(unterminated(bytes, bytes.len(), 0, limits.ends))
 }
 
-/// The records found so far: a stretch of the window until a blank line lies between two of them.
+/// The records found so far. They are a range of the window until a blank line forces a copy.
 struct Values {
     count: u32,
     stretch: std::ops::Range<usize>,
@@ -133,7 +136,7 @@ impl Values {
         }
     }
 
-    /// Something in front is no part of the records, so what follows no longer lies behind them.
+    /// Switches to a copy, because skipped bytes separate the next record from the earlier ones.
     fn leave_out(&mut self, window: &[u8]) {
         if self.count > 0 && self.copied.is_none() {
             self.copied = Some(window.get(self.stretch.clone()).unwrap_or_default().to_vec());
@@ -149,13 +152,13 @@ impl Values {
     }
 }
 
-/// Most lines begin with something that is no white space, so this looks at one byte of them.
+/// Usually checks only one byte, because few lines begin with white space.
 fn is_blank(line: &[u8]) -> bool {
     line.iter().all(|byte| matches!(byte, b' ' | b'\t' | b'\r'))
 }
 
 fn check_utf8(bytes: &[u8]) -> Result<(), Problem> {
-    // Only the slow check tells where the error is.
+    // Only the slow check reports the error's offset.
     match simdutf8::basic::from_utf8(bytes).or_else(|_| std::str::from_utf8(bytes)) {
         Ok(_) => Ok(()),
         Err(error) => Err(Problem { at: error.valid_up_to(), kind: ProblemKind::NotUtf8 }),

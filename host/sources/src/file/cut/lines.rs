@@ -8,7 +8,7 @@ pub(super) fn cut(window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem
     let bytes = window.bytes;
     let fits = bytes.get(..limits.bytes).unwrap_or(bytes);
     let Some(last_feed) = memrchr(b'\n', fits) else { return without_feed(window, limits) };
-    // Lines between two line feeds need no look of their own unless something about each of them matters.
+    // Take the lines in bulk, unless their ends are needed or one of them could be too long.
     if !limits.ends && limits.record_bytes >= fits.len() {
         let whole = bytes.get(..=last_feed).unwrap_or(bytes);
         let (taken, count) = first_lines(whole, limits.records);
@@ -17,7 +17,7 @@ pub(super) fn cut(window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem
     one_by_one(fits, limits)
 }
 
-/// How many bytes and lines there are, at most so many lines.
+/// Returns the byte length and number of the first lines, at most `most` of them.
 fn first_lines(whole: &[u8], most: u32) -> (usize, u32) {
     let count = bytecount::count(whole, b'\n');
     if count <= most as usize {

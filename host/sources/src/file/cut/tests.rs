@@ -1,4 +1,5 @@
-//! Cutting against a plain model of each format: the same records with the same numbers, whatever the blocks, the limits and the restarts.
+//! Compares the cutters with a simple model of each format. Records and their numbers must not
+//! depend on blocks, limits or restarts.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
 use proptest::prelude::*;
@@ -22,7 +23,7 @@ fn validating() -> Cutter {
     Cutter::new(&FileSourceConfig { validate: true, ..FileSourceConfig::new("x", FileFormat::Json) }, 0)
 }
 
-/// The records of a file, as one would find them who has all the time in the world.
+/// A slow, simple reference parser.
 fn model(format: FileFormat, data: &[u8]) -> Vec<Vec<u8>> {
     let data = match format {
         FileFormat::Json => data.strip_prefix(BYTE_ORDER_MARK).unwrap_or(data),
@@ -54,7 +55,7 @@ fn model(format: FileFormat, data: &[u8]) -> Vec<Vec<u8>> {
     }
 }
 
-/// How a file is read: the sizes of blocks, over and over, and whether the reader is given up after a cut.
+/// A read schedule: repeating block sizes, and whether the reader is dropped after a cut.
 #[derive(Clone, Debug)]
 struct Schedule {
     blocks: Vec<usize>,
@@ -172,7 +173,7 @@ proptest! {
         prop_assert_eq!(cut_all(FileFormat::Csv, 3, &data, &schedule).unwrap(), model(FileFormat::Csv, &data));
     }
 
-    /// Whatever the bytes: no panic, and what is refused is refused whatever the blocks.
+    /// Arbitrary bytes cause no panic, and refusals do not depend on block sizes.
     #[test]
     fn any_bytes_end_the_same_way_however_they_are_read(
         data in prop::collection::vec(prop_oneof![4 => prop::sample::select(b"ab,\"\r\n \xc3\xa9".to_vec()), 1 => any::<u8>()], 0..200),
@@ -180,7 +181,8 @@ proptest! {
         one in schedules(),
         other in schedules(),
     ) {
-        // The limit of bytes is the only part of the schedule that may decide over a record.
+        // The byte limit is the only part of the schedule that may affect whether a record is
+        // accepted.
         let other = Schedule { limits: CutLimits { bytes: one.limits.bytes, ..other.limits }, ..other };
         let one = cut_all(format, 2, &data, &one).map_err(|problem| problem.kind_of());
         let other = cut_all(format, 2, &data, &other).map_err(|problem| problem.kind_of());
@@ -351,7 +353,7 @@ fn without_a_header_the_first_row_is_data() {
     assert_eq!(found, (vec!["1".to_owned(), "Anna".to_owned()], 4, 1));
 }
 
-/// The records of a file, read from its header on with the dialect that this shows.
+/// Reads a file's records with the dialect detected from its header.
 fn records(config: &FileSourceConfig, data: &[u8]) -> Vec<String> {
     let HeaderFound::Header(header) = find_header(data, true, config).unwrap() else { panic!("no header") };
     let mut cutter = Cutter::new(config, header.names.len());

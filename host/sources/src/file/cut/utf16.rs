@@ -1,6 +1,6 @@
-//! Text in UTF-16, as Windows programs and spreadsheets save it ("Unicode text"), read as if it were UTF-8. Positions stay those of the file.
+//! Converts UTF-16 to UTF-8. Windows programs and spreadsheets save it as "Unicode text". Positions
+//! remain offsets in the file.
 
-/// How a file's text is encoded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::file) enum Encoding {
     #[default]
@@ -13,11 +13,12 @@ pub(in crate::file) enum Encoding {
 const LITTLE_ENDIAN: Encoding = Encoding::Utf16 { big_endian: false };
 const BIG_ENDIAN: Encoding = Encoding::Utf16 { big_endian: true };
 
-/// How many bytes of a file tell its encoding, where more are there.
+/// The number of bytes needed to detect the encoding.
 pub(in crate::file) const TELLING_BYTES: usize = 4;
 
 impl Encoding {
-    /// By a file's first bytes: a byte order mark, or two letters of ASCII. `None`: more must be seen to tell.
+    /// Detects the encoding from a byte order mark or two ASCII characters. `None`: more bytes are
+    /// needed.
     pub(in crate::file) fn of(first: &[u8]) -> Option<Self> {
         match first {
             [0xff, 0xfe, ..] => Some(LITTLE_ENDIAN),
@@ -30,7 +31,8 @@ impl Encoding {
     }
 }
 
-/// Text that was decoded, and where it lies in the file. Half a surrogate pair and half a unit at the end become U+FFFD, as Windows shows them.
+/// Decoded text with a mapping to file offsets. An unpaired surrogate or a trailing odd byte
+/// becomes U+FFFD, as on Windows.
 #[derive(Debug)]
 pub(super) struct Decoded {
     pub(super) text: String,
@@ -41,7 +43,7 @@ pub(super) struct Decoded {
 }
 
 impl Decoded {
-    /// Decodes what is there, up to a character that goes on behind it.
+    /// Decodes `bytes`, stopping before a character that continues after them.
     pub(super) fn new(bytes: &[u8], big_endian: bool, first: bool, last: bool) -> Self {
         let unit = |pair: &[u8; 2]| if big_endian { u16::from_be_bytes(*pair) } else { u16::from_le_bytes(*pair) };
         let mark = if first && bytes.first_chunk().is_some_and(|pair| unit(pair) == 0xfeff) { 2 } else { 0 };
@@ -58,7 +60,7 @@ impl Decoded {
         Self { text, mark, length }
     }
 
-    /// Where in the file a place of the text is, counted from where the text begins.
+    /// Converts an offset in the text to an offset in the encoded bytes.
     pub(super) fn outside(&self, at: usize) -> usize {
         match self.text.get(..at) {
             Some("") if !self.text.is_empty() => 0,
@@ -67,7 +69,7 @@ impl Decoded {
         }
     }
 
-    /// The other way round.
+    /// The inverse of `outside`.
     pub(super) fn inside(&self, at: usize) -> usize {
         let mut place = self.mark;
         self.text

@@ -113,7 +113,7 @@ async fn only_regular_files_are_read() {
 #[tokio::test]
 async fn what_cannot_be_read_is_a_coded_stop_unless_it_is_followed() {
     for mut folder in [Folder::new(FileFormat::Lines), Folder::followed(FileFormat::Lines)] {
-        // A link to itself cannot be opened by anybody, root included.
+        // Even root cannot open a link to itself.
         std::os::unix::fs::symlink(folder.path("in-loop"), folder.path("in-loop")).unwrap();
         if folder.config.follow {
             assert!(folder.read().await.unwrap().is_empty(), "it is tried again at each look");

@@ -5,7 +5,7 @@ use flate2::write::GzEncoder;
 
 use super::*;
 
-/// Compresses by the end of a file's name.
+/// Compresses according to the file extension.
 pub(super) fn compress(suffix: &str, data: &[u8]) -> Vec<u8> {
     match suffix {
         ".gz" => {

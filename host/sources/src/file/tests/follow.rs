@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// A folder that is followed, with a run that has read what there was, all of it decided.
+/// A followed folder, with a run that has read and decided all existing data.
 async fn following(format: FileFormat, data: &str) -> (Folder, Run) {
     let mut folder = Folder::followed(format);
     folder.write("in", data);

@@ -1,4 +1,5 @@
-//! Random histories of files that are followed: whatever is appended, rotated, cut short, restarted and decided, each line comes once.
+//! Random histories of followed files. Each line must arrive once, after any sequence of appends,
+//! rotations, truncations, restarts and decisions.
 
 use std::collections::BTreeSet;
 
@@ -6,10 +7,10 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// What happens to the file `in` and to the pipeline that follows it.
+/// An event for the file `in` or the pipeline that follows it.
 #[derive(Clone, Copy, Debug)]
 enum Step {
-    /// So many whole lines are appended.
+    /// Appends this many complete lines.
     Append(usize),
     /// A part of a line is appended.
     AppendPart,
@@ -19,13 +20,13 @@ enum Step {
     Truncate,
     /// Everything is read and decided, and then the rotated files are removed.
     RemoveOld,
-    /// What is there is read.
+    /// Reads all available data.
     Read,
-    /// At most so many batches are read.
+    /// Reads at most this many batches.
     ReadSome(usize),
-    /// What was read is decided.
+    /// Decides the data read so far.
     Decide,
-    /// What was read and not decided is forgotten, as by a crash or a failed epoch.
+    /// Forgets undecided data, as a crash or a failed epoch does.
     Restart,
 }
 
@@ -43,7 +44,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// A folder, a pipeline that follows it, and what should come of it.
+/// A folder, a pipeline that follows it, and the expected output.
 struct History {
     folder: Folder,
     run: Run,
@@ -123,7 +124,7 @@ impl History {
             Step::Rotate { within } => {
                 self.append(1);
                 if !within {
-                    // A file that leaves the pattern before anybody has looked is never known.
+                    // A file that leaves the pattern before any scan is never discovered.
                     self.run.source.discover(&self.folder.known).await.unwrap();
                 }
                 self.rotations += 1;

@@ -123,7 +123,7 @@ async fn a_file_that_is_written_again_with_the_same_words_is_read_again_unless_t
         folder.write("in.json", "{\"status\":\"ok\"}\n");
         assert_eq!(folder.day().await.len(), 1);
         folder.remove("in.json");
-        // Another inode, or another time of birth.
+        // A different inode or creation time.
         folder.write("other", "takes the inode");
         tokio::time::sleep(Duration::from_millis(20)).await;
         folder.write("in.json", "{\"status\":\"ok\"}\n");
@@ -238,7 +238,7 @@ async fn a_decided_stretch_is_read_again_from_a_file_that_was_brought_back() {
     folder.write("other", "takes the inode");
     assert!(folder.day().await.is_empty());
     folder.copy("backup", "in");
-    // A repair may come before the first look.
+    // A repair may come before the first scan.
     let mut source = FileSource::new(folder.config.clone(), folder.dir.path()).unwrap();
     source.recall(&folder.known, None);
     let mut again = source.open(&split, Some(&from)).await.unwrap();
@@ -254,7 +254,7 @@ async fn positions_and_names_of_version_1_are_read_and_go_on() {
     folder.write("in-b.gz", compressed::compress(".gz", b"2\n"));
     folder.config.path = crate::file::config::Patterns(vec!["in-a".to_owned(), "*.gz".to_owned()]);
     folder.day().await;
-    // As version 1 had it: no time of birth in the id, and none of the new fields.
+    // The version 1 format: no creation time in the id, and none of the new fields.
     let old = std::mem::take(&mut folder.known).into_iter().map(|(split, position)| {
         let mut place = place(&position);
         place["v"] = 1.into();

@@ -1,7 +1,9 @@
-//! The life of a log folder against a model that knows every line: written, rotated, copied and emptied, compressed, moved, deleted, restored, while a host looks, decides, stops
-//! and is killed. Each line is delivered once, or lies in a file that a warning or a coded stop names.
+//! Simulates a log folder against a model that knows every line. Files are written, rotated, copied
+//! and emptied, compressed, moved, deleted and restored, while a host scans, decides, stops and is
+//! killed. Each line must be delivered once, or be in a file that a warning or an error names.
 //!
-//! One hole is known: of a log that holds nothing but the line that all logs begin with, another one can be taken for it once it is gone. So a few lives may lose such a line.
+//! There is one known gap. If a log contains only the common banner line and is removed, another
+//! log can be mistaken for it. So a few lives may lose a banner.
 //!
 //! `WEIR_LIVES` says how many lives are played, from `WEIR_FIRST_LIFE` on. A life that goes wrong prints its seed and its steps.
 
@@ -17,12 +19,12 @@ use host::Host;
 
 /// Lives that an ordinary test run plays.
 const LIVES: u64 = 100;
-/// In one of so many lives a banner may be lost without a word.
+/// One in this many lives may silently lose a banner.
 const LIVES_A_LOST_BANNER: usize = 50;
-/// What happens in one.
+/// Events per life.
 const STEPS: usize = 60;
 
-/// What can happen, and how often.
+/// The possible events and their weights.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
     Write,
@@ -66,7 +68,7 @@ const STEPS_BY_WEIGHT: [(usize, Step); 18] = [
     (2, Step::Kill),
 ];
 
-/// Numbers that look random and are the same for the same seed.
+/// A seeded pseudo-random generator.
 #[derive(Debug)]
 struct Chance(u64);
 
@@ -96,7 +98,7 @@ fn live(seed: u64) -> Result<(), String> {
     let mut chance = Chance(seed);
     let mut folder = LogFolder::new(chance.below(2) == 0);
     let (mut host, warnings) = Host::new(&mut folder);
-    // What is older than the pipeline is none of its business.
+    // The pipeline ignores data that is older than itself.
     host.look(&mut folder, true);
     host.decide(&mut folder);
     let mut steps = Vec::new();

@@ -1,4 +1,4 @@
-//! Which files a pattern names.
+//! Pattern matching.
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
@@ -6,7 +6,7 @@ use std::os::unix::fs::symlink;
 
 use super::*;
 
-/// A folder of files that hold their own names, and what is read of them by a pattern.
+/// Creates files that contain their own names, and reads those that match a pattern.
 async fn read(names: &[&str], links: &[(&str, &str)], pattern: &str) -> Vec<String> {
     let mut folder = Folder::new(FileFormat::Lines);
     for name in names {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::*;
 use crate::file::ranges::MIN_RANGE_BYTES;
 
-/// Lines of some kilobytes, numbered, a little more than so many ranges take.
+/// Numbered lines of a few kilobytes each, slightly more than fill the given number of ranges.
 fn lines(ranges: u64) -> String {
     let filler = "x".repeat(4000);
     let count = (ranges * MIN_RANGE_BYTES).div_ceil(4000);
@@ -169,7 +169,7 @@ async fn followed_compressed_and_csv_files_are_left_whole() {
     assert_eq!(start(&csv, 2).await.source.discover(&csv.known).await.unwrap().len(), 1);
 
     let packed = Folder::new(FileFormat::Lines);
-    // Of random bytes, so that it stays as large.
+    // Random bytes, so that compression does not shrink the file.
     let mut state = 1_u64;
     let mut byte = || {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);

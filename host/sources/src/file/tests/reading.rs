@@ -1,4 +1,4 @@
-//! Bounded reading, and going on at any position.
+//! Bounded reading, and resuming at any position.
 
 use proptest::prelude::*;
 
@@ -163,7 +163,7 @@ async fn a_read_that_was_dropped_loses_nothing() {
     assert!(texts(&records) == lines);
 }
 
-/// Reads a file anew from every position that a first reading gave, and compares what follows.
+/// Re-reads a file from every position of a first read, and compares the records.
 async fn replay_from_everywhere(folder: &Folder) {
     let mut run = folder.start().await.unwrap();
     let splits = run.source.discover(&folder.known).await.unwrap();

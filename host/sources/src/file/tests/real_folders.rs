@@ -1,4 +1,4 @@
-//! A pattern that is followed survives what lies in a real log folder.
+//! Following a pattern in realistic log folders.
 
 use std::os::unix::net::UnixListener;
 
@@ -30,7 +30,7 @@ async fn old_compressed_files_are_left_out_of_what_is_followed_and_new_ones_are_
     folder.write("in-export.gz", compressed::compress(".gz", b"new\n"));
     assert_eq!(texts(&run.read(&folder.known).await.unwrap()), ["new"]);
     assert!(run.read(&folder.known).await.unwrap().is_empty());
-    // Whoever names compressed files wants them.
+    // A pattern that asks for compressed files reads them.
     folder.config.path = "in.*.gz".into();
     folder.known.clear();
     folder.config.memory = Memory::default();

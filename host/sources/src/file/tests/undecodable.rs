@@ -1,4 +1,5 @@
-//! Records that cannot be decoded: each by itself, under a number of its own, and the same however the file is read.
+//! Each undecodable record is returned separately with a record number, regardless of how the file
+//! is read.
 
 use proptest::prelude::*;
 
@@ -7,7 +8,8 @@ use super::*;
 use crate::values::Size;
 use weir_records::source::{MAX_UNDECODABLE_BYTES, Undecodable};
 
-/// What was read of one record: its bytes if it can be decoded, else its bytes as far as they are kept, whether that is all, and the code of what is wrong.
+/// A record's bytes. For an undecodable record: the kept bytes, whether they are complete, and the
+/// error code.
 type Found = Result<Vec<u8>, (Vec<u8>, bool, Code)>;
 
 /// Reads a split from a position on; after each read the position, too.
@@ -133,7 +135,7 @@ async fn a_record_of_many_blocks_is_passed_over_and_its_beginning_kept() {
         let too_long = Err((kept, true, codes::RECORD_TOO_LONG));
         let expected = [Ok(b"0".to_vec()), too_long.clone(), Ok(b"2".to_vec()), too_long];
         assert_eq!(found.into_values().collect::<Vec<_>>(), expected, "{format:?}");
-        // The last one has no line feed yet; what comes later up to one is the rest of it.
+        // The last record has no line feed yet. Later bytes belong to it up to the next line feed.
         folder.append("in", "333\n4\n");
         let split = folder.start().await.unwrap().source.discover(&Positions::new()).await.unwrap().remove(0);
         folder.known = [(split.clone(), positions.last().unwrap().clone())].into();
@@ -175,7 +177,7 @@ fn any_data() -> impl Strategy<Value = Vec<u8>> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(300))]
 
-    /// The same records with the same numbers, and the same ones undecodable, whatever the batches are and wherever reading is taken up.
+    /// Records, numbers and errors do not depend on batch sizes or on where reading resumes.
     #[test]
     fn any_file_reads_the_same_however_it_is_read(
         data in any_data(),
@@ -197,7 +199,7 @@ proptest! {
             folder.limits.ends = records % 2 == 0;
             let (piecemeal, positions) = read_all(&folder).await;
             assert_eq!(&piecemeal, &whole);
-            // Nothing of the file is lost but what cannot be part of a record, and the rest of what is too long.
+            // Only bytes outside records and the tails of oversized records are dropped.
             let kept: usize = whole.values().map(|record| match record { Ok(bytes) | Err((bytes, ..)) => bytes.len() }).sum();
             assert!(kept <= data.len());
             let mut run = folder.start().await.unwrap();

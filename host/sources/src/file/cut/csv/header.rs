@@ -1,4 +1,4 @@
-//! The first row of a file, and what it tells of how the file is written.
+//! Parses a file's first row, and detects the dialect from it.
 
 use super::super::dialect::ends_in_returns;
 use super::super::utf16::Decoded;
@@ -10,28 +10,25 @@ use crate::file::config::FileSourceConfig;
 /// The first row of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::file) struct Header {
-    /// Its fields.
     pub(in crate::file) names: Vec<String>,
     /// Bytes from the beginning of the file to the first row of data.
     pub(in crate::file) length: usize,
-    /// Line feeds in them.
+    /// Line feeds in those bytes.
     pub(in crate::file) lines: u64,
-    /// How the file is written.
     pub(in crate::file) dialect: Dialect,
 }
 
-/// What a look for a header found.
 #[derive(Debug, PartialEq, Eq)]
 pub(in crate::file) enum HeaderFound {
-    /// A header.
     Header(Header),
-    /// Nothing but empty lines, and the file has ended.
+    /// The file contains only empty lines.
     Empty,
-    /// The header does not end in what is there.
+    /// More bytes are needed.
     Open,
 }
 
-/// Finds the first row in a file's first bytes, at most `max_record_bytes` of them. Where the configuration says that there is no header, it is a row of data.
+/// Finds the first row within the first `max_record_bytes` of a file. With `header: false`, that
+/// row remains data.
 pub(in crate::file) fn find_header(bytes: &[u8], last: bool, config: &FileSourceConfig) -> Result<HeaderFound, Problem> {
     let encoding = match Encoding::of(bytes) {
         Some(encoding) => encoding,
@@ -82,7 +79,7 @@ fn find((bytes, mark): (&[u8], usize), last: bool, config: &FileSourceConfig, di
     }
 }
 
-/// A first line such as `sep=;` is for spreadsheets.
+/// Parses a first line such as `sep=;`, which declares the separator for spreadsheets.
 fn said_separator(row: &[u8]) -> Option<u8> {
     match row {
         [b's' | b'S', b'e' | b'E', b'p' | b'P', b'=', separator] => Some(*separator),

@@ -18,13 +18,14 @@ pub(super) struct Shape {
     pub(super) fields: usize,
     /// Whether a quoted field may hold line feeds.
     pub(super) multiline: bool,
-    /// Most bytes in a row, with its end.
+    /// Maximum bytes in a row, including its line end.
     pub(super) row_bytes: usize,
-    /// Most rows.
+    /// Maximum number of rows.
     pub(super) rows: usize,
 }
 
-/// Sets `ends` to the ends of the regular rows in front. True: one of them may end in a carriage return and a line feed.
+/// Sets `ends` to the ends of the leading regular rows. Returns true if one of them may end in
+/// CRLF.
 pub(super) fn find(bytes: &[u8], shape: Shape, ends: &mut Vec<u32>) -> bool {
     ends.clear();
     dispatch!(Level::new(), simd => find_with(simd, bytes, shape, ends))

@@ -1,4 +1,4 @@
-//! A row of any dialect as sinks get it: comma-separated by RFC 4180, with an unquoted `\N` for NULL.
+//! Normalizes a row for the sinks: RFC 4180 with commas, and an unquoted `\N` for NULL.
 
 use memchr::{memchr, memchr3};
 
@@ -20,7 +20,7 @@ pub(super) fn push_row(out: &mut Vec<u8>, row: &[u8], dialect: &Dialect) {
         let (plain, next) = behind.split_at_checked(end).unwrap_or((behind, &[]));
         match quoted {
             Some(quoted) if plain.is_empty() => out.extend_from_slice(quoted),
-            // What stands behind the closing quote belongs to the value.
+            // Text after the closing quote belongs to the value.
             Some(quoted) => {
                 out.extend_from_slice(quoted.get(..quoted.len() - 1).unwrap_or_default());
                 push_doubled(out, plain);
@@ -42,7 +42,7 @@ pub(super) fn push_row(out: &mut Vec<u8>, row: &[u8], dialect: &Dialect) {
     }
 }
 
-/// The quoted part that a field begins with, with its quotes, and what is behind it.
+/// Splits a field's leading quoted part, including the quotes, from the rest.
 fn split_quoted(rest: &[u8]) -> (Option<&[u8]>, &[u8]) {
     if rest.first() != Some(&b'"') {
         return (None, rest);
@@ -55,7 +55,7 @@ fn split_quoted(rest: &[u8]) -> (Option<&[u8]>, &[u8]) {
         }
         at += 1;
     }
-    // The cutter gives no row whose quote is open.
+    // The cutter never returns a row with an open quote.
     (None, rest)
 }
 

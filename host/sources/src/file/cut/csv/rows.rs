@@ -1,19 +1,18 @@
-//! Where rows end and how many fields they have, by csv-core.
+//! Finds row ends and counts fields with csv-core.
 
 use csv_core::{ReadRecordResult, Reader, ReaderBuilder, Terminator};
 
 use super::super::Dialect;
 
-/// Space for the contents of fields, which nobody looks at here.
+/// Scratch space for field contents, which are ignored.
 const FIELD_BYTES: usize = 16 * 1024;
 /// Space for the ends of fields. A row with more of them is read in several steps.
 const FIELD_ENDS: usize = 256;
 
-/// What csv-core finds in front.
 pub(super) enum Row {
-    /// A row that takes up so many bytes, with its end.
+    /// A complete row. `length` includes the line end.
     Whole { length: usize, fields: usize },
-    /// The row does not end in what is there.
+    /// The row does not end in the given bytes.
     Open { quoted: bool },
 }
 
@@ -30,7 +29,7 @@ impl Rows {
         Self { reader: reader(dialect), line_end: dialect.line_end(), fields: vec![0; FIELD_BYTES], ends: vec![0; FIELD_ENDS] }
     }
 
-    /// The row in front. At the end of a file a row ends also without a line end.
+    /// Parses the first row. At the end of a file, a row needs no line end.
     pub(super) fn next(&mut self, bytes: &[u8], last: bool) -> Row {
         self.reader.reset();
         let mut length = 0;
@@ -49,7 +48,7 @@ impl Rows {
                 ReadRecordResult::End => break,
             }
         }
-        // A line end ends the row, unless it stands within quotes.
+        // A line end ends the row, unless it is inside quotes.
         let (result, _, _, ended) = self.reader.read_record(&[self.line_end], &mut self.fields, &mut self.ends);
         let quoted = result != ReadRecordResult::Record;
         if last && !quoted { Row::Whole { length, fields: fields + ended } } else { Row::Open { quoted } }

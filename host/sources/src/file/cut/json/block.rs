@@ -1,16 +1,18 @@
 //! One pass over a block of JSON lines with vector instructions: it counts the lines, and makes sure that all are UTF-8 and none is blank.
 //!
-//! simdutf8 in a pass of its own would make text outside ASCII 1.4 times as costly as plain lines. The method here is the same: Keiser and Lemire,
-//! "Validating UTF-8 In Less Than One Instruction Per Byte". The rules are those of RFC 3629, section 4.
+//! A separate simdutf8 pass would make non-ASCII text 1.4 times as costly as plain lines. This
+//! module uses the same method: Keiser and Lemire, "Validating UTF-8 In Less Than One Instruction
+//! Per Byte". The rules come from RFC 3629, section 4.
 
 use fearless_simd::prelude::*;
 use fearless_simd::{Level, dispatch, u8x16, u8x64};
 
 /// Bytes in a vector.
 const WIDTH: usize = 64;
-/// Bytes between two checks for an early end. A byte must hold the count of its vectors.
+/// Bytes between two checks for an early exit. The number of vectors in a stride must fit in a
+/// byte.
 const STRIDE: usize = 64 * WIDTH;
-/// A byte is judged by so many before it.
+/// The number of preceding bytes needed to validate a byte.
 const CONTEXT: usize = 3;
 
 // Sets of the 16 values of half a byte: bit n stands for n.
@@ -46,8 +48,8 @@ fn tables() -> [[u8; 16]; 3] {
     tables
 }
 
-/// Counts whole lines. `None`: they need a look at each, because they are only a few bytes or more than `most`, because they are not UTF-8, or because one
-/// may be blank.
+/// Counts complete lines. Returns `None` if each line must be checked: the input is only a few
+/// bytes, has more than `most` lines, is not UTF-8, or may have a blank line.
 pub(super) fn count_records(whole: &[u8], most: u32) -> Option<u32> {
     dispatch!(Level::new(), simd => count_with(simd, whole, most)).filter(|lines| *lines > 0)
 }
@@ -55,7 +57,8 @@ pub(super) fn count_records(whole: &[u8], most: u32) -> Option<u32> {
 #[inline(always)]
 fn count_with<S: Simd>(simd: S, whole: &[u8], most: u32) -> Option<u32> {
     let tables = tables();
-    // The vectors in the middle are aligned. Those at both ends are copied, with a line feed before the first byte and letters behind the last.
+    // The vectors in the middle are aligned. Those at both ends are copied, with a line feed before
+    // the first byte and letters after the last.
     let front = CONTEXT + whole.as_ptr().addr().wrapping_add(CONTEXT).wrapping_neg() % WIDTH;
     let (mut lines, mut is_ascii, mut at) = (0, true, 0);
     while at < whole.len() {
@@ -71,7 +74,8 @@ fn count_with<S: Simd>(simd: S, whole: &[u8], most: u32) -> Option<u32> {
         } else {
             let rest = whole.get(at.checked_sub(CONTEXT)?..)?;
             padded.get_mut(..rest.len())?.copy_from_slice(rest);
-            // The last line feed begins no line. A blank in its place is as wrong at a line's beginning and within a character.
+            // The last line feed begins no line. Replace it with a space, which also fails the
+            // check at the start of a line or inside a character.
             *padded.get_mut(rest.len() - 1)? = b' ';
             (padded.as_slice(), whole.len())
         };
@@ -115,7 +119,7 @@ fn count_beginnings<S: Simd, const ASCII_ONLY: bool>(simd: S, window: &[u8], tab
     is_right.then_some(lines.as_slice().iter().map(|count| u32::from(*count)).sum())
 }
 
-/// The bytes that lie so far before those of the vector.
+/// Loads the vector that starts `distance` bytes earlier.
 #[inline(always)]
 fn back<S: Simd>(simd: S, bytes: &[u8; CONTEXT + WIDTH], distance: usize) -> Option<u8x64<S>> {
     Some(u8x64::from_slice(simd, bytes.get(CONTEXT - distance..CONTEXT - distance + WIDTH)?))
@@ -125,7 +129,7 @@ fn back<S: Simd>(simd: S, bytes: &[u8; CONTEXT + WIDTH], distance: usize) -> Opt
 mod tests {
     use super::*;
 
-    /// Counts `middle` between so many digits. The block's address changes with them.
+    /// Counts `middle` between runs of digits. Their lengths vary the block's alignment.
     fn count(before: usize, middle: &[u8], behind: usize, most: u32) -> Option<u32> {
         let shift = (before + behind) % 65;
         count_records([&vec![b'1'; shift + before], middle, &vec![b'2'; behind], b"\n"].concat().get(shift..)?, most)

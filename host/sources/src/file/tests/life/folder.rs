@@ -26,15 +26,16 @@ pub(super) struct LogFolder {
     results: usize,
     moves: usize,
     written: Vec<String>,
-    /// The names that files had that a line was ever in.
+    /// The names of all files that ever contained each line.
     names: BTreeMap<String, BTreeSet<String>>,
-    /// Lines that were written since the newest look, or since what was seen was kept.
+    /// Lines written since the latest scan, or since the sighting was saved.
     unseen: Vec<String>,
     unkept: Vec<String>,
-    /// Lines that may be missing without a word, because nobody can have known of them.
+    /// Lines that may be lost silently, because the source could not have seen them.
     excused: BTreeSet<String>,
-    /// What is left in a log that a power cut has shortened, until a look; and what of it was in one that changed before that. No look can tell the two apart
-    /// then, so such a line may come again.
+    /// Lines left in a log after a power cut, until the next scan, and those among them whose log
+    /// changed before that scan. A scan cannot distinguish old from new data there, so these lines
+    /// may repeat.
     cut_short: Vec<String>,
     perhaps_doubled: BTreeSet<String>,
     history: Vec<String>,
@@ -93,7 +94,7 @@ impl LogFolder {
         &self.history
     }
 
-    /// A look has ended, and what it saw is in the ledger, or not yet.
+    /// Records the end of a scan, whose sighting may not be in the ledger yet.
     pub(super) fn looked(&mut self, is_kept: bool) {
         self.unseen.clear();
         self.cut_short.clear();
@@ -189,7 +190,7 @@ impl LogFolder {
         }
     }
 
-    /// Something happens to the folder. `is_delivered`: what was read is delivered.
+    /// Applies an event to the folder. `is_delivered`: all data read has been delivered.
     pub(super) fn take(&mut self, step: Step, chance: &mut Chance, is_delivered: bool) {
         if !matches!(step, Step::LateLine | Step::Compress | Step::MoveAway | Step::Touch | Step::DeleteOldest | Step::SameWords) {
             self.perhaps_doubled.extend(self.cut_short.drain(..));
@@ -208,7 +209,7 @@ impl LogFolder {
                 if let Some(before) = self.before.take() {
                     self.lines += 1;
                     let line = format!("late {}", self.lines);
-                    // Whoever writes to a file without a name does so at his own risk.
+                    // Writes to an unlinked file may be lost.
                     if before.metadata().unwrap().nlink() == 0 {
                         self.excused.insert(line.clone());
                     }
@@ -273,7 +274,8 @@ impl LogFolder {
             Step::DeleteOldest => {
                 let rotated = self.rotated();
                 if let Some((_, oldest)) = rotated.last().filter(|_| rotated.len() > 2) {
-                    // What nobody had seen, or was killed before he could note it, nobody can miss.
+                    // The host cannot miss lines that it never saw, or failed to record before it
+                    // was killed.
                     let unknown: BTreeSet<&String> = self.unseen.iter().chain(&self.unkept).collect();
                     let lost: Vec<String> = lines_of(oldest).into_iter().filter(|line| unknown.contains(line)).collect();
                     self.excused.extend(lost);
@@ -297,7 +299,7 @@ impl LogFolder {
         self.note(format!("{step:?}: {}", self.shown()));
     }
 
-    /// What is where.
+    /// Describes the folder's contents.
     fn shown(&self) -> String {
         let mut all: Vec<String> = self
             .all()
@@ -312,7 +314,7 @@ impl LogFolder {
         all.join(", ")
     }
 
-    /// The machine loses its power, and the log some lines that were not on the disk yet.
+    /// Simulates a power cut, in which the log loses its unflushed lines.
     pub(super) fn cut_power(&mut self, chance: &mut Chance) {
         let path = self.base.join("app.log");
         let lines = lines_of(&path);
@@ -344,7 +346,7 @@ impl LogFolder {
     }
 }
 
-/// A file that takes the inode of another within one tick of the system's clock was born with it.
+/// A file that reuses an inode within one clock tick gets the same creation time.
 fn wait_a_tick() {
     std::thread::sleep(Duration::from_millis(5));
 }

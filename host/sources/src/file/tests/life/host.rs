@@ -20,7 +20,7 @@ pub(super) struct Host {
     /// The ledger.
     decided: Positions,
     sighting: Option<Vec<u8>>,
-    /// Nothing while the host is down.
+    /// `None` while the host is down.
     running: Option<Running>,
     delivered: Vec<String>,
 }
@@ -49,7 +49,7 @@ impl Host {
         self.running.is_some()
     }
 
-    /// Has everything been delivered that was read?
+    /// Whether all data read has been delivered.
     pub(super) fn sees_all(&self) -> bool {
         self.running.as_ref().is_some_and(|running| running.pending.is_empty())
     }
@@ -58,7 +58,7 @@ impl Host {
         self.delivered.iter().map(String::as_str)
     }
 
-    /// Starts a process: it knows what the ledger says.
+    /// Starts a process from the ledger's state.
     pub(super) fn start(&mut self, folder: &mut LogFolder) {
         folder.note("  Start".to_owned());
         self.config.memory = Memory::default();
@@ -72,7 +72,7 @@ impl Host {
         self.running = Some(Running { source, positions: self.decided.clone(), readers: BTreeMap::new(), pending: Vec::new() });
     }
 
-    /// Looks at the folder and reads what there is. What was seen is kept in the ledger, or not yet.
+    /// Scans the folder and reads the available data. Optionally saves the sighting in the ledger.
     pub(super) fn look(&mut self, folder: &mut LogFolder, keeps: bool) {
         self.config.patience.advance(Duration::from_secs(1));
         if !self.is_up() {
@@ -96,7 +96,8 @@ impl Host {
         if let Some(error) = error {
             let code = error.code;
             self.warnings.add(format!("{code}: {error}"));
-            // The person who reads it gives up what it names, and the pipeline goes on from its last decision.
+            // The operator abandons the split that the error names, and the pipeline continues from
+            // its last decision.
             let split = error.message.rsplit_once("(split ").and_then(|(_, split)| split.strip_suffix(')'));
             if let Some(split) = split {
                 self.config.abandon.push(split.to_owned());

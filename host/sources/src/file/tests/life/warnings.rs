@@ -1,4 +1,4 @@
-//! What is told: warnings, and the errors with which a look ends.
+//! Collects warnings and scan errors.
 
 use std::fmt::{Debug, Write as _};
 use std::sync::{Arc, Mutex};
