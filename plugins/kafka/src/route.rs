@@ -87,7 +87,7 @@ fn by_topic(
         let routed = values.and_then(|[topic, _, hashed]| {
             // Names that begin with two underscores are Kafka's own.
             let named = topic.and_then(|name| String::from_utf8(name).ok()).filter(|name| is_topic_name(name) && !name.starts_with("__"));
-            let topic = config.topic.clone().or(named).ok_or("the field of `topic_field` is not a valid topic name")?;
+            let topic = config.topic.clone().or(named).ok_or("the field of `topic_field` holds no valid name of a topic")?;
             Ok((topic, number(if config.partition_field.is_some() { hashed.as_deref() } else { records.key(index) })))
         });
         match routed {
