@@ -17,9 +17,10 @@ pub(crate) type Routes = Vec<(Partition, Vec<u32>)>;
 
 /// Routes the records of one transaction.
 pub(crate) struct Router {
-    /// As they were at their first record, so that a key keeps its partition within the transaction. Or why they take no records.
+    /// Each topic's metadata at its first record, or the reason why it is unusable. Cached so that
+    /// a key keeps its partition within the transaction.
     topics: BTreeMap<String, Result<Topic, String>>,
-    /// Records without a key go to one partition for a whole batch, and to the next one then.
+    /// Records without a key go to one partition per batch, in round-robin order.
     turn: u32,
 }
 
