@@ -67,6 +67,13 @@ pub fn set_lanes(config: &Path, lanes: u32) {
     set(config, "lanes", &lanes.to_string());
 }
 
+/// Replaces a text that the config must contain.
+pub fn edit(config: &Path, old: &str, new: &str) {
+    let text = std::fs::read_to_string(config).unwrap();
+    assert!(text.contains(old), "{old} is not in\n{text}");
+    std::fs::write(config, text.replace(old, new)).unwrap();
+}
+
 /// Gives a key of the pipeline a value.
 fn set(config: &Path, key: &str, value: &str) {
     let text = std::fs::read_to_string(config).unwrap();

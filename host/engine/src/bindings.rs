@@ -4,6 +4,7 @@
 mod guest;
 mod since_v0_1_0;
 mod since_v0_2_0;
+mod timer;
 
 use wasmtime::Store;
 use wasmtime::component::InstancePre;
@@ -13,6 +14,8 @@ use weir_records::{Batch, OpenRequest, Prepared, Profile, Rejection, Role};
 use crate::capabilities::Grants;
 use crate::native::{self, NativeFactory, NativeSink};
 use crate::store::State;
+
+pub(crate) use timer::Timer;
 
 /// What a plugin says about itself, as it says it.
 pub(crate) struct RawDescription {
@@ -93,17 +96,17 @@ pub(crate) enum StartError {
 
 impl Guest {
     /// Makes an instance in a store.
-    pub(crate) async fn start(store: &mut Store<State>, maker: &Maker, grants: &Grants) -> Result<Self, StartError> {
+    pub(crate) async fn start(store: &mut Store<State>, maker: &Maker, grants: &Grants) -> Result<(Self, Option<Timer>), StartError> {
         let (pre, contract) = match maker {
             Maker::Wasm(pre, contract) => (pre, *contract),
-            Maker::Native(_, factory) => return Ok(Self::Native(factory(grants))),
+            Maker::Native(_, factory) => return Ok((Self::Native(factory(grants)), None)),
         };
         let instance = pre.instantiate_async(&mut *store).await.map_err(StartError::Instantiate)?;
         let guest = match contract {
             "0.1.0" => since_v0_1_0::Guest::new(store, &instance).map(Self::V0_1_0),
             _ => since_v0_2_0::Guest::new(store, &instance).map(Self::V0_2_0),
         };
-        guest.map_err(StartError::Shape)
+        guest.and_then(|guest| Ok((guest, Timer::find(store, &instance)?))).map_err(StartError::Shape)
     }
 
     pub(crate) async fn describe(&mut self, store: &mut Store<State>) -> Answer<RawDescription> {

@@ -1,5 +1,6 @@
 //! A file of a plugin, looked at before anything of it is compiled: is it a component, which contract, which imports.
 
+use std::borrow::Cow;
 use std::fs;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -16,11 +17,21 @@ use crate::limits::MAX_COMPONENT_BYTES;
 use crate::names::stem_of;
 use crate::version;
 
+/// Where a plugin's component is.
+#[derive(Clone)]
+pub(crate) struct Location {
+    pub(crate) path: PathBuf,
+    /// The contents of a built-in plugin. Its `path` only names it.
+    pub(crate) built_in: Option<&'static [u8]>,
+}
+
 /// What can be said about a plugin's file without compiling it.
 #[derive(Clone, Debug, Serialize)]
 pub struct Inspection {
     /// The file.
     pub path: PathBuf,
+    /// Whether the file is inside the host's binary.
+    pub built_in: bool,
     /// The plugin's name: the file's stem.
     pub name: String,
     /// The file's size in bytes.
@@ -34,13 +45,16 @@ pub struct Inspection {
 }
 
 /// Reads and checks a file. Returns its bytes with what was found.
-pub(crate) fn read(path: &Path) -> Result<(Inspection, Vec<u8>), EngineError> {
+pub(crate) fn read(Location { path, built_in }: &Location) -> Result<(Inspection, Cow<'static, [u8]>), EngineError> {
     let subject = path.display();
     let name = stem_of(path).filter(|_| path.extension().is_some_and(|ext| ext == "wasm")).ok_or_else(|| {
         let message = "a plugin's file is named `NAME.wasm`, where NAME is lower-case letters, digits, `-` and `_`";
         EngineError::load(codes::PLUGIN_FILE, subject.to_string(), message)
     })?;
-    let bytes = read_bounded(path)?;
+    let bytes = match *built_in {
+        Some(bytes) => Cow::Borrowed(bytes),
+        None => Cow::Owned(read_bounded(path)?),
+    };
     let outline = outline(&bytes).map_err(|(code, message)| EngineError::load(code, subject.to_string(), message))?;
     let contract = version::contract(outline.exports.iter().map(String::as_str))
         .map_err(|(code, message)| EngineError::load(code, subject.to_string(), message))?;
@@ -53,8 +67,15 @@ pub(crate) fn read(path: &Path) -> Result<(Inspection, Vec<u8>), EngineError> {
         );
         return Err(EngineError::load(codes::PLUGIN_IMPORT, subject, message));
     }
-    let inspection =
-        Inspection { path: path.to_owned(), name, bytes: bytes.len() as u64, digest: Hash::of(&bytes), contract, imports: outline.imports };
+    let inspection = Inspection {
+        path: path.clone(),
+        built_in: built_in.is_some(),
+        name,
+        bytes: bytes.len() as u64,
+        digest: Hash::of(&bytes),
+        contract,
+        imports: outline.imports,
+    };
     Ok((inspection, bytes))
 }
 

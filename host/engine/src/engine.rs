@@ -9,7 +9,7 @@ use wasmtime::component::{Component, Linker};
 
 use crate::bindings::Maker;
 use crate::cache::Cache;
-use crate::component::{self, Inspection};
+use crate::component::{self, Inspection, Location};
 use crate::error::EngineError;
 use crate::imports::{file, http, tcp, tls};
 use crate::limits::EPOCH_TICK;
@@ -51,18 +51,23 @@ impl Engine {
         Ok(Self { shared: Arc::new(Shared { wasm, linker, cache, natives: options.natives }) })
     }
 
-    /// Looks at a plugin's file without compiling it.
-    pub fn inspect(&self, path: &Path) -> Result<Inspection, EngineError> {
-        component::read(path).map(|(inspection, _)| inspection)
-    }
-
     /// Loads a plugin: checks the file, compiles it or takes it from the cache, and asks it what it is, without grants.
     pub async fn load(&self, path: &Path) -> Result<Plugin, EngineError> {
+        self.load_from(Location { path: path.to_owned(), built_in: None }).await
+    }
+
+    /// Loads a plugin that is inside the host's binary. It passes the same checks as a file, and runs in the same sandbox.
+    pub async fn load_built_in(&self, name: &str, component: &'static [u8]) -> Result<Plugin, EngineError> {
+        self.load_from(Location { path: format!("{name}.wasm").into(), built_in: Some(component) }).await
+    }
+
+    async fn load_from(&self, location: Location) -> Result<Plugin, EngineError> {
+        let path = &location.path;
         let name = stem_of(path);
         if let Some(factory) = name.and_then(|name| self.shared.natives.get(&name)) {
-            return Plugin::describe(self.inspect(path)?, Maker::Native(self.shared.wasm.clone(), factory)).await;
+            return Plugin::describe(component::read(&location)?.0, Maker::Native(self.shared.wasm.clone(), factory)).await;
         }
-        let (engine, file) = (self.clone(), path.to_owned());
+        let (engine, file) = (self.clone(), location.clone());
         let compiled = tokio::task::spawn_blocking(move || engine.compile(&file));
         let (inspection, component) = compiled
             .await
@@ -97,13 +102,14 @@ impl Engine {
         Ok(found)
     }
 
-    fn compile(&self, path: &Path) -> Result<(Inspection, Component), EngineError> {
-        let (inspection, bytes) = component::read(path)?;
+    fn compile(&self, location: &Location) -> Result<(Inspection, Component), EngineError> {
+        let (inspection, bytes) = component::read(location)?;
         if let Some(component) = self.shared.cache.as_ref().and_then(|cache| cache.load(&self.shared.wasm, &inspection.digest)) {
             return Ok((inspection, component));
         }
-        let component = Component::from_binary(&self.shared.wasm, &bytes)
-            .map_err(|error| EngineError::load(codes::PLUGIN_COMPILE, path.display(), format!("it cannot be compiled: {error:#}")))?;
+        let component = Component::from_binary(&self.shared.wasm, &bytes).map_err(|error| {
+            EngineError::load(codes::PLUGIN_COMPILE, location.path.display(), format!("it cannot be compiled: {error:#}"))
+        })?;
         if let Some(cache) = &self.shared.cache {
             cache.store(&inspection.digest, &component);
         }

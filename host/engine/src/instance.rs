@@ -23,7 +23,7 @@ use tokio::task::JoinHandle;
 use wasmtime::Store;
 use weir_protocol::{Label, Transaction, Verdict};
 
-use crate::bindings::{Answer, ErrorKind, Guest, Maker, RawDescription, RawError, StartError};
+use crate::bindings::{Answer, ErrorKind, Guest, Maker, RawDescription, RawError, StartError, Timer};
 use crate::capabilities::{Grants, not_granted};
 use crate::imports::http::{Client, Gate};
 use crate::imports::log::{Log, Origin};
@@ -38,6 +38,7 @@ pub(crate) struct Instance {
     // Fields are dropped in this order: the store before its runtime.
     /// Boxed, because each call moves it out and back.
     live: Option<Box<Live>>,
+    timer: Option<Timer>,
     client: Arc<Client>,
     sockets: Arc<Sockets>,
     log: Arc<Log>,
@@ -91,8 +92,8 @@ impl Instance {
             let starting = pin!(Guest::start(&mut store, maker, grants));
             tokio::time::timeout(limits.call, runtime.run(starting)).await
         };
-        let guest = match started {
-            Ok(Ok(guest)) => guest,
+        let (guest, timer) = match started {
+            Ok(Ok(exports)) => exports,
             Ok(Err(StartError::Shape(error))) => {
                 return Err(refuse(codes::CONTRACT_SHAPE, format!("its functions differ from the contract's: {error:#}")));
             }
@@ -103,7 +104,7 @@ impl Instance {
             Err(_) => return Err(refuse(codes::PLUGIN_TIMEOUT, out_of_time(limits.call)).with_log(log.tail())),
         };
         let live = Some(Box::new(Live { store, guest, gate }));
-        Ok(Self { live, client, sockets, log, plugin, limit: limits.call, runtime })
+        Ok(Self { live, timer, client, sockets, log, plugin, limit: limits.call, runtime })
     }
 
     pub(crate) async fn describe(&mut self) -> Result<RawDescription, PluginError> {
@@ -236,6 +237,17 @@ impl SinkInstance for Instance {
         let mut live = self.take(Call::Abort)?;
         let outcome = self.run(&live.gate.clone(), live.guest.abort(&mut live.store, right.transaction())).await;
         self.conclude(Call::Abort, live, outcome)
+    }
+
+    fn has_timer(&self) -> bool {
+        self.timer.is_some()
+    }
+
+    async fn tick(&mut self, last: bool) -> Result<Option<Duration>, PluginError> {
+        let Some(timer) = self.timer else { return Ok(None) };
+        let mut live = self.take(Call::Tick)?;
+        let outcome = self.run(&live.gate.clone(), timer.tick(&mut live.store, last)).await;
+        self.conclude(Call::Tick, live, outcome)
     }
 
     fn is_alive(&self) -> bool {

@@ -63,9 +63,13 @@ struct Left {
 }
 
 impl Prepared {
-    /// Looks at what is unconfirmed now. `None`: nothing is, or nobody knows since when.
-    pub fn look(state: &PipelineState, manifest: &Manifest, age: impl Fn(&PreparedHandle) -> Option<Duration>) -> Option<Self> {
-        let aged: Vec<_> = state.unconfirmed().filter_map(|handle| Some((handle, age(handle)?))).collect();
+    /// Looks at these unconfirmed handles. `None`: there is none whose age is known.
+    pub fn look<'a>(
+        handles: impl IntoIterator<Item = &'a PreparedHandle>,
+        manifest: &Manifest,
+        age: impl Fn(&PreparedHandle) -> Option<Duration>,
+    ) -> Option<Self> {
+        let aged: Vec<_> = handles.into_iter().filter_map(|handle| Some((handle, age(handle)?))).collect();
         let oldest = aged.iter().map(|(_, age)| *age).max()?;
         let left = aged.iter().filter_map(|(handle, age)| {
             let lifetime = lifetime(manifest.sink(&handle.transaction.sink)?)?;
@@ -147,7 +151,7 @@ impl Ages {
         if to_commit.is_none() {
             self.replaced.clear();
         }
-        Prepared::look(state, manifest, |handle| self.of(handle))
+        Prepared::look(state.unconfirmed(), manifest, |handle| self.of(handle))
     }
 
     /// Since when a handle waits, by whoever decided it.

@@ -1,6 +1,7 @@
 //! Checkpoints that somebody asks for: the request goes to the driver of the pipeline, and its answer back.
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{mpsc, oneshot};
 use weir_protocol::{Epoch, PipelineId};
@@ -13,11 +14,21 @@ const QUEUED_REQUESTS: usize = 16;
 /// Asks for checkpoints. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct Checkpoints {
-    pipelines: BTreeMap<PipelineId, mpsc::Sender<Request>>,
+    queues: Arc<Mutex<BTreeMap<PipelineId, Queue>>>,
 }
 
-/// Where the requests of each pipeline arrive.
-pub type Desks = BTreeMap<PipelineId, Desk>;
+/// The requests for one pipeline.
+#[derive(Debug)]
+struct Queue {
+    sender: mpsc::Sender<Request>,
+    /// The receiving end, until the pipeline starts.
+    desk: Option<Desk>,
+}
+
+fn channel() -> (mpsc::Sender<Request>, Desk) {
+    let (sender, requests) = mpsc::channel(QUEUED_REQUESTS);
+    (sender, Desk { requests, waiting: Vec::new() })
+}
 
 /// Why there is no checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -40,7 +51,7 @@ struct Request {
 
 /// One pipeline's requests. It outlives generations: who asks while the pipeline waits to restart is answered by the next one.
 #[derive(Debug)]
-pub struct Desk {
+pub(crate) struct Desk {
     requests: mpsc::Receiver<Request>,
     waiting: Vec<Waiting>,
 }
@@ -52,38 +63,42 @@ struct Waiting {
     epoch: Option<Epoch>,
 }
 
-/// For those pipelines: who asks, and where it arrives.
-pub fn channels<'a>(pipelines: impl IntoIterator<Item = &'a PipelineId>) -> (Checkpoints, Desks) {
-    let mut checkpoints = Checkpoints::default();
-    let mut desks = Desks::new();
-    for id in pipelines {
-        let (sender, requests) = mpsc::channel(QUEUED_REQUESTS);
-        checkpoints.pipelines.insert(id.clone(), sender);
-        desks.insert(id.clone(), Desk { requests, waiting: Vec::new() });
-    }
-    (checkpoints, desks)
-}
-
 impl Checkpoints {
+    /// Accepts requests for these pipelines, also before they start.
+    pub fn new<'a>(pipelines: impl IntoIterator<Item = &'a PipelineId>) -> Self {
+        let queue = |id: &PipelineId| {
+            let (sender, desk) = channel();
+            (id.clone(), Queue { sender, desk: Some(desk) })
+        };
+        Self { queues: Arc::new(Mutex::new(pipelines.into_iter().map(queue).collect())) }
+    }
+
     /// The pipelines that can be asked.
-    pub fn pipelines(&self) -> impl Iterator<Item = &PipelineId> + Clone {
-        self.pipelines.keys()
+    pub fn pipelines(&self) -> Vec<PipelineId> {
+        self.lock().keys().cloned().collect()
+    }
+
+    /// The receiving end for a pipeline that starts now.
+    pub(crate) fn desk(&self, pipeline: &PipelineId) -> Desk {
+        let mut queues = self.lock();
+        queues.get_mut(pipeline).and_then(|queue| queue.desk.take()).unwrap_or_else(|| {
+            let (sender, desk) = channel();
+            queues.insert(pipeline.clone(), Queue { sender, desk: None });
+            desk
+        })
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<PipelineId, Queue>> {
+        self.queues.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Ends the epoch of a pipeline now, and returns once everything that it had read before is visible at every sink and known to be: with the
     /// newest epoch of that. May be dropped; the epoch is ended all the same.
     pub async fn checkpoint(&self, pipeline: &PipelineId) -> Result<Epoch, NotMade> {
-        let desk = self.pipelines.get(pipeline).ok_or_else(|| NotMade::NoPipeline(pipeline.clone()))?;
+        let desk = self.lock().get(pipeline).map(|queue| queue.sender.clone()).ok_or_else(|| NotMade::NoPipeline(pipeline.clone()))?;
         let (reply, answer) = oneshot::channel();
         desk.send(Request { reply }).await.map_err(|_| NotMade::Ended)?;
         answer.await.unwrap_or(Err(NotMade::Ended))
-    }
-}
-
-impl Default for Desk {
-    /// One that nobody can ask.
-    fn default() -> Self {
-        Self { requests: mpsc::channel(1).1, waiting: Vec::new() }
     }
 }
 
@@ -124,8 +139,8 @@ mod tests {
 
     async fn desk() -> (oneshot::Receiver<Result<Epoch, NotMade>>, Desk) {
         let id: PipelineId = "orders".parse().unwrap();
-        let (checkpoints, mut desks) = channels([&id]);
-        let mut desk = desks.remove(&id).unwrap();
+        let checkpoints = Checkpoints::new([&id]);
+        let mut desk = checkpoints.desk(&id);
         let (told, answer) = oneshot::channel();
         tokio::spawn(async move { told.send(checkpoints.checkpoint(&id).await) });
         desk.asked().await;
@@ -156,10 +171,10 @@ mod tests {
 
     #[tokio::test]
     async fn only_pipelines_that_run_here_can_be_asked() {
-        let (checkpoints, desks) = channels([&"orders".parse().unwrap()]);
+        let checkpoints = Checkpoints::new([&"orders".parse().unwrap()]);
         let other: PipelineId = "others".parse().unwrap();
         assert_eq!(checkpoints.checkpoint(&other).await, Err(NotMade::NoPipeline(other)));
-        drop(desks);
+        drop(checkpoints.desk(&"orders".parse().unwrap()));
         assert_eq!(checkpoints.checkpoint(&"orders".parse().unwrap()).await, Err(NotMade::Ended));
     }
 }

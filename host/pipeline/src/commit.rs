@@ -2,6 +2,7 @@
 //! ended. What they do follows from the facts alone, so they serve at start, after a crash and in between.
 
 mod delivery;
+mod timer;
 mod trouble;
 
 use std::collections::BTreeMap;
@@ -24,6 +25,7 @@ use crate::step::{StepError, Steps};
 use crate::stop::{Stop, Then};
 
 pub(crate) use delivery::Fate;
+pub(crate) use timer::Timers;
 use trouble::Trouble;
 
 /// Pauses between tries of one commit or abort.
@@ -87,6 +89,7 @@ struct SinkCommitters {
     target: SinkManifest,
     /// Why none opens before somebody has mended something.
     refused: Option<Stop>,
+    has_timer: bool,
     idle: Mutex<Vec<Committer>>,
 }
 
@@ -115,11 +118,12 @@ impl Committers {
                     (None, manifest)
                 }
             };
-            let target = manifest.clone();
+            let (target, has_timer) = (manifest.clone(), first.as_ref().is_some_and(Committer::has_timer));
             opened.manifests.push(manifest);
-            opened
-                .committers
-                .insert(id.clone(), SinkCommitters { sink: sink.clone(), target, refused, idle: Mutex::new(first.into_iter().collect()) });
+            opened.committers.insert(
+                id.clone(),
+                SinkCommitters { sink: sink.clone(), target, refused, has_timer, idle: Mutex::new(first.into_iter().collect()) },
+            );
         }
         if let Some(refused) = opened.failed.as_ref().filter(|stop| stop.then != Then::Restart)
             && !opened.owes_commits(known)?

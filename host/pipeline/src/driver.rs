@@ -29,7 +29,7 @@ use weir_records::source::Source;
 use crate::budget::Ages;
 use crate::checkpoint::Desk;
 use crate::clock;
-use crate::commit::Committers;
+use crate::commit::{Committers, Timers};
 use crate::endpoints::Sink;
 use crate::lane;
 use crate::lease::Lease;
@@ -134,6 +134,7 @@ pub(crate) async fn run(work: Generational<'_>) -> Ended {
         Err(stop) if !driver.lanes.have_filled && stop.then != Then::EndHost => driver.step_down().await.and(Err(stop)),
         Err(stop) => Err(stop),
     };
+    let result = driver.finish_timers(result).await;
     Ended { result, generation: Some(driver.work.generation), cut_off }
 }
 
@@ -161,6 +162,10 @@ struct Driver<'a> {
     sweeping: Sweeping,
     ages: Ages,
     sight: Sight,
+    /// They start once the decisions of earlier runs are committed.
+    timers: Option<Timers>,
+    /// When the driver next asks the source for its unread bytes.
+    unread_due: Instant,
 }
 
 /// What a generation works with, from its start to its end.
@@ -210,6 +215,9 @@ impl Driver<'_> {
     async fn drive(&mut self) -> Result<Ending, Stop> {
         loop {
             self.start_commits();
+            if self.timers.is_none() && self.recovered() {
+                self.timers = Some(Timers::start(&self.work.committers, &self.work.progress));
+            }
             self.publish();
             if let Some(ending) = self.finished().await? {
                 return Ok(ending);
@@ -340,6 +348,20 @@ impl Driver<'_> {
         }
         let commit_cut_off = self.end_deliveries().await;
         cut_off || commit_cut_off || repair_cut_off
+    }
+
+    /// Lets the sinks publish the committed records that they hold back, if the pipeline ends with this generation.
+    async fn finish_timers(&mut self, result: Result<Ending, Stop>) -> Result<Ending, Stop> {
+        if result.as_ref().is_err_and(|stop| stop.then != Then::EndPipeline || stop.leaves_targets_alone()) {
+            return result;
+        }
+        let timers = self.timers.take().unwrap_or_else(|| Timers::start(&self.work.committers, &self.work.progress));
+        // Finished work counts, also when the time is up.
+        tokio::select! {
+            biased;
+            finished = timers.finish() => result.and_then(|ending| finished.map(|()| ending)),
+            () = out_of_time(&self.work.shutdown) => result.and(Ok(Ending::Outstanding)),
+        }
     }
 
     /// Notes that this generation leaves nothing that the next one would have to sweep, if that is so.

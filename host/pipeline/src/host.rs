@@ -1,5 +1,7 @@
 //! One process: takes the ledger's lease, runs its pipelines beside each other, and ends when all have ended or when it is asked to.
 
+mod running;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -9,9 +11,8 @@ use tokio::task::JoinSet;
 use weir_ledger::{Holder, Ledger, LedgerError};
 use weir_protocol::PipelineId;
 
-use crate::checkpoint::Desks;
+use crate::checkpoint::Checkpoints;
 use crate::clock::{self, BootClock};
-use crate::driver::Ending;
 use crate::endpoints::Endpoints;
 use crate::lease::{self, Claim, Taken, Wait};
 use crate::missing;
@@ -20,9 +21,13 @@ use crate::restored;
 use crate::settings::Settings;
 use crate::shutdown::Shutdown;
 use crate::standing;
-use crate::stop::{Stop, Then};
-use crate::supervisor::Supervisor;
+use crate::stop::Stop;
 use crate::sweep::Gone;
+
+use running::Running;
+
+/// The pipelines of a configuration.
+pub type Pipelines = BTreeMap<PipelineId, Pipeline>;
 
 /// One source, its sinks, and what is done with them.
 #[derive(Clone)]
@@ -50,16 +55,16 @@ pub struct Host {
     pub holder: Holder,
     /// By which it counts its right to act.
     pub boot_clock: Arc<dyn BootClock>,
-    /// Every pipeline that the configuration has.
-    pub pipelines: BTreeMap<PipelineId, Pipeline>,
+    /// Every pipeline that the configuration has. A reload sends them again: one whose `endpoints` are the same allocation is unchanged.
+    pub pipelines: watch::Receiver<Pipelines>,
     /// Those to run; none: all of them.
     pub only: Vec<PipelineId>,
     /// Where to tell how far they are.
     pub progress: watch::Sender<Progress>,
     /// What to do while another host holds the ledger's lease.
     pub wait: Wait,
-    /// Who asks them for checkpoints; nobody asks a pipeline that has no entry.
-    pub desks: Desks,
+    /// Who asks them for checkpoints.
+    pub checkpoints: Checkpoints,
 }
 
 /// How a host ended that did not have to give up.
@@ -83,7 +88,7 @@ pub enum Outcome {
 
 impl Host {
     /// Runs the pipelines until they end, or until a stop is asked for. An error is one after which this host may decide nothing any more.
-    pub async fn run(mut self, shutdown: Shutdown) -> Result<Outcome, Stop> {
+    pub async fn run(self, shutdown: Shutdown) -> Result<Outcome, Stop> {
         let claim = Claim { ledger: self.ledger.clone(), holder: self.holder.clone(), clock: self.boot_clock.clone(), wait: self.wait };
         let (lease, predecessor) = match lease::take(claim, &shutdown, &self.progress).await.map_err(Stop::from_ledger)? {
             Taken::Lease { lease, predecessor } => (lease, predecessor),
@@ -91,32 +96,14 @@ impl Host {
             Taken::Stopped => return Ok(Outcome::StoodBy),
         };
         let gone = Gone::since(clock::now(), predecessor);
-        let forgotten = self.tell_missing().await;
+        let forgotten = self.tell_missing(|_| true).await;
         let unused_for = restored::unused_for(&self.ledger).await.unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot tell how old this ledger is");
             None
         });
-        let mut running = JoinSet::new();
-        for (id, pipeline) in std::mem::take(&mut self.pipelines) {
-            if !self.only.is_empty() && !self.only.contains(&id) {
-                continue;
-            }
-            let supervisor = Supervisor {
-                publisher: Publisher::new(self.progress.clone(), id.clone()),
-                desk: self.desks.remove(&id).unwrap_or_default(),
-                unused_for: unused_for.filter(|_| !self.ledger.is_vouched_for(&id)),
-                id,
-                pipeline,
-                ledger: self.ledger.clone(),
-                lease: lease.clone(),
-                shutdown: shutdown.clone(),
-                gone: gone.clone(),
-            };
-            running.spawn(supervisor.run());
-        }
         let mut telling = JoinSet::new();
         telling.spawn(standing::tell(self.ledger.clone(), self.holder.clone(), self.progress.subscribe()));
-        let outcome = wait(&mut running, forgotten).await;
+        let outcome = Running::new(&self, lease.clone(), gone, unused_for, forgotten).run(&shutdown).await;
         drop(telling);
         if outcome.is_ok()
             && let Err(error) = self.ledger.release_lease(&self.holder).await
@@ -128,14 +115,18 @@ impl Host {
 
     /// Says what pipelines of the ledger owe that the configuration does not have. Those that were taken out of it while they owed commits count as stopped, and the
     /// others run. A host that is to run some pipelines only leaves them to the one that runs all.
-    async fn tell_missing(&self) -> Vec<(PipelineId, Stop)> {
+    async fn tell_missing(&self, among: impl Fn(&PipelineId) -> bool) -> Vec<(PipelineId, Stop)> {
+        let pipelines = self.pipelines.borrow().clone();
         let known = self.ledger.pipelines().await.unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot tell whether pipelines that this configuration does not have owe anything");
             Vec::new()
         });
         let mut forgotten = Vec::new();
-        for id in missing::names(&self.pipelines, &known) {
-            let missing = match missing::judge(id, self.look_at(id).await, &self.pipelines, &known) {
+        for id in missing::names(&pipelines, &known) {
+            if !among(id) {
+                continue;
+            }
+            let missing = match missing::judge(id, self.look_at(id).await, &pipelines, &known) {
                 Some(Ok(missing)) => missing,
                 Some(Err(unknown)) => {
                     tracing::warn!("{unknown}");
@@ -164,29 +155,4 @@ impl Host {
             None => None,
         })
     }
-}
-
-/// Waits for every pipeline. One that may not decide any more ends the host at once, because then none may.
-async fn wait(running: &mut JoinSet<(PipelineId, Result<Ending, Stop>)>, mut stopped: Vec<(PipelineId, Stop)>) -> Result<Outcome, Stop> {
-    let mut outstanding = Vec::new();
-    while let Some(ended) = running.join_next().await {
-        match ended {
-            Ok((_, Ok(Ending::EndOfInput | Ending::ShutDown))) => {}
-            Ok((id, Ok(Ending::Outstanding))) => outstanding.push(id),
-            Ok((_, Err(stop))) if stop.then == Then::EndHost => {
-                running.shutdown().await;
-                return Err(stop);
-            }
-            Ok((id, Err(stop))) => stopped.push((id, stop)),
-            Err(error) => {
-                running.shutdown().await;
-                return Err(Stop::internal(format!("a pipeline's task failed: {error}")));
-            }
-        }
-    }
-    Ok(match (stopped.is_empty(), outstanding.is_empty()) {
-        (false, _) => Outcome::Stopped { pipelines: stopped },
-        (true, false) => Outcome::Outstanding { pipelines: outstanding },
-        (true, true) => Outcome::Done,
-    })
 }

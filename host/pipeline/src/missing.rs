@@ -94,7 +94,7 @@ impl Missing {
             progress.decided = self.decided;
             progress.unconfirmed = u32::try_from(self.owed.transactions.len()).unwrap_or(u32::MAX);
             progress.sweeps = u32::try_from(self.owed.sweeps.len()).unwrap_or(u32::MAX);
-            progress.note = Some(stop.to_string());
+            progress.failed(stop);
         });
     }
 

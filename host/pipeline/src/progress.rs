@@ -1,5 +1,7 @@
 //! How far each pipeline is: told by the driver and the supervisor through a `watch` channel, shown by the command line.
 
+mod sinks;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -8,10 +10,14 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::Instant;
-use weir_protocol::{Label, PipelineId};
+use weir_protocol::{Code, Label, PipelineId, SinkId};
 
 use crate::budget::Prepared;
 use crate::clock;
+use crate::stop::Stop;
+
+pub(crate) use sinks::records_in;
+pub use sinks::{SinkProgress, Waiting};
 
 /// How far the pipelines of a host are.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -53,13 +59,32 @@ pub struct PipelineProgress {
     /// About how many records the source holds behind the decided positions, if it knows.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lag: Option<u64>,
+    /// About how many bytes of its files the source has not read yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unread_bytes: Option<u64>,
     /// Restarts since this process began.
     pub restarts: u32,
     /// The last error, in one line.
     pub note: Option<String>,
+    /// The code of that error, and when it last happened.
+    #[serde(skip)]
+    pub last_error: Option<(Code, Instant)>,
+    /// The counters of each sink.
+    pub sinks: BTreeMap<SinkId, SinkProgress>,
+    /// The transactions that wait for their commit, oldest first.
+    #[serde(skip)]
+    pub waiting: Vec<Waiting>,
 }
 
 impl PipelineProgress {
+    pub(crate) fn failed(&mut self, stop: &Stop) {
+        self.note_error(stop.code, stop.to_string());
+    }
+
+    pub(crate) fn note_error(&mut self, code: Code, note: String) {
+        (self.note, self.last_error) = (Some(note), Some((code, clock::now())));
+    }
+
     /// The age of the oldest transaction that is open at a target, decided or not. In Kafka it holds back every reader of committed records.
     pub fn oldest_open(&self, now: Instant) -> Option<Duration> {
         self.open_since.map(|since| now.saturating_duration_since(since)).max(self.prepared.map(|prepared| prepared.age(now)))
@@ -166,6 +191,10 @@ impl Publisher {
     /// For the pipeline of that name.
     pub fn new(all: watch::Sender<Progress>, id: PipelineId) -> Self {
         Self { all, id, lost: Arc::default(), said: Arc::default(), letters: Arc::default() }
+    }
+
+    pub(crate) fn pipeline(&self) -> &PipelineId {
+        &self.id
     }
 
     /// A transaction's records are lost. False: that was told before.

@@ -24,7 +24,7 @@ struct Asked {
     since: Option<Instant>,
 }
 
-/// Asks for the stop. One a host.
+/// Asks a host, or one of its pipelines, to stop.
 #[derive(Debug)]
 pub struct Stopper {
     asked: Arc<Observed<Asked>>,
@@ -49,6 +49,11 @@ impl Stopper {
             Stage::Running => Stage::Finishing,
             Stage::Finishing | Stage::Now => Stage::Now,
         });
+    }
+
+    /// Asks every pipeline to finish its epoch. A second call changes nothing.
+    pub fn finish(&self) {
+        self.reach(|stage| stage.max(Stage::Finishing));
     }
 
     /// Asks every pipeline to end without waiting for anything.

@@ -1,6 +1,8 @@
 //! Every call to a plugin that changes something at its target is made here and nowhere else: the crate's clippy settings refuse the calls
 //! themselves in any other file. So none is made without the lease, none unseen by the invariants' monitor, and none without its two fault points.
 
+use std::time::Duration;
+
 use weir_protocol::invariants::Event;
 use weir_protocol::{AbortPermit, Attempt, Generation, RightToCommit, SinkId, Transaction, Verdict};
 use weir_records::{AbortAnswer, Batch, CommitFailure, Committer, OpenWriter, PluginError, Prepared, Rejection, Writer};
@@ -29,11 +31,13 @@ pub enum Step {
     Commit,
     /// A transaction that no decision names is taken back.
     Abort,
+    /// A sink works on records that it has committed.
+    Tick,
 }
 
 impl Step {
     /// Every step.
-    pub const ALL: [Step; 8] = [
+    pub const ALL: [Step; 9] = [
         Step::Begin,
         Step::Invoke,
         Step::Precommit,
@@ -42,6 +46,7 @@ impl Step {
         Step::RefillPrecommit,
         Step::Commit,
         Step::Abort,
+        Step::Tick,
     ];
 
     /// Its two fault points: before the call, with everything else done, and after it, with nothing made of the answer.
@@ -55,6 +60,7 @@ impl Step {
             Step::RefillPrecommit => ["sink.refill-precommit.before", "sink.refill-precommit.after"],
             Step::Commit => ["sink.commit.before", "sink.commit.after"],
             Step::Abort => ["sink.abort.before", "sink.abort.after"],
+            Step::Tick => ["sink.tick.before", "sink.tick.after"],
         }
     }
 }
@@ -164,6 +170,13 @@ impl Steps {
     pub(crate) async fn abort(&self, committer: &mut Committer, permit: &AbortPermit) -> Result<AbortAnswer, StepError> {
         let after = self.before(Step::Abort, Some(Event::Abort(&permit.transaction().label))).await?;
         let answer = committer.abort(permit).await;
+        faults::point(after);
+        answer.map_err(StepError::Plugin)
+    }
+
+    pub(crate) async fn tick(&self, committer: &mut Committer, last: bool) -> Result<Option<Duration>, StepError> {
+        let after = self.before(Step::Tick, None).await?;
+        let answer = committer.tick(last).await;
         faults::point(after);
         answer.map_err(StepError::Plugin)
     }

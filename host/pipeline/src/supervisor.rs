@@ -39,8 +39,8 @@ pub(crate) struct Supervisor {
 }
 
 impl Supervisor {
-    /// Runs the pipeline to its end.
-    pub(crate) async fn run(mut self) -> (PipelineId, Result<Ending, Stop>) {
+    /// Runs the pipeline to its end. A later supervisor of the same pipeline needs the returned [`Gone`].
+    pub(crate) async fn run(mut self) -> (PipelineId, Gone, Result<Ending, Stop>) {
         let result = self.restart_until_it_ends().await;
         match &result {
             Ok(ending) => {
@@ -52,11 +52,11 @@ impl Supervisor {
                 tracing::error!(pipeline = %self.id, code = stop.code.text, "{}", stop.message);
                 self.publisher.update(|progress| {
                     progress.state = PipelineState::Stopped;
-                    progress.note = Some(stop.to_string());
+                    progress.failed(stop);
                 });
             }
         }
-        (self.id, result)
+        (self.id, self.gone, result)
     }
 
     async fn restart_until_it_ends(&mut self) -> Result<Ending, Stop> {
@@ -91,7 +91,7 @@ impl Supervisor {
             self.publisher.update(|progress| {
                 progress.state = PipelineState::BackingOff;
                 progress.restarts += 1;
-                progress.note = Some(stop.to_string());
+                progress.failed(&stop);
             });
             tokio::select! {
                 biased;
@@ -174,7 +174,7 @@ impl Supervisor {
         }
         // Settling can take long, and who watches wants to know now.
         tracing::warn!(pipeline = %self.id, code = stop.code.text, "{}; what is left is settled before the pipeline ends", stop.message);
-        self.publisher.update(|progress| progress.note = Some(stop.to_string()));
+        self.publisher.update(|progress| progress.failed(&stop));
         if let Err(error) = self.settle().await {
             tracing::warn!(pipeline = %self.id, code = error.code.text, "not everything could be settled: {}", error.message);
         }

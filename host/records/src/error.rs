@@ -35,6 +35,8 @@ pub enum Call {
     Commit,
     /// `abort`
     Abort,
+    /// `tick` of `weir:timer`
+    Tick,
     /// Ending the instance, after any call.
     Close,
 }
@@ -51,6 +53,7 @@ impl Call {
             Call::Precommit => "precommit",
             Call::Commit => "commit",
             Call::Abort => "abort",
+            Call::Tick => "tick",
             Call::Close => "close",
         }
     }

@@ -4,6 +4,7 @@
 mod profile;
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use weir_protocol::{AbortPermit, Code, CommitPermit, Label, Lane, MAX_HANDLE_BYTES, RightToCommit, SinkId, Transaction, Verdict};
@@ -35,6 +36,16 @@ pub trait SinkInstance: Send {
 
     /// Makes sure that it never is.
     async fn abort(&mut self, right: AbortCall<'_>) -> Result<(), PluginError>;
+
+    /// Whether the sink exports the optional timer.
+    fn has_timer(&self) -> bool {
+        false
+    }
+
+    /// Runs the sink's timer, and returns the delay until the next call.
+    async fn tick(&mut self, _last: bool) -> Result<Option<Duration>, PluginError> {
+        Ok(None)
+    }
 
     /// Whether it can be called.
     fn is_alive(&self) -> bool;
@@ -222,6 +233,16 @@ impl Committer {
     /// Whether it can be called. If not, close it and open another one.
     pub fn usable(&self) -> bool {
         self.instance.is_alive()
+    }
+
+    /// Whether the sink wants calls of [`Committer::tick`].
+    pub fn has_timer(&self) -> bool {
+        self.instance.has_timer()
+    }
+
+    /// Lets the sink work on committed records, which takes no permit. Returns the delay until the next call.
+    pub async fn tick(&mut self, last: bool) -> Result<Option<Duration>, PluginError> {
+        self.instance.tick(last).await
     }
 
     /// Makes a prepared transaction visible. The verdict is never [`Verdict::Unknown`]: that is a failure, because the permit is needed again.

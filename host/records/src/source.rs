@@ -79,6 +79,11 @@ pub trait Source: Send + Sync {
         None
     }
 
+    /// About how many bytes are still to be read, for a source that cannot count its unread records.
+    fn unread_bytes(&self) -> Option<u64> {
+        None
+    }
+
     /// Called when a generation ends.
     async fn close(&self) {}
 

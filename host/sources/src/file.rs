@@ -155,6 +155,11 @@ impl Source for FileSource {
         memory.looked.and_then(|_| Sighting::of(&memory, &self.known).encode())
     }
 
+    fn unread_bytes(&self) -> Option<u64> {
+        let memory = self.shared.config.memory.lock();
+        memory.has_looked.then(|| memory.files.values().map(memory::Trace::unread_bytes).sum())
+    }
+
     fn forgettable(&self, decided: &Positions) -> BTreeSet<SplitId> {
         forget::forgettable(&self.shared.config.memory, &self.catalog.lock().unwrap_or_else(PoisonError::into_inner), decided)
     }

@@ -9,7 +9,7 @@ use tokio::sync::{Notify, watch};
 use tokio::task::{AbortHandle, JoinHandle};
 use weir_ledger::{Holder, Ledger};
 use weir_pipeline::clock::BootClock;
-use weir_pipeline::host::{Host as Process, Outcome, Pipeline};
+use weir_pipeline::host::{Host as Process, Outcome, Pipeline, Pipelines};
 use weir_pipeline::lease::{self, Claim, LEASE_PERIOD, Taken, Wait};
 use weir_pipeline::progress::Progress;
 use weir_pipeline::rewind::{NotRewound, set_back};
@@ -37,6 +37,8 @@ pub(crate) struct Host {
     pub(crate) holder: Holder,
     pub(crate) stopper: Stopper,
     shutdown: Shutdown,
+    /// Sends the running process its configuration.
+    pipelines: Value<Option<watch::Sender<Pipelines>>>,
     /// The ledger cannot be reached from here until then.
     pub(crate) apart_until: Value<Millis>,
     /// The newest one that it has raised and heard of.
@@ -88,6 +90,7 @@ impl Host {
             holder,
             stopper,
             shutdown,
+            pipelines: Default::default(),
             apart_until: Default::default(),
             generation: Value::new(Generation(0)),
             finished: Default::default(),
@@ -127,6 +130,8 @@ impl Host {
     /// Its main task has ended, and the process with it: whatever it had under way besides reaches nobody any more.
     pub(crate) fn end(&self) {
         self.dead.set(true);
+        // The configuration refers to this host.
+        self.pipelines.set(None);
     }
 
     /// Stops it, which it does not know, for some time.
@@ -181,23 +186,36 @@ impl Host {
         self.is_alive_and_awake().await;
     }
 
+    /// As SIGHUP does after a change of the pipeline.
+    pub(crate) fn reload(self: &Arc<Self>) {
+        if let Some(pipelines) = self.pipelines.get() {
+            self.world.count(Kind::Reload);
+            pipelines.send_replace(self.configuration());
+        }
+    }
+
+    fn configuration(self: &Arc<Self>) -> Pipelines {
+        let endpoints = Ends { host: self.clone() };
+        [(self.world.pipeline.clone(), Pipeline { settings: endpoints.settings(), endpoints: Arc::new(endpoints) })].into()
+    }
+
     async fn run(self: Arc<Self>) {
         let world = &self.world;
         world.note(&self.name, || format!("starts with {} lanes, {}", self.lanes, self.delivery));
         let (progress, watched) = watch::channel(Progress::default());
         tokio::spawn(listen(self.clone(), watched));
-        let endpoints = Ends { host: self.clone() };
-        let pipeline = Pipeline { settings: endpoints.settings(), endpoints: Arc::new(endpoints) };
+        let (reloads, pipelines) = watch::channel(self.configuration());
+        self.pipelines.set(Some(reloads));
         let process = Process {
             ledger: self.ledger(),
             ledger_name: "the ledger".to_owned(),
             holder: self.holder.clone(),
             boot_clock: Arc::new(world.clock),
-            pipelines: [(world.pipeline.clone(), pipeline)].into(),
+            pipelines,
             only: Vec::new(),
             progress,
             wait: Wait::StandBy,
-            desks: Default::default(),
+            checkpoints: Default::default(),
         };
         let ended = process.run(self.shutdown.clone()).await;
         world.note(&self.name, || format!("ends: {ended:?}"));

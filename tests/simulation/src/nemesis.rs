@@ -144,6 +144,7 @@ fn perform(world: &Arc<World>, act: Act) {
             world.count(Kind::ShutdownAsked);
             host.stopper.ask();
         }),
+        Act::Reload => to_a_host(world, Host::reload),
         Act::LedgerDown => {
             world.count(Kind::LedgerDown);
             world.ledger_down_until.set(lasting(25_000));

@@ -39,7 +39,7 @@ impl Point {
             }
             (Scenario::LostLetters, _) => found.decided() == 1,
             (_, Step::Ledger(step)) => self.check_ledger(step, pass, found),
-            (Scenario::Leftovers | Scenario::Lost | Scenario::Slow, Step::Sink(_)) => true,
+            (Scenario::Leftovers | Scenario::Lost | Scenario::Slow | Scenario::Roll, Step::Sink(_)) => true,
         };
         if right { Ok(()) } else { Err(format!("that is not what {} leaves at pass {pass}: {found}, {:?}", self.name, found.shown)) }
     }
@@ -58,7 +58,7 @@ impl Point {
             (SinkStep::Commit, Side::Before) if pass == 1 => decided == 1 && fewest == 0,
             (SinkStep::Commit, Side::After) if pass == 1 => decided == 1 && found.shown.doris.found.max(found.shown.files.found) > 0,
             (SinkStep::Commit, _) => decided >= epoch,
-            (SinkStep::RefillBegin | SinkStep::RefillInvoke | SinkStep::RefillPrecommit | SinkStep::Abort, _) => false,
+            (SinkStep::RefillBegin | SinkStep::RefillInvoke | SinkStep::RefillPrecommit | SinkStep::Abort | SinkStep::Tick, _) => false,
         }
     }
 

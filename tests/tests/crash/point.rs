@@ -75,6 +75,8 @@ fn sink(step: SinkStep) -> &'static [Passed] {
         SinkStep::RefillInvoke => &[(Scenario::Lost, &[1, 2]), (Scenario::Narrow, &[1, 7]), (Scenario::LostLetters, &[1, 2])],
         // Four labels are aborted in the first pass of a sweep, and again in the second. While a host narrows: what was refused at first, and after the tries.
         SinkStep::Abort => &[(Scenario::Leftovers, &[1, 2, 7]), (Scenario::Narrow, &[1, 3])],
+        // The first tick finds nothing to join.
+        SinkStep::Tick => &[(Scenario::Roll, &[1, 2, 3])],
     }
 }
 

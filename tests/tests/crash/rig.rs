@@ -163,6 +163,11 @@ impl Rig {
         Self { project, emulator, config, read, dead_letters: input.dead_letters }
     }
 
+    /// Gives the file sink a `roll_interval`.
+    pub(crate) fn roll_files_every(&self, interval: &str) {
+        pipeline::edit(&self.config, "prefix: orders", &format!("prefix: orders, roll_interval: {interval}"));
+    }
+
     /// Runs `weir` as it is shipped.
     pub(crate) async fn weir(&self, arguments: &[String]) -> Ended {
         self.process(HOST, None, arguments).await

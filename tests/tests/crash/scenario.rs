@@ -20,6 +20,8 @@ pub(crate) enum Scenario {
     Run,
     /// The same for longer than a heartbeat and than a confirmation waits for the next decision.
     Slow,
+    /// The same with a file sink that joins the epochs of each second into one file.
+    Roll,
     /// A host was ended in the middle of an epoch, one sink prepared and the other not; the next one takes back what is left of it.
     Leftovers,
     /// Two epochs are decided and one sink shows neither, because its target was out of reach; the host is ended, and the target forgets both
@@ -44,6 +46,7 @@ impl Scenario {
         match self {
             Scenario::Run => "run",
             Scenario::Slow => "slow",
+            Scenario::Roll => "roll",
             Scenario::Leftovers => "leftovers",
             Scenario::Lost => "lost",
             Scenario::Narrow => "narrow",
@@ -59,6 +62,7 @@ impl Scenario {
         match self {
             Scenario::Run => input(2_000, "generate: { records: 2000, rate: 8000 }"),
             Scenario::Slow => input(200, "generate: { records: 200, rate: 60 }"),
+            Scenario::Roll => input(1_500, "generate: { records: 1500, rate: 600 }"),
             Scenario::Leftovers | Scenario::Lost | Scenario::Rewind | Scenario::Resolve => input(3_000, FILES),
             Scenario::Narrow => Input { dead_letters: Some(Buried::InFiles), ..input(6, FILES) },
             Scenario::LostLetters => Input { dead_letters: Some(Buried::InDoris), ..input(6, FILES) },
@@ -70,7 +74,7 @@ impl Scenario {
         match self {
             Scenario::Rewind => 2,
             Scenario::Run | Scenario::Slow | Scenario::Leftovers | Scenario::Lost | Scenario::Resolve => 1,
-            Scenario::Narrow | Scenario::LostLetters => 1,
+            Scenario::Narrow | Scenario::LostLetters | Scenario::Roll => 1,
         }
     }
 
@@ -78,6 +82,10 @@ impl Scenario {
     pub(crate) async fn lead_up(self, rig: &Rig) -> Result<bool, String> {
         match self {
             Scenario::Run | Scenario::Slow | Scenario::Narrow => Ok(true),
+            Scenario::Roll => {
+                rig.roll_files_every("1s");
+                Ok(true)
+            }
             Scenario::Leftovers => crash(rig, "sink.precommit.after:5", &words(RUN)).await,
             Scenario::Lost => lose(rig, "ledger.decide.after:2").await,
             Scenario::LostLetters => lose(rig, "ledger.decide.after:1").await,
@@ -98,7 +106,7 @@ impl Scenario {
         let known = || async { Ledger::look(rig).await?.ok_or_else(|| "the pipeline is not in the ledger".to_owned()) };
         match self {
             Scenario::Run | Scenario::Slow | Scenario::Leftovers | Scenario::Lost => Ok(words(RUN)),
-            Scenario::Narrow | Scenario::LostLetters => Ok(words(RUN)),
+            Scenario::Narrow | Scenario::LostLetters | Scenario::Roll => Ok(words(RUN)),
             Scenario::Rewind if known().await?.rewound => Ok(words(RUN)),
             Scenario::Rewind => Ok(words(&["rewind", PIPELINE, "--to", "0", "--yes"])),
             Scenario::Resolve => match known().await?.open.iter().find(|(sink, _)| sink == "doris") {

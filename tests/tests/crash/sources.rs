@@ -35,6 +35,7 @@ const HARMLESS_CALLS: &[(&str, &str)] = &[
     ("OpenWriter::transaction", "asks the host's own memory"),
     ("OpenWriter::close", "drops an instance; what it has begun stays owed"),
     ("Committer::profile", "asks the host's own memory"),
+    ("Committer::has_timer", "asks the host's own memory"),
     ("Committer::usable", "asks the host's own memory"),
     ("Committer::close", "drops an instance; what it has begun stays owed"),
     ("Unordered::profile", "asks the host's own memory"),

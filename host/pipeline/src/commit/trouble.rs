@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use weir_protocol::SinkId;
+use weir_protocol::{Code, SinkId};
 use weir_records::PluginError;
 
 /// The newest error of each sink whose commits fail. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Trouble {
-    errors: Arc<Mutex<BTreeMap<SinkId, String>>>,
+    errors: Arc<Mutex<BTreeMap<SinkId, (Code, String)>>>,
 }
 
 impl Trouble {
     pub(super) fn failed(&self, sink: &SinkId, error: &PluginError) {
-        self.lock().insert(sink.clone(), format!("sink {sink} does not commit what is decided: {error}"));
+        self.lock().insert(sink.clone(), (error.code(), format!("sink {sink} does not commit what is decided: {error}")));
     }
 
     pub(super) fn answered(&self, sink: &SinkId) {
@@ -22,11 +22,11 @@ impl Trouble {
     }
 
     /// The first of them.
-    pub(crate) fn first(&self) -> Option<String> {
+    pub(crate) fn first(&self) -> Option<(Code, String)> {
         self.lock().values().next().cloned()
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<SinkId, String>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<SinkId, (Code, String)>> {
         self.errors.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

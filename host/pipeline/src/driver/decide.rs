@@ -102,6 +102,8 @@ impl Driver<'_> {
         match ask::until_answered_or(&self.work.lease, &what, out_of_time(&self.work.shutdown), send).await? {
             Some(Ok(Decided::Made(decided))) => {
                 self.work.watch.observe(&Event::DecisionMade(decision))?;
+                let refusals = decision.prepared().flat_map(|handle| &handle.dead_letters).flat_map(|letter| &letter.refusals);
+                self.work.progress.update(|progress| refusals.for_each(|refusal| progress.refused(refusal)));
                 Ok(decided)
             }
             Some(Ok(Decided::Refused { generation, .. })) => {

@@ -16,6 +16,7 @@ use weir_protocol::{
 
 use super::{CLOSE_WAIT, Driver};
 use crate::commit::Fate;
+use crate::progress::records_in;
 use crate::stop::Stop;
 use crate::sweep;
 use weir_records::source;
@@ -105,6 +106,7 @@ impl Driver<'_> {
             }
             None => return Ok(()),
         };
+        self.work.progress.update(|progress| decision.prepared().for_each(|handle| progress.committed(handle)));
         self.unwritten.confirmations.extend(confirmations.clone());
         let decided = self.write(&decision).await?;
         self.state.apply_decision(&decided)?;
@@ -146,6 +148,7 @@ impl Driver<'_> {
             Delivered::Once(label, Fate::Visible) => {
                 self.work.watch.observe(&Event::Confirmed(&label))?;
                 if let Some(once) = self.deliveries.once.remove(&label) {
+                    self.work.progress.update(|progress| progress.committed(&once));
                     // The next start then asks nobody whether it is visible: its target may have forgotten it, and a reader may have taken it away.
                     self.note(Confirmation { epoch: once.transaction.epoch, label, verdict: Verdict::Committed });
                 }
@@ -164,11 +167,7 @@ impl Driver<'_> {
     /// Under at-most-once: records that were decided, and that a sink does not show and never will.
     pub(super) fn tell_lost(&self, lost: &PreparedHandle, reason: &str) {
         let (transaction, slices) = (&lost.transaction, &lost.slices);
-        let records = if lost.dead_letters.is_empty() {
-            lost.records_read().saturating_sub(lost.rejected.len() as u64)
-        } else {
-            lost.dead_letters.len() as u64
-        };
+        let records = records_in(lost);
         if !self.work.progress.lost(&transaction.label, records) {
             return;
         }

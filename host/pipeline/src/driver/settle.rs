@@ -169,6 +169,9 @@ impl Driver<'_> {
         };
         self.work.watch.observe(&Event::Confirmed(&confirmation.label))?;
         tracing::debug!(pipeline = %self.work.pipeline, epoch = %confirmation.epoch, label = %confirmation.label, "visible");
+        if let Some(handle) = self.state.unconfirmed().find(|handle| handle.transaction.label == confirmation.label) {
+            self.work.progress.update(|progress| progress.committed(handle));
+        }
         self.state.apply_confirmation(&confirmation)?;
         let oldest = self.state.oldest_unconfirmed();
         self.repairs.made.retain(|(_, _, epoch), _| oldest.is_some_and(|oldest| *epoch >= oldest));

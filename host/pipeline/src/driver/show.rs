@@ -1,12 +1,18 @@
 //! What the driver tells of itself while it runs.
 
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use weir_protocol::Epoch;
 
-use crate::progress::PipelineState as Shown;
+use crate::budget::Prepared;
+use crate::clock;
+use crate::progress::{PipelineState as Shown, Waiting, records_in};
 
 use super::Driver;
+
+/// The source visits every file to count its unread bytes, so the driver asks no more often.
+const ASK_UNREAD_EVERY: Duration = Duration::from_secs(1);
 
 impl Driver<'_> {
     pub(super) fn publish(&mut self) {
@@ -15,13 +21,18 @@ impl Driver<'_> {
         let before = std::mem::replace(&mut self.lanes.published, read);
         let prepared = self.ages.look(&self.state, &self.work.manifest);
         let open_since = self.ages.oldest_open().filter(|(epoch, _)| self.lanes.counts.touched(*epoch)).map(|(_, since)| since);
-        let lag = self.lag();
+        let (lag, unread_bytes) = (self.lag(), self.unread_bytes());
+        let waiting = self.state.unconfirmed().map(|handle| Waiting {
+            transaction: handle.transaction.clone(),
+            records: records_in(handle),
+            prepared: Prepared::look([handle], &self.work.manifest, |handle| self.ages.of(handle)),
+        });
         let state = self.shown_state();
-        let trouble = if state == Shown::Stalled { self.work.committers.trouble.first() } else { None };
+        let trouble = if self.work.settles_only() { None } else { self.work.committers.trouble.first() };
         self.work.progress.update(|progress| {
             progress.state = state;
-            if trouble.is_some() {
-                progress.note = trouble;
+            if let Some((code, note)) = trouble {
+                progress.note_error(code, note);
             }
             progress.records += read.0 - before.0;
             progress.bytes += read.1 - before.1;
@@ -34,6 +45,8 @@ impl Driver<'_> {
             progress.prepared = prepared;
             progress.open_since = open_since;
             progress.lag = lag.or(progress.lag);
+            progress.unread_bytes = unread_bytes.or(progress.unread_bytes);
+            progress.waiting = waiting.collect();
         });
         self.answer_checkpoints();
     }
@@ -46,6 +59,16 @@ impl Driver<'_> {
             source.decided(self.state.positions());
         }
         source.lag()
+    }
+
+    fn unread_bytes(&mut self) -> Option<u64> {
+        let now = clock::now();
+        if now < self.unread_due && self.phase.ending().is_none() {
+            return None;
+        }
+        let unread = self.work.source.try_read().ok()?.unread_bytes()?;
+        self.unread_due = now + ASK_UNREAD_EVERY;
+        Some(unread)
     }
 
     /// A checkpoint is made once everything up to the epoch that holds what was read before it was asked for is durably known to be visible. Which one that

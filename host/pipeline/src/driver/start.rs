@@ -42,6 +42,7 @@ impl<'a> Driver<'a> {
             (std::mem::take(&mut opened.profiles), std::mem::take(&mut opened.manifests), opened.failed.take());
         let facts = raise(&work, known, changes::manifest(work.settings, work.source.identity(), sinks)).await?;
         let manifest = facts.get().manifest.clone();
+        work.progress.update(|progress| progress.set_sinks(&manifest));
         let times = work.ledger.times(work.pipeline).await.unwrap_or_else(|error| {
             tracing::warn!(pipeline = %work.pipeline, %error, "ages of earlier decisions are not known");
             weir_ledger::Times::default()
@@ -162,6 +163,8 @@ impl<'a> Driver<'a> {
             sweeping: Sweeping { debts, first_pass_done: false, task: sweeper, reports: sweep_reports },
             ages: Ages::new(times),
             sight: Sight::new(sighting),
+            timers: None,
+            unread_due: clock::now(),
             work: Work {
                 pipeline: work.pipeline,
                 settings: work.settings,

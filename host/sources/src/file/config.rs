@@ -292,7 +292,11 @@ impl SourceKind for FileSourceConfig {
             ("null", self.null.is_some()),
         ];
         if let Some((key, _)) = csv_keys.into_iter().find(|(_, is_set)| *is_set && !self.is_csv()) {
-            return wrong(key, format!("`{key}` applies only to CSV, but `format` is not `csv` or `tsv`"), "write `format: csv`, or remove it");
+            return wrong(
+                key,
+                format!("`{key}` applies only to CSV, but `format` is not `csv` or `tsv`"),
+                "write `format: csv`, or remove it",
+            );
         }
         if self.format == FileFormat::Tsv && self.separator.is_some_and(|separator| separator != Separator::Tab) {
             return wrong("separator", "`format: tsv` allows only tabs as the separator".to_owned(), "write `format: csv`");
@@ -303,7 +307,11 @@ impl SourceKind for FileSourceConfig {
         }
         let separator = char::from(self.dialect().separator);
         if self.null.as_ref().is_some_and(|null| null.contains([separator, '"', '\r', '\n'])) {
-            return wrong("null", "`null` cannot contain the separator, a quote or a line break".to_owned(), "write the text as it appears between two separators");
+            return wrong(
+                "null",
+                "`null` cannot contain the separator, a quote or a line break".to_owned(),
+                "write the text as it appears between two separators",
+            );
         }
         let no_pattern = FileSource::new(self.clone(), folder).err()?;
         Some(Contradiction {

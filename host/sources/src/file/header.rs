@@ -128,10 +128,9 @@ pub(super) fn explain(path: &Path, first: &[u8], problem: &Problem) -> SourceErr
                 format!("the header is longer than {limit} bytes, the limit given by `max_record_bytes`, or a quote is never closed"),
             ),
         },
-        ProblemKind::OtherSeparator { said } => (
-            codes::CSV_HEADER,
-            format!("the file says `sep={said}` in its first line, but the configured `separator` is different"),
-        ),
+        ProblemKind::OtherSeparator { said } => {
+            (codes::CSV_HEADER, format!("the file says `sep={said}` in its first line, but the configured `separator` is different"))
+        }
         ProblemKind::NotJson { why } => (codes::CSV_HEADER, why.clone()),
         ProblemKind::Fields { found, expected } => (codes::CSV_HEADER, format!("the header has {found} fields, not {expected}")),
     };

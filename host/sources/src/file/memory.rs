@@ -59,6 +59,15 @@ impl Trace {
     pub(super) fn new(name: SplitName, place: Place, now: Instant) -> Self {
         Self { name, place: Arc::new(place), rests_since: now, dangles: None }
     }
+
+    /// A compressed file counts with its size on disk until it is read to its end.
+    pub(super) fn unread_bytes(&self) -> u64 {
+        match &*self.place {
+            Place { gone: true, .. } | Place { whole: true, .. } => 0,
+            Place { compressed: true, seen, .. } => *seen,
+            Place { seen, offset, .. } => self.name.range.clamp(*seen).saturating_sub(*offset),
+        }
+    }
 }
 
 /// A file's state in one scan.

@@ -194,7 +194,12 @@ impl Opening {
         if in_place {
             return Err(explain::unread(codes::CHANGED, "no longer contains the data that was read from it", &from, from.offset..largest));
         }
-        Err(explain::unread(codes::LOST_FILE, "is missing, and was not found under another name in its folder", &from, from.offset..largest))
+        Err(explain::unread(
+            codes::LOST_FILE,
+            "is missing, and was not found under another name in its folder",
+            &from,
+            from.offset..largest,
+        ))
     }
 }
 

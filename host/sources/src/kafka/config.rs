@@ -137,9 +137,9 @@ impl KafkaSourceConfig {
 
     pub(super) fn pattern(&self) -> Result<Option<Regex>, Box<Contradiction>> {
         let whole = self.pattern.as_ref().map(|pattern| Regex::new(pattern).and_then(|_| Regex::new(&format!("^(?:{pattern})$"))));
-        whole
-            .transpose()
-            .map_err(|error| wrong("pattern", &format!("`pattern` is not a valid regular expression: {error}"), "write one such as `orders-.*`"))
+        whole.transpose().map_err(|error| {
+            wrong("pattern", &format!("`pattern` is not a valid regular expression: {error}"), "write one such as `orders-.*`")
+        })
     }
 
     pub(super) fn start(&self) -> Result<Moment, Box<Contradiction>> {

@@ -87,7 +87,10 @@ impl KafkaReader {
             return Err(SourceError::stop(code, what));
         }
         if !self.shared.config.abandon.contains(&entry) {
-            return Err(SourceError::stop(code, format!("{what}. To continue at offset {next}, add `abandon: [\"{entry}\"]` to the source")));
+            return Err(SourceError::stop(
+                code,
+                format!("{what}. To continue at offset {next}, add `abandon: [\"{entry}\"]` to the source"),
+            ));
         }
         tracing::warn!(code = code.text, "{what}. Continuing at offset {next}, as configured in `abandon`");
         self.place.jump_to(next);

@@ -135,7 +135,11 @@ async fn look_at_topics(shared: &Shared, obeys_start: impl Fn(&String) -> bool) 
     beginnings.extend(offsets(shared, at_earliest, Moment::Earliest).await?);
     let ends = offsets(shared, partitions.clone(), Moment::Latest).await?;
     if let Some(missing) = partitions.iter().find(|one| !ends.contains_key(one) || !known.contains(one) && !beginnings.contains_key(one)) {
-        return Err(SourceError { code: codes::UNAVAILABLE, message: format!("the brokers returned no offset for {missing}"), retry: true });
+        return Err(SourceError {
+            code: codes::UNAVAILABLE,
+            message: format!("the brokers returned no offset for {missing}"),
+            retry: true,
+        });
     }
     let mut survey = shared.survey();
     for (partition, offset) in beginnings {

@@ -1,0 +1,76 @@
+//! Calls the timers of the sinks that have one, as `wit/timer` describes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use weir_protocol::SinkId;
+
+use super::{Committers, FIRST_PAUSE, LONGEST_PAUSE};
+use crate::clock::{self, Backoff};
+use crate::observed::Observed;
+use crate::progress::Publisher;
+use crate::stop::{Stop, Then};
+
+/// Keeps a sink that always asks for no delay from using a whole core.
+const SHORTEST_DELAY: Duration = Duration::from_millis(10);
+
+/// The timers of one generation. Dropping them cuts their calls off, which the contract allows.
+pub(crate) struct Timers {
+    tasks: JoinSet<Result<(), Stop>>,
+    ending: Arc<Observed<bool>>,
+}
+
+impl Timers {
+    pub(crate) fn start(committers: &Committers, progress: &Publisher) -> Self {
+        let ending = Arc::new(Observed::new(false));
+        let sinks = committers.sinks.iter().filter(|(_, sink)| sink.has_timer);
+        let tasks = sinks.map(|(id, _)| run(committers.clone(), id.clone(), progress.clone(), ending.clone())).collect();
+        Self { tasks, ending }
+    }
+
+    /// Makes the last calls. A sink that fails does not cut the others off.
+    pub(crate) async fn finish(mut self) -> Result<(), Stop> {
+        self.ending.change(|ending| *ending = true);
+        let mut result = Ok(());
+        while let Some(ended) = self.tasks.join_next().await {
+            result = result.and(ended.map_err(|error| Stop::internal(format!("a timer failed: {error}"))).flatten());
+        }
+        result
+    }
+}
+
+async fn run(committers: Committers, sink: SinkId, progress: Publisher, ending: Arc<Observed<bool>>) -> Result<(), Stop> {
+    let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+    loop {
+        let last = ending.see(|ending| *ending);
+        let delay = match tick(&committers, &sink, last).await {
+            Ok(None) => return Ok(()),
+            Ok(Some(delay)) => {
+                backoff.reset();
+                delay.max(SHORTEST_DELAY)
+            }
+            Err(stop) if last || stop.then == Then::EndHost => return Err(stop),
+            Err(stop) => {
+                tracing::warn!(pipeline = %progress.pipeline(), code = stop.code.text, "{}; retrying", stop.message);
+                progress.update(|progress| progress.failed(&stop));
+                backoff.pause()
+            }
+        };
+        // Either order would do: both lead to the next call.
+        tokio::select! {
+            biased;
+            () = ending.wait_for(|ending| ending.then_some(())), if !last => {}
+            () = clock::sleep(delay) => {}
+        }
+    }
+}
+
+async fn tick(committers: &Committers, sink: &SinkId, last: bool) -> Result<Option<Duration>, Stop> {
+    let instances = committers.sink(sink)?;
+    committers.may_call().await?;
+    let mut committer = instances.take().await?.map_err(|error| Stop::from_plugin(sink, error))?;
+    let answer = committers.steps.tick(&mut committer, last).await;
+    instances.put_back(committer, answer.is_ok()).await;
+    answer.map_err(|error| error.stop(sink))
+}

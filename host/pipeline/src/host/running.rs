@@ -1,0 +1,177 @@
+//! Keeps the running pipelines equal to the configured ones.
+//!
+//! A changed pipeline finishes its epoch, ends, and starts again from the ledger, as it does in a restart of the host. Two rules keep that safe. The new
+//! supervisor starts only after the old one has ended. And it inherits the old one's [`Gone`], so that its sweep still waits for late requests.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use weir_protocol::PipelineId;
+
+use super::{Host, Outcome, Pipeline, Pipelines};
+use crate::driver::Ending;
+use crate::lease::Lease;
+use crate::progress::{PipelineState, Publisher};
+use crate::shutdown::{self, Shutdown, Stopper};
+use crate::stop::{Stop, Then};
+use crate::supervisor::Supervisor;
+use crate::sweep::Gone;
+
+pub(super) struct Running<'a> {
+    host: &'a Host,
+    lease: Lease,
+    /// For a pipeline that has not run in this process.
+    first_gone: Gone,
+    /// For one that has.
+    gone: BTreeMap<PipelineId, Gone>,
+    unused_for: Option<Duration>,
+    configured: Pipelines,
+    states: BTreeMap<PipelineId, State>,
+    tasks: JoinSet<(PipelineId, Gone, Result<Ending, Stop>)>,
+}
+
+enum State {
+    Running(Stopper),
+    /// A reload has changed or removed the pipeline, and it finishes its epoch.
+    Draining(Stopper),
+    Ended(Result<Ending, Stop>),
+}
+
+impl<'a> Running<'a> {
+    pub(super) fn new(
+        host: &'a Host,
+        lease: Lease,
+        first_gone: Gone,
+        unused_for: Option<Duration>,
+        stopped: Vec<(PipelineId, Stop)>,
+    ) -> Self {
+        let states = stopped.into_iter().map(|(id, stop)| (id, State::Ended(Err(stop)))).collect();
+        Self { host, lease, first_gone, gone: BTreeMap::new(), unused_for, configured: Pipelines::new(), states, tasks: JoinSet::new() }
+    }
+
+    /// Returns when every pipeline has ended. A pipeline that may not decide any more ends the host at once, because then none may.
+    pub(super) async fn run(mut self, shutdown: &Shutdown) -> Result<Outcome, Stop> {
+        if let Err(stop) = self.supervise(shutdown).await {
+            self.tasks.shutdown().await;
+            return Err(stop);
+        }
+        let (mut stopped, mut outstanding) = (Vec::new(), Vec::new());
+        for (id, state) in self.states {
+            match state {
+                State::Ended(Err(stop)) => stopped.push((id, stop)),
+                State::Ended(Ok(Ending::Outstanding)) => outstanding.push(id),
+                _ => {}
+            }
+        }
+        Ok(match (stopped.is_empty(), outstanding.is_empty()) {
+            (false, _) => Outcome::Stopped { pipelines: stopped },
+            (true, false) => Outcome::Outstanding { pipelines: outstanding },
+            (true, true) => Outcome::Done,
+        })
+    }
+
+    async fn supervise(&mut self, shutdown: &Shutdown) -> Result<(), Stop> {
+        let mut pipelines = self.host.pipelines.clone();
+        self.configure(pipelines.borrow_and_update().clone());
+        let (mut finishing, mut ending_now) = (false, false);
+        loop {
+            // A stop comes first, so that no pipeline starts after it. A reload comes before the last pipeline's end, which ends the host.
+            tokio::select! {
+                biased;
+                () = shutdown.wait(), if !finishing => {
+                    finishing = true;
+                    self.stoppers().for_each(Stopper::finish);
+                }
+                () = shutdown.wait_now(), if !ending_now => {
+                    ending_now = true;
+                    self.stoppers().for_each(Stopper::now);
+                }
+                Ok(()) = pipelines.changed(), if !finishing => {
+                    let removed = self.configure(pipelines.borrow_and_update().clone());
+                    for id in removed {
+                        self.forget(&id).await;
+                    }
+                }
+                ended = self.tasks.join_next() => {
+                    let Some(ended) = ended else { return Ok(()) };
+                    let (id, gone, result) = ended.map_err(|error| Stop::internal(format!("a pipeline's task failed: {error}")))?;
+                    self.gone.insert(id.clone(), gone);
+                    self.ended(id, result, finishing).await?;
+                }
+            }
+        }
+    }
+
+    fn stoppers(&self) -> impl Iterator<Item = &Stopper> {
+        self.states.values().filter_map(|state| match state {
+            State::Running(stopper) | State::Draining(stopper) => Some(stopper),
+            State::Ended(_) => None,
+        })
+    }
+
+    /// Starts new and stopped pipelines, and drains changed and removed ones. Returns the removed ones that have ended already.
+    fn configure(&mut self, mut pipelines: Pipelines) -> Vec<PipelineId> {
+        pipelines.retain(|id, _| self.host.only.is_empty() || self.host.only.contains(id));
+        let mut removed = Vec::new();
+        for (id, old) in std::mem::replace(&mut self.configured, pipelines.clone()) {
+            if pipelines.get(&id).is_some_and(|new| Arc::ptr_eq(&old.endpoints, &new.endpoints)) {
+                continue;
+            }
+            match self.states.remove(&id) {
+                Some(State::Running(stopper) | State::Draining(stopper)) => {
+                    stopper.finish();
+                    self.states.insert(id, State::Draining(stopper));
+                }
+                _ if pipelines.contains_key(&id) => {}
+                _ => removed.push(id),
+            }
+        }
+        for (id, pipeline) in pipelines {
+            if matches!(self.states.get(&id), None | Some(State::Ended(Err(_)))) {
+                self.start(id, pipeline);
+            }
+        }
+        removed
+    }
+
+    fn start(&mut self, id: PipelineId, pipeline: Pipeline) {
+        let (stopper, shutdown) = shutdown::channel();
+        self.states.insert(id.clone(), State::Running(stopper));
+        let publisher = Publisher::new(self.host.progress.clone(), id.clone());
+        publisher.update(|progress| progress.state = PipelineState::Starting);
+        let gone = self.gone.remove(&id);
+        let supervisor = Supervisor {
+            publisher,
+            desk: self.host.checkpoints.desk(&id),
+            unused_for: self.unused_for.filter(|_| gone.is_none() && !self.host.ledger.is_vouched_for(&id)),
+            gone: gone.unwrap_or_else(|| self.first_gone.clone()),
+            id,
+            pipeline,
+            ledger: self.host.ledger.clone(),
+            lease: self.lease.clone(),
+            shutdown,
+        };
+        self.tasks.spawn(supervisor.run());
+    }
+
+    async fn ended(&mut self, id: PipelineId, result: Result<Ending, Stop>, finishing: bool) -> Result<(), Stop> {
+        let drained = matches!(self.states.remove(&id), Some(State::Draining(_))) && !finishing;
+        match (result, self.configured.get(&id)) {
+            (Err(stop), _) if stop.then == Then::EndHost => return Err(stop),
+            (_, Some(pipeline)) if drained => self.start(id, pipeline.clone()),
+            (_, None) if drained => self.forget(&id).await,
+            (result, _) => drop(self.states.insert(id, State::Ended(result))),
+        }
+        Ok(())
+    }
+
+    /// Hides a removed pipeline. If it still owes commits, it shows as stopped.
+    async fn forget(&mut self, removed: &PipelineId) {
+        self.host.progress.send_modify(|progress| drop(progress.pipelines.remove(removed)));
+        for (id, stop) in self.host.tell_missing(|id| id == removed).await {
+            self.states.insert(id, State::Ended(Err(stop)));
+        }
+    }
+}
