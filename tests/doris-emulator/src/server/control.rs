@@ -279,3 +279,23 @@ async fn wait(state: &State, head: &Head) -> Outcome {
 fn count(traffic: &Traffic, name: &str) -> Option<u64> {
     serde_json::to_value(traffic).ok()?.get(name)?.as_u64()
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may")]
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_streamed_body_is_whole_or_an_error() {
+        for ended in [true, false] {
+            let (sender, body) = streamed();
+            sender.send(Some(Ok(Bytes::from("last")))).await.unwrap();
+            if ended {
+                sender.send(None).await.unwrap();
+            }
+            drop(sender);
+            assert_eq!(body.collect().await.ok().map(|all| all.to_bytes()), ended.then(|| Bytes::from("last")));
+        }
+    }
+}
