@@ -20,6 +20,9 @@ setup-host:
 # One target folder for every checkout and for CI, so that a fresh clone compiles only what is in this tree. A command builds what it runs, or the whole workspace:
 # the features of the dependencies are the same, since the workspace lists them.
 export CARGO_TARGET_DIR ?= $(WEIR_CACHE)/target
+# For the host's build script: it shares the objects of `make plugins`, and its fallback compiler.
+export WEIR_PLUGIN_TARGET_DIR := $(WEIR_CACHE)/guest-target
+export WEIR_PLUGIN_RUSTC := $(WEIR_CACHE)/wasm-toolchain/bin/rustc
 LOCKED := $(if $(CI),--locked)
 CARGO_FLAGS := --release --workspace $(LOCKED)
 HOST := --release -p weir -p doris-emulator $(LOCKED)
@@ -28,11 +31,11 @@ HOST := --release -p weir -p doris-emulator $(LOCKED)
 export RUST_TEST_THREADS ?= $(shell echo $$((2 * $$(nproc))))
 
 .PHONY: objects
-objects:
+objects: setup-host
 	@scripts/claim-objects.sh
 
 .PHONY: build
-build: setup-host objects ## Build the host and the Doris emulator: the binary `weir` in build/
+build: objects ## Build the host and the Doris emulator: the binary `weir` in build/
 	@cargo build $(HOST)
 	@mkdir -p build && ln -f "$(CARGO_TARGET_DIR)/release/weir" build/weir 2>/dev/null || cp "$(CARGO_TARGET_DIR)/release/weir" build/weir
 
@@ -64,7 +67,7 @@ real-doris: all plugins ## The main job against a real Doris; docs/doris.md says
 
 # The host once more, with its fault points: beside the other objects, of which only our own crates and `fail` are built again.
 .PHONY: faults
-faults: setup-host objects
+faults: objects
 	@cargo build $(CARGO_FLAGS) --features weir/faults --bin weir-faults
 
 .PHONY: servers
@@ -105,7 +108,7 @@ bless-instructions: all ## Write these figures anew
 	@scripts/instructions.sh "$(CARGO_TARGET_DIR)/release/instructions" --bless
 
 .PHONY: plugins
-plugins: setup-plugins ## Build the shipped sinks: build/plugins/*.wasm
+plugins: setup-plugins objects ## Build the shipped sinks: build/plugins/*.wasm
 	@scripts/build-rust.sh plugins build/plugins
 
 .PHONY: guests example-guests test-guests

@@ -3,7 +3,7 @@
 #
 #   setup.sh           everything; and makes sure that Rust can be compiled to WebAssembly components
 #   setup.sh plugins   the same for the shipped plugins alone: no Node.js
-#   setup.sh host      for the host alone: no Python and no Node.js, and no such toolchain
+#   setup.sh host      for the host alone: no Python and no Node.js
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
@@ -54,4 +54,5 @@ if [ ${#missing[@]} -gt 0 ]; then
   exit 1
 fi
 say "Rust $rust${python:+, Python $python}${node:+, Node.js $node}, a C compiler: all there"
-[ "$what" = host ] || say "plugins are compiled with the toolchain $("$root/scripts/setup-wasm.sh")"
+toolchain=$("$root/scripts/setup-wasm.sh")
+say "plugins are compiled with the toolchain $toolchain"

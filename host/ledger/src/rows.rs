@@ -79,7 +79,9 @@ async fn decisions(sql: &mut impl Sql, pipeline: &PipelineId, extent: Extent) ->
         let (decision, _) = body::<Decision>(row, "decision")?;
         let epoch = Epoch(row.unsigned("epoch")?);
         if decision.epoch != epoch || decision.pipeline != *pipeline || decision.snapshot != row.flag("snapshot")? {
-            return Err(LedgerError::corrupt(format!("the decision stored for epoch {epoch} of pipeline {pipeline} does not match its row")));
+            return Err(LedgerError::corrupt(format!(
+                "the decision stored for epoch {epoch} of pipeline {pipeline} does not match its row"
+            )));
         }
         decisions.push(decision);
     }

@@ -1,9 +1,11 @@
 //! The admin server: health, metrics and a small API over HTTP, for whoever watches a host. Nobody logs in there.
 //!
-//! Modules in reading order: [`listen`] the address; [`health`] whether somebody has to look; `metrics` the numbers.
+//! Modules in reading order: [`listen`] the address; [`health`] whether somebody has to look; `metrics` the numbers; `page` the status page, with its `rates`.
 
 pub mod health;
 mod metrics;
+mod page;
+mod rates;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -11,7 +13,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::rejection::QueryRejection;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, Query, RawQuery, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
@@ -51,6 +53,7 @@ pub(crate) fn checkpoint_path(pipeline: &PipelineId) -> String {
 #[derive(Debug)]
 struct Host {
     progress: watch::Receiver<Progress>,
+    rates: watch::Receiver<rates::Rates>,
     checkpoints: Checkpoints,
     started: Instant,
 }
@@ -70,8 +73,10 @@ pub async fn listen(address: SocketAddr) -> Result<TcpListener, RunError> {
 
 /// Serves until it is aborted.
 pub async fn serve(listener: TcpListener, progress: watch::Receiver<Progress>, checkpoints: Checkpoints) {
-    let host = Arc::new(Host { progress, checkpoints, started: clock::now() });
+    let rates = rates::measure(progress.clone());
+    let host = Arc::new(Host { progress, rates, checkpoints, started: clock::now() });
     let routes = Router::new()
+        .route("/", get(status_page))
         .route("/health", get(health))
         .route("/metrics", get(metrics))
         .route("/api/v1/status", get(status))
@@ -80,6 +85,13 @@ pub async fn serve(listener: TcpListener, progress: watch::Receiver<Progress>, c
     if let Err(error) = axum::serve(listener, routes).await {
         tracing::error!(%error, "the admin server has ended; the pipelines go on");
     }
+}
+
+async fn status_page(State(host): State<Arc<Host>>, RawQuery(query): RawQuery) -> Response {
+    // Copies, so that no pipeline waits while the page is rendered.
+    let (progress, rates) = (host.progress.borrow().clone(), host.rates.borrow().clone());
+    let page = page::Page { progress, rates, started: host.started, now: clock::now(), paused: query.as_deref() == Some("paused") };
+    (page::HEADERS, page.render().into_string()).into_response()
 }
 
 async fn health(State(host): State<Arc<Host>>) -> Response {
@@ -152,7 +164,8 @@ async fn checkpoint(
         Ok(timeout) => timeout,
         Err(message) => return failure(StatusCode::BAD_REQUEST, code::ADMIN_BAD_REQUEST, &message),
     };
-    let known = || host.checkpoints.pipelines().map(PipelineId::as_str);
+    let pipelines = host.checkpoints.pipelines();
+    let known = || pipelines.iter().map(PipelineId::as_str);
     let Some(pipeline) = PipelineId::try_from(pipeline).ok().filter(|id| known().any(|known| known == id.as_str())) else {
         let message = format!("this host does not run that pipeline; it has {}", crate::config::list(known()));
         return failure(StatusCode::NOT_FOUND, code::USAGE_UNKNOWN_PIPELINE, &message);

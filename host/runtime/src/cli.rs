@@ -7,11 +7,14 @@ mod checkpoint;
 mod confirm;
 mod display;
 mod epochs;
+mod explain;
+mod init;
 mod ledger;
 mod load;
 mod markdown;
 mod output;
 mod plugins;
+mod reload;
 mod resolve;
 mod rewind;
 mod run;
@@ -79,6 +82,8 @@ async fn main(cli: Cli) -> Exit {
 
 async fn command(command: Command, output: Output, display: MultiProgress) -> Result<Exit, Failure> {
     match command {
+        Command::Init(args) => init::init(args.path(), output),
+        Command::Explain { code } => explain::explain(code.as_deref(), output),
         Command::Run(args) => run::run(args, output, display).await,
         Command::Check(args) => check::check(args, output).await,
         Command::Plugins(args) => plugins::plugins(args, output).await,
@@ -93,6 +98,13 @@ async fn command(command: Command, output: Output, display: MultiProgress) -> Re
         Command::Schema => {
             output.data(&format!("{:#}", file_schema()));
             Ok(Exit::Done)
+        }
+        Command::ManPages { folder } => {
+            clap_mangen::generate_to(Cli::command(), &folder).map(|()| Exit::Done).map_err(|error| Failure::Coded {
+                code: code::INTERNAL,
+                message: format!("cannot write into {}: {error}", folder.display()),
+                exit: Exit::Internal,
+            })
         }
         Command::Completions { shell } => {
             let mut script = Vec::new();

@@ -39,7 +39,7 @@ use std::time::Duration;
 use weir_engine::{Grants, Limits};
 use weir_ledger::PostgresUrl;
 use weir_pipeline::Settings;
-use weir_protocol::{PipelineId, SinkId};
+use weir_protocol::{Hash, PipelineId, SinkId};
 
 pub use catalog::{Catalog, PluginFacts};
 pub use check::Draft;
@@ -116,6 +116,10 @@ pub struct PipelineConfig {
     pub sinks: BTreeMap<SinkId, SinkConfig>,
     /// Where the records go that cannot be decoded, or that a sink can never take; absent: such a record stops the pipeline.
     pub dead_letter: Option<SinkConfig>,
+    /// The hash of all its values in the file. A reload compares it.
+    pub digest: Hash,
+    /// The same for the source alone.
+    pub source_digest: Hash,
 }
 
 impl PipelineConfig {
@@ -129,7 +133,7 @@ impl PipelineConfig {
 /// Where records go.
 #[derive(Clone)]
 pub struct SinkConfig {
-    /// The plugin: the stem of a file in the plugin folder.
+    /// The plugin's name.
     pub plugin: String,
     /// The plugin's own config: one JSON object that its schema accepts. It may hold passwords, so it is never logged.
     pub config_json: String,

@@ -1,8 +1,10 @@
 //! Error codes and exit codes. Each code has a page under docs/errors with its cause and its remedy.
 
+pub mod pages;
+
 use std::process::ExitCode;
 
-use weir_protocol::{Code, Fault, Retry};
+use weir_protocol::Code;
 
 /// How the process ends, for scripts. The numbers are a promise; docs/cli.md lists them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,27 +86,6 @@ pub fn all_codes() -> Vec<Code> {
     .concat()
 }
 
-/// A page of a code, to begin with.
-pub fn page(code: Code) -> String {
-    let Code { text, meaning, remedy, .. } = code;
-    format!("# {text}\n\n{meaning}\n\n## Cause\n\n{}\n\n## Remedy\n\n{remedy}\n", cause(code.fault, code.retry))
-}
-
-fn cause(fault: Fault, retry: Retry) -> &'static str {
-    match (fault, retry) {
-        (Fault::User, Retry::Never) => "The configuration, the data, or how Weir is run. It stays until somebody changes that.",
-        (Fault::User, Retry::Later) => {
-            "The configuration, the data, or how Weir is run. The pipeline tries again under its restart policy."
-        }
-        (Fault::Target, Retry::Never) => "What the sink writes to. It stays until somebody changes that.",
-        (Fault::Target, Retry::Later) => "What the sink writes to, or the way there. The pipeline tries again under its restart policy.",
-        (Fault::Plugin, Retry::Never) => "The plugin. It stays until the plugin is changed.",
-        (Fault::Plugin, Retry::Later) => "The plugin. The pipeline tries again with a new instance, under its restart policy.",
-        (Fault::Host, Retry::Never) => "This machine, or Weir itself. It stays until somebody changes that.",
-        (Fault::Host, Retry::Later) => "This machine, or Weir itself. The pipeline tries again under its restart policy.",
-    }
-}
-
 /// The codes of the configuration and of the command line.
 pub mod code {
     pub use weir_pipeline::codes::{CONFIG_EXPIRY_BUDGET, INTERNAL, TRANSACTION_NOT_OPEN};
@@ -121,7 +102,7 @@ pub mod code {
         CONFIG_MISSING_VARIABLE = "config-missing-variable", User, Never, "An environment variable that the configuration uses is not set.";
         CONFIG_BAD_VARIABLE = "config-bad-variable", User, Never, "Something between `${` and `}` that is not the name of a variable.";
         CONFIG_PATH_MISSING = "config-path-missing", User, Never, "A folder or a file that the configuration names does not exist.";
-        CONFIG_PLUGIN_MISSING = "config-plugin-missing", User, Never, "A plugin that is not in the plugin folder.";
+        CONFIG_PLUGIN_MISSING = "config-plugin-missing", User, Never, "The plugin is neither built in nor in the plugin folder.";
         CONFIG_PLUGIN_BROKEN = "config-plugin-broken", Plugin, Never, "A plugin whose config schema is not a JSON Schema.";
         CONFIG_PLUGIN_REFUSES = "config-plugin-refuses", User, Never, "A sink's config that its plugin's schema refuses.";
         CONFIG_GUARANTEE = "config-guarantee", User, Never, "A plugin that cannot give what the pipeline promises.";
@@ -131,6 +112,9 @@ pub mod code {
         USAGE_UNKNOWN_PIPELINE = "usage-unknown-pipeline", User, Never, "A pipeline that the configuration or the ledger does not have.";
         USAGE_BAD_LOG = "usage-bad-log", User, Never, "What to log is not a level or a list of directives.";
         USAGE_UNKNOWN_CASE = "usage-unknown-case", User, Never, "A case that the conformance suite does not have.";
+        USAGE_UNKNOWN_CODE = "usage-unknown-code", User, Never, "Weir has no such error code.";
+        INIT_NOT_WRITTEN = "init-not-written", User, Never, "`weir init` cannot create its file or folder.";
+        RELOAD_REFUSED = "reload-refused", User, Never, "The host refused a changed configuration, and keeps the old one.";
         VERIFY_TARGET = "verify-target", User, Never, "The plugin does not open under the config that it is to be verified with.";
         VERIFY_SAMPLE = "verify-sample", User, Never, "A record of the conformance suite is larger than the plugin takes in one batch.";
         VERIFY_COUNT = "verify-count", User, Never, "The command that counts the target's records for the conformance suite failed.";

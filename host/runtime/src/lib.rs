@@ -9,6 +9,7 @@
 pub mod cli;
 pub mod config;
 
+mod built_in;
 mod endpoints;
 pub mod ledger;
 pub mod supervisor;
@@ -24,3 +25,4 @@ pub mod faults;
 mod signals;
 pub mod telemetry;
 mod tunables;
+mod units;

@@ -1,31 +1,53 @@
-//! Signals that ask a host to stop.
+//! The signals that a host handles: SIGINT and SIGTERM stop it, and SIGHUP reloads its configuration.
 
+use std::io;
+
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::Notify;
 use weir_pipeline::shutdown::Stopper;
 
-/// Listens for SIGINT, SIGTERM and SIGHUP and asks for the stop: once, the epoch is finished; twice, it is not.
-pub(crate) async fn listen(stopper: Stopper) -> std::io::Result<()> {
-    use tokio::signal::unix::{SignalKind, signal};
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut hangup = if ignores_hangup() { None } else { Some(signal(SignalKind::hangup())?) };
-    loop {
-        tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-            () = async {
-                match &mut hangup {
-                    Some(hangup) => drop(hangup.recv().await),
-                    None => std::future::pending().await,
-                }
-            } => {}
-        }
-        tracing::info!("stopping: the epoch under way is finished and committed first; a second signal ends at once");
-        stopper.ask();
+/// Receives SIGHUP. The host makes it before it compiles plugins, so that an early reload does not kill the process.
+#[derive(Debug)]
+pub(crate) struct Hangups {
+    signal: Signal,
+    /// A terminal that closes sends SIGHUP, too.
+    ends_with_terminal: bool,
+}
+
+impl Hangups {
+    pub(crate) fn listen() -> io::Result<Self> {
+        let ends_with_terminal = has_terminal() && !ignores_hangup();
+        Ok(Self { signal: signal(SignalKind::hangup())?, ends_with_terminal })
     }
 }
 
-/// Was this process started by `nohup`, or by another program that wants it to outlive the terminal? Listening would undo that. Where the system does not say,
-/// the signal keeps its meaning.
+/// Handles signals until the caller drops it. At the first stop signal the pipelines finish their epochs; at the second they end at once.
+pub(crate) async fn handle(mut hangups: Hangups, stopper: Stopper, reload: &Notify) -> io::Error {
+    let (mut interrupt, mut terminate) = match (signal(SignalKind::interrupt()), signal(SignalKind::terminate())) {
+        (Ok(interrupt), Ok(terminate)) => (interrupt, terminate),
+        (Err(error), _) | (_, Err(error)) => return error,
+    };
+    loop {
+        tokio::select! {
+            _ = interrupt.recv() => stopper.ask(),
+            _ = terminate.recv() => stopper.ask(),
+            _ = hangups.signal.recv() => {
+                if !hangups.ends_with_terminal || has_terminal() {
+                    reload.notify_one();
+                    continue;
+                }
+                stopper.finish();
+            }
+        }
+        tracing::info!("stopping: the epoch under way is finished and committed first; a second signal ends at once");
+    }
+}
+
+fn has_terminal() -> bool {
+    std::fs::File::open("/dev/tty").is_ok()
+}
+
+/// Whether `nohup` or a similar program wants this process to outlive its terminal. True where the system does not say.
 fn ignores_hangup() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));

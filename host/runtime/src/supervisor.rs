@@ -6,9 +6,9 @@ use std::time::Duration;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::sync::watch;
 use weir_ledger::{Holder, Ledger, LedgerError};
-use weir_pipeline::checkpoint::Desks;
+use weir_pipeline::checkpoint::Checkpoints;
 use weir_pipeline::codes;
-use weir_pipeline::host::Host;
+use weir_pipeline::host::{Host, Pipelines};
 use weir_pipeline::lease::{self, Claim, LEASE_PERIOD, Lease, Taken, Wait};
 use weir_pipeline::progress::Progress;
 use weir_pipeline::shutdown::{self, Shutdown};
@@ -17,23 +17,23 @@ use weir_protocol::{Code, PipelineId};
 
 use crate::clock::{self, MachineClock};
 use crate::config::{Config, LedgerConfig};
-use crate::endpoints::{Plugins, pipelines};
 use crate::error::Exit;
-use crate::signals;
 
 pub use weir_pipeline::host::Outcome;
 
 /// What to run, and who watches.
 #[derive(Debug)]
 pub struct RunOptions {
-    /// These pipelines; none: all of them.
-    pub pipelines: Vec<PipelineId>,
+    /// The configured pipelines. A reload sends them again.
+    pub pipelines: watch::Receiver<Pipelines>,
+    /// Those to run; empty means all.
+    pub only: Vec<PipelineId>,
     /// Where to tell how far they are.
     pub progress: watch::Sender<Progress>,
     /// What to do while another host holds the ledger's lease.
     pub wait: Wait,
-    /// Who asks them for checkpoints; nobody asks a pipeline that has no entry.
-    pub desks: Desks,
+    /// Who asks them for checkpoints.
+    pub checkpoints: Checkpoints,
 }
 
 /// Why the host did not run, or may not run any more.
@@ -58,20 +58,8 @@ impl From<Stop> for RunError {
 /// How often a ledger that could not be reached is tried again at the start.
 const OPEN_LEDGER_EVERY: Duration = Duration::from_secs(1);
 
-/// Runs the pipelines of a config until they end, or until SIGINT or SIGTERM.
-pub async fn run(config: Config, plugins: Plugins, options: RunOptions) -> Result<Outcome, RunError> {
-    let (stopper, shutdown) = shutdown::channel();
-    let signals = tokio::spawn(async {
-        if let Err(error) = signals::listen(stopper).await {
-            tracing::error!(%error, "cannot listen for SIGINT and SIGTERM; only SIGKILL ends this host early, which is safe");
-        }
-    });
-    let outcome = open_and_run(config, plugins, options, shutdown).await;
-    signals.abort();
-    outcome
-}
-
-async fn open_and_run(config: Config, plugins: Plugins, options: RunOptions, shutdown: Shutdown) -> Result<Outcome, RunError> {
+/// Runs the pipelines under the ledger of a configuration, until they end or the caller stops them.
+pub async fn run(config: &Config, options: RunOptions, shutdown: Shutdown) -> Result<Outcome, RunError> {
     let Some(ledger) = open_ledger(&config.ledger, options.wait, &shutdown).await.map_err(Stop::from_ledger)? else {
         return Ok(Outcome::StoodBy);
     };
@@ -81,11 +69,11 @@ async fn open_and_run(config: Config, plugins: Plugins, options: RunOptions, shu
         ledger_name: config.ledger.to_string(),
         holder: this_host(config.lease.period)?,
         boot_clock: Arc::new(MachineClock),
-        pipelines: pipelines(&config, &plugins),
-        only: options.pipelines,
+        pipelines: options.pipelines,
+        only: options.only,
         progress: options.progress,
         wait: options.wait,
-        desks: options.desks,
+        checkpoints: options.checkpoints,
     };
     Ok(host.run(shutdown).await?)
 }

@@ -48,10 +48,15 @@ pub fn start(options: &LogOptions, display: &MultiProgress) -> Result<(), String
 
 /// Users name a part of Weir as `weir::driver` or `weir::source::file`, whichever crate holds it. This adds each such directive under that crate's name.
 fn in_every_crate(filter: &str) -> String {
-    const CRATES: [(&str, &str); 2] = [("weir::source", "weir_sources"), ("weir::", "weir_pipeline::")];
-    // A filter of spans may have commas of its own.
-    let plain = filter.split(',').filter(|directive| !directive.contains('['));
-    let added = plain.filter_map(|directive| CRATES.iter().find_map(|(part, name)| Some([name, directive.strip_prefix(part)?].concat())));
+    const MOVED: [(&str, &str); 5] = [
+        ("weir::", "weir_pipeline::"),
+        ("weir::source", "weir_sources"),
+        ("weir::shutdown", "weir::signals"),
+        ("weir::supervisor", "weir_pipeline::host"),
+        ("weir::replay::letters", "weir_pipeline::dead_letters::again"),
+    ];
+    let added =
+        filter.split(',').flat_map(|directive| MOVED.iter().filter_map(|(old, new)| Some([new, directive.strip_prefix(old)?].concat())));
     added.chain([filter.to_owned()]).collect::<Vec<_>>().join(",")
 }
 
@@ -90,12 +95,13 @@ mod tests {
 
     #[test]
     fn a_directive_finds_a_part_of_weir_in_the_crate_that_holds_it() {
-        let filter = in_every_crate("info,weir::driver=debug,weir::source::file=off,weir::plugin=error");
+        let filter = in_every_crate("info,weir::driver=debug,weir::source::file=off,weir::plugin=error,weir::shutdown=off");
         tracing::subscriber::with_default(tracing_subscriber::fmt().with_env_filter(filter).finish(), || {
             assert!(enabled!(target: "weir_pipeline::driver::decide", Level::DEBUG));
             assert!(!enabled!(target: "weir_pipeline::lease", Level::DEBUG));
             assert!(!enabled!(target: "weir_sources::file::reader", Level::WARN));
             assert!(enabled!(target: "weir_sources::kafka", Level::WARN));
+            assert!(!enabled!(target: "weir::signals", Level::WARN));
             assert!(!enabled!(target: "weir::plugin", Level::WARN));
         });
     }

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
 
 mod abuse;
+mod admin;
 mod as_saved;
 mod bad_input;
 mod broken_disk;
@@ -13,6 +14,7 @@ mod clocks;
 mod dead_letters;
 mod delivery;
 mod delivery_letters;
+mod first_minute;
 mod fixture;
 mod frozen_in_write;
 mod guests;
@@ -28,9 +30,11 @@ mod obligations;
 mod older_ledger;
 mod operators;
 mod owed_first;
+mod reload;
 mod repair;
 mod shutdown;
 mod sigkill;
 mod standby;
+mod status_page;
 mod target_down;
 mod zombie;

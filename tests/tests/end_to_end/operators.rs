@@ -8,28 +8,11 @@ use tokio::task::block_in_place;
 use weir_tests::compare::Comparison;
 use weir_tests::host::{Host, eventually, weir};
 use weir_tests::paths;
+use weir_tests::pipeline::edit;
 use weir_tests::project::Project;
 
+use crate::admin::{get, serve_admin};
 use crate::fixture::{Orders, generated_orders};
-
-/// Serves the admin API of a config on a free port.
-fn serve_admin(config: &Path) {
-    let text = std::fs::read_to_string(config).unwrap();
-    std::fs::write(config, format!("{text}admin: 127.0.0.1:0\n")).unwrap();
-}
-
-fn edit(config: &Path, from: &str, to: &str) {
-    let text = std::fs::read_to_string(config).unwrap();
-    assert!(text.contains(from), "{from:?} is not in\n{text}");
-    std::fs::write(config, text.replace(from, to)).unwrap();
-}
-
-/// Status and body of a GET.
-fn get(address: &str, path: &str) -> (u16, String) {
-    let agent = ureq::Agent::new_with_config(ureq::Agent::config_builder().http_status_as_error(false).build());
-    let mut answer = block_in_place(|| agent.get(format!("http://{address}{path}")).call()).unwrap();
-    (answer.status().as_u16(), answer.body_mut().read_to_string().unwrap())
-}
 
 fn json(text: &str) -> Value {
     serde_json::from_str(text).unwrap()

@@ -116,14 +116,18 @@ async fn a_stop_while_the_ledger_stays_out_of_reach_ends_in_a_coded_error_and_th
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sighup_ends_a_host_as_sigterm_does() {
+async fn a_terminal_that_closes_ends_a_host_as_sigterm_does() {
     let orders = Orders::new(1_000_000_000, ", rate: 1_000", "interval: 200ms").await;
-    let host = Host::start(&orders.config, &[]);
+    // Whatever started the tests may ignore SIGHUP.
+    let run = format!("exec env --default-signal=HUP {} run 2>weir.log", paths::binary("weir").display());
+    let mut script = tokio::process::Command::new("script");
+    script.args(["-qc", &run, "/dev/null"]).current_dir(orders.project.path()).stdin(Stdio::piped()).stdout(Stdio::null());
+    let mut terminal = script.kill_on_drop(true).spawn().unwrap();
     eventually("something is visible", async || orders.visible().await > 0).await;
-    signal(host.pid(), "HUP");
-    let end = host.wait().await;
-    assert_eq!(end.code, Some(0), "{}", end.log);
-    assert!(end.log.contains("stopping: the epoch under way is finished"), "{}", end.log);
+    terminal.kill().await.unwrap();
+    let log = || std::fs::read_to_string(orders.project.join("weir.log")).unwrap();
+    eventually("the host has ended in order", async || log().contains("orders: done")).await;
+    assert!(log().contains("stopping: the epoch under way is finished"), "{}", log());
     assert_eq!(orders.emulator.unfinished().await, 0);
 }
 

@@ -144,7 +144,9 @@ impl<N: Network> Cluster<N> {
             }
             for (Fetch { partition, .. }, _) in topics.into_values().flatten() {
                 let data = answers.remove(&(partition.id.0, partition.index));
-                let data = data.ok_or_else(|| Error::unavailable(format!("{leader} left {partition} out of its answer, probably because a quota is exceeded")))?;
+                let data = data.ok_or_else(|| {
+                    Error::unavailable(format!("{leader} left {partition} out of its answer, probably because a quota is exceeded"))
+                })?;
                 fetched.insert(partition, Fetched::of(data, partition)?);
             }
         }

@@ -120,7 +120,9 @@ impl Failure {
             Self::Sql(error) | Self::Migration(MigrateError::Execute(error) | MigrateError::ExecuteMigration(error, _)) => {
                 match explain(url, &error) {
                     LedgerError::CannotOpen { url, message } if message.contains("permission denied for database") => {
-                        let message = format!("{message}: this user may not create a schema in it; ask an administrator to create a schema that this user owns");
+                        let message = format!(
+                            "{message}: this user may not create a schema in it; ask an administrator to create a schema that this user owns"
+                        );
                         LedgerError::CannotOpen { url, message }
                     }
                     error => error,

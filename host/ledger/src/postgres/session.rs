@@ -336,9 +336,9 @@ pub(super) fn explain(url: &PostgresUrl, error: &sqlx::Error) -> LedgerError {
         ("28" | "3D", _) | (_, "42501") => cannot_open(message),
         // A setting that the server does not have or that a pooler does not pass on.
         (_, "42704" | "22023" | "0A000") => cannot_open(message),
-        ("08", _) if message.contains("startup parameter") => cannot_open(format!(
-            "{message}: a pooler refuses the settings that a ledger needs. Connect directly to the server"
-        )),
+        ("08", _) if message.contains("startup parameter") => {
+            cannot_open(format!("{message}: a pooler refuses the settings that a ledger needs. Connect directly to the server"))
+        }
         // The caller's input was already checked, so a constraint violation means inconsistent
         // facts. The other codes mean missing or damaged tables.
         ("23" | "XX" | "3F", _) | (_, "42P01" | "42703") => LedgerError::corrupt(format!("{url}: {message}")),

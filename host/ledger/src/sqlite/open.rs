@@ -184,9 +184,7 @@ async fn try_prepare(path: &Path) -> Result<Result<(), LedgerError>, SqlError> {
 /// The message for a file that cannot be used as it is.
 pub(super) fn refusal(path: &Path, contents: Contents) -> LedgerError {
     let message = match contents {
-        Contents::Nothing => {
-            "the file is empty: restore the ledger from a backup; if there never was one, delete the file".to_owned()
-        }
+        Contents::Nothing => "the file is empty: restore the ledger from a backup; if there never was one, delete the file".to_owned(),
         Contents::Ledger => "it is a ledger".to_owned(),
         Contents::NewerLedger(version) => {
             format!(

@@ -170,7 +170,9 @@ pub(super) async fn read<Q: Question>(path: &Path, question: &Q) -> Result<Q::An
             last = result.err();
         }
     }
-    Err(last.unwrap_or_else(|| LedgerError::Unavailable { message: "it changed during every read, because hosts keep starting and stopping".to_owned() }))
+    Err(last.unwrap_or_else(|| LedgerError::Unavailable {
+        message: "it changed during every read, because hosts keep starting and stopping".to_owned(),
+    }))
 }
 
 async fn read_once<Q: Question>(path: &Path, immutable: bool, question: &Q) -> Result<Q::Answer, LedgerError> {

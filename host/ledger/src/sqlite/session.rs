@@ -68,7 +68,10 @@ impl FileIdentity {
             }
         };
         if length < longest {
-            return Err(LedgerError::corrupt(format!("{} was truncated from {longest} to {length} bytes while it was in use", path.display())));
+            return Err(LedgerError::corrupt(format!(
+                "{} was truncated from {longest} to {length} bytes while it was in use",
+                path.display()
+            )));
         }
         self.longest.fetch_max(length, Ordering::AcqRel);
         Ok(())

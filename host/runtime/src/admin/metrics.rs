@@ -17,6 +17,7 @@ use weir_pipeline::progress::{PipelineProgress, PipelineState, Progress};
 pub(super) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 type Labels = Vec<(&'static str, String)>;
+type Count = Gauge<u64, AtomicU64>;
 type Seconds = Gauge<f64, AtomicU64>;
 
 /// All numbers as they are now.
@@ -31,6 +32,7 @@ pub(super) fn text(progress: &Progress, now: Instant) -> Result<String, fmt::Err
     counters(&mut registry, progress);
     gauges(&mut registry, progress);
     ages(&mut registry, progress, now);
+    sinks(registry.sub_registry_with_prefix("sink"), progress, now);
     let mut text = String::new();
     encode(&mut text, &registry)?;
     Ok(text)
@@ -68,15 +70,15 @@ fn gauges(registry: &mut Registry, progress: &Progress) {
         u64::from(pipeline.unconfirmed)
     });
     add("owed_sweeps", "Generations that ended and whose leftovers are not swept yet", |pipeline| u64::from(pipeline.sweeps));
-    let lags: Family<Labels, Gauge> = Family::default();
-    for (labels, lag) in labels(progress).filter_map(|(labels, pipeline)| Some((labels, pipeline.lag?))) {
-        lags.get_or_create(&labels).set(i64::try_from(lag).unwrap_or(i64::MAX));
-    }
-    registry.register(
-        "source_lag_records",
-        "About how many records the source holds behind the decided positions; absent: it does not know",
-        lags,
-    );
+    let mut add_if_known = |name: &str, help: &str, value: fn(&PipelineProgress) -> Option<u64>| {
+        let family: Family<Labels, Count> = Family::default();
+        for (labels, value) in labels(progress).filter_map(|(labels, pipeline)| Some((labels, value(pipeline)?))) {
+            family.get_or_create(&labels).set(value);
+        }
+        registry.register(name, help, family);
+    };
+    add_if_known("source_lag_records", "Records in the source behind the decided positions, if it knows them", |pipeline| pipeline.lag);
+    add_if_known("source_lag_bytes", "Bytes of files that the source has not read yet", |pipeline| pipeline.unread_bytes);
     let states: Family<Labels, Gauge> = Family::default();
     for (labels, pipeline) in labels(progress) {
         for state in PipelineState::ALL {
@@ -113,4 +115,30 @@ fn ages(registry: &mut Registry, progress: &Progress, now: Instant) {
         "Least time until a target may forget a decided transaction; absent: none can be forgotten",
         left,
     );
+}
+
+fn sinks(registry: &mut Registry, progress: &Progress, now: Instant) {
+    let [committed, letters]: [Family<Labels, Counter>; 2] = Default::default();
+    let [lag, unconfirmed]: [Family<Labels, Count>; 2] = Default::default();
+    let [oldest, left]: [Family<Labels, Seconds>; 2] = Default::default();
+    for (labels, pipeline) in labels(progress) {
+        for (id, sink) in &pipeline.sinks {
+            let labels = [labels.as_slice(), &[("sink", id.to_string())]].concat();
+            committed.get_or_create(&labels).inc_by(sink.committed);
+            letters.get_or_create(&labels).inc_by(sink.dead_letters);
+            lag.get_or_create(&labels).set(pipeline.lag_of(id));
+            unconfirmed.get_or_create(&labels).set(pipeline.waiting_at(id).count() as u64);
+            let prepared = || pipeline.waiting_at(id).filter_map(|waiting| waiting.prepared);
+            oldest.get_or_create(&labels).set(prepared().map(|prepared| prepared.age(now)).max().unwrap_or_default().as_secs_f64());
+            if let Some(time) = prepared().filter_map(|prepared| prepared.left(now)).min() {
+                left.get_or_create(&labels).set(time.as_secs_f64());
+            }
+        }
+    }
+    registry.register("records_committed", "Records whose commit the target has confirmed", committed);
+    registry.register("dead_letters", "Records that the sink has refused", letters);
+    registry.register("lag_records", "Decided records that the sink has not committed yet", lag);
+    registry.register("unconfirmed_transactions", "Decided transactions that the sink has not committed yet", unconfirmed);
+    registry.register("lag_seconds", "Age of the oldest such transaction, or 0", oldest);
+    registry.register("prepared_budget_seconds", "Time until the target may forget such a transaction, if it ever does", left);
 }

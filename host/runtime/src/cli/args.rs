@@ -1,7 +1,7 @@
 //! What can be written on the command line. `docs/cli.md` shows the same help.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Parser, Subcommand};
 use weir_engine::Natives;
@@ -10,16 +10,17 @@ use weir_protocol::{Label, PipelineId, ProtocolError};
 use crate::error::Exit;
 use crate::telemetry::{LOG_VARIABLE, LogFormat, LogOptions};
 
+pub(super) const DEFAULT_CONFIG: &str = "weir.yaml";
+
 fn exit_codes() -> String {
     let mut text = "Exit codes:\n".to_owned();
     for exit in Exit::ALL {
         text += &format!("  {}  {}\n", exit.number(), exit.meaning());
     }
-    text + "\nEvery error has a code, such as config-unknown-key, and a page: docs/errors/<code>.md"
+    text + "\nExample: weir init && weir run"
 }
 
-/// Reads records from a replayable source, hands them to sink plugins compiled to WebAssembly, and shows each exactly once at the target, through
-/// crashes of everything
+/// Move records from files and Kafka into WebAssembly sinks, each exactly once
 #[derive(Debug, Parser)]
 #[command(name = "weir", version, after_help = exit_codes(), max_term_width = 100, propagate_version = false)]
 pub struct Cli {
@@ -34,60 +35,82 @@ pub struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Run the pipelines of a configuration until their sources end, or until SIGINT or SIGTERM
-    ///
-    /// One host at a time runs the pipelines of a ledger. A second one stands by, and takes over when the first one ends, dies, or is silent for its lease
-    /// period.
-    ///
-    /// At the first signal each pipeline finishes its epoch and commits it; at a second one the process ends without waiting, which is safe too.
+    /// Write a weir.yaml that runs as it is
+    #[command(after_help = "Example: weir init")]
+    Init(FileArgs),
+    /// Run the pipelines until their sources end or a signal stops them
+    #[command(after_help = "Example: weir run weir.yaml")]
     Run(RunArgs),
-    /// Check a configuration and the plugins it names, and report everything that is wrong at once; opens no file, port or database
-    ///
-    /// With --connect it also asks every target whether it would take what is written, and the ledger whether this configuration can settle what it
-    /// owes. Nothing is written anywhere.
+    /// Report every mistake in a configuration, without writing anything
+    #[command(after_help = "Example: weir check weir.yaml --connect")]
     Check(CheckArgs),
-    /// List the plugins of a folder, or inspect one
+    /// Print the cause and the remedy of an error code
+    #[command(after_help = "Example: weir explain ledger-is-older")]
+    Explain {
+        /// The code; without one, list all codes
+        code: Option<String>,
+    },
+    /// List the built-in plugins and those of the plugin folder
+    #[command(after_help = "Example: weir plugins")]
     Plugins(PluginsArgs),
-    /// Show what a pipeline has decided and whether it is committed; works beside a running host
+    /// List a pipeline's decided epochs, and whether they are committed
+    #[command(after_help = "Example: weir epochs orders --last 5")]
     Epochs(EpochsArgs),
-    /// Put a sink plugin to the test: everything that the contract demands of it, with a target that can be written to
-    ///
-    /// The configuration says what a sink's entry does (`config`, `grant`, `limits`), what to write (`input`), and how to count what the target shows (`count`);
-    /// docs/verify.md has one to begin with. The target should be one that nobody else uses meanwhile.
+    /// Test a sink plugin against the contract, by writing to a target that nothing else uses
+    #[command(after_help = "Example: weir verify my-sink.wasm --config verify.yaml")]
     Verify(VerifyArgs),
-    /// Show every pipeline of the ledger in a line, and which host runs them; works beside a running host and without one
+    /// Show the state of each pipeline, and the host that runs it
+    #[command(after_help = "Example: weir status")]
     Status(StatusArgs),
-    /// List what a pipeline owes: transactions that are decided and not known to be visible, those that are not decided yet, and leftovers of earlier
-    /// runs to be aborted; works beside a running host
+    /// List the transactions that a pipeline still has to commit or abort
+    #[command(after_help = "Example: weir transactions orders")]
     Transactions(TransactionsArgs),
-    /// Have a running host end a pipeline's epoch now, and print the epoch once everything read before is visible; needs `admin` in the configuration
+    /// Ask a running host's admin server to end an epoch now, and wait for the commit
+    #[command(after_help = "Example: weir checkpoint orders --timeout 30s")]
     Checkpoint(CheckpointArgs),
-    /// Tell what you have found out about a decided transaction that its target no longer remembers (the error transaction-unknown)
-    ///
-    /// Look at the target first. Only of a transaction that is decided and not known to be visible can anything be said; `weir transactions` lists
-    /// those. The answer takes effect when the pipeline starts next.
+    /// Record for the next start whether a target holds a transaction that it has forgotten
+    #[command(after_help = "Example: weir resolve orders LABEL --as committed")]
     Resolve(ResolveArgs),
-    /// Set a pipeline back to an older epoch, on purpose: what was read since is read again, and doubled at every target
-    ///
-    /// No host may run, and everything decided must be visible. A new epoch with the positions of the old one is decided, so epoch numbers never go back.
+    /// Set a stopped pipeline back to an older epoch, so that it writes the later records a second time
+    #[command(after_help = "Example: weir rewind orders --to 41")]
     Rewind(RewindArgs),
-    /// Copy the ledger into a new file, whole and as it is at one moment; works beside a running host
-    ///
-    /// For a SQLite ledger; one in PostgreSQL is copied with pg_dump. docs/ledger.md says when to make copies, and how to go on with one.
+    /// Copy a SQLite ledger into a new file, also while a host runs
+    #[command(after_help = "Example: weir backup copy.db")]
     Backup(BackupArgs),
     /// Print the JSON Schema of the configuration, for editors
+    #[command(after_help = "Example: weir schema > weir.schema.json")]
     Schema,
-    /// Print a script that completes this command line in a shell
+    /// Print a completion script for a shell
+    #[command(after_help = "Example: source <(weir completions bash)")]
     Completions {
         /// The shell
         shell: clap_complete::Shell,
     },
+    /// Write the man pages into a folder, for packages
+    #[command(hide = true)]
+    ManPages { folder: PathBuf },
+}
+
+/// The configuration of a command that also takes it as an argument.
+#[derive(Debug, Args)]
+pub(super) struct FileArgs {
+    /// The configuration; the same as --config
+    #[arg(conflicts_with = "config")]
+    file: Option<PathBuf>,
+    #[command(flatten)]
+    flag: ConfigArgs,
+}
+
+impl FileArgs {
+    pub(super) fn path(&self) -> &Path {
+        self.file.as_ref().unwrap_or(&self.flag.config)
+    }
 }
 
 #[derive(Debug, Args)]
 pub(super) struct ConfigArgs {
     /// The configuration
-    #[arg(long, short, value_name = "FILE", default_value = "weir.yaml")]
+    #[arg(long, short, value_name = "FILE", default_value = DEFAULT_CONFIG)]
     pub(super) config: PathBuf,
 }
 
@@ -107,7 +130,7 @@ pub(super) struct EngineArgs {
 #[derive(Debug, Args)]
 pub(super) struct RunArgs {
     #[command(flatten)]
-    pub(super) config: ConfigArgs,
+    pub(super) config: FileArgs,
     /// Run only this pipeline; may be given several times
     #[arg(long, short, value_name = "NAME")]
     pub(super) pipeline: Vec<PipelineId>,
@@ -124,7 +147,7 @@ pub(super) struct RunArgs {
 #[derive(Debug, Args)]
 pub(super) struct CheckArgs {
     #[command(flatten)]
-    pub(super) config: ConfigArgs,
+    pub(super) config: FileArgs,
     #[command(flatten)]
     pub(super) engine: EngineArgs,
     /// Also connect to every target and to the ledger
@@ -148,13 +171,15 @@ pub(super) struct PluginsArgs {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum PluginsCommand {
-    /// Show what a plugin says about itself: its guarantee, what it needs, the schema of its config
+    /// Show a plugin's guarantee, the grants that it needs, and its config keys
+    #[command(after_help = "Example: weir plugins inspect doris")]
     Inspect(InspectArgs),
 }
 
 #[derive(Debug, Args)]
 pub(super) struct InspectArgs {
-    /// The plugin's .wasm file
+    /// A .wasm file, or the name of a built-in plugin
+    #[arg(value_name = "PLUGIN")]
     pub(super) file: PathBuf,
     #[command(flatten)]
     pub(super) engine: EngineArgs,
@@ -173,8 +198,8 @@ pub(super) struct EpochsArgs {
 
 #[derive(Debug, Args)]
 pub(super) struct VerifyArgs {
-    /// The plugin's .wasm file
-    #[arg(required_unless_present = "list")]
+    /// A .wasm file, or the name of a built-in plugin
+    #[arg(value_name = "PLUGIN", required_unless_present = "list")]
     pub(super) file: Option<PathBuf>,
     /// What to verify it with
     #[arg(long, short, value_name = "FILE", default_value = "verify.yaml")]

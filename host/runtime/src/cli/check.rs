@@ -6,15 +6,16 @@ use weir_records::{Guarantee, Profile};
 use super::Failure;
 use super::args::CheckArgs;
 use super::load::load;
-use super::output::{Output, table, time};
+use super::output::{Output, table};
 use crate::config::Config;
 use crate::connect::{Findings, connect, stay_offline};
 use crate::endpoints::Plugins;
 use crate::error::Exit;
+use crate::units::time;
 
 /// Reports everything that is wrong; else what would run.
 pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failure> {
-    let (config, plugins) = load(&args.config.config, &args.engine).await?;
+    let (config, plugins) = load(args.config.path(), &args.engine).await?;
     let found = if args.connect { connect(&config, &plugins).await } else { stay_offline(&config, &plugins).await };
     let exit = if found.problems.is_empty() { Exit::Done } else { Exit::NotPossible };
     if output.json {

@@ -8,8 +8,8 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use weir_protocol::PipelineId;
 
-use super::output::{grouped, size};
 use crate::clock;
+use crate::units::{grouped, size};
 use weir_pipeline::progress::{PipelineProgress, PipelineState, Progress};
 
 /// Over how long a rate is measured.

@@ -9,9 +9,10 @@ use weir_protocol::{Answer, Decision, Label, PipelineFacts, PreparedHandle, Verd
 use super::Failure;
 use super::args::EpochsArgs;
 use super::ledger::{history, look, refused};
-use super::output::{Output, grouped, size, table};
+use super::output::{Output, table};
 use crate::config::{Draft, ProcessVariables};
 use crate::error::Exit;
+use crate::units::{grouped, size};
 
 /// Shows a pipeline's decisions.
 pub(super) async fn epochs(args: EpochsArgs, output: Output) -> Result<Exit, Failure> {

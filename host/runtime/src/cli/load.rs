@@ -1,6 +1,7 @@
 //! A configuration with the plugins that it names, ready to run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use weir_engine::{Engine, EngineError, EngineOptions, Plugin};
@@ -8,6 +9,7 @@ use weir_records::codes;
 
 use super::Failure;
 use super::args::EngineArgs;
+use crate::built_in;
 use crate::config::catalog::LoadedPlugins;
 use crate::config::{Config, Draft, ProcessVariables};
 use crate::error::Exit;
@@ -16,21 +18,38 @@ use crate::error::Exit;
 pub(super) async fn load(file: &Path, engine: &EngineArgs) -> Result<(Config, BTreeMap<String, Plugin>), Failure> {
     let draft = Draft::read(file, &ProcessVariables)?;
     let folder = draft.plugins_folder();
-    let names = folder.as_deref().map(names).unwrap_or_default();
+    let files = folder.as_deref().map(names).unwrap_or_default();
+    let known: BTreeSet<String> = built_in::names().map(str::to_owned).chain(files).collect();
+    let used = &draft.plugins_used() & &known;
     let mut loaded = BTreeMap::new();
-    if let Some(folder) = folder {
-        let used: Vec<String> = draft.plugins_used().into_iter().filter(|name| names.contains(name)).collect();
-        if !used.is_empty() {
-            let engine = start(engine)?;
-            for name in used {
-                let plugin = engine.load(&folder.join(format!("{name}.wasm"))).await;
-                loaded.insert(name, plugin);
-            }
+    if !used.is_empty() {
+        let engine = start(engine)?;
+        for name in used {
+            let plugin = match folder.as_ref().map(|folder| folder.join(format!("{name}.wasm"))).filter(|file| may_exist(file)) {
+                Some(file) => Some(engine.load(&file).await),
+                None => built_in::load(&engine, &name).await,
+            };
+            loaded.extend(plugin.map(|plugin| (name, plugin)));
         }
     }
-    let catalog = LoadedPlugins::new(names, loaded);
+    let catalog = LoadedPlugins::new(known.into_iter().collect(), loaded);
     let config = draft.check(&catalog)?;
     Ok((config, catalog.into_plugins()))
+}
+
+/// A dangling link or an unreadable folder counts, so that a built-in sink never runs in the place of the user's own.
+fn may_exist(file: &Path) -> bool {
+    !file.symlink_metadata().is_err_and(|error| matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory))
+}
+
+/// Loads the plugin that an argument names: a built-in sink, or a `.wasm` file.
+pub(super) async fn load_plugin(argument: &Path, engine: &EngineArgs) -> Result<Plugin, Failure> {
+    let engine = start(engine)?;
+    let plugin = match built_in::load(&engine, &argument.to_string_lossy()).await {
+        Some(plugin) => plugin,
+        None => engine.load(argument).await,
+    };
+    plugin.map_err(|error| refused(&error))
 }
 
 /// The engine, with its cache of compiled plugins. A service may have no folder of its own to write to: then each start compiles them, unless the folder was named.
@@ -53,13 +72,11 @@ pub(super) fn refused(error: &EngineError) -> Failure {
     Failure::Coded { code: error.code(), message, exit: Exit::ConfigRefused }
 }
 
-/// The stems of the plugin files in a folder, ascending.
+/// The stems of the plugin files in a folder.
 fn names(folder: &Path) -> Vec<String> {
     let files = std::fs::read_dir(folder).into_iter().flatten().filter_map(Result::ok).map(|entry| entry.path());
     let plugins = files.filter(|path| path.extension().is_some_and(|extension| extension == "wasm"));
-    let mut names: Vec<String> = plugins.filter_map(|path| path.file_stem().and_then(|stem| stem.to_str()).map(str::to_owned)).collect();
-    names.sort();
-    names
+    plugins.filter_map(|path| path.file_stem().and_then(|stem| stem.to_str()).map(str::to_owned)).collect()
 }
 
 /// The user's cache folder, by the XDG base directory specification; none where there is no home.

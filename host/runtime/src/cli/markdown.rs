@@ -20,9 +20,8 @@ progress; elsewhere it only logs.
 ";
 
 const SIGNALS: &str = "
-A command that is not understood ends with 2 too. A process that a signal ended has no exit code; shells show 128 and the signal's number, such as 137 for SIGKILL.
-`weir run` handles SIGINT, SIGTERM and, unless `nohup` started it, SIGHUP: at the first, each pipeline finishes its epoch and commits it, and the exit code is 0, or 6 if a target did not take
-the commits within 30 seconds; at the second, the process ends at once. Both are safe: the next start settles what is left.
+A process that a signal kills has no exit code. Shells then show 128 plus the signal's number, such
+as 137 for SIGKILL. [Operating](operating.md) describes the signals that `weir run` handles.
 ";
 
 /// The whole page.
@@ -41,7 +40,7 @@ pub fn markdown() -> String {
 fn section(out: &mut String, command: &clap::Command, name: &str) {
     let help = command.clone().render_long_help().to_string();
     let _ = write!(out, "\n## `{name}`\n\n```text\n{}\n```\n", help.lines().map(str::trim_end).collect::<Vec<_>>().join("\n").trim_end());
-    for inner in command.get_subcommands().filter(|inner| inner.get_name() != "help") {
+    for inner in command.get_subcommands().filter(|inner| inner.get_name() != "help" && !inner.is_hide_set()) {
         section(out, inner, &format!("{name} {}", inner.get_name()));
     }
 }

@@ -1,7 +1,6 @@
 //! Printing.
 
 use std::io::{self, IsTerminal, Write};
-use std::time::Duration;
 
 use serde_json::json;
 
@@ -77,34 +76,6 @@ pub(super) fn table(header: &[&str], rows: &[Vec<String>]) -> String {
     lines.join("\n")
 }
 
-/// A number with an underscore between each three digits.
-pub(super) fn grouped(number: u64) -> String {
-    let digits = number.to_string();
-    let mut out = String::new();
-    for (index, digit) in digits.chars().enumerate() {
-        if index > 0 && (digits.len() - index).is_multiple_of(3) {
-            out.push('_');
-        }
-        out.push(digit);
-    }
-    out
-}
-
-/// A time in whole seconds.
-pub(super) fn time(time: Duration) -> String {
-    humantime::format_duration(Duration::from_secs(time.as_secs())).to_string()
-}
-
-/// The same, of something that is past.
-pub(super) fn ago(age: Duration) -> String {
-    format!("{} ago", time(age))
-}
-
-/// A number of bytes with a unit.
-pub(super) fn size(bytes: u64) -> String {
-    bytesize::ByteSize::b(bytes).display().iec().to_string()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -113,10 +84,5 @@ mod tests {
     fn columns_line_up_and_numbers_stand_to_the_right() {
         let rows = vec![vec!["1".to_owned(), "a".to_owned(), "x".to_owned()], vec!["1_000".to_owned(), "long".to_owned(), String::new()]];
         assert_eq!(table(&["N", "WORD", "END"], &rows), "    N  WORD  END\n    1  a     x\n1_000  long");
-    }
-
-    #[test]
-    fn digits_are_grouped_by_three() {
-        assert_eq!([0, 999, 1000, 1_234_567].map(grouped), ["0", "999", "1_000", "1_234_567"]);
     }
 }

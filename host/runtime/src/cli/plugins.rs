@@ -1,4 +1,4 @@
-//! `weir plugins` and `weir plugins inspect FILE`.
+//! `weir plugins` and `weir plugins inspect PLUGIN`.
 
 use std::path::PathBuf;
 
@@ -8,18 +8,28 @@ use weir_engine::Plugin;
 use super::Failure;
 use super::args::{InspectArgs, PluginsArgs, PluginsCommand};
 use super::check::class;
-use super::load::{refused, start};
-use super::output::{Output, size, table};
+use super::load::{load_plugin, refused, start};
+use super::output::{Output, table};
+use crate::built_in;
 use crate::config::{DEFAULT_PLUGINS, Draft, ProcessVariables};
 use crate::error::Exit;
+use crate::units::size;
 
-/// Lists the plugins of a folder, or inspects one.
+/// Lists the built-in plugins and those of the folder, or inspects one.
 pub(super) async fn plugins(args: PluginsArgs, output: Output) -> Result<Exit, Failure> {
     if let Some(PluginsCommand::Inspect(args)) = args.command {
         return inspect(args, output).await;
     }
-    let folder = folder(&args)?;
-    let found = start(&args.engine)?.discover(&folder).await.map_err(|error| refused(&error))?;
+    let (folder, must_exist) = folder(&args)?;
+    let engine = start(&args.engine)?;
+    let mut found =
+        if must_exist || folder.is_dir() { engine.discover(&folder).await.map_err(|error| refused(&error))? } else { Vec::new() };
+    for name in built_in::names() {
+        if found.iter().all(|(file, _)| file != name) {
+            found.extend(built_in::load(&engine, name).await.map(|plugin| (name.to_owned(), plugin)));
+        }
+    }
+    found.sort_by(|(one, _), (other, _)| one.cmp(other));
     let bad = found.iter().filter(|(_, plugin)| plugin.is_err()).count();
     if output.json {
         let all: Vec<Value> = found
@@ -37,40 +47,48 @@ pub(super) async fn plugins(args: PluginsArgs, output: Output) -> Result<Exit, F
                 Ok(plugin) => {
                     let description = plugin.description();
                     let class = class(description.guarantee).to_owned();
-                    rows.push(vec![name.clone(), description.version.clone(), class, description.summary.clone()]);
+                    rows.push(vec![
+                        name.clone(),
+                        description.version.clone(),
+                        class,
+                        format!("{:.12}", plugin.digest().to_string()),
+                        origin(plugin),
+                        description.summary.clone(),
+                    ]);
                 }
                 Err(error) => output.tell(&format!("error[{}]: {error}\n  help: {}", error.code(), error.code().remedy)),
             }
         }
-        if rows.is_empty() {
-            output.tell(&format!("no plugin in {}", folder.display()));
-        } else {
-            output.data(&table(&["NAME", "VERSION", "CLASS", "SUMMARY"], &rows));
-        }
+        output.data(&table(&["NAME", "VERSION", "CLASS", "SHA-256", "FROM", "SUMMARY"], &rows));
     }
     Ok(if bad == 0 { Exit::Done } else { Exit::ConfigRefused })
 }
 
-/// The folder that was named, or the configuration's, or the default where there is no configuration.
-fn folder(args: &PluginsArgs) -> Result<PathBuf, Failure> {
+/// The folder that was named, or the configuration's, or the default where there is no configuration. True: the user named it.
+fn folder(args: &PluginsArgs) -> Result<(PathBuf, bool), Failure> {
     if let Some(folder) = &args.folder {
-        return Ok(folder.clone());
+        return Ok((folder.clone(), true));
     }
     let config = &args.config.config;
     if !config.exists() {
-        return Ok(PathBuf::from(DEFAULT_PLUGINS));
+        return Ok((PathBuf::from(DEFAULT_PLUGINS), false));
     }
     let draft = Draft::read(config, &ProcessVariables)?;
     match draft.plugins_folder() {
-        Some(folder) => Ok(folder),
+        Some(folder) => Ok((folder, draft.names_plugins_folder())),
         None => Err(draft.report().into()),
     }
 }
 
 async fn inspect(args: InspectArgs, output: Output) -> Result<Exit, Failure> {
-    let plugin = start(&args.engine)?.load(&args.file).await.map_err(|error| refused(&error))?;
+    let plugin = load_plugin(&args.file, &args.engine).await?;
     output.data(&if output.json { as_json(&plugin).to_string() } else { as_text(&plugin) });
     Ok(Exit::Done)
+}
+
+fn origin(plugin: &Plugin) -> String {
+    let file = plugin.inspection();
+    if file.built_in { "built-in".to_owned() } else { file.path.display().to_string() }
 }
 
 fn as_json(plugin: &Plugin) -> Value {
@@ -82,7 +100,7 @@ fn as_text(plugin: &Plugin) -> String {
     let mut lines = vec![
         format!("{} {}: {}", about.name, about.version, about.summary),
         String::new(),
-        format!("file       {} ({})", file.path.display(), size(file.bytes)),
+        format!("file       {} ({})", origin(plugin), size(file.bytes)),
         format!("sha-256    {}", file.digest),
         format!("contract   {}", file.contract),
         format!("class      {}", class(about.guarantee)),

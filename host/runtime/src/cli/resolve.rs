@@ -8,9 +8,10 @@ use super::Failure;
 use super::args::{FoundAs, ResolveArgs};
 use super::confirm::confirm;
 use super::ledger::{history, look, open, refused};
-use super::output::{Output, grouped};
+use super::output::Output;
 use crate::config::{Draft, ProcessVariables};
 use crate::error::{Exit, code};
+use crate::units::grouped;
 use weir_pipeline::owed::{Owed, OwedState, OwedTransaction};
 
 /// Records the answer.

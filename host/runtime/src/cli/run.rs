@@ -4,24 +4,29 @@ use std::io::{self, IsTerminal};
 
 use indicatif::MultiProgress;
 use serde_json::json;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use super::Failure;
 use super::args::RunArgs;
 use super::display;
 use super::ledger::unknown_pipeline;
 use super::load::load;
-use super::output::{Output, grouped};
+use super::output::Output;
+use super::reload::Reloader;
 use crate::admin;
-use crate::error::Exit;
+use crate::error::{Exit, code};
+use crate::signals::{self, Hangups};
 use crate::supervisor::{self, Outcome, RunOptions};
-use weir_pipeline::checkpoint;
+use crate::units::grouped;
+use weir_pipeline::checkpoint::Checkpoints;
 use weir_pipeline::lease::Wait;
 use weir_pipeline::progress::Progress;
+use weir_pipeline::shutdown;
 
 /// Runs the pipelines, and tells how far they are.
 pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -> Result<Exit, Failure> {
-    let (config, plugins) = load(&args.config.config, &args.engine).await?;
+    let hangups = Hangups::listen().map_err(no_signals)?;
+    let (config, plugins) = load(args.config.path(), &args.engine).await?;
     for pipeline in &args.pipeline {
         if !config.pipelines.contains_key(pipeline) {
             let known = config.pipelines.keys().map(|id| id.as_str());
@@ -34,12 +39,21 @@ pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -
     };
     let (progress, watched) = watch::channel(Progress::default());
     let runs = config.pipelines.keys().filter(|id| args.pipeline.is_empty() || args.pipeline.contains(id));
-    let (checkpoints, desks) = checkpoint::channels(runs);
-    let server = listener.map(|listener| tokio::spawn(admin::serve(listener, watched.clone(), checkpoints)));
+    let checkpoints = Checkpoints::new(runs);
+    let server = listener.map(|listener| tokio::spawn(admin::serve(listener, watched.clone(), checkpoints.clone())));
     let shown = !args.no_progress && io::stderr().is_terminal();
     let display = shown.then(|| tokio::spawn(display::show(watched.clone(), display)));
     let wait = if args.no_wait { Wait::No } else { Wait::StandBy };
-    let result = supervisor::run(config, plugins, RunOptions { pipelines: args.pipeline, progress, desks, wait }).await;
+    let (reloader, pipelines) = Reloader::new(config.clone(), plugins, args.engine);
+    let ((stopper, shutdown), reload) = (shutdown::channel(), Notify::new());
+    let options = RunOptions { pipelines, only: args.pipeline, progress, checkpoints, wait };
+    // The signal handlers are in place before the ledger opens.
+    let result = tokio::select! {
+        biased;
+        error = signals::handle(hangups, stopper, &reload) => return Err(no_signals(error)),
+        result = supervisor::run(&config, options, shutdown) => result,
+        never = reloader.run(&reload) => match never {},
+    };
     if let Some(display) = display {
         // The sender is gone, so it draws the last state and ends.
         let _ = display.await;
@@ -51,6 +65,10 @@ pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -
     let outcome = result?;
     tell(&outcome, &last, output);
     Ok(exit(&outcome))
+}
+
+fn no_signals(error: io::Error) -> Failure {
+    Failure::Coded { code: code::INTERNAL, message: format!("Weir cannot listen for signals: {error}"), exit: Exit::Internal }
 }
 
 fn exit(outcome: &Outcome) -> Exit {

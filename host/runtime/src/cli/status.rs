@@ -9,9 +9,10 @@ use weir_protocol::{Epoch, PipelineFacts, PipelineId, SinkId};
 use super::Failure;
 use super::args::StatusArgs;
 use super::ledger::{look, refused, unknown_pipeline};
-use super::output::{Output, ago, table, time};
+use super::output::{Output, table};
 use crate::config::{Draft, ProcessVariables};
 use crate::error::{Exit, code};
+use crate::units::{ago, time};
 use weir_pipeline::owed::Owed;
 use weir_pipeline::standing::{Standing, Told};
 
@@ -113,7 +114,7 @@ impl Pipeline {
         let mut remarks = Vec::new();
         if !self.configured && !self.owed.transactions.is_empty() {
             remarks.push(format!(
-                "{id}: this configuration does not have it, so nothing commits its {} transactions; docs/errors/unsettled-obligations.md says what to do",
+                "{id}: this configuration does not have it, so nothing commits its {} transactions; `weir explain unsettled-obligations` says what to do",
                 self.owed.transactions.len()
             ));
         }

@@ -8,9 +8,10 @@ use serde_json::json;
 use super::Failure;
 use super::args::TransactionsArgs;
 use super::ledger::{history, look, refused};
-use super::output::{Output, ago, grouped, table, time};
+use super::output::{Output, table};
 use crate::config::{Draft, ProcessVariables};
 use crate::error::Exit;
+use crate::units::{ago, grouped, time};
 use weir_pipeline::owed::{Owed, OwedState, OwedSweep, OwedTransaction, SweptSink, UndecidedTransaction};
 
 /// What an age is rounded up by, since only whole seconds are shown.
@@ -43,7 +44,7 @@ pub(super) async fn transactions(args: TransactionsArgs, output: Output) -> Resu
     let owes = !owed.transactions.is_empty() || !owed.sweeps.is_empty();
     if owes && !configured {
         output.tell(&format!(
-            "{}: this configuration does not have it, so nothing settles what it owes; docs/errors/unsettled-obligations.md says what to do",
+            "{}: this configuration does not have it, so nothing settles what it owes; `weir explain unsettled-obligations` says what to do",
             facts.pipeline
         ));
     }

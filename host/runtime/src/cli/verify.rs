@@ -7,7 +7,7 @@ use weir_engine::Plugin;
 
 use super::Failure;
 use super::args::VerifyArgs;
-use super::load::{refused, start};
+use super::load::load_plugin;
 use super::output::Output;
 use crate::config::{ProcessVariables, list, nearest, verify};
 use crate::error::{Exit, code};
@@ -20,7 +20,7 @@ pub(super) async fn verify(args: VerifyArgs, output: Output) -> Result<Exit, Fai
     }
     let cases = chosen(&args.only)?;
     let file = args.file.as_deref().unwrap_or(Path::new(""));
-    let plugin = start(&args.engine)?.load(file).await.map_err(|error| refused(&error))?;
+    let plugin = load_plugin(file, &args.engine).await?;
     let config = verify::read(&args.config, &ProcessVariables, plugin.name(), &plugin)?;
     let suite = Suite::new(plugin.clone(), config).await.map_err(failure)?;
     let mut reports = Vec::new();

@@ -10,7 +10,7 @@ use weir_ledger::PostgresUrl;
 use weir_pipeline::Settings;
 use weir_pipeline::lease::SHORTEST_LEASE_PERIOD;
 use weir_pipeline::settings::{CheckpointConfig, RestartConfig};
-use weir_protocol::{Abandoned, Code, Delivery, Epoch, PipelineId, SinkId};
+use weir_protocol::{Abandoned, Code, Delivery, Epoch, Hash, PipelineId, SinkId};
 use weir_sources::Contradiction;
 
 use super::catalog::Catalog;
@@ -35,7 +35,7 @@ pub struct Draft {
 impl Draft {
     /// Reads a file. What is wrong with its values is kept for [`Draft::check`]; an error here means that there are no values.
     pub fn read(file: &Path, variables: &dyn Variables) -> Result<Self, Report> {
-        let (folder, text) = read_text(file, "docs/configuration.md")?;
+        let (folder, text) = read_text(file, "`weir init` writes")?;
         Self::from_text(file, folder, text, variables)
     }
 
@@ -74,6 +74,11 @@ impl Draft {
             Some(node) => node.text().filter(|_| !node.unresolved()).map(|text| self.absolute(&text.text)),
             None => Some(self.absolute(raw::DEFAULT_PLUGINS)),
         }
+    }
+
+    /// Whether the file names a folder of plugins. Then the folder must exist: a built-in sink must not silently take the place of the user's own.
+    pub fn names_plugins_folder(&self) -> bool {
+        self.root.get("plugins").is_some()
     }
 
     /// The plugins that the sinks name.
@@ -167,10 +172,10 @@ impl Draft {
 
     fn read_plugins_folder(&mut self) -> Option<PathBuf> {
         let folder = self.plugins_folder()?;
-        if !folder.is_dir() {
+        if self.names_plugins_folder() && !folder.is_dir() {
             let at = [Step::Key("plugins".to_owned())];
             let message = format!("the folder of plugins, {}, does not exist", self.shown_path(&at, &folder));
-            let help = "create it and put the plugins' `.wasm` files there, or write where they are: `plugins: PATH`";
+            let help = "create the folder or correct its path; remove the key `plugins` if you use only built-in sinks";
             return self.refuse(&at, code::CONFIG_PATH_MISSING, message, help);
         }
         Some(folder)
@@ -241,7 +246,13 @@ impl Draft {
             },
             sinks,
             dead_letter,
+            digest: self.digest(at)?,
+            source_digest: self.digest(&under(at, "source"))?,
         })
+    }
+
+    fn digest(&self, at: &[Step]) -> Option<Hash> {
+        Some(Hash::of(self.node(at)?.to_json().to_string().as_bytes()))
     }
 
     fn read_source(&mut self, at: &[Step]) -> Option<SourceConfig> {
@@ -380,10 +391,10 @@ pub(super) fn keys(node: Option<&Node>) -> Vec<String> {
     node.map(Node::entries).unwrap_or_default().iter().map(|entry| entry.key.clone()).collect()
 }
 
-/// A file's folder and its text. `page` has one to begin with.
-pub(super) fn read_text(file: &Path, page: &str) -> Result<(PathBuf, String), Report> {
+/// A file's folder and its text. `example` says where the user gets such a file.
+pub(super) fn read_text(file: &Path, example: &str) -> Result<(PathBuf, String), Report> {
     let unreadable = |message: String| {
-        let help = format!("name the file with `--config FILE`; {page} has one to begin with");
+        let help = format!("name the file with `--config FILE`; {example} one to begin with");
         Report::new(file, "", vec![ConfigError { code: code::CONFIG_UNREADABLE, message, help, place: None, path: String::new() }])
     };
     let bytes = read_at_most(file, MAX_FILE_BYTES).map_err(|error| unreadable(format!("the file cannot be read: {error}")))?;

@@ -25,10 +25,10 @@ pub(crate) struct File {
     /// Who may run the pipelines.
     #[serde(default)]
     lease: Lease,
-    /// The folder of plugins. A plugin's name is the stem of its file: `plugins/doris.wasm` is `doris`. A relative path counts from the folder of this file.
+    /// A folder with more plugins: `mine.wasm` adds the plugin `mine`, and `doris.wasm` replaces the built-in `doris`. The default folder need not exist. A relative path counts from the folder of this file.
     #[serde(default = "default_plugins")]
     plugins: String,
-    /// Where to serve health, metrics and a small API over HTTP: an IP address and a port of this machine. Nobody has to log in there, so an address
+    /// Where to serve the status page, health, metrics and a small API over HTTP: an IP address and a port of this machine. Nobody has to log in there, so an address
     /// that other machines can reach must be asked for: `{ listen: "0.0.0.0:8077", remote: true }`. Leave it out to serve nothing.
     #[serde(default, skip_serializing)]
     #[schemars(with = "Admin", extend("examples" = ["127.0.0.1:8077"]))]
@@ -215,9 +215,9 @@ impl Default for Restart {
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct Sink {
-    /// The plugin that writes there: the stem of a file in the plugin folder.
+    /// The plugin: `doris`, `file`, `kafka`, or the name of a file in the plugin folder.
     plugin: String,
-    /// The plugin's own config. `weir plugins inspect FILE` prints its schema.
+    /// The plugin's own config. `weir plugins inspect PLUGIN` prints its schema.
     #[serde(default)]
     config: BTreeMap<String, serde_json::Value>,
     /// What the plugin may reach. Without a grant it reaches nothing but its own memory.
@@ -234,9 +234,9 @@ pub(crate) struct Sink {
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct DeadLetter {
-    /// The plugin that writes there: the stem of a file in the plugin folder. It gets JSON lines, whatever the source reads.
+    /// The plugin: `doris`, `file`, `kafka`, or the name of a file in the plugin folder. It gets JSON lines, whatever the source reads.
     plugin: String,
-    /// The plugin's own config. `weir plugins inspect FILE` prints its schema.
+    /// The plugin's own config. `weir plugins inspect PLUGIN` prints its schema.
     #[serde(default)]
     config: BTreeMap<String, serde_json::Value>,
     /// What the plugin may reach. Without a grant it reaches nothing but its own memory.

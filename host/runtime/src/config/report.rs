@@ -84,7 +84,7 @@ impl Report {
     fn summary(&self) -> String {
         let count = self.errors.len();
         let errors = if count == 1 { "1 error" } else { &format!("{count} errors") };
-        format!("{errors}. Nothing was opened. Each code has a page: docs/errors/<code>.md")
+        format!("{errors}. Nothing was opened. `weir explain CODE` says more about an error.")
     }
 }
 

@@ -95,12 +95,9 @@ fn find<'c>(draft: &mut Draft, at: &[Step], plugin: &str, catalog: &'c dyn Catal
             let shown = draft.node(at).map(|node| node.shown(&draft.text)).unwrap_or_default();
             let help = match nearest(plugin, names.iter().map(String::as_str)) {
                 Some(near) => format!("write `{near}`"),
-                None if names.is_empty() => {
-                    "there is none at all: put its `.wasm` file there, or write where the plugins are: `plugins: PATH`".to_owned()
-                }
-                None => format!("put its `.wasm` file there, or use {}", list(names.iter().map(String::as_str))),
+                None => format!("put its `.wasm` file into the plugin folder, or use {}", list(names.iter().map(String::as_str))),
             };
-            draft.refuse(at, code::CONFIG_PLUGIN_MISSING, format!("there is no plugin {shown} in the plugin folder"), &help)
+            draft.refuse(at, code::CONFIG_PLUGIN_MISSING, format!("there is no plugin {shown}, built in or in the plugin folder"), &help)
         }
     }
 }

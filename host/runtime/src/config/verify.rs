@@ -106,7 +106,7 @@ impl From<FormatName> for Format {
 
 /// Reads the file for one plugin. Opens nothing but the file of sample records.
 pub fn read(file: &Path, variables: &dyn Variables, plugin: &str, facts: &dyn PluginFacts) -> Result<VerifyConfig, Report> {
-    let (folder, text) = read_text(file, "docs/verify.md")?;
+    let (folder, text) = read_text(file, "docs/verify.md has")?;
     let schema = schemars::schema_for!(File).to_value();
     let mut draft = Draft::by_schema(file, folder.clone(), text, variables, &schema)?;
     let sink = sinks::read_entry(&mut draft, &[], Some((plugin, facts)));

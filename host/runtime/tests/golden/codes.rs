@@ -1,48 +1,33 @@
-//! Every error code has a page, and every page a code.
+//! Every error code has a section in the manual, and `weir explain` prints it.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
-use weir::error::all_codes;
-use weir_protocol::Code;
+use weir::error::{all_codes, pages};
 
 #[test]
-fn every_code_has_a_page_that_begins_with_its_meaning_and_every_page_has_a_code() {
-    let folder = super::root().join("docs/errors");
-    let mut known: BTreeMap<&str, Code> = BTreeMap::new();
-    let all = all_codes();
-    for code in all {
-        assert!(known.insert(code.text, code).is_none(), "two codes are called {code}");
+fn every_code_has_one_section_with_a_remedy_and_every_section_has_a_code() {
+    let manual = fs::read_to_string(super::root().join("docs/errors/README.md")).unwrap();
+    let mut sections: Vec<&str> = manual.lines().filter_map(|line| line.strip_prefix("### ")).collect();
+    let mut codes: Vec<&str> = all_codes().iter().map(|code| code.text).collect();
+    sections.sort_unstable();
+    codes.sort_unstable();
+    assert_eq!(sections, codes);
+    assert_eq!(codes.windows(2).find(|pair| pair[0] == pair[1]), None);
+    for code in all_codes() {
+        assert!(pages::remedy(code).is_some_and(|remedy| !remedy.is_empty() && !remedy.contains("](")), "{code}");
+        assert_eq!(pages::page(code).matches("**What to do:**").count(), 1, "{code}");
     }
-    let files: BTreeSet<String> = fs::read_dir(&folder)
-        .unwrap()
-        .map(|entry| entry.unwrap().file_name().into_string().unwrap())
-        .filter(|name| name != "README.md")
-        .map(|name| name.strip_suffix(".md").unwrap_or_else(|| panic!("{name} is not a page")).to_owned())
-        .collect();
-    let bless = std::env::var_os("BLESS").is_some();
-    for (code, page) in &known {
-        let path = folder.join(format!("{code}.md"));
-        if bless && !files.contains(*code) {
-            fs::write(&path, weir::error::page(*page)).unwrap();
-        }
-        let text =
-            fs::read_to_string(&path).unwrap_or_else(|_| panic!("docs/errors/{code}.md is missing; BLESS=1 writes one to begin with"));
-        let head = format!("# {code}\n\n{}\n", page.meaning);
-        assert!(text.starts_with(&head), "docs/errors/{code}.md does not begin with\n{head}");
-        assert!(text.contains("\n## Cause\n") && text.contains("\n## Remedy\n"), "docs/errors/{code}.md lacks a cause or a remedy");
-    }
-    let strays: Vec<&String> = files.iter().filter(|file| !known.contains_key(file.as_str())).collect();
-    assert!(strays.is_empty(), "pages of codes that nobody gives: {strays:?}");
-    super::compare(&folder.join("README.md"), &index(&known));
 }
 
-fn index(known: &BTreeMap<&str, Code>) -> String {
-    let mut text =
-        "# Error codes\n\nEvery error that Weir reports has a code, and every code a page.\n\n| code | meaning |\n| --- | --- |\n"
-            .to_owned();
-    for (code, page) in known {
-        text += &format!("| [{code}]({code}.md) | {} |\n", page.meaning.replace('|', "\\|"));
+#[test]
+fn every_longer_page_is_linked_and_printed() {
+    let folder = super::root().join("docs/errors");
+    let manual = fs::read_to_string(folder.join("README.md")).unwrap();
+    for path in fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()).filter(|path| !path.ends_with("README.md")) {
+        let code =
+            all_codes().into_iter().find(|code| path.file_stem().unwrap() == code.text).unwrap_or_else(|| panic!("{path:?} has no code"));
+        assert!(manual.contains(&format!("More: [{code}]({code}.md)")), "{code}");
+        let page = fs::read_to_string(&path).unwrap();
+        assert!(pages::page(code).ends_with(page.strip_prefix(&format!("# {code}\n")).unwrap().trim()), "{code}");
     }
-    text
 }

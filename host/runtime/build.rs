@@ -1,0 +1,78 @@
+//! Builds the shipped sinks, and lists them and the pages of error codes for inclusion in the binary.
+
+use std::env;
+use std::error::Error;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+type Result<T> = std::result::Result<T, Box<dyn Error>>;
+
+const TARGET: &str = "wasm32-wasip2";
+
+/// The folders of `plugins/` that are built in.
+const SINKS: [&str; 3] = ["doris", "file", "kafka"];
+
+fn main() {
+    if let Err(error) = build() {
+        println!("cargo::error={error}");
+    }
+}
+
+fn build() -> Result<()> {
+    // Relative paths, because all checkouts share one target folder.
+    let root = Path::new("../..");
+    let sources = SINKS.map(|name| format!("plugins/{name}"));
+    for input in sources.iter().map(String::as_str).chain(["plugins/Cargo.toml", "plugins/Cargo.lock", "wire", "wit", "docs/errors"]) {
+        println!("cargo::rerun-if-changed={}", root.join(input).display());
+    }
+    let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo did not set OUT_DIR")?);
+    // The outer cargo holds the lock of its own target folder. The Makefile names the folder that it uses for all plugins.
+    let target_folder = env::var_os("WEIR_PLUGIN_TARGET_DIR").map_or_else(|| out.join("target"), PathBuf::from);
+    compile(&root.join("plugins"), &target_folder)?;
+
+    let mut sinks = String::new();
+    for name in SINKS {
+        let component = out.join(format!("{name}.wasm"));
+        fs::copy(target_folder.join(format!("{TARGET}/release/{name}.wasm")), &component)?;
+        sinks += &format!("({name:?}, include_bytes!({component:?})),");
+    }
+    fs::write(out.join("sinks.rs"), format!("&[{sinks}]"))?;
+
+    let mut pages = Vec::new();
+    for entry in fs::read_dir(root.join("docs/errors"))? {
+        let entry = entry?;
+        if let Some(name) = entry.file_name().to_string_lossy().strip_suffix(".md") {
+            pages.push((name.to_owned(), fs::read_to_string(entry.path())?));
+        }
+    }
+    pages.sort();
+    Ok(fs::write(out.join("error_pages.rs"), format!("&{pages:?}"))?)
+}
+
+fn compile(workspace: &Path, target_folder: &Path) -> Result<()> {
+    let mut cargo = Command::new(env::var_os("CARGO").ok_or("cargo did not set CARGO")?);
+    cargo.current_dir(workspace).args(["build", "--release", "--locked", "--target", TARGET, "--target-dir"]).arg(target_folder);
+    cargo.env("RUSTC", compiler()?).env("CARGO_BUILD_BUILD_DIR", target_folder);
+    // These are meant for the host.
+    for variable in ["CARGO_ENCODED_RUSTFLAGS", "RUSTFLAGS", "RUSTC_WORKSPACE_WRAPPER", "CLIPPY_ARGS"] {
+        cargo.env_remove(variable);
+    }
+    let output = cargo.output()?;
+    if !output.status.success() {
+        String::from_utf8_lossy(&output.stderr).lines().for_each(|line| println!("cargo::error={line}"));
+        return Err("the built-in sinks do not compile".into());
+    }
+    Ok(())
+}
+
+/// The host's compiler, or else the one that `scripts/setup-wasm.sh` makes where rustup cannot add the target.
+fn compiler() -> Result<PathBuf> {
+    let has_target = |rustc: &PathBuf| {
+        let output = Command::new(rustc).args(["--print", "target-libdir", "--target", TARGET]).output();
+        let libraries = output.and_then(|output| fs::read_dir(String::from_utf8_lossy(&output.stdout).trim()));
+        libraries.is_ok_and(|mut libraries| libraries.next().is_some())
+    };
+    let found = ["RUSTC", "WEIR_PLUGIN_RUSTC"].into_iter().filter_map(env::var_os).map(PathBuf::from).find(has_target);
+    Ok(found.ok_or(format!("Weir's built-in sinks need the Rust target {TARGET}: run `rustup target add {TARGET}`"))?)
+}

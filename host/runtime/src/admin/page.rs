@@ -1,0 +1,184 @@
+//! The status page: one HTML document without scripts. `html!` escapes every value.
+
+use std::collections::BTreeMap;
+
+use axum::http::{HeaderName, header};
+use maud::{DOCTYPE, Markup, PreEscaped, html};
+use tokio::time::Instant;
+use weir_pipeline::progress::{PipelineProgress, PipelineState, Progress, Waiting};
+use weir_protocol::PipelineId;
+
+use super::health::{self, Kind};
+use super::rates::Rates;
+use crate::error::pages;
+use crate::units::{ago, grouped, size, time};
+
+pub(super) const HEADERS: [(HeaderName, &str); 3] = [
+    (header::CONTENT_TYPE, "text/html; charset=utf-8"),
+    (header::CONTENT_SECURITY_POLICY, "default-src 'none'; style-src 'unsafe-inline'; img-src data:"),
+    (header::CACHE_CONTROL, "no-store"),
+];
+
+const REFRESH_SECONDS: u32 = 3;
+/// A transaction that waits this long gets a line of its own. Most are committed within milliseconds.
+const LIST_AFTER_SECONDS: u64 = 2;
+/// A pipeline that runs on after an error stays marked for this long, which is more than the pause between two retries.
+const RECENT_SECONDS: u64 = 60;
+const UNKNOWN: &str = "–";
+
+pub(super) struct Page {
+    pub(super) progress: Progress,
+    pub(super) rates: Rates,
+    pub(super) started: Instant,
+    pub(super) now: Instant,
+    /// A paused page does not reload, so that the reader can copy from it.
+    pub(super) paused: bool,
+}
+
+/// The page lists pipelines in this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Severity {
+    Failed,
+    Troubled,
+    Fine,
+}
+
+impl Severity {
+    fn class(self) -> &'static str {
+        match self {
+            Self::Failed => "failed",
+            Self::Troubled => "troubled",
+            Self::Fine => "fine",
+        }
+    }
+}
+
+impl Page {
+    pub(super) fn render(&self) -> Markup {
+        let pipelines = self.by_severity();
+        let all = pipelines.len();
+        let (severity, summary) = match (&self.progress.standing_by, pipelines.first()) {
+            (Some(holder), _) => (Severity::Troubled, format!("Standing by: {holder} runs the pipelines")),
+            (None, None) => (Severity::Troubled, "Waiting for the ledger".to_owned()),
+            (None, Some((Severity::Fine, ..))) => (Severity::Fine, format!("Healthy pipelines: {all} of {all}")),
+            (None, Some((worst, ..))) => {
+                let troubled = pipelines.partition_point(|(severity, ..)| *severity != Severity::Fine);
+                (*worst, format!("Pipelines with problems: {troubled} of {all}"))
+            }
+        };
+        html! {
+            (DOCTYPE)
+            html lang="en" {
+                head {
+                    meta charset="utf-8";
+                    meta name="viewport" content="width=device-width, initial-scale=1";
+                    @if !self.paused { meta http-equiv="refresh" content=(REFRESH_SECONDS); }
+                    link rel="icon" href="data:,";
+                    title { "Weir · " (summary) }
+                    style { (PreEscaped(include_str!("page.css"))) }
+                }
+                body {
+                    header .(severity.class()) {
+                        h1 { "Weir" }
+                        p .state { (summary) }
+                        nav {
+                            @if self.paused { a href="?" { "Resume updates" } } @else { a href="?paused" { "Pause updates" } }
+                            a href="metrics" { "Metrics" }
+                            a href="api/v1/status" { "JSON" }
+                        }
+                    }
+                    main { @for (severity, id, pipeline) in pipelines { (self.pipeline(severity, id, pipeline)) } }
+                    footer {
+                        "Version " (env!("CARGO_PKG_VERSION")) ", started " (ago(self.now - self.started)) ". Counts are since that start."
+                    }
+                }
+            }
+        }
+    }
+
+    fn by_severity(&self) -> Vec<(Severity, &PipelineId, &PipelineProgress)> {
+        // The first reason of a pipeline is its worst.
+        let reasons = health::reasons(&self.progress, self.now).into_iter().rev();
+        let reasons: BTreeMap<PipelineId, Kind> = reasons.filter_map(|reason| Some((reason.pipeline?, reason.reason))).collect();
+        let severity = |id, pipeline: &PipelineProgress| {
+            let recent_error = pipeline.last_error.is_some_and(|(_, when)| (self.now - when).as_secs() < RECENT_SECONDS);
+            match reasons.get(id) {
+                Some(Kind::Stalled) => Severity::Troubled,
+                Some(_) => Severity::Failed,
+                None if recent_error || pipeline.state == PipelineState::BackingOff => Severity::Troubled,
+                None => Severity::Fine,
+            }
+        };
+        let mut all: Vec<_> = self.progress.pipelines.iter().map(|(id, pipeline)| (severity(id, pipeline), id, pipeline)).collect();
+        all.sort_by_key(|(severity, ..)| *severity);
+        all
+    }
+
+    fn pipeline(&self, severity: Severity, id: &PipelineId, pipeline: &PipelineProgress) -> Markup {
+        let rate =
+            self.rates.get(id).map(|rate| if (0.05..10.0).contains(rate) { format!("{rate:.1}") } else { number(rate.round() as u64) });
+        let lag = pipeline.lag.map(|records| format!("{} records", number(records))).or(pipeline.unread_bytes.map(size));
+        let figures = [
+            ("Records/s", rate),
+            ("Records read", Some(number(pipeline.records))),
+            ("Lag", lag),
+            ("Newest epoch", Some(number(pipeline.decided))),
+            ("Commits waiting", Some(number(pipeline.unconfirmed.into()))),
+            ("Dead letters", Some(number(pipeline.dead_letters))),
+        ];
+        html! {
+            section .(severity.class()) {
+                div { h2 { (id) } p .state { (pipeline.state) } }
+                dl { @for (name, value) in figures { div { dt { (name) } dd { (value.as_deref().unwrap_or(UNKNOWN)) } } } }
+                ul .sinks {
+                    @for (id, sink) in &pipeline.sinks {
+                        li {
+                            b { (id) } " " (number(sink.committed)) " committed"
+                            @if sink.dead_letters > 0 { ", " (number(sink.dead_letters)) " refused" }
+                        }
+                    }
+                }
+                @for waiting in &pipeline.waiting { (self.transaction(waiting)) }
+                (self.error(pipeline))
+            }
+        }
+    }
+
+    fn transaction(&self, Waiting { transaction, records, prepared }: &Waiting) -> Markup {
+        html! {
+            @if prepared.is_none_or(|prepared| prepared.age(self.now).as_secs() >= LIST_AFTER_SECONDS) {
+                p .waiting {
+                    "Epoch " (transaction.epoch) " waits at " b { (transaction.sink) } " with " (number(*records)) " records. "
+                    @if let Some(prepared) = prepared {
+                        "Age: " (time(prepared.age(self.now))) ". Time left: "
+                        b { (prepared.left(self.now).map_or_else(|| "no limit".to_owned(), time)) } ". "
+                    }
+                    code { (transaction.label) }
+                }
+            }
+        }
+    }
+
+    fn error(&self, pipeline: &PipelineProgress) -> Markup {
+        html! {
+            @if let (Some(message), Some((code, when))) = (&pipeline.note, pipeline.last_error) {
+                div .error {
+                    p { b { "Last error" } ", " (ago(self.now - when)) }
+                    pre { (message) }
+                    p {
+                        b { "What to do: " }
+                        // The manual marks code with backticks.
+                        @for (index, text) in pages::remedy(code).unwrap_or_default().split('`').enumerate() {
+                            @if index % 2 == 1 { code { (text) } } @else { (text) }
+                        }
+                        " More: " code { "weir explain " (code) }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn number(number: u64) -> String {
+    grouped(number).replace('_', ",")
+}

@@ -1,0 +1,39 @@
+//! `weir explain`.
+
+use serde_json::json;
+
+use super::Failure;
+use super::output::{Output, table};
+use crate::config::nearest;
+use crate::error::{Exit, all_codes, code, pages};
+
+/// Prints the page of an error code, or lists all codes.
+pub(super) fn explain(asked: Option<&str>, output: Output) -> Result<Exit, Failure> {
+    let mut codes = all_codes();
+    codes.sort_by_key(|code| code.text);
+    let Some(asked) = asked else {
+        output.data(&if output.json {
+            json!({ "codes": codes }).to_string()
+        } else {
+            table(&["CODE", "MEANING"], &codes.iter().map(|code| vec![code.text.to_owned(), code.meaning.to_owned()]).collect::<Vec<_>>())
+        });
+        return Ok(Exit::Done);
+    };
+    // People paste a code with the brackets that a message puts around it.
+    let asked = asked.trim_start_matches("error[").trim_matches(['[', ']', ':']).to_lowercase();
+    let Some(code) = codes.iter().copied().find(|code| code.text == asked) else {
+        let help = match nearest(&asked, codes.iter().map(|code| code.text)) {
+            Some(near) => format!("write `{near}`"),
+            None => "`weir explain` lists all codes".to_owned(),
+        };
+        let message = format!("there is no error code `{asked}`\n  help: {help}");
+        return Err(Failure::Coded { code: code::USAGE_UNKNOWN_CODE, message, exit: Exit::Usage });
+    };
+    let page = pages::page(code);
+    output.data(&if output.json {
+        json!({ "code": code, "meaning": code.meaning, "fault": code.fault, "retry": code.retry, "page": page }).to_string()
+    } else {
+        page
+    });
+    Ok(Exit::Done)
+}

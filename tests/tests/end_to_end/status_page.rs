@@ -1,0 +1,55 @@
+//! The status page, and the metrics of each sink.
+
+use weir_tests::host::eventually;
+use weir_tests::letters::poisoned;
+use weir_tests::orders;
+use weir_tests::pipeline::edit;
+
+use crate::admin::{get, metric, serve_admin};
+use crate::letters::Pipeline;
+
+const FOLLOWED: &str = "file: { path: in/*.jsonl, format: json, follow: true }";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_sink_shows_its_own_lag_commits_and_dead_letters() {
+    let pipeline = Pipeline::into_doris(FOLLOWED, "interval: 200ms", "").await;
+    let doris = pipeline.emulator.as_ref().unwrap();
+    pipeline.project.write("in/1.jsonl", [orders::lines(10).await, poisoned(1), b"\n{\"id".to_vec()].concat());
+    serve_admin(&pipeline.config);
+    doris.fail_commits(true).await;
+    let host = pipeline.host();
+    let admin = host.admin().await;
+    let of = |sink: &str| {
+        ["records_committed_total", "lag_records", "dead_letters_total"]
+            .map(|name| metric(&admin, &format!(r#"weir_sink_{name}{{pipeline="orders",sink="{sink}"}}"#)).unwrap_or(-1.0))
+    };
+    let stalled = [[0.0, 10.0, 1.0], [11.0, 0.0, 0.0], [1.0, 0.0, 0.0]];
+    eventually("only Doris lags", async || ["doris", "archive", "dead_letter"].map(of) == stalled).await;
+    eventually("half a line is unread", async || metric(&admin, r#"weir_source_lag_bytes{pipeline="orders"}"#) == Some(4.0)).await;
+    for text in
+        ["waits at <b>doris</b> with 10 records", "Time left: <b>59m", "<dt>Dead letters</dt><dd>1<", "weir explain plugin-unavailable"]
+    {
+        eventually(text, async || get(&admin, "/").1.contains(text)).await;
+    }
+    doris.fail_commits(false).await;
+    eventually("Doris has caught up", async || of("doris") == [10.0, 0.0, 1.0]).await;
+    assert!(!get(&admin, "/").1.contains("waits at"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_failed_pipeline_comes_first_with_its_remedy_and_foreign_text_stays_text() {
+    let pipeline = Pipeline::into_files(FOLLOWED, "interval: 200ms", "");
+    pipeline.project.write("<img src=x> & co.bad", "no json\n");
+    let failing = "pipelines:\n  wrong: { source: { file: { path: '*.bad', format: json } }, sinks: { files: \
+        { plugin: file, config: { directory: /out, prefix: wrong }, grant: { folders: { /out: ./out } } } } }\n";
+    edit(&pipeline.config, "pipelines:\n", failing);
+    serve_admin(&pipeline.config);
+    let host = pipeline.host();
+    let admin = host.admin().await;
+    eventually("it has stopped", async || get(&admin, "/health").0 == 503).await;
+    let (_, page) = get(&admin, "/");
+    assert!(page.contains("&lt;img src=x&gt; &amp; co.bad") && !page.contains("<img"), "{page}");
+    let order = ["Pipelines with problems: 1 of 2", "<h2>wrong<", "What to do", "weir explain source-", "<h2>orders<"];
+    assert!(order.map(|text| page.find(text).unwrap_or_else(|| panic!("{text} is not in {page}"))).is_sorted(), "{page}");
+    assert!(page.contains("refresh") && !get(&admin, "/?paused").1.contains("refresh"));
+}
