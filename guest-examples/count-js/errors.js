@@ -1,10 +1,11 @@
-// The contract's error, by who has to act on it. Each function returns a value to throw.
+// Constructors for the contract's error. The kind says who has to act. Each function returns a
+// value to throw.
 
-// The operator has to change something: configuration, grants, rights.
+// The operator has to change the configuration, a grant or a permission.
 export const refused = (message) => new SinkError('refused', message);
-// The label is not in the state that the host believes it to be in.
+// The label is not in the state that the host expects.
 export const conflict = (message) => new SinkError('conflict', message);
-// A mistake of this plugin, or calls in an order that the contract excludes.
+// A bug in this plugin, or calls in an order that the contract forbids.
 export const broken = (message) => new SinkError('broken', message);
 
 class SinkError extends Error {
@@ -14,18 +15,18 @@ class SinkError extends Error {
   }
 }
 
-// What only the operator can mend. A full disk, say, may be mended by time.
+// Errors that only the operator can fix. Others, such as a full disk, may be temporary.
 const REFUSED = ['access', 'not-permitted', 'read-only', 'no-entry', 'not-directory'];
 
-// What a failed call of WASI means: such an exception carries the error code as `payload`.
+// Classifies a failed WASI call. The exception carries the error code in `payload`.
 function fromWasi(error) {
   const code = error.payload;
   const kind = REFUSED.includes(code) ? 'refused' : code === 'exist' ? 'conflict' : 'unavailable';
   return new SinkError(kind, `the file system answers ${code}`, code);
 }
 
-// Runs a function of the contract so that whatever it throws reaches the host as the contract's error. Anything else that left it
-// would trap the instance. The error has to be a plain object with just these fields.
+// Wraps an exported function so that every exception reaches the host as the contract's error, a
+// plain object with exactly these fields. Throwing any other value would trap the instance.
 export function typedErrors(call) {
   return (...parameters) => {
     try {
@@ -40,6 +41,6 @@ export function typedErrors(call) {
 function describe(thrown) {
   if (thrown instanceof SinkError) return thrown;
   if (typeof thrown?.payload === 'string') return fromWasi(thrown);
-  // There is no console here; the stack goes where the operator looks.
+  // There is no console, so the stack goes into the message that the operator sees.
   return { kind: 'broken', message: `${thrown}\n${thrown?.stack ?? ''}`, code: '' };
 }

@@ -1,12 +1,13 @@
-// A folder whose files are the state of every transaction.
+// Stores the state of each transaction as a file in a folder.
 //
 //   files of a label    the transaction is
 //   neither             unknown here: never prepared, or aborted
-//   .<label>.count      prepared: durable, and invisible to everything that passes over hidden files
+//   .<label>.count      prepared: durable, and invisible to readers that skip hidden files
 //   <label>.count       committed
 //
-// One rename takes it from prepared to committed, so there is no moment with both or with half a file. A rename survives a crash
-// of the machine only once the folder is synced; that happens before any answer that the host may rely on.
+// A commit is one atomic rename, so a reader never sees both files or a partial file. A rename
+// survives a machine crash only after the folder is synced, so the sink syncs before it reports
+// success to the host.
 
 import { getDirectories } from 'wasi:filesystem/preopens@0.2.0';
 import { broken, conflict, refused } from './errors.js';
@@ -20,14 +21,14 @@ export class Folder {
     this.descriptor = openFolder(path);
   }
 
-  // Whether the folder knows the label, prepared or committed.
+  // Whether the label is prepared or committed.
   knows(label) {
     return this.#exists(preparedName(label)) || this.#exists(committedName(label));
   }
 
   // Makes the content durable and leaves it invisible.
   prepare(label, content) {
-    // exclusive: whoever prepared this label before, his file is not overwritten.
+    // exclusive: never overwrite a file that was already prepared under this label.
     const file = this.descriptor.openAt({}, preparedName(label), { create: true, exclusive: true }, { write: true });
     try {
       const bytes = bytesOf(content);
@@ -41,8 +42,8 @@ export class Folder {
     this.descriptor.sync();
   }
 
-  // Makes a prepared content visible, if it is the one that the handle says. Safe to repeat, and safe from two processes at once:
-  // only one of them renames.
+  // Makes the prepared file visible if its content matches the handle. Safe to repeat, even from
+  // two processes at once, because only one rename succeeds.
   commit(label, content) {
     const prepared = this.#read(preparedName(label));
     if (prepared !== undefined && prepared !== content) throw broken(`the handle is not the one of ${label}`);
@@ -56,12 +57,12 @@ export class Folder {
       if (found !== content) throw conflict(`${label} was committed with another content`);
       verdict = 'already-committed';
     }
-    // Also for already-committed: whoever renamed it may have died before its sync.
+    // Sync even if already committed: the process that renamed it may have died before syncing.
     this.descriptor.sync();
     return verdict;
   }
 
-  // Removes a prepared content. Safe to repeat; a label that was never prepared is fine.
+  // Removes the prepared file. Safe to repeat, and succeeds for an unknown label.
   abort(label) {
     if (this.#exists(committedName(label))) throw conflict(`${label} is committed`);
     try {
@@ -77,7 +78,7 @@ export class Folder {
     return this.#read(name) !== undefined;
   }
 
-  // The content of a file, or undefined when there is none. A count is far below what one read may return.
+  // The content of a file, or undefined if it does not exist. A count fits in one read.
   #read(name) {
     let file;
     try {
@@ -95,7 +96,7 @@ export class Folder {
   }
 }
 
-// The granted folder that holds the path, and from there the rest of the path.
+// Finds the granted folder that contains the path, and opens the path relative to it.
 function openFolder(path) {
   for (const [folder, name] of getDirectories()) {
     if (path === name) return folder;

@@ -1,10 +1,10 @@
-// A sink that counts the records of each transaction: what each call of the contract does for a count.
-// How the counts are kept is in folder.js, how errors reach the host in errors.js.
+// A sink that counts the records of each transaction. This file implements the contract's calls.
+// folder.js stores the counts, and errors.js passes errors to the host.
 
 import { broken, conflict, refused, typedErrors } from './errors.js';
 import { Folder, bytesOf } from './folder.js';
 
-// The handle is the count as decimal digits. Another form of handle gets another name.
+// The handle is the count as decimal digits. If you change the format, change this name.
 const HANDLE_FORMAT = 'count/1';
 const LARGEST_U32 = 2 ** 32 - 1;
 
@@ -31,7 +31,7 @@ that passes over hidden files sees each count exactly once.
 Needs a folder: \`grant: { folders: { /out: ./counts } }\` with the config \`{ directory: /out }\`.
 `;
 
-// What open makes. An instance is opened once.
+// Set by open. An instance is opened once.
 let folder;
 // Between begin and precommit: { label, records }.
 let transaction;
@@ -49,23 +49,23 @@ function describe() {
   };
 }
 
-// Writers, committers and probes need the same: a folder that is there.
+// Writers, committers and probes all need only an existing folder.
 function open(setup) {
   const { directory } = parseConfig(setup.config);
   folder = new Folder(directory);
   return {
     target: `folder ${directory}`,
-    // Counting needs no record's bytes, so no column is asked for beyond what a batch always has.
+    // Counting does not read the records, so the sink requests no optional columns.
     ends: false,
     keys: false,
     timestamps: false,
     headers: false,
     maxBatchBytes: 0,
     maxBatchRecords: 0,
-    // A file stays until somebody removes it, and a write ends with the process that makes it.
+    // Prepared files never expire. No write can arrive after its process has ended.
     preparedLifetimeS: undefined,
     settleMs: 0,
-    // The folder has no other name, and a committed count keeps its label for as long as its file is there.
+    // The folder has no other name, and a committed count keeps its label while its file exists.
     alsoKnownAs: [],
     labelsKeptS: undefined,
   };
@@ -82,7 +82,7 @@ function parseConfig(json) {
   return config;
 }
 
-// Nothing is written yet; only a label that is taken is found out now rather than at the end.
+// Writes nothing yet, but fails early if the label is already in use.
 function begin({ label }) {
   needOpened();
   if (transaction) throw broken(`begin of ${label} while ${transaction.label} is open`);
@@ -101,7 +101,7 @@ function precommit(label) {
   const { records } = transaction;
   transaction = undefined;
   folder.prepare(label, contentOf(records));
-  // A count beyond 32 bits is not said rather than said wrongly.
+  // Omit the count if it does not fit in 32 bits.
   return { handle: bytesOf(String(records)), records: records <= LARGEST_U32 ? records : undefined };
 }
 
@@ -112,7 +112,7 @@ function commit({ label }, handle) {
   return folder.commit(label, contentOf(digits));
 }
 
-// The label is all there is: the transaction may be one of a writer that died.
+// Works from the label alone, because the transaction's writer may have died.
 function abort({ label }) {
   needOpened();
   if (transaction?.label === label) transaction = undefined;
@@ -125,7 +125,8 @@ function needOpened() {
 
 const contentOf = (records) => `${records}\n`;
 
-// The border to the host: the export is named after the interface, and no function lets an exception out as it is.
+// The host calls these functions. The export is named after the interface, and typedErrors converts
+// exceptions to the contract's error.
 export const sink = {
   describe,
   open: typedErrors(open),

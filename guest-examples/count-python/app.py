@@ -6,8 +6,8 @@ that passes over hidden files sees each count exactly once.
 Needs a folder: `grant: { folders: { /out: ./counts } }` with the config `{ directory: /out }`.
 """
 
-# Every module is imported here or below, at the top: the interpreter is frozen after these lines have run, at build time,
-# and an import at run time would find no library.
+# Put every import at the top of a module. The build takes a snapshot of the interpreter after these
+# lines have run, and an import at run time would find no library.
 import functools
 import sys
 import traceback
@@ -23,7 +23,7 @@ DOCUMENTATION = __doc__
 
 
 def typed_errors(function):
-    """Turns what Python raises into the contract's error. Anything else that left a function would trap the instance."""
+    """Converts exceptions to the contract's error. Any other exception would trap the instance."""
 
     @functools.wraps(function)
     def call(*arguments):
@@ -41,7 +41,7 @@ def typed_errors(function):
     return call
 
 
-# What open makes. It is kept in the module: componentize-py makes a new object of the class below for every call.
+# Set by open. It is a global because componentize-py creates a new Sink object for every call.
 opened = None
 
 
@@ -52,7 +52,7 @@ def sink_opened():
 
 
 class Sink(wit_world.exports.Sink):
-    """The border to the host. componentize-py finds this class by the name of the interface."""
+    """The host calls this class. componentize-py finds it by the name of the interface."""
 
     def describe(self):
         return Description(

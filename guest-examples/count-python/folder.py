@@ -1,12 +1,13 @@
-"""A folder whose files are the state of every transaction.
+"""Stores the state of each transaction as a file in a folder.
 
     files of a label    the transaction is
     neither             unknown here: never prepared, or aborted
-    .<label>.count      prepared: durable, and invisible to everything that passes over hidden files
+    .<label>.count      prepared: durable, and invisible to readers that skip hidden files
     <label>.count       committed
 
-One rename takes it from prepared to committed, so there is no moment with both or with half a file. A rename survives a crash
-of the machine only once the folder is synced; that happens before any answer that the host may rely on.
+A commit is one atomic rename, so a reader never sees both files or a partial file. A rename
+survives a machine crash only after the folder is synced, so the sink syncs before it reports
+success to the host.
 """
 
 import os
@@ -26,12 +27,12 @@ class Folder:
         self.path = path
 
     def knows(self, label):
-        """Whether the folder knows the label, prepared or committed."""
+        """Whether the label is prepared or committed."""
         return os.path.exists(self._prepared(label)) or os.path.exists(self._committed(label))
 
     def prepare(self, label, content):
         """Makes the content durable and leaves it invisible."""
-        # Mode "x": whoever prepared this label before, his file is not overwritten.
+        # Mode "x": never overwrite a file that was already prepared under this label.
         with open(self._prepared(label), "xb") as file:
             file.write(content)
             file.flush()
@@ -39,8 +40,8 @@ class Folder:
         self._sync()
 
     def commit(self, label, content):
-        """Makes a prepared content visible, if it is the one that the handle says. Safe to repeat, and safe from two processes at once:
-        only one of them renames."""
+        """Makes the prepared file visible if its content matches the handle. Safe to repeat, even
+        from two processes at once, because only one rename succeeds."""
         if self._read(self._prepared(label)) not in (None, content):
             raise errors.broken(f"the handle is not the one of {label}")
         try:
@@ -53,12 +54,12 @@ class Folder:
             if found != content:
                 raise errors.conflict(f"{label} was committed with another content")
             verdict = Verdict.ALREADY_COMMITTED
-        # Also for "already committed": whoever renamed it may have died before its sync.
+        # Sync even if already committed: the process that renamed it may have died before syncing.
         self._sync()
         return verdict
 
     def abort(self, label):
-        """Removes a prepared content. Safe to repeat; a label that was never prepared is fine."""
+        """Removes the prepared file. Safe to repeat, and succeeds for an unknown label."""
         if os.path.exists(self._committed(label)):
             raise errors.conflict(f"{label} is committed")
         try:

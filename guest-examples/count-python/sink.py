@@ -1,4 +1,4 @@
-"""What each call of the contract does for a count."""
+"""Implements the contract's calls for the counting sink."""
 
 import json
 
@@ -7,7 +7,7 @@ from wit_world.imports.types import Prepared, Profile
 import errors
 from folder import Folder
 
-# The handle is the count as decimal digits. Another form of handle gets another name.
+# The handle is the count as decimal digits. If you change the format, change this name.
 HANDLE_FORMAT = "count/1"
 
 # The host checks the configuration against this before it opens the sink.
@@ -33,7 +33,7 @@ LARGEST_U32 = 2**32 - 1
 
 class CountSink:
     def __init__(self, config):
-        """Writers, committers and probes need the same: a folder that is there."""
+        """Writers, committers and probes all need only an existing folder."""
         try:
             self.directory = json.loads(config)["directory"]
         except (ValueError, KeyError, TypeError) as error:
@@ -46,23 +46,24 @@ class CountSink:
     def profile(self):
         return Profile(
             target=f"folder {self.directory}",
-            # Counting needs no record's bytes, so no column is asked for beyond what a batch always has.
+            # Counting does not read the records, so the sink requests no optional columns.
             ends=False,
             keys=False,
             timestamps=False,
             headers=False,
             max_batch_bytes=0,
             max_batch_records=0,
-            # A file stays until somebody removes it, and a write ends with the process that makes it.
+            # Prepared files never expire. No write can arrive after its process has ended.
             prepared_lifetime_s=None,
             settle_ms=0,
-            # The folder has no other name, and a committed count keeps its label for as long as its file is there.
+            # The folder has no other name, and a committed count keeps its label while its file
+            # exists.
             also_known_as=[],
             labels_kept_s=None,
         )
 
     def begin(self, label):
-        """Nothing is written yet; only a label that is taken is found out now rather than at the end."""
+        """Writes nothing yet, but fails early if the label is already in use."""
         if self.label is not None:
             raise errors.broken(f"begin of {label} while {self.label} is open")
         if self.folder.knows(label):
@@ -80,7 +81,7 @@ class CountSink:
             raise errors.broken(f"precommit of {label}, which is not open")
         self.label = None
         self.folder.prepare(label, content(self.records))
-        # A count beyond 32 bits is not said rather than said wrongly.
+        # Omit the count if it does not fit in 32 bits.
         said = self.records if self.records <= LARGEST_U32 else None
         return Prepared(handle=str(self.records).encode(), records=said)
 
@@ -90,7 +91,7 @@ class CountSink:
         return self.folder.commit(label, content(int(handle)))
 
     def abort(self, label):
-        """The label is all there is: the transaction may be one of a writer that died."""
+        """Works from the label alone, because the transaction's writer may have died."""
         if self.label == label:
             self.label = None
         self.folder.abort(label)

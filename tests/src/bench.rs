@@ -47,7 +47,7 @@ impl Bench {
         OpenRequest { pipeline: pipeline(), sink: sink(), lane: Lane(0), lanes: 1, input, config_json: config.to_string() }
     }
 
-    /// A writer with a config of its own.
+    /// Opens a writer with a custom config.
     pub async fn try_writer(&self, input: Input, config: &Value) -> Result<Writer, PluginError> {
         self.plugin.open_writer(&self.request(input, config), &self.grants, &self.limits).await
     }
@@ -114,7 +114,7 @@ impl Bench {
         answer
     }
 
-    /// Puts a ledger that has never decided anything in this one's place: what an older copy is.
+    /// Replaces the ledger with one that has no decisions, like an older copy.
     pub async fn forget_decisions(&mut self) {
         self.ledger = MemoryLedger::new(self.ledger.id());
         let facts = self.ledger.raise_generation(&pipeline(), Generation(0), &self.manifest()).await.unwrap();

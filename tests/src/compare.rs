@@ -20,7 +20,7 @@ impl fmt::Debug for Records {
     }
 }
 
-/// What a target shows, held against what was read.
+/// The result of comparing a target with the input.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Comparison {
     /// Records found at the target.
@@ -85,7 +85,7 @@ impl Records {
         self.total == 0
     }
 
-    /// Holds what a target shows against this set, which was read.
+    /// Compares a target's records with this set, the input.
     pub fn compare(&self, shown: &Self) -> Comparison {
         let mut comparison = Comparison { found: shown.total, ..Comparison::default() };
         for (key, read) in &self.counts {

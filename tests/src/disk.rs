@@ -35,7 +35,7 @@ impl SmallDisk {
     }
 }
 
-/// A file or a folder that nobody may write, root neither, until this is dropped.
+/// Keeps a file or folder read-only, even for root, until dropped.
 #[derive(Debug)]
 pub struct ReadOnly {
     _mount: Mount,

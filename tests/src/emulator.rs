@@ -1,4 +1,4 @@
-//! The Doris emulator as a process of its own, so that it outlives hosts and can be killed itself.
+//! The Doris emulator as a separate process, so that it outlives hosts and can be killed.
 
 use std::io::{BufRead, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
@@ -35,7 +35,7 @@ const LONGER_THAN_IT_KEEPS: Duration = Duration::from_secs(3_700);
 pub struct Emulator {
     child: Child,
     addresses: Addresses,
-    /// For what this type has no word for.
+    /// For calls that this type does not wrap.
     pub client: Client,
 }
 
@@ -178,7 +178,7 @@ impl Emulator {
         block_in_place(|| self.client.arm(&fault)).unwrap();
     }
 
-    /// More time passes there than it keeps what is prepared: an hour, unless configured.
+    /// Advances the clock past the lifetime of prepared transactions, an hour by default.
     pub async fn forget_prepared(&self) {
         block_in_place(|| self.client.advance_clock(LONGER_THAN_IT_KEEPS)).unwrap();
     }

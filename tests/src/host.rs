@@ -1,4 +1,4 @@
-//! The host under test as a process of its own, so that it can be killed.
+//! The host under test as a separate process, so that it can be killed.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -37,7 +37,7 @@ impl Host {
         Self::spawn("weir-faults", config, &[], &[("WEIR_CRASH_AT", point)], config.with_extension("log"))
     }
 
-    /// Starts one beside another, with a log of its own, and with more variables in its environment.
+    /// Starts another host, with a separate log and extra environment variables.
     pub fn start_as(name: &str, config: &Path, arguments: &[&str], environment: &[(&str, &str)]) -> Self {
         Self::spawn("weir", config, arguments, environment, config.with_extension(format!("{name}.log")))
     }
@@ -151,7 +151,7 @@ pub struct CommandEnd {
     pub code: Option<i32>,
     /// Its data.
     pub stdout: String,
-    /// What it told people.
+    /// Its messages for the user.
     pub stderr: String,
 }
 

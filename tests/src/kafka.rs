@@ -1,4 +1,5 @@
-//! A real Apache Kafka for tests: the one that `WEIR_TEST_KAFKA` names, or a private one from `scripts/kafka.sh`. Every test has topics of its own.
+//! A real Apache Kafka for tests: the one that `WEIR_TEST_KAFKA` names, or a private one from
+//! `scripts/kafka.sh`. Tests do not share topics.
 
 mod admin;
 pub mod job;

@@ -1,4 +1,4 @@
-//! Dead letters, as their sink shows them, and records that become some.
+//! Reads dead letters from their sink, and creates bad records.
 
 use std::path::Path;
 
@@ -30,7 +30,7 @@ impl Letter {
         }
     }
 
-    /// Whether it is there because a sink does not have the record: the sink refuses it, or nobody can decode it.
+    /// Whether the sink lacks this record, because it refused it or the source could not decode it.
     pub fn refused_by(&self, sink: &str) -> bool {
         self.0["refusals"].as_array().unwrap().iter().any(|refusal| refusal["sink"].is_null() || refusal["sink"] == sink)
     }
@@ -84,7 +84,7 @@ fn sorted(mut letters: Vec<Letter>) -> Vec<Letter> {
     letters
 }
 
-/// An order that a table of orders does not take, and that nothing else minds.
+/// An order that only a table of orders rejects.
 pub fn poisoned(number: u64) -> Vec<u8> {
     format!(
         "{{\"id\":\"poison {number}\",\"customer\":\"c\",\"product\":\"p\",\"quantity\":1,\"price\":1.0,\"created\":\"2024-01-01 00:00:00\"}}"

@@ -1,4 +1,5 @@
-//! What the tests over the whole and the demo share: real processes, real folders, and a comparison by content.
+//! Helpers for the system tests and the demo: real processes, real folders, and comparison by
+//! content.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
 

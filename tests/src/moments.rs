@@ -1,4 +1,5 @@
-//! Moments at which something happens to a host, drawn from a seed that is printed. What the host does in such a moment no seed decides.
+//! Random times for faults, drawn from a printed seed. The seed does not control the host's state
+//! at those times.
 
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ pub struct Moments {
 }
 
 impl Moments {
-    /// From the seed in the environment, or from a new one; tells which.
+    /// Uses the seed from the environment, or a new one, and prints it.
     pub fn new(who: &str) -> Self {
         let given = std::env::var(SEED_VARIABLE).ok().map(|seed| seed.parse().expect("a seed is a whole number"));
         let seed = given.unwrap_or_else(|| fastrand::u64(..));
@@ -26,12 +27,12 @@ impl Moments {
         self.seed
     }
 
-    /// A moment before so much time has passed, to the microsecond.
+    /// A random duration below `most`, to the microsecond.
     pub fn within(&mut self, most: Duration) -> Duration {
         Duration::from_micros(self.draw.u64(0..u64::try_from(most.as_micros()).unwrap()))
     }
 
-    /// True once in so many times.
+    /// True with a probability of one in `times`.
     pub fn once_in(&mut self, times: u32) -> bool {
         self.draw.u32(0..times) == 0
     }

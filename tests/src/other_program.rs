@@ -1,4 +1,4 @@
-//! Another program that uses a SQLite ledger: Python's own SQLite, in a process of its own.
+//! Another program that uses a SQLite ledger: Python's SQLite, in a separate process.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -43,7 +43,7 @@ impl Drop for Lock {
     }
 }
 
-/// Moves what is in the log of a ledger that no host uses into its file, so that a place in the file means something.
+/// Checkpoints an idle ledger's write-ahead log, so that the main file holds all the data.
 pub fn into_one_file(ledger: &Path) {
     assert!(python(CHECKPOINT, ledger).status().unwrap().success(), "the log of {} cannot be moved", ledger.display());
 }

@@ -1,5 +1,6 @@
-//! A PostgreSQL server for tests: the one that `WEIR_TEST_POSTGRES_URL` names, or a private one that `scripts/postgres.sh` runs for as long as this
-//! process lives. Every test has a schema of its own, so that all of them can run at once.
+//! A PostgreSQL server for tests: the one that `WEIR_TEST_POSTGRES_URL` names, or a private one
+//! that `scripts/postgres.sh` runs until this process ends. Each test has a separate schema, so
+//! tests can run in parallel.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
@@ -73,7 +74,7 @@ pub struct Session {
 impl Session {
     /// Opens one, for a URL from [`with_schema`].
     pub fn new(url: &str) -> Self {
-        // The schema is a word of ours, which no other program knows.
+        // Only Weir understands the `schema` parameter.
         let (server, schema) = url.rsplit_once("schema=").unwrap();
         let server = server.trim_end_matches(['?', '&']);
         let mut psql = script().arg("sql").arg(server).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();

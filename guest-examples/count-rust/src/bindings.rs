@@ -1,4 +1,4 @@
-//! What the contract in `wit/` looks like in Rust, generated at compile time.
+//! Rust bindings for the contract in `wit/`, generated at compile time.
 #![allow(missing_docs, unsafe_code, unreachable_pub, clippy::all, reason = "generated code has its own ways")]
 
 use super::Component;

@@ -1,4 +1,4 @@
-//! What the operator writes under `config`.
+//! The sink's settings, from the `config` key.
 
 use serde::Deserialize;
 

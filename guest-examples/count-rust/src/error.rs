@@ -1,25 +1,26 @@
-//! The contract's error, by who has to act on it.
+//! Constructors for the contract's error. The kind says who has to act.
 
 use std::io;
 
 use crate::bindings::weir::sink::types::{Error, ErrorKind};
 
-/// The operator has to change something: configuration, grants, rights.
+/// The operator has to change the configuration, a grant or a permission.
 pub(crate) fn refused(message: impl Into<String>) -> Error {
     error(ErrorKind::Refused, message)
 }
 
-/// The label is not in the state that the host believes it to be in.
+/// The label is not in the state that the host expects.
 pub(crate) fn conflict(message: impl Into<String>) -> Error {
     error(ErrorKind::Conflict, message)
 }
 
-/// A mistake of this plugin, or calls in an order that the contract excludes.
+/// A bug in this plugin, or calls in an order that the contract forbids.
 pub(crate) fn broken(message: impl Into<String>) -> Error {
     error(ErrorKind::Broken, message)
 }
 
-/// What a failed access to a file means: nobody but the operator mends missing rights, and a full disk may be mended by time.
+/// Classifies a file error. Only the operator can fix permissions, but a full disk may be
+/// temporary.
 pub(crate) fn from_io(action: &str, error: &io::Error) -> Error {
     let kind = match error.kind() {
         io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem | io::ErrorKind::NotFound => ErrorKind::Refused,

@@ -1,13 +1,14 @@
-//! A folder whose files are the state of every transaction.
+//! Stores the state of each transaction as a file in a folder.
 //!
 //! | files of a label | the transaction is |
 //! | --- | --- |
 //! | neither | unknown here: never prepared, or aborted |
-//! | `.<label>.count` | prepared: durable, and invisible to everything that passes over hidden files |
+//! | `.<label>.count` | prepared: durable, and invisible to readers that skip hidden files |
 //! | `<label>.count` | committed |
 //!
-//! One rename takes it from prepared to committed, so there is no moment with both or with half a file. A rename survives a crash
-//! of the machine only once the folder is synced; that happens before any answer that the host may rely on.
+//! A commit is one atomic rename, so a reader never sees both files or a partial file. A rename
+//! survives a machine crash only after the folder is synced, so the sink syncs before it reports
+//! success to the host.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -33,7 +34,7 @@ impl Folder {
         }
     }
 
-    /// Whether the folder knows the label, prepared or committed.
+    /// Whether the label is prepared or committed.
     pub(crate) fn knows(&self, label: &str) -> Result<bool, Error> {
         Ok(exists(self.prepared(label))? || exists(self.committed(label))?)
     }
@@ -41,7 +42,7 @@ impl Folder {
     /// Makes the content durable and leaves it invisible.
     pub(crate) fn prepare(&self, label: &str, content: &str) -> Result<(), Error> {
         let write = || {
-            // `create_new`: whoever prepared this label before, his file is not overwritten.
+            // `create_new`: never overwrite a file that was already prepared under this label.
             let mut file = File::create_new(self.prepared(label))?;
             file.write_all(content.as_bytes())?;
             file.sync_all()
@@ -50,8 +51,8 @@ impl Folder {
         self.sync()
     }
 
-    /// Makes a prepared content visible, if it is the one that the handle says. Safe to repeat, and safe from two processes at once: only one of
-    /// them renames.
+    /// Makes the prepared file visible if its content matches the handle. Safe to repeat, even from
+    /// two processes at once, because only one rename succeeds.
     pub(crate) fn commit(&self, label: &str, content: &str) -> Result<Verdict, Error> {
         match fs::read(self.prepared(label)) {
             Ok(found) if found != content.as_bytes() => return Err(error::broken(format!("the handle is not the one of {label}"))),
@@ -69,12 +70,12 @@ impl Folder {
             },
             Err(found) => return Err(error::from_io(&format!("commit {label}"), &found)),
         };
-        // Also for `already-committed`: whoever renamed it may have died before its sync.
+        // Sync even if already committed: the process that renamed it may have died before syncing.
         self.sync()?;
         Ok(verdict)
     }
 
-    /// Removes a prepared content. Safe to repeat; a label that was never prepared is fine.
+    /// Removes the prepared file. Safe to repeat, and succeeds for an unknown label.
     pub(crate) fn abort(&self, label: &str) -> Result<(), Error> {
         if exists(self.committed(label))? {
             return Err(error::conflict(format!("{label} is committed")));

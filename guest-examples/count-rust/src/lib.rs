@@ -1,7 +1,9 @@
-//! A sink that counts the records of each transaction, the smallest one that keeps every promise of the contract.
+//! A sink that counts the records of each transaction. It is the smallest sink that keeps every
+//! promise of the contract.
 //!
-//! Committed counts are files `<label>.count` in the configured folder. In reading order: this file is the border to the
-//! host, `sink.rs` says what each call does, `folder.rs` what that means for files, `config.rs` what the operator writes.
+//! Committed counts are files `<label>.count` in the configured folder. In reading order: this file
+//! exports the calls to the host, `sink.rs` implements them, `folder.rs` stores the counts, and
+//! `config.rs` parses the settings.
 
 mod bindings;
 mod config;
@@ -18,11 +20,12 @@ use bindings::weir::sink::types::{
 
 use crate::sink::Sink;
 
-/// What the bindings export.
+/// The type that the bindings export to the host.
 struct Component;
 
 thread_local! {
-    // The contract's functions have no receiver, so what `open` makes is kept here. An instance has one thread.
+    // The contract's functions have no receiver, so `open` stores the sink here. An instance has
+    // one thread.
     static SINK: RefCell<Option<Sink>> = const { RefCell::new(None) };
 }
 

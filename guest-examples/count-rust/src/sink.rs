@@ -1,11 +1,11 @@
-//! What each call of the contract does for a count.
+//! Implements the contract's calls for the counting sink.
 
 use crate::bindings::weir::sink::types::{Error, Prepared, Profile, RecordBatch, Rejection, Setup, Verdict};
 use crate::config::Config;
 use crate::error;
 use crate::folder::Folder;
 
-/// The handle is the count as decimal digits. Another form of handle gets another name.
+/// The handle is the count as decimal digits. If you change the format, change this name.
 pub(crate) const HANDLE_FORMAT: &str = "count/1";
 
 pub(crate) struct Sink {
@@ -20,30 +20,31 @@ struct OpenTransaction {
 }
 
 impl Sink {
-    /// Writers, committers and probes need the same: a folder that is there.
+    /// Writers, committers and probes all need only an existing folder.
     pub(crate) fn open(setup: &Setup) -> Result<(Self, Profile), Error> {
         let config = Config::parse(&setup.config)?;
         let folder = Folder::open(&config.directory)?;
         let profile = Profile {
             target: format!("folder {}", config.directory),
-            // Counting needs no record's bytes, so no column is asked for beyond what a batch always has.
+            // Counting does not read the records, so the sink requests no optional columns.
             ends: false,
             keys: false,
             timestamps: false,
             headers: false,
             max_batch_bytes: 0,
             max_batch_records: 0,
-            // A file stays until somebody removes it, and a write ends with the process that makes it.
+            // Prepared files never expire. No write can arrive after its process has ended.
             prepared_lifetime_s: None,
             settle_ms: 0,
-            // The folder has no other name, and a committed count keeps its label for as long as its file is there.
+            // The folder has no other name, and a committed count keeps its label while its file
+            // exists.
             also_known_as: Vec::new(),
             labels_kept_s: None,
         };
         Ok((Self { folder, open: None }, profile))
     }
 
-    /// Nothing is written yet; only a label that is taken is found out now rather than at the end.
+    /// Writes nothing yet, but fails early if the label is already in use.
     pub(crate) fn begin(&mut self, label: &str) -> Result<(), Error> {
         if let Some(open) = &self.open {
             return Err(error::broken(format!("begin of {label} while {} is open", open.label)));
@@ -72,7 +73,7 @@ impl Sink {
         self.folder.prepare(label, &content(open.records))?;
         Ok(Prepared {
             handle: open.records.to_string().into_bytes(),
-            // A count beyond 32 bits is not said rather than said wrongly.
+            // Omit the count if it does not fit in 32 bits.
             records: u32::try_from(open.records).ok(),
         })
     }
@@ -83,7 +84,7 @@ impl Sink {
         self.folder.commit(label, &content(records))
     }
 
-    /// The label is all there is: the transaction may be one of a writer that died.
+    /// Works from the label alone, because the transaction's writer may have died.
     pub(crate) fn abort(&mut self, label: &str) -> Result<(), Error> {
         self.open.take_if(|open| open.label == label);
         self.folder.abort(label)

@@ -1,4 +1,4 @@
-//! What can be asked for.
+//! The benchmark's command line.
 
 use std::path::PathBuf;
 

@@ -1,5 +1,6 @@
-//! The bare HTTP client: `bench upload`. It sends files to a Doris as fast as a socket takes them, by stream loads in two phases as the sink makes them, one a second, and does nothing
-//! else: no grants, no sandbox, no ledger, no recovery. What it takes is what the bytes cost.
+//! The bare HTTP client, `bench upload`, which measures the cost of sending the bytes alone. It
+//! sends files to Doris at full speed, in one two-phase stream load a second, as the sink does. It
+//! has no grants, sandbox, ledger or recovery.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read, Write as _};
@@ -157,7 +158,7 @@ impl Connection {
         Ok(())
     }
 
-    /// A response with a length, after any number of those that only say to go on.
+    /// Reads a response with a length, skipping any `100 Continue`.
     fn reply(&mut self) -> anyhow::Result<serde_json::Value> {
         loop {
             let status = self.line()?;

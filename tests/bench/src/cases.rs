@@ -1,4 +1,4 @@
-//! What is measured, and with what.
+//! The benchmark's cases.
 
 mod checkpoint;
 mod distance;
@@ -82,9 +82,8 @@ impl Case {
     }
 }
 
-/// What all cases have: a folder, which is removed at the end, and what was asked for.
+/// State shared by all cases: the arguments, and a folder that is removed at the end.
 pub(crate) struct Bench {
-    /// What was asked for.
     pub(crate) arguments: Arguments,
     folder: tempfile::TempDir,
     input: OnceCell<Input>,

@@ -1,5 +1,5 @@
-//! What files hold, as a multiset of records, without keeping the records: how many there are, and the sum of two hashes of each. Records that are missing,
-//! doubled or changed change the sum; their order does not.
+//! A digest of the records in files: their count, and the sum of two hashes of each. Missing,
+//! duplicated or changed records change the sum, but their order does not.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -36,7 +36,7 @@ impl Content {
         Ok(content)
     }
 
-    /// Refuses what is not the same.
+    /// Fails if the contents differ.
     pub(crate) fn expect(&self, expected: &Self) -> anyhow::Result<()> {
         if self != expected {
             bail!("{} records at the target, {} expected, and their contents differ", self.records, expected.records);

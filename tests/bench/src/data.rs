@@ -1,4 +1,4 @@
-//! What is read: files of numbered records of 100 bytes, made once and removed at the end.
+//! The input: files of numbered 100-byte records, created once and removed at the end.
 
 use std::fs::File;
 use std::io::{BufWriter, Write as _};
@@ -27,7 +27,7 @@ fn record(number: u64) -> [u8; RECORD_BYTES] {
     line
 }
 
-/// What the first so many records are.
+/// The digest of the first `records` records.
 pub(crate) fn expected(records: u64) -> Content {
     let mut content = Content::default();
     for number in 0..records {
@@ -50,7 +50,7 @@ pub(crate) struct Input {
 }
 
 impl Input {
-    /// Makes so many files, which have so many records together.
+    /// Creates `files` files with `records` records in total.
     pub(crate) fn make(folder: PathBuf, records: u64, files: u64) -> anyhow::Result<Self> {
         std::fs::create_dir_all(&folder)?;
         let mut content = Content::default();
@@ -73,10 +73,11 @@ impl Input {
     }
 }
 
-/// Removes a folder and what is in it, if it is there, and makes it anew: for the run that follows at once.
+/// Recreates a folder empty. Call it just before a run.
 ///
-/// What earlier runs wrote is synced first, so that this one does not pay for it. And not after: what it writes goes into the memory that is freed here. In a virtual
-/// machine whose host takes back what lies free, other memory can cost more than ten times the kernel's time.
+/// Earlier writes are synced first, so that the run does not pay for them. The removal comes last,
+/// so that the run reuses the freed memory. In a virtual machine whose host reclaims free pages,
+/// other memory can cost over ten times the kernel time.
 pub(crate) fn empty(folder: &Path) -> anyhow::Result<()> {
     settle_disk()?;
     if folder.exists() {

@@ -1,4 +1,4 @@
-//! The Doris emulator as a process of its own, which throws away what it gets but for counts and hashes.
+//! The Doris emulator as a separate process that keeps only counts and hashes.
 
 use std::io::{BufRead as _, BufReader};
 use std::net::SocketAddr;

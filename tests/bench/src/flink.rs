@@ -14,7 +14,7 @@ use crate::measure::{self, Process, Usage, cpu_seconds, peak_memory};
 const READY_WAIT: Duration = Duration::from_secs(120);
 /// How long between two looks whether it is.
 const LOOK: Duration = Duration::from_millis(200);
-/// `scripts/flink.sh` ends so where there is no Java, or no Flink to be had.
+/// The exit code of `scripts/flink.sh` when Java or Flink is unavailable.
 const LACKING: i32 = 3;
 
 /// What Java 17 does not let Flink reach otherwise.
@@ -82,7 +82,7 @@ impl Flink {
         command.args(options).args(OPENS.iter().map(|package| format!("--add-opens=java.base/{package}=ALL-UNNAMED")));
         command.arg(format!("-Dlog4j.configurationFile={}", folder.join("conf/log4j.properties").display()));
         command.args(["-cp", &self.libraries, main]).env("FLINK_CONF_DIR", folder.join("conf"));
-        // It would take a folder `plugins` of the one that it is started in for its own.
+        // Flink would treat a `plugins` folder in the working directory as its plugin folder.
         command.current_dir(folder);
         command
     }
@@ -176,7 +176,6 @@ impl Drop for Cluster {
     }
 }
 
-/// A port that nobody has now.
 fn free_port() -> anyhow::Result<u16> {
     Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.port())
 }

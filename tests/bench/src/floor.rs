@@ -1,4 +1,5 @@
-//! A bare loop that does what a pipeline into the null sink cannot do without: it reads blocks, counts their lines, hashes them and copies them once.
+//! The minimum work of a pipeline into the null sink, as a bare loop: read blocks, count their
+//! lines, hash them and copy them once.
 
 use std::fs::File;
 use std::hash::Hasher as _;
@@ -15,7 +16,7 @@ const BLOCK_BYTES: usize = 256 * 1024;
 #[repr(align(4096))]
 struct Block([u8; BLOCK_BYTES]);
 
-/// Goes through the files of a folder, and fails unless they hold so many lines.
+/// Reads the files of a folder, and checks that they hold `records` lines.
 pub(crate) fn run(folder: &Path, records: usize) -> anyhow::Result<()> {
     let (mut block, mut copy) = (Box::new(Block([0; BLOCK_BYTES])), Box::new(Block([0; BLOCK_BYTES])));
     let (mut lines, mut hash) = (0, XxHash3_64::new());

@@ -51,7 +51,8 @@ impl Project {
         self.folder.join(name)
     }
 
-    /// Empties the folder and writes a configuration: what stands before `pipelines:` and the pipelines, not indented. The folders are made that sinks write to.
+    /// Empties the folder, writes a configuration, and creates the sinks' folders. `head` goes
+    /// before `pipelines:`. Pass the pipelines unindented.
     pub(crate) fn write(&self, head: &str, plugins: &Path, pipelines: &str, outputs: &[&str]) -> anyhow::Result<()> {
         empty(&self.folder)?;
         for output in outputs {

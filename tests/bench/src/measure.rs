@@ -19,7 +19,7 @@ const END_WAIT: Duration = Duration::from_secs(30);
 /// The unit of CPU time in /proc: hundredths of a second, on every machine.
 const TICKS_PER_SECOND: f64 = 100.0;
 
-/// What a process took.
+/// The resources that a process used.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Usage {
     /// Seconds from its start to its end.
@@ -55,7 +55,7 @@ impl Process {
 
     /// Has it ended?
     pub(crate) fn has_ended(&mut self) -> bool {
-        // Who cannot be asked is not there any more.
+        // Treat a process that cannot be queried as ended.
         self.child.try_wait().map_or(true, |status| status.is_some())
     }
 

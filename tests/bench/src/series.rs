@@ -1,5 +1,5 @@
-//! Several processes in turn, A A B C, A A B C: the machine's speed drifts, and what is compared must meet the same of it. The first two are the same process,
-//! and what their ratio shows is noise.
+//! Runs processes in turn (A A B C, A A B C), so that drift in the machine's speed affects them
+//! equally. The first process runs twice, and the ratio of those runs shows the noise.
 
 use crate::measure::Usage;
 
@@ -25,7 +25,7 @@ impl Spread {
     }
 }
 
-/// Which of a process's figures are held against each other.
+/// The figure to compare.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Figure {
     /// Time on the clock.
@@ -63,7 +63,7 @@ impl Runs {
         Spread::of(self.usages.iter().map(|usage| figure.of(usage)))
     }
 
-    /// What its records take alone: without what a run of the same with next to no records takes, its start and its end.
+    /// Subtracts the cost of startup and shutdown, measured by a run with almost no records.
     pub(crate) fn without(&self, idle: &Self) -> Self {
         let net = |usage: &Usage, idle: &Usage| Usage {
             wall: (usage.wall - idle.wall).max(0.0),
@@ -77,7 +77,7 @@ impl Runs {
         }
     }
 
-    /// What this takes of what another takes, pair by pair of one round: time for a record, and memory as it is.
+    /// The ratio to `other`, round by round. Time is compared per record, and memory in total.
     pub(crate) fn ratio_to(&self, other: &Self, figure: Figure) -> Spread {
         let a_record = |runs: &Self, usage: &Usage| match figure {
             Figure::Wall | Figure::Cpu => figure.of(usage) / runs.records.max(1) as f64,
@@ -109,7 +109,8 @@ pub(crate) fn rehearse(contestants: &mut [Contestant<'_>]) -> anyhow::Result<()>
     contestants.iter_mut().try_for_each(|contestant| (contestant.run)().map(drop))
 }
 
-/// Runs them in turn, so many rounds. In each round the first is run twice, and its second runs are a series of their own, right after the first.
+/// Runs the contestants in turn. The first runs twice in each round, and its repeats form the
+/// second series.
 pub(crate) fn rounds(rounds: usize, mut contestants: Vec<Contestant<'_>>) -> anyhow::Result<Vec<Runs>> {
     let empty = |contestant: &Contestant<'_>, again: &str| Runs {
         what: format!("{}{again}", contestant.what),

@@ -28,8 +28,8 @@ pub struct Emulator {
 }
 
 impl Emulator {
-    /// Opens the data folder and the listeners, and serves them on threads of its own, so that it works in blocking
-    /// tests and beside any async runtime. Blocks until the listeners accept.
+    /// Opens the data folder and the listeners. Serves on dedicated threads, so it works in
+    /// blocking tests and beside any async runtime. Blocks until the listeners accept.
     ///
     /// # Errors
     ///
@@ -73,7 +73,7 @@ impl Drop for Emulator {
     /// Waits until no thread writes to the data folder any more, so that the next emulator on it starts alone.
     fn drop(&mut self) {
         let Some(runtime) = self.runtime.take() else { return };
-        // On a thread of its own this may wait inside of async code, too.
+        // A separate thread can block even if the caller is async.
         let stop = std::thread::spawn(move || runtime.shutdown_timeout(STOP_TIMEOUT));
         if stop.join().is_err() {
             tracing::warn!("the emulator's threads did not end well");

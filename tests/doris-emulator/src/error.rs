@@ -1,4 +1,4 @@
-//! What can go wrong with the emulator itself; what Doris would answer to a client is in `transactions::refusal`.
+//! Errors of the emulator itself. Doris's error replies are in `transactions::refusal`.
 
 use std::io;
 use std::net::SocketAddr;

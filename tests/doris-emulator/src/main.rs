@@ -53,7 +53,7 @@ fn main() -> anyhow::Result<()> {
     let filter = tracing_subscriber::EnvFilter::try_from_default_env().unwrap_or_else(|_| "warn".into());
     tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr).init();
     let (ready_file, options) = options(arguments)?;
-    // Before anybody can know that it runs, so that whoever ends it gets exit code 0.
+    // Catch signals before announcing readiness, so that an early stop exits with code 0.
     let stop = Stop::catch()?;
     let emulator = Emulator::start(options)?;
     let line = serde_json::to_string(emulator.addresses())? + "\n";

@@ -46,7 +46,7 @@ impl Options {
     }
 }
 
-/// Whose wording and reply fields are spoken. Limits do not follow it; they are settings of their own.
+/// The Doris version whose wording and reply fields are used. Limits are separate settings.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Dialect {
     /// Doris 1.x: statuses such as `Analysis error`, no code before a message, no two-phase commit by label.
@@ -86,7 +86,7 @@ pub enum RedirectTarget {
     RoundRobin,
     /// Always to the BE with this number, counted from 0.
     Backend(usize),
-    /// To an address where nobody listens.
+    /// To an address with no listener.
     Dead,
     /// To this `host:port`.
     Address(String),
@@ -102,8 +102,8 @@ pub struct Settings {
     pub stream_load_default_timeout_second: u64,
     /// Largest accepted `timeout` header, seconds.
     pub max_stream_load_timeout_second: u64,
-    /// Life of a PRECOMMITTED transaction, seconds; read when a transaction begins, and again at an FE restart. The FE counts its milliseconds
-    /// in 32 bits: 2147484 and more are none at all.
+    /// Life of a PRECOMMITTED transaction, in seconds. Read when a transaction begins and at an FE
+    /// restart. The FE counts milliseconds in 32 bits, so 2147484 overflows and expires at once.
     pub stream_load_default_precommit_timeout_second: u64,
     /// How long finished transactions and their labels are remembered, seconds.
     pub streaming_label_keep_max_second: u64,

@@ -1,5 +1,5 @@
-//! Of every record: where the decisions say that it is, and where the targets show it. Kept from what becomes durable and from what becomes visible,
-//! whatever the hosts believe, so that each can be held against the other.
+//! Tracks where the decisions place each record and where the targets show it, so that the two can
+//! be compared. It uses only durable and visible facts, never a host's state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,9 +26,9 @@ pub(crate) struct Books {
     leaving_out: BTreeMap<Generation, BTreeSet<SinkId>>,
     /// The newest epoch of which anything was begun.
     newest_begun: Epoch,
-    /// Who has begun each transaction.
+    /// The generation that began each transaction.
     begun: BTreeMap<Label, Generation>,
-    /// What a durable decision or a replacement names, with what the decision says that it holds.
+    /// The transactions that a durable decision or replacement names, with their decided contents.
     named: BTreeMap<Label, Named>,
     /// Which record a split goes on with after each epoch.
     reached: BTreeMap<Epoch, BTreeMap<SplitId, u64>>,
@@ -38,7 +38,8 @@ pub(crate) struct Books {
     left_out: BTreeMap<Given, usize>,
     /// How many records each transaction has made visible.
     brought: BTreeMap<Label, u64>,
-    /// Who brought each record to where a sink's records are looked for: its target, or the dead letters because of it.
+    /// The transactions that made each record visible for a sink, in its target or as a dead
+    /// letter.
     shown: BTreeMap<Given, Vec<Label>>,
     /// The records that a sink has answered it can never take.
     refused: BTreeSet<Given>,
@@ -53,7 +54,7 @@ struct Named {
     is_once: bool,
 }
 
-/// What is not there once at the end, and need not be.
+/// The permitted duplicates and losses at the end of a run.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Balance {
     pub(crate) missing: u64,
@@ -123,7 +124,7 @@ impl Books {
         self.begun.insert(label.clone(), by);
     }
 
-    /// What the generation delivers that has begun it.
+    /// The delivery of the generation that began the transaction.
     pub(crate) fn delivery_of(&self, label: &Label) -> Delivery {
         self.begun.get(label).and_then(|generation| self.deliveries.get(generation)).copied().unwrap_or(Delivery::ExactlyOnce)
     }
@@ -138,7 +139,7 @@ impl Books {
         self.named.get(label).is_some_and(|named| named.is_once) && self.begun.get(label).is_some_and(|generation| self.runs(*generation))
     }
 
-    /// A decision is durable. True: it is news.
+    /// Records a durable decision. Returns true if it is new.
     pub(crate) fn decided(&mut self, decision: &Decision) -> bool {
         let hash = decision.head().map(|head| head.hash).unwrap_or(Hash::GENESIS);
         if !self.made.insert(hash) {
@@ -158,7 +159,7 @@ impl Books {
         true
     }
 
-    /// What is read up to these positions is decided, but not for who is left out.
+    /// Marks the records up to these positions as decided, except for sinks that are left out.
     fn go_on(&mut self, reached: &mut BTreeMap<SplitId, u64>, decision: &Decision) {
         let left_out = self.leaving_out.get(&decision.generation).cloned().unwrap_or_default();
         for (split, position) in &decision.positions {
@@ -181,7 +182,8 @@ impl Books {
         back
     }
 
-    /// How often a record is due to a sink: once, and once more for each time that it was to be read again on purpose; not by who leaves the sink out.
+    /// How often a sink must get a record: once, plus once for each deliberate re-read. Reads by a
+    /// generation that leaves the sink out do not count.
     fn due(&self, given: &Given) -> usize {
         let (_, split, number) = given;
         let read = 1 + self.again.get(&(split.clone(), *number)).copied().unwrap_or_default();
@@ -202,7 +204,8 @@ impl Books {
         Some(shown)
     }
 
-    /// A replacement is durable: it has to hold what the lost one held, whatever it says itself. True: it is news.
+    /// Records a durable replacement, which must hold the lost transaction's records regardless of
+    /// its claims. Returns true if it is new.
     pub(crate) fn replaced(&mut self, lost: &Label, replacement: &Label) -> bool {
         // Recorded again, after another one may have taken its place in turn.
         if self.named.contains_key(replacement) {
@@ -220,7 +223,7 @@ impl Books {
         self.refused.insert((sink.clone(), record.split.clone(), record.number));
     }
 
-    /// Does anybody see something of it?
+    /// Whether any record of the transaction is visible.
     pub(crate) fn shows(&self, label: &Label) -> bool {
         self.shown.values().flatten().any(|brought_by| brought_by == label)
     }
@@ -279,8 +282,9 @@ impl Books {
         Ok(sinks.into_iter().collect())
     }
 
-    /// The end: is every record where the decisions say, for every sink once, and nothing anywhere else? What is missing was to be committed once, and
-    /// what is doubled was brought under at-least-once by what no decision names.
+    /// The final check: each sink has each record once, where the decisions place it. A record may
+    /// be missing only under at-most-once. A duplicate must come from an undecided transaction
+    /// under at-least-once.
     pub(crate) fn balance(&self, lengths: &BTreeMap<SplitId, u64>) -> Result<Balance, Problem> {
         let mut balance = Balance::default();
         let by_record = self.by_record();

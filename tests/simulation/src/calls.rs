@@ -30,7 +30,7 @@ type Effect<T> = Arc<dyn Fn(&World, &mut Target) -> Result<T, Trouble> + Send + 
 struct Fate {
     /// When it arrives, each time that it does.
     arrives: Vec<Millis>,
-    /// When its caller is told something else than what the first arrival says.
+    /// When the caller gets a failure instead of the first arrival's result.
     fails: Option<(Millis, Trouble)>,
 }
 
@@ -212,7 +212,7 @@ fn draw(world: &World, settle: Millis, repeat: Repeat) -> Fate {
     let (dice, rates, now) = (&world.dice, &world.plan.rates, world.now());
     let longest = if repeat == Repeat::Harmless { LONGEST_WAY } else { settle };
     let soon = now + dice.between(1..=20);
-    // A failure is told at once, or only when the call's limit is reached.
+    // A failure is reported at once, or only when the call times out.
     let told = || if dice.percent(80) { now + dice.between(1..=500) } else { now + CALL_LIMIT };
     let happens = |rate: u32, kind: Kind| {
         let happens = world.goes_wrong(rate);

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// What rates are counted in: so many of a hundred thousand.
+/// The denominator of all rates.
 pub(crate) const RATE_BASE: u32 = 100_000;
 
 /// Draws from a seed. The same draws in the same order give the same run.
@@ -19,7 +19,7 @@ impl Dice {
         self.lock().u64(range)
     }
 
-    /// True so many times in [`RATE_BASE`].
+    /// True with a probability of `rate` in [`RATE_BASE`].
     pub(crate) fn happens(&self, rate: u32) -> bool {
         rate > 0 && self.lock().u32(0..RATE_BASE) < rate
     }
@@ -28,7 +28,7 @@ impl Dice {
         self.happens(percent * (RATE_BASE / 100))
     }
 
-    /// One of them; none of none.
+    /// A random element, or `None` if the slice is empty.
     pub(crate) fn pick<'a, T>(&self, choices: &'a [T]) -> Option<&'a T> {
         if choices.is_empty() { None } else { choices.get(self.lock().usize(0..choices.len())) }
     }

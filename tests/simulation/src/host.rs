@@ -1,5 +1,5 @@
-//! A host: one process that runs the shipped pipeline, or sets it back. Whatever it does outside of itself goes through calls that it can be killed or frozen in; between two of
-//! them nobody could tell that it was.
+//! A host: one process that runs or rewinds the shipped pipeline. It can be killed or frozen in any
+//! external call. A kill or freeze between two calls would look the same from outside.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -46,7 +46,7 @@ pub(crate) struct Host {
     /// It saw the end of the input, and everything was visible.
     pub(crate) finished: Value<bool>,
     frozen: Value<bool>,
-    /// Wakes what waits in it, in the order in which it came.
+    /// Wakes the host's waiting tasks in order of arrival.
     thawed: Notify,
     dead: Value<bool>,
     task: Value<Option<AbortHandle>>,
@@ -74,7 +74,8 @@ impl Host {
             id: name.clone(),
             machine: format!("machine {machine}"),
             machine_id: provable(format!("machine {machine}")),
-            // Every process has a boot of its own, because the death of a process is asked of the real system and that of a boot is not.
+            // Each process gets a new boot id, because checking for a dead process would query the
+            // real system.
             boot_id: provable(format!("boot {machine}.{incarnation}")),
             namespaces: String::new(),
             pid: 0,
@@ -127,7 +128,7 @@ impl Host {
         }
     }
 
-    /// Its main task has ended, and the process with it: whatever it had under way besides reaches nobody any more.
+    /// Ends the process after its main task. Its other tasks have no further effect.
     pub(crate) fn end(&self) {
         self.dead.set(true);
         // The configuration refers to this host.
@@ -220,7 +221,8 @@ impl Host {
         let ended = process.run(self.shutdown.clone()).await;
         world.note(&self.name, || format!("ends: {ended:?}"));
         match ended {
-            // One that was asked to stop does not wait until what others left has settled; the next one does.
+            // A host that was asked to stop does not wait for leftovers to settle. The next host
+            // does.
             Ok(Outcome::Done) if !self.shutdown.asked() => {
                 world.count(Kind::EndOfInput);
                 self.finished.set(true);
@@ -239,7 +241,7 @@ impl Host {
         }
     }
 
-    /// Sets the pipeline back to an older epoch, if nobody holds the lease and everything is known to be visible.
+    /// Rewinds to an older epoch, if the lease is free and everything is known to be visible.
     async fn set_back(self: Arc<Self>) {
         let world = &self.world;
         world.note(&self.name, || "wants to set the pipeline back".to_owned());
@@ -270,7 +272,7 @@ impl Host {
     }
 }
 
-/// Hears why generations end from which the host goes on.
+/// Watches for errors that end a generation but not the host.
 async fn listen(host: Arc<Host>, mut progress: watch::Receiver<Progress>) {
     let mut restarts = 0;
     while progress.changed().await.is_ok() {

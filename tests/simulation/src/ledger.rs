@@ -1,4 +1,5 @@
-//! The ledger that hosts share, as one of them reaches it: a call is done or not, told or not, or done only afterwards.
+//! One host's connection to the shared ledger. A call can be lost, lose its answer, or take effect
+//! late.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -274,7 +275,7 @@ impl HostLedger {
     }
 }
 
-/// What is another than in the generation before.
+/// Notes the changes from the previous generation.
 fn changed(world: &World, before: &Manifest, now: &Manifest) {
     let kinds = [
         (now.sinks.len() < before.sinks.len(), Kind::LeftOut),

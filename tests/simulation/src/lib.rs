@@ -4,9 +4,10 @@
 //! that is set; targets answer as the contract with plugins says. A seed decides what is run, how long everything takes, and what goes wrong. After a while nothing goes wrong any
 //! more, and the run must come to its end with every record visible once at every sink, or a dead letter because of it; where less is promised, with what that delivery allows.
 //!
-//! In reading order: [`plan`] what a seed decides beforehand; [`time`] and [`shared`]; [`world`] what hosts share, and the judge; [`books`] what is decided of every record, and
-//! what of it shows; [`records`], [`target`]; [`host`] a process; [`endpoints`] and [`sink`] what its pipeline is given; [`calls`] and [`ledger`] what becomes of what it asks
-//! for; [`nemesis`] what happens to all of them; [`sabotage`] what is wrong with hosts on purpose.
+//! In reading order: [`plan`] (a seed's initial choices), [`time`], [`shared`], [`world`] (shared
+//! state and checks), [`books`] (decided and visible records), [`records`], [`target`], [`host`] (a
+//! process), [`endpoints`] and [`sink`] (its source and sinks), [`calls`] and [`ledger`] (faults in
+//! its requests), [`nemesis`] (external faults), [`sabotage`] (deliberate bugs in hosts).
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
 
@@ -44,10 +45,10 @@ const CALM_LIMIT: Millis = 30 * 60 * 1_000;
 /// How long whatever was sent can still be on its way when every host has ended.
 const LAST_CALLS: Millis = 60 * 1_000;
 
-/// What came of a run.
+/// The result of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
-    /// What was wrong first, if anything was.
+    /// The first failure, if any.
     pub failure: Option<Failure>,
     /// What happened, how often.
     pub tally: Tally,

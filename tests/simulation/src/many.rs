@@ -6,14 +6,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use crate::{Failure, Report, Tally, run};
 
-/// What came of many seeds.
+/// The combined results of many seeds.
 #[derive(Clone, Debug, Default)]
 pub struct Summary {
     /// How many were played.
     pub runs: u64,
     /// Their events.
     pub steps: u64,
-    /// What their clocks say, in milliseconds.
+    /// Total simulated time, in milliseconds.
     pub simulated_ms: u64,
     /// What happened in them.
     pub tally: Tally,

@@ -1,4 +1,4 @@
-//! What happens to hosts, targets, ledger and source from outside: machines that start hosts again, and somebody who lets go wrong whatever can.
+//! Restarts hosts, and injects faults into hosts, targets, the ledger and the source.
 
 use std::sync::Arc;
 
@@ -16,10 +16,11 @@ use crate::target::Target;
 use crate::time::{Millis, NEVER};
 use crate::world::World;
 
-/// For how long a target that is about to give up what it has prepared commits nothing.
+/// How long a target stops committing before it drops its prepared transactions.
 const LAGS_BEFORE: Millis = 6_000;
 
-/// Starts what makes a run. The machines end when one host on each has seen the end of the input.
+/// Starts the tasks of a run. Each machine ends when one of its hosts has seen the end of the
+/// input.
 pub(crate) fn unleash(world: &Arc<World>) -> JoinSet<()> {
     tokio::spawn(acts(world.clone()));
     let mut machines = JoinSet::new();
@@ -66,7 +67,7 @@ pub(crate) fn help(world: &World, code: Code) {
     }
 }
 
-/// Does somebody want to set the pipeline back, instead of running it?
+/// Whether the next host rewinds the pipeline instead of running it.
 fn sets_back(world: &World) -> bool {
     world.rewinds_left.get() > 0 && !world.calm.get() && world.dice.percent(30)
 }
@@ -110,7 +111,7 @@ async fn acts(world: Arc<World>) {
     calm(&world);
 }
 
-/// Whatever went wrong is mended, and nothing more goes wrong.
+/// Clears all faults and stops injecting new ones.
 fn calm(world: &Arc<World>) {
     world.note("nemesis", || "calm".to_owned());
     world.calm.set(true);
@@ -119,7 +120,8 @@ fn calm(world: &Arc<World>) {
     for target in world.targets.values() {
         let mut target = target.borrow_mut();
         (target.down_until, target.lags_until) = (0, 0);
-        // What was taken once is taken again, so that a lost transaction with it can be filled anew.
+        // The target accepts the records that it accepted before, so that a lost transaction can be
+        // repaired.
         if target.lenient_until > 0 {
             target.lenient_until = NEVER;
         }
@@ -185,7 +187,8 @@ fn to_a_target(world: &World, kind: Kind, act: impl FnOnce(&mut Target)) {
     }
 }
 
-/// A target takes everything until then, and often commits nothing any more before it gives up what it has prepared of it.
+/// Makes a target accept every record until then. Often it also stops committing, and then drops
+/// its prepared transactions.
 fn be_lenient(world: &Arc<World>, until: Millis) {
     to_a_target(world, Kind::TargetIsLenient, |target| target.lenient_until = until);
     if world.dice.percent(80) {
@@ -203,7 +206,8 @@ fn be_lenient(world: &Arc<World>, until: Millis) {
     }
 }
 
-/// Some records that are decided read differently for a while. Undecided ones may change as they like: nobody has seen them.
+/// Changes some decided records for a while. A change to undecided records would not matter,
+/// because they are not visible yet.
 fn change_source(world: &Arc<World>) {
     let facts = world.ledger.peek(&world.pipeline).now_or_never();
     let Some(Ok(Some(facts))) = facts else { return };
@@ -219,7 +223,7 @@ fn change_source(world: &Arc<World>) {
     world.at(world.now() + world.dice.between(2_000..=20_000), |world| world.records.borrow_mut().restore());
 }
 
-/// A host touches something outside: it may do so never again, or only after a while.
+/// May kill or freeze a host at an external call.
 pub(crate) fn strike(host: &Arc<Host>) {
     let world = &host.world;
     if world.calm.get() || host.is_dead() || host.is_frozen() {

@@ -14,7 +14,7 @@ const PAST_END: &str = "end";
 #[derive(Debug)]
 pub(crate) struct Records {
     lengths: BTreeMap<SplitId, u64>,
-    /// One record in so many cannot be decoded; none if 0.
+    /// One record in this many cannot be decoded. 0 means none.
     undecodable_one_in: u64,
     /// Records of one split, from the first to before the second, that read differently for now.
     changed: Option<(SplitId, u64, u64)>,
@@ -27,12 +27,13 @@ pub(crate) struct Record {
     pub(crate) number: u64,
     /// It does not have its first bytes.
     pub(crate) changed: bool,
-    /// In a dead letter: who does not take it; nobody can where the source cannot decode it. Empty everywhere else.
+    /// For a dead letter, the sinks that refuse it, or `None` if the source cannot decode it.
+    /// Otherwise empty.
     pub(crate) refused_by: Vec<Option<SinkId>>,
 }
 
 impl Record {
-    /// Is it one of so many? Says the same of a record whenever it is asked for the same reason.
+    /// Selects one record in `one_in`. The same record and reason always give the same answer.
     pub(crate) fn is_one_in(&self, one_in: u64, reason: &str) -> bool {
         let sum = reason.bytes().chain(self.split.as_str().bytes()).map(u64::from).sum::<u64>() + self.number;
         one_in > 0 && sum.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(17).is_multiple_of(one_in)

@@ -1,18 +1,18 @@
-//! Faults planted in a host, each to show that a broken invariant does not go unnoticed. The pipeline is the shipped one; what it is told, and what becomes of what it does, is
-//! wrong.
+//! Faults planted in a host, to show that each broken invariant is detected. The pipeline is the
+//! shipped code. Only its inputs and effects are altered.
 
 use weir_protocol::{Decision, Delivery};
 
 use crate::world::World;
 
-/// What is wrong with every host of a run.
+/// The fault planted in every host of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sabotage {
-    /// What is prepared is committed before it is decided (EO-1).
+    /// A prepared transaction is committed before it is decided (EO-1).
     CommitsBeforeTheDecision,
-    /// What is to be committed once is committed again after a failure (EO-1).
+    /// An at-most-once commit is retried after a failure (EO-1).
     CommitsOnceMore,
-    /// What is prepared is aborted when the outcome of the decision is unknown (EO-2).
+    /// A prepared transaction is aborted when the outcome of the decision is unknown (EO-2).
     AbortsWhatMayBeDecided,
     /// A decision lacks the positions after its handles (EO-3).
     ForgetsThePositions,
@@ -34,7 +34,7 @@ pub enum Sabotage {
     ConfirmsWithoutCommitting,
     /// The pipeline is set back to other positions than those of the epoch that is asked for (EO-6).
     SetsBackToOtherPositions,
-    /// A debt is struck without an abort of what it is about (EO-7).
+    /// A debt is cleared without aborting its transactions (EO-7).
     AbortsNothing,
     /// A debt is struck before everything has settled (EO-7).
     SettlesTooEarly,
@@ -43,7 +43,7 @@ pub enum Sabotage {
 }
 
 impl Sabotage {
-    /// Under which delivery it is something wrong.
+    /// The delivery under which this behaviour is a bug.
     pub(crate) fn delivery(self) -> Delivery {
         match self {
             Self::CommitsOnceMore => Delivery::AtMostOnce,

@@ -1,4 +1,5 @@
-//! State that everybody in a run shares. A run has one thread, but the traits of a host ask for values that could cross to another.
+//! State shared within a run. A run has one thread, but the host's traits require thread-safe
+//! values.
 
 use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 

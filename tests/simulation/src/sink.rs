@@ -136,7 +136,7 @@ impl Instance {
         })
     }
 
-    /// Under at-most-once it is the host that commits once who has to hear what came of it.
+    /// Under at-most-once, the committing host must learn the result.
     fn hears_of_once(&self, event: &Event<'_>) {
         let (Event::Confirmed(label) | Event::Aborted(label)) = event else { return };
         let is_once = self.host.world.books.borrow().is_committed_once_now(label);

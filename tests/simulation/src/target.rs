@@ -69,7 +69,7 @@ pub(crate) struct Target {
     pub(crate) lenient_until: Millis,
     /// The records because of which it refused the newest transaction.
     pub(crate) refused: Vec<Record>,
-    /// What has happened since somebody last looked.
+    /// Events since the last check.
     pub(crate) news: Vec<Kind>,
 }
 
@@ -87,7 +87,8 @@ impl Target {
         }
     }
 
-    /// Does the sink reject it now? The same record always, since it is the record that does not fit, unless somebody has widened the target for it.
+    /// Whether the sink rejects the record now. It always rejects the same records, except while
+    /// the target is lenient.
     fn rejects(&self, record: &Record, now: Millis) -> bool {
         now >= self.lenient_until && record.is_one_in(self.plan.rejects_one_in, self.sink.as_str())
     }
@@ -104,7 +105,7 @@ impl Target {
         }
     }
 
-    /// Gives up everything that is prepared: its clock was set forward, or somebody aborted it by hand.
+    /// Drops every prepared transaction, as after a clock jump or a manual abort.
     pub(crate) fn give_up_everything(&mut self) {
         if self.plan.shows_at_once {
             return;
@@ -183,7 +184,7 @@ impl Target {
             Some(held) => match held.stage {
                 Stage::Committed => Err(Trouble::Conflict),
                 Stage::Aborted => Ok(Leftover::Nothing),
-                // What everybody has seen cannot be taken back.
+                // Visible records cannot be rolled back.
                 Stage::Open | Stage::Prepared { .. } if self.plan.shows_at_once && !held.records.is_empty() => {
                     held.stage = Stage::Committed;
                     Err(Trouble::Conflict)

@@ -74,7 +74,7 @@ pub(crate) struct World {
     /// Nothing goes wrong any more.
     pub(crate) calm: Value<bool>,
     pub(crate) rewinds_left: Value<u32>,
-    /// Somebody has allowed as many dead letters as there are.
+    /// The operator has lifted the limit on dead letters.
     pub(crate) any_letters: Value<bool>,
     pub(crate) machines: Vec<Machine>,
     /// Which try a transaction is, where it is not the first of its sink, lane and epoch.
@@ -214,7 +214,7 @@ impl World {
         }
     }
 
-    /// A decision has become durable, or was found to be. True: it is news.
+    /// Records a durable decision. Returns true if it is new.
     pub(crate) fn decision_made(&self, decision: &Decision) -> bool {
         if !self.books.borrow_mut().decided(decision) {
             return false;
@@ -227,7 +227,7 @@ impl World {
             self.count(Kind::Rewound);
             self.note("ledger", || format!("set back to epoch {to}"));
             self.rewinds_left.set(self.rewinds_left.get().saturating_sub(1));
-            // Whoever has records read again has looked at them.
+            // An operator who rewinds has checked the source first.
             self.records.borrow_mut().restore();
         }
         self.observe(&Event::DecisionMade(decision));
@@ -286,8 +286,8 @@ impl World {
         self.observe(&Event::Delivers(generation, manifest.delivery));
     }
 
-    /// A target shows something now. The sink's next epoch waits for that, and under at-least-once the decision does. Of what is committed once, the host has
-    /// to hear first.
+    /// A transaction became visible. The sink's next epoch waits for that, and so does the decision
+    /// under at-least-once. Under at-most-once the host must get the answer first.
     pub(crate) fn shows(&self, label: &Label) {
         let (is_owed, delivery) = {
             let books = self.books.borrow();
@@ -300,7 +300,8 @@ impl World {
         }
     }
 
-    /// Under at-most-once it is the host that commits once who has to hear what came of it. What one leaves that was replaced is swept.
+    /// Under at-most-once, the committing host must learn the result. A replaced host's leftovers
+    /// are swept.
     pub(crate) fn answered_once(&self, generation: Generation, event: &Event<'_>) {
         let runs = self.books.borrow().runs(generation);
         if runs {
@@ -326,7 +327,7 @@ impl World {
         }
     }
 
-    /// A person is told how many records a rewind doubles at each sink: is that so?
+    /// Checks the number of duplicates that a rewind reports for each sink.
     pub(crate) fn check_what_is_doubled(&self, found: &Rewind, to: Epoch) {
         let Some(shown) = self.books.borrow().shown_since(to).filter(|_| found.counted) else { return };
         let doubled: BTreeMap<_, _> =

@@ -111,7 +111,7 @@ async fn run(config: &std::path::Path, pipeline: &str, records: u64, kills: u64,
     killed
 }
 
-/// Holds both targets of a pipeline against what was read: Doris, then files.
+/// Compares both targets with the input: Doris, then files.
 async fn compare(read: &Records, pipeline: &str, header: Option<&[u8]>, project: &Project, emulator: &Emulator) -> [Comparison; 2] {
     let mut doris = read.same_hashes();
     emulator.add_visible("demo", pipeline, &mut doris).await;

@@ -1,4 +1,4 @@
-//! The main job against a Doris that somebody else runs: docs/doris.md says how.
+//! Runs the main job against an external Doris. See docs/doris.md.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
 

@@ -72,7 +72,7 @@ impl<'a> Pipe<'a> {
         self.kafka.values(&self.output).iter().map(|value| value.parse().unwrap()).collect()
     }
 
-    /// Waits until the output shows so many records.
+    /// Waits until the output shows `records` records.
     pub async fn shows(&self, records: usize) {
         eventually("the records are visible", async || {
             tokio::time::sleep(std::time::Duration::from_millis(50)).await;

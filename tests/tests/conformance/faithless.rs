@@ -63,7 +63,7 @@ const DESCRIPTIONS: &[(&str, &str)] =
 const PROFILES: &[(&str, &str)] =
     &[("names-by-role", "every-instance-names-the-same-target"), ("labels-by-role", "every-instance-names-the-same-target")];
 
-/// Runs the suite, or some of its cases, on one of the test components in a folder of its own.
+/// Runs the suite, or some of its cases, on a test component in a new folder.
 async fn run(component: &str, breach: Option<&str>, only: &[&str]) -> Verification {
     let project = Project::default();
     project.folder("out");

@@ -1,4 +1,4 @@
-//! The command itself: what it prints, and what is said of bad use.
+//! The command's output and usage errors.
 
 use weir_tests::paths;
 use weir_tests::project::Project;

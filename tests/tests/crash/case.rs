@@ -95,8 +95,9 @@ impl Case {
         }
     }
 
-    /// A pipeline whose process has ended at the point, and what that was started with. How many records an epoch takes depends on how busy the machine is, so a pass that is not
-    /// the first can be missing once: then everything must be right without it, and it is tried again from the beginning.
+    /// Crashes a pipeline at the point, and returns it with the process's arguments. Epoch sizes
+    /// depend on machine load, so a run can miss a later pass. That run must still be correct, and
+    /// the scenario is retried.
     async fn crash(&self) -> Result<(Rig, Vec<String>), String> {
         let at = format!("{}:{}", self.point.name, self.pass);
         for _ in 0..TRIES {

@@ -1,4 +1,5 @@
-//! What a crash at a point must leave, so that a point is known to be on the side of its step that its name says.
+//! The expected state after a crash at each point. It proves that the point is on the named side of
+//! its step.
 
 use weir_ledger::Step as LedgerStep;
 use weir_pipeline::step::Step as SinkStep;

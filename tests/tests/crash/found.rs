@@ -1,4 +1,4 @@
-//! What a crash leaves in the ledger and at the targets, as the restart finds it.
+//! The state of the ledger and the targets after a crash.
 
 use std::fmt;
 
@@ -48,8 +48,8 @@ impl Found {
         self.ledger.as_ref().map_or(0, |ledger| ledger.decided)
     }
 
-    /// Is the pipeline in a state that every crash must keep: does no target show anything twice, or anything that is not decided? A record that
-    /// is in a target and in the dead letters because of it counts as one that is there twice.
+    /// Checks that the targets show only decided records, each at most once. A record that is both
+    /// in a target and in that target's dead letters counts as a duplicate.
     pub(crate) fn check(&self) -> Result<(), String> {
         let decided = self.ledger.as_ref().map_or(0, |ledger| ledger.records);
         for (sink, comparison) in [("doris", self.shown.doris), ("files", self.shown.files)] {

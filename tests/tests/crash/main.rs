@@ -65,7 +65,7 @@ fn main() {
 /// One case as a test.
 fn trial(case: Case, runtime: Arc<tokio::runtime::Runtime>, rows: Arc<Mutex<Vec<Row>>>) -> Trial {
     Trial::test(case.name(), move || {
-        // The case runs as a task of its own, so that a panic in it becomes an answer.
+        // A separate task turns a panic in the case into a result.
         let (row, result) = runtime.block_on(async { tokio::spawn(case.run()).await }).map_err(|panic| Failed::from(panic.to_string()))?;
         rows.lock().unwrap().push(row);
         result.map_err(Failed::from)

@@ -1,4 +1,4 @@
-//! One pipeline of orders into a table of Doris and into files, in a folder of its own, and the processes that act on it.
+//! One pipeline of orders into Doris and files, in a new folder, and the processes that act on it.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -35,8 +35,8 @@ pub(crate) struct Input {
     pub(crate) source: &'static str,
     /// YAML of the checkpoint policy.
     pub(crate) checkpoint: &'static str,
-    /// Where the dead letters go. If there can be some, an order that Doris refuses is among those of the first file, and a line that
-    /// nobody can decode among those of the second.
+    /// Where the dead letters go. If set, the first file has an order that Doris refuses, and the
+    /// second has an undecodable line.
     pub(crate) dead_letters: Option<Buried>,
 }
 
@@ -133,7 +133,8 @@ pub(crate) struct Shown {
 }
 
 impl Rig {
-    /// A folder with an input and empty targets, which are to show each record so many times.
+    /// Creates a folder with an input and empty targets, which must end with the given number of
+    /// copies of each record.
     pub(crate) async fn new(database: Database, input: Input, copies: u64) -> Self {
         let project = Project::default();
         let emulator = Emulator::start(&project.folder("doris")).await;
@@ -202,7 +203,7 @@ impl Rig {
         self.read.len()
     }
 
-    /// Holds the targets against the input, by content.
+    /// Compares the targets with the input, by content.
     pub(crate) async fn shown(&self) -> Shown {
         let letters = match self.dead_letters {
             None => Vec::new(),

@@ -1,4 +1,4 @@
-//! What the sources say: that nothing durable happens outside a step, and that every point is one of a step's.
+//! Checks in the source code that every durable change and every fault point belongs to a step.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -24,7 +24,7 @@ const READS: &[(&str, &str)] = &[
 /// A step of the ledger that is no method of it: opening one makes or migrates it.
 const NOT_A_METHOD: LedgerStep = LedgerStep::Create;
 
-/// What stands for an instance of a plugin.
+/// The types that represent a plugin instance.
 const INSTANCES: &[&str] = &["Writer", "OpenWriter", "Committer", "Unordered"];
 
 /// Calls of the engine that change nothing at a target, each with why.
@@ -144,7 +144,7 @@ impl<'ast> Visit<'ast> for Commits {
         }
     }
 
-    // A comment is none.
+    // Ignore doc comments.
     fn visit_attribute(&mut self, _: &'ast syn::Attribute) {}
 
     fn visit_item_mod(&mut self, module: &'ast syn::ItemMod) {

@@ -94,7 +94,7 @@ async fn a_transaction_that_doris_gave_up_is_lost() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_that_doris_has_forgotten_is_unknown() {
     let twelve_hours = Duration::from_secs(13 * 3_600);
-    // Committed and forgotten, or aborted and forgotten: nobody can tell.
+    // Once Doris forgets a transaction, committed and aborted look the same.
     for committed in [true, false] {
         let mut rig = Rig::new().await;
         let (_, prepared) = rig.prepare(rig.writer(json!({})).await, &[lines(&orders(0..10))]).await.unwrap();

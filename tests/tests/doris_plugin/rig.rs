@@ -17,7 +17,8 @@ pub(crate) use weir_tests::bench::{bare, json_lines};
 
 /// Longest wait for something that must happen.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
-/// An address where nobody listens; the emulator's dead redirects lead here. Granted, so that it is found dead.
+/// An address with no listener, where the emulator's dead redirects lead. It is granted, so that
+/// the plugin tries to connect.
 pub(crate) const NOBODY: &str = "127.0.0.1:1";
 pub(crate) const DB: &str = "shop";
 pub(crate) const TABLE: &str = "orders";

@@ -1,4 +1,4 @@
-//! Abort: whatever has the label, also when nothing has.
+//! Abort by label, including unknown labels.
 
 use std::time::Duration;
 

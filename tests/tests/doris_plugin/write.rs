@@ -219,7 +219,7 @@ async fn rows_that_get_lost_on_the_way_are_noticed() {
     assert_eq!(error.code(), codes::PLUGIN_BAD_DATA, "{error}");
     assert!(error.message().contains("10 records were sent and Doris counts 9 rows"), "{error}");
 
-    // The same for a blank line, which nobody looks for on the way.
+    // The same for a blank line, which is not checked for before sending.
     let rig = Rig::new().await;
     let error = rig.prepare(rig.writer(json!({})).await, &[lines(&[r#"{"id":1}"#.to_owned(), String::new()])]).await.err().unwrap();
     assert_eq!(error.code(), codes::PLUGIN_BAD_DATA, "{error}");

@@ -1,4 +1,5 @@
-//! Input that cannot be read: a coded stop that names file and place, and nothing is lost once it is mended.
+//! Unreadable input stops the pipeline with a code, the file and the position. No record is lost
+//! once the input is fixed.
 //!
 //! Every kind of bad input is tested with the source alone; this is about what the host makes of it.
 
@@ -30,7 +31,7 @@ async fn a_line_that_is_no_utf8_stops_the_pipeline_and_names_its_place_and_after
     assert_eq!(emulator.unfinished().await, 0, "what was under way has been aborted");
     assert_eq!(emulator.visible_rows("shop", "orders").await, 0);
 
-    // Mended by editing the line in place: nothing of the file was decided, so it is read anew.
+    // Fix the line in place. No part of the file was decided, so it is re-read.
     project.write("in/a.jsonl", &good);
     let end = Host::start(&config, &[]).wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);

@@ -1,5 +1,5 @@
-//! A configuration that names pipelines, sinks or targets otherwise than the ledger does: nothing that was decided is forgotten without a word, and nobody is held up
-//! who has nothing to do with it.
+//! The configuration and the ledger name different pipelines, sinks or targets. Decided data is
+//! never dropped silently, and unaffected pipelines keep running.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -27,7 +27,7 @@ impl Shop {
         Self { project, emulator }
     }
 
-    /// So many more orders, in a file of their own.
+    /// Writes more orders to a new file.
     fn write(&self, name: &str, first: u64) {
         let lines: String = (first..first + RECORDS).map(|id| format!("{{\"id\":{id}}}\n")).collect();
         self.project.write(name, lines);
@@ -249,7 +249,7 @@ async fn an_old_line_under_abandon_gives_up_nothing_that_is_owed_later() {
     let line = format!("abandon: [{{ sink: doris, target: \"{target}\", up_to: 2 }}]");
     assert!(told.stderr.contains(&line) && end.log.contains(&line), "{}", end.log);
 
-    // Whoever wants it all the same does what the message says.
+    // Follow the message's advice to make the change anyway.
     let end = run(&into("others", ", up_to: 2"), &[]).await;
     assert!(end.code == Some(0) && end.log.contains("given up, as `abandon` says: sink doris: transaction orders-"), "{}", end.log);
     assert_eq!((shop.rows("orders").await, shop.rows("others").await), (0, RECORDS));

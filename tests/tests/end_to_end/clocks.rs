@@ -27,7 +27,7 @@ impl WallClock {
         clock
     }
 
-    /// Sets it to so much before or after the machine's, such as `-1h`.
+    /// Sets the offset from the machine's clock, such as `-1h`.
     fn set(&self, offset: &str) {
         let next = self.file.with_extension("next");
         std::fs::write(&next, format!("{offset}\n")).unwrap();
@@ -55,13 +55,14 @@ fn library() -> String {
     String::from_utf8(said.stdout).unwrap().trim().to_owned()
 }
 
-/// The day and hour that log lines begin with, so much before or after now.
+/// The day and hour that log lines begin with, at this offset from now.
 fn hour(offset: &str) -> String {
     let date = Command::new("date").args(["--utc", "--date", offset, "+%Y-%m-%dT%H:"]).output().unwrap();
     String::from_utf8(date.stdout).unwrap().trim().to_owned()
 }
 
-/// Some line of the log bears a time so much before or after now. An hour may have ended since it was written.
+/// Whether a log line has a time at this offset from now. The hour may have changed since it was
+/// written.
 fn logged_at(host: &Host, offset: &str) -> bool {
     let log = host.read_log();
     [offset.to_owned(), format!("{offset} 2 minutes ago")].iter().any(|then| log.lines().any(|line| line.starts_with(&hour(then))))
@@ -79,7 +80,8 @@ async fn hosts_whose_clocks_are_an_hour_off_and_are_set_back_and_forward_neither
     second.says("standing by").await;
     assert!(logged_at(&second, "1 hour ago"), "the second host's clock is not an hour behind: {}", second.read_log());
 
-    // Both clocks jump while the first host runs, and the target's, too; nobody takes over.
+    // Both hosts' clocks and the target's clock jump while the first host runs. No takeover
+    // follows.
     fast.set("-1h");
     slow.set("+1h");
     tokio::task::block_in_place(|| orders.emulator.client.advance_clock(Duration::from_secs(1_200))).unwrap();

@@ -1,4 +1,5 @@
-//! Records that cannot be decoded or that a sink can never take: each is in the target or in the dead letters, never in both and never in neither.
+//! Undecodable and rejected records. Each record is in exactly one place: the target or the dead
+//! letters.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -89,7 +90,7 @@ async fn twenty_kills_at_random_moments_leave_each_record_in_the_target_or_in_th
         .collect();
     let input = pipeline.project.join("in/a.jsonl");
     let read = write_orders(&input, RECORDS, &others).await;
-    // Each half is read by a lane of its own, and both look for refused rows at the same time.
+    // Two lanes each read one half, and both search for refused rows at the same time.
     yaml::set_lanes(&pipeline.config, 2);
     let text = std::fs::read(&input).unwrap();
     let middle = text.iter().take(text.len() / 2).rposition(|byte| *byte == b'\n').unwrap() + 1;

@@ -1,5 +1,5 @@
-//! What the deliveries that promise less than exactly once say of dead letters: a refused record may be there twice, or lost, as any other of its epoch;
-//! it is never in its target and in the dead letters because of it.
+//! Dead letters under the weaker deliveries. A refused record may be duplicated or lost, like the
+//! rest of its epoch. It is never both in a target and in that target's dead letters.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

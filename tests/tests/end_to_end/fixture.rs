@@ -99,7 +99,7 @@ impl Orders {
         orders
     }
 
-    /// A host that has shown more than so many rows, and one that stands by.
+    /// Starts a host that has made more than `rows` rows visible, and a standby.
     pub(crate) async fn two_hosts(&self, rows: u64) -> (Host, Host) {
         let first = Host::start_as("first", &self.config, &[], &[]);
         eventually("the first host has shown some rows", async || self.visible().await > rows).await;
@@ -148,7 +148,7 @@ pub(crate) async fn generated_orders(records: u64) -> Records {
     read
 }
 
-/// Holds both targets against what was read.
+/// Compares both targets with the input.
 pub(crate) async fn assert_shown_once(read: &Records, emulator: &Emulator, out: &Path) {
     let exact = Comparison { found: read.len(), missing: 0, duplicated: 0 };
     let mut doris = read.same_hashes();

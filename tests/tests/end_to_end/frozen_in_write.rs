@@ -76,15 +76,15 @@ async fn loses_its_locks(table: &str) {
     orders.assert_exactly_once().await;
 }
 
-/// Holds the row until the host waits for it, freezes the host, and lets the row go: the server gives it to a host that no longer does anything with it.
-/// Tells since when.
+/// Locks the row until the host waits for it, freezes the host, and releases the row. The frozen
+/// host then holds the lock. Returns the time at which that began.
 async fn freeze_with_row_of(table: &str, host: &Host, orders: &Orders) -> Instant {
     let mut other = Session::new(&orders.ledger);
     let mut watch = Session::new(&orders.ledger);
     other.run("BEGIN");
     other.run(&format!("SELECT 1 FROM {table} FOR UPDATE"));
-    // Only who runs the pipelines locks a pipeline or writes to the lease. Who stands by locks the lease, too, only to read it, and may be ahead in
-    // the queue.
+    // Only the active host locks a pipeline or writes the lease. A standby also locks the lease to
+    // read it, and may be ahead in the queue.
     let (_, schema) = orders.ledger.rsplit_once("schema=").unwrap();
     let waits = format!(
         "SELECT pid FROM pg_stat_activity \

@@ -15,7 +15,7 @@ use crate::fixture::Orders;
 /// Orders in some 40 MiB, enough for two ranges.
 const LARGE: u64 = 400_000;
 
-/// A pipeline from one large file into files, with so many lanes.
+/// Configures a pipeline from one large file into files.
 fn archive(project: &Project, lanes: u32) {
     let pipeline = format!(
         r#"orders:

@@ -110,7 +110,8 @@ impl Pipeline {
         targets.into_iter().map(compare).collect()
     }
 
-    /// Checks by content that what was read is, for the archive and for Doris, in the target or in a dead letter that names it or names nobody.
+    /// Checks by content, for the archive and for Doris, that each input record is in the target or
+    /// in a dead letter. The letter must name that sink or no sink.
     pub(crate) async fn assert_each_record_is_in_one_place(&self, read: &Records) {
         for (target, comparison) in self.placed(read).await {
             assert_eq!(comparison, Comparison { found: read.len(), missing: 0, duplicated: 0 }, "{target}");

@@ -1,5 +1,5 @@
-//! The lives of log folders, with a real host that is stopped, killed and cut off from its target meanwhile. A seed decides what happens to the
-//! folder; when the host notices, no seed decides.
+//! Log rotation while a real host is stopped, killed and cut off from its target. A seed controls
+//! the changes to the folder, but not when the host notices them.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -23,7 +23,8 @@ const LIVES: u64 = 20;
 const AT_ONCE: u64 = 5;
 /// What happens in each.
 const STEPS: usize = 40;
-/// Rotated logs that are kept: more than any life rotates, since nobody promises to deliver what is deleted before it was read.
+/// Rotated logs to keep: more than any run creates, because Weir cannot deliver a log that is
+/// deleted before it is read.
 const KEPT: u32 = 100;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -68,7 +69,7 @@ struct Life {
     habit: Habit,
     written: Records,
     lines: u64,
-    /// What has happened, for the one who reads a failure.
+    /// The steps so far, for the failure message.
     steps: Vec<String>,
 }
 
@@ -107,7 +108,7 @@ impl Life {
         let mut life = Self { seed, draw, project, emulator, config, host: None, log, habit, written: Records::default(), lines: 0, steps };
         life.write(3);
         life.start();
-        // What was rotated away before a pipeline has looked for the first time is not its business.
+        // A pipeline ignores logs that were rotated away before its first scan.
         life.shows(3).await;
         life
     }
@@ -137,7 +138,7 @@ impl Life {
                     self.steps.push("kill -TERM host".to_owned());
                     host.terminate();
                     tokio::time::sleep(Duration::from_millis(300)).await;
-                    // It waits for a target that is away; who asks again does not.
+                    // The host waits for an unreachable target, unless it is asked to stop again.
                     if !host.has_ended() {
                         host.terminate();
                     }
@@ -206,7 +207,7 @@ impl Life {
         }
         let host = self.host.take().unwrap();
         self.shows(self.written.len()).await;
-        // What would be doubled comes now.
+        // Give duplicates time to appear.
         tokio::time::sleep(Duration::from_secs(1)).await;
         host.terminate();
         let end = host.wait().await;
@@ -221,7 +222,7 @@ impl Life {
 }
 
 impl Life {
-    /// Waits until the target shows so many lines, or long enough to see that it will not.
+    /// Waits until the target shows `lines` lines, or until a time-out.
     async fn shows(&self, lines: u64) {
         let since = Instant::now();
         while self.emulator.visible_rows("shop", "log").await < lines && since.elapsed() < PATIENCE {

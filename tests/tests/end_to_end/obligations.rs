@@ -126,7 +126,7 @@ async fn a_sink_whose_target_is_gone_for_good_is_abandoned_by_name_and_the_other
     let orders = Orders::new(60_000, ", rate: 20_000", "interval: 100ms").await;
     let mut host = Host::start(&orders.config, &[]);
     eventually("some epochs are visible", async || orders.visible().await > 2_000).await;
-    // From here on nobody ever answers there.
+    // From here on the target never answers.
     orders.emulator.arm(Fault::new(FaultName::Outage).times(1_000_000)).await;
     eventually("an epoch is decided that Doris does not show", async || {
         weir(&orders.config, &["transactions", "orders", "--json"]).await.json()["transactions"]

@@ -47,7 +47,7 @@ async fn a_ledger_restored_from_an_older_copy_stops_and_doubles_nothing() {
     assert_eq!(read.compare(&shown).duplicated, 0, "nothing is there twice");
 }
 
-/// A copy of a ledger, as somebody made it while a host was at work.
+/// A copy of a ledger, made while a host was running.
 struct Copy<'a>(&'a Orders);
 
 impl<'a> Copy<'a> {
@@ -62,7 +62,7 @@ impl<'a> Copy<'a> {
         Self(orders)
     }
 
-    /// Somebody puts it in the place of the ledger. The next start stops, and nothing is there twice.
+    /// Restores the copy over the ledger. The next start stops without creating duplicates.
     async fn comes_back(self) {
         let Self(orders) = self;
         let before = orders.visible().await;

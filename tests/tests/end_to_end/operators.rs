@@ -307,7 +307,8 @@ async fn a_pipeline_that_stopped_makes_the_host_unhealthy_while_others_go_on() {
     assert_eq!(end.code, Some(5), "{}", end.log);
 }
 
-/// A pipeline into a sink that forgets what was decided, and the answer to its run: the label that nobody knows about.
+/// Runs a pipeline into a sink that forgets a decided transaction. Returns the config and that
+/// transaction's label.
 async fn forgotten(project: &Project) -> (std::path::PathBuf, String) {
     project.folder("out");
     let pipeline = "orders:\n  source:\n    generate: { records: 500 }\n  sinks:\n    out: { plugin: unruly, \
@@ -341,7 +342,7 @@ async fn a_transaction_that_a_person_found_visible_is_settled_and_never_asked_fo
 
     let recorded = weir(&config, &["resolve", "orders", &label, "--as", "committed", "--yes"]).await;
     assert_eq!(recorded.code, Some(0), "{recorded:?}");
-    // The sink still says that it has forgotten, but nobody asks it.
+    // The sink would still answer `unknown`, but the host no longer asks.
     let end = Host::start(&config, &[]).wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);
     assert!(weir(&config, &["transactions", "orders"]).await.stderr.contains("nothing is owed"));

@@ -1,4 +1,5 @@
-//! What is decided becomes visible whatever keeps the pipeline from reading or writing on: its target does not keep it for ever.
+//! Decided transactions are committed even if the pipeline cannot read or write, because they
+//! expire at the target.
 
 use std::path::PathBuf;
 

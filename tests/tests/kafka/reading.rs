@@ -1,4 +1,4 @@
-//! Where the source begins, what it leaves out, and what it tells.
+//! The source's start positions, skipped records and reports.
 
 use weir_tests::host::{Host, eventually, weir};
 use weir_tests::kafka::{Kafka, Pipe, Record, unique_name};

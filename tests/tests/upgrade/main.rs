@@ -1,5 +1,6 @@
-//! What an older Weir left in the middle of its work, taken on by today's host. `tests/data/upgrade/write.sh` has made it: with SQLite and with PostgreSQL, two lanes with
-//! half-read files that are followed, epochs that are decided and not shown by Doris, dead letters, and what two killed hosts left to be swept.
+//! The current host resumes the unfinished work of an older Weir. `tests/data/upgrade/write.sh`
+//! created the data, for SQLite and PostgreSQL. It has two lanes with half-read followed files,
+//! decided epochs that Doris does not show, dead letters, and the leftovers of two killed hosts.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
 

@@ -1,5 +1,5 @@
-//! What an epoch's end takes: from the barrier until the decision is durable, and from there until every sink shows it, beside what a sync of the same disk takes. The times are
-//! those of the host's own log lines.
+//! Checkpoint latency, compared with a sync of the same disk: from the barrier to the durable
+//! decision, and from there until every sink shows the epoch. The times come from the host's log.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -25,9 +25,9 @@ const INTERVAL: Duration = Duration::from_millis(50);
 const EPOCHS: u64 = 300;
 /// Epochs of a run with `--quick`.
 const QUICK_EPOCHS: u64 = 40;
-/// From barrier to decision, as so many syncs of the disk.
+/// The target time from barrier to decision, in disk syncs.
 const SYNCS: f64 = 3.0;
-/// What one sync is measured with: about what a decision writes.
+/// Bytes in each measured sync, about the size of a decision's write.
 const SYNCED_BYTES: usize = 8192;
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
@@ -52,7 +52,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     Ok(rows)
 }
 
-/// One run: how long its epochs took, and syncs of the same disk in the same seconds. A disk that others use as well is another one a moment later.
+/// Times the epochs of one run. Disk syncs are timed during the run, because the speed of a shared
+/// disk varies.
 fn of(project: &Project, url: &str, name: &str, sinks: usize, epochs: u64) -> anyhow::Result<[Row; 3]> {
     configure(project, url, sinks)?;
     let mut command = project.command(Host::Weir)?;
@@ -153,7 +154,7 @@ struct Postgres {
 }
 
 impl Postgres {
-    /// Starts one, and installs it before where that is possible. `None`: there is none to be had.
+    /// Starts a server, installing it first if possible. `None` if PostgreSQL is unavailable.
     fn start() -> anyhow::Result<Option<Self>> {
         let mut command = Command::new(root()?.join("scripts/postgres.sh"));
         let mut script = command.arg("serve").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;

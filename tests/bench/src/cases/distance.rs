@@ -13,17 +13,17 @@ use crate::measure::Usage;
 use crate::report::{Row, Target};
 use crate::series::{Contestant, Figure, rounds};
 
-/// What an answer takes.
+/// The delay of each answer.
 const ROUND_TRIP: Duration = Duration::from_millis(500);
 /// The answers that take it: the one to a load, and the one to a commit.
 const DELAYED: &[FaultName] = &[FaultName::LoadReplyDelay, FaultName::CommitDelay];
 /// More than there are requests.
 const ALWAYS: u64 = 1_000_000;
-/// Records, as so many times those of the large cases: enough for several epochs.
+/// The record count as a multiple of the large cases', enough for several epochs.
 const TIMES: u64 = 3;
 /// An epoch.
 const INTERVAL: &str = "2s";
-/// Such a target may cost so much time, the last epoch's two answers taken off: those are waited for whatever happens before.
+/// The allowed slowdown. It excludes the last epoch's two answers, which the host always waits for.
 const TARGET: Target = Target::AtMost(1.10);
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {

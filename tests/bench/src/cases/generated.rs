@@ -11,7 +11,7 @@ use crate::measure::Usage;
 use crate::report::{Row, Target};
 use crate::series::{Contestant, Figure, rehearse, rounds};
 
-/// Flink's row format may be so slow: records in a CPU-second.
+/// Weir's target in records per CPU-second, as a multiple of Flink's row format.
 const TO_ROW: Target = Target::AtLeast(10.0);
 /// ... and a bulk writer that was tuned by hand.
 const TO_BULK: Target = Target::AtLeast(1.5);

@@ -1,4 +1,4 @@
-//! What a record takes when there are more of them, and when they lie in more files. It should stay the same.
+//! The cost of a record should stay the same with more records and more files.
 
 use anyhow::{Context as _, bail};
 

@@ -13,7 +13,7 @@ use crate::measure::Usage;
 use crate::report::{Row, Target};
 use crate::series::{Contestant, Figure, rounds};
 
-/// One lane may be so much slower than two.
+/// The target speedup of two lanes over one.
 const TARGET: Target = Target::AtLeast(1.7);
 /// Records, as a part of those of the large cases.
 const PART: u64 = 2;
@@ -38,7 +38,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     Ok(vec![Row::of(two), compare(again, None), compare(one, Some(TARGET))])
 }
 
-/// Makes one file of those of a folder, which goes.
+/// Concatenates a folder's files into one file, and removes the folder.
 fn join(folder: &Path, file: &Path) -> anyhow::Result<()> {
     let mut out = File::create(file)?;
     let mut paths = std::fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect::<anyhow::Result<Vec<_>>>()?;

@@ -56,7 +56,7 @@ fn write(project: &Project, source: &str, config: &str) -> anyhow::Result<()> {
     project.write("ledger: sqlite://weir.db", &components("test-guests", "make guests")?, &pipeline, &[])
 }
 
-/// Runs a source into the null sink, which has to commit so many records.
+/// Runs a source into the null sink, and checks the number of committed records.
 pub(super) fn run(project: &Project, host: Host, source: &str, config: &str, records: u64) -> anyhow::Result<Usage> {
     write(project, source, config)?;
     let usage = project.run(host)?;

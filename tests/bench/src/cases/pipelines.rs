@@ -1,4 +1,4 @@
-//! Many pipelines in one host: their memory at rest and at work, and what a record takes beside so many others.
+//! Many pipelines in one host: idle and busy memory, and the cost of a record.
 
 use std::time::{Duration, Instant};
 
@@ -17,7 +17,7 @@ const COUNTS: &[u64] = &[1, 10, 100];
 const MANY: u64 = 1000;
 /// A record may take this many times as much CPU time beside many pipelines as in one alone, once all have started.
 const FLAT: Target = Target::AtMost(1.25);
-/// How long so many pipelines may take to start.
+/// The time limit for all pipelines to start.
 const START_WAIT: Duration = Duration::from_secs(120);
 /// How long they are left alone before their memory is looked at.
 const REST: Duration = Duration::from_secs(1);

@@ -20,12 +20,13 @@ pub(crate) struct Checker {
     fields: Vec<Option<usize>>,
 }
 
-/// What becomes of a row that fits.
+/// The outcome for a valid row.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Fits<'a> {
     /// It is kept, and shown like this.
     Kept(Cow<'a, [u8]>),
-    /// Its partition takes no loads. Nobody says so; it is only counted as not selected (`vtablet_finder.cpp`).
+    /// Its partition takes no loads. The row is silently counted as unselected
+    /// (`vtablet_finder.cpp`).
     Unselected,
 }
 

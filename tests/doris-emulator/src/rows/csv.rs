@@ -49,7 +49,8 @@ fn value(field: &[u8], shape: &CsvShape) -> Option<Vec<u8>> {
     (!is_null).then(|| if shape.escape.is_some() { unescape(text, shape) } else { text.to_vec() })
 }
 
-/// Takes off what only takes the meaning from what follows. Two quotes count as such a pair, but not without an escape character.
+/// Removes escape characters. A doubled quote counts as an escape only if an escape character is
+/// set.
 fn unescape(text: &[u8], shape: &CsvShape) -> Vec<u8> {
     let (mut value, mut left_out) = (Vec::with_capacity(text.len()), false);
     for (at, byte) in text.iter().enumerate() {
@@ -62,7 +63,7 @@ fn unescape(text: &[u8], shape: &CsvShape) -> Vec<u8> {
     value
 }
 
-/// What is in front of a [`Scan`].
+/// The next token of a [`Scan`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Next {
     RowEnd,
@@ -92,7 +93,7 @@ enum At {
 }
 
 impl Scan {
-    /// Says what is in front, and goes past it. `rest` is not empty. Without a `delimiter` it is one row.
+    /// Consumes the next token. `rest` must not be empty. Without a `delimiter` it is one row.
     pub(super) fn next(&mut self, rest: &[u8], delimiter: Option<&[u8]>, shape: &CsvShape) -> Next {
         let byte = rest.first().copied();
         let is_quote = byte == shape.enclose;

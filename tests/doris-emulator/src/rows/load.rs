@@ -14,7 +14,7 @@ use crate::transactions::Outcome;
 /// Filtered rows that an error log names. A load that tolerates none reads no further than to the next one (`runtime_state.cpp`).
 const LOGGED_ROWS_MAX: u64 = 51;
 
-/// What a body amounted to so far.
+/// The counts of a body so far.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct RowCounts {
     pub(crate) total: u64,
@@ -84,7 +84,7 @@ impl Loader {
         Ok(Self { splitter: Splitter::new(layout.clone()), sink, lose: None })
     }
 
-    /// Drops so many rows from the end.
+    /// Drops the last `count` rows.
     pub(crate) fn lose_last(&mut self, count: usize) {
         self.lose = Some(LastRows { count, rows: std::collections::VecDeque::new() });
     }

@@ -1,4 +1,4 @@
-//! What becomes of a body: cut into rows, checked against the table, kept on disk, shown again.
+//! Splits a body into rows, checks them against the table, stores them and reads them back.
 
 mod check;
 mod csv;

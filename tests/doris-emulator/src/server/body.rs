@@ -72,7 +72,7 @@ pub(crate) struct HeldBody {
     broken: bool,
 }
 
-/// The body ended before its end.
+/// The body was truncated.
 #[derive(Debug)]
 pub(crate) struct Broken;
 

@@ -29,7 +29,7 @@ const WAIT_MS_MAX: u64 = 600_000;
 /// Rows are sent in pieces of about this size.
 const PIECE_BYTES: usize = 64 << 10;
 
-/// A request that cannot be carried out: the status and a sentence for whoever wrote the test.
+/// A refused request: the status, and a message for the test's author.
 struct Refused(StatusCode, String);
 
 type Outcome = Result<Response<Body>, Refused>;

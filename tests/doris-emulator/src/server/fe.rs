@@ -175,9 +175,9 @@ fn user_info(text: &str) -> String {
     text.bytes().map(encode).collect()
 }
 
-/// What a follower answers to a request that only the master can carry out. Until apache/doris#45921 (January 2025) it redirects there.
-/// Since then it asks by itself, with the credentials in a URL: a colon in the password is too much for it, and a master that it does not reach
-/// becomes an answer of its own, which shows them.
+/// A follower's answer to a request that needs the master. Before apache/doris#45921 (January 2025)
+/// it redirects. Newer versions forward the request with the credentials in a URL. That fails if
+/// the password has a colon, and the error for an unreachable master reveals the credentials.
 fn master_only(state: &State, head: &Head, follower: bool) -> Option<Response<Body>> {
     if let Some(refused) = authorized(state, head) {
         return Some(refused);

@@ -131,7 +131,7 @@ async fn request_on(state: Arc<State>, socket: Arc<Shared>, request: Request<Inc
     match role {
         Role::Control => control::answer(&state, &head, body).await,
         Role::Fe { follower } => fe::answer(&state, &socket, &head, follower).await,
-        // A BE goes on with what it has received when the client is gone, so its work is a task of its own.
+        // A BE keeps working after the client disconnects, so it runs in a separate task.
         Role::Be { number } => {
             let task = tokio::spawn(async move { be::answer_request(&state, number, &head, body).await });
             task.await.unwrap_or(Err(Dropped))

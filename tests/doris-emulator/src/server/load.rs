@@ -326,8 +326,8 @@ impl Report {
         self.reply.first_error.clone_from(&counts.first_error);
     }
 
-    /// There were too many bad rows for a load that tolerates none, and the body still flowed. Until apache/doris#47617 (March 2025) nobody
-    /// was told why, and until #54115 not even how many rows there were.
+    /// A load with zero tolerance hit too many bad rows before its body ended. Doris gave no reason
+    /// before apache/doris#47617 (March 2025), and no row count before #54115.
     fn closed(&mut self, counts: &RowCounts) -> Failure {
         if !self.dialect.is_newest() {
             return Failure::Fail("[INTERNAL_ERROR]cancelled: closed".to_owned());

@@ -1,4 +1,4 @@
-//! What all listeners share.
+//! State shared by all listeners.
 
 use std::fs::File;
 use std::net::SocketAddr;
@@ -88,7 +88,7 @@ impl State {
         *self.settings.write().unwrap_or_else(PoisonError::into_inner) = settings;
     }
 
-    /// Counts something; whoever waits for a count is woken.
+    /// Updates the counters and wakes their waiters.
     pub(crate) fn count(&self, change: impl FnOnce(&mut Traffic)) {
         self.traffic.send_modify(change);
     }
@@ -133,7 +133,7 @@ impl State {
     }
 }
 
-/// An address that refuses connections: nobody may listen on port 1 without being root and meaning it.
+/// An address that refuses connections. Port 1 needs root and is normally unused.
 pub(crate) fn dead_address() -> String {
     "127.0.0.1:1".to_owned()
 }

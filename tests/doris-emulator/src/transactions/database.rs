@@ -42,7 +42,7 @@ pub(crate) struct Load {
     pub(crate) visible_ms: u64,
 }
 
-/// What the passing of time did.
+/// The transactions that expired in a sweep.
 #[derive(Debug, Default)]
 pub(crate) struct Swept {
     /// Transactions that timed out, already in their new state.

@@ -43,7 +43,7 @@ pub(crate) struct Begin<'a> {
     pub(crate) format: RowFormat,
 }
 
-/// What a complete body amounted to.
+/// The totals of a complete body.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Outcome {
     pub(crate) rows: u64,
@@ -145,7 +145,8 @@ impl Manager {
         self.record(vec![Record::Transaction(Box::new(transaction))])
     }
 
-    /// Does what time has made due. Called before every other operation.
+    /// Applies the publications, time-outs and evictions that are due. Called before every other
+    /// operation.
     pub(crate) fn sweep(&mut self, at: At<'_>) -> Result<(), Refusal> {
         // Evictions can follow from the aborts of the same moment, so it goes on until nothing is due.
         loop {
@@ -385,7 +386,8 @@ fn prepared(id: i64, table_id: i64, begin: &Begin<'_>, timeout_s: u64, at: At<'_
     }
 }
 
-/// As the FE computes it (`TransactionState.java`): in 32 bits, so that what is longer than 24 days has begun to be over before it began.
+/// Computed in 32 bits, as in the FE (`TransactionState.java`). A time-out of about 25 days
+/// overflows and expires at once.
 fn precommit_timeout_ms(settings: &Settings) -> u64 {
     let seconds = i32::try_from(settings.stream_load_default_precommit_timeout_second).unwrap_or(i32::MAX);
     u64::try_from(seconds.wrapping_mul(1_000)).unwrap_or(0)

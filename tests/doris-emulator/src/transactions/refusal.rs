@@ -1,4 +1,4 @@
-//! What Doris says when it refuses, in the words of each dialect.
+//! Doris's error messages, in each dialect.
 //!
 //! Sources: Apache Doris at commit 82bd980a6a, `DatabaseTransactionMgr.java`, `FrontendServiceImpl.java`,
 //! `LabelAlreadyUsedException.java`, `meta_service_txn.cpp`, `stream_load_2pc.cpp`; older wordings from connector
@@ -7,7 +7,8 @@
 use crate::options::Dialect;
 use crate::types::TransactionState;
 
-/// Why the transaction manager (the FE in Doris) says no. It is nobody's bug: a faithful answer to the client.
+/// Why the transaction manager (the FE in Doris) refuses a request. These are normal replies, not
+/// bugs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Refusal {
     LabelUsed {

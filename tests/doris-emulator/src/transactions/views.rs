@@ -1,4 +1,4 @@
-//! What can be asked of the transaction manager without changing anything.
+//! Read-only queries of the transaction manager.
 
 use std::sync::Arc;
 

@@ -59,7 +59,7 @@ impl Drop for Program {
     }
 }
 
-/// What a client of one run was told.
+/// The answers that the client received in one run.
 #[derive(Default)]
 struct Told {
     precommitted: Vec<(i64, u64)>,
@@ -141,7 +141,7 @@ fn every_promise_survives_sigkill_with_its_rows_whole() {
     check_rows(&program, &runs);
 }
 
-/// What was told must be so after the kill.
+/// Every answer must still be true after the kill.
 fn check(told: &Told, kept: &[Transaction]) {
     let state = |id: i64| kept.iter().find(|it| it.id == id).map(|it| (it.state, it.rows));
     for &(id, _) in &told.precommitted {

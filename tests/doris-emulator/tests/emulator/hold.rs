@@ -1,4 +1,5 @@
-//! Requests that take effect after their client is gone: what a network does to the last words of a killed host.
+//! Requests that take effect after their client is gone, like the delayed requests of a killed
+//! host.
 
 use std::time::Duration;
 
@@ -32,7 +33,7 @@ fn a_held_load_begins_when_released_long_after_its_client_died() {
     let doris = Doris::start();
     doris.client.arm(&Fault::new(FaultName::LoadHold)).unwrap();
     send_and_die(&doris, "late", true);
-    // Whoever looks now finds nothing to abort.
+    // There is nothing to abort yet.
     assert_eq!(doris.label_state("late"), "UNKNOWN");
     let held = doris.client.held().unwrap();
     assert_eq!((held[0].label.as_str(), held[0].kind.as_str(), held[0].complete), ("late", "load", true));

@@ -1,4 +1,4 @@
-//! What an FE answers, and what it never does: read a body.
+//! The FE's replies. An FE never reads a body.
 
 use std::time::Duration;
 
@@ -154,7 +154,8 @@ fn a_follower_redirects_loads_to_bes_and_leaves_questions_to_the_master() {
     let load = ask("PUT", LOAD, &[ROOT, "Expect: 100-continue", "Content-Length: 0"]);
     assert_eq!(load.header("location"), Some(format!("http://root:@{}{LOAD}?", doris.be()).as_str()));
     let state = || ask("GET", "/api/shop/get_load_state?label=L", &[ROOT]);
-    // The newest ask it themselves, which a colon in the password is too much for: "colon:a:b".
+    // The newest versions forward the request, which fails if the password has a colon:
+    // "colon:a:b".
     assert_eq!(state().json()["data"], "UNKNOWN");
     let user = User { name: "colon".to_owned(), password: "a:b".to_owned(), may_load: true, may_select: true };
     doris.client.add_user(&user).unwrap();

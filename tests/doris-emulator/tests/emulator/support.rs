@@ -148,7 +148,7 @@ impl Connection {
         Self::try_open(address).expect("a connection")
     }
 
-    /// `None` when nobody listens any more.
+    /// `None` if the listener is gone.
     pub(crate) fn try_open(address: SocketAddr) -> Option<Self> {
         let stream = TcpStream::connect_timeout(&address, LIMIT).ok()?;
         stream.set_read_timeout(Some(LIMIT)).unwrap();

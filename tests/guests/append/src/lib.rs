@@ -11,7 +11,6 @@ use contract::types::{
     Description, Error, ErrorKind, Framing, Guarantee, Need, Prepared, Profile, RecordBatch, Rejection, Setup, Transaction, Verdict,
 };
 
-/// What the exports lead to.
 struct Component;
 
 #[allow(unsafe_code, reason = "generated code has its own ways")]

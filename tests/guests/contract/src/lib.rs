@@ -1,6 +1,6 @@
 //! The contract's types and exports, generated once for all test components.
 
-/// What the contract in `wit/` looks like in Rust.
+/// Rust bindings for the contract in `wit/`.
 #[allow(missing_docs, unsafe_code, unreachable_pub, clippy::all, reason = "generated code has its own ways")]
 pub mod bindings {
     wit_bindgen::generate!({
@@ -14,7 +14,7 @@ pub mod bindings {
 pub use bindings::exports::weir::sink::sink::Guest;
 pub use bindings::weir::sink::types;
 
-/// A description that is in order, to be spoilt where a test wants it.
+/// A valid description, which a test can then corrupt.
 pub fn description(name: &str) -> types::Description {
     types::Description {
         name: name.to_owned(),

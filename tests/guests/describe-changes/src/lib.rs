@@ -1,4 +1,4 @@
-//! A sink that says something else each time that it is asked what it is.
+//! A sink whose description changes on every call.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 

@@ -1,4 +1,4 @@
-//! What the folder says of a transaction.
+//! A transaction's state, as files in the folder.
 //!
 //! | files of a label | the transaction is |
 //! | --- | --- |
@@ -20,7 +20,7 @@ use contract::types::{Error, ErrorKind, Verdict};
 use crate::config::{Breach, Config};
 use crate::{broken, conflict, error, io};
 
-/// How long a step takes whose middle is to be met.
+/// The duration of a step that a test must interrupt.
 const HALF_WAY: Duration = Duration::from_millis(10);
 
 #[derive(Clone)]
@@ -91,7 +91,7 @@ impl Folder {
         }
     }
 
-    /// Makes it visible line by line, so that somebody who is cut off in between leaves a part of it.
+    /// Publishes line by line, so that an interrupted call leaves a partial transaction.
     fn copy(&self, label: &str) -> Result<bool, Error> {
         let lines = match fs::read(self.part(label)) {
             Ok(lines) => lines,
@@ -121,7 +121,7 @@ impl Folder {
             Some(Breach::AbortsOnce) if self.aborted(label).exists() => return Err(broken("it was aborted before")),
             _ => {}
         }
-        // The word that it is gone comes first: nobody finds it gone without the word.
+        // Write the abort marker before removing the data, so that one of them always exists.
         if self.part(label).exists() {
             File::create(self.aborted(label)).map_err(|found| io("abort", &found))?;
         }
@@ -137,7 +137,7 @@ impl Folder {
         removed(fs::remove_file(self.aborted(label)))
     }
 
-    /// Removes what no committed transaction needs, whoever needs it.
+    /// Removes all uncommitted data, even if it is still needed.
     pub(crate) fn clean(&self) -> Result<(), Error> {
         for entry in fs::read_dir(&self.path).map_err(|found| io("clean", &found))?.filter_map(Result::ok) {
             if entry.file_name().to_string_lossy().ends_with(".part") {
@@ -152,7 +152,7 @@ impl Folder {
         File::create(self.path.join(format!(".probe-{number}"))).map(drop).map_err(|found| io("probe", &found))
     }
 
-    /// Shows lines that nobody has decided on.
+    /// Makes undecided lines visible.
     pub(crate) fn show(&self, label: &str, lines: &[u8]) -> Result<(), Error> {
         fs::write(self.data(label), lines).map_err(|found| io("write", &found))
     }

@@ -1,7 +1,8 @@
 //! A sink that keeps every promise of the contract but for one, which its configuration names.
 //!
-//! In reading order: this file is the border to the host; `config.rs` lists the promises; `writer.rs` is what a transaction is before it is decided,
-//! `folder.rs` what it is afterwards. What is broken is marked by the name of the breach; without one the sink is faithful.
+//! In reading order: this file exports the calls, `config.rs` lists the promises, `writer.rs`
+//! handles a transaction before its decision, and `folder.rs` after it. Each deliberate bug is
+//! marked with the name of its breach. With no breach configured, the sink is correct.
 
 mod config;
 mod folder;
@@ -28,7 +29,7 @@ struct Sink {
     breach: Option<Breach>,
 }
 
-/// A description in order, to be spoilt where a component wants it.
+/// A valid description, which a component can then corrupt.
 pub fn description(name: &str) -> Description {
     let why = "The transactions are files in the folder that `directory` names.".to_owned();
     Description {

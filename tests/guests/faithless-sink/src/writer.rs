@@ -10,7 +10,7 @@ use crate::config::Breach;
 use crate::folder::Folder;
 use crate::{broken, conflict, error, io};
 
-/// How long a step takes whose middle is to be met.
+/// The duration of a step that a test must interrupt.
 const HALF_WAY: Duration = Duration::from_millis(100);
 /// More batches than `refuses-many-batches` takes.
 const MANY_BATCHES: u32 = 100;
@@ -25,7 +25,7 @@ pub(crate) struct Writer {
     breach: Option<Breach>,
     open: Option<Open>,
     epochs: u32,
-    /// What `keeps-epochs` never gives back.
+    /// The memory that `keeps-epochs` leaks.
     kept: Vec<Vec<u8>>,
 }
 

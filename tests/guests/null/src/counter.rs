@@ -21,7 +21,7 @@ impl Counter {
         self.open.replace(0).is_none()
     }
 
-    /// Takes a batch of so many records. False: no transaction is open.
+    /// Counts a batch. Returns false if no transaction is open.
     pub(crate) fn invoke(&mut self, records: u32) -> bool {
         match &mut self.open {
             Some(count) => {
@@ -43,12 +43,11 @@ impl Counter {
     }
 }
 
-/// The handle of so many records.
 pub(crate) fn handle(records: u64) -> Vec<u8> {
     records.to_string().into_bytes()
 }
 
-/// What a commit writes to the log, for whoever counts: `None` if the handle is not of this sink.
+/// A commit's log line, with the record count. `None` if the handle is not from this sink.
 pub(crate) fn committed(label: &str, handle: &[u8]) -> Option<String> {
     let records: u64 = std::str::from_utf8(handle).ok()?.parse().ok()?;
     Some(format!("null: committed {records} records of {label}"))

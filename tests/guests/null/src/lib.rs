@@ -1,4 +1,4 @@
-//! A sink that counts records and drops them. What is measured with it is everything but a sink.
+//! A sink that counts records and drops them, to measure the rest of a pipeline.
 
 use std::cell::RefCell;
 
@@ -9,7 +9,6 @@ mod counter;
 
 use counter::Counter;
 
-/// What the exports lead to.
 struct Component;
 
 #[allow(unsafe_code, reason = "generated code has its own ways")]

@@ -1,5 +1,5 @@
-//! A sink of version 0.2.0 of the contract that says of its target what its config tells it to say. It opens and does no more: the other test
-//! components write, and they stay at version 0.1.0 as the proof that plugins for it keep working.
+//! A sink for contract 0.2.0 whose profile comes from its config. It only opens. The test
+//! components that write stay at 0.1.0, to prove that older plugins keep working.
 
 use serde::Deserialize;
 

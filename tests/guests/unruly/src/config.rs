@@ -19,7 +19,7 @@ pub(crate) struct Config {
     pub(crate) r#in: Call,
     /// How often it happens in all instances that share the folder; absent: always.
     pub(crate) times: Option<u32>,
-    /// HOST:PORT for abuses that call somebody.
+    /// HOST:PORT for abuses that use the network.
     pub(crate) address: Option<String>,
     /// How large, for abuses that have a size.
     pub(crate) bytes: Option<usize>,

@@ -23,7 +23,6 @@ use crate::config::{Abuse, Call, Config};
 use crate::events::Events;
 use crate::mirror::Mirror;
 
-/// What the exports lead to.
 struct Component;
 
 #[allow(unsafe_code, reason = "generated code has its own ways")]
@@ -110,8 +109,8 @@ impl Guest for Component {
 }
 
 impl Opened {
-    /// Logs the call, does what it was asked to do badly, then what it should, and logs how that ended. A call without an `answer` in the log
-    /// never came back.
+    /// Logs the call, runs the configured abuse and then the normal work, and logs the result. A
+    /// call without an `answer` in the log never returned.
     fn answer<T>(
         &mut self,
         name: &str,

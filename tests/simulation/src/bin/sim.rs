@@ -8,7 +8,7 @@ use weir_simulation::{Kind, Summary, run, run_many};
 
 /// How many lines of a failed run's log are printed; the replay prints all.
 const LOG_LINES: usize = 200;
-/// So many seeds draw everything that can be drawn.
+/// Enough seeds to draw every kind of event.
 const ENOUGH_SEEDS: u64 = 5_000;
 
 /// Plays seeded runs of the protocol with everything that can go wrong. Fails if one breaks a promise, and, with many seeds, if something that a

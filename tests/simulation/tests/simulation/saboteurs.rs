@@ -5,7 +5,7 @@ use weir_simulation::{By, Sabotage, run};
 /// The most seeds until a broken invariant must have shown.
 const SEEDS: u64 = 2_000;
 
-/// Plays seeds until what the fault breaks has been seen by each of those who can see it.
+/// Plays seeds until every expected checker has detected the fault.
 fn is_seen(sabotage: Sabotage, expected: &[(&'static str, By)]) {
     let mut seen = Vec::new();
     for seed in 0..SEEDS {

@@ -24,29 +24,29 @@ use phases::Phases;
 const DATABASE: &str = "soak";
 /// How often the host is killed, where `WEIR_SOAK_KILLS` does not say.
 const KILLS: u64 = 1_000;
-/// Most hosts are killed at the latest after this time: before what the one before them left can have settled.
+/// Most hosts are killed within this time, before the previous host's leftovers can settle.
 const SHORT_LIFE: Duration = Duration::from_millis(800);
-/// Some live for up to so long, so that what the others left is swept for good. Hosts that all die earlier owe more and more, and sweep ever longer
-/// before they read.
+/// Some hosts live up to this long, so that they finish the sweeps. Otherwise debts pile up, and
+/// each host sweeps longer before it reads.
 const LONG_LIFE: Duration = Duration::from_secs(4);
-/// One host in so many may live that long.
+/// One host in this many may live that long.
 const LONG_LIFE_ONE_IN: u32 = 5;
-/// One host in so many is killed right when it has prepared something: what follows until that is visible takes milliseconds, which a moment drawn from a life
-/// rarely hits.
+/// One host in this many is killed just after a prepare. The time from prepare to visible is
+/// milliseconds, so a random kill rarely hits it.
 const PREPARED_ONE_IN: u32 = 4;
-/// It is waited for so long, since a host may be busy with other things.
+/// The longest wait for that prepare, since the host may be busy.
 const PREPARED_WITHIN: Duration = Duration::from_secs(2);
-/// And killed at the latest so long after it: until what is prepared is decided and visible.
+/// The kill follows within this time, about the time from prepare to visible.
 const PREPARED_TO_VISIBLE: Duration = Duration::from_millis(8);
-/// One kill in so many happens while another host stands by.
+/// One kill in this many happens while another host stands by.
 const STANDBY_ONE_IN: u32 = 10;
 /// Records a second, so that the source outlasts the kills.
 const RATE: u64 = 10_000;
 /// Records that a host reads on the way to a kill, on average and with some to spare.
 const RECORDS_PER_KILL: u64 = RATE;
-/// So many kills, and more, have to hit every phase of a host's life.
+/// A run with at least this many kills must hit every phase of a host's life.
 const ENOUGH_FOR_EVERY_PHASE: u64 = 200;
-/// How often it is told how far it is.
+/// Kills between progress reports.
 const TELL_EVERY: u64 = 100;
 
 /// What was done to the hosts.
@@ -127,7 +127,7 @@ async fn kill(config: &Path, kills: u64, moments: &mut Moments, emulator: &Emula
         let open = if moments.once_in(PREPARED_ONE_IN) {
             await_prepared(emulator).await;
             tokio::time::sleep(moments.within(PREPARED_TO_VISIBLE)).await;
-            // Looking would take longer than what is to be hit.
+            // The query would take longer than the phase that the kill must hit.
             Vec::new()
         } else {
             emulator.open_labels().await
@@ -167,7 +167,7 @@ async fn await_prepared(emulator: &Emulator) {
     }
 }
 
-/// A host with a log of its own: what it says there tells what it does.
+/// Starts a host with a separate log, which shows its state.
 fn start(config: &Path, number: u64) -> Host {
     Host::start_as(&number.to_string(), config, &[], &[])
 }
@@ -180,7 +180,7 @@ async fn stand_by(config: &Path, number: u64, active: &Host) -> Host {
     standby
 }
 
-/// Holds both targets against what was read: Doris, then files.
+/// Compares both targets with the input: Doris, then files.
 async fn compare(records: u64, project: &Project, emulator: &Emulator) -> [Comparison; 2] {
     let mut read = Records::default();
     weir_tests::orders::each(records, |line| read.add(line)).await;

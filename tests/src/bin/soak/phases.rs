@@ -1,4 +1,5 @@
-//! What hosts were at when they were killed: by what Doris had of theirs just before, and by what they left in the ledger.
+//! The phase in which each host was killed, inferred from the ledger and from Doris's state just
+//! before the kill.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -28,7 +29,8 @@ pub(crate) struct Phases {
     /// It had written, and paid at least one.
     paid: u64,
     most_debts: usize,
-    /// Generation and debts as the host before left them, where nobody took over from it before they could be read.
+    /// The previous host's generation and debts, unless a standby took over before they could be
+    /// read.
     before: Option<(u64, usize)>,
     /// Loads that had begun when the host was started.
     loads: u64,
@@ -58,7 +60,7 @@ impl Phases {
         self.loads = emulator.loads_begun().await;
     }
 
-    /// A host was killed while another one stood by, which takes over before anybody can look.
+    /// A host was killed, and a standby takes over before its state can be read.
     pub(crate) async fn taken_over(&mut self, emulator: &Emulator) {
         self.before = None;
         self.started(emulator).await;

@@ -1,5 +1,6 @@
-//! The regression guard: how many instructions some of Weir's work takes, counted by valgrind and held against `tests/bench/instructions.json`. Unlike time, the number is the same on a busy
-//! machine. It is about what runs without a compiler at run time: the protocol, the source's way from blocks to batches, and batches.
+//! The regression guard: counts instructions with valgrind and compares them with
+//! `tests/bench/instructions.json`. Unlike time, the count is the same on a busy machine. It covers
+//! code that needs no compiler at run time: the protocol, the sources and batches.
 //!
 //! `instructions` compares, `instructions --bless` writes the table anew; `instructions do WORK TIMES` is what valgrind runs.
 

@@ -115,7 +115,7 @@ impl World {
         Ok(part)
     }
 
-    /// The facts after so many decisions, all but the newest visible.
+    /// The facts after `decisions` decisions. All but the newest are visible.
     fn facts(&self, decisions: u64) -> anyhow::Result<Durable<PipelineFacts>> {
         let runtime = tokio::runtime::Builder::new_current_thread().build()?;
         runtime.block_on(self.decide(decisions))

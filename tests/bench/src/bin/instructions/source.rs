@@ -15,7 +15,7 @@ use weir_sources::generate::{GenerateFormat, GenerateSource, GenerateSourceConfi
 pub(crate) const RECORDS: u32 = 40_000;
 /// The largest batch.
 const BATCH_BYTES: usize = 1 << 20;
-/// Every so many records one is left out.
+/// One record in this many is left out.
 const LEFT_OUT: u64 = 100;
 
 /// A file's format, and how its record with a number is made.
@@ -77,7 +77,7 @@ fn split() -> anyhow::Result<SplitId> {
     Ok(SplitId::try_from("records".to_owned())?)
 }
 
-/// One thread, and one for what blocks: with more of them, which one wakes up is chance, and costs instructions.
+/// One thread, plus one for blocking work. More threads would wake at random and change the count.
 fn runtime() -> anyhow::Result<Runtime> {
     Ok(tokio::runtime::Builder::new_current_thread().max_blocking_threads(1).enable_all().build()?)
 }

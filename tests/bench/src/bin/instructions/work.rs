@@ -46,7 +46,6 @@ impl Work {
         }
     }
 
-    /// Does it so many times.
     pub(crate) fn run(self, times: u32) -> anyhow::Result<()> {
         match self {
             Self::Seal => protocol::seal(times),

@@ -1,5 +1,5 @@
-//! The host with the sinks `file` and `null` compiled into it instead of run in the sandbox: what the sandbox costs is what `weir` takes more than this.
-//! It reads the same configurations, and looks for the same plugin files.
+//! The host with the sinks `file` and `null` compiled in. Comparing it with `weir` gives the cost
+//! of the sandbox. It reads the same configurations and looks for the same plugin files.
 
 mod file;
 mod null;
