@@ -1,6 +1,7 @@
-//! The admin server: health, metrics and a small API over HTTP, for whoever watches a host. Nobody logs in there.
+//! The admin server: a status page, health, metrics and a small HTTP API. It has no authentication.
 //!
-//! Modules in reading order: [`listen`] the address; [`health`] whether somebody has to look; `metrics` the numbers; `page` the status page, with its `rates`.
+//! Modules in reading order: [`health`], `metrics`, `page` (the status page) and `rates` (its
+//! throughput figures).
 
 pub mod health;
 mod metrics;
@@ -30,26 +31,25 @@ use crate::supervisor::RunError;
 use weir_pipeline::checkpoint::{Checkpoints, NotMade};
 use weir_pipeline::progress::{PipelineProgress, Progress};
 
-/// How long a checkpoint may take where the request does not say.
+/// The timeout of a checkpoint request that sets none.
 pub const DEFAULT_CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(60);
-/// The longest that a request may ask for.
+/// The longest timeout that a request may set.
 pub const MAX_CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// The codes that it answers with. `admin-bad-request` is only ever an answer over HTTP: no command of this program causes it.
+/// The error codes of the API.
 pub(crate) const CODES: &[Code] =
     &[code::USAGE_UNKNOWN_PIPELINE, code::CHECKPOINT_NOT_MADE, code::CHECKPOINT_TIMEOUT, code::ADMIN_BAD_REQUEST];
 
-/// How a command ends that was answered with a code.
+/// The exit code of a command that receives this error.
 pub(crate) fn exit(code: Code) -> Exit {
     if code == code::USAGE_UNKNOWN_PIPELINE || code == code::ADMIN_BAD_REQUEST { Exit::Usage } else { Exit::NotPossible }
 }
 
-/// Where a checkpoint of a pipeline is asked for.
 pub(crate) fn checkpoint_path(pipeline: &PipelineId) -> String {
     format!("/api/v1/pipelines/{pipeline}/checkpoint")
 }
 
-/// What the server tells of, and whom it asks.
+/// The state that the handlers share.
 #[derive(Debug)]
 struct Host {
     progress: watch::Receiver<Progress>,
@@ -83,7 +83,7 @@ pub async fn serve(listener: TcpListener, progress: watch::Receiver<Progress>, c
         .route("/api/v1/pipelines/{pipeline}/checkpoint", post(checkpoint))
         .with_state(host);
     if let Err(error) = axum::serve(listener, routes).await {
-        tracing::error!(%error, "the admin server has ended; the pipelines go on");
+        tracing::error!(%error, "the admin server stopped; the pipelines keep running");
     }
 }
 
@@ -108,7 +108,7 @@ async fn metrics(State(host): State<Arc<Host>>) -> Response {
     }
 }
 
-/// One pipeline's progress, with the ages that only make sense when they are asked for.
+/// One pipeline's progress, with ages computed at the time of the request.
 #[derive(Serialize)]
 struct Shown<'a> {
     #[serde(flatten)]
@@ -143,7 +143,6 @@ async fn status(State(host): State<Arc<Host>>) -> Response {
     json_response(StatusCode::OK, &body)
 }
 
-/// What a request for a checkpoint may say.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct CheckpointQuery {
@@ -156,9 +155,9 @@ async fn checkpoint(
     query: Result<Query<CheckpointQuery>, QueryRejection>,
     headers: HeaderMap,
 ) -> Response {
-    // A page in a browser on this machine can send requests here too, and says so.
+    // A web page in a local browser can reach this server, too. Its requests carry `Origin`.
     if headers.contains_key(header::ORIGIN) {
-        return failure(StatusCode::FORBIDDEN, code::ADMIN_BAD_REQUEST, "requests of web pages are not served");
+        return failure(StatusCode::FORBIDDEN, code::ADMIN_BAD_REQUEST, "requests from web pages are not allowed");
     }
     let timeout = match timeout(query) {
         Ok(timeout) => timeout,
@@ -172,7 +171,7 @@ async fn checkpoint(
     };
     let holder = host.progress.borrow().standing_by.clone();
     if let Some(holder) = holder {
-        let message = format!("this host stands by: {holder} holds the ledger's lease; ask that one");
+        let message = format!("this host stands by: {holder} holds the ledger's lease; send the request to that host");
         return failure(StatusCode::CONFLICT, code::CHECKPOINT_NOT_MADE, &message);
     }
     match tokio::time::timeout(timeout, host.checkpoints.checkpoint(&pipeline)).await {
@@ -182,7 +181,7 @@ async fn checkpoint(
         }
         Err(_) => {
             let message = format!(
-                "pipeline {pipeline} has not shown everything within {}; it goes on with it, and `weir transactions {pipeline}` says what is missing",
+                "pipeline {pipeline} did not commit the checkpoint within {} and keeps trying; `weir transactions {pipeline}` lists the waiting transactions",
                 humantime::format_duration(timeout)
             );
             failure(StatusCode::GATEWAY_TIMEOUT, code::CHECKPOINT_TIMEOUT, &message)
@@ -195,7 +194,7 @@ fn timeout(query: Result<Query<CheckpointQuery>, QueryRejection>) -> Result<Dura
     let Some(text) = query.timeout else { return Ok(DEFAULT_CHECKPOINT_TIMEOUT) };
     let timeout = humantime::parse_duration(&text).map_err(|_| format!("`{text}` is not a time; write one such as `30s`"))?;
     if timeout > MAX_CHECKPOINT_TIMEOUT {
-        return Err(format!("{text} is longer than a request may wait: {}", humantime::format_duration(MAX_CHECKPOINT_TIMEOUT)));
+        return Err(format!("the timeout {text} is too long; the maximum is {}", humantime::format_duration(MAX_CHECKPOINT_TIMEOUT)));
     }
     Ok(timeout)
 }

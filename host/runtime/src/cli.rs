@@ -1,4 +1,5 @@
-//! The command line: commands, help, output. The only place that prints, besides logs. Data goes to stdout, people's text to stderr.
+//! The command line. Apart from logs, only this module prints. Data goes to stdout, and messages go
+//! to stderr.
 
 mod args;
 mod backup;
@@ -40,12 +41,13 @@ use crate::telemetry;
 use args::Command;
 use output::Output;
 
-/// The process from its arguments to its exit code. Called once, by a binary's `main`.
+/// Runs the command that the process arguments name. A binary's `main` calls it once.
 pub fn start() -> ExitCode {
     start_with(Natives::default())
 }
 
-/// The same, where `run` puts native sinks in the place of plugins. For measurements: see [`weir_engine::NativeSink`].
+/// Like [`start`], but `run` uses native sinks instead of plugins, for benchmarks. See
+/// [`weir_engine::NativeSink`].
 pub fn start_with(natives: Natives) -> ExitCode {
     let mut cli = Cli::parse();
     if let Command::Run(args) = &mut cli.command {
@@ -55,17 +57,16 @@ pub fn start_with(natives: Natives) -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
-            eprintln!("error[internal]: the threads of the host cannot be started: {error}");
+            eprintln!("error[internal]: cannot start the host's threads: {error}");
             return Exit::Internal.into();
         }
     };
     let exit = runtime.block_on(main(cli));
-    // What still runs holds nothing that must be finished: whatever is durable was durable before it was reported.
+    // Remaining tasks need not finish, because every write was durable before it was reported.
     runtime.shutdown_background();
     exit.into()
 }
 
-/// Does what the command line says.
 async fn main(cli: Cli) -> Exit {
     let output = Output { json: cli.json };
     let display = MultiProgress::new();
@@ -115,14 +116,14 @@ async fn command(command: Command, output: Output, display: MultiProgress) -> Re
     }
 }
 
-/// Why a command did not do what it was asked.
+/// Why a command failed.
 #[derive(Debug)]
 enum Failure {
     /// The configuration was refused.
     Config(Box<Report>),
     /// Anything else with a code.
     Coded {
-        /// It has a page under docs/errors.
+        /// `weir explain <code>` describes it.
         code: Code,
         /// What happened, and what to do.
         message: String,

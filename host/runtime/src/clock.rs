@@ -7,7 +7,7 @@ use weir_pipeline::clock::BootClock;
 
 pub(crate) use weir_pipeline::clock::{now, sleep};
 
-/// The clock of this machine that goes on while it is suspended.
+/// A clock that keeps counting while the machine is suspended.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct MachineClock;
 
@@ -15,7 +15,7 @@ impl BootClock for MachineClock {
     fn now(&self) -> Duration {
         #[cfg(target_os = "linux")]
         let clock = ClockId::Boottime;
-        // Elsewhere the monotonic clock is the nearest there is.
+        // On other systems, the monotonic clock is the closest match.
         #[cfg(not(target_os = "linux"))]
         let clock = ClockId::Monotonic;
         let now = clock_gettime(clock);
@@ -23,7 +23,7 @@ impl BootClock for MachineClock {
     }
 }
 
-/// Random bytes, for names that nobody else has.
+/// Random bytes, for unique names.
 pub(crate) fn random<const N: usize>() -> Result<[u8; N], getrandom::Error> {
     let mut bytes = [0; N];
     getrandom::fill(&mut bytes).map(|()| bytes)

@@ -1,18 +1,21 @@
 //! The configuration file: raw YAML to checked values, before anything is opened.
 //!
-//! Two steps. [`Draft::read`] takes the file apart and finds what can be told from it alone: syntax, keys, types, variables, names. [`Draft::check`] then
-//! holds it against the [`Catalog`] of plugins, which the caller has filled in between with the plugins that [`Draft::plugins_used`] names, and ends in a
-//! [`Config`] or in a [`Report`] of everything that is wrong, each with its place and what to write instead.
+//! There are two steps. [`Draft::read`] parses the file and checks its syntax, keys, types,
+//! variables and names. The caller loads the plugins of [`Draft::plugins_used`] into a [`Catalog`].
+//! [`Draft::check`] then checks the file against them, and returns a [`Config`] or a [`Report`] of
+//! all errors.
 //!
-//! [`Config`] and what it holds are what the rest of the runtime works with. Nothing in them needs checking again: names are names, paths are
-//! absolute, plugin configs have passed their plugin's schema, and every folder that is granted was there.
+//! A [`Config`] needs no further checks. Its names are valid, its paths are absolute, its plugin
+//! configs match their schemas, and its granted folders existed at the time of the check.
 //!
-//! Modules in reading order: [`report`] what is wrong, for people and for programs; `node` and `yaml` the file as a tree in which every value knows its place;
-//! `variables`; `raw` the keys of the file, from which its JSON Schema is made; `schema` and `explain` a tree held against a JSON Schema, the file's own
-//! or a plugin's; [`catalog`]; `check` and `sinks` what no schema can say; [`verify`] the file of `weir verify`; [`reference`] the
-//! documentation.
+//! Modules in reading order: [`report`] formats errors. `yaml` parses the file into a `node` tree,
+//! and `variables` expands it. `raw` defines the keys. `schema` validates a tree, and `explain`
+//! words the errors with `example` and `spelling`. [`catalog`] describes the plugins. `check` and
+//! `sinks` hold the rules that a schema cannot express. [`verify`] reads the file of `weir verify`,
+//! and [`mod@reference`] generates the documentation.
 
 mod check;
+mod example;
 mod explain;
 mod node;
 mod raw;
@@ -54,26 +57,26 @@ pub use weir_sources::SourceConfig;
 /// Largest configuration file, in bytes.
 pub const MAX_FILE_BYTES: u64 = 1024 * 1024;
 
-/// A configuration file that was checked to the end.
+/// A fully checked configuration.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The file, as it was named on the command line.
     pub file: PathBuf,
-    /// The file's folder, absolute. Relative paths count from here, the file source's pattern too.
+    /// The file's folder, absolute. Relative paths and file patterns start here.
     pub folder: PathBuf,
-    /// Where the durable facts are.
+    /// The database that stores the durable facts.
     pub ledger: LedgerConfig,
     /// How the ledger's lease is held.
     pub lease: LeaseConfig,
     /// The folder of plugins, absolute.
     pub plugins: PathBuf,
-    /// Where health, metrics and the API are served; `None`: nowhere.
+    /// The address of the admin server, or `None` if it is off.
     pub admin: Option<SocketAddr>,
     /// The pipelines; at least one.
     pub pipelines: BTreeMap<PipelineId, PipelineConfig>,
 }
 
-/// Where the durable facts are.
+/// The database that stores the durable facts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LedgerConfig {
     /// A SQLite file.
@@ -83,7 +86,7 @@ pub enum LedgerConfig {
     },
     /// A schema in a PostgreSQL database; the first run creates it.
     Postgres {
-        /// Where. Shown without its password.
+        /// The connection URL. It is displayed without its password.
         url: PostgresUrl,
     },
 }
@@ -105,16 +108,16 @@ pub struct LeaseConfig {
     pub period: Duration,
 }
 
-/// One source, its sinks, and what is done with them.
+/// One source, its sinks, and their settings.
 #[derive(Clone, Debug)]
 pub struct PipelineConfig {
-    /// What is read.
+    /// The source of the records.
     pub source: SourceConfig,
-    /// What is done.
+    /// The settings that are independent of the source and the plugins.
     pub settings: Settings,
     /// Where the records go; at least one sink.
     pub sinks: BTreeMap<SinkId, SinkConfig>,
-    /// Where the records go that cannot be decoded, or that a sink can never take; absent: such a record stops the pipeline.
+    /// The sink for undecodable or rejected records. Without it, such a record stops the pipeline.
     pub dead_letter: Option<SinkConfig>,
     /// The hash of all its values in the file. A reload compares it.
     pub digest: Hash,
@@ -123,23 +126,23 @@ pub struct PipelineConfig {
 }
 
 impl PipelineConfig {
-    /// Every sink by its name, that of the dead letters among them.
+    /// Every sink with its name, including the dead-letter sink.
     pub fn all_sinks(&self) -> impl Iterator<Item = (SinkId, &SinkConfig)> {
         let of_letters = self.dead_letter.as_ref().and_then(|config| Some((SinkId::try_from(DEAD_LETTER_SINK.to_owned()).ok()?, config)));
         self.sinks.iter().map(|(id, sink)| (id.clone(), sink)).chain(of_letters)
     }
 }
 
-/// Where records go.
+/// A plugin and its settings for one target.
 #[derive(Clone)]
 pub struct SinkConfig {
     /// The plugin's name.
     pub plugin: String,
     /// The plugin's own config: one JSON object that its schema accepts. It may hold passwords, so it is never logged.
     pub config_json: String,
-    /// What the plugin may reach.
+    /// The resources that the plugin may access.
     pub grants: Grants,
-    /// How much it may use.
+    /// The plugin's memory and time limits.
     pub limits: Limits,
 }
 

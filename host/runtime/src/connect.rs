@@ -1,5 +1,5 @@
-//! `weir check` beyond the configuration's own text: what only the sinks know. With `--connect` every sink is asked whether its target would take what it
-//! writes, and the ledger what it owes. Nothing is written anywhere.
+//! The checks of `weir check` that call the sinks. With `--connect`, they also probe every target
+//! and look for unsettled transactions in the ledger. They write nothing.
 
 mod sample;
 
@@ -20,28 +20,29 @@ use crate::endpoints::{Configured, PluginSink, Plugins, pipelines};
 use crate::error::code;
 use crate::ledger;
 
-/// How long a source may take to say what its records are. A followed CSV source without a file would wait for its first one.
+/// How long a source may take to report its format. A followed CSV source would otherwise wait for
+/// its first file.
 const PREPARE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What was found.
+/// The results of the checks.
 #[derive(Debug, Default)]
 pub struct Findings {
-    /// What is wrong, each with its code.
+    /// The errors. Any of them fails the check.
     pub problems: Vec<Problem>,
-    /// What could not be looked at, or is worth knowing, as sentences.
+    /// Skipped checks and warnings, as sentences.
     pub notes: Vec<String>,
-    /// What the sinks' targets are, where they answered.
+    /// The profiles of the targets that answered.
     pub profiles: BTreeMap<(PipelineId, SinkId), Profile>,
 }
 
-/// Something that would keep a pipeline from running, or from keeping its promise.
+/// A problem that would stop a pipeline or break its guarantee.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Problem {
-    /// The pipeline; absent: all of them.
+    /// The affected pipeline, or `None` for all.
     pub pipeline: Option<PipelineId>,
-    /// The code; each has a page under docs/errors.
+    /// `weir explain <code>` describes it.
     pub code: Code,
-    /// What it is, and what to do.
+    /// The problem and its fix.
     pub message: String,
 }
 
@@ -51,8 +52,8 @@ impl Problem {
     }
 }
 
-/// Asks the sinks what they know without their targets: how long those keep what is prepared. Nothing is granted to them, so nothing is reached; a sink
-/// that cannot answer so is asked by [`connect`].
+/// Asks each sink for the lifetime of its prepared transactions. The sinks get no grants, so they
+/// cannot reach their targets. [`connect`] checks those that cannot answer offline.
 pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
     let mut found = Findings::default();
     for (id, pipeline) in &config.pipelines {
@@ -66,7 +67,7 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
             match asked.profile_offline().await {
                 Ok(profile) => found.problems.extend(check_budget(id, &pipeline.settings, (&sink, sink_config), &profile)),
                 Err(error) => {
-                    tracing::debug!(pipeline = %id, %sink, %error, "how long the target keeps what is prepared is not known without it")
+                    tracing::debug!(pipeline = %id, %sink, %error, "cannot get the lifetime of prepared transactions offline")
                 }
             }
         }
@@ -90,14 +91,14 @@ pub async fn connect(config: &Config, plugins: &Plugins) -> Findings {
     found
 }
 
-/// What the ledger knows of the pipelines. Those that the configuration does not have are looked at here.
+/// Reads the facts of the configured pipelines, and checks the pipelines that only the ledger has.
 async fn read_ledger(
     config: &Config,
     plugins: &Plugins,
     found: &mut Findings,
 ) -> Result<BTreeMap<PipelineId, (PipelineFacts, Times)>, Stop> {
     let Some(reader) = ledger::open_reader(&config.ledger).await.map_err(Stop::from_ledger)? else {
-        found.notes.push(format!("there is no ledger at {} yet; the first run makes one", config.ledger));
+        found.notes.push(format!("there is no ledger at {} yet; the first run creates it", config.ledger));
         return Ok(BTreeMap::new());
     };
     let look = async |id: &PipelineId| match reader.peek(id).await? {
@@ -133,7 +134,7 @@ async fn check_pipeline(ends: &Configured, facts: Option<&(PipelineFacts, Times)
             let waited = humantime::format_duration(PREPARE_TIMEOUT);
             found
                 .notes
-                .push(format!("pipeline {id}: the source could not say within {waited} what its records are, so its sinks were not asked"));
+                .push(format!("pipeline {id}: the source did not report its record format within {waited}, so the sinks were not checked"));
             return;
         }
         Err(stop) => return found.problems.push(Problem::of(Some(id), stop)),
@@ -151,7 +152,7 @@ async fn check_pipeline(ends: &Configured, facts: Option<&(PipelineFacts, Times)
             }
             Err(error) => {
                 found.problems.push(Problem::of(Some(id), Stop::from_plugin(&sink, error)));
-                // Its target is not known, so nothing is said of it: as if it had stayed where it was.
+                // The sink's target is unknown, so assume that it has not changed.
                 sinks.extend(facts.and_then(|(facts, _)| facts.manifest.sink(&sink)).cloned());
             }
         }
@@ -175,7 +176,7 @@ async fn check_pipeline(ends: &Configured, facts: Option<&(PipelineFacts, Times)
     }
 }
 
-/// What is read, and what its records are, if the source can say so in time.
+/// The source, and its record format if it reports one in time.
 async fn ask_source(ends: &Configured) -> Result<(Box<dyn Source>, Option<Input>), Stop> {
     let mut source = ends.source().map_err(Stop::from_discovery)?;
     let prepared = tokio::time::timeout(PREPARE_TIMEOUT, source.prepare()).await;
@@ -201,7 +202,7 @@ fn configured(id: &PipelineId, pipeline: &PipelineConfig, config: &Config, plugi
     Configured { id: id.clone(), config: pipeline.clone(), folder: config.folder.clone(), plugins: plugins.clone() }
 }
 
-/// Do the pipeline's times fit how long the target keeps what is prepared?
+/// Checks the pipeline's timing against the lifetime of prepared transactions.
 fn check_budget(id: &PipelineId, settings: &Settings, (sink, config): (&SinkId, &SinkConfig), profile: &Profile) -> Option<Problem> {
     let message = budget::too_short(settings, sink, profile.prepared_lifetime?, config.limits.call)?;
     Some(Problem { pipeline: Some(id.clone()), code: code::CONFIG_EXPIRY_BUDGET, message })

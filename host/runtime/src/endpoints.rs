@@ -1,4 +1,4 @@
-//! What a pipeline reads from and writes to, as the configuration names it: a source of the host, and sinks that are plugins.
+//! Builds a pipeline's source and plugin sinks from the configuration.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -27,17 +27,17 @@ pub(crate) fn pipelines(config: &Config, plugins: &Plugins) -> BTreeMap<Pipeline
     config.pipelines.iter().map(pipeline).collect()
 }
 
-/// The ends of one pipeline.
+/// The source and sinks of one pipeline.
 pub(crate) struct Configured {
     pub(crate) id: PipelineId,
     pub(crate) config: PipelineConfig,
-    /// Relative paths count from here.
+    /// Relative paths start here.
     pub(crate) folder: PathBuf,
     pub(crate) plugins: Plugins,
 }
 
 impl Configured {
-    /// A sink, if its plugin is there. The configuration's check has made sure of that for all of a pipeline that runs.
+    /// `None` if the plugin is missing, which a checked configuration rules out.
     pub(crate) fn sink(&self, id: SinkId, config: &SinkConfig, input: &Input) -> Option<PluginSink> {
         let takes_dead_letters = id.as_str() == DEAD_LETTER_SINK;
         Some(PluginSink {
@@ -67,7 +67,7 @@ impl Endpoints for Configured {
     }
 }
 
-/// A plugin with everything that opening an instance takes.
+/// A plugin with the settings needed to open an instance.
 pub(crate) struct PluginSink {
     pipeline: PipelineId,
     pub(crate) id: SinkId,
@@ -79,7 +79,7 @@ pub(crate) struct PluginSink {
 }
 
 impl PluginSink {
-    /// Whether the target would take what this sink writes. Writes nothing.
+    /// Checks that the target would accept this sink's records. Writes nothing.
     pub(crate) async fn probe(&self) -> Result<Profile, PluginError> {
         let mut request = self.request(Lane(0));
         // The first version of the contract promises names for CSV alone.
@@ -89,7 +89,7 @@ impl PluginSink {
         self.plugin.probe(&request, &self.config.grants, &self.config.limits).await
     }
 
-    /// What it promises of its target, without asking that: nothing is granted, so nothing is reached.
+    /// Gets the profile without any grants, so the plugin cannot reach its target.
     pub(crate) async fn profile_offline(&self) -> Result<Profile, PluginError> {
         let committer = self.plugin.open_committer(&self.request(Lane(0)), &Grants::default(), &self.config.limits).await?;
         let profile = committer.profile().clone();
@@ -102,7 +102,7 @@ impl PluginSink {
             pipeline: self.pipeline.clone(),
             sink: self.id.clone(),
             lane,
-            // What is repaired can be of a lane that the pipeline has no longer.
+            // A repair can use a lane that the pipeline no longer has.
             lanes: self.lanes.max(lane.0.saturating_add(1)),
             input: self.input.clone(),
             config_json: self.config.config_json.clone(),

@@ -1,9 +1,10 @@
-//! Where the binary of the crash tests ends. The points themselves are passed by the ledger and by the pipelines.
+//! Crashes the test binary at a fault point. The points are in the ledger and pipeline crates.
 
-/// The environment variable that says where to stop: a point's name, and after a colon at which pass (1 without).
+/// The environment variable that selects the crash, as `POINT` or `POINT:PASS`. The default pass
+/// is 1.
 pub const CRASH_AT: &str = "WEIR_CRASH_AT";
 
-/// Makes the process end, as if the machine had lost power under it, where [`CRASH_AT`] says.
+/// Makes the process abort, without cleanup, at the point that [`CRASH_AT`] names.
 pub fn install() -> Result<(), String> {
     use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -1,4 +1,4 @@
-//! From a config to its ledger. Which database it is, only this module asks.
+//! Opens the configured ledger, in SQLite or PostgreSQL.
 
 use std::sync::Arc;
 
@@ -6,8 +6,8 @@ use weir_ledger::{Ledger, LedgerError, LedgerReader, PostgresLedger, SqliteLedge
 
 use crate::config::LedgerConfig;
 
-/// Opens the ledger for a host, and creates it first if it is not there. A new ledger in the wrong place is how people double data, so it is never
-/// made silently.
+/// Opens the ledger for a host, and creates it if needed. Creation logs a warning, because a new
+/// ledger in the wrong place duplicates data.
 pub async fn open(config: &LedgerConfig) -> Result<Arc<dyn Ledger>, LedgerError> {
     let (ledger, created): (Arc<dyn Ledger>, bool) = match config {
         LedgerConfig::Sqlite { path } => {
@@ -25,7 +25,7 @@ pub async fn open(config: &LedgerConfig) -> Result<Arc<dyn Ledger>, LedgerError>
     Ok(ledger)
 }
 
-/// Opens the ledger for a command that writes into an existing one. `None`: there is none.
+/// Opens the ledger for writing. `None` if it does not exist.
 pub async fn open_existing(config: &LedgerConfig) -> Result<Option<Arc<dyn Ledger>>, LedgerError> {
     Ok(match config {
         LedgerConfig::Sqlite { path } if !path.exists() => None,
@@ -37,7 +37,7 @@ pub async fn open_existing(config: &LedgerConfig) -> Result<Option<Arc<dyn Ledge
     })
 }
 
-/// Opens the ledger for a command that only looks, beside a running host or without one. `None`: there is none.
+/// Opens the ledger read-only, even while a host runs. `None` if it does not exist.
 pub async fn open_reader(config: &LedgerConfig) -> Result<Option<Box<dyn LedgerReader>>, LedgerError> {
     Ok(match config {
         LedgerConfig::Sqlite { path } if !path.exists() => None,

@@ -1,8 +1,11 @@
 //! The runtime: configuration, command line, admin server, conformance suite. It composes the other crates, and keeps nothing out.
 //!
-//! Modules in reading order: [`cli`] what can be asked for; [`config`] a file becomes checked values; [`ledger`] where the facts are; `endpoints` what the pipelines read from and
-//! write to; [`supervisor`] runs them in one process, until `signals` ask it to stop; [`admin`] what a running host is asked over HTTP; [`connect`] what only the targets know;
-//! [`verify`] the conformance suite; [`error`] and [`telemetry`] what people are told.
+//! Modules in reading order: [`cli`] holds the commands, and [`config`] checks the file. [`ledger`]
+//! opens the ledger. `endpoints` builds sources and sinks, and `built_in` holds the shipped
+//! plugins. [`supervisor`] runs the pipelines until `signals` stops it. [`admin`] serves HTTP,
+//! [`connect`] checks the targets, and [`verify`] is the conformance suite. [`error`] and
+//! [`telemetry`] hold error codes and logging. `clock`, `faults`, `tunables` and `units` are
+//! helpers.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 

@@ -39,7 +39,7 @@ pub(crate) async fn handle(mut hangups: Hangups, stopper: Stopper, reload: &Noti
                 stopper.finish();
             }
         }
-        tracing::info!("stopping: the epoch under way is finished and committed first; a second signal ends at once");
+        tracing::info!("stopping: the epoch under way is finished and committed first; send a second signal to exit at once");
     }
 }
 

@@ -1,4 +1,4 @@
-//! `weir run` without the command line: from a checked configuration to a host that runs its pipelines, until they end or a signal asks it to stop.
+//! Runs the pipelines of a checked configuration until they end or the caller stops them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,18 +21,18 @@ use crate::error::Exit;
 
 pub use weir_pipeline::host::Outcome;
 
-/// What to run, and who watches.
+/// The pipelines to run, and the channels that observe and control them.
 #[derive(Debug)]
 pub struct RunOptions {
     /// The configured pipelines. A reload sends them again.
     pub pipelines: watch::Receiver<Pipelines>,
     /// Those to run; empty means all.
     pub only: Vec<PipelineId>,
-    /// Where to tell how far they are.
+    /// Receives the pipelines' progress.
     pub progress: watch::Sender<Progress>,
-    /// What to do while another host holds the ledger's lease.
+    /// Whether to wait while another host holds the ledger's lease.
     pub wait: Wait,
-    /// Who asks them for checkpoints.
+    /// Carries checkpoint requests to the pipelines.
     pub checkpoints: Checkpoints,
 }
 
@@ -40,9 +40,9 @@ pub struct RunOptions {
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct RunError {
-    /// The code; each has a page under docs/errors.
+    /// `weir explain <code>` describes it.
     pub code: Code,
-    /// What happened, and what to do.
+    /// The problem and its fix.
     pub message: String,
     /// How the process ends.
     pub exit: Exit,
@@ -55,7 +55,7 @@ impl From<Stop> for RunError {
     }
 }
 
-/// How often a ledger that could not be reached is tried again at the start.
+/// The retry interval for a ledger that is unreachable at the start.
 const OPEN_LEDGER_EVERY: Duration = Duration::from_secs(1);
 
 /// Runs the pipelines under the ledger of a configuration, until they end or the caller stops them.
@@ -78,7 +78,8 @@ pub async fn run(config: &Config, options: RunOptions, shutdown: Shutdown) -> Re
     Ok(host.run(shutdown).await?)
 }
 
-/// Lets this process have as many files open as it may. Lanes that follow thousands of files need more than the 1,024 that are usual, and so do many plugins.
+/// Raises the open-file limit to its maximum. The usual 1,024 is too low for thousands of followed
+/// files, or for many plugins.
 fn raise_file_limit() {
     let limit = getrlimit(Resource::Nofile);
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {
@@ -86,7 +87,8 @@ fn raise_file_limit() {
     }
 }
 
-/// Opens the ledger. A database server that does not answer is waited for, as another host would be. `None`: a stop was asked for meanwhile.
+/// Opens the ledger. With `Wait::StandBy`, retries until PostgreSQL answers. `None` if a stop
+/// request arrives first.
 async fn open_ledger(config: &LedgerConfig, wait: Wait, shutdown: &Shutdown) -> Result<Option<Arc<dyn Ledger>>, LedgerError> {
     let may_wait = wait == Wait::StandBy && matches!(config, LedgerConfig::Postgres { .. });
     let mut told = false;
@@ -106,7 +108,8 @@ async fn open_ledger(config: &LedgerConfig, wait: Wait, shutdown: &Shutdown) -> 
     }
 }
 
-/// Takes the lease for something that is done without running a pipeline; the caller gives it back. A host that holds it is an error that names it.
+/// Takes the lease for a command that runs no pipeline. The caller releases it. Fails with the
+/// holder's name if another host has it.
 pub(crate) async fn take_lease_alone(ledger: &Arc<dyn Ledger>, config: &LedgerConfig) -> Result<(Lease, Holder), RunError> {
     let holder = this_host(LEASE_PERIOD)?;
     let ((_stopper, shutdown), (progress, _)) = (shutdown::channel(), watch::channel(Progress::default()));
@@ -114,7 +117,7 @@ pub(crate) async fn take_lease_alone(ledger: &Arc<dyn Ledger>, config: &LedgerCo
     match lease::take(claim, &shutdown, &progress).await.map_err(Stop::from_ledger)? {
         Taken::Lease { lease, .. } => Ok((lease, holder)),
         Taken::Held(other) => Err(Stop::lease_held(&config.to_string(), &other).into()),
-        Taken::Stopped => Err(Stop::internal("nobody asked for a stop".to_owned()).into()),
+        Taken::Stopped => Err(Stop::internal("taking the lease stopped without a stop request".to_owned()).into()),
     }
 }
 
@@ -122,7 +125,7 @@ fn this_host(lease_period: Duration) -> Result<Holder, RunError> {
     let lease_ms = u64::try_from(lease_period.as_millis()).unwrap_or(u64::MAX);
     Holder::this_process().map(|holder| Holder { lease_ms, ..holder }).map_err(|error| RunError {
         code: codes::INTERNAL,
-        message: format!("cannot tell what this process is: {error}"),
+        message: format!("cannot identify this process: {error}"),
         exit: Exit::Internal,
     })
 }

@@ -1,7 +1,8 @@
 //! Logs. They go to stderr, one line each, and share the terminal with the progress display.
 //!
-//! Levels: `error` a pipeline or the host ends; `warn` something failed and is tried again, or needs a look; `info` starts, ends, recoveries;
-//! `debug` epochs, batches, calls. What plugins write has the target `weir::plugin`.
+//! `error` means that a pipeline or the host stops. `warn` marks a retry, or a problem that needs
+//! attention. `info` covers starts, stops and recoveries, and `debug` covers epochs, batches and
+//! calls. Plugin output has the target `weir::plugin`.
 
 use std::io::{self, IsTerminal, Write};
 
@@ -10,32 +11,33 @@ use indicatif::MultiProgress;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::MakeWriter;
 
-/// The environment variable for what is logged; the flag comes first.
+/// The environment variable with the log filter. `--log` overrides it.
 pub const LOG_VARIABLE: &str = "WEIR_LOG";
 
-/// How a log line looks.
+/// The format of log lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum LogFormat {
-    /// For people.
+    /// Readable text.
     #[default]
     Text,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 
-/// What is logged, and how.
+/// The log filter and format.
 #[derive(Clone, Debug)]
 pub struct LogOptions {
     /// A level, or directives such as `info,weir::plugin=debug`.
     pub filter: String,
-    /// How a line looks.
+    /// Text or JSON.
     pub format: LogFormat,
 }
 
-/// Starts logging. Once a process. The display is shared, so that a log line does not tear it. The error names the bad directive.
+/// Starts logging; call it once per process. Log lines suspend `display`, so that they do not
+/// garble it. The error names the bad directive.
 pub fn start(options: &LogOptions, display: &MultiProgress) -> Result<(), String> {
     let filter = EnvFilter::try_new(in_every_crate(&options.filter))
-        .map_err(|error| format!("`{}` does not say what to log: {error}", options.filter))?;
+        .map_err(|error| format!("`{}` is not a valid log filter: {error}", options.filter))?;
     let writer = BesideProgress { display: display.clone() };
     let colours = io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
     let lines = tracing_subscriber::fmt().with_env_filter(filter).with_writer(writer).with_ansi(colours);
@@ -43,7 +45,7 @@ pub fn start(options: &LogOptions, display: &MultiProgress) -> Result<(), String
         LogFormat::Text => lines.try_init(),
         LogFormat::Json => lines.json().flatten_event(true).try_init(),
     };
-    started.map_err(|error| format!("logging cannot be started: {error}"))
+    started.map_err(|error| format!("cannot start logging: {error}"))
 }
 
 /// Users name a part of Weir as `weir::driver` or `weir::source::file`, whichever crate holds it. This adds each such directive under that crate's name.
@@ -60,8 +62,8 @@ fn in_every_crate(filter: &str) -> String {
     added.chain([filter.to_owned()]).collect::<Vec<_>>().join(",")
 }
 
-/// Writes a line to stderr while the progress display stands aside. A full disk or a reader that has ended costs log lines and stops no pipeline, so no
-/// error is passed on: the subscriber would tell it on stderr, and panic.
+/// Writes to stderr with the progress display suspended. It ignores errors, because the subscriber
+/// would report them on stderr and panic. A full disk or a closed pipe must not stop a pipeline.
 #[derive(Clone, Debug)]
 struct BesideProgress {
     display: MultiProgress,

@@ -20,7 +20,7 @@ pub(crate) fn time(time: Duration) -> String {
     humantime::format_duration(Duration::from_secs(time.as_secs())).to_string()
 }
 
-/// The same, of something that is past.
+/// An age, such as `5s ago`.
 pub(crate) fn ago(age: Duration) -> String {
     format!("{} ago", time(age))
 }

@@ -1,12 +1,13 @@
-//! The conformance suite: what the contract demands of a sink, put to the test on any plugin and a target that can be written to.
+//! The conformance suite. It tests any plugin against the contract, with a writable target.
 //!
-//! A [`Suite`] is a plugin under one config. It runs [`Case`]s, each a sentence of the contract, and tells what came of each as a [`CaseReport`]. It
-//! knows nothing of the target: whether records are visible it takes from the contract's own answers (an abort of what is committed is a conflict, a
-//! commit of it is already-committed), and from a command of the user's that counts them, where there is one.
+//! A [`Suite`] is a plugin with one config. Each [`Case`] tests one rule and gives a
+//! [`CaseReport`]. The suite does not know the target, so it infers visibility from the plugin's
+//! answers: for a committed transaction, an abort gives conflict and a commit gives
+//! already-committed. It also runs the user's count command, if there is one.
 //!
-//! Modules in reading order: `cases` what is tested; `trial` one case at work, with its instances and transactions; `rights` where labels and the rights to
-//! commit and abort come from; `samples` what is written; `target` what can be seen of a target; `answer` what is said of an answer that the contract
-//! does not allow; `bench` what all cases share.
+//! Modules in reading order: `cases` holds the tests, and `trial` runs one. `rights` supplies
+//! labels and permits, and `samples` supplies records. `target` inspects the target, `answer`
+//! judges the plugin's answers, and `bench` holds the state that all cases share.
 
 mod cases;
 
@@ -41,16 +42,16 @@ use answer::{Checked, Halt};
 use bench::Bench;
 use trial::Trial;
 
-/// A plugin that is put to the test.
+/// A plugin under test.
 #[derive(Debug)]
 pub struct Suite {
     bench: Arc<Bench>,
 }
 
-/// What came of a case.
+/// The result of a case.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct CaseReport {
-    /// The case.
+    /// The name of the case, as `--only` takes it.
     pub case: String,
     /// How it ended.
     #[serde(flatten)]
@@ -64,17 +65,17 @@ pub struct CaseReport {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "outcome", rename_all = "kebab-case")]
 pub enum Outcome {
-    /// The plugin does what the contract demands.
+    /// The plugin follows the contract.
     Passed {
-        /// What there is to tell all the same.
+        /// Remarks for the report.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         notes: Vec<String>,
     },
-    /// It does not.
+    /// The plugin breaks the contract.
     Failed(Box<Breach>),
-    /// The case has nothing to say about this plugin, or not under this config.
+    /// The case does not apply to this plugin or config.
     NotApplicable {
-        /// Why.
+        /// Why the case was skipped.
         reason: String,
     },
 }
@@ -84,17 +85,17 @@ fn as_millis<S: serde::Serializer>(time: &Duration, to: S) -> Result<S::Ok, S::E
 }
 
 impl Suite {
-    /// For a plugin under a config that was read for it. Asks a probe whether the target would accept the sink.
+    /// Creates the suite, after a probe confirms that the target accepts the sink.
     pub async fn new(plugin: Plugin, config: VerifyConfig) -> Result<Self, Trouble> {
         Ok(Self { bench: Arc::new(Bench::new(plugin, config).await?) })
     }
 
-    /// Whether the records that the target shows are counted.
+    /// Whether the suite counts the target's records.
     pub fn counts(&self) -> bool {
         self.bench.counter.is_some()
     }
 
-    /// Runs a case. What it leaves at the target is committed, or taken back.
+    /// Runs a case. Its transactions end up committed or aborted.
     pub async fn run(&self, case: &Case) -> Result<CaseReport, Trouble> {
         let began = clock::now();
         let mut trial = Trial::new(self.bench.clone()).await?;

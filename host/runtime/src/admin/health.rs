@@ -1,4 +1,4 @@
-//! Whether somebody has to look at a host, and why.
+//! Decides whether a host needs an operator's attention.
 
 use std::time::Duration;
 
@@ -11,38 +11,39 @@ use weir_pipeline::progress::{PipelineState, Progress};
 /// Why a host is not healthy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Reason {
-    /// What kind of reason.
+    /// The category, for alert rules.
     pub reason: Kind,
-    /// The pipeline that it is about; absent: the whole host.
+    /// The affected pipeline, or `None` for the whole host.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pipeline: Option<PipelineId>,
-    /// What happened, for people.
+    /// A description for operators.
     pub message: String,
 }
 
-/// Kinds of reasons. A pipeline that waits to start again is not among them for as long as nothing can be lost by it.
+/// Kinds of reasons. Waiting for a restart counts only once data is at risk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
-    /// A pipeline stopped with an error; somebody has to mend something.
+    /// A pipeline stopped with an error that an operator must fix.
     PipelineStopped,
     /// A target may soon forget a transaction that is decided: no more than a quarter of its lifetime is left.
     ExpiryNear,
     /// This host runs nothing: another one holds the ledger's lease.
     StandingBy,
-    /// A pipeline has been waiting for a target for a while. Nothing can be lost by it yet, so the host counts as healthy.
+    /// A pipeline has been waiting for a target. No data is at risk yet, so the host counts as
+    /// healthy.
     Stalled,
 }
 
 /// How old a decided transaction is before its pipeline counts as stalled.
 const STALLED_AFTER: Duration = Duration::from_secs(10);
 
-/// Does a host that gives these reasons need somebody?
+/// Whether the host can continue without an operator.
 pub fn is_healthy(reasons: &[Reason]) -> bool {
     reasons.iter().all(|reason| reason.reason == Kind::Stalled)
 }
 
-/// Every reason there is now.
+/// All current reasons.
 pub fn reasons(progress: &Progress, now: Instant) -> Vec<Reason> {
     let mut reasons = Vec::new();
     if let Some(holder) = &progress.standing_by {
@@ -63,7 +64,7 @@ pub fn reasons(progress: &Progress, now: Instant) -> Vec<Reason> {
             reasons.push(about(Kind::ExpiryNear, message));
         }
         if pipeline.state == PipelineState::Stalled && pipeline.prepared.is_some_and(|prepared| prepared.age(now) >= STALLED_AFTER) {
-            let note = pipeline.note.clone().unwrap_or_else(|| "a target has not committed yet what is decided".to_owned());
+            let note = pipeline.note.clone().unwrap_or_else(|| "a target has not committed a decided transaction yet".to_owned());
             reasons.push(about(Kind::Stalled, note));
         }
     }

@@ -1,4 +1,5 @@
-//! The numbers of a host, in OpenMetrics' text. `docs/operating.md` lists their names, which are a promise.
+//! The host's metrics in OpenMetrics text format. Their names are stable, and `docs/operating.md`
+//! lists them.
 
 use std::fmt;
 use std::sync::atomic::AtomicU64;
@@ -13,14 +14,12 @@ use tokio::time::Instant;
 
 use weir_pipeline::progress::{PipelineProgress, PipelineState, Progress};
 
-/// What the text is.
 pub(super) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 type Labels = Vec<(&'static str, String)>;
 type Count = Gauge<u64, AtomicU64>;
 type Seconds = Gauge<f64, AtomicU64>;
 
-/// All numbers as they are now.
 pub(super) fn text(progress: &Progress, now: Instant) -> Result<String, fmt::Error> {
     let mut registry = Registry::with_prefix("weir");
     let build: Family<Labels, Gauge> = Family::default();
@@ -50,10 +49,10 @@ fn counters(registry: &mut Registry, progress: &Progress) {
         }
         registry.register(name, help, family);
     };
-    add("records_read", "Records read since this process began, decided or not", |pipeline| pipeline.records);
-    add("bytes_read", "Their bytes", |pipeline| pipeline.bytes);
-    add("dead_letters", "Dead letters among them", |pipeline| pipeline.dead_letters);
-    add("restarts", "Restarts after failures since this process began", |pipeline| u64::from(pipeline.restarts));
+    add("records_read", "Records read since this process started, including undecided ones", |pipeline| pipeline.records);
+    add("bytes_read", "Bytes of the records read since this process started", |pipeline| pipeline.bytes);
+    add("dead_letters", "Dead letters since this process started", |pipeline| pipeline.dead_letters);
+    add("restarts", "Restarts after failures since this process started", |pipeline| u64::from(pipeline.restarts));
 }
 
 fn gauges(registry: &mut Registry, progress: &Progress) {
@@ -65,11 +64,11 @@ fn gauges(registry: &mut Registry, progress: &Progress) {
         registry.register(name, help, family);
     };
     add("epoch", "The epoch being filled", |pipeline| pipeline.epoch);
-    add("decided_epoch", "The newest epoch that is decided", |pipeline| pipeline.decided);
-    add("unconfirmed_transactions", "Transactions that are decided and not known to be visible", |pipeline| {
+    add("decided_epoch", "The newest decided epoch", |pipeline| pipeline.decided);
+    add("unconfirmed_transactions", "Decided transactions that their targets have not confirmed yet", |pipeline| {
         u64::from(pipeline.unconfirmed)
     });
-    add("owed_sweeps", "Generations that ended and whose leftovers are not swept yet", |pipeline| u64::from(pipeline.sweeps));
+    add("owed_sweeps", "Ended generations that still need a sweep", |pipeline| u64::from(pipeline.sweeps));
     let mut add_if_known = |name: &str, help: &str, value: fn(&PipelineProgress) -> Option<u64>| {
         let family: Family<Labels, Count> = Family::default();
         for (labels, value) in labels(progress).filter_map(|(labels, pipeline)| Some((labels, value(pipeline)?))) {
@@ -77,7 +76,7 @@ fn gauges(registry: &mut Registry, progress: &Progress) {
         }
         registry.register(name, help, family);
     };
-    add_if_known("source_lag_records", "Records in the source behind the decided positions, if it knows them", |pipeline| pipeline.lag);
+    add_if_known("source_lag_records", "Records in the source after the decided positions, if the source reports them", |pipeline| pipeline.lag);
     add_if_known("source_lag_bytes", "Bytes of files that the source has not read yet", |pipeline| pipeline.unread_bytes);
     let states: Family<Labels, Gauge> = Family::default();
     for (labels, pipeline) in labels(progress) {
@@ -87,7 +86,7 @@ fn gauges(registry: &mut Registry, progress: &Progress) {
             states.get_or_create(&labels).set(i64::from(pipeline.state == *state));
         }
     }
-    registry.register("pipeline_state", "1 for what the pipeline is doing, 0 for everything else", states);
+    registry.register("pipeline_state", "1 for the pipeline's current state, 0 for the other states", states);
 }
 
 fn ages(registry: &mut Registry, progress: &Progress, now: Instant) {
@@ -102,17 +101,17 @@ fn ages(registry: &mut Registry, progress: &Progress, now: Instant) {
     }
     registry.register(
         "oldest_open_age_seconds",
-        "Age of the oldest transaction that is open at a target, decided or not; 0: there is none",
+        "Age of the oldest open transaction, decided or not, or 0 if there is none",
         open,
     );
     registry.register(
         "oldest_prepared_age_seconds",
-        "Age of the oldest decided transaction that is not known to be visible; 0: there is none",
+        "Age of the oldest decided but unconfirmed transaction, or 0 if there is none",
         oldest,
     );
     registry.register(
         "prepared_budget_seconds",
-        "Least time until a target may forget a decided transaction; absent: none can be forgotten",
+        "Shortest time until a target may forget a decided transaction; absent if none can expire",
         left,
     );
 }
@@ -139,6 +138,6 @@ fn sinks(registry: &mut Registry, progress: &Progress, now: Instant) {
     registry.register("dead_letters", "Records that the sink has refused", letters);
     registry.register("lag_records", "Decided records that the sink has not committed yet", lag);
     registry.register("unconfirmed_transactions", "Decided transactions that the sink has not committed yet", unconfirmed);
-    registry.register("lag_seconds", "Age of the oldest such transaction, or 0", oldest);
-    registry.register("prepared_budget_seconds", "Time until the target may forget such a transaction, if it ever does", left);
+    registry.register("lag_seconds", "Age of the sink's oldest unconfirmed transaction, or 0 if there is none", oldest);
+    registry.register("prepared_budget_seconds", "Time until the target may forget an unconfirmed transaction; absent if none can expire", left);
 }

@@ -20,7 +20,7 @@ pub(super) const HEADERS: [(HeaderName, &str); 3] = [
 ];
 
 const REFRESH_SECONDS: u32 = 3;
-/// A transaction that waits this long gets a line of its own. Most are committed within milliseconds.
+/// The page lists transactions that have waited this long. Most commit within milliseconds.
 const LIST_AFTER_SECONDS: u64 = 2;
 /// A pipeline that runs on after an error stays marked for this long, which is more than the pause between two retries.
 const RECENT_SECONDS: u64 = 60;

@@ -1,4 +1,4 @@
-//! What can be written on the command line. `docs/cli.md` shows the same help.
+//! Commands and flags. The doc comments become the help and `docs/cli.md`.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -35,7 +35,7 @@ pub struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Write a weir.yaml that runs as it is
+    /// Write a weir.yaml that is ready to run
     #[command(after_help = "Example: weir init")]
     Init(FileArgs),
     /// Run the pipelines until their sources end or a signal stops them
@@ -44,7 +44,7 @@ pub(super) enum Command {
     /// Report every mistake in a configuration, without writing anything
     #[command(after_help = "Example: weir check weir.yaml --connect")]
     Check(CheckArgs),
-    /// Print the cause and the remedy of an error code
+    /// Explain an error code and how to fix the error
     #[command(after_help = "Example: weir explain ledger-is-older")]
     Explain {
         /// The code; without one, list all codes
@@ -56,7 +56,7 @@ pub(super) enum Command {
     /// List a pipeline's decided epochs, and whether they are committed
     #[command(after_help = "Example: weir epochs orders --last 5")]
     Epochs(EpochsArgs),
-    /// Test a sink plugin against the contract, by writing to a target that nothing else uses
+    /// Test a sink plugin against the contract, by writing to a dedicated target
     #[command(after_help = "Example: weir verify my-sink.wasm --config verify.yaml")]
     Verify(VerifyArgs),
     /// Show the state of each pipeline, and the host that runs it
@@ -68,13 +68,13 @@ pub(super) enum Command {
     /// Ask a running host's admin server to end an epoch now, and wait for the commit
     #[command(after_help = "Example: weir checkpoint orders --timeout 30s")]
     Checkpoint(CheckpointArgs),
-    /// Record for the next start whether a target holds a transaction that it has forgotten
+    /// Record the outcome of a transaction that its target has forgotten, for the next start
     #[command(after_help = "Example: weir resolve orders LABEL --as committed")]
     Resolve(ResolveArgs),
-    /// Set a stopped pipeline back to an older epoch, so that it writes the later records a second time
+    /// Rewind a stopped pipeline to an older epoch, so that it writes the later records again
     #[command(after_help = "Example: weir rewind orders --to 41")]
     Rewind(RewindArgs),
-    /// Copy a SQLite ledger into a new file, also while a host runs
+    /// Copy a SQLite ledger into a new file, even while a host runs
     #[command(after_help = "Example: weir backup copy.db")]
     Backup(BackupArgs),
     /// Print the JSON Schema of the configuration, for editors
@@ -94,7 +94,7 @@ pub(super) enum Command {
 /// The configuration of a command that also takes it as an argument.
 #[derive(Debug, Args)]
 pub(super) struct FileArgs {
-    /// The configuration; the same as --config
+    /// The configuration file; the same as --config
     #[arg(conflicts_with = "config")]
     file: Option<PathBuf>,
     #[command(flatten)]
@@ -109,17 +109,18 @@ impl FileArgs {
 
 #[derive(Debug, Args)]
 pub(super) struct ConfigArgs {
-    /// The configuration
+    /// The configuration file
     #[arg(long, short, value_name = "FILE", default_value = DEFAULT_CONFIG)]
     pub(super) config: PathBuf,
 }
 
 #[derive(Debug, Args)]
 pub(super) struct EngineArgs {
-    /// Where to keep compiled plugins; whoever can write there is trusted. Default: weir/compiled in the user's cache folder
+    /// The folder for compiled plugins; give only trusted users write access. Default:
+    /// weir/compiled in the user's cache folder
     #[arg(long, value_name = "DIR")]
     pub(super) cache: Option<PathBuf>,
-    /// Compile plugins anew, and keep none
+    /// Compile plugins without using the cache
     #[arg(long, conflicts_with = "cache")]
     pub(super) no_cache: bool,
     /// Set by the binary alone, in `start_with`.
@@ -136,7 +137,7 @@ pub(super) struct RunArgs {
     pub(super) pipeline: Vec<PipelineId>,
     #[command(flatten)]
     pub(super) engine: EngineArgs,
-    /// Do not stand by while another host holds the ledger: end at once with the error lease-held, which names it
+    /// Exit with the error lease-held if another host holds the ledger, instead of standing by
     #[arg(long)]
     pub(super) no_wait: bool,
     /// Show no progress, even on a terminal
@@ -191,7 +192,7 @@ pub(super) struct EpochsArgs {
     pub(super) pipeline: PipelineId,
     #[command(flatten)]
     pub(super) config: ConfigArgs,
-    /// Show at most this many, the newest
+    /// Show only this many of the newest epochs
     #[arg(long, value_name = "NUMBER", default_value_t = 20)]
     pub(super) last: usize,
 }
@@ -201,13 +202,13 @@ pub(super) struct VerifyArgs {
     /// A .wasm file, or the name of a built-in plugin
     #[arg(value_name = "PLUGIN", required_unless_present = "list")]
     pub(super) file: Option<PathBuf>,
-    /// What to verify it with
+    /// The file with the plugin's config, grants and test records
     #[arg(long, short, value_name = "FILE", default_value = "verify.yaml")]
     pub(super) config: PathBuf,
     /// Run only this case; may be given several times
     #[arg(long, value_name = "CASE")]
     pub(super) only: Vec<String>,
-    /// List the cases and run none
+    /// List the cases without running them
     #[arg(long, conflicts_with_all = ["file", "only"])]
     pub(super) list: bool,
     #[command(flatten)]
@@ -236,10 +237,10 @@ pub(super) struct CheckpointArgs {
     pub(super) pipeline: PipelineId,
     #[command(flatten)]
     pub(super) config: ConfigArgs,
-    /// How long to wait, such as `30s`; the epoch is ended all the same, and goes on becoming visible
+    /// How long to wait, such as `30s`; the checkpoint continues after a timeout
     #[arg(long, value_name = "TIME", default_value = "1m")]
     pub(super) timeout: humantime::Duration,
-    /// Where the host serves, if not where the configuration says
+    /// The address of the admin server. Default: `admin` in the configuration
     #[arg(long, value_name = "ADDRESS:PORT")]
     pub(super) admin: Option<SocketAddr>,
 }
@@ -251,12 +252,12 @@ pub(super) struct ResolveArgs {
     /// The transaction's label
     #[arg(value_parser = label)]
     pub(super) label: Label,
-    /// What became of it
+    /// The outcome that you found in the target
     #[arg(long = "as", value_name = "ANSWER")]
     pub(super) found: FoundAs,
     #[command(flatten)]
     pub(super) config: ConfigArgs,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(long)]
     pub(super) yes: bool,
 }
@@ -265,12 +266,13 @@ fn label(text: &str) -> Result<Label, ProtocolError> {
     Label::try_from(text.to_owned())
 }
 
-/// What a person has found at a target.
+/// The outcome that an operator found in the target.
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 pub(super) enum FoundAs {
     /// Its records are visible
     Committed,
-    /// They are not: replay them into a new transaction, which doubles them if the old one becomes visible after all
+    /// Its records are missing, so replay them; this duplicates them if the old transaction becomes
+    /// visible later
     Lost,
 }
 
@@ -280,17 +282,18 @@ pub(super) struct RewindArgs {
     pub(super) pipeline: PipelineId,
     #[command(flatten)]
     pub(super) config: ConfigArgs,
-    /// The epoch after which reading goes on; 0: from the beginning. `weir epochs` lists those that are kept
+    /// Resume reading after this epoch, or from the beginning with 0. `weir epochs` lists the
+    /// available epochs
     #[arg(long, value_name = "EPOCH")]
     pub(super) to: u64,
-    /// Do not ask
+    /// Do not ask for confirmation
     #[arg(long)]
     pub(super) yes: bool,
 }
 
 #[derive(Debug, Args)]
 pub(super) struct BackupArgs {
-    /// The copy; a file that does not exist yet
+    /// The file to create; it must not exist yet
     pub(super) file: PathBuf,
     #[command(flatten)]
     pub(super) config: ConfigArgs,
@@ -298,11 +301,12 @@ pub(super) struct BackupArgs {
 
 #[derive(Debug, Args)]
 pub(super) struct LogArgs {
-    /// What to log: error, warn, info, debug or trace, or directives such as `info,weir::plugin=debug`. Default: the variable WEIR_LOG, or info for
-    /// `run` and warn for the others
+    /// The log level: error, warn, info, debug or trace, or directives such as
+    /// `info,weir::plugin=debug`. Default: the variable WEIR_LOG, or info for `run` and warn for
+    /// other commands
     #[arg(long, value_name = "LEVEL", global = true)]
     log: Option<String>,
-    /// How a log line looks
+    /// The format of log lines
     #[arg(long, value_name = "FORMAT", global = true, default_value = "text", value_enum)]
     log_format: LogFormat,
 }

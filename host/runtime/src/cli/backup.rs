@@ -1,4 +1,4 @@
-//! `weir backup FILE`: a copy of a SQLite ledger, also beside a running host.
+//! `weir backup FILE` copies a SQLite ledger, even while a host runs.
 
 use serde_json::json;
 use weir_ledger::{BackupError, LedgerReader, SqliteLedger};
@@ -10,7 +10,6 @@ use super::output::Output;
 use crate::config::{Draft, LedgerConfig, ProcessVariables};
 use crate::error::{Exit, code};
 
-/// Makes the copy, and tells what is in it.
 pub(super) async fn backup(args: BackupArgs, output: Output) -> Result<Exit, Failure> {
     let config = Draft::read(&args.config.config, &ProcessVariables)?.ledger()?;
     let path = match &config {
@@ -18,7 +17,7 @@ pub(super) async fn backup(args: BackupArgs, output: Output) -> Result<Exit, Fai
         LedgerConfig::Sqlite { .. } => return Err(missing(&config)),
         LedgerConfig::Postgres { url } => {
             let message = format!(
-                "the ledger {url} is in PostgreSQL, which has its own tool for that: pg_dump --schema={} --file={} and the URL without `schema`",
+                "the ledger {url} is in PostgreSQL; back it up with pg_dump --schema={} --file={} and the URL without `schema`",
                 url.schema(),
                 args.file.display()
             );

@@ -13,7 +13,7 @@ use crate::endpoints::Plugins;
 use crate::error::Exit;
 use crate::units::time;
 
-/// Reports everything that is wrong; else what would run.
+/// Reports all errors, and lists the sinks of a valid configuration.
 pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failure> {
     let (config, plugins) = load(args.config.path(), &args.engine).await?;
     let found = if args.connect { connect(&config, &plugins).await } else { stay_offline(&config, &plugins).await };
@@ -57,15 +57,15 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
         let pipelines = config.pipelines.len();
         let pipelines = if pipelines == 1 { "1 pipeline".to_owned() } else { format!("{pipelines} pipelines") };
         output.tell(&match args.connect {
-            true => "every target that was asked would take what is written, and these pipelines owe nothing that could not be settled"
+            true => "every checked target accepts its sink, and the pipelines can settle all their transactions"
                 .to_owned(),
-            false => format!("{}: nothing wrong with {pipelines}", config.file.display()),
+            false => format!("{}: no errors in {pipelines}", config.file.display()),
         });
     }
     Ok(exit)
 }
 
-/// What a sink's target said: how long it keeps what is prepared, and what it is.
+/// The cells KEEPS (the lifetime of prepared transactions) and TARGET.
 fn target(profile: Option<&Profile>) -> [String; 2] {
     match profile {
         None => ["-".to_owned(), "did not answer".to_owned()],
@@ -106,7 +106,7 @@ fn as_json(config: &Config, plugins: &Plugins, found: &Findings, connected: bool
     data
 }
 
-/// What a plugin's best guarantee makes of its sink.
+/// The class that users see for a plugin's best guarantee.
 pub(super) fn class(guarantee: Guarantee) -> &'static str {
     match guarantee {
         Guarantee::ExactlyOnce => "transactional",

@@ -12,21 +12,19 @@ use crate::admin;
 use crate::config::{Draft, ProcessVariables};
 use crate::error::{Exit, code};
 
-/// How much longer than the host may take its answer may.
+/// How long to wait for the answer after the host's timeout.
 const ANSWER_GRACE: Duration = Duration::from_secs(5);
-/// How long connecting may take.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Largest answer, in bytes.
 const MAX_ANSWER_BYTES: u64 = 64 * 1024;
 
-/// Asks, waits, and tells the epoch.
+/// Requests a checkpoint, waits for it, and prints its epoch.
 pub(super) async fn checkpoint(args: CheckpointArgs, output: Output) -> Result<Exit, Failure> {
     let address = match args.admin {
         Some(address) => address,
         None => Draft::read(&args.config.config, &ProcessVariables)?.admin()?.ok_or_else(|| Failure::Coded {
             code: code::ADMIN_MISSING,
             message: format!(
-                "{} has no `admin`, so no running host can be asked; add `admin: 127.0.0.1:8077` and start the host again",
+                "{} has no `admin`, so this command cannot reach the host; add `admin: 127.0.0.1:8077` and restart the host",
                 args.config.config.display()
             ),
             exit: Exit::NotPossible,
@@ -47,12 +45,12 @@ pub(super) async fn checkpoint(args: CheckpointArgs, output: Output) -> Result<E
         }
         return Ok(Exit::Done);
     }
-    // The host's own code, if it is one that this program has a page for.
+    // Use the host's error code if this version knows it.
     let known = body.get("code").and_then(Value::as_str).and_then(|text| admin::CODES.iter().find(|code| code.text == text).copied());
     let message = body.get("message").and_then(Value::as_str).map(str::to_owned);
     Err(match (known, message) {
         (Some(code), Some(message)) => Failure::Coded { code, message, exit: admin::exit(code) },
-        _ => unreachable(address, &format!("it answered with status {status}, which no Weir does")),
+        _ => unreachable(address, &format!("the answer (status {status}) is not from a Weir host")),
     })
 }
 
@@ -74,6 +72,6 @@ fn ask(address: SocketAddr, path: &str, timeout: Duration) -> Result<(u16, Value
 
 fn unreachable(address: SocketAddr, why: &str) -> Failure {
     let message =
-        format!("no running host answers at {address}: {why}. `weir run` must run with this configuration; `weir status` says who does");
+        format!("no running host answers at {address}: {why}. Start `weir run` with this configuration, or find the host with `weir status`");
     Failure::Coded { code: code::ADMIN_UNREACHABLE, message, exit: Exit::NotPossible }
 }

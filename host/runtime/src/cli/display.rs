@@ -1,4 +1,4 @@
-//! The progress display: a line for each pipeline, drawn anew when something changes.
+//! The progress display, with one line per pipeline.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,9 +12,8 @@ use crate::clock;
 use crate::units::{grouped, size};
 use weir_pipeline::progress::{PipelineProgress, PipelineState, Progress};
 
-/// Over how long a rate is measured.
 const RATE_WINDOW: Duration = Duration::from_secs(2);
-/// How often the display is drawn at least, so that a stalled pipeline is seen to be alive.
+/// The longest time between redraws, so that the spinner moves during a stall.
 const TICK: Duration = Duration::from_millis(200);
 
 /// Draws until the sender is gone.

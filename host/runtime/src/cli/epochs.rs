@@ -1,4 +1,5 @@
-//! `weir epochs PIPELINE`: what is decided, and what of it is committed. Reads the ledger without taking anything from a running host.
+//! `weir epochs PIPELINE` lists decided epochs and their commit state. It does not disturb a
+//! running host.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,11 +49,12 @@ pub(super) async fn epochs(args: EpochsArgs, output: Output) -> Result<Exit, Fai
     Ok(Exit::Done)
 }
 
-/// What is known of each handle, by the label of its transaction.
+/// The state of each handle, by transaction label.
 struct Confirmed<'a> {
     verdicts: BTreeMap<&'a Label, Verdict>,
     replaced: BTreeMap<&'a Label, &'a PreparedHandle>,
-    /// What counts as visible because a person has said so, or has given up its target.
+    /// Transactions that count as committed because an operator resolved them or abandoned their
+    /// target.
     told: BTreeSet<&'a Label>,
 }
 
@@ -65,12 +67,12 @@ impl<'a> Confirmed<'a> {
         }
     }
 
-    /// The handle that stands in for one that was lost.
+    /// The handle that replaces a lost one.
     fn replacement(&self, handle: &PreparedHandle) -> Option<&'a PreparedHandle> {
         self.replaced.get(&handle.transaction.label).copied()
     }
 
-    /// The transaction that is to become visible for a handle.
+    /// The label of the handle's replacement, or else its own.
     fn label(&self, handle: &'a PreparedHandle) -> &'a Label {
         self.replacement(handle).map_or(&handle.transaction.label, |replacement| &replacement.transaction.label)
     }
@@ -137,7 +139,7 @@ fn handle_json(handle: &PreparedHandle, confirmed: &Confirmed<'_>) -> Value {
     })
 }
 
-/// A transaction that at-most-once commits once. The ledger does not know what became of it.
+/// An at-most-once transaction. The ledger does not record its outcome.
 fn once_json(once: &PreparedHandle) -> Value {
     json!({
         "sink": once.transaction.sink, "lane": once.transaction.lane, "label": once.transaction.label,

@@ -1,4 +1,4 @@
-//! Looking into a ledger, beside a running host or without one, and opening it to write.
+//! Ledger access for the operator commands.
 
 use std::sync::Arc;
 
@@ -11,23 +11,22 @@ use crate::error::{Exit, code};
 use crate::ledger;
 use weir_pipeline::stop::Stop;
 
-/// Opens a ledger to look at it, without a trace.
+/// Opens an existing ledger read-only.
 pub(super) async fn look(config: &LedgerConfig) -> Result<Box<dyn LedgerReader>, Failure> {
     ledger::open_reader(config).await.map_err(refused)?.ok_or_else(|| missing(config))
 }
 
-/// Opens a ledger that is there to write to it.
+/// Opens an existing ledger for writing.
 pub(super) async fn open(config: &LedgerConfig) -> Result<Arc<dyn Ledger>, Failure> {
     ledger::open_existing(config).await.map_err(refused)?.ok_or_else(|| missing(config))
 }
 
-/// There is no ledger where the config says.
 pub(super) fn missing(config: &LedgerConfig) -> Failure {
-    let message = format!("there is no ledger at {config}; the first `weir run` makes one");
+    let message = format!("there is no ledger at {config}; the first `weir run` creates it");
     Failure::Coded { code: code::LEDGER_MISSING, message, exit: Exit::LedgerRefused }
 }
 
-/// Everything about a pipeline that is kept.
+/// All stored facts about a pipeline.
 pub(super) async fn history(reader: &dyn LedgerReader, pipeline: &PipelineId) -> Result<PipelineFacts, Failure> {
     if let Some(facts) = reader.history(pipeline).await.map_err(refused)? {
         return Ok(facts);
@@ -36,7 +35,7 @@ pub(super) async fn history(reader: &dyn LedgerReader, pipeline: &PipelineId) ->
     Err(unknown_pipeline(pipeline, "the ledger", known.iter().map(|summary| summary.pipeline.as_str())))
 }
 
-/// A pipeline that is not there, with those that are.
+/// The error suggests a similar name, or lists the known ones.
 pub(super) fn unknown_pipeline<'a>(pipeline: &PipelineId, place: &str, known: impl Iterator<Item = &'a str> + Clone) -> Failure {
     let help = match crate::config::nearest(pipeline.as_str(), known.clone()) {
         Some(near) => format!("did you mean `{near}`?"),
@@ -46,7 +45,6 @@ pub(super) fn unknown_pipeline<'a>(pipeline: &PipelineId, place: &str, known: im
     Failure::Coded { code: code::USAGE_UNKNOWN_PIPELINE, message, exit: Exit::Usage }
 }
 
-/// A ledger that does not do what it is asked.
 pub(super) fn refused(error: impl Into<LedgerError>) -> Failure {
     let stop = Stop::from_ledger(error.into());
     Failure::Coded { code: stop.code, message: stop.message, exit: Exit::LedgerRefused }

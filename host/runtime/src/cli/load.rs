@@ -52,7 +52,8 @@ pub(super) async fn load_plugin(argument: &Path, engine: &EngineArgs) -> Result<
     plugin.map_err(|error| refused(&error))
 }
 
-/// The engine, with its cache of compiled plugins. A service may have no folder of its own to write to: then each start compiles them, unless the folder was named.
+/// Starts the engine with its cache of compiled plugins. A service may have no writable home, so an
+/// unusable default cache only causes a warning.
 pub(super) fn start(args: &EngineArgs) -> Result<Engine, Failure> {
     let cache = if args.no_cache { None } else { args.cache.clone().or_else(default_cache) };
     let start = |cache| Engine::new(EngineOptions { cache, natives: args.natives.clone() });

@@ -1,4 +1,4 @@
-//! `docs/cli.md`: the help of every command. A test keeps the file equal to what this makes.
+//! Generates `docs/cli.md` from the help of every command. A test keeps the page up to date.
 
 use std::fmt::Write as _;
 
@@ -10,8 +10,8 @@ use crate::error::Exit;
 const BEGINNING: &str = "\
 # Command line
 
-Data goes to stdout, text for people and logs go to stderr. With `--json`, data and errors are JSON on stdout: one object. `weir run` on a terminal shows its
-progress; elsewhere it only logs.
+Data goes to stdout. Messages and logs go to stderr. With `--json`, a command prints its data or its
+error to stdout as one JSON object. `weir run` shows progress only on a terminal.
 
 ## Exit codes
 

@@ -26,7 +26,7 @@ impl Output {
         let _ = writeln!(io::stderr().lock(), "{text}");
     }
 
-    /// Why a command failed.
+    /// Prints the error and returns its exit code.
     pub(super) fn failure(self, failure: &Failure) -> Exit {
         match failure {
             Failure::Config(report) => {
@@ -55,7 +55,7 @@ impl Output {
     }
 }
 
-/// Rows under a header, in columns; all but the last column are padded. Numbers stand to the right.
+/// Lays out rows in columns under a header. Numbers are right-aligned.
 pub(super) fn table(header: &[&str], rows: &[Vec<String>]) -> String {
     let width = |column: usize| {
         let cells = rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.chars().count());

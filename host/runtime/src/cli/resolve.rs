@@ -1,4 +1,5 @@
-//! `weir resolve PIPELINE LABEL --as committed|lost`: what a person has found out about a transaction that its target no longer remembers.
+//! `weir resolve PIPELINE LABEL --as committed|lost` records the outcome of a transaction that its
+//! target has forgotten.
 
 use serde_json::json;
 use weir_ledger::{LedgerError, Times};
@@ -29,7 +30,7 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
     };
     let resolution = Resolution { label: args.label.clone(), answer };
     open(&config).await?.resolve(&args.pipeline, &resolution).await.map_err(|error| match error {
-        // Somebody has settled it in between, or has said something else before.
+        // The transaction was settled in the meantime, or already has a different resolution.
         LedgerError::Protocol(ProtocolError::Unnamed { .. }) => not_open(&facts, &owed, &args.label),
         error => refused(error),
     })?;
@@ -40,25 +41,25 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
     }
     if let Some(holder) = reader.holder().await.map_err(refused)? {
         output.tell(&format!(
-            "{holder} holds the ledger's lease: if it still runs, and the pipeline in it has stopped, start that host again"
+            "{holder} holds the ledger's lease. If that host is running and its pipeline has stopped, restart the host"
         ));
     }
     Ok(Exit::Done)
 }
 
-/// What a person has to know before.
+/// The text of the confirmation prompt.
 fn consequences(owed: &OwedTransaction, found: FoundAs) -> String {
     let OwedTransaction { label, sink, epoch, .. } = owed;
     let records = grouped(owed.records);
     match found {
         FoundAs::Committed => format!(
-            "Transaction {label} of epoch {epoch} counts as visible from here on, and sink {sink} is never asked for it again.\n\
+            "Transaction {label} of epoch {epoch} will count as committed. Weir will not ask sink {sink} to commit it again.\n\
              If its {records} records are not visible there, they stay missing."
         ),
         FoundAs::Lost => format!(
-            "Transaction {label} of epoch {epoch} counts as lost from here on. Sink {sink} is asked for it once more; if its target still cannot tell, its {records} records \
+            "Transaction {label} of epoch {epoch} will count as lost. Weir asks sink {sink} to commit it once more. If the outcome is still unknown, its {records} records \
              are read again and written in a new transaction.\n\
-             If the old one is visible all the same, they are there twice."
+             If the old transaction is in fact visible, the records will be duplicated."
         ),
     }
 }
@@ -67,22 +68,22 @@ fn not_open(facts: &PipelineFacts, owed: &Owed, label: &Label) -> Failure {
     let confirmed = facts.confirmations.iter().any(|confirmation| confirmation.label == *label);
     let replaced = facts.replacements.iter().any(|replacement| replacement.lost == *label);
     let why = if confirmed {
-        "its target has said that it is visible"
+        "its target has already confirmed it"
     } else if replaced {
-        "it was lost, and another transaction stands in for it"
+        "it was lost, and another transaction replaces it"
     } else {
-        "no decision that is kept names it, or somebody has answered already"
+        "it is already resolved, or no stored decision names it"
     };
     let open: Vec<String> = owed.transactions.iter().map(listed).collect();
-    let help = if open.is_empty() { "; none is open".to_owned() } else { format!("; open are:{}", open.concat()) };
-    let message = format!("nothing can be said of transaction {label}: {why}{help}");
+    let help = if open.is_empty() { "; no transaction is open".to_owned() } else { format!("; the open transactions are:{}", open.concat()) };
+    let message = format!("cannot resolve transaction {label}: {why}{help}");
     Failure::Coded { code: code::TRANSACTION_NOT_OPEN, message, exit: Exit::NotPossible }
 }
 
 fn listed(owed: &OwedTransaction) -> String {
     let said = match owed.state {
         OwedState::Commit => "",
-        OwedState::Replay => ", found to be lost",
+        OwedState::Replay => ", resolved as lost",
     };
     format!("\n  - {} of sink {}, epoch {}{said}", owed.label, owed.sink, owed.epoch)
 }

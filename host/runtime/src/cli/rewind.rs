@@ -1,4 +1,4 @@
-//! `weir rewind PIPELINE --to EPOCH`: reading again from an older epoch, on purpose.
+//! `weir rewind PIPELINE --to EPOCH` makes a pipeline re-read from an older epoch.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,19 +21,18 @@ use weir_pipeline::lease::Lease;
 use weir_pipeline::rewind::{NotRewound, set_back};
 use weir_pipeline::stop::Stop;
 
-/// Sets a pipeline back.
 pub(super) async fn set_pipeline_back(args: RewindArgs, output: Output) -> Result<Exit, Failure> {
     let draft = Draft::read(&args.config.config, &ProcessVariables)?;
     let config = draft.ledger()?;
     let reader = look(&config).await?;
     history(reader.as_ref(), &args.pipeline).await?;
     let ledger = open(&config).await?;
-    // Held while the person thinks, so that what is asked is what is done.
+    // Hold the lease during the prompt, so that the plan cannot change before the user confirms it.
     let (lease, holder) = supervisor::take_lease_alone(&ledger, &config).await?;
     let done = plan_and_set_back(&args, reader.as_ref(), &ledger, &lease).await;
     drop(lease);
     if let Err(error) = ledger.release_lease(&holder).await {
-        tracing::warn!(%error, "cannot give the lease back; the next start sees that this process is gone");
+        tracing::warn!(%error, "cannot release the lease; the next start sees that this process is gone");
     }
     let done = done?;
     if output.json {
@@ -41,7 +40,7 @@ pub(super) async fn set_pipeline_back(args: RewindArgs, output: Output) -> Resul
         output.data(&data.to_string());
     } else {
         let (epoch, to) = (done.decision.epoch, args.to);
-        output.tell(&format!("{}: epoch {epoch} sets it back to epoch {to}; the next run reads on from there", args.pipeline));
+        output.tell(&format!("{}: epoch {epoch} sets it back to epoch {to}; the next run resumes from there", args.pipeline));
     }
     Ok(Exit::Done)
 }
@@ -66,10 +65,10 @@ fn stopped(stop: Stop) -> Failure {
     Failure::Coded { code: stop.code, message: stop.message, exit: Exit::LedgerRefused }
 }
 
-/// What a person has to know before.
+/// The text of the confirmation prompt.
 fn consequences(facts: &PipelineFacts, to: Epoch, planned: &Rewind) -> String {
     let mut text = format!(
-        "Pipeline {} goes back from epoch {} to epoch {to}. Everything read since is read again and becomes visible a second time, in a new epoch:",
+        "Pipeline {} goes back from epoch {} to epoch {to}. Weir re-reads all later records and writes them a second time, in a new epoch:",
         facts.pipeline, facts.head.epoch
     );
     let at_most = if planned.counted { "" } else { "about " };
@@ -77,19 +76,19 @@ fn consequences(facts: &PipelineFacts, to: Epoch, planned: &Rewind) -> String {
         text += &format!("\n  - sink {sink} will show {at_most}{} records twice", grouped(*records));
     }
     if planned.doubled.is_empty() {
-        text += "\n  - no decision that is kept since then has records";
+        text += "\n  - the stored decisions after that epoch have no records";
     }
     if !planned.counted {
-        text += "\n  How many exactly is not known: some decisions since then are no longer kept, or one of them was a rewind.";
+        text += "\n  The exact number is unknown, because some later decisions are no longer stored, or one of them was a rewind.";
     }
-    text + "\nTake them out of the targets first, if they must not be there twice. A rewind cannot be undone."
+    text + "\nTo avoid duplicates, delete these records from the targets first. A rewind cannot be undone."
 }
 
 fn cannot(facts: &PipelineFacts, why: &CannotRewind) -> Failure {
     let help = match why {
         CannotRewind::Unconfirmed(labels) => {
             let labels: Vec<String> = labels.iter().map(|label| format!("\n  - {label}")).collect();
-            format!("; run the pipeline until they are, then stop it and try again:{}", labels.concat())
+            format!("; run the pipeline until they are committed, then stop it and try again:{}", labels.concat())
         }
         CannotRewind::NotKept { .. } | CannotRewind::Newest(_) => format!("; possible are {}", ranges(&rewindable(facts))),
         CannotRewind::Protocol(_) => String::new(),

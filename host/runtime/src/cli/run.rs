@@ -23,7 +23,7 @@ use weir_pipeline::lease::Wait;
 use weir_pipeline::progress::Progress;
 use weir_pipeline::shutdown;
 
-/// Runs the pipelines, and tells how far they are.
+/// Runs the pipelines and reports their progress.
 pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -> Result<Exit, Failure> {
     let hangups = Hangups::listen().map_err(no_signals)?;
     let (config, plugins) = load(args.config.path(), &args.engine).await?;
@@ -79,7 +79,7 @@ fn exit(outcome: &Outcome) -> Exit {
     }
 }
 
-/// The last word: what was read, and what stopped. The errors themselves were logged when they happened.
+/// Prints the final summary. Errors were already logged when they happened.
 fn tell(outcome: &Outcome, last: &Progress, output: Output) {
     if output.json {
         let (name, stopped) = match outcome {
@@ -115,7 +115,7 @@ fn tell(outcome: &Outcome, last: &Progress, output: Output) {
         Outcome::StoodBy => output.tell("stopped while another host ran the pipelines; nothing was done here"),
         Outcome::Outstanding { pipelines } => {
             for id in pipelines {
-                output.tell(&format!("{id}: not everything is committed yet; the next run goes on with it"));
+                output.tell(&format!("{id}: the commit is not finished yet; the next run goes on with it"));
             }
         }
         Outcome::Stopped { pipelines } => {

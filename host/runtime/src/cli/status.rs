@@ -1,4 +1,5 @@
-//! `weir status`: every pipeline in a line, and who runs them. Reads the ledger without taking anything from a running host.
+//! `weir status` shows one line per pipeline, and the lease holder. It does not disturb a running
+//! host.
 
 use std::time::Duration;
 
@@ -16,7 +17,6 @@ use crate::units::{ago, time};
 use weir_pipeline::owed::Owed;
 use weir_pipeline::standing::{Standing, Told};
 
-/// Shows where the pipelines of a ledger stand.
 pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Failure> {
     let draft = Draft::read(&args.config.config, &ProcessVariables)?;
     let configured = draft.pipeline_names();
@@ -25,7 +25,7 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
     let holder = reader.holder().await.map_err(refused)?;
     let here = Holder::this_process().map_err(|error| Failure::Coded {
         code: code::INTERNAL,
-        message: format!("cannot tell what this process is: {error}"),
+        message: format!("cannot identify this process: {error}"),
         exit: Exit::Internal,
     })?;
     let gone = holder.as_ref().is_some_and(|holder| holder.is_gone(&here));
@@ -77,14 +77,13 @@ async fn pipelines(reader: &dyn LedgerReader, only: Option<&PipelineId>, configu
     Ok(pipelines)
 }
 
-/// Where one pipeline stands.
 struct Pipeline {
     facts: PipelineFacts,
     times: Times,
     owed: Owed,
     /// Whether the configuration has it.
     configured: bool,
-    /// What a running host says of it.
+    /// The state that a running host reports.
     told: Option<Told>,
 }
 
@@ -108,13 +107,13 @@ impl Pipeline {
         ]
     }
 
-    /// What the table has no room for.
+    /// Notes to print below the table.
     fn remarks(&self) -> Vec<String> {
         let id = &self.facts.pipeline;
         let mut remarks = Vec::new();
         if !self.configured && !self.owed.transactions.is_empty() {
             remarks.push(format!(
-                "{id}: this configuration does not have it, so nothing commits its {} transactions; `weir explain unsettled-obligations` says what to do",
+                "{id}: this configuration does not have it, so its {} transactions stay uncommitted; `weir explain unsettled-obligations` says what to do",
                 self.owed.transactions.len()
             ));
         }
@@ -124,11 +123,12 @@ impl Pipeline {
             remarks.extend(age.map(|age| format!("{id}: the oldest open transaction is {age} old")));
         }
         let joined = self.facts.manifest.past.joined.iter();
-        remarks.extend(joined.map(|(sink, since)| format!("{id}: sink {sink} has every record from epoch {since} on, and not all before")));
+        remarks.extend(joined.map(|(sink, since)| format!("{id}: sink {sink} has every record from epoch {since} on, but lacks some earlier records")));
         remarks
     }
 
-    /// Each sink of the newest generation: where it writes, and from which epoch on it has every record.
+    /// The target of each sink of the newest generation, and the epoch since which it has every
+    /// record.
     fn sinks(&self) -> Value {
         let manifest = &self.facts.manifest;
         let since = |sink: &SinkId| manifest.past.joined.get(sink).copied().unwrap_or(Epoch::GENESIS.next());

@@ -1,5 +1,4 @@
-//! `weir transactions PIPELINE`: what is decided and not known to be visible, what may be prepared and is not decided, and what former generations may
-//! have left.
+//! `weir transactions PIPELINE` lists unconfirmed transactions, undecided ones, and pending sweeps.
 
 use std::time::Duration;
 
@@ -14,10 +13,9 @@ use crate::error::Exit;
 use crate::units::{ago, grouped, time};
 use weir_pipeline::owed::{Owed, OwedState, OwedSweep, OwedTransaction, SweptSink, UndecidedTransaction};
 
-/// What an age is rounded up by, since only whole seconds are shown.
+/// Rounds an age up, because the table shows whole seconds.
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Shows what a pipeline owes.
 pub(super) async fn transactions(args: TransactionsArgs, output: Output) -> Result<Exit, Failure> {
     let draft = Draft::read(&args.config.config, &ProcessVariables)?;
     let configured = draft.pipeline_names().iter().any(|name| name == args.pipeline.as_str());
@@ -44,7 +42,7 @@ pub(super) async fn transactions(args: TransactionsArgs, output: Output) -> Resu
     let owes = !owed.transactions.is_empty() || !owed.sweeps.is_empty();
     if owes && !configured {
         output.tell(&format!(
-            "{}: this configuration does not have it, so nothing settles what it owes; `weir explain unsettled-obligations` says what to do",
+            "{}: this configuration does not have it, so its transactions stay unsettled; `weir explain unsettled-obligations` says what to do",
             facts.pipeline
         ));
     }
@@ -56,7 +54,7 @@ pub(super) async fn transactions(args: TransactionsArgs, output: Output) -> Resu
         output.data(&table(&["EPOCH", "SINK", "LANE", "AGE", "TO DO", "LABEL"], &rows));
         let generation = facts.generation;
         output.tell(&format!(
-            "generation {generation} runs, or was cut off: what it has not decided may be prepared, and is aborted by the next start"
+            "generation {generation} is running or was interrupted. Its undecided transactions may be prepared; the next start aborts them"
         ));
     }
     Ok(Exit::Done)
@@ -66,7 +64,7 @@ fn transaction_row(owed: &OwedTransaction) -> Vec<String> {
     let to_do = match (owed.state, &owed.replaces) {
         (OwedState::Commit, None) => "commit".to_owned(),
         (OwedState::Commit, Some(lost)) => format!("commit, instead of {lost}"),
-        (OwedState::Replay, _) => "replay, lost as a person says".to_owned(),
+        (OwedState::Replay, _) => "replay, resolved as lost".to_owned(),
     };
     vec![
         owed.epoch.to_string(),

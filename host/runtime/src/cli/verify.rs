@@ -13,7 +13,7 @@ use crate::config::{ProcessVariables, list, nearest, verify};
 use crate::error::{Exit, code};
 use crate::verify::{Case, CaseReport, Outcome, Suite, Trouble, all};
 
-/// Runs the conformance suite, and tells of each case as it ends.
+/// Runs the conformance suite, and reports each case as it ends.
 pub(super) async fn verify(args: VerifyArgs, output: Output) -> Result<Exit, Failure> {
     if args.list {
         return Ok(list_all(output));
@@ -85,7 +85,7 @@ fn text(report: &CaseReport) -> String {
     }
 }
 
-/// The end of the report, and what it comes to.
+/// Prints the summary and returns the exit code.
 fn tell(plugin: &Plugin, suite: &Suite, reports: &[CaseReport], output: Output) -> Exit {
     let number = |is: fn(&Outcome) -> bool| reports.iter().filter(|report| is(&report.outcome)).count();
     let passed = number(|outcome| matches!(outcome, Outcome::Passed { .. }));
@@ -99,7 +99,7 @@ fn tell(plugin: &Plugin, suite: &Suite, reports: &[CaseReport], output: Output) 
         });
         output.data(&all.to_string());
     } else {
-        let counted = if suite.counts() { "" } else { "; what the target shows was not counted, since the config has no `count`" };
+        let counted = if suite.counts() { "" } else { "; what the target shows was not counted, because the config has no `count`" };
         output.tell(&format!("{} {}: {passed} passed, {failed} failed, {skipped} not applicable{counted}", about.name, about.version));
     }
     if failed == 0 { Exit::Done } else { Exit::NotConformant }

@@ -1,4 +1,5 @@
-//! What the plugins that a file names say about themselves. A trait, so that a configuration can be checked without compiling any.
+//! Plugin descriptions. They are behind a trait, so that tests can check a configuration without
+//! compiling plugins.
 
 use std::collections::BTreeMap;
 
@@ -7,16 +8,17 @@ use weir_engine::{EngineError, Grants, MissingGrant, Plugin};
 use weir_protocol::Code;
 use weir_records::Guarantee;
 
-/// The plugins of a folder.
+/// The available plugins.
 pub trait Catalog {
-    /// The stems of the plugin files in the folder, ascending.
+    /// The names of the built-in plugins and of those in the folder, sorted.
     fn names(&self) -> Vec<String>;
 
-    /// What one of them says. `None`: there is no such file. Asked only for plugins that the file names.
+    /// A plugin's description, or `None` if it does not exist. Called only for plugins that the
+    /// file names.
     fn facts(&self, plugin: &str) -> Option<Result<&dyn PluginFacts, Unusable>>;
 }
 
-/// What a plugin says about itself, as far as a configuration depends on it.
+/// The parts of a plugin's description that a configuration depends on.
 pub trait PluginFacts {
     /// The JSON Schema of its config.
     fn config_schema(&self) -> &Json;
@@ -24,18 +26,18 @@ pub trait PluginFacts {
     /// The best guarantee that it can give.
     fn guarantee(&self) -> Guarantee;
 
-    /// What it needs and these grants do not give.
+    /// The plugin's needs that these grants do not cover.
     fn missing_grants(&self, grants: &Grants) -> Vec<MissingGrant>;
 }
 
-/// A plugin that is there and cannot be used.
+/// A plugin that exists but cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unusable {
-    /// The code; it has a page under docs/errors.
+    /// `weir explain <code>` describes it.
     pub code: Code,
-    /// What is wrong with it.
+    /// The cause.
     pub message: String,
-    /// What to do.
+    /// How to fix it.
     pub remedy: String,
 }
 
@@ -47,7 +49,7 @@ pub struct LoadedPlugins {
 }
 
 impl LoadedPlugins {
-    /// From the names of all plugin files, and what came of loading some.
+    /// Takes the names of all plugins, and the results of loading the used ones.
     pub fn new(names: Vec<String>, loaded: BTreeMap<String, Result<Plugin, EngineError>>) -> Self {
         Self { names, loaded }
     }

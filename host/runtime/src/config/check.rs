@@ -1,4 +1,4 @@
-//! From the file's text to a checked [`Config`], or to everything that is wrong with it.
+//! Turns the file's text into a checked [`Config`], or reports all its errors.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read as _;
@@ -22,7 +22,7 @@ use super::variables::{Variables, resolve};
 use super::{Config, LeaseConfig, LedgerConfig, MAX_FILE_BYTES, PipelineConfig, SourceConfig, sinks, yaml};
 use crate::error::code;
 
-/// A file that was read and taken apart, with what is wrong with it so far.
+/// A parsed file, with the errors found so far.
 #[derive(Debug)]
 pub struct Draft {
     file: PathBuf,
@@ -33,18 +33,19 @@ pub struct Draft {
 }
 
 impl Draft {
-    /// Reads a file. What is wrong with its values is kept for [`Draft::check`]; an error here means that there are no values.
+    /// Reads a file. Fails only if it cannot be read or parsed; [`Draft::check`] reports invalid
+    /// values.
     pub fn read(file: &Path, variables: &dyn Variables) -> Result<Self, Report> {
         let (folder, text) = read_text(file, "`weir init` writes")?;
         Self::from_text(file, folder, text, variables)
     }
 
-    /// Takes the text of a file apart; relative paths in it count from `folder`.
+    /// Parses the text of a file. Relative paths start at `folder`.
     pub fn from_text(file: &Path, folder: PathBuf, text: String, variables: &dyn Variables) -> Result<Self, Report> {
         Self::by_schema(file, folder, text, variables, &file_schema())
     }
 
-    /// The same for a file with a schema of its own.
+    /// Like [`Self::from_text`], with another schema.
     pub(super) fn by_schema(
         file: &Path,
         folder: PathBuf,
@@ -68,7 +69,7 @@ impl Draft {
         Ok(Self { file: file.to_owned(), folder, text, root, errors })
     }
 
-    /// The folder of plugins, absolute; `None` if the file does not say.
+    /// The plugin folder, absolute. `None` if the value of `plugins` is invalid.
     pub fn plugins_folder(&self) -> Option<PathBuf> {
         match self.root.get("plugins") {
             Some(node) => node.text().filter(|_| !node.unresolved()).map(|text| self.absolute(&text.text)),
@@ -107,12 +108,12 @@ impl Draft {
         if errors.is_empty() { Ok(admin) } else { Err(Report::new(&file, &text, errors)) }
     }
 
-    /// What is wrong so far.
+    /// The errors found so far.
     pub fn report(self) -> Report {
         Report::new(&self.file, &self.text, self.errors)
     }
 
-    /// Holds the file against the plugins. Opens nothing.
+    /// Checks the file against the plugins. Opens nothing.
     pub fn check(mut self, catalog: &dyn Catalog) -> Result<Config, Report> {
         let ledger = self.read_ledger();
         let lease = self.read_lease();
@@ -136,7 +137,7 @@ impl Draft {
                 Ok(url) => Some(LedgerConfig::Postgres { url }),
                 Err(message) => {
                     let help = "write `postgres://USER@HOST/DATABASE`, with a password as `${VARIABLE}` after the user, or in `~/.pgpass`";
-                    self.refuse(&at, code::CONFIG_BAD_VALUE, format!("the ledger's URL is refused: {message}"), help)
+                    self.refuse(&at, code::CONFIG_BAD_VALUE, format!("the ledger's URL is invalid: {message}"), help)
                 }
             };
         }
@@ -155,7 +156,7 @@ impl Draft {
         let folder = path.parent().unwrap_or(&path);
         if !folder.is_dir() {
             let message = format!("the folder of the ledger, {}, does not exist", self.shown_path(&at, folder));
-            return self.refuse(&at, code::CONFIG_PATH_MISSING, message, "create the folder; the file in it is made by the first run");
+            return self.refuse(&at, code::CONFIG_PATH_MISSING, message, "create the folder; the first run creates the file");
         }
         Some(LedgerConfig::Sqlite { path })
     }
@@ -164,7 +165,7 @@ impl Draft {
         let at = [Step::Key("lease".to_owned())];
         let period = self.field(&at, "period", raw::Lease::default().period)?.0;
         if period < SHORTEST_LEASE_PERIOD {
-            let message = "a host that is merely busy would seem dead after so short a time".to_owned();
+            let message = "`period` is too short: a busy host would seem dead".to_owned();
             return self.refuse(&under(&at, "period"), code::CONFIG_BAD_VALUE, message, "write at least `1s`");
         }
         Some(LeaseConfig { period })
@@ -193,8 +194,8 @@ impl Draft {
             return self.refuse(&at, code::CONFIG_BAD_VALUE, message, "write both, such as `127.0.0.1:8077`");
         };
         if !address.ip().is_loopback() && !access.remote {
-            let message = format!("other machines reach {shown}, and nobody has to log in there");
-            let help = "write `127.0.0.1` and a port, or, if whoever reaches it may look and ask for checkpoints, `{ listen: \"ADDRESS:PORT\", remote: true }`";
+            let message = format!("other machines can reach {shown}, and the admin server has no authentication");
+            let help = "write `127.0.0.1` and a port. To let any client read the status and request checkpoints, write `{ listen: \"ADDRESS:PORT\", remote: true }`";
             return self.refuse(&at, code::CONFIG_BAD_VALUE, message, help);
         }
         Some(address)
@@ -273,7 +274,7 @@ impl Draft {
         let interval = interval?.0;
         if interval.is_zero() {
             let help = "write how long an epoch may last, such as `5s`";
-            return self.refuse(&under(at, "interval"), code::CONFIG_BAD_VALUE, "a checkpoint all the time is none".to_owned(), help);
+            return self.refuse(&under(at, "interval"), code::CONFIG_BAD_VALUE, "`interval` must be more than zero".to_owned(), help);
         }
         Some(CheckpointConfig { interval, records: records?.map(|count| count.0), bytes: bytes?.map(|size| size.0) })
     }
@@ -289,34 +290,33 @@ impl Draft {
             return self.refuse(
                 &under(at, "backoff"),
                 code::CONFIG_BAD_VALUE,
-                "a wait of nothing would restart in a circle".to_owned(),
+                "`backoff` must be more than zero".to_owned(),
                 help,
             );
         }
         if backoff > max_backoff {
             let key = if self.node(&under(at, "max_backoff")).is_some() { "max_backoff" } else { "backoff" };
-            let help = "raise `max_backoff` (1m if it is not there), or lower `backoff`";
-            return self.refuse(&under(at, key), code::CONFIG_BAD_VALUE, "the first wait is longer than the longest".to_owned(), help);
+            let help = "raise `max_backoff` (default: 1m), or lower `backoff`";
+            return self.refuse(&under(at, key), code::CONFIG_BAD_VALUE, "`backoff` is longer than `max_backoff`".to_owned(), help);
         }
         Some(RestartConfig { backoff, max_backoff, attempts: attempts?.0 })
     }
 
-    /// The file as later starts know it: its absolute path.
+    /// The absolute path, which identifies the file across starts.
     pub(crate) fn identity(&self) -> String {
         self.file.file_name().map_or_else(|| self.folder.clone(), |name| self.folder.join(name)).display().to_string()
     }
 
-    /// The names of the pipelines, whatever is wrong with them.
+    /// The names of all pipelines, including invalid ones.
     pub(crate) fn pipeline_names(&self) -> Vec<String> {
         keys(self.root.get("pipelines"))
     }
 
-    /// The node at a path.
     pub(super) fn node(&self, at: &[Step]) -> Option<&Node> {
         descend(&self.root, at).map(|(node, _)| node)
     }
 
-    /// The value at a path. `None` if there is none, or if something in it was found wrong before.
+    /// The value at a path. `None` if it is absent or has an error.
     pub(super) fn section<T: DeserializeOwned>(&mut self, at: &[Step]) -> Option<T> {
         let node = self.node(at)?;
         if !self.clean(at) {
@@ -325,10 +325,10 @@ impl Draft {
         let secret = node.holds_variables();
         match serde_json::from_value(node.to_json()) {
             Ok(value) => Some(value),
-            // What the schema lets through and the type does not: a rule that a schema cannot say. The type's words may quote the value.
+            // The type has a rule that the schema cannot express. Its error may quote the value.
             Err(error) => {
-                let message = if secret { "it is not what is allowed here".to_owned() } else { error.to_string() };
-                self.refuse(at, code::CONFIG_BAD_VALUE, message, "docs/configuration.md says what is allowed here")
+                let message = if secret { "this value is not allowed here".to_owned() } else { error.to_string() };
+                self.refuse(at, code::CONFIG_BAD_VALUE, message, "see docs/configuration.md for the allowed values")
             }
         }
     }
@@ -344,7 +344,7 @@ impl Draft {
         self.folder.join(path).components().collect()
     }
 
-    /// A path that a value names, for an error message: in full, unless a variable had a part in it.
+    /// A path for an error message. If it contains a variable, it is shown unexpanded.
     pub(super) fn shown_path(&self, at: &[Step], path: &Path) -> String {
         match self.node(at).filter(|node| node.holds_variables()) {
             Some(node) => node.shown(&self.text),
@@ -352,13 +352,13 @@ impl Draft {
         }
     }
 
-    /// Whether nothing at or below a path was found wrong.
+    /// Whether a path and everything below it are free of errors.
     pub(super) fn clean(&self, at: &[Step]) -> bool {
         let path = path_text(at);
         !self.errors.iter().any(|error| error.path.strip_prefix(&path).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '['])))
     }
 
-    /// Adds an error at a path, or at the nearest place above it that there is.
+    /// Adds an error at a path, or at its nearest existing ancestor.
     pub(super) fn refuse<T>(&mut self, at: &[Step], code: Code, message: String, help: &str) -> Option<T> {
         let place = self.place(at);
         self.errors.push(ConfigError { code, message, help: help.to_owned(), place, path: path_text(at) });
@@ -374,13 +374,13 @@ impl Draft {
     }
 }
 
-/// A name that is not allowed was reported by the schema.
+/// The schema has already reported an invalid name.
 fn abandoned(gone: raw::Abandoned) -> Option<Abandoned> {
     let sink = SinkId::try_from(gone.sink).ok()?;
     Some(Abandoned { sink, target: gone.target, up_to: gone.up_to.map(|epoch| Epoch(epoch.0)) })
 }
 
-/// The path to a key of what a path leads to.
+/// Appends a key to a path.
 pub(super) fn under(at: &[Step], key: &str) -> Vec<Step> {
     let mut path = at.to_vec();
     path.push(Step::Key(key.to_owned()));
@@ -404,7 +404,7 @@ pub(super) fn read_text(file: &Path, example: &str) -> Result<(PathBuf, String),
     let text = String::from_utf8(bytes).map_err(|error| {
         let help = "save it as UTF-8: editors on Windows ask for the encoding under \"Save as\"".to_owned();
         let wide = error.as_bytes().starts_with(b"\xff\xfe") || error.as_bytes().starts_with(b"\xfe\xff");
-        let message = if wide { "the file is UTF-16, and not UTF-8".to_owned() } else { format!("the file is not UTF-8: {error}") };
+        let message = if wide { "the file is UTF-16, not UTF-8".to_owned() } else { format!("the file is not UTF-8: {error}") };
         Report::new(file, "", vec![ConfigError { code: code::CONFIG_UNREADABLE, message, help, place: None, path: String::new() }])
     })?;
     let folder = std::path::absolute(file).ok().and_then(|path| path.parent().map(Path::to_owned));

@@ -1,33 +1,35 @@
-//! What a JSON Schema says is wrong, as a sentence with the value that was found, the nearest valid word, and what to write instead.
-//! A schema helps with its `title` ("is not …"), `x-weir-write` (what to write), `description` and `examples`.
+//! Turns JSON Schema errors into messages that show the bad value and how to fix it. A schema can
+//! improve them with `title` ("is not …"), `x-weir-write` (advice), `description` and `examples`.
 
 use jsonschema::ValidationError;
 use jsonschema::error::{TypeKind, ValidationErrorKind as Kind};
 use serde_json::Value as Json;
 use weir_protocol::Code;
 
+use super::example::{example, flow};
 use super::node::{Node, Step, Value, descend};
 use super::schema::steps;
 use super::spelling::{list, nearest};
 use crate::error::code;
 
-/// A sentence, what to do, and where from the root of the checked value.
+/// A message, its help, and its path from the root of the checked value.
 pub(crate) struct Explained {
     pub(crate) code: Code,
     pub(crate) message: String,
     pub(crate) help: String,
     pub(crate) steps: Vec<Step>,
-    /// Whether it is said at the key and not at the value.
+    /// Whether the error points at the key instead of the value.
     pub(crate) at_key: bool,
-    /// Whether it depends on what the value is, so that nothing can be said while a variable in it is missing.
+    /// Whether the error depends on the value. If so, a missing variable in the value suppresses
+    /// it.
     pub(crate) about_value: bool,
 }
 
-/// Explains one error of a schema. Several sentences where one error names several keys.
+/// Explains one schema error. An error that names several keys gives one message per key.
 pub(crate) fn explain(schema: &Json, error: &ValidationError<'_>, root: &Node, file: &str) -> Vec<Explained> {
     let at = steps(error.instance_path());
     let Some((node, _)) = descend(root, &at) else { return Vec::new() };
-    let place = Site { schema: enclosing(schema, error), node, at, file };
+    let place = Site { document: schema, schema: enclosing(schema, error), node, at, file };
     match error.kind() {
         Kind::AdditionalProperties { unexpected } | Kind::UnevaluatedProperties { unexpected } => {
             unexpected.iter().map(|key| place.unknown_key(key)).collect()
@@ -40,7 +42,7 @@ pub(crate) fn explain(schema: &Json, error: &ValidationError<'_>, root: &Node, f
     }
 }
 
-/// The schema that an error's keyword stands in, by the path that the check took through it.
+/// Follows the evaluation path to the subschema that holds the failed keyword.
 fn enclosing<'s>(schema: &'s Json, error: &ValidationError<'_>) -> &'s Json {
     let mut path = steps(error.evaluation_path());
     path.pop();
@@ -63,6 +65,8 @@ fn enclosing<'s>(schema: &'s Json, error: &ValidationError<'_>) -> &'s Json {
 
 /// Where a schema refuses a value.
 struct Site<'a> {
+    /// The whole schema, which references point into.
+    document: &'a Json,
     schema: &'a Json,
     node: &'a Node,
     at: Vec<Step>,
@@ -95,7 +99,7 @@ impl Site<'_> {
         steps.push(Step::Key(key.to_owned()));
         Explained {
             code: code::CONFIG_UNKNOWN_KEY,
-            message: format!("`{key}` is not a key that is known here"),
+            message: format!("unknown key `{key}`"),
             help,
             steps,
             at_key: true,
@@ -105,9 +109,9 @@ impl Site<'_> {
 
     fn missing_key(&self, key: &str) -> Explained {
         let property = self.schema.get("properties").and_then(|p| p.get(key)).unwrap_or(&Json::Null);
-        let example = property.get("examples").and_then(|e| e.get(0)).map(written);
+        let example = property.get("examples").and_then(|e| e.get(0)).map(flow);
         let about =
-            property.get("description").and_then(Json::as_str).map(|text| format!(": {}", first_sentence(text))).unwrap_or_default();
+            property.get("description").and_then(Json::as_str).map(|text| format!(". {}", first_sentence(text))).unwrap_or_default();
         let help = match example {
             Some(example) => format!("add `{key}: {example}`{about}"),
             None => format!("add `{key}`{about}"),
@@ -127,8 +131,8 @@ impl Site<'_> {
         steps.push(Step::Key(name.to_owned()));
         Explained {
             code: code::CONFIG_BAD_NAME,
-            message: format!("`{name}` is not a name that is allowed here"),
-            help: "begin with a lower-case letter or a digit, go on with those, `-` and `_`, and stop at 63 characters".to_owned(),
+            message: format!("`{name}` is not a valid name"),
+            help: "use at most 63 lower-case letters, digits, `-` and `_`, and begin with a letter or a digit".to_owned(),
             steps,
             at_key: true,
             about_value: false,
@@ -149,35 +153,48 @@ impl Site<'_> {
         let help = match self.keyword("x-weir-write") {
             _ if quote => "put it in quotes".to_owned(),
             Some(_) => self.how_to(&types),
-            None => format!("write {types}: {}", self.how_to(&types)).replace(&format!("{types}: write {types}"), &types),
+            None => self.takes(&types),
         };
         let message = match self.node.value {
-            Value::Null => format!("there is no value, which should be {expected}"),
+            Value::Null => format!("the value is missing; expected {expected}"),
             _ => format!("{} is not {expected}", self.shown()),
         };
         self.said(code::CONFIG_WRONG_TYPE, message, help)
     }
 
-    /// What was found: the value, or for a mapping and the like what kind of value it is.
+    /// Names the key and its type, with an example if the schema gives one.
+    fn takes(&self, types: &str) -> String {
+        let (advice, prefix) = match self.at.as_slice() {
+            [.., Step::Key(key)] => (format!("`{key}` takes {types}"), format!("{key}: ")),
+            [.., Step::Key(key), Step::Item(_)] => (format!("each item of `{key}` must be {types}"), String::new()),
+            _ => (format!("write {types}"), String::new()),
+        };
+        match example(self.document, self.schema) {
+            Some(value) => format!("{advice}, for example `{prefix}{value}`"),
+            None => advice,
+        }
+    }
+
     fn shown(&self) -> String {
         self.node.shown(self.file)
     }
 
-    /// What to write, by the schema's own words where it has some.
+    /// Advice for the user, in the schema's words if it has any.
     fn how_to(&self, fallback: &str) -> String {
         let about = self.keyword("x-weir-write").or_else(|| self.keyword("description").map(first_sentence));
         let examples = self.schema.get("examples").and_then(Json::as_array);
         let examples =
-            examples.map(|all| all.iter().map(|e| format!("`{}`", written(e))).collect::<Vec<_>>().join(" or ")).filter(|e| !e.is_empty());
+            examples.map(|all| all.iter().map(|e| format!("`{}`", flow(e))).collect::<Vec<_>>().join(" or ")).filter(|e| !e.is_empty());
         match (about, examples) {
             (Some(about), Some(examples)) => format!("{about}, such as {examples}"),
             (Some(about), None) => about.to_owned(),
-            (None, Some(examples)) => format!("write something such as {examples}"),
+            (None, Some(examples)) => format!("write a value such as {examples}"),
             (None, None) => format!("write {fallback}"),
         }
     }
 
-    /// None of several schemas fits. Where one has the right type, what is wrong with that one is said; else what is allowed at all.
+    /// Explains a value that fits no branch. Reports the errors of a branch with the right type, or
+    /// else lists the allowed types.
     fn branches(&self, schema: &Json, context: &[Vec<ValidationError<'static>>], root: &Node) -> Vec<Explained> {
         if let Some(options) = options(context) {
             return vec![self.not_an_option(&options)];
@@ -216,25 +233,25 @@ impl Site<'_> {
             Kind::Maximum { limit } => (format!("{shown} is too large"), format!("write at most {limit}")),
             Kind::ExclusiveMinimum { limit } => (format!("{shown} is too small"), format!("write more than {limit}")),
             Kind::ExclusiveMaximum { limit } => (format!("{shown} is too large"), format!("write less than {limit}")),
-            Kind::MinLength { limit: 1 } => ("it is empty".to_owned(), self.how_to("something")),
+            Kind::MinLength { limit: 1 } => ("the value is empty".to_owned(), self.how_to("something")),
             Kind::MinLength { limit } => (format!("{shown} is too short"), format!("write at least {limit} characters")),
             Kind::MaxLength { limit } => (format!("{shown} is too long"), format!("write at most {limit} characters")),
-            Kind::MinItems { limit: 1 } => ("it is empty".to_owned(), self.how_to("at least one item")),
+            Kind::MinItems { limit: 1 } => ("the value is empty".to_owned(), self.how_to("at least one item")),
             Kind::MinItems { limit } => ("too few items".to_owned(), format!("write at least {limit}")),
             Kind::MaxItems { limit } => ("too many items".to_owned(), format!("write at most {limit}")),
-            Kind::UniqueItems => ("an item is there twice".to_owned(), "remove one of the two".to_owned()),
+            Kind::UniqueItems => ("the list has a duplicate item".to_owned(), "remove one of the two".to_owned()),
             Kind::MinProperties { limit } => match self.keys() {
-                keys if keys.is_empty() => ("it is empty".to_owned(), self.how_to(&format!("at least {limit}"))),
-                keys => ("it is empty".to_owned(), format!("add {} of {}", number(*limit), list(keys))),
+                keys if keys.is_empty() => ("the value is empty".to_owned(), self.how_to(&format!("at least {limit}"))),
+                keys => ("the value is empty".to_owned(), format!("add {} of {}", number(*limit), list(keys))),
             },
             Kind::MaxProperties { limit } => match self.keys() {
                 keys if keys.is_empty() => ("too many keys".to_owned(), format!("keep at most {limit}")),
-                keys => ("too many of its keys are there".to_owned(), format!("keep {} of {}", number(*limit), list(keys))),
+                keys => ("too many keys".to_owned(), format!("keep {} of {}", number(*limit), list(keys))),
             },
             Kind::OneOfMultipleValid { .. } => {
-                ("it fits more than one of the forms that exclude each other".to_owned(), self.how_to("one of them"))
+                ("the value matches several forms, but only one is allowed".to_owned(), self.how_to("one of them"))
             }
-            Kind::Format { format } => (format!("{shown} is not of the format {format}"), self.how_to(format)),
+            Kind::Format { format } => (format!("{shown} does not have the format {format}"), self.how_to(format)),
             // Without the value, which may come from a variable.
             _ => (error.masked_with(shown.as_str()).to_string(), self.how_to("another value")),
         };
@@ -250,14 +267,14 @@ impl Site<'_> {
             None => format!("write one of {}", list(words.iter().map(String::as_str))),
         };
         let message = match words.as_slice() {
-            [word] => format!("{} is not `{word}`, which is all that is allowed", self.shown()),
+            [word] => format!("{} is not `{word}`, the only allowed value", self.shown()),
             words => format!("{} is not one of {}", self.shown(), list(words.iter().map(String::as_str))),
         };
         self.said(code::CONFIG_BAD_VALUE, message, help)
     }
 }
 
-/// The words that a choice of single words allows (what schemars makes of an enum); `None` if it is another choice.
+/// The allowed words, if the branches are constants, as schemars generates them for an enum.
 fn options(context: &[Vec<ValidationError<'static>>]) -> Option<Vec<Json>> {
     let word = |error: &ValidationError<'static>| match error.kind() {
         Kind::Constant { expected_value } => Some(vec![expected_value.as_ref().clone()]),
@@ -268,7 +285,7 @@ fn options(context: &[Vec<ValidationError<'static>>]) -> Option<Vec<Json>> {
     branches.map(|branches| branches.concat()).filter(|words| !words.is_empty())
 }
 
-/// A JSON value as one would write it in YAML, on one line.
+/// A string without quotes, or any other value as JSON.
 pub(crate) fn written(value: &Json) -> String {
     match value {
         Json::String(text) => text.clone(),

@@ -1,11 +1,11 @@
-//! A YAML document as a tree in which every key and every value knows its place.
+//! A YAML document as a tree, with the location of every key and value.
 
 use std::fmt::Write as _;
 
 use serde::Serialize;
 use serde_json::{Map, Number, Value as Json};
 
-/// A stretch of the file.
+/// A span of the file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Place {
     /// The line, from 1.
@@ -14,7 +14,7 @@ pub struct Place {
     pub column: usize,
     /// The byte in the file, from 0.
     pub offset: usize,
-    /// How many bytes.
+    /// The length in bytes.
     pub length: usize,
 }
 
@@ -25,7 +25,6 @@ pub(crate) struct Node {
     pub(crate) value: Value,
 }
 
-/// What a value is.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Value {
     Null,
@@ -50,7 +49,7 @@ pub(crate) enum Origin {
     File,
     /// Variables, at least in part: it may be a secret, so it is never shown.
     Variables,
-    /// A variable that is missing: nothing more can be said about it.
+    /// A variable is missing, so the value cannot be checked.
     Unresolved,
 }
 
@@ -78,7 +77,6 @@ impl Node {
         }
     }
 
-    /// Whether it is a mapping.
     pub(crate) fn is_map(&self) -> bool {
         matches!(self.value, Value::Map(_))
     }
@@ -119,7 +117,7 @@ impl Node {
         }
     }
 
-    /// Whether a variable gave something in it, so that it must not be shown.
+    /// Whether any part comes from a variable. Such a value must not be shown.
     pub(crate) fn holds_variables(&self) -> bool {
         match &self.value {
             Value::Text(text) => text.origin != Origin::File,
@@ -141,7 +139,7 @@ impl Node {
         }
     }
 
-    /// What kind of value it is, for people.
+    /// The name of the value's type, for messages.
     pub(crate) fn kind(&self) -> &'static str {
         match &self.value {
             Value::Null => "nothing",
@@ -153,7 +151,7 @@ impl Node {
         }
     }
 
-    /// The value for an error message: as it stands in the file, so without the value of any variable, and not at length.
+    /// The value for an error message, shortened and with its variables unexpanded.
     pub(crate) fn shown(&self, file: &str) -> String {
         const MAX_SHOWN_CHARS: usize = 60;
         if matches!(self.value, Value::Map(_) | Value::List(_) | Value::Null) {
@@ -169,7 +167,7 @@ impl Node {
     }
 }
 
-/// Walks down from a node; with the key where the last step is one.
+/// Follows a path. Also returns the entry if the last step is a key.
 pub(crate) fn descend<'a>(root: &'a Node, steps: &[Step]) -> Option<(&'a Node, Option<&'a Entry>)> {
     let mut at = (root, None);
     for step in steps {

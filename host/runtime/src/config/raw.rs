@@ -1,8 +1,8 @@
-//! The keys of the file. The file's JSON Schema is made from these types, and so are its checks and its reference: a key is added here, and
-//! taken over into the checked config in `check` or `sinks`.
+//! The keys of the file. These types generate its JSON Schema, which drives validation and the
+//! reference page. Add a new key here, then copy it into the checked config in `check` or `sinks`.
 //!
-//! A type that is read as a whole has `Deserialize`. The others are read key by key, so that an error in one key hides none in the next; of those only the
-//! schema is used.
+//! Types with `Deserialize` are read whole. The others only supply a schema. They are read key by
+//! key, so that an error in one key does not hide an error in the next.
 
 use std::collections::BTreeMap;
 
@@ -12,39 +12,45 @@ use weir_pipeline::lease::LEASE_PERIOD;
 use weir_sources::SourceConfig;
 use weir_sources::values::{Attempts, Count, Share, Size, Time};
 
-/// What to read, where to write it, and how.
+/// The pipelines, and the settings that they share.
 #[derive(JsonSchema)]
 #[schemars(deny_unknown_fields, title = "a Weir configuration")]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct File {
-    /// Where Weir keeps what it must never forget. `sqlite://` and the path of a file, which the first run creates: a relative path counts
-    /// from the folder of this file; keep it on a disk of this machine, and back it up with the targets. Or `postgres://USER@HOST/DATABASE`, which hosts on
-    /// several machines can share: docs/ledger.md has the options and what the database must grant.
+    /// The database that stores Weir's progress. For SQLite, write `sqlite://` and the path of a
+    /// file, which the first run creates. Keep the file on a local disk, and back it up with the
+    /// targets. A relative path starts at the folder of this file. To share a ledger between
+    /// machines, write `postgres://USER@HOST/DATABASE`. See docs/ledger.md for its options and the
+    /// required privileges.
     #[schemars(extend("examples" = ["sqlite://weir.db", "postgres://weir:${LEDGER_PASSWORD}@db.example/weir"]))]
     ledger: String,
-    /// Who may run the pipelines.
+    /// Controls when a standby host takes over.
     #[serde(default)]
     lease: Lease,
     /// A folder with more plugins: `mine.wasm` adds the plugin `mine`, and `doris.wasm` replaces the built-in `doris`. The default folder need not exist. A relative path counts from the folder of this file.
     #[serde(default = "default_plugins")]
     plugins: String,
-    /// Where to serve the status page, health, metrics and a small API over HTTP: an IP address and a port of this machine. Nobody has to log in there, so an address
-    /// that other machines can reach must be asked for: `{ listen: "0.0.0.0:8077", remote: true }`. Leave it out to serve nothing.
+    /// The local IP address and port that serve the status page, health, metrics and the HTTP API.
+    /// The server has no authentication, so you must allow access from other machines explicitly:
+    /// `{ listen: "0.0.0.0:8077", remote: true }`. Without this key, the server is off.
     #[serde(default, skip_serializing)]
     #[schemars(with = "Admin", extend("examples" = ["127.0.0.1:8077"]))]
     admin: Option<Admin>,
-    /// The pipelines, by name. A name is part of what identifies a pipeline's transactions, so a renamed pipeline is a new one.
+    /// The pipelines, by name. The name identifies a pipeline's transactions, so a renamed pipeline
+    /// is a new pipeline.
     #[schemars(extend("minProperties" = 1, "propertyNames" = name_schema()))]
     pipelines: BTreeMap<String, Pipeline>,
 }
 
-/// One host at a time holds the ledger's lease and runs its pipelines; others stand by. What is safe does not depend on it.
+/// One host at a time holds the ledger's lease and runs the pipelines. The others stand by.
+/// Delivery guarantees do not depend on the lease.
 #[derive(Serialize, JsonSchema)]
 #[serde(default)]
 #[schemars(deny_unknown_fields)]
 pub(crate) struct Lease {
-    /// How long this host may show no sign of life before another one takes its place; at least `1s`. A shorter time means a faster takeover, and more
-    /// takeovers from a host that was merely held up. A host that is known to be dead, because it ran on the same machine, is replaced at once.
+    /// How long this host may be silent before another host takes over, at least `1s`. A shorter
+    /// period gives faster takeovers, but replaces a slow host more often. A dead host on the same
+    /// machine is replaced at once.
     pub(crate) period: Time,
 }
 
@@ -59,9 +65,9 @@ impl Default for Lease {
 #[serde(untagged)]
 #[schemars(inline, title = "an address", description = "An IP address and a port, or `{ listen: \"0.0.0.0:8077\", remote: true }`.")]
 pub(crate) enum Admin {
-    /// An address that only this machine reaches.
+    /// A loopback address.
     Address(String),
-    /// With a choice.
+    /// An address with options.
     Full(AdminAccess),
 }
 
@@ -72,88 +78,98 @@ pub(crate) enum Admin {
 pub(crate) struct AdminAccess {
     /// The IP address and the port.
     pub(crate) listen: String,
-    /// Whether other machines may reach it. Whoever does can read what is shown there, and ask for checkpoints.
+    /// Allows access from other machines. Every client can then read the status and request
+    /// checkpoints.
     #[serde(default)]
     pub(crate) remote: bool,
 }
 
-/// One source, one or more sinks, and when their transactions end. All sinks of a pipeline get all its records, and are decided on in one step.
+/// One source and one or more sinks. Every sink gets every record, and one decision covers all
+/// sinks.
 #[derive(JsonSchema)]
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct Pipeline {
-    /// What to read: one kind of source.
+    /// The source of the records.
     source: SourceConfig,
-    /// How many workers read and write beside each other. Each reads some of the source's splits and has a writer of its own for every sink. A file of more than
-    /// some 16 MiB is cut so that all of them read it. May be changed at every start.
+    /// The number of parallel workers. Each lane reads some of the source's splits and has one
+    /// writer per sink. A file larger than about 16 MiB is divided among the lanes. You can change
+    /// the number at any start.
     #[serde(default = "default_lanes")]
     #[schemars(range(min = 1, max = 256))]
     lanes: u32,
-    /// When an epoch ends and its records become visible: whichever comes first.
+    /// Limits for an epoch. When it reaches any of them, the epoch ends and its records become
+    /// visible.
     #[serde(default)]
     checkpoint: Checkpoint,
-    /// What the sinks' targets will show of each record. `exactly-once`: once, through every crash. `at-least-once`: a crash can double the records of an
-    /// epoch, and none is lost; the only one for sinks that show records before they are committed. `at-most-once`: a crash or a failed commit can
-    /// lose the records of an epoch, and none is doubled.
+    /// The delivery guarantee. With `exactly-once`, each record appears in the target once, even
+    /// after a crash. With `at-least-once`, no record is lost, but a crash can duplicate an epoch's
+    /// records. Sinks that show records before the commit support only this value. With
+    /// `at-most-once`, no record is duplicated, but a crash or a failed commit can lose an epoch's
+    /// records.
     #[serde(default)]
     delivery: DeliveryName,
-    /// What follows a failure that may pass.
+    /// How the pipeline restarts after a temporary failure.
     #[serde(default)]
     restart: Restart,
-    /// Where the records go: a name of your own for each sink. The name is part of what identifies the sink's transactions.
+    /// The sinks, under names that you choose. The name identifies a sink's transactions.
     #[schemars(extend("minProperties" = 1, "propertyNames" = name_schema()))]
     sinks: BTreeMap<String, Sink>,
-    /// Where the records go that cannot be decoded, or that a sink can never take. Without it such a record stops the pipeline.
+    /// The sink for records that cannot be decoded, or that a sink rejects permanently. Without
+    /// this key, such a record stops the pipeline.
     #[serde(default, skip_serializing)]
     #[schemars(with = "DeadLetter")]
     dead_letter: Option<DeadLetter>,
-    /// Targets that have another name now and are the same place. What is owed under the old name is settled under the new one.
+    /// Targets that were renamed. Weir settles the transactions of the old name under the new name.
     #[serde(default)]
     same_target: Vec<SameTarget>,
-    /// Targets that are gone for good, so that nothing owed there can be settled any more. It is given up: records that were decided and not yet visible stay missing there, and
-    /// nowhere else. Has no effect while the sink still writes there. A line gives up only what was owed when it was written. Nothing is ever given up without being
-    /// named here. If a target only changed its name, write `same_target` instead.
+    /// Targets that are permanently gone. Weir gives up their unsettled transactions, so records
+    /// that were decided but not yet visible stay missing in those targets only. An entry has no
+    /// effect while the sink still writes to the target, and covers only the transactions that were
+    /// owed when you added it. Weir never gives up a target without an entry. For a renamed target,
+    /// use `same_target`.
     #[serde(default)]
     abandon: Vec<Abandoned>,
 }
 
-/// Two names of one place.
+/// The old and the new name of one target.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SameTarget {
-    /// The name that the target had, as the error `unsettled-obligations` gives it.
+    /// The old name, as the error `unsettled-obligations` shows it.
     pub(crate) was: String,
-    /// The name that it has now, as `weir check --connect` shows it.
+    /// The new name, as `weir check --connect` shows it.
     pub(crate) now: String,
 }
 
-/// A target that is gone for good.
+/// A target that is permanently gone.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Abandoned {
-    /// The sink that wrote there, also if the pipeline has no such sink any more.
+    /// The sink that wrote to the target, even if you have removed it from the pipeline.
     #[schemars(regex(pattern = NAME))]
     pub(crate) sink: String,
     /// The target, as the error `unsettled-obligations` names it.
     pub(crate) target: String,
-    /// The newest epoch that is given up there. The error `unsettled-obligations` names it where a line is older than what is owed.
+    /// The newest epoch to give up. The error `unsettled-obligations` shows the value if
+    /// transactions are newer than this entry.
     #[serde(default, skip_serializing)]
     #[schemars(with = "Count")]
     pub(crate) up_to: Option<Count>,
 }
 
-/// When an epoch ends.
+/// An epoch ends when it reaches any of these limits.
 #[derive(Serialize, JsonSchema)]
 #[serde(default)]
-#[schemars(deny_unknown_fields)]
+#[schemars(deny_unknown_fields, extend("examples" = [{ "interval": "1m" }]))]
 pub(crate) struct Checkpoint {
-    /// After this time at the latest. It is how long a record waits to be seen.
+    /// The maximum duration of an epoch. It sets how long a record waits to become visible.
     pub(crate) interval: Time,
-    /// After this many records.
+    /// Ends the epoch after this many records.
     #[serde(skip_serializing)]
     #[schemars(with = "Count")]
     pub(crate) records: Option<Count>,
-    /// After this many bytes of records.
+    /// Ends the epoch after this many bytes of records.
     #[serde(skip_serializing)]
     #[schemars(with = "Size")]
     pub(crate) bytes: Option<Size>,
@@ -165,18 +181,18 @@ impl Default for Checkpoint {
     }
 }
 
-/// What the sinks' targets will show of each record.
+/// The delivery guarantee.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(inline)]
 #[expect(clippy::enum_variant_names, reason = "the names of the guarantees are what people know")]
 pub(crate) enum DeliveryName {
-    /// Each record once, through every crash.
+    /// Each record appears once, even after a crash.
     #[default]
     ExactlyOnce,
-    /// No record is lost: what is prepared is committed first, and then decided.
+    /// No record is lost. Weir commits first, and then decides.
     AtLeastOnce,
-    /// No record is doubled: what is prepared is decided first, and then committed once.
+    /// No record is duplicated. Weir decides first, and then tries the commit once.
     AtMostOnce,
 }
 
@@ -190,16 +206,16 @@ impl From<DeliveryName> for weir_protocol::Delivery {
     }
 }
 
-/// What follows a failure that may pass: the pipeline goes back to its last decision and on from there.
+/// After a temporary failure, the pipeline restarts from its last decision.
 #[derive(Serialize, JsonSchema)]
 #[serde(default)]
 #[schemars(deny_unknown_fields)]
 pub(crate) struct Restart {
     /// The wait before the first restart. It doubles with every failure in a row.
     pub(crate) backoff: Time,
-    /// The longest wait.
+    /// The longest wait before a restart.
     pub(crate) max_backoff: Time,
-    /// How many restarts in a row, without an epoch decided between them, before the pipeline stops.
+    /// The pipeline stops after this many restarts in a row. A decided epoch resets the count.
     pub(crate) attempts: Attempts,
 }
 
@@ -210,79 +226,89 @@ impl Default for Restart {
     }
 }
 
-/// One place that the records go to.
+/// A plugin that writes the records to one target.
 #[derive(JsonSchema)]
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct Sink {
     /// The plugin: `doris`, `file`, `kafka`, or the name of a file in the plugin folder.
+    #[schemars(extend("examples" = ["file"]))]
     plugin: String,
     /// The plugin's own config. `weir plugins inspect PLUGIN` prints its schema.
     #[serde(default)]
     config: BTreeMap<String, serde_json::Value>,
-    /// What the plugin may reach. Without a grant it reaches nothing but its own memory.
+    /// The resources that the plugin may access. Without a grant, it has only its own memory.
     #[serde(default)]
     grant: Grant,
-    /// How much the plugin may use.
+    /// The plugin's memory and time limits.
     #[serde(default)]
     limits: SinkLimits,
 }
 
-/// Where the records go that cannot be decoded or that a sink can never take: a sink like the others, part of the same epochs, that gets one JSON line for each
-/// such record (docs/dead-letters.md), and how many of them are too many.
+/// A sink that gets one JSON line for each record that cannot be decoded, or that a sink rejects
+/// permanently. It takes part in the same epochs as the other sinks. See docs/dead-letters.md.
 #[derive(JsonSchema)]
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct DeadLetter {
     /// The plugin: `doris`, `file`, `kafka`, or the name of a file in the plugin folder. It gets JSON lines, whatever the source reads.
+    #[schemars(extend("examples" = ["file"]))]
     plugin: String,
     /// The plugin's own config. `weir plugins inspect PLUGIN` prints its schema.
     #[serde(default)]
     config: BTreeMap<String, serde_json::Value>,
-    /// What the plugin may reach. Without a grant it reaches nothing but its own memory.
+    /// The resources that the plugin may access. Without a grant, it has only its own memory.
     #[serde(default)]
     grant: Grant,
-    /// How much the plugin may use.
+    /// The plugin's memory and time limits.
     #[serde(default)]
     limits: SinkLimits,
-    /// The pipeline stops before it decides an epoch with which more dead letters than this would fall within `window`.
+    /// The maximum number of dead letters within `window`. The pipeline stops before it decides an
+    /// epoch that would exceed it.
     #[serde(default = "default_stop_after")]
     stop_after: Count,
-    /// The pipeline stops before it decides an epoch with which a larger share than this of the records read within `window` would be dead letters. Looked
-    /// at from the thousandth record within `window` on. Without it the share does not matter.
+    /// The maximum share of dead letters among the records read within `window`. The pipeline stops
+    /// before it decides an epoch that would exceed it. The limit applies once the window holds
+    /// 1,000 records. By default, the share is unlimited.
     #[serde(default, skip_serializing)]
     #[schemars(with = "Share")]
     stop_at_share: Option<Share>,
-    /// How far `stop_after` and `stop_at_share` look back. What this process has not seen itself is not counted.
+    /// The period that `stop_after` and `stop_at_share` cover. Only records that this process has
+    /// read count.
     #[serde(default = "default_window")]
     window: Time,
-    /// How many records of one epoch are looked for, for each sink and lane, where a target refuses a whole transaction because of some of its
-    /// records and does not say which. The pipeline stops when there are more: then it is most likely the schema.
+    /// The maximum number of bad records to search for, per epoch, sink and lane. Weir searches
+    /// when a target refuses a whole transaction without naming the bad records. If there are more,
+    /// the pipeline stops, because the schema is probably wrong.
     #[serde(default = "default_narrow_at_most")]
     narrow_at_most: Count,
 }
 
-/// What a plugin may reach.
+/// The resources that a plugin may access.
 #[derive(Default, Serialize, JsonSchema)]
 #[serde(default)]
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct Grant {
-    /// Servers that it may send HTTP requests to, each `host:port`. The name is compared as it is written in the request.
+    /// Servers that the plugin may send HTTP requests to, each as `host:port`. The host must match
+    /// the name in the request.
     #[schemars(extend("examples" = [["127.0.0.1:8030", "doris.example:443"]]))]
     pub(crate) http: Vec<String>,
-    /// Servers that it may connect to over TCP, each `host:port`. The host is a name, `*.` and a domain, an address or a range of addresses; the port may be a range, too.
-    /// The plugin can look up only the names that are covered here.
+    /// Servers that the plugin may connect to over TCP, each as `host:port`. The host is a name,
+    /// `*.` and a domain, an address or an address range. The port may be a range, too. The plugin
+    /// can resolve only the names that this list covers.
     #[schemars(extend("examples" = [["kafka1:9092", "*.kafka.example:9092", "10.0.3.0/24:9092-9094"]]))]
     pub(crate) tcp: Vec<String>,
-    /// Folders that it may use: the path that it sees, and the folder of this machine behind it. A relative path counts from the folder of this file. A plugin that you do
-    /// not trust could put a link into a folder that it may write: grant no other one a folder inside that.
+    /// Folders that the plugin may use. Each key is the path inside the plugin, and its value is
+    /// the local folder. A relative path starts at the folder of this file. An untrusted plugin
+    /// could create links in a writable folder, so do not grant its subfolders to other plugins.
     #[schemars(extend("examples" = [{ "/out": "./out", "/in": { "path": "./in", "write": false } }]))]
     pub(crate) folders: BTreeMap<String, FolderGrant>,
-    /// Environment variables that it sees. Nothing of this process's environment reaches it otherwise.
+    /// The plugin's environment variables. It inherits none from the host.
     #[schemars(extend("examples" = [{ "TZ": "UTC", "TOKEN": "${TOKEN}" }]))]
     pub(crate) env: BTreeMap<String, String>,
-    /// A file of certificates (PEM) that its HTTPS requests and TLS connections trust beside the public ones. A relative path counts from the folder of this file.
+    /// A file of certificates (PEM) to trust for HTTPS and TLS, in addition to the public ones. A
+    /// relative path starts at the folder of this file.
     #[serde(skip_serializing)]
     #[schemars(with = "String", extend("examples" = ["./ca.pem"]))]
     pub(crate) ca_file: Option<String>,
@@ -290,20 +316,20 @@ pub(crate) struct Grant {
     #[serde(skip_serializing)]
     #[schemars(with = "String", extend("examples" = ["./client.pem"]))]
     pub(crate) cert_file: Option<String>,
-    /// That certificate's key (PEM, without a passphrase). The plugin never sees it.
+    /// The key of `cert_file` (PEM, without a passphrase). The plugin never sees it.
     #[serde(skip_serializing)]
     #[schemars(with = "String", extend("examples" = ["./client.key"]))]
     pub(crate) key_file: Option<String>,
 }
 
-/// A folder of this machine.
+/// A local folder.
 #[derive(Deserialize, Serialize, JsonSchema)]
 #[serde(untagged)]
 #[schemars(inline, title = "a folder", description = "A path, or `{ path: ./in, write: false }` for a folder that is only read.")]
 pub(crate) enum FolderGrant {
-    /// To read and write in.
+    /// A folder with read and write access.
     Path(String),
-    /// With a choice.
+    /// A folder with options.
     Full(FolderAccess),
 }
 
@@ -312,30 +338,30 @@ pub(crate) enum FolderGrant {
 #[serde(deny_unknown_fields)]
 #[schemars(inline)]
 pub(crate) struct FolderAccess {
-    /// The folder of this machine.
+    /// The local folder.
     pub(crate) path: String,
     /// Whether the plugin may write in it.
     #[serde(default = "yes")]
     pub(crate) write: bool,
 }
 
-/// How much a plugin may use.
+/// A plugin's memory and time limits.
 #[derive(Default, Serialize, JsonSchema)]
 #[serde(default)]
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct SinkLimits {
-    /// Memory of one instance. A plugin that asks for more is ended.
+    /// The maximum memory of one instance. Weir stops an instance that asks for more.
     #[serde(skip_serializing)]
     #[schemars(with = "Size", extend("default" = "256MiB"))]
     pub(crate) memory: Option<Size>,
-    /// The longest that one call into the plugin may take. A plugin that takes longer is ended.
+    /// The maximum duration of one call into the plugin. Weir stops an instance that takes longer.
     #[serde(skip_serializing)]
     #[schemars(with = "Time", extend("default" = "60s"))]
     pub(crate) call: Option<Time>,
 }
 
-/// Where plugins are, where the file does not say.
+/// The plugin folder if the file names none.
 pub const DEFAULT_PLUGINS: &str = "./plugins";
 
 fn default_plugins() -> String {
@@ -362,7 +388,7 @@ fn yes() -> bool {
     true
 }
 
-/// What names look like, as weir-protocol's `PipelineId` and `SinkId` check it.
+/// Must match the checks of `PipelineId` and `SinkId` in weir-protocol.
 const NAME: &str = "^[a-z0-9][a-z0-9_-]{0,62}$";
 
 fn name_schema() -> serde_json::Value {

@@ -1,13 +1,16 @@
-//! `docs/configuration.md`: a hand-written beginning, and every key from the schema. A test keeps the file equal to what this makes.
+//! Generates `docs/configuration.md` from `reference.md` and the schema. A test keeps the page up
+//! to date.
 
 use std::fmt::Write as _;
 
 use serde_json::Value as Json;
 
+use super::example::{flow, is_empty, resolve};
 use super::explain::written;
 use super::schema::file_schema;
 
 const BEGINNING: &str = include_str!("reference.md");
+const WIDTH: usize = 100;
 
 /// The whole page.
 pub fn markdown() -> String {
@@ -25,21 +28,22 @@ struct Page<'s> {
 }
 
 impl<'s> Page<'s> {
-    /// A mapping: what it is for, its keys in a table, and then the mappings in it.
+    /// Writes the section of a mapping, then the sections of its nested mappings.
     fn object(&mut self, path: &str, object: &'s Json) {
         let title = if path.is_empty() { "The file".to_owned() } else { format!("`{path}`") };
         let _ = write!(
             self.out,
-            "\n### {title}\n\n{}\n\n| key | value | default | meaning |\n| --- | --- | --- | --- |\n",
-            text(object, "description")
+            "\n### {title}\n\n{}\n\n| key | value | default |\n| --- | --- | --- |\n",
+            wrap(&text(object, "description"), "")
         );
         let required: Vec<&str> = object.get("required").and_then(Json::as_array).into_iter().flatten().filter_map(Json::as_str).collect();
         let mut inner = Vec::new();
+        let mut explanations = String::new();
         for (key, property) in object.get("properties").and_then(Json::as_object).into_iter().flatten() {
             let resolved = self.resolve(property);
             let default = match property.get("default").or_else(|| resolved.get("default")) {
-                // The defaults of what is in it stand in its own table.
-                Some(value) if is_empty(value) && resolved.get("properties").is_some() => String::new(),
+                // A nested mapping lists its defaults in its own table.
+                Some(_) if resolved.get("properties").is_some() => String::new(),
                 Some(value) => default(value),
                 None if required.contains(&key.as_str()) => "required".to_owned(),
                 None => String::new(),
@@ -48,32 +52,40 @@ impl<'s> Page<'s> {
                 .into_iter()
                 .find(|text| !text.is_empty())
                 .unwrap_or_default();
-            let _ = writeln!(self.out, "| `{key}` | {} | {default} | {} |", cell(&self.value(property)), cell(&about));
+            let _ = writeln!(self.out, "| `{key}` | {} | {} |", cell(&self.value(property)), cell(&default));
+            let item = format!("* `{key}`: {about} {}", self.examples(property));
+            let _ = writeln!(explanations, "{}", wrap(&item, "  "));
             let below = if path.is_empty() { key.clone() } else { format!("{path}.{key}") };
             let entries = [("additionalProperties", ".<name>"), ("items", "[]")];
             let entries = entries.iter().filter_map(|(key, each)| Some((format!("{below}{each}"), self.resolve(resolved.get(key)?))));
             inner.extend([(below.clone(), resolved)].into_iter().chain(entries).filter(|(_, object)| object.get("properties").is_some()));
         }
+        let _ = write!(self.out, "\n{explanations}");
         for (path, object) in inner {
             self.object(&path, object);
         }
     }
 
-    /// What a value looks like.
+    /// The type of a value, short enough for a table cell.
     fn value(&self, property: &'s Json) -> String {
         let resolved = self.resolve(property);
         if let Some(options) = self.options(resolved) {
             return options.join(", ");
         }
-        let examples: Vec<String> = resolved.get("examples").and_then(Json::as_array).into_iter().flatten().map(flow).collect();
-        let kind = match resolved.get("title").and_then(Json::as_str).filter(|_| resolved.get("properties").is_none()) {
+        match resolved.get("title").and_then(Json::as_str).filter(|_| resolved.get("properties").is_none()) {
             Some(title) => title.to_owned(),
             None => self.kind(resolved),
-        };
-        if examples.is_empty() { kind } else { format!("{kind}, such as {}", examples.join(" or ")) }
+        }
     }
 
-    /// The words that are allowed, if it is one of some.
+    /// A sentence with a key's examples, or an empty string.
+    fn examples(&self, property: &'s Json) -> String {
+        let all = property.get("examples").or_else(|| self.resolve(property).get("examples"));
+        let all: Vec<String> = all.and_then(Json::as_array).into_iter().flatten().map(code).collect();
+        if all.is_empty() { String::new() } else { format!("For example, {}.", all.join(" or ")) }
+    }
+
+    /// The allowed words of an enum.
     fn options(&self, schema: &Json) -> Option<Vec<String>> {
         if let Some(all) = schema.get("enum").and_then(Json::as_array) {
             return Some(all.iter().map(|word| format!("`{}`", written(word))).collect());
@@ -101,10 +113,8 @@ impl<'s> Page<'s> {
         }
     }
 
-    /// The schema that a reference leads to.
     fn resolve(&self, schema: &'s Json) -> &'s Json {
-        let pointer = schema.get("$ref").and_then(Json::as_str).map(|reference| reference.trim_start_matches('#'));
-        pointer.and_then(|pointer| self.schema.pointer(pointer)).unwrap_or(schema)
+        resolve(self.schema, schema)
     }
 }
 
@@ -112,33 +122,33 @@ fn text(schema: &Json, key: &str) -> String {
     schema.get(key).and_then(Json::as_str).unwrap_or_default().split('\n').map(str::trim).collect::<Vec<_>>().join(" ")
 }
 
-/// A default, if it says something.
 fn default(value: &Json) -> String {
-    if is_empty(value) { "none".to_owned() } else { flow(value) }
+    if is_empty(value) { "none".to_owned() } else { code(value) }
 }
 
-/// Nothing, or only such things in it.
-fn is_empty(value: &Json) -> bool {
-    match value {
-        Json::Null => true,
-        Json::Object(all) => all.values().all(is_empty),
-        Json::Array(all) => all.is_empty(),
-        _ => false,
-    }
+fn code(value: &Json) -> String {
+    format!("`{}`", flow(value))
 }
 
-/// A value on one line, as YAML.
-fn flow(value: &Json) -> String {
-    fn inner(value: &Json) -> String {
-        match value {
-            Json::Object(all) => {
-                format!("{{ {} }}", all.iter().map(|(key, value)| format!("{key}: {}", inner(value))).collect::<Vec<_>>().join(", "))
+/// Wraps at [`WIDTH`] columns, but never inside a code span. Later lines begin with `indent`.
+fn wrap(text: &str, indent: &str) -> String {
+    let mut in_code = false;
+    let words = text.split(|letter: char| {
+        in_code ^= letter == '`';
+        letter == ' ' && !in_code
+    });
+    let mut lines: Vec<String> = Vec::new();
+    for word in words.filter(|word| !word.is_empty()) {
+        match lines.last_mut() {
+            Some(line) if line.chars().count() + word.chars().count() < WIDTH => {
+                line.push(' ');
+                line.push_str(word);
             }
-            Json::Array(all) => format!("[{}]", all.iter().map(inner).collect::<Vec<_>>().join(", ")),
-            other => written(other),
+            Some(_) => lines.push(format!("{indent}{word}")),
+            None => lines.push(word.to_owned()),
         }
     }
-    format!("`{}`", inner(value))
+    lines.join("\n")
 }
 
 fn cell(text: &str) -> String {

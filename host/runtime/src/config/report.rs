@@ -1,4 +1,4 @@
-//! What is wrong with a configuration: one error for each thing, with its place, what was found, and what to write instead.
+//! Configuration errors, each with its location and a fix.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -9,14 +9,14 @@ use weir_protocol::Code;
 
 use super::node::Place;
 
-/// One thing that is wrong.
+/// One error in a configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ConfigError {
-    /// Its kind; docs/errors has a page for each.
+    /// `weir explain <code>` describes it.
     pub code: Code,
-    /// What is wrong, in a sentence.
+    /// The problem, in one sentence.
     pub message: String,
-    /// What to write instead.
+    /// How to fix it.
     pub help: String,
     /// Where in the file; absent where the file itself could not be read.
     #[serde(flatten)]
@@ -25,7 +25,7 @@ pub struct ConfigError {
     pub path: String,
 }
 
-/// Everything that is wrong with a file, ascending by place. Never empty.
+/// All errors of a file, in file order. Never empty.
 #[derive(Clone, Debug)]
 pub struct Report {
     file: PathBuf,
@@ -40,12 +40,13 @@ impl Report {
         Self { file: file.to_owned(), text: without_passwords(text), errors }
     }
 
-    /// The errors, ascending by place.
+    /// The errors, in file order.
     pub fn errors(&self) -> &[ConfigError] {
         &self.errors
     }
 
-    /// For a log or a file: an error a line, `file:line:column: error[code]: message`, with the help below it.
+    /// Formats each error for a log as `file:line:column: error[code]: message`, with the help
+    /// below it.
     pub fn plain(&self) -> String {
         let mut out = String::new();
         for error in &self.errors {
@@ -60,7 +61,7 @@ impl Report {
         out
     }
 
-    /// For a terminal: with the lines of the file, and the place marked in them.
+    /// Formats the errors for a terminal, with marked excerpts of the file.
     pub fn fancy(&self) -> String {
         let handler = GraphicalReportHandler::new();
         let source = NamedSource::new(self.file.display().to_string(), self.text.clone()).with_language("yaml");
@@ -76,7 +77,7 @@ impl Report {
         out
     }
 
-    /// For a program.
+    /// Formats the errors for `--json`.
     pub fn json(&self) -> serde_json::Value {
         serde_json::json!({ "file": self.file, "errors": self.errors })
     }
@@ -88,7 +89,7 @@ impl Report {
     }
 }
 
-/// The text with the password of every URL covered, byte by byte, so that places stay what they are.
+/// Masks the password of every URL byte for byte, so that offsets stay valid.
 fn without_passwords(text: &str) -> String {
     let mut covered = String::with_capacity(text.len());
     let mut pieces = text.split("://");

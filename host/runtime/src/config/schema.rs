@@ -1,4 +1,4 @@
-//! A tree held against a JSON Schema: the file's own, or a plugin's for its config.
+//! Validates a tree against the file's JSON Schema or a plugin's.
 
 use jsonschema::Validator;
 use jsonschema::paths::LocationSegment;
@@ -15,7 +15,6 @@ pub fn file_schema() -> Json {
     schemars::schema_for!(raw::File).to_value()
 }
 
-/// Whose schema refuses.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Owner<'a> {
     /// The file's own.
@@ -31,14 +30,14 @@ pub(crate) struct Schema<'a> {
 }
 
 impl<'a> Schema<'a> {
-    /// Compiles it; the error says what is wrong with the schema. It never fetches another.
+    /// Compiles a schema. Never fetches remote references.
     pub(crate) fn new(schema: &'a Json) -> Result<Self, String> {
         let validator =
             jsonschema::options().with_draft(jsonschema::Draft::Draft202012).build(schema).map_err(|error| error.to_string())?;
         Ok(Self { schema, validator })
     }
 
-    /// Everything in a tree that the schema refuses. `at` is the path from the root of the file to `node`, and `root` is that root.
+    /// Validates the node at the path `at` below `root`, the root of the file.
     pub(crate) fn check(&self, owner: Owner<'_>, file: &str, root: &Node, at: &[Step]) -> Vec<ConfigError> {
         let Some((node, _)) = descend(root, at) else { return Vec::new() };
         let json = node.to_json();
@@ -63,7 +62,8 @@ pub(crate) fn steps(location: &jsonschema::paths::Location) -> Vec<Step> {
         .collect()
 }
 
-/// Gives an explanation its place in the file. `None`: the value has a variable that is missing, which was reported.
+/// Locates an error in the file. `None` if the value has a missing variable, which is already
+/// reported.
 fn place(explained: Explained, owner: Owner<'_>, root: &Node, at: &[Step]) -> Option<ConfigError> {
     let mut path = at.to_vec();
     path.extend(explained.steps);
@@ -71,7 +71,7 @@ fn place(explained: Explained, owner: Owner<'_>, root: &Node, at: &[Step]) -> Op
     if explained.about_value && node.unresolved() {
         return None;
     }
-    // A mapping is long, so what is said of one as a whole is said at its key.
+    // A mapping can be long, so an error about all of it points at its key.
     let place = if explained.at_key { entry.map_or(node.place, |entry| entry.key_place) } else { node.place };
     let (code, message, help) = match owner {
         Owner::File => (explained.code, explained.message, explained.help),

@@ -1,4 +1,4 @@
-//! One sink's keys held against its plugin: the config, the grants, the guarantee.
+//! Checks a sink's config, grants and guarantee against its plugin.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -21,10 +21,10 @@ use crate::error::code;
 
 /// Smallest `limits.memory`, in bytes: below it not even an empty plugin starts.
 pub(crate) const MIN_MEMORY_BYTES: u64 = 1024 * 1024;
-/// Longest `limits.call`, in milliseconds: what the contract's `call-limit-ms` has room for.
+/// The longest `limits.call` that fits the contract's `call-limit-ms`.
 const MAX_CALL_MS: u128 = u32::MAX as u128;
 
-/// Reads one sink. `delivery` is absent where it was found wrong.
+/// Reads one sink. `delivery` is `None` if it was invalid.
 pub(super) fn read(draft: &mut Draft, at: &[Step], delivery: Option<Delivery>, catalog: &dyn Catalog) -> Option<SinkConfig> {
     let at_plugin = under(at, "plugin");
     let plugin: Option<String> = draft.section(&at_plugin);
@@ -35,7 +35,8 @@ pub(super) fn read(draft: &mut Draft, at: &[Step], delivery: Option<Delivery>, c
     read_entry(draft, at, plugin.as_deref().zip(facts))
 }
 
-/// Reads what an entry says besides its plugin. The plugin is absent where it was found wrong; the grants and the limits are checked all the same.
+/// Reads a sink's keys other than `plugin`. Checks the grants and limits even if the plugin was
+/// invalid (`None`).
 pub(super) fn read_entry(draft: &mut Draft, at: &[Step], plugin: Option<(&str, &dyn PluginFacts)>) -> Option<SinkConfig> {
     let limits = read_limits(draft, &under(at, "limits"));
     let grants = read_grants(draft, &under(at, "grant"));
@@ -47,7 +48,7 @@ pub(super) fn read_entry(draft: &mut Draft, at: &[Step], plugin: Option<(&str, &
     Some(SinkConfig { plugin: plugin.to_owned(), config_json: config_json?, grants: grants?, limits: limits? })
 }
 
-/// Reads the sink of a pipeline's dead letters, if it has one, and how many of them are too many. The outer `None`: something of it is wrong.
+/// Reads the optional dead-letter sink and its limits. The outer `None` means an error.
 pub(super) fn read_dead_letter(
     draft: &mut Draft,
     at_pipeline: &[Step],
@@ -56,8 +57,8 @@ pub(super) fn read_dead_letter(
 ) -> Option<Option<(SinkConfig, dead_letters::Limits)>> {
     let at_taken = under(&under(at_pipeline, "sinks"), DEAD_LETTER_SINK);
     if draft.node(&at_taken).is_some() {
-        let message = format!("`{DEAD_LETTER_SINK}` is the name of the sink of the pipeline's dead letters");
-        let help = "give this sink another name, or move it one level up if it is the one for dead letters: `dead_letter:` beside `sinks:`";
+        let message = format!("`{DEAD_LETTER_SINK}` is reserved for the sink of the pipeline's dead letters");
+        let help = "rename this sink, or, if it is for dead letters, move `dead_letter:` up beside `sinks:`";
         draft.refuse::<()>(&at_taken, code::CONFIG_BAD_NAME, message, help);
     }
     let at = under(at_pipeline, "dead_letter");
@@ -70,7 +71,7 @@ pub(super) fn read_dead_letter(
     let narrow_at_most = draft.field(&at, "narrow_at_most", raw::default_narrow_at_most());
     if window.is_some_and(|window| window.0.is_zero()) {
         let help = "write how far to look back, such as `1h`";
-        draft.refuse::<()>(&under(&at, "window"), code::CONFIG_BAD_VALUE, "a window of no time holds nothing".to_owned(), help);
+        draft.refuse::<()>(&under(&at, "window"), code::CONFIG_BAD_VALUE, "`window` must be more than zero".to_owned(), help);
     }
     let sink = read(draft, &at, delivery, catalog);
     let limits = dead_letters::Limits {
@@ -83,7 +84,6 @@ pub(super) fn read_dead_letter(
     Some(Some((sink?, limits)))
 }
 
-/// The plugin of that name.
 fn find<'c>(draft: &mut Draft, at: &[Step], plugin: &str, catalog: &'c dyn Catalog) -> Option<&'c dyn PluginFacts> {
     match catalog.facts(plugin) {
         Some(Ok(facts)) => Some(facts),
@@ -134,7 +134,7 @@ fn read_limits(draft: &mut Draft, at: &[Step]) -> Option<Limits> {
         match usize::try_from(bytes).ok().filter(|_| bytes >= MIN_MEMORY_BYTES) {
             Some(bytes) => limits.memory_bytes = bytes,
             None => {
-                let message = "no plugin can run in that much memory".to_owned();
+                let message = "`memory` is too small for a plugin".to_owned();
                 draft.refuse::<()>(&under(at, "memory"), code::CONFIG_BAD_VALUE, message, "write at least `1MiB`");
             }
         }
@@ -198,7 +198,7 @@ fn read_env(draft: &mut Draft, at: &[Step]) -> BTreeMap<String, String> {
     for name in keys(draft.node(at)) {
         let at = under(at, &name);
         if name.is_empty() || name.contains(['=', '\0']) {
-            draft.refuse::<()>(&at, code::CONFIG_BAD_GRANT, format!("`{name}` is not a variable's name"), "write `NAME: value`");
+            draft.refuse::<()>(&at, code::CONFIG_BAD_GRANT, format!("`{name}` is not a valid variable name"), "write `NAME: value`");
         } else if let Some(value) = draft.section(&at) {
             env.insert(name, value);
         }
@@ -217,19 +217,19 @@ fn read_pem_file(draft: &mut Draft, at: &[Step], key: &str, holds: &str) -> Opti
     Some(path)
 }
 
-/// A folder that is there, under a path that a plugin can use.
+/// Checks that the folder exists and that the guest path is valid.
 fn read_folder(draft: &mut Draft, at: &[Step], guest: String, folder: raw::FolderGrant) -> Option<Folder> {
     let (path, write, at_path) = match folder {
         raw::FolderGrant::Path(path) => (path, true, at.to_vec()),
         raw::FolderGrant::Full(access) => (access.path, access.write, under(at, "path")),
     };
     if !guest.starts_with('/') || guest.split('/').any(|part| part == ".." || part == ".") {
-        let message = format!("`{guest}` is not a path that a plugin can see a folder under");
+        let message = format!("`{guest}` must be an absolute path without `.` or `..`");
         return draft.refuse(
             at,
             code::CONFIG_BAD_GRANT,
             message,
-            "write the path that the plugin sees, from `/`, and behind it the folder of this machine: `/out: ./out`",
+            "write the path inside the plugin, then the local folder, for example `/out: ./out`",
         );
     }
     let host = draft.absolute(&path);
@@ -239,13 +239,13 @@ fn read_folder(draft: &mut Draft, at: &[Step], guest: String, folder: raw::Folde
             &at_path,
             code::CONFIG_PATH_MISSING,
             message,
-            "create it; none is made, since a missing folder is most often a missing mount",
+            "create the folder; Weir does not, because a missing folder often means a missing mount",
         );
     }
     Some(Folder { guest, host, write })
 }
 
-/// One error for each line that is to be added, whatever number of interfaces it gives.
+/// Reports one error per missing line, even if that line grants several interfaces.
 fn refuse_missing_grants(draft: &mut Draft, at: &[Step], plugin: &str, facts: &dyn PluginFacts, grants: &Grants) {
     let mut by_remedy: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for missing in facts.missing_grants(grants).into_iter().filter(|missing| missing.declared) {
@@ -263,13 +263,14 @@ fn refuse_missing_grants(draft: &mut Draft, at: &[Step], plugin: &str, facts: &d
     }
 }
 
-/// Refuses a delivery that the plugin cannot give. One whose target shows records before they are committed can double them, and can give at-least-once only.
+/// Refuses a delivery that the plugin does not support. A target that shows records before the
+/// commit can duplicate them, so it supports only at-least-once.
 fn refuse_guarantee(draft: &mut Draft, at: &[Step], plugin: &str, facts: &dyn PluginFacts, delivery: Option<Delivery>) {
     let (delivery, promise) = match (delivery, facts.guarantee()) {
         (None | Some(Delivery::AtLeastOnce), _) => return,
         (Some(_), Guarantee::ExactlyOnce | Guarantee::Idempotent) => return,
-        (Some(delivery @ Delivery::ExactlyOnce), Guarantee::AtLeastOnce) => (delivery, "that each is there once"),
-        (Some(delivery @ Delivery::AtMostOnce), Guarantee::AtLeastOnce) => (delivery, "that none is there twice"),
+        (Some(delivery @ Delivery::ExactlyOnce), Guarantee::AtLeastOnce) => (delivery, "so each record must appear once"),
+        (Some(delivery @ Delivery::AtMostOnce), Guarantee::AtLeastOnce) => (delivery, "so duplicates are not allowed"),
     };
     let message = format!(
         "plugin {plugin} shows records before they are committed, which gives at-least-once; the pipeline promises {delivery}, {promise}"
@@ -278,7 +279,8 @@ fn refuse_guarantee(draft: &mut Draft, at: &[Step], plugin: &str, facts: &dyn Pl
     draft.refuse::<()>(at, code::CONFIG_GUARANTEE, message, &help);
 }
 
-/// Refuses a sink that is another one of its pipeline under a second name: its target would show every record twice, or dead letters among records.
+/// Refuses two identical sinks in one pipeline. Their target would get every record twice, or dead
+/// letters mixed with records.
 pub(super) fn refuse_twins(draft: &mut Draft, at_pipeline: &[Step]) {
     let nothing = || serde_json::json!({});
     let identity = |sink: &Node| ["plugin", "config", "grant"].map(|key| sink.get(key).map_or_else(nothing, Node::to_json));
@@ -291,8 +293,8 @@ pub(super) fn refuse_twins(draft: &mut Draft, at_pipeline: &[Step]) {
         let Some(identity) = draft.node(&at_sink).filter(|sink| sink.get("plugin").is_some()).map(identity) else { continue };
         if let Some((_, twin)) = seen.iter().find(|(other, _)| *other == identity) {
             let harm =
-                if name == DEAD_LETTER_SINK { "dead letters would be among its records" } else { "each record would be there twice" };
-            let message = format!("sink {name} is sink {twin} again: same plugin, config and grants, so {harm}");
+                if name == DEAD_LETTER_SINK { "dead letters would be mixed with its records" } else { "each record would be written twice" };
+            let message = format!("sink {name} has the same plugin, config and grants as sink {twin}, so {harm}");
             draft.refuse::<()>(&at_sink, code::CONFIG_SAME_SINK, message, "remove one of the two, or let them write to different places");
         } else {
             seen.push((identity, name));

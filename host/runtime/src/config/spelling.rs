@@ -1,8 +1,8 @@
-//! The valid word nearest to one that is not.
+//! Spelling suggestions.
 
 use strsim::damerau_levenshtein;
 
-/// The nearest of some words, if one is near enough to be meant.
+/// The closest valid word, if the difference is a likely typo.
 pub(crate) fn nearest<'a>(word: &str, valid: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let written = word.to_lowercase();
     let most = (written.chars().count() / 3).clamp(1, 3);

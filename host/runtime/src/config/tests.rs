@@ -1,4 +1,4 @@
-//! Whatever is in a file, reading it ends, and every place that is named lies in it.
+//! Reading any file terminates, and every error points inside the file.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::BTreeMap;
@@ -52,7 +52,7 @@ const PIECES: &[&str] = &[
     "999999999999999999999999",
 ];
 
-/// A change of a text: at a place, so many characters go, and a piece comes.
+/// A position, the number of characters to delete there, and the piece to insert.
 type Edit = (Index, usize, Index);
 
 fn edited(edits: &[Edit]) -> String {

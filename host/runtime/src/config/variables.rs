@@ -80,14 +80,14 @@ impl Problem {
                 code::CONFIG_MISSING_VARIABLE,
                 format!("the environment variable `{name}` is not set"),
                 match near {
-                    Some(near) => format!("`{near}` is set; did you mean it? Else start with `{name}=… weir …`"),
-                    None => format!("start with `{name}=… weir …`, or write the value here; `$${{` stands for `${{` itself"),
+                    Some(near) => format!("`{near}` is set; did you mean it? Otherwise start with `{name}=… weir …`"),
+                    None => format!("start with `{name}=… weir …`, or write the value here; write `$${{` for a literal `${{`"),
                 },
             ),
             Self::Malformed { written } => (
                 code::CONFIG_BAD_VARIABLE,
                 format!("`{written}` is not a variable"),
-                "write `${NAME}` with letters, digits and underscores; there are no defaults. `$${` stands for `${` itself".to_owned(),
+                "write `${NAME}` with letters, digits and underscores; there are no defaults. Write `$${` for a literal `${`".to_owned(),
             ),
         };
         ConfigError { code, message, help, place: Some(node.place), path: path_text(path) }

@@ -1,5 +1,5 @@
-//! The file of `weir verify`: what a sink's entry in `weir.yaml` says, what to write, and how to count what the target shows. Read and checked like
-//! any configuration, with every error at its place.
+//! The file of `weir verify`: a sink's settings, the records to write, and a command that counts
+//! the target's records. It is checked like `weir.yaml`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -21,24 +21,25 @@ use crate::error::code;
 /// Largest file of sample records, in bytes.
 pub const MAX_SAMPLES_BYTES: u64 = 16 * 1024 * 1024;
 
-/// What a verification works with, checked.
+/// The checked configuration of `weir verify`.
 #[derive(Debug)]
 pub struct VerifyConfig {
     /// The sink, as a pipeline would have it.
     pub sink: SinkConfig,
-    /// What the records are.
+    /// The format of the records.
     pub format: Format,
-    /// The names in a CSV header; empty where the records are made up, which bring their own.
+    /// The names in a CSV header. Empty for generated records, which have fixed columns.
     pub columns: Vec<String>,
-    /// The records to write, in turn; none: records are made up.
+    /// The records to write, repeated as needed. If empty, the suite generates records.
     pub samples: Vec<Bytes>,
-    /// A command that prints how many records the target shows, and its arguments; empty: nothing is counted.
+    /// A command, with arguments, that prints the number of visible records. If empty, the suite
+    /// does not count.
     pub count: Vec<String>,
-    /// The file's folder, absolute: relative paths count from here, and the command runs here.
+    /// The file's folder, absolute. Relative paths start here, and the command runs here.
     pub folder: PathBuf,
 }
 
-/// What `weir verify` writes, and through which sink.
+/// The sink and the records for `weir verify`.
 #[derive(JsonSchema)]
 #[schemars(deny_unknown_fields, title = "a file for `weir verify`")]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
@@ -46,13 +47,13 @@ struct File {
     /// The plugin's own config, as in a sink's entry. `weir plugins inspect FILE` prints its schema.
     #[serde(default)]
     config: BTreeMap<String, Json>,
-    /// What the plugin may reach, as in a sink's entry.
+    /// The resources that the plugin may access, as in a sink's entry.
     #[serde(default)]
     grant: raw::Grant,
-    /// How much the plugin may use, as in a sink's entry.
+    /// The plugin's memory and time limits, as in a sink's entry.
     #[serde(default)]
     limits: raw::SinkLimits,
-    /// What is written.
+    /// The records to write.
     #[serde(default)]
     input: InputKeys,
     /// A command that prints how many records the target shows now, and its arguments. It runs in the folder of this file.
@@ -61,23 +62,25 @@ struct File {
     count: Vec<String>,
 }
 
-/// What is written.
+/// The records to write.
 #[derive(Default, Deserialize, Serialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 struct InputKeys {
-    /// What the records are.
+    /// The format of the records.
     format: FormatName,
-    /// The names in the CSV header. Needed for CSV records of your own.
+    /// The names in the CSV header. Required if you supply CSV records.
     columns: Vec<String>,
-    /// The records, written in turn: strings as they are, anything else as JSON. Without `records` and `file`, orders of a shop are made up for
-    /// `json` and `csv`, and numbered lines for `lines` and `opaque`.
+    /// The records, repeated as needed. Strings are written unchanged, and other values as JSON.
+    /// Without `records` and `file`, the suite generates shop orders for `json` and `csv`, and
+    /// numbered lines for `lines` and `opaque`.
     #[schemars(length(min = 1))]
     records: Option<Vec<Json>>,
-    /// A file of records instead, one a line. A relative path counts from the folder of this file.
+    /// A file with one record per line, instead of `records`. A relative path starts at the folder
+    /// of this file.
     file: Option<String>,
 }
 
-/// What the records are.
+/// The format of the records.
 #[derive(Clone, Copy, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(inline)]
@@ -86,10 +89,10 @@ enum FormatName {
     Opaque,
     /// Text without structure.
     Lines,
-    /// One JSON value a record.
+    /// One JSON value per record.
     #[default]
     Json,
-    /// One row a record.
+    /// One row per record.
     Csv,
 }
 
@@ -121,19 +124,19 @@ pub fn read(file: &Path, variables: &dyn Variables, plugin: &str, facts: &dyn Pl
     }
 }
 
-/// The sample records; none if they are to be made up.
+/// The sample records. Empty if the suite should generate them.
 fn read_samples(draft: &mut Draft, input: &InputKeys) -> Option<Vec<Bytes>> {
     let at = [Step::Key("input".to_owned())];
     let (samples, at_samples) = match (&input.records, &input.file) {
         (Some(_), Some(_)) => {
-            let message = "the records are given twice".to_owned();
+            let message = "both `records` and `file` are set".to_owned();
             return draft.refuse(&under(&at, "file"), code::CONFIG_BAD_VALUE, message, "write either `records` or `file`");
         }
         (Some(records), None) => (records.iter().map(as_bytes).collect(), under(&at, "records")),
         (None, Some(path)) => (read_file(draft, &under(&at, "file"), path)?, under(&at, "file")),
         (None, None) if input.columns.is_empty() => return Some(Vec::new()),
         (None, None) => {
-            let message = "there are columns, and no records to go with them".to_owned();
+            let message = "there are columns, and no records".to_owned();
             return draft.refuse(&under(&at, "columns"), code::CONFIG_BAD_VALUE, message, "add `records` or `file`, or remove the columns");
         }
     };
@@ -156,12 +159,12 @@ fn read_file(draft: &mut Draft, at: &[Step], path: &str) -> Option<Vec<Bytes>> {
         Ok(bytes) => bytes,
         Err(error) => {
             let message = format!("the file of records {shown} cannot be read: {error}");
-            return draft.refuse(at, code::CONFIG_PATH_MISSING, message, "write the path of a file of records, one a line");
+            return draft.refuse(at, code::CONFIG_PATH_MISSING, message, "write the path of a file of records, one per line");
         }
     };
     if bytes.len() as u64 > MAX_SAMPLES_BYTES {
         let message = format!("the file of records {shown} has more than {MAX_SAMPLES_BYTES} bytes");
-        return draft.refuse(at, code::CONFIG_BAD_VALUE, message, "take fewer records: they are written in turn, as often as needed");
+        return draft.refuse(at, code::CONFIG_BAD_VALUE, message, "use fewer records; the suite repeats them as needed");
     }
     let text = Bytes::from(bytes);
     let lines = text.strip_suffix(b"\n").unwrap_or(&text).split(|byte| *byte == b'\n');
@@ -172,7 +175,7 @@ fn check_columns(draft: &mut Draft, at: &[Step], input: &InputKeys) -> Option<()
     match (input.format, input.columns.is_empty()) {
         (FormatName::Csv, false) | (FormatName::Opaque | FormatName::Lines | FormatName::Json, true) => Some(()),
         (FormatName::Csv, true) => {
-            let message = "CSV records without the names of their columns".to_owned();
+            let message = "CSV records without column names are not allowed".to_owned();
             draft.refuse(at, code::CONFIG_MISSING_KEY, message, "add `columns: [name, …]`, as in the header of a file")
         }
         (FormatName::Opaque | FormatName::Lines | FormatName::Json, false) => {
@@ -188,7 +191,7 @@ fn check_records(draft: &mut Draft, at: &[Step], format: FormatName, samples: &[
         let problem = match format {
             FormatName::Json => serde_json::from_slice::<serde::de::IgnoredAny>(sample).err().map(|_| "is not JSON"),
             FormatName::Lines => sample.contains(&b'\n').then_some("has a line feed in it"),
-            FormatName::Csv => sample.is_empty().then_some("is empty, which is no CSV row"),
+            FormatName::Csv => sample.is_empty().then_some("is empty, so it is not a CSV row"),
             FormatName::Opaque => None,
         };
         if let Some(problem) = problem {

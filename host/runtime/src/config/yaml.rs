@@ -10,7 +10,7 @@ use super::node::{Entry, Node, Origin, Place, Step, Text, Value, path_text};
 use super::report::ConfigError;
 use crate::error::code;
 
-/// Most values in a file, each alias counted as all that it stands for.
+/// The maximum number of values in a file, with aliases expanded.
 pub(crate) const MAX_VALUES: usize = 100_000;
 /// Deepest nesting of mappings and lists.
 pub(crate) const MAX_DEPTH: usize = 64;
@@ -27,7 +27,7 @@ pub(crate) fn parse(text: &str, errors: &mut Vec<ConfigError>) -> Option<Node> {
     }
 }
 
-/// Reading cannot go on.
+/// An error that ends parsing.
 struct Stop(Box<ConfigError>);
 
 struct Reader<'t, 'e> {
@@ -125,7 +125,7 @@ impl<'t> Reader<'t, '_> {
             let key = match event {
                 Event::MappingEnd => return Ok(Value::Map(entries)),
                 Event::Scalar(text, ..) => text.into_owned(),
-                _ => return Err(stop(place(&span), "a key is a plain word or a quoted string", "write `key: value`")),
+                _ => return Err(stop(place(&span), "a key must be a plain word or a quoted string", "write `key: value`")),
             };
             let key_place = trimmed(place(&span), self.text);
             path.push(Step::Key(key.clone()));
@@ -136,7 +136,7 @@ impl<'t> Reader<'t, '_> {
             if let Some(first) = entries.iter().find(|entry| entry.key == key) {
                 self.errors.push(ConfigError {
                     code: code::CONFIG_DUPLICATE_KEY,
-                    message: format!("`{key}` is there twice; the first is in line {}", first.key_place.line),
+                    message: format!("`{key}` appears twice; the first is on line {}", first.key_place.line),
                     help: "remove one of them, or give it another name".to_owned(),
                     place: Some(key_place),
                     path: path_of_key,
@@ -147,10 +147,10 @@ impl<'t> Reader<'t, '_> {
         }
     }
 
-    /// What an anchor named, at the place of the alias.
+    /// The anchor's value, with the location of the alias.
     fn alias(&mut self, id: usize, span: &Span) -> Result<Node, Stop> {
         let Some(named) = self.anchors.get(&id) else {
-            return Err(stop(place(span), "an alias inside the value that it names", "write the value out"));
+            return Err(stop(place(span), "this alias refers to a value that contains it", "write the value out"));
         };
         let mut node = named.clone();
         self.values += count(&node);
@@ -171,8 +171,8 @@ impl<'t> Reader<'t, '_> {
         if let Some(tag) = tag {
             self.errors.push(ConfigError {
                 code: code::CONFIG_SYNTAX,
-                message: format!("the tag `{}` means nothing here", tag.original()),
-                help: "remove it; quote a value that is to be a string".to_owned(),
+                message: format!("the tag `{}` is not supported", tag.original()),
+                help: "remove it; to make a value a string, put it in quotes".to_owned(),
                 place: Some(place(span)),
                 path: path_text(path),
             });
@@ -221,8 +221,9 @@ fn count(node: &Node) -> usize {
     }
 }
 
-/// What an unquoted word stands for, if it is not a string (YAML 1.2.2, 10.3.2, and underscores between digits).
-fn plain(word: &str) -> Option<Value> {
+/// The value of an unquoted word, or `None` for a string. Follows YAML 1.2.2, 10.3.2, and allows
+/// underscores between digits.
+pub(super) fn plain(word: &str) -> Option<Value> {
     match word {
         "" | "~" | "null" | "Null" | "NULL" => return Some(Value::Null),
         "true" | "True" | "TRUE" => return Some(Value::Bool(true)),

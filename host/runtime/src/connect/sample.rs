@@ -10,7 +10,7 @@ use weir_records::source::{BatchLimits, MAX_BATCH_BYTES, MAX_RECORD_BYTES, Read,
 const SAMPLE: BatchLimits = BatchLimits { bytes: MAX_BATCH_BYTES, record_bytes: MAX_RECORD_BYTES, records: 100, ends: true };
 const TIME_LIMIT: Duration = Duration::from_secs(10);
 
-/// Empty if the source has no record at hand. A run reports what is wrong with a record.
+/// Empty if no record is available. Invalid records are left for `weir run` to report.
 pub(super) async fn json_keys(source: &mut dyn Source) -> Vec<String> {
     tokio::time::timeout(TIME_LIMIT, read_keys(source)).await.ok().and_then(Result::ok).into_iter().flatten().collect()
 }

@@ -1,4 +1,4 @@
-//! What a plugin answered, and what follows where the contract demands another answer.
+//! Compares a plugin's answers with the contract.
 
 use serde::Serialize;
 use weir_protocol::{Code, Verdict};
@@ -7,37 +7,37 @@ use weir_records::{PluginError, Prepared, Rejection, codes};
 /// An answer that the contract does not allow, in words.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Breach {
-    /// What was called, or looked at.
+    /// The call, or the inspected state.
     pub called: String,
-    /// What the contract demands.
+    /// The result that the contract requires.
     pub expected: String,
-    /// What was answered, or found.
+    /// The actual result.
     pub answered: String,
     /// The last lines that the plugin wrote.
     pub log: Vec<String>,
 }
 
-/// Something that keeps the suite itself from going on.
+/// An error that stops the whole suite.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Trouble {
-    /// It has a page under docs/errors.
+    /// `weir explain <code>` describes it.
     pub code: Code,
-    /// What happened, and what to do.
+    /// The problem and its fix.
     pub message: String,
 }
 
-/// Why a case ends before its end.
+/// Why a case ends early.
 #[derive(Debug)]
 pub(crate) enum Halt {
     /// The plugin broke the contract.
     Breach(Box<Breach>),
-    /// The case has nothing to say about this plugin, or not under this config.
+    /// The case does not apply to this plugin or config.
     NotApplicable(String),
     /// The suite cannot go on.
     Trouble(Trouble),
 }
 
-/// What a step of a case gives.
+/// The result of one step of a case.
 pub(crate) type Checked<T = ()> = Result<T, Halt>;
 
 impl From<Trouble> for Halt {
@@ -47,13 +47,12 @@ impl From<Trouble> for Halt {
 }
 
 impl Halt {
-    /// Something that was looked at and is not as it has to be.
+    /// A breach found by inspection.
     pub(crate) fn found(looked_at: impl Into<String>, expected: impl Into<String>, found: impl Into<String>) -> Self {
         let breach = Breach { called: looked_at.into(), expected: expected.into(), answered: found.into(), log: Vec::new() };
         Self::Breach(Box::new(breach))
     }
 
-    /// The case does not apply.
     pub(crate) fn not_applicable<T>(reason: impl Into<String>) -> Checked<T> {
         Err(Self::NotApplicable(reason.into()))
     }
@@ -67,15 +66,14 @@ pub(crate) enum Kind {
     BadData,
     Conflict,
     Broken,
-    /// No answer of the contract: a trap, a time-out, a limit, an answer that breaks its form.
+    /// A failure outside the contract: a trap, a timeout, an exceeded limit or a malformed answer.
     Ended,
 }
 
-/// What kind of error it is.
 pub(crate) fn kind(error: &PluginError) -> Kind {
     match error.code() {
         codes::PLUGIN_UNAVAILABLE => Kind::Unavailable,
-        // The host says what was denied, whatever kind the plugin makes of it.
+        // The host reports a denied request itself, whichever error the plugin returns.
         codes::PLUGIN_REFUSED | codes::HTTP_NOT_GRANTED => Kind::Refused,
         codes::PLUGIN_BAD_DATA => Kind::BadData,
         codes::PLUGIN_CONFLICT => Kind::Conflict,
@@ -84,25 +82,24 @@ pub(crate) fn kind(error: &PluginError) -> Kind {
     }
 }
 
-/// What was called, and what came back.
+/// A call and its answer.
 #[derive(Debug)]
 pub(crate) struct Said<T> {
     /// The call, in words.
     pub(crate) called: String,
-    /// The answer.
     pub(crate) answer: Result<T, PluginError>,
     /// The last lines that the plugin wrote by then.
     pub(crate) log: Vec<String>,
 }
 
 impl<T: Shown> Said<T> {
-    /// The answer is a success, as the contract demands.
+    /// Requires a success.
     pub(crate) fn ok(self, expected: &str) -> Checked<T> {
         let Self { called, answer, log } = self;
         answer.map_err(|error| breach(called, expected, error_text(&error), log))
     }
 
-    /// The answer is as the contract demands.
+    /// Requires an answer that satisfies `holds`.
     pub(crate) fn is(self, expected: &str, holds: impl FnOnce(&Result<T, Kind>) -> bool) -> Checked<Result<T, Kind>> {
         let Self { called, answer, log } = self;
         let shown = match &answer {
@@ -113,12 +110,12 @@ impl<T: Shown> Said<T> {
         if holds(&answer) { Ok(answer) } else { Err(breach(called, expected, shown, log)) }
     }
 
-    /// The same, where nothing is made of the answer.
+    /// Like `is`, but drops the answer.
     pub(crate) fn must(self, expected: &str, holds: impl FnOnce(&Result<T, Kind>) -> bool) -> Checked {
         self.is(expected, holds).map(drop)
     }
 
-    /// Any answer will do, as long as there is one in time: the call is one that no host makes.
+    /// Accepts any answer except a timeout. For calls that a real host never makes.
     pub(crate) fn in_time(self) -> Checked<Result<T, Kind>> {
         let timed_out = matches!(&self.answer, Err(error) if error.code() == codes::PLUGIN_TIMEOUT);
         self.is("any answer, within the limit of a call", |_| !timed_out)
@@ -141,7 +138,7 @@ fn error_text(error: &PluginError) -> String {
         Kind::BadData => format!("the error bad-data: {}", error.message()),
         Kind::Conflict => format!("the error conflict: {}", error.message()),
         Kind::Broken => format!("the error broken: {}", error.message()),
-        Kind::Ended => format!("no answer of the contract, but {}: {}", error.code(), error.message()),
+        Kind::Ended => format!("a failure outside the contract, {}: {}", error.code(), error.message()),
     }
 }
 
@@ -180,7 +177,7 @@ impl Shown for Vec<Rejection> {
 impl Shown for Prepared {
     fn shown(&self) -> String {
         let records =
-            self.records.map_or_else(|| "a number of records that it does not say".to_owned(), |count| format!("{count} records"));
+            self.records.map_or_else(|| "an unreported number of records".to_owned(), |count| format!("{count} records"));
         format!("a handle of {} bytes for {records}", self.handle.len())
     }
 }

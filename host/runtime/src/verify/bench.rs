@@ -1,4 +1,4 @@
-//! What is put to the test, and what is noticed about it over all cases.
+//! The plugin under test, and the call timings of all cases.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -16,7 +16,7 @@ use crate::config::verify::VerifyConfig;
 use crate::error::code;
 use crate::{clock, endpoints};
 
-/// How many lanes the suite's pipelines have: two is what it takes to write at the same time.
+/// Two lanes are enough to test concurrent writes.
 pub(super) const LANES: u32 = 2;
 
 /// A plugin under one config, and the records to write.
@@ -39,7 +39,7 @@ struct Calls {
 }
 
 impl Bench {
-    /// Asks a probe whether the target would accept the sink; nothing can be tested before it does.
+    /// Fails unless a probe confirms that the target accepts the sink.
     pub(crate) async fn new(plugin: Plugin, config: VerifyConfig) -> Result<Self, Trouble> {
         let samples = Samples::new(&config).await?;
         let counter = Counter::new(&config.count, &config.folder);
@@ -69,7 +69,6 @@ impl Bench {
         self.timed(Call::Open, &format!("open of a {}", role.as_str()), opening).await
     }
 
-    /// What the suite's pipelines say of themselves in a ledger.
     pub(crate) fn manifest(&self) -> Manifest {
         Manifest {
             lanes: LANES,
@@ -81,7 +80,7 @@ impl Bench {
         }
     }
 
-    /// Waits for a call, and keeps how long it took.
+    /// Awaits a call and records its duration.
     pub(crate) async fn timed<T>(
         &self,
         call: Call,
@@ -126,6 +125,6 @@ fn not_accepted(error: &PluginError) -> Trouble {
     let log: String = error.log().iter().map(|line| format!("\n    {line}")).collect();
     Trouble {
         code: code::VERIFY_TARGET,
-        message: format!("a probe is not accepted, so nothing can be tested: {error} [{}]{log}", error.code()),
+        message: format!("a probe is not accepted, so the suite cannot run: {error} [{}]{log}", error.code()),
     }
 }

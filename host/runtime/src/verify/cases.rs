@@ -16,13 +16,12 @@ use super::trial::Trial;
 #[cfg(test)]
 pub(super) use writing::LONGEST_NAME;
 
-/// A case at work.
 type Running<'t> = Pin<Box<dyn Future<Output = Checked> + Send + 't>>;
 
-/// One sentence of the contract, put to the test.
+/// A test of one rule of the contract.
 #[derive(Clone)]
 pub struct Case {
-    /// The sentence, with hyphens between its words.
+    /// The rule as a sentence, with hyphens between its words.
     pub name: String,
     pub(crate) run: for<'t> fn(&'t mut Trial) -> Running<'t>,
 }

@@ -1,9 +1,10 @@
-//! Labels, and the rights to commit and to abort what has them, from a private ledger.
+//! Labels, and the permits to commit and abort them, from a private ledger.
 //!
-//! A right comes only from durable facts, also here. But no history gives both rights to one transaction, or the right to commit it with two
-//! handles, and the suite has to see what a plugin makes of such calls. So each right is drawn from a copy of the ledger that is taken before
-//! the transaction's epoch is decided, and in which the right is right: in one copy a decision names the transaction with that handle, in
-//! another a new generation owes its sweep. It is what happens to real pipelines whose ledger is restored from a backup.
+//! Even here, permits come only from durable facts. One history never permits both the commit and
+//! the abort of a transaction, or a commit with two handles, but the suite must test such calls. So
+//! each permit comes from a copy of the ledger, taken before the epoch is decided. In one copy, a
+//! decision names the transaction and the handle. In another, a new generation owes its sweep. Real
+//! pipelines meet the same situation after a ledger is restored from a backup.
 
 use weir_ledger::{Decided, Ledger, LedgerError, MemoryLedger};
 use weir_protocol::{
@@ -14,7 +15,7 @@ use weir_protocol::{
 use super::answer::Trouble;
 use crate::error::code;
 
-/// One pipeline in a ledger of its own.
+/// One pipeline in a private ledger.
 #[derive(Debug)]
 pub(crate) struct Rights {
     ledger: MemoryLedger,
@@ -22,7 +23,7 @@ pub(crate) struct Rights {
     history: History,
 }
 
-/// What each decision needs.
+/// The state needed to build the next decision.
 #[derive(Clone, Debug)]
 struct History {
     pipeline: PipelineId,
@@ -33,7 +34,7 @@ struct History {
     split: SplitId,
 }
 
-/// A transaction of an epoch that is not decided, with the ledger as it is before that.
+/// An undecided transaction, with a copy of the ledger from before its decision.
 #[derive(Clone, Debug)]
 pub(crate) struct Claim {
     transaction: Transaction,
@@ -42,7 +43,6 @@ pub(crate) struct Claim {
 }
 
 impl Rights {
-    /// In a new ledger.
     pub(crate) async fn new(id: LedgerId, pipeline: PipelineId, sink: SinkId, manifest: Manifest) -> Result<Self, Trouble> {
         let ledger = MemoryLedger::new(id);
         let facts = ledger.raise_generation(&pipeline, Generation(0), &manifest).await.map_err(failed)?;
@@ -62,7 +62,7 @@ impl Rights {
             Ok(Claim { transaction: transaction.map_err(refused)?, before: before.clone(), history: history.clone() })
         });
         let claims = claims.collect::<Result<Vec<_>, _>>()?;
-        // The line that the copies branch off from goes on without deciding on any of them.
+        // The main ledger advances with a decision that names none of these transactions.
         let decision = history.decision(Vec::new());
         let made = decide(&self.ledger, &decision).await?;
         self.history.head = made.get().head().map_err(refused)?;
@@ -71,7 +71,6 @@ impl Rights {
 }
 
 impl Claim {
-    /// What is claimed.
     pub(crate) fn transaction(&self) -> &Transaction {
         &self.transaction
     }

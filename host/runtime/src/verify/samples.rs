@@ -1,4 +1,4 @@
-//! The records that are written, and batches of them as a host hands them over.
+//! The test records, batched as a host would batch them.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::error::code;
 use weir_records::source::{BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, Read, Source as _, SourceError};
 use weir_sources::generate::{GenerateFormat, GenerateSource, GenerateSourceConfig};
 
-/// How many records are made up. They are written in turn, so it only says how soon one comes again.
+/// The number of generated records. After that, they repeat.
 const MADE_UP: u64 = 1_000;
 /// The time of record 0, in milliseconds since 1970; each record is a second later than the one before.
 const FIRST_TIMESTAMP_MS: i64 = 1_700_000_000_000;
@@ -33,7 +33,7 @@ pub(crate) struct Room {
 }
 
 impl Room {
-    /// The smaller of what the host makes and what the plugin wishes for.
+    /// The smaller of the host's limit and the plugin's.
     pub(crate) fn of(profile: &Profile) -> Self {
         Self {
             bytes: profile.max_batch_bytes.map_or(MAX_BATCH_BYTES, |wish| MAX_BATCH_BYTES.min(wish as usize)),
@@ -43,7 +43,7 @@ impl Room {
 }
 
 impl Samples {
-    /// The config's records, or records that are made up.
+    /// Uses the config's records, or generates some.
     pub(crate) async fn new(config: &VerifyConfig) -> Result<Self, Trouble> {
         let (input, records) = match (config.samples.is_empty(), config.format) {
             (false, format) => (Input { format, columns: config.columns.clone() }, config.samples.clone()),
@@ -55,7 +55,6 @@ impl Samples {
         Ok(Self { input, records, split })
     }
 
-    /// What the records are.
     pub(crate) fn input(&self) -> &Input {
         &self.input
     }
@@ -73,7 +72,7 @@ impl Samples {
         }
     }
 
-    /// A batch of so many records from number `first` on, less if they have no room.
+    /// A batch of up to `wanted` records that fits `room`, starting at number `first`.
     pub(crate) fn batch(&self, first: u64, wanted: u32, room: Room, framing: Framing) -> Batch {
         let numbers = first..first.saturating_add(u64::from(wanted.min(room.records)));
         let mut bytes = 0_usize;
@@ -92,7 +91,6 @@ impl Samples {
         batch
     }
 
-    /// Record number n.
     pub(crate) fn record(&self, number: u64) -> Bytes {
         let index = usize::try_from(number % self.records.len().max(1) as u64).unwrap_or_default();
         self.records.get(index).cloned().unwrap_or_default()
@@ -143,7 +141,7 @@ async fn orders(format: GenerateFormat) -> Result<(Input, Vec<Bytes>), Trouble> 
     Ok((input, records))
 }
 
-/// Numbered lines; as opaque records they end in bytes that are no text.
+/// Numbered lines. Opaque records end in bytes that are invalid UTF-8.
 fn numbered(format: Format) -> Vec<Bytes> {
     let tail: &[u8] = if format == Format::Opaque { &[0, 0xff, 0xfe] } else { b"" };
     (0..MADE_UP).map(|number| Bytes::from([format!("record {number} of a verification").as_bytes(), tail].concat())).collect()

@@ -1,4 +1,4 @@
-//! What can be seen of a target without knowing it: the number of records that a command of the user's counts, and the files in granted folders.
+//! Inspects an unknown target through the user's count command and the granted folders.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -12,13 +12,13 @@ use super::answer::Trouble;
 use crate::clock;
 use crate::error::code;
 
-/// The longest that counting may take.
+/// The timeout of the count command.
 const COUNT_LIMIT: Duration = Duration::from_secs(60);
-/// How long a target may take from the answer to a commit until its records are seen by everybody. Some publish a moment later.
+/// How long records may take to become visible after a commit. Some targets publish with a delay.
 const PUBLISH_LIMIT: Duration = Duration::from_secs(10);
-/// Between two looks while waiting for that.
+/// The polling interval during that wait.
 const PUBLISH_PAUSE: Duration = Duration::from_millis(100);
-/// Most files of granted folders that are looked at.
+/// A snapshot stops descending after this many files.
 const MAX_FILES: usize = 100_000;
 
 /// Counts the records that the target shows.
@@ -34,7 +34,6 @@ impl Counter {
         (!command.is_empty()).then(|| Self { command: command.to_vec(), folder: folder.to_owned() })
     }
 
-    /// How many there are now.
     pub(crate) async fn count(&self) -> Result<u64, Trouble> {
         let trouble =
             |what: String| Trouble { code: code::VERIFY_COUNT, message: format!("the command `{}` {what}", self.command.join(" ")) };
@@ -57,7 +56,7 @@ impl Counter {
         }
     }
 
-    /// The number once it is the one expected or more, else the last one seen.
+    /// Polls until the count reaches `expected` or the time is up, and returns the last count.
     pub(crate) async fn count_until(&self, expected: u64) -> Result<u64, Trouble> {
         let deadline = clock::now() + PUBLISH_LIMIT;
         loop {
@@ -75,7 +74,6 @@ impl Counter {
 pub(crate) struct Snapshot(BTreeMap<PathBuf, (u64, Option<SystemTime>)>);
 
 impl Snapshot {
-    /// As it is now.
     pub(crate) fn take(grants: &Grants) -> Self {
         let mut files = BTreeMap::new();
         let mut folders: Vec<PathBuf> = writable(grants).map(Path::to_owned).collect();
@@ -94,7 +92,7 @@ impl Snapshot {
         Self(files)
     }
 
-    /// What is different now, in words; none if nothing is.
+    /// Describes the first difference, if there is one.
     pub(crate) fn difference(&self, now: &Self) -> Option<String> {
         let gone = self.0.keys().find(|path| !now.0.contains_key(*path)).map(|path| (path, "is gone"));
         let new = || now.0.keys().find(|path| !self.0.contains_key(*path)).map(|path| (path, "is new"));

@@ -1,4 +1,4 @@
-//! One case at work: its instances, its transactions, and what the target has to show because of it.
+//! A running case: its instances, its transactions, and the expected record count.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,22 +18,21 @@ use crate::error::code;
 pub(crate) const BATCHES: u32 = 3;
 /// Records in such a batch.
 pub(crate) const RECORDS: u32 = 5;
-/// How often a call that answers `unavailable` is tried, as a host would.
+/// The maximum number of attempts for a call that answers `unavailable`.
 const TRIES: u32 = 20;
 /// The wait between two tries.
 const PAUSE: Duration = Duration::from_millis(250);
-/// The pipeline of a case that does not care.
+/// The default pipeline name.
 const PIPELINE: &str = "verify";
 
-/// A case at work.
 #[derive(Debug)]
 pub(crate) struct Trial {
     pub(crate) bench: Arc<Bench>,
     pipeline: PipelineId,
     rights: Rights,
-    /// How many records the target showed before; none if nothing counts them.
+    /// The target's record count before the case, if there is a count command.
     before: Option<u64>,
-    /// How many of this case's records it has to show.
+    /// How many of this case's records must be visible.
     shown: u64,
     next_record: u64,
     opened: u32,
@@ -48,7 +47,7 @@ pub(crate) struct Ready {
     pub(crate) handle: Vec<u8>,
     /// Records taken.
     pub(crate) records: u64,
-    /// Whether they are among those that the target has to show.
+    /// Whether the expected count includes these records.
     tallied: bool,
 }
 
@@ -61,7 +60,7 @@ pub(crate) struct Subject {
 }
 
 impl Trial {
-    /// Counts what the target shows before anything is done.
+    /// Takes the target's initial record count.
     pub(crate) async fn new(bench: Arc<Bench>) -> Result<Self, Trouble> {
         let before = match &bench.counter {
             Some(counter) => Some(counter.count().await?),
@@ -71,34 +70,32 @@ impl Trial {
         Ok(Self { bench, pipeline, rights, before, shown: 0, next_record: 0, opened: 0, claims: Vec::new(), notes: Vec::new() })
     }
 
-    /// Goes on as a pipeline of another name.
+    /// Continues under another pipeline name.
     pub(crate) async fn rename(&mut self, pipeline: &str) -> Checked {
         (self.pipeline, self.rights) = rights(&self.bench, pipeline).await?;
         Ok(())
     }
 
-    /// Something to tell about a case that passed.
+    /// Adds a remark, which the report shows if the case passes.
     pub(crate) fn note(&mut self, note: impl Into<String>) {
         self.notes.push(note.into());
     }
 
-    /// What there is to tell.
     pub(crate) fn notes(&self) -> &[String] {
         &self.notes
     }
 
-    /// The case is about transactions, which a sink without them does not have.
+    /// Skips the case if the sink has no transactions.
     pub(crate) fn needs_transactions(&self) -> Checked {
         match self.bench.plugin.description().guarantee {
             weir_records::Guarantee::ExactlyOnce => Ok(()),
             weir_records::Guarantee::Idempotent => {
-                Halt::not_applicable("the plugin promises no transactions, but that a replay overwrites")
+                Halt::not_applicable("the plugin promises no transactions, only that a replay overwrites")
             }
-            weir_records::Guarantee::AtLeastOnce => Halt::not_applicable("the plugin promises no transactions, but at-least-once only"),
+            weir_records::Guarantee::AtLeastOnce => Halt::not_applicable("the plugin promises no transactions, only at-least-once"),
         }
     }
 
-    /// An instance of a role.
     pub(crate) async fn open(&mut self, role: Role, lane: Lane) -> Checked<Subject> {
         self.opened += 1;
         let name = format!("{} {}", role.as_str(), self.opened);
@@ -115,7 +112,6 @@ impl Trial {
         self.open(Role::Writer, Lane(0)).await
     }
 
-    /// A committer.
     pub(crate) async fn committer(&mut self) -> Checked<Subject> {
         self.open(Role::Committer, Lane(0)).await
     }
@@ -125,7 +121,7 @@ impl Trial {
         self.claims_of_all_lanes().await?.into_iter().next().ok_or_else(|| bug("an epoch without lanes"))
     }
 
-    /// The transactions of the next epoch, one a lane.
+    /// The transactions of the next epoch, one per lane.
     pub(crate) async fn claims_of_all_lanes(&mut self) -> Checked<Vec<Claim>> {
         let claims = self.rights.claim().await?;
         self.claims.extend(claims.iter().cloned());
@@ -138,7 +134,7 @@ impl Trial {
         (0..batches).map(|_| self.batch(records, framing)).collect()
     }
 
-    /// A batch of the next records, less if they have no room.
+    /// A batch of the next records, or fewer if they do not fit.
     pub(crate) fn batch(&mut self, records: u32, framing: Framing) -> Batch {
         let room = Room::of(&self.bench.profile);
         let batch = self.bench.samples.batch(self.next_record, records, room, framing);
@@ -146,7 +142,7 @@ impl Trial {
         batch
     }
 
-    /// The number of the next record, with so many used up.
+    /// Reserves `records` record numbers, and returns the first.
     pub(crate) fn take_numbers(&mut self, records: u64) -> u64 {
         let first = self.next_record;
         self.next_record += records;
@@ -166,13 +162,13 @@ impl Trial {
         writer.prepared(&claim, taken).await
     }
 
-    /// Commits what is prepared, as a host does: `unavailable` is tried again.
+    /// Commits a prepared transaction. Retries on `unavailable`, as a host does.
     pub(crate) async fn commit(&mut self, committer: &mut Subject, ready: &mut Ready) -> Checked<Verdict> {
         let expected = "committed or already-committed: it is prepared and decided";
         self.verdict(committer, ready, expected, |verdict| matches!(verdict, Verdict::Committed | Verdict::AlreadyCommitted)).await
     }
 
-    /// The same, with a verdict that the contract demands.
+    /// Like `commit`, but requires a verdict that satisfies `holds`.
     pub(crate) async fn verdict(
         &mut self,
         committer: &mut Subject,
@@ -200,7 +196,7 @@ impl Trial {
         }
     }
 
-    /// Aborts what no decision names, as a host does: `unavailable` is tried again.
+    /// Aborts an undecided transaction. Retries on `unavailable`, as a host does.
     pub(crate) async fn abort(&mut self, subject: &mut Subject, claim: &Claim, what: &str) -> Checked {
         subject.undo(claim).await?.ok(&format!("success: {what}"))
     }
@@ -211,7 +207,7 @@ impl Trial {
         self.commit(committer, &mut ready).await.map(drop)
     }
 
-    /// The same in instances that have done nothing else: everything goes on.
+    /// Checks that new instances can still write and commit an epoch.
     pub(crate) async fn prepare_and_commit_in_new_instances(&mut self) -> Checked {
         let mut writer = self.writer().await?;
         let mut committer = self.committer().await?;
@@ -220,24 +216,25 @@ impl Trial {
         committer.end().await
     }
 
-    /// Aborts a transaction in an instance of its own.
+    /// Aborts a transaction in a new instance.
     pub(crate) async fn discard(&mut self, claim: &Claim) -> Checked {
         let mut committer = self.committer().await?;
         self.abort(&mut committer, claim, "no decision names it").await?;
         committer.end().await
     }
 
-    /// Waits until requests of instances that are gone can take effect no more.
+    /// Waits until late requests of dead instances can no longer take effect.
     pub(crate) async fn wait_for_requests(&self) {
         clock::sleep(Duration::from_millis(u64::from(self.bench.profile.settle_ms))).await;
     }
 
-    /// Whether the records that the target shows are counted.
+    /// Whether there is a count command.
     pub(crate) fn counts(&self) -> bool {
         self.bench.counter.is_some()
     }
 
-    /// The target shows what was committed, each record once, and nothing else. Always so where nothing counts.
+    /// Checks that the target's count grew by exactly the committed records. Always passes without
+    /// a count command.
     pub(crate) async fn shows_exactly(&self, when: &str) -> Checked {
         let (Some(counter), Some(before)) = (&self.bench.counter, self.before) else { return Ok(()) };
         let expected = before + self.shown;
@@ -252,7 +249,7 @@ impl Trial {
         ))
     }
 
-    /// Takes back whatever a case that failed has left, as far as that can be done.
+    /// Tries to abort the transactions of a failed case.
     pub(crate) async fn clean_up(&mut self) {
         let Ok(mut committer) = self.committer().await else { return };
         for claim in std::mem::take(&mut self.claims) {
@@ -260,7 +257,7 @@ impl Trial {
                 return;
             }
             let answer = committer.abort(&claim).await;
-            tracing::debug!(label = %claim.transaction().label, ?answer, "taken back after a case that failed");
+            tracing::debug!(label = %claim.transaction().label, ?answer, "aborted after a failed case");
         }
         let _ = committer.end().await;
     }
@@ -279,7 +276,6 @@ fn bug(what: &str) -> Halt {
 
 #[expect(clippy::disallowed_methods, reason = "the suite calls plugins out of order, under a ledger of its own, and without a pipeline")]
 impl Subject {
-    /// What it asks for and promises.
     pub(crate) fn profile(&self) -> &Profile {
         self.instance.profile()
     }
@@ -289,7 +285,6 @@ impl Subject {
         self.instance.usable()
     }
 
-    /// Memory that it has, in bytes.
     pub(crate) fn memory_bytes(&self) -> usize {
         self.instance.memory_bytes()
     }
@@ -329,7 +324,7 @@ impl Subject {
         Ok(self.said(called, answer))
     }
 
-    /// `commit`, again while it is unavailable.
+    /// Calls `commit`, and retries on `unavailable`.
     pub(crate) async fn commit_at_last(&mut self, claim: &Claim, handle: &[u8]) -> Checked<Said<Verdict>> {
         let mut said = self.commit(claim, handle).await?;
         for _ in 1..TRIES {
@@ -342,7 +337,7 @@ impl Subject {
         Ok(said)
     }
 
-    /// `abort`, again while it is unavailable.
+    /// Calls `abort`, and retries on `unavailable`.
     pub(crate) async fn undo(&mut self, claim: &Claim) -> Checked<Said<()>> {
         let mut said = self.abort(claim).await?;
         for _ in 1..TRIES {
@@ -355,7 +350,7 @@ impl Subject {
         Ok(said)
     }
 
-    /// `begin`, and `invoke` of each batch. How many records were taken.
+    /// Calls `begin`, then `invoke` for each batch. Returns the number of accepted records.
     pub(crate) async fn write(&mut self, claim: &Claim, batches: &[Batch]) -> Checked<u64> {
         self.begin(claim).await.ok("success: no transaction is open, and the label is new")?;
         let mut taken = 0;
@@ -365,16 +360,16 @@ impl Subject {
         Ok(taken)
     }
 
-    /// `invoke` of one batch. How many records were taken.
+    /// Calls `invoke`. Returns the number of accepted records.
     pub(crate) async fn take(&mut self, claim: &Claim, batch: &Batch) -> Checked<u64> {
         let rejected = self.invoke(claim, batch).await.ok("success, and the records that the target can never take")?;
         Ok(u64::from(batch.count).saturating_sub(rejected.len() as u64))
     }
 
-    /// `precommit`, after so many records were taken.
+    /// Calls `precommit`, and checks its count against `records`.
     pub(crate) async fn prepared(&mut self, claim: &Claim, records: u64) -> Checked<Ready> {
         let said = self.precommit(claim).await;
-        let expected = format!("a handle, and {records} records if it says a number: so many were sent and not rejected");
+        let expected = format!("a handle, and {records} records if it reports a count: that is the number sent and not rejected");
         let counted = |prepared: &Prepared| prepared.records.is_none_or(|said| said == records);
         let holds = matches!(&said.answer, Ok(prepared) if counted(prepared));
         let handle = said.answer.as_ref().map(|prepared| prepared.handle.clone()).unwrap_or_default();
@@ -382,7 +377,7 @@ impl Subject {
         Ok(Ready { claim: claim.clone(), handle, records, tallied: false })
     }
 
-    /// A call that its caller gives up after a time, as if the host had died in it.
+    /// Cancels a call after a delay, as if the host had died during it.
     pub(crate) async fn cut_off(mut self, after: Duration, call: CutOff<'_>) -> Checked {
         let Self { instance, format, .. } = &mut self;
         match call {
@@ -401,12 +396,12 @@ impl Subject {
         self.end().await
     }
 
-    /// The end of the instance, as sudden as that of a process: nothing is called any more.
+    /// Ends the instance without another call, as a crash would.
     pub(crate) async fn end(self) -> Checked {
         let called = format!("the end of {}", self.name);
         let answer = self.instance.close().await;
         let log = answer.as_ref().err().map(|error: &PluginError| error.log().to_vec()).unwrap_or_default();
-        Said { called, answer, log }.ok("what it has under way on this machine ends")
+        Said { called, answer, log }.ok("its pending local operations end")
     }
 
     fn called(&self, call: Call, label: &Label) -> String {

@@ -1,5 +1,5 @@
-//! Transcripts of the command line: `tests/golden/cli/*.trycmd`, and `tests/golden/operators/*.trycmd` beside a ledger. `TRYCMD=overwrite` writes what
-//! is found.
+//! Command-line transcripts: `tests/golden/cli/*.trycmd`, and `tests/golden/operators/*.trycmd`,
+//! which use a ledger. `TRYCMD=overwrite` updates them.
 
 use std::path::Path;
 
@@ -52,7 +52,8 @@ async fn commands_on_a_ledger_answer_as_their_transcripts_say() {
     tokio::task::spawn_blocking(move || cases.run()).await.unwrap();
 }
 
-/// A ledger of two pipelines with two epochs each: of `orders` one transaction is not confirmed, of `settled` all are.
+/// A ledger with two pipelines of two epochs each. `orders` has one unconfirmed transaction, and
+/// `settled` has none.
 async fn ledger(path: &Path) -> SqliteLedger {
     let (ledger, _) = SqliteLedger::open(path, true).await.unwrap();
     for (name, confirmed) in [("orders", 1), ("settled", 2)] {

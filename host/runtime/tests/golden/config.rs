@@ -1,7 +1,7 @@
-//! What is said of a configuration: `tests/golden/config/<case>/{weir.yaml,variables,expected.txt}`.
+//! Configuration reports: `tests/golden/config/<case>/{weir.yaml,variables,expected.txt}`.
 //!
-//! The plugins are those of `tests/golden/config/catalog.json`, so that no case needs a compiled one. Each case runs in a folder of its own that has `plugins`
-//! and `out` in it.
+//! `tests/golden/config/catalog.json` describes the plugins, so no case needs a compiled one. Each
+//! case runs in a new folder that contains `plugins` and `out`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -105,7 +105,7 @@ fn everything_that_is_wrong_with_a_configuration_is_said_at_once_with_its_place(
     }
 }
 
-/// What is said of one case, with the folder's name taken out.
+/// The output of one case, without the folder's name.
 fn run(case: &Path, catalog: &Described) -> String {
     let folder = tempfile::tempdir().unwrap();
     let place = folder.path().canonicalize().unwrap();
@@ -119,7 +119,7 @@ fn run(case: &Path, catalog: &Described) -> String {
     let text = match check(&file, &CaseVariables(variables), catalog) {
         Ok(config) => accepted(&config),
         Err(report) => {
-            // All three forms say the same, and none of them trips over a place.
+            // All three formats must render, and report the same errors.
             assert_eq!(report.json()["errors"].as_array().unwrap().len(), report.errors().len());
             let fancy = report.fancy();
             assert!(report.errors().iter().all(|error| fancy.contains(error.code.text)), "{fancy}");
@@ -139,7 +139,8 @@ fn check(file: &Path, variables: &CaseVariables, catalog: &Described) -> Result<
     Draft::read(file, variables)?.check(catalog)
 }
 
-/// A checked config, with what its `Debug` hides. What a source makes of its own keys is its own matter.
+/// Prints a checked config, including the fields that `Debug` hides. The source's keys are left
+/// out.
 fn accepted(config: &Config) -> String {
     assert!(!format!("{config:?}").contains("not-shown"), "a secret is in the debug form");
     let mut text = format!("{}\nledger {}\n{:?}\n", config.file.display(), config.ledger, config.lease);

@@ -1,4 +1,4 @@
-//! What a host would have written into a ledger.
+//! Ledger entries like those that a host writes.
 
 use weir_ledger::{Ledger as _, SqliteLedger};
 use weir_protocol::{

@@ -1,4 +1,4 @@
-//! Texts that people see, compared with what is kept: a case is a folder or a file under `tests/golden`. `BLESS=1` writes what is found.
+//! Compares user-facing text with the files under `tests/golden`. `BLESS=1` updates them.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on fails")]
 
 mod cli;
@@ -16,7 +16,7 @@ fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap().to_owned()
 }
 
-/// Compares a text with the file it is kept in, or keeps it.
+/// Compares a text with its golden file, or updates the file if `BLESS` is set.
 fn compare(path: &Path, found: &str) {
     if std::env::var_os("BLESS").is_some() {
         std::fs::write(path, found).unwrap();

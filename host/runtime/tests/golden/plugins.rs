@@ -44,7 +44,7 @@ fn the_shipped_plugins_are_listed_inspected_and_checked_against() {
     }
 
     let (text, told, code) = weir(folder.path(), &["check"]);
-    assert_eq!((told.as_str(), code), ("weir.yaml: nothing wrong with 1 pipeline\n", 0));
+    assert_eq!((told.as_str(), code), ("weir.yaml: no errors in 1 pipeline\n", 0));
     assert!(text.lines().nth(1).unwrap().contains("transactional"), "{text}");
 
     // Without the grant, with a prefix that the plugin's schema refuses.

@@ -1,5 +1,5 @@
-//! Instances that are gone between any two calls, and within one. What is left is aborted or committed by others, by label and handle alone, and
-//! everything goes on.
+//! Instances die between calls and during them. Other instances must settle their transactions from
+//! the label and handle alone, and then continue.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use crate::verify::answer::Checked;
 use crate::verify::rights::Claim;
 use crate::verify::trial::{CutOff, RECORDS, Trial};
 
-/// How long a call has had when it is cut off. Nothing is measured by these: the more different moments, the better.
+/// Delays before a call is cut off. The exact values do not matter, only their variety.
 const MOMENTS: [Duration; 5] =
     [Duration::ZERO, Duration::from_micros(300), Duration::from_millis(1), Duration::from_millis(4), Duration::from_millis(15)];
 /// Batches of an epoch that is broken off.
@@ -28,13 +28,13 @@ pub(super) async fn an_instance_that_dies_before_the_decision_leaves_nothing_tha
     sweep(trial, &left).await
 }
 
-/// It dies with nothing but its `open` done; the label may have been used all the same, for all that the next one knows.
+/// The writer dies right after `open`. Its successor must assume that the label was used.
 async fn after_open(trial: &mut Trial) -> Checked<Claim> {
     trial.writer().await?.end().await?;
     trial.claim().await
 }
 
-/// It dies after `begin` and so many calls of `invoke`.
+/// The writer dies after `begin` and `invokes` calls of `invoke`.
 async fn after_invokes(trial: &mut Trial, invokes: usize) -> Checked<Claim> {
     let mut writer = trial.writer().await?;
     let claim = trial.claim().await?;
@@ -44,7 +44,8 @@ async fn after_invokes(trial: &mut Trial, invokes: usize) -> Checked<Claim> {
     Ok(claim)
 }
 
-/// Aborts all of it, and once more when every request that was sent must have taken effect, as a host does. Then a new pair of instances goes on.
+/// Aborts the transactions, and again once no late request can arrive, as a host does. Then new
+/// instances write an epoch.
 async fn sweep(trial: &mut Trial, left: &[Claim]) -> Checked {
     let mut committer = trial.committer().await?;
     for claim in left {
@@ -101,7 +102,7 @@ pub(super) async fn a_prepared_transaction_outlives_every_instance(trial: &mut T
         prepared.push(trial.prepare(&mut writer).await?);
     }
     writer.end().await?;
-    // One that was to commit them died before it was called.
+    // A committer dies before its first call.
     trial.committer().await?.end().await?;
     trial.wait_for_requests().await;
     for ready in &mut prepared {

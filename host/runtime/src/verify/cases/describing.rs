@@ -1,4 +1,4 @@
-//! What a plugin says of itself, and what it may do before there is a transaction.
+//! A plugin's description, and its behaviour before the first transaction.
 
 use std::collections::BTreeSet;
 
@@ -68,7 +68,7 @@ pub(super) async fn every_instance_names_the_same_target(trial: &mut Trial) -> C
     Ok(())
 }
 
-/// What a profile says of the target: the fields by their names in the contract, in words.
+/// The profile's fields about the target, under their names in the contract.
 fn about_target(profile: &Profile) -> [(&'static str, String); 3] {
     let names: Vec<String> = profile.also_known_as.iter().map(|name| format!("`{name}`")).collect();
     [
@@ -113,7 +113,7 @@ async fn unchanged_by(trial: &mut Trial, role: Role) -> Checked {
 
 pub(super) async fn a_probe_writes_nothing(trial: &mut Trial) -> Checked {
     if trial.bench.counter.is_none() && writable(&trial.bench.sink.grants).next().is_none() {
-        return Halt::not_applicable("nothing can be seen of the target: give a command under `count`");
+        return Halt::not_applicable("the suite cannot inspect the target; add a command under `count`");
     }
     unchanged_by(trial, Role::Probe).await?;
     unchanged_by(trial, Role::Probe).await

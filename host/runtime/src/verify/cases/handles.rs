@@ -1,4 +1,4 @@
-//! Handles that are not what `precommit` returned: of a damaged ledger, of another transaction, of nobody.
+//! Commits with wrong handles: damaged ones, random ones, and those of other transactions.
 
 use weir_protocol::{MAX_HANDLE_BYTES, Verdict};
 
@@ -15,7 +15,7 @@ pub(super) async fn a_handle_that_is_not_the_transactions_own_commits_nothing(tr
     let own = trial.prepare(&mut writer).await?;
     trial.discard(&own.claim).await?;
     if own.handle.is_empty() {
-        return Halt::not_applicable("the plugin's own handles are empty, so it goes by the label alone");
+        return Halt::not_applicable("the plugin's own handles are empty, so it uses only the label");
     }
     let random: [u8; RANDOM_BYTES] =
         clock::random().map_err(|error| Trouble { code: code::INTERNAL, message: format!("no randomness: {error}") })?;
@@ -28,7 +28,7 @@ pub(super) async fn a_handle_that_is_not_the_transactions_own_commits_nothing(tr
     writer.end().await
 }
 
-/// What a transaction with this handle is tried with.
+/// Invalid handles to try instead of `own`.
 fn garbage(own: &[u8], random: &[u8]) -> [(&'static str, Vec<u8>); 5] {
     [
         ("an empty handle", Vec::new()),
@@ -41,7 +41,7 @@ fn garbage(own: &[u8], random: &[u8]) -> [(&'static str, Vec<u8>); 5] {
 
 pub(super) async fn the_handle_of_another_transaction_commits_nothing(trial: &mut Trial) -> Checked {
     let mut writer = trial.writer().await?;
-    // Of other sizes, so that what a handle says of one is wrong for the other.
+    // Use different sizes, so that the contents of one handle are wrong for the other transaction.
     let batches = trial.batches(1, RECORDS);
     let mut other = trial.prepare_these(&mut writer, &batches).await?;
     let batches = trial.batches(4, RECORDS);
@@ -49,7 +49,7 @@ pub(super) async fn the_handle_of_another_transaction_commits_nothing(trial: &mu
     if other.handle == ready.handle {
         trial.discard(&other.claim).await?;
         trial.discard(&ready.claim).await?;
-        return Halt::not_applicable("the plugin's handles are all the same, so it goes by the label alone");
+        return Halt::not_applicable("the plugin's handles are all the same, so it uses only the label");
     }
     commits_nothing(trial, ready, "the handle of another transaction", &other.handle).await?;
     writer.end().await?;
@@ -58,13 +58,13 @@ pub(super) async fn the_handle_of_another_transaction_commits_nothing(trial: &mu
     committer.end().await
 }
 
-/// A commit with a handle that is not the transaction's has no success and no effect, and its own handle commits it afterwards unless the verdict was
-/// that it never will.
+/// A commit with a wrong handle must fail and have no effect. The right handle must still commit
+/// afterwards, unless the verdict was lost.
 async fn commits_nothing(trial: &mut Trial, mut ready: Ready, what: &str, handle: &[u8]) -> Checked {
     let mut committer = trial.committer().await?;
     let mut said = committer.commit(&ready.claim, handle).await?;
     said.called = format!("{}, with {what}", said.called);
-    let expected = "an error of the contract, lost or unknown: it is no handle of this transaction";
+    let expected = "an error of the contract, lost or unknown: the handle does not belong to this transaction";
     let answer = said.is(expected, |answer| match answer {
         Ok(verdict) => matches!(verdict, Verdict::Lost | Verdict::Unknown),
         Err(kind) => *kind != Kind::Ended,

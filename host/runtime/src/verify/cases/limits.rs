@@ -8,17 +8,17 @@ use crate::verify::answer::{Checked, Halt};
 use crate::verify::samples::Room;
 use crate::verify::trial::{Subject, Trial};
 
-/// Epochs before memory is looked at for the first time: a plugin takes what it needs.
+/// Epochs before the first measurement, so that the plugin can allocate its buffers.
 const WARM_UP_EPOCHS: usize = 4;
-/// Epochs after which it is looked at again.
+/// Epochs between the two measurements.
 const EPOCHS: usize = 12;
 /// Full batches in each.
 const BATCHES: usize = 2;
-/// Full batches of a long epoch before memory is looked at for the first time.
+/// Full batches of a long epoch before the first measurement.
 const WARM_UP_BATCHES: usize = 8;
-/// Batches after which it is looked at again.
+/// Batches between the two measurements.
 const LONG_BATCHES: usize = 24;
-/// Growth that says nothing, in bytes: garbage that is collected once in a while.
+/// Growth up to this size may be uncollected garbage.
 const NOISE_BYTES: usize = 2 * 1024 * 1024;
 
 pub(super) async fn memory_does_not_grow_with_the_number_of_epochs(trial: &mut Trial) -> Checked {
@@ -37,7 +37,7 @@ pub(super) async fn memory_does_not_grow_with_the_number_of_epochs(trial: &mut T
     committer.end().await
 }
 
-/// One epoch of full batches, committed. How many bytes it had.
+/// Commits one epoch of full batches, and returns its size in bytes.
 async fn epoch(trial: &mut Trial, writer: &mut Subject, committer: &mut Subject) -> Checked<usize> {
     let batches = full(trial, BATCHES);
     let mut ready = trial.prepare_these(writer, &batches).await?;
@@ -72,7 +72,7 @@ fn full(trial: &mut Trial, batches: usize) -> Vec<Batch> {
     trial.batches(u32::try_from(batches).unwrap_or(1), room.records)
 }
 
-/// Memory has grown by less than half of what was written since.
+/// Requires that memory grew by at most half of the bytes written, or by `NOISE_BYTES`.
 fn flat(before: usize, writer: &Subject, written: usize, over: &str) -> Checked {
     let grown = writer.memory_bytes().saturating_sub(before);
     if grown <= NOISE_BYTES.max(written / 2) {
@@ -92,7 +92,7 @@ pub(super) async fn every_call_ends_within_its_limit(trial: &mut Trial) -> Check
     let slowest = trial.bench.slowest().into_iter().max_by_key(|(_, took)| *took);
     if let Some((call, took)) = slowest {
         let took = Duration::from_millis(u64::try_from(took.as_millis()).unwrap_or(u64::MAX));
-        trial.note(format!("the slowest call was one of {call}, in {}", humantime::format_duration(took)));
+        trial.note(format!("the slowest call was {call}, which took {}", humantime::format_duration(took)));
     }
     Ok(())
 }

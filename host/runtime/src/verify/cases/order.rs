@@ -1,4 +1,5 @@
-//! Calls that no host makes. A plugin may refuse them in any way, also by a trap; what it may not do is show something because of them.
+//! Calls that a real host never makes. A plugin may refuse them in any way, even with a trap, but
+//! must not make undecided records visible.
 
 use weir_protocol::{Lane, Verdict};
 use weir_records::Role;
@@ -9,7 +10,7 @@ use crate::verify::trial::{RECORDS, Subject, Trial};
 
 pub(super) async fn a_call_out_of_order_is_refused_or_harmless(trial: &mut Trial) -> Checked {
     trial.needs_transactions()?;
-    // Each call with the number of its transaction, of two that the writer is asked for.
+    // Each call has the index of one of two transactions.
     let calls: [&[(Step, usize)]; 6] = [
         &[(Step::Invoke, 0)],
         &[(Step::Precommit, 0)],

@@ -1,4 +1,4 @@
-//! `commit` and `abort`: what each answers, whoever asks, however often, and in which order.
+//! The answers of `commit` and `abort`, from any instance, repeated, and in any order.
 
 use std::sync::Arc;
 
@@ -8,13 +8,13 @@ use weir_protocol::Verdict;
 use crate::verify::answer::{Checked, Halt, Kind, Said, Trouble};
 use crate::verify::trial::{BATCHES, RECORDS, Ready, Subject, Trial, is_conflict};
 
-/// How often two instances commit the same transaction at once: a race that is lost once in a while has to be met.
+/// Rounds of concurrent commits. It takes several to hit an occasional race.
 const RACES: usize = 8;
 
 pub(super) async fn a_prepared_transaction_is_invisible_until_its_commit(trial: &mut Trial) -> Checked {
     trial.needs_transactions()?;
     if !trial.counts() {
-        trial.note("nobody looked at the target: with `count` in the configuration, its records are counted before and after the commit");
+        trial.note("nobody looked at the target; add `count` to the configuration to count its records before and after the commit");
     }
     let mut writer = trial.writer().await?;
     let mut ready = trial.prepare(&mut writer).await?;
@@ -148,7 +148,7 @@ pub(super) async fn a_commit_after_an_abort_is_lost_for_ever(trial: &mut Trial) 
     trial.needs_transactions()?;
     let (mut committer, ready) = aborted(trial).await?;
     let first = after_abort(trial, &mut committer, &ready).await?;
-    trial.shows_exactly("after a commit of what was aborted").await?;
+    trial.shows_exactly("after a commit of an aborted transaction").await?;
     let mut fresh = trial.committer().await?;
     for subject in [&mut committer, &mut fresh] {
         let now = after_abort(trial, subject, &ready).await?;
@@ -163,12 +163,14 @@ pub(super) async fn a_commit_after_an_abort_is_lost_for_ever(trial: &mut Trial) 
     fresh.end().await
 }
 
-/// A commit of what was aborted. A target that keeps what is prepared for ever and forgets what is committed cannot tell the two apart afterwards, and
-/// need not: no host commits what it has aborted, so what is gone there was committed. One that gives up what is prepared by itself has to know.
+/// Commits an aborted transaction. A target that keeps prepared transactions forever and forgets
+/// committed ones may answer already-committed. That is safe, because a host never commits a
+/// transaction that it aborted. A target whose prepared transactions expire must know the
+/// difference.
 async fn after_abort(trial: &mut Trial, subject: &mut Subject, ready: &Ready) -> Checked<Verdict> {
     let for_ever = trial.bench.profile.prepared_lifetime.is_none();
     let expected = if for_ever {
-        "lost or unknown (or already-committed, as the profile keeps for ever what is prepared): it was aborted"
+        "lost or unknown (or already-committed, as prepared transactions never expire in this profile): it was aborted"
     } else {
         "lost or unknown: it was aborted"
     };
@@ -181,7 +183,7 @@ async fn after_abort(trial: &mut Trial, subject: &mut Subject, ready: &Ready) ->
     let answer = said.is(expected, |answer| matches!(answer, Ok(verdict) if allowed(*verdict)))?;
     let verdict = answer.unwrap_or(Verdict::Unknown);
     if verdict == Verdict::AlreadyCommitted && trial.notes().is_empty() {
-        trial.note("already-committed was answered: in order only because the profile keeps for ever what is prepared");
+        trial.note("the plugin answered already-committed, which is allowed only because its prepared transactions never expire");
     }
     Ok(verdict)
 }
@@ -190,14 +192,14 @@ pub(super) async fn a_begin_of_a_label_that_is_taken_is_a_conflict(trial: &mut T
     trial.needs_transactions()?;
     let mut writer = trial.writer().await?;
     let mut ready = trial.prepare(&mut writer).await?;
-    taken(trial, &ready, "the error conflict: the label is one of a prepared transaction").await?;
-    // In the instance that prepared it, which can end with it.
+    taken(trial, &ready, "the error conflict: the label belongs to a prepared transaction").await?;
+    // Repeat it in the instance that prepared the transaction. The call may end that instance.
     let said = writer.begin(&ready.claim).await;
     said.must("the error conflict: this instance has prepared the label", is_conflict)?;
     writer.end().await?;
     let mut committer = trial.committer().await?;
     trial.commit(&mut committer, &mut ready).await?;
-    taken(trial, &ready, "the error conflict: the label is one of a committed transaction").await?;
+    taken(trial, &ready, "the error conflict: the label belongs to a committed transaction").await?;
     again(trial, &mut committer, &mut ready).await?;
     committer.end().await
 }
@@ -252,7 +254,7 @@ async fn aborted(trial: &mut Trial) -> Checked<(Subject, Ready)> {
     Ok((committer, ready))
 }
 
-/// A commit of what is committed.
+/// Repeats a commit.
 async fn again(trial: &mut Trial, committer: &mut Subject, ready: &mut Ready) -> Checked {
     // A sink without transactions writes again, under the same ids.
     let writes_again = trial.needs_transactions().is_err();

@@ -1,4 +1,4 @@
-//! From `begin` to `precommit`: what has to be taken, and how it is counted.
+//! From `begin` to `precommit`: the batches that a plugin must accept, and its record counts.
 
 use std::sync::Arc;
 
@@ -58,7 +58,7 @@ async fn written(trial: &mut Trial, batches: &[Batch]) -> Checked {
 
 pub(super) async fn empty_and_null_values_are_taken_or_rejected(trial: &mut Trial) -> Checked {
     let samples = trial.bench.samples.record(0);
-    // Where every value has a form, an empty one is none of them; a null one can come with any.
+    // An empty value is invalid JSON or CSV. A null value can occur in any format.
     let has_empty = matches!(trial.bench.samples.input().format, Format::Opaque | Format::Lines);
     let odd = if has_empty { Bytes::new() } else { samples.clone() };
     let records = [samples.clone(), odd, samples.clone(), Bytes::new()];
@@ -66,14 +66,14 @@ pub(super) async fn empty_and_null_values_are_taken_or_rejected(trial: &mut Tria
     let first = trial.take_numbers(records.len() as u64);
     let batch = trial.bench.samples.batch_of(first, &records, absent);
     if Room::of(&trial.bench.profile).records < batch.count {
-        return Halt::not_applicable(format!("the profile allows less than {} records in a batch", batch.count));
+        return Halt::not_applicable(format!("the profile allows fewer than {} records in a batch", batch.count));
     }
     let mut writer = trial.writer().await?;
     let claim = trial.claim().await?;
     writer.begin(&claim).await.ok("success: no transaction is open, and the label is new")?;
     let said = writer.invoke(&claim, &batch).await;
     let taken = said.answer.as_ref().map_or(0, |rejected| u64::from(batch.count).saturating_sub(rejected.len() as u64));
-    let expected = "success, with the records rejected that the target can never take, or the error bad-data";
+    let expected = "success, with a rejection for each invalid record, or the error bad-data";
     let answer = said.is(expected, |answer| matches!(answer, Ok(_) | Err(Kind::BadData)))?;
     let ready = match answer {
         Ok(_) => writer.prepared(&claim, taken).await,
