@@ -1,5 +1,5 @@
-//! A sink instance over any version of the contract. One file per version holds what is generated from the WIT, and the conversions between
-//! it and the types of this host; this file picks by the version that the component names. A native sink is one more case of it.
+//! Calls a sink instance of any contract version, or a native sink. Each version has a file with
+//! its generated bindings and conversions. This file dispatches on the component's version.
 
 mod guest;
 mod since_v0_1_0;
@@ -17,7 +17,7 @@ use crate::store::State;
 
 pub(crate) use timer::Timer;
 
-/// What a plugin says about itself, as it says it.
+/// A plugin's description, before validation.
 pub(crate) struct RawDescription {
     pub(crate) name: String,
     pub(crate) version: String,
@@ -29,12 +29,12 @@ pub(crate) struct RawDescription {
     pub(crate) needs: Vec<(String, String)>,
 }
 
-/// An error that a plugin answers with, as it says it.
+/// A plugin's error, before validation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RawError {
     /// Whose fault it is.
     pub kind: ErrorKind,
-    /// For people.
+    /// The text shown to the operator.
     pub message: String,
     /// The target's own code, or nothing.
     pub code: String,
@@ -49,23 +49,23 @@ pub enum ErrorKind {
     Unavailable,
     /// Config, credentials, schema.
     Refused,
-    /// Some records, and the target cannot say which.
+    /// The target refuses some records and cannot say which.
     BadData,
-    /// What is at the target and what the host knows disagree.
+    /// The target's state contradicts the host's.
     Conflict,
     /// The plugin's own bug.
     Broken,
 }
 
-/// A trap outside, the plugin's own answer inside.
+/// The outer error is a trap. The inner result is the plugin's answer.
 pub(crate) type Answer<T> = wasmtime::Result<Result<T, RawError>>;
 
-/// What instances are made of.
+/// Creates instances.
 #[derive(Clone)]
 pub(crate) enum Maker {
     /// A compiled component, and the version of the contract that it was built against.
     Wasm(InstancePre<State>, &'static str),
-    /// A sink of the host's own. The engine makes the store, which it leaves unused.
+    /// A native sink. The engine creates a store, which the sink does not use.
     Native(wasmtime::Engine, NativeFactory),
 }
 
@@ -90,7 +90,7 @@ pub(crate) enum Guest {
 pub(crate) enum StartError {
     /// It could not be made.
     Instantiate(wasmtime::Error),
-    /// It exports something else than the contract says.
+    /// Its exports do not match the contract.
     Shape(wasmtime::Error),
 }
 

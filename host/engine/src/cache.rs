@@ -1,8 +1,9 @@
 //! Compiled plugins, kept in a folder so that a start does not compile them again (a Python plugin takes five seconds).
 //!
-//! An entry is named by the content hash of the component, and by a hash of this host's version and the engine's settings, so a change of any
-//! of them compiles anew. It carries a SHA-256 of itself, which finds damage. It does not find malice: machine code is run as it is found, so
-//! whoever can write the folder is trusted, and the folder must be its user's own, with mode 0700.
+//! An entry's name has hashes of the component, the host's version and the engine's settings, so
+//! any change recompiles. A SHA-256 in the entry detects damage, but not tampering. Any user who
+//! can write to the folder can run machine code in the host, so the folder must belong to the
+//! host's user and have mode 0700.
 
 use std::fs::{self, File, OpenOptions};
 use std::hash::Hash as _;
@@ -18,7 +19,7 @@ use weir_protocol::Hash;
 
 use crate::error::EngineError;
 
-/// What an entry begins with; another layout gets another one.
+/// The first bytes of an entry. Change them with the layout.
 const MAGIC: &[u8; 8] = b"WEIRCW1\n";
 /// Length of the SHA-256 that follows.
 const SUM_BYTES: usize = 32;
@@ -31,14 +32,14 @@ pub(crate) struct Cache {
 }
 
 impl Cache {
-    /// Opens the folder, or makes it. Refuses one that others than this process's user can write.
+    /// Opens or creates the folder. Refuses one that other users can access.
     pub(crate) fn open(folder: &Path, engine: &wasmtime::Engine) -> Result<Self, EngineError> {
         let fail = |what: String| EngineError::load(codes::PLUGIN_CACHE, folder.display(), what);
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(|error| fail(format!("it cannot be made: {error}")))?;
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(|error| fail(format!("it cannot be created: {error}")))?;
         let metadata = fs::metadata(folder).map_err(|error| fail(format!("it cannot be read: {error}")))?;
         if metadata.mode() & 0o077 != 0 {
             let mode = metadata.mode() & 0o777;
-            return Err(fail(format!("its mode is {mode:04o}, and must be 0700: compiled plugins in it are run as they are found")));
+            return Err(fail(format!("its mode is {mode:04o}, and must be 0700: Weir trusts and runs the compiled plugins in it")));
         }
         // A new file belongs to this process's user, so that it can be compared with the folder's owner.
         let probe = folder.join(temporary_name());
@@ -46,7 +47,7 @@ impl Cache {
         let owner = owner.map_err(|error| fail(format!("it cannot be written: {error}")))?;
         fs::remove_file(&probe).map_err(|error| fail(format!("it cannot be written: {error}")))?;
         if owner != metadata.uid() {
-            return Err(fail("it belongs to another user: compiled plugins in it are run as they are found".to_owned()));
+            return Err(fail("it belongs to another user: Weir trusts and runs the compiled plugins in it".to_owned()));
         }
         Ok(Self { folder: folder.to_owned(), settings: settings(engine) })
     }
@@ -69,12 +70,12 @@ impl Cache {
         component
     }
 
-    /// Keeps a compiled component. Failing to is no reason to fail: it is compiled again at the next start.
+    /// Caches a compiled component. A failure is only logged, and the next start compiles again.
     pub(crate) fn store(&self, digest: &Hash, component: &Component) {
         let path = self.path(digest);
         let written = component.serialize().map_err(io::Error::other).and_then(|code| self.write(&path, &code));
         if let Err(error) = written {
-            tracing::warn!(path = %path.display(), %error, "cannot keep a compiled plugin");
+            tracing::warn!(path = %path.display(), %error, "cannot cache a compiled plugin");
         }
     }
 
@@ -98,7 +99,7 @@ impl Cache {
     }
 }
 
-/// The code of an entry, if its checksum says that it is what was written.
+/// The code of an entry, if its checksum matches.
 fn verified(entry: &[u8]) -> Option<&[u8]> {
     let rest = entry.strip_prefix(MAGIC.as_slice())?;
     let (sum, code) = rest.split_at_checked(SUM_BYTES)?;
@@ -107,17 +108,18 @@ fn verified(entry: &[u8]) -> Option<&[u8]> {
 
 /// The one unsafe call of this workspace's own code.
 ///
-/// `Component::deserialize` is unsafe because it takes machine code at its word. Here the bytes come from a file in a folder that only this
-/// user can write (checked by [`Cache::open`]), which this host wrote itself under a name made of the component's content hash, the host's
-/// version and the engine's settings, and whose SHA-256 was compared just before ([`verified`]), from the same buffer, so nothing can have
-/// changed in between. wasmtime checks its own version and the engine's settings again and answers with an error where they differ.
+/// `Component::deserialize` is unsafe because it trusts the machine code. Only this user can write
+/// to the folder ([`Cache::open`] checks that). This host wrote the file, under a name derived from
+/// the component's hash, the host's version and the engine's settings. [`verified`] has just
+/// checked the SHA-256 of the same buffer, so the bytes cannot have changed since. wasmtime also
+/// checks its version and the engine's settings, and returns an error if they differ.
 #[allow(unsafe_code)]
 fn deserialize(engine: &wasmtime::Engine, code: &[u8]) -> Option<Component> {
     // SAFETY: see above.
     unsafe { Component::deserialize(engine, code) }.ok()
 }
 
-/// A short hash of everything besides the component that decides what it compiles to.
+/// A short hash of the compilation's inputs other than the component.
 fn settings(engine: &wasmtime::Engine) -> String {
     struct Sha(Sha256);
     impl std::hash::Hasher for Sha {

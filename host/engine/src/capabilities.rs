@@ -1,5 +1,5 @@
-//! What a plugin may reach. Nothing is granted by default: HTTP and TCP go to the listed addresses, files to the listed folders, and the environment
-//! holds the listed variables. Clocks and random numbers are free.
+//! A plugin's access rights. It gets only the listed HTTP and TCP addresses, folders and
+//! environment variables, and has none by default. Clocks and random numbers need no grant.
 
 mod tcp;
 
@@ -17,7 +17,7 @@ use crate::limits::MAX_HOST_BYTES;
 
 pub use tcp::TcpGrant;
 
-/// What the operator grants one sink.
+/// The operator's grants for one sink.
 #[derive(Clone, Debug, Default)]
 pub struct Grants {
     /// Addresses for HTTP and HTTPS, checked at each request.
@@ -36,7 +36,7 @@ pub struct Grants {
     pub key_file: Option<PathBuf>,
 }
 
-/// What the call under way asked for.
+/// The connection attempts of the current call.
 #[derive(Debug, Default)]
 pub(crate) struct Asked {
     /// An address that it was refused.
@@ -119,7 +119,7 @@ pub struct MissingGrant {
     pub why: Option<String>,
     /// True: its description says that it needs this. False: it imports it, which toolchains of scripts always do.
     pub declared: bool,
-    /// What to do.
+    /// How to grant it.
     pub remedy: Remedy,
 }
 
@@ -133,7 +133,7 @@ pub enum Remedy {
     NotSupported,
 }
 
-/// The interfaces of WASI 0.2 that are linked. What is not granted answers every use with a refusal.
+/// The linked WASI 0.2 packages. An interface without a grant refuses every use.
 const WASI_PACKAGES: &[&str] = &["wasi:io", "wasi:cli", "wasi:clocks", "wasi:random", "wasi:filesystem", "wasi:sockets", "wasi:http"];
 
 /// Whether an import can be satisfied at all.
@@ -147,7 +147,7 @@ pub(crate) fn is_served(import: &str, contract: &str) -> bool {
     served && version.split('.').take(2).eq(["0", "2"])
 }
 
-/// What a plugin wants beyond its grants.
+/// The interfaces that a plugin needs or imports without a grant.
 pub(crate) fn missing(description: &Description, imports: &[String], grants: &Grants) -> Vec<MissingGrant> {
     let mut missing: Vec<MissingGrant> = Vec::new();
     for need in &description.needs {
@@ -160,7 +160,7 @@ pub(crate) fn missing(description: &Description, imports: &[String], grants: &Gr
         if missing.iter().any(|known| known.interface == interface) {
             continue;
         }
-        // Of each package, the one interface without which the others are of no use.
+        // Report only the entry point of each package.
         if !matches!(
             interface,
             "wasi:http/outgoing-handler" | "wasi:filesystem/preopens" | "wasi:sockets/tcp-create-socket" | "wasi:sockets/udp-create-socket"
@@ -174,7 +174,7 @@ pub(crate) fn missing(description: &Description, imports: &[String], grants: &Gr
     missing
 }
 
-/// How an interface is granted; `None` where it is, or needs no grant.
+/// How to grant an interface; `None` if it is granted or needs no grant.
 fn remedy(interface: &str, grants: &Grants) -> Option<Remedy> {
     let package = interface.split_once('/').map_or(interface, |(package, _)| package);
     match package {

@@ -1,4 +1,4 @@
-//! A file of a plugin, looked at before anything of it is compiled: is it a component, which contract, which imports.
+//! Inspects a plugin's file before compilation: its encoding, contract version and imports.
 
 use std::borrow::Cow;
 use std::fs;
@@ -25,7 +25,7 @@ pub(crate) struct Location {
     pub(crate) built_in: Option<&'static [u8]>,
 }
 
-/// What can be said about a plugin's file without compiling it.
+/// The facts about a plugin's file that are known without compiling it.
 #[derive(Clone, Debug, Serialize)]
 pub struct Inspection {
     /// The file.
@@ -44,7 +44,7 @@ pub struct Inspection {
     pub imports: Vec<String>,
 }
 
-/// Reads and checks a file. Returns its bytes with what was found.
+/// Reads and checks a file. Returns the inspection and the bytes.
 pub(crate) fn read(Location { path, built_in }: &Location) -> Result<(Inspection, Cow<'static, [u8]>), EngineError> {
     let subject = path.display();
     let name = stem_of(path).filter(|_| path.extension().is_some_and(|ext| ext == "wasm")).ok_or_else(|| {
@@ -99,7 +99,7 @@ struct Outline {
     exports: Vec<String>,
 }
 
-/// The names that a component imports and exports. What is nested in it has imports of its own, which the component satisfies.
+/// A component's top-level imports and exports. The component satisfies nested imports itself.
 fn outline(bytes: &[u8]) -> Result<Outline, (Code, String)> {
     if bytes.get(..4) != Some(b"\0asm") {
         return Err((codes::PLUGIN_NOT_WASM, "it is not a WebAssembly file".to_owned()));

@@ -34,7 +34,8 @@ struct Shared {
 /// How an engine is made.
 #[derive(Clone, Debug, Default)]
 pub struct EngineOptions {
-    /// Where compiled plugins are kept. Whoever can write this folder is trusted. Absent: each start compiles.
+    /// The folder for compiled plugins. Any user who can write to it is trusted. Without it, each
+    /// start compiles.
     pub cache: Option<PathBuf>,
     /// Sinks that are compiled into this host and take the place of plugins, to measure what the sandbox costs. None by default.
     pub natives: Natives,
@@ -47,11 +48,12 @@ impl Engine {
         let wasm = wasmtime::Engine::new(&config()).map_err(start)?;
         let linker = linker(&wasm).map_err(start)?;
         let cache = options.cache.map(|folder| Cache::open(&folder, &wasm)).transpose()?;
-        tick(&wasm).map_err(|error| EngineError::load(codes::ENGINE_START, "engine", format!("no thread for its clock: {error}")))?;
+        tick(&wasm).map_err(|error| EngineError::load(codes::ENGINE_START, "engine", format!("cannot start its clock thread: {error}")))?;
         Ok(Self { shared: Arc::new(Shared { wasm, linker, cache, natives: options.natives }) })
     }
 
-    /// Loads a plugin: checks the file, compiles it or takes it from the cache, and asks it what it is, without grants.
+    /// Checks a plugin's file, compiles it or takes it from the cache, and calls `describe` without
+    /// grants.
     pub async fn load(&self, path: &Path) -> Result<Plugin, EngineError> {
         self.load_from(Location { path: path.to_owned(), built_in: None }).await
     }
@@ -121,7 +123,7 @@ fn config() -> wasmtime::Config {
     let mut config = wasmtime::Config::new();
     config.epoch_interruption(true);
     config.parallel_compilation(true);
-    // Plugins of WASI 0.2 need none of it, and a call without costs a quarter.
+    // WASI 0.2 plugins do not need it, and a call costs a quarter as much without it.
     config.concurrency_support(false);
     config
 }
@@ -137,7 +139,7 @@ fn linker(wasm: &wasmtime::Engine) -> wasmtime::Result<Linker<State>> {
     Ok(linker)
 }
 
-/// Moves the engine's epoch on, which makes running plugins give their thread back so that time-outs and other work get it.
+/// Advances the engine's epoch, so that running plugins yield to time-outs and other work.
 fn tick(wasm: &wasmtime::Engine) -> std::io::Result<()> {
     let weak = wasm.weak();
     std::thread::Builder::new().name("weir-epoch".to_owned()).spawn(move || {

@@ -1,4 +1,4 @@
-//! What keeps a plugin or the engine from being used.
+//! Errors from loading a plugin or starting the engine.
 
 use std::fmt;
 
@@ -11,14 +11,14 @@ pub enum EngineError {
     /// Something about the file, or about this machine.
     #[error("{subject}: {message}")]
     Load {
-        /// The kind of failure; each has a page under `docs/errors/`.
+        /// The kind of failure. `weir explain <code>` describes it.
         code: Code,
         /// The file or folder.
         subject: String,
         /// What is wrong with it, and what to do.
         message: String,
     },
-    /// The plugin could not be asked what it is.
+    /// The plugin's `describe` failed.
     #[error(transparent)]
     Describe(#[from] PluginError),
 }
@@ -28,7 +28,7 @@ impl EngineError {
         Self::Load { code, subject: subject.to_string(), message: message.into() }
     }
 
-    /// What kind of failure it is.
+    /// The kind of failure.
     pub fn code(&self) -> Code {
         match self {
             Self::Load { code, .. } => *code,
@@ -41,7 +41,7 @@ impl EngineError {
         self.code().fault
     }
 
-    /// Whether trying again can help although nobody acts.
+    /// Whether a retry can succeed without intervention.
     pub fn retry(&self) -> Retry {
         self.code().retry
     }

@@ -1,4 +1,4 @@
-//! What the host puts behind the imports of a plugin, where wasmtime's own is not what is wanted.
+//! The host's replacements for some of wasmtime's imports.
 
 pub(crate) mod file;
 pub(crate) mod http;

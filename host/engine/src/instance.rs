@@ -1,12 +1,12 @@
-//! One instance of a plugin: the calls into it, what bounds them, and how it ends.
+//! One instance of a plugin: its calls, their limits, and its shutdown.
 //!
-//! Every call runs inside a time-out. A call that did not return, trapped or whose future was dropped leaves the instance unusable: it is dead,
-//! and is never called again.
+//! Every call has a time-out. If a call times out, traps or is cancelled, the instance is dead and
+//! is never called again.
 //!
-//! An instance has a runtime of its own for what the plugin starts through its imports: connections, timers, file operations. Its calls are
-//! polled by whoever calls, so it costs no hand-over; but when the instance ends, ending its runtime closes every connection and waits for
-//! every file operation, and after that nothing of this instance can change the target any more from this machine. What is in the network
-//! by then is the business of the profile's settle time.
+//! Each instance has a separate runtime for the plugin's connections, timers and file operations.
+//! The caller polls the calls, so they need no thread switch. Ending the runtime closes every
+//! connection and waits for every file operation. After that, only requests already in the network
+//! can change the target, and the profile's settle time covers those.
 
 use std::future::Future;
 use std::io;
@@ -47,7 +47,7 @@ pub(crate) struct Instance {
     runtime: InstanceRuntime,
 }
 
-/// What a dead instance no longer has.
+/// The parts that are dropped when an instance dies.
 struct Live {
     store: Store<State>,
     guest: Guest,
@@ -72,14 +72,14 @@ impl Instance {
             move || Opened::open(&granted, &log)
         };
         let (runtime, opening) =
-            InstanceRuntime::new(open).map_err(|error| refuse(codes::PLUGIN_START, format!("no threads for it: {error}")))?;
+            InstanceRuntime::new(open).map_err(|error| refuse(codes::PLUGIN_START, format!("cannot start its threads: {error}")))?;
         let opened = match tokio::time::timeout(limits.call, opening).await {
             Ok(Ok(opened)) => opened.map_err(|(code, message)| refuse(code, message))?,
-            Ok(Err(error)) => return Err(refuse(codes::PLUGIN_START, format!("opening what is granted failed: {error}"))),
+            Ok(Err(error)) => return Err(refuse(codes::PLUGIN_START, format!("opening the granted files and folders failed: {error}"))),
             Err(_) => {
                 let seconds = limits.call.as_secs_f32();
                 let message = format!(
-                    "a granted folder, or the file of certificate authorities, could not be opened within {seconds} s: does a network mount not answer?"
+                    "a granted folder, or the file of certificate authorities, could not be opened within {seconds} s; check for an unresponsive network mount"
                 );
                 return Err(refuse(codes::GRANT_FOLDER, message));
             }
@@ -130,26 +130,27 @@ impl Instance {
         self.log.tail()
     }
 
-    /// Takes what lives out for the time of a call, so that a future dropped half-way leaves the instance dead.
+    /// Moves the live parts out during a call, so that a cancelled call leaves the instance dead.
     fn take(&mut self, call: Call) -> Result<Box<Live>, PluginError> {
         self.client.take_asked();
         self.sockets.take_asked();
         self.live
             .take()
-            .ok_or_else(|| PluginError::new(&self.plugin, call, codes::PLUGIN_DEAD, "a call before this one ended the instance"))
+            .ok_or_else(|| PluginError::new(&self.plugin, call, codes::PLUGIN_DEAD, "an earlier call ended the instance"))
     }
 
     /// Runs a call within its time, in the instance's runtime. `None`: out of time.
     async fn run<T>(&mut self, gate: &Gate, call: impl Future<Output = Answer<T>>) -> Option<Answer<T>> {
         let call = pin!(call);
-        // Declared after the call, so dropped before it: what a call that did not return drops is unfinished.
+        // Declared after the call, so the gate closes before a cancelled call drops its unfinished
+        // bodies.
         let mut watch = CloseUnlessReturned { gate, returned: false };
         let outcome = tokio::time::timeout(self.limit, self.runtime.run(call)).await.ok();
         watch.returned = matches!(outcome, Some(Ok(_)));
         outcome
     }
 
-    /// Makes of an outcome what the caller gets, and keeps the instance if it can go on.
+    /// Converts the outcome for the caller, and keeps the instance if it is usable.
     fn conclude<T>(&mut self, call: Call, live: Box<Live>, outcome: Option<Answer<T>>) -> Result<T, PluginError> {
         let (code, message) = match outcome {
             Some(Ok(Ok(value))) => {
@@ -190,8 +191,8 @@ impl Instance {
             .with_log(self.log.tail())
     }
 
-    /// A failure in a call that was refused an address is about the grant, whatever the plugin makes of it. But where it also asked others, what fails may be one of
-    /// them, and may pass.
+    /// Blames a failure on the missing grant if the call was denied an address. If the call also
+    /// used a granted address, the failure may be transient, so any code but `refused` is kept.
     fn blame_denial(&self, code: Code, message: String) -> (Code, String) {
         let (key, denial, asked) = match self.sockets.take_asked() {
             asked if asked.denied.is_some() => ("tcp", codes::TCP_NOT_GRANTED, asked),
@@ -301,7 +302,7 @@ impl Drop for CloseUnlessReturned<'_> {
     }
 }
 
-/// The runtime of what a plugin starts: one thread for connections and timers, a few for file operations.
+/// Runs a plugin's I/O, with one thread for connections and timers and a few for file operations.
 struct InstanceRuntime {
     handle: Handle,
     runtime: Option<Runtime>,
@@ -317,11 +318,11 @@ impl InstanceRuntime {
             let first = runtime.spawn_blocking(first);
             Ok((Self { handle: runtime.handle().clone(), runtime: Some(runtime) }, first))
         };
-        // Where the system has no thread left, tokio panics. That passes, and is no bug.
+        // tokio panics if the system has no thread left. That is a transient error, not a bug.
         std::panic::catch_unwind(AssertUnwindSafe(start)).unwrap_or_else(|_| Err(io::Error::other("the system has none left")))
     }
 
-    /// Polls a future so that it finds this runtime as its own.
+    /// Polls a future in this runtime's context.
     async fn run<T>(&self, mut future: Pin<&mut impl Future<Output = T>>) -> T {
         std::future::poll_fn(|cx| {
             let _inside = self.handle.enter();
@@ -330,7 +331,7 @@ impl InstanceRuntime {
         .await
     }
 
-    /// Ends all of it. False: something was still under way after `limit`.
+    /// Shuts the runtime down. Returns false if work may still be running after `limit`.
     async fn close(&mut self, limit: Duration) -> bool {
         let Some(runtime) = self.runtime.take() else { return true };
         let (ended, wait) = tokio::sync::oneshot::channel();

@@ -1,10 +1,12 @@
 //! The sandbox: load, check, limit, instantiate and call sink plugins. The only crate that knows wasmtime.
 //!
-//! In reading order: [`Engine`] finds plugins, looks at their files and compiles them; a [`Plugin`] says what it is and opens instances under
-//! [`Grants`] and [`Limits`], which are sink instances as `weir-records` has them; [`Unordered`] is one for conformance suites; a [`NativeSink`] is one without a sandbox, for
-//! measurements. What fails is a `PluginError` or an [`EngineError`], with a code that leads to a page under `docs/errors/`.
+//! In reading order: [`Engine`] finds, inspects and compiles plugins. A [`Plugin`] opens the sink
+//! instances of `weir-records` under [`Grants`] and [`Limits`]. [`Unordered`] is an instance for
+//! conformance suites, and a [`NativeSink`] runs without a sandbox, for measurements. A failure is
+//! a `PluginError` or an [`EngineError`], with a code for `weir explain <code>`.
 //!
-//! Nothing that a plugin does ends the host: each call is bounded in time, memory and in what it hands over; a trap ends that instance alone.
+//! A plugin cannot end the host. Each call is bounded in time, memory and transferred bytes, and a
+//! trap ends only its instance.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 

@@ -1,4 +1,5 @@
-//! Every limit of this crate: what an operator may change as fields of [`Limits`], what nobody needs to as constants.
+//! Every limit of this crate. The configurable ones are fields of [`Limits`], and the others are
+//! constants.
 
 use std::time::Duration;
 
@@ -38,8 +39,8 @@ pub const MAX_TABLE_ELEMENTS: usize = 1_000_000;
 pub const MAX_CORE_ITEMS: usize = 1_000;
 /// Host objects (streams, requests, pollables) that an instance may hold at one time.
 pub const MAX_RESOURCES: usize = 10_000;
-/// What one call may carry from the plugin to the host, in bytes: results, and arguments of what it imports. The largest legitimate one is a
-/// write of 1 MiB to a request body.
+/// The most bytes that one call may carry from the plugin to the host, as results or as arguments
+/// of imports. The largest legitimate transfer is a 1 MiB write to a request body.
 pub const MAX_TRANSFER_BYTES: usize = 8 * 1024 * 1024;
 /// Random bytes in one call.
 pub const MAX_RANDOM_BYTES: u64 = 64 * 1024;
@@ -63,7 +64,7 @@ pub const HTTP_WRITE_BYTES: usize = 1024 * 1024;
 pub const HTTP_BUFFERED_WRITES: usize = 8;
 /// Requests of one instance under way at one time.
 pub const MAX_HTTP_REQUESTS: usize = 64;
-/// Requests that an instance may have made and not sent, at one time. What was written to them waits in the host's memory.
+/// Unsent requests of one instance at one time. Their bodies are buffered in the host's memory.
 pub const MAX_UNSENT_REQUESTS: usize = 16;
 /// Longest name of a host, in bytes, as DNS has it.
 pub const MAX_HOST_BYTES: usize = 253;
@@ -85,7 +86,7 @@ pub const HTTP_IDLE_LIMIT: Duration = Duration::from_secs(4);
 /// How long a request waits for an idle connection to say that it is ready, before another one is made.
 pub const HTTP_REUSE_LIMIT: Duration = Duration::from_millis(50);
 
-/// What an operator may limit, for each sink.
+/// The limits that an operator can set for each sink.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// Memory of one instance, in bytes, all its memories together. YAML: `limits.memory`. Default 256 MiB.

@@ -1,4 +1,4 @@
-//! What plugins are called.
+//! Plugin names.
 
 use std::path::Path;
 

@@ -1,9 +1,10 @@
 //! Sinks that are compiled into the host, for measuring what the sandbox costs.
 //!
-//! Such a sink takes the place of the plugin of its name: the plugin's file is inspected and digested as ever, but its instances run no WebAssembly. Everything
-//! above the boundary is the same: the order of calls, the checks of what is answered, the rights to commit. What is below is not: nothing bounds a native sink's
-//! memory, nothing interrupts it, and it reaches what the host's process reaches. So a host gets them from whoever builds it, in
-//! [`EngineOptions::natives`](crate::EngineOptions), and nothing in a configuration can ask for one.
+//! A native sink replaces the plugin of the same name. The plugin's file is still inspected and
+//! hashed, but no WebAssembly runs. The order of calls, the checks of answers and the permits stay
+//! the same. The sink has no memory limit, cannot be interrupted, and has all the access of the
+//! host process. So only code can add one, through
+//! [`EngineOptions::natives`](crate::EngineOptions); a configuration cannot.
 
 use std::collections::BTreeMap;
 use weir_records::{Batch, Description, OpenRequest, Prepared, Profile, Rejection, Role};
@@ -15,29 +16,29 @@ use crate::capabilities::Grants;
 
 /// The contract's calls on one instance, as `wit/` describes them. They may block: their caller is a thread that waits for them.
 pub trait NativeSink: Send {
-    /// Says what it is, without having been opened.
+    /// Describes the sink. Works before `open`.
     fn describe(&mut self) -> Description;
 
-    /// Takes its configuration: the first call but for `describe`.
+    /// Takes the configuration. Only `describe` may come earlier.
     fn open(&mut self, request: &OpenRequest, role: Role) -> Result<Profile, RawError>;
 
     /// Begins a transaction.
     fn begin(&mut self, transaction: &Transaction) -> Result<(), RawError>;
 
-    /// Writes a batch into it. The batch has at least what `profile` asks for.
+    /// Writes a batch, which has at least the columns that `profile` asks for.
     fn invoke(&mut self, label: &Label, batch: &Batch, profile: &Profile) -> Result<Vec<Rejection>, RawError>;
 
-    /// Ends its writing.
+    /// Prepares the transaction.
     fn precommit(&mut self, label: &Label) -> Result<Prepared, RawError>;
 
     /// Makes it visible.
     fn commit(&mut self, transaction: &Transaction, handle: &[u8]) -> Result<Verdict, RawError>;
 
-    /// Makes sure that it never is.
+    /// Ensures that the transaction never becomes visible.
     fn abort(&mut self, transaction: &Transaction) -> Result<(), RawError>;
 }
 
-/// Makes an instance, with what its sink is granted.
+/// Creates an instance with its sink's grants.
 pub type NativeFactory = fn(&Grants) -> Box<dyn NativeSink>;
 
 /// Native sinks by the name of the plugin whose place they take. None by default.

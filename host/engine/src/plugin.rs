@@ -1,4 +1,4 @@
-//! A loaded plugin: what it is, what it wants, and instances of it.
+//! A loaded plugin, which opens instances.
 
 use std::fmt;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::limits::{
 use crate::names::is_name;
 use crate::unordered::Unordered;
 
-/// A plugin that was loaded and has said what it is. Cheap to clone.
+/// A loaded plugin with its description. Cheap to clone.
 #[derive(Clone)]
 pub struct Plugin {
     shared: Arc<Shared>,
@@ -39,7 +39,7 @@ impl fmt::Debug for Plugin {
 }
 
 impl Plugin {
-    /// Asks what was loaded what it is, in an instance without grants that is ended afterwards.
+    /// Calls `describe` in a temporary instance without grants.
     pub(crate) async fn describe(inspection: Inspection, maker: Maker) -> Result<Self, EngineError> {
         let origin = Origin { plugin: inspection.name.clone(), pipeline: String::new(), sink: String::new(), lane: 0, role: "describe" };
         let limits = Limits { call: DESCRIBE_LIMIT, ..Limits::default() };
@@ -49,8 +49,8 @@ impl Plugin {
         Ok(Self { shared: Arc::new(Shared { inspection, description, maker }) })
     }
 
-    /// Asks again what it is, twice, in another instance without grants. A plugin that keeps the contract says both times what
-    /// [`Plugin::description`] has.
+    /// Calls `describe` twice in a new instance without grants. The contract requires both results
+    /// to equal [`Plugin::description`].
     pub async fn describe_again(&self) -> Result<[Description; 2], PluginError> {
         let name = self.name().to_owned();
         let origin = Origin { plugin: name, pipeline: String::new(), sink: String::new(), lane: 0, role: "describe" };
@@ -64,12 +64,12 @@ impl Plugin {
         &self.shared.inspection.name
     }
 
-    /// What it says about itself.
+    /// The validated result of `describe`.
     pub fn description(&self) -> &Description {
         &self.shared.description
     }
 
-    /// What its file says.
+    /// The facts read from its file.
     pub fn inspection(&self) -> &Inspection {
         &self.shared.inspection
     }
@@ -79,7 +79,7 @@ impl Plugin {
         self.shared.inspection.digest
     }
 
-    /// What it needs or imports beyond the grants, each with what to write.
+    /// The interfaces that it needs or imports without a grant, each with a remedy.
     pub fn missing_grants(&self, grants: &Grants) -> Vec<MissingGrant> {
         capabilities::missing(&self.shared.description, &self.shared.inspection.imports, grants)
     }
@@ -169,14 +169,14 @@ fn check_description(raw: RawDescription) -> Result<Description, String> {
     for format in &raw.handle_formats {
         bounded("handle format", format, MAX_FORMAT_BYTES)?;
         if format.is_empty() || !format.bytes().all(|b| b.is_ascii_graphic()) {
-            return Err("a handle format is empty, or has other characters than printable ASCII".to_owned());
+            return Err("a handle format is empty, or has characters other than printable ASCII".to_owned());
         }
     }
     for (name, why) in &raw.needs {
         bounded("need", name, MAX_SUMMARY_BYTES)?;
         bounded("need", why, MAX_SUMMARY_BYTES)?;
         if name.is_empty() || name.contains('@') || name.chars().any(char::is_control) || why.chars().any(char::is_control) {
-            return Err("a need is not an interface without its version and a reason on one line".to_owned());
+            return Err("a need must have an interface name without a version, and a one-line reason".to_owned());
         }
     }
     Ok(Description {

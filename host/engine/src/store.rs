@@ -1,4 +1,4 @@
-//! What one instance owns on the host's side, and what it may take.
+//! The host-side state and resource limits of one instance.
 
 use tokio::runtime::Handle;
 use tokio_rustls::TlsConnector;
@@ -50,7 +50,7 @@ impl State {
     }
 }
 
-/// What is granted, as far as it is in files and folders.
+/// The granted files and folders, opened.
 pub(crate) struct Opened {
     pub(crate) tls: TlsConnector,
     pub(crate) sockets: Arc<Sockets>,
@@ -74,7 +74,7 @@ impl Opened {
     }
 }
 
-/// Makes the store of an instance: what is granted, and the limits.
+/// Creates an instance's store, with its grants and limits.
 pub(crate) fn new_store(engine: &wasmtime::Engine, opened: Opened, memory_bytes: usize, client: &Arc<Client>) -> Store<State> {
     let mut table = ResourceTable::new();
     table.set_max_capacity(MAX_RESOURCES);
@@ -96,7 +96,8 @@ pub(crate) fn new_store(engine: &wasmtime::Engine, opened: Opened, memory_bytes:
     store.limiter(|state| &mut state.limiter);
     store.set_hostcall_fuel(MAX_TRANSFER_BYTES);
     store.set_max_component_handles(MAX_RESOURCES);
-    // Gives the thread back at every tick and goes on: what ends a call is its time-out, which waits in the host are subject to as well.
+    // Yield at every tick and continue. The time-out ends a call, and also covers waits in the
+    // host.
     store.set_epoch_deadline(1);
     store.epoch_deadline_async_yield_and_update(1);
     store
@@ -132,8 +133,8 @@ impl WasiHttpView for State {
     }
 }
 
-/// Counts memory and tables over all core instances of the component, and traps on growth beyond the limit, because a plugin that is told
-/// "no" usually ends in a crash that says nothing.
+/// Counts memory and tables over all core instances of the component. Traps at the limit, because a
+/// plugin whose allocation fails usually crashes without a useful message.
 #[derive(Debug)]
 struct Limiter {
     memory_limit: usize,

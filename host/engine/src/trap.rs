@@ -1,4 +1,4 @@
-//! What a trap means, in words.
+//! Turns a trap into an error code and a message.
 
 use wasmtime::{Trap, WasmBacktrace};
 use wasmtime_wasi::I32Exit;
@@ -11,7 +11,8 @@ use weir_records::text::clean_line;
 
 /// How many functions of a crash are named, innermost first.
 const FRAMES: usize = 4;
-/// wasmtime has no public type for this error, so its text is what tells it. A test fails if it changes.
+/// wasmtime has no public type for this error, so its text identifies it. A test fails if the text
+/// changes.
 const TRANSFER_TEXT: &str = "fuel allocated for hostcalls has been exhausted";
 
 /// The kind of a failure that is not the plugin's own answer, and a message.
@@ -23,7 +24,7 @@ pub(crate) fn explain(error: &wasmtime::Error, call: Call) -> (Code, String) {
         };
         return (code, refused.to_string());
     }
-    // Frames are there if it happened while the plugin ran, and not if its result could not be taken.
+    // There are frames if the plugin was running, and none if reading its result failed.
     let backtrace = error.downcast_ref::<WasmBacktrace>().filter(|backtrace| !backtrace.frames().is_empty());
     let cause = clean_line(&error.root_cause().to_string(), MAX_MESSAGE_BYTES / 2);
     if cause.contains(TRANSFER_TEXT) {
@@ -37,7 +38,7 @@ pub(crate) fn explain(error: &wasmtime::Error, call: Call) -> (Code, String) {
         };
     }
     if let Some(exit) = error.downcast_ref::<I32Exit>() {
-        return (codes::PLUGIN_TRAP, format!("it ended itself with exit code {}{}", exit.0, at(backtrace)));
+        return (codes::PLUGIN_TRAP, format!("it ended with exit code {}{}", exit.0, at(backtrace)));
     }
     let code = match (call, backtrace) {
         (Call::Start, None) => codes::PLUGIN_START,
@@ -50,7 +51,7 @@ pub(crate) fn explain(error: &wasmtime::Error, call: Call) -> (Code, String) {
         }
         Some(Trap::StackOverflow) => (code, format!("it crashed: its stack overflowed{}", at(backtrace))),
         Some(Trap::MemoryOutOfBounds) => {
-            (code, format!("it crashed: it reached outside its memory (a stack that overflowed, or a pointer gone wrong){}", at(backtrace)))
+            (code, format!("it crashed: it reached outside its memory (a stack overflow or an invalid pointer){}", at(backtrace)))
         }
         _ if code == codes::PLUGIN_ANSWER => (code, format!("its answer is not a value of the contract: {cause}")),
         _ => (code, format!("it crashed: {cause}{}", at(backtrace))),

@@ -1,7 +1,6 @@
-//! An instance for conformance suites: its calls can be made in any order and again after an error, which is what a suite is about.
+//! An instance for conformance suites, which make calls in any order and after errors.
 //!
-//! Rights stay what they are: it commits with a permit and aborts with a permit, so it can settle nothing that a ledger has not given the
-//! right to.
+//! Commits and aborts still need a permit from a ledger.
 
 use weir_protocol::{AbortPermit, CommitPermit, Transaction, Verdict};
 use weir_records::{AbortCall, Batch, CommitCall, PluginError, Prepared, Profile, Rejection, SinkInstance};
@@ -20,7 +19,7 @@ impl Unordered {
         Self { instance: Box::new(instance), profile }
     }
 
-    /// What the plugin asks for and promises.
+    /// The plugin's requirements and guarantees.
     pub fn profile(&self) -> &Profile {
         &self.profile
     }
@@ -69,7 +68,7 @@ impl Unordered {
         self.instance.is_alive()
     }
 
-    /// Ends the instance, and waits for what it has under way on this machine.
+    /// Ends the instance, and waits for its local operations.
     pub async fn close(self) -> Result<(), PluginError> {
         self.instance.close().await
     }

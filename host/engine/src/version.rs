@@ -1,5 +1,4 @@
-//! Which versions of the contract this host serves, and what it says about others. The version is read from the name of the export, before
-//! anything is compiled.
+//! The supported contract versions. The version is read from the export's name, before compilation.
 
 use weir_protocol::Code;
 use weir_records::codes;

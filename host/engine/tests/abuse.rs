@@ -43,7 +43,7 @@ async fn life(config: Value, grants: &Grants, call: Duration) -> Result<(Vec<Rej
     Ok((rejections, prepared.records, verdict))
 }
 
-/// The error that an abuse ends in. Afterwards a plugin that behaves goes through its life in the same engine.
+/// Returns the error of an abuse, and checks that a good plugin still works in the same engine.
 async fn abused(mut config: Value, call: Duration) -> PluginError {
     let (_folder, grants) = folder();
     config["directory"] = "/out".into();
@@ -55,7 +55,7 @@ async fn abused(mut config: Value, call: Duration) -> PluginError {
     error
 }
 
-/// A dead instance, in a code and a message that names what is there to know.
+/// Checks the code and message of an error that ended an instance.
 fn assert_dead(error: &PluginError, code: Code, words: &[&str]) {
     assert_eq!((error.code(), error.instance()), (code, InstanceState::Dead), "{error}");
     for word in words {
@@ -253,7 +253,7 @@ async fn fail() {
 async fn huge_error() {
     // More than one call may hand over.
     assert_dead(&abused(json!({ "abuse": "huge-error" }), PATIENT).await, codes::PLUGIN_TRANSFER, &["more than 8 MiB"]);
-    // Less, but more than anybody reads.
+    // Within that limit, but too long to read.
     let error = abused(json!({ "abuse": "huge-error", "bytes": 1_000_000 }), PATIENT).await;
     assert_eq!((error.code(), error.instance()), (codes::PLUGIN_REFUSED, InstanceState::Usable));
     assert!(error.message().ends_with("[cut]") && error.message().len() <= 4096);

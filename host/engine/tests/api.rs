@@ -1,4 +1,5 @@
-//! What callers rely on besides the behaviour: everything can move between threads, and every code says what it means and what to do.
+//! Checks that the types can move between threads, and that every code has an explanation and a
+//! remedy.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 use std::collections::HashSet;

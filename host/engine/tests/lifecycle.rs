@@ -142,7 +142,7 @@ async fn a_folder_that_is_missing_is_named() {
 async fn what_is_granted_and_does_not_open_holds_up_nobody_else() {
     let plugin = plugin("guests/count-rust.wasm").await;
     let (folder, mut grants) = folder();
-    // A pipe without a writer opens as little as a network mount that does not answer.
+    // Opening a pipe without a writer blocks, like an unresponsive network mount.
     let pipe = folder.path().join("pipe");
     assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     grants.ca_file = Some(pipe);
@@ -168,7 +168,7 @@ async fn an_instance_for_conformance_suites_takes_calls_in_any_order() {
     let prepared = writer.precommit(&first).await.unwrap();
     assert!(writer.usable() && writer.memory_bytes() > 0);
 
-    // Rights stay rights: what commits and aborts is what has a permit.
+    // Commits and aborts still need a permit.
     let format = plugin.description().written_format();
     let mut probe = open(Role::Probe).await;
     assert_eq!(writer.commit(commit_permit(&first, format, prepared.handle)).await.unwrap(), Verdict::Committed);

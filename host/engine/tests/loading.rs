@@ -1,4 +1,4 @@
-//! Files on their way to being plugins: what is found, what is refused and how, and the cache of compiled ones.
+//! Plugin discovery, refused files, and the cache of compiled plugins.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod support;
@@ -104,12 +104,12 @@ async fn a_compiled_plugin_is_kept_and_a_damaged_one_is_compiled_again() {
     let [entry] = entries(&cache).try_into().unwrap();
     let good = fs::read(&entry).unwrap();
 
-    // The same again is not written again.
+    // An unchanged entry is not rewritten.
     let written = fs::metadata(&entry).unwrap().modified().unwrap();
     engine.load(&component(RUST)).await.unwrap();
     assert_eq!(fs::metadata(&entry).unwrap().modified().unwrap(), written);
 
-    // Damage anywhere is found, and mended.
+    // Damage anywhere in an entry is detected and repaired.
     for place in [0, 10, 45, good.len() / 2, good.len() - 1] {
         let mut damaged = good.clone();
         damaged[place] ^= 1;

@@ -1,4 +1,5 @@
-//! Asking the ledger until it answers. What is written is the same however often it is sent, so a call whose outcome is unknown is made again.
+//! Retries ledger calls until they are answered. The writes are idempotent, so a call with an
+//! unknown outcome is safe to repeat.
 
 use std::pin::Pin;
 use std::time::Duration;
@@ -17,18 +18,19 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 /// A call of the ledger.
 type Call<'a, T> = Pin<Box<dyn Future<Output = Result<T, LedgerError>> + Send + 'a>>;
 
-/// Makes a call until the ledger answers it, and returns that answer, which is never [`LedgerError::Unavailable`]. Each try waits for the lease, which also tells when
-/// there is nothing left to wait for.
+/// Retries a call while it returns [`LedgerError::Unavailable`]. Each attempt waits for the lease,
+/// and losing the lease ends the retries.
 pub(crate) async fn until_answered<'a, T>(
     lease: &Lease,
     what: &str,
     call: impl FnMut() -> Call<'a, T>,
 ) -> Result<Result<T, LedgerError>, Stop> {
     let answer = until_answered_or(lease, what, std::future::pending(), call).await?;
-    answer.ok_or_else(|| Stop::internal("a wait without an end has ended".to_owned()))
+    answer.ok_or_else(|| Stop::internal("a wait without a deadline timed out".to_owned()))
 }
 
-/// The same, as long as there is time. `None`: there is none left, and the outcome is unknown. A call under way is waited for all the same.
+/// Like [`until_answered`], but returns `None` (outcome unknown) after `out_of_time`. A running
+/// call is always awaited.
 pub(crate) async fn until_answered_or<'a, T>(
     lease: &Lease,
     what: &str,

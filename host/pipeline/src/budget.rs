@@ -1,4 +1,4 @@
-//! How much time is left before a target forgets what was decided: ages of prepared transactions, held against how long their target keeps them.
+//! Compares the ages of prepared transactions with the time for which their targets keep them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,20 +13,20 @@ use crate::settings::{CheckpointConfig, RestartConfig, Settings};
 
 /// Calls into a plugin between a failure and the commit that follows it: `open`, and the commit itself.
 const CALLS_TO_A_COMMIT: u32 = 2;
-/// The part of a lifetime that, once no more than it is left, makes a transaction a matter of health: a quarter.
+/// A transaction affects health when at most a quarter of its lifetime is left.
 const NEAR_EXPIRY: u32 = 4;
 
-/// How long a target must keep prepared transactions at least, for a pipeline to get through one failure without losing any: an epoch waits for its
-/// barrier, the pipeline waits before it starts again, a plugin opens and is asked, and a commit that was not answered waits for its next try.
-/// What a target keeps beyond that is the outage that the pipeline survives without a repair.
+/// The lifetime that a prepared transaction needs to survive one failure. It covers the checkpoint
+/// interval, the restart backoff, the `open` and `commit` calls, and one retry pause. Any lifetime
+/// beyond that is the outage that the pipeline survives without a repair.
 fn needed(checkpoint: &CheckpointConfig, restart: &RestartConfig, call: Duration) -> Duration {
     [restart.max_backoff, LONGEST_PAUSE, call.saturating_mul(CALLS_TO_A_COMMIT)]
         .into_iter()
         .fold(checkpoint.interval, Duration::saturating_add)
 }
 
-/// What to say of a sink whose target forgets prepared transactions too soon. `None`: it keeps them for long enough.
-/// `call`: how long one call of the sink's plugin may take.
+/// Returns a message if the sink's target forgets prepared transactions too soon. `call` is the
+/// time limit of one plugin call.
 pub fn too_short(settings: &Settings, sink: &SinkId, lifetime: Duration, call: Duration) -> Option<String> {
     let needed = needed(&settings.checkpoint, &settings.restart, call);
     let text = humantime::format_duration;
@@ -47,9 +47,10 @@ pub fn too_short(settings: &Settings, sink: &SinkId, lifetime: Duration, call: D
 /// The decided and unconfirmed transactions of a pipeline, by the oldest of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Prepared {
-    /// When it was looked.
+    /// The time of the measurement.
     seen: Instant,
-    /// How old the oldest was then. Its age counts from the barrier, after which it was prepared; for what an earlier run decided, from the decision.
+    /// The age of the oldest at that time. It counts from the barrier, or from the decision if an
+    /// earlier run made it.
     age: Duration,
     /// The least time that any of them had left then.
     left: Option<Left>,
@@ -88,7 +89,7 @@ impl Prepared {
         self.left.map(|left| left.time.saturating_sub(now.saturating_duration_since(self.seen)))
     }
 
-    /// Is so little left that somebody should look?
+    /// Whether a transaction is close enough to expiry to alert an operator.
     pub fn near_expiry(&self, now: Instant) -> bool {
         self.left.zip(self.left(now)).is_some_and(|(left, time)| time <= left.lifetime / NEAR_EXPIRY)
     }
@@ -99,14 +100,15 @@ pub fn lifetime(sink: &SinkManifest) -> Option<Duration> {
     sink.prepared_lifetime_s.map(Duration::from_secs)
 }
 
-/// Since when a handle waits, by what a ledger has noted.
+/// The age of a handle according to the ledger.
 pub fn age(times: &Times, handle: &PreparedHandle) -> Option<Duration> {
     let transaction = &handle.transaction;
     let replaced = times.replaced.get(&transaction.label);
     replaced.or_else(|| times.decided.get(&transaction.epoch)).map(|written| written.age)
 }
 
-/// The ages that a running generation keeps: those that the ledger told at its start, and those of its own epochs on the monotonic clock.
+/// The ages of a generation's transactions. Inherited ones come from the ledger, and new ones from
+/// the monotonic clock.
 #[derive(Debug)]
 pub(crate) struct Ages {
     started: Instant,
@@ -142,7 +144,7 @@ impl Ages {
         self.replaced.insert(label.clone(), clock::now());
     }
 
-    /// The oldest of what is unconfirmed now.
+    /// Measures the oldest unconfirmed transaction.
     pub(crate) fn look(&mut self, state: &PipelineState, manifest: &Manifest) -> Option<Prepared> {
         let to_commit = state.oldest_unconfirmed();
         let oldest = to_commit.unwrap_or_else(|| state.head().epoch.next());
@@ -154,7 +156,7 @@ impl Ages {
         Prepared::look(state.unconfirmed(), manifest, |handle| self.of(handle))
     }
 
-    /// Since when a handle waits, by whoever decided it.
+    /// The age of a handle of this or an earlier generation.
     pub(crate) fn of(&self, handle: &PreparedHandle) -> Option<Duration> {
         let now = clock::now();
         let replaced = self.replaced.get(&handle.transaction.label);

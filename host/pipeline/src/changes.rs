@@ -1,5 +1,6 @@
-//! What a changed configuration means for a pipeline that the ledger knows: what could not be settled any more, what is given up, and which records a sink does
-//! not get. `weir check --connect` says it before a start, and the start says it again.
+//! Compares a changed configuration with the ledger. Finds obligations that it cannot settle or
+//! abandons, and records that a sink will miss. Both `weir check --connect` and the start report
+//! them.
 
 use weir_ledger::Times;
 use weir_protocol::decide::{Obligation, unsettled};
@@ -10,12 +11,12 @@ use weir_records::source::{Source, describe_slices};
 use crate::settings::{DEAD_LETTER_SINK, Settings};
 use crate::stop::{Owing, Stop};
 
-/// What the next start finds changed.
+/// The effects of a configuration change on the next start.
 #[derive(Debug, Default)]
 pub struct Changes {
-    /// What the configuration cannot settle and does not give up: with any of it, the pipeline does not start.
+    /// Obligations that the configuration neither settles nor abandons. They prevent the start.
     pub open: Vec<Obligation>,
-    /// What it gives up.
+    /// Abandoned obligations.
     pub given_up: Vec<Obligation>,
     /// The lines under `abandon`, and whether each gives up something.
     abandoned: Vec<(Abandoned, bool)>,
@@ -23,7 +24,7 @@ pub struct Changes {
     gaps: Vec<(Gap, Missing)>,
 }
 
-/// What was read in the epochs of a gap.
+/// The records read in the epochs of a gap.
 #[derive(Debug)]
 struct Missing {
     /// One slice for each split, over all the epochs.
@@ -32,16 +33,16 @@ struct Missing {
     all: bool,
 }
 
-/// Something that a person should know and that the pipeline can run with.
+/// A finding that does not prevent the start.
 #[derive(Debug)]
 pub struct Warning {
-    /// What it is about: the same at every start that finds it.
+    /// Identifies the finding across starts.
     pub about: String,
-    /// What to say; nothing where it has been settled.
+    /// The message; `None` if the finding needs no action.
     pub text: Option<String>,
 }
 
-/// The manifest of a generation that would run a configuration. `sinks`: what the sinks say of their targets.
+/// The manifest of a generation that would run a configuration.
 pub fn manifest(settings: &Settings, source: String, sinks: Vec<SinkManifest>) -> Manifest {
     let past = Past { config: Some(settings.file.clone()), ..Past::default() };
     let mut manifest = Manifest { lanes: settings.lanes, source, delivery: settings.delivery, sinks, after_silence: false, past };
@@ -50,7 +51,8 @@ pub fn manifest(settings: &Settings, source: String, sinks: Vec<SinkManifest>) -
 }
 
 impl Changes {
-    /// Holds the manifest to be against what the ledger knows, and completes it with what is passed on. `facts`: none of a pipeline that is new.
+    /// Compares the new manifest with the ledger, and adds the history that it inherits. `facts` is
+    /// `None` for a new pipeline.
     pub fn find(facts: Option<&PipelineFacts>, manifest: &mut Manifest, settings: &Settings) -> Result<Self, ProtocolError> {
         let Some(facts) = facts else {
             manifest.begin(&settings.abandon);
@@ -68,17 +70,18 @@ impl Changes {
         Ok(Self { open, given_up, abandoned, gaps })
     }
 
-    /// Why the pipeline must not start so, if it must not.
+    /// The reason to refuse the start, if any.
     pub fn refusal(&self, manifest: &Manifest) -> Option<Stop> {
         (!self.open.is_empty()).then(|| Stop::unsettled(&self.open, &manifest.past))
     }
 
-    /// What is given up, each as a sentence.
+    /// One sentence for each abandoned obligation.
     pub fn sacrifices(&self) -> impl Iterator<Item = String> {
         self.given_up.iter().map(|obligation| format!("as `abandon` says: {}", Owing(obligation)))
     }
 
-    /// What a person should know. Nothing where the pipeline does not start: that is to be settled first. The source tells where the records of a gap are.
+    /// Warnings for the operator; empty if the start is refused. `source` locates the records of a
+    /// gap.
     pub fn warnings(&self, times: &Times, source: &dyn Source) -> Vec<Warning> {
         if !self.open.is_empty() {
             return Vec::new();
@@ -92,7 +95,7 @@ impl Changes {
             text: (!has_effect).then(|| {
                 let Abandoned { sink, target, .. } = line;
                 format!(
-                    "the line under `abandon` for sink {sink} and target {target} has no effect: nothing that it gives up is owed there. Take it out of the configuration"
+                    "the line under `abandon` for sink {sink} and target {target} has no effect: it covers no open obligation. Remove it from the configuration"
                 )
             }),
         });
@@ -105,7 +108,7 @@ impl Missing {
         let mut slices: Vec<Slice> = Vec::new();
         let epochs = gap.first..=gap.last;
         for decision in facts.decisions.iter().filter(|decision| epochs.contains(&decision.epoch)) {
-            // Every sink gets the same, so one tells what was read.
+            // Every sink gets the same records, so one sink is enough.
             let sink = decision.prepared().map(|handle| &handle.transaction.sink).find(|sink| sink.as_str() != DEAD_LETTER_SINK);
             let read = decision.prepared().filter(|handle| Some(&handle.transaction.sink) == sink).flat_map(|handle| &handle.slices);
             for slice in read {
@@ -141,7 +144,7 @@ fn misses(gap: &Gap, missing: &Missing, times: &Times, source: &dyn Source) -> S
         ),
         Missed::Away => format!("was out of this pipeline for a while and gets records from epoch {from} on. It never gets {missed}"),
         Missed::Moved { from: target } => {
-            format!("writes to another target from epoch {from} on. What it got up to epoch {last} is at {target}")
+            format!("writes to another target from epoch {from} on. Its records up to epoch {last} are at {target}")
         }
     };
     format!("sink {sink} {what}. How to fill the gap: docs/operating.md, \"Add a sink, or bring one back\"")

@@ -1,4 +1,4 @@
-//! Checkpoints that somebody asks for: the request goes to the driver of the pipeline, and its answer back.
+//! Carries checkpoint requests to a pipeline's driver, and its answers back.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -39,7 +39,7 @@ pub enum NotMade {
     /// The pipeline has ended.
     #[error("the pipeline has ended")]
     Ended,
-    /// What was read before the request is read again, and not yet decided.
+    /// The generation failed. Undecided records will be read again.
     #[error("the pipeline failed before everything was visible: {0}")]
     Failed(String),
 }
@@ -49,7 +49,8 @@ struct Request {
     reply: oneshot::Sender<Result<Epoch, NotMade>>,
 }
 
-/// One pipeline's requests. It outlives generations: who asks while the pipeline waits to restart is answered by the next one.
+/// One pipeline's requests. It outlives generations, so the next one answers requests made during a
+/// restart.
 #[derive(Debug)]
 pub(crate) struct Desk {
     requests: mpsc::Receiver<Request>,
@@ -92,8 +93,9 @@ impl Checkpoints {
         self.queues.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Ends the epoch of a pipeline now, and returns once everything that it had read before is visible at every sink and known to be: with the
-    /// newest epoch of that. May be dropped; the epoch is ended all the same.
+    /// Ends the pipeline's epoch now, and waits until every sink has confirmed all records read so
+    /// far. Returns the newest epoch with such records. The epoch still ends if the future is
+    /// dropped.
     pub async fn checkpoint(&self, pipeline: &PipelineId) -> Result<Epoch, NotMade> {
         let desk = self.lock().get(pipeline).map(|queue| queue.sender.clone()).ok_or_else(|| NotMade::NoPipeline(pipeline.clone()))?;
         let (reply, answer) = oneshot::channel();
@@ -103,7 +105,7 @@ impl Checkpoints {
 }
 
 impl Desk {
-    /// Returns when a request has arrived; never, once nobody can ask any more. May be dropped; no request is lost by that.
+    /// Waits for a request, for ever if all senders are gone. Cancel-safe.
     pub(crate) async fn asked(&mut self) {
         match self.requests.recv().await {
             Some(Request { reply }) => self.waiting.push(Waiting { reply, epoch: None }),
@@ -111,19 +113,19 @@ impl Desk {
         }
     }
 
-    /// Answers whom it can. `newest`: the epoch that holds the newest of what has been read, if that is known. `visible`: everything up to that epoch is
-    /// durably known to be visible.
+    /// Answers the completed requests. `newest` is the epoch of the last record read, if known. All
+    /// epochs up to `visible` are durably confirmed.
     pub(crate) fn answer(&mut self, newest: Option<Epoch>, visible: Epoch) {
         for waiting in &mut self.waiting {
             waiting.epoch = waiting.epoch.or(newest);
         }
         for done in self.waiting.extract_if(.., |waiting| waiting.epoch.is_some_and(|epoch| epoch <= visible)) {
-            // Who asked may have gone.
+            // The caller may have gone.
             let _ = done.reply.send(Ok(done.epoch.unwrap_or(visible)));
         }
     }
 
-    /// The generation has failed, and what it read last is read again. Requests that it has not seen are for the next one.
+    /// Fails the requests that the failed generation took. Queued ones go to the next generation.
     pub(crate) fn failed(&mut self, stop: &Stop) {
         for waiting in self.waiting.drain(..) {
             let _ = waiting.reply.send(Err(NotMade::Failed(stop.to_string())));

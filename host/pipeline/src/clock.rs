@@ -1,4 +1,5 @@
-//! The only place that asks the time, or for randomness. The clock that goes on while the machine is suspended is lent by whoever composes a host.
+//! The crate's only source of time and randomness. The code that builds a host supplies the
+//! [`BootClock`].
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -15,7 +16,8 @@ pub async fn sleep(time: Duration) {
     tokio::time::sleep(time).await;
 }
 
-/// The clock that goes on while the machine is suspended, which the one of [`now`] does not. For what others count meanwhile on clocks of their own: a lease.
+/// A clock that keeps running while the machine is suspended, unlike [`now`]. The lease needs it,
+/// because other hosts keep counting.
 pub trait BootClock: Debug + Send + Sync {
     /// The time since the machine was started.
     fn now(&self) -> Duration;

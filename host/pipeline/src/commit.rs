@@ -1,5 +1,6 @@
-//! The committers of one pipeline: instances beside the writers that make decided handles visible, and that clean up after generations that
-//! ended. What they do follows from the facts alone, so they serve at start, after a crash and in between.
+//! Committers are the sink instances that commit decided handles and abort leftovers of ended
+//! generations. They act on durable facts alone, so the same code serves at start, after a crash
+//! and while running.
 
 mod delivery;
 mod timer;
@@ -45,16 +46,15 @@ pub(crate) struct Committers {
 #[derive(Default)]
 pub(crate) struct Opened {
     committers: BTreeMap<SinkId, SinkCommitters>,
-    /// What they say of their targets.
     pub(crate) profiles: BTreeMap<SinkId, Profile>,
     /// The sinks' entries in the generation's manifest.
     pub(crate) manifests: Vec<SinkManifest>,
-    /// Why some sink has none now. Nothing can be read for it, and the others commit.
+    /// Why a sink failed to open. The pipeline cannot read, but the other sinks still commit.
     pub(crate) failed: Option<Stop>,
 }
 
 impl Opened {
-    /// Is anything decided and not visible at a sink that does not refuse to open?
+    /// Whether any unconfirmed transaction is at a sink that may still open.
     fn owes_commits(&self, known: Option<&PipelineFacts>) -> Result<bool, Stop> {
         let Some(state) = known.map(PipelineState::from_facts).transpose()? else { return Ok(false) };
         let can_commit = |sink: &SinkId| self.committers.get(sink).is_some_and(|committers| committers.refused.is_none());
@@ -62,7 +62,7 @@ impl Opened {
     }
 }
 
-/// What became of a decided handle.
+/// The outcome of committing a decided handle.
 #[derive(Debug)]
 pub(crate) enum Outcome {
     /// It is visible.
@@ -73,29 +73,30 @@ pub(crate) enum Outcome {
     Unknown(Transaction),
 }
 
-/// What an abort has found.
+/// The outcome of an abort.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Aborted {
     /// It is not visible and never will be.
     Gone,
-    /// It is visible, as its delivery lets it be.
+    /// It is visible, which its delivery allows.
     WasCommitted,
 }
 
-/// Opens instances as they are needed, as many as there are calls at one time, and keeps them.
+/// A pool of instances that grows to the number of concurrent calls.
 struct SinkCommitters {
     sink: Arc<dyn Sink>,
-    /// What each of them has to write to.
+    /// The target that every instance must write to.
     target: SinkManifest,
-    /// Why none opens before somebody has mended something.
+    /// A permanent error from opening the sink.
     refused: Option<Stop>,
     has_timer: bool,
     idle: Mutex<Vec<Committer>>,
 }
 
 impl Committers {
-    /// Opens one committer a sink. One that does not open now keeps no other sink from committing if the manifest of the last generation tells what it writes
-    /// to; its own commits are tried until it opens. One that refuses to open, which will not pass, ends the start at once if nothing is owed.
+    /// Opens one committer for each sink. If one fails and the last manifest names its target, the
+    /// other sinks still commit, and its own commits are retried until it opens. A permanent
+    /// failure ends the start at once, unless another sink owes commits.
     pub(crate) async fn open(sinks: &BTreeMap<SinkId, Arc<dyn Sink>>, known: Option<&PipelineFacts>) -> Result<Opened, Stop> {
         let mut opened = Opened::default();
         for (id, sink) in sinks {
@@ -147,8 +148,9 @@ impl Committers {
         self.steps.lease.ready().await.map_err(Stop::from_lease)
     }
 
-    /// Commits one decided handle, however long it takes: the decision is final, so every error is tried again on a new instance. Only where a person has
-    /// found it lost does an error that will not pass count as a target that cannot tell.
+    /// Commits one decided handle. The decision is final, so every error is retried on a new
+    /// instance, without limit. The exception is a handle that an operator resolved as lost, where
+    /// a permanent error counts as `unknown`.
     pub(crate) async fn commit(&self, mut permit: CommitPermit, found_lost: bool) -> Result<Outcome, Stop> {
         let transaction = permit.transaction().clone();
         let committers = self.sink(&transaction.sink)?;
@@ -163,7 +165,7 @@ impl Committers {
             let (verdict, unused) = committers.try_commit(&self.steps, permit).await?;
             let verdict = match verdict {
                 Err(error) if found_lost && error.retry() == Retry::Never => {
-                    tracing::warn!(sink = %transaction.sink, %label, %error, "commit failed, and somebody has found the transaction lost");
+                    tracing::warn!(sink = %transaction.sink, %label, %error, "commit failed, and an operator resolved the transaction as lost");
                     Ok(Verdict::Unknown)
                 }
                 verdict => verdict,
@@ -178,7 +180,7 @@ impl Committers {
                 Ok(AfterCommit::AskOperator) => return Ok(Outcome::Unknown(transaction)),
                 Ok(AfterCommit::AskAgain) => unknown_answers += 1,
                 Err(error) => {
-                    tracing::warn!(sink = %transaction.sink, %label, %error, "commit failed; the decision is final, so it is tried again");
+                    tracing::warn!(sink = %transaction.sink, %label, %error, "commit failed; the decision is final, so the commit is retried");
                 }
             }
             permit = unused.ok_or_else(|| Stop::internal(format!("the right to commit {label} was used up without an outcome")))?;
@@ -186,7 +188,7 @@ impl Committers {
         }
     }
 
-    /// Aborts one transaction that nothing is to commit any more, however long it takes.
+    /// Aborts one transaction, retrying without limit.
     pub(crate) async fn abort(&self, permit: &AbortPermit) -> Result<Aborted, Stop> {
         let transaction = permit.transaction();
         let committers = self.sink(&transaction.sink)?;
@@ -258,7 +260,7 @@ impl SinkCommitters {
         }
     }
 
-    /// Keeps an instance that has served well; any other is closed, and a new one serves the next try.
+    /// Returns a healthy instance to the pool, and closes any other.
     async fn put_back(&self, committer: Committer, served_well: bool) {
         if served_well && committer.usable() {
             self.idle.lock().await.push(committer);
@@ -270,6 +272,6 @@ impl SinkCommitters {
 
 fn abort_failed(permit: &AbortPermit, error: &PluginError) -> AbortAnswer {
     let transaction = permit.transaction();
-    tracing::warn!(sink = %transaction.sink, label = %transaction.label, %error, "abort failed; it is tried again");
+    tracing::warn!(sink = %transaction.sink, label = %transaction.label, %error, "abort failed; retrying");
     AbortAnswer::Failed
 }

@@ -1,8 +1,9 @@
 //! Dead letters: records that cannot be decoded or that a sink can never take, as the lines that their own sink gets. docs/dead-letters.md describes a line.
 
 //!
-//! Modules in reading order: this file, those of one lane in one epoch; `lines` what their sink gets; `prepare` its transaction; `again` the same once it was lost; [`limits`]
-//! how many are too many; `stops` what follows then.
+//! This file collects the dead letters of one lane and epoch. `lines` encodes them, `prepare`
+//! writes their transaction, and `again` repairs it. [`limits`] bounds their number, and `stops`
+//! has the errors.
 
 mod again;
 pub mod limits;
@@ -30,7 +31,7 @@ pub(crate) const MAX_LETTERS: usize = 20_000;
 /// Most bytes of them.
 pub(crate) const MAX_LETTER_BYTES: usize = 64 * 1024 * 1024;
 
-/// What the sink of the dead letters reads, whatever the source's format is.
+/// The input format of the dead-letter sink, whatever the source's format is.
 pub fn input() -> Input {
     Input { format: Format::Json, columns: Vec::new() }
 }
@@ -45,7 +46,8 @@ pub(crate) struct Value {
 }
 
 impl Value {
-    /// That of one record of a batch that says where each ends. Copied: a dead letter is small, and what it lies in is large.
+    /// One record of a batch that has `ends`. It is copied, so that it does not keep the large
+    /// batch in memory.
     pub(crate) fn of(batch: &Batch, index: u32) -> Option<Self> {
         if batch.absent.as_deref().is_some_and(|absent| absent.contains(&index)) {
             return Some(Self { bytes: None, is_cut: false });
@@ -81,7 +83,7 @@ pub(crate) struct Letters {
 }
 
 impl Letters {
-    /// Somebody can never take a record, for a reason in its own words: a sink, or the source, which cannot decode it.
+    /// Records a refusal. `by` is the sink, or `None` if the source cannot decode the record.
     pub(crate) fn refuse(&mut self, by: Option<&SinkId>, split: &SplitId, record: u64, value: Value, reason: &str) -> Result<(), Stop> {
         let reason = cut(reason);
         self.bytes += reason.len();
@@ -99,17 +101,15 @@ impl Letters {
         Ok(())
     }
 
-    /// None at all?
     pub(crate) fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
 
-    /// How many.
     pub(crate) fn len(&self) -> usize {
         self.all.len()
     }
 
-    /// Are there so many that the epoch has to end?
+    /// Whether their number or size must end the epoch.
     pub(crate) fn fill_an_epoch(&self) -> bool {
         self.all.len() >= LETTERS_PER_EPOCH || self.bytes >= LETTER_BYTES_PER_EPOCH
     }
@@ -132,7 +132,7 @@ impl Letters {
         })
     }
 
-    /// The records that a sink does not hold, because it can never take them or because nobody can decode them.
+    /// The records that this sink refused or the source could not decode.
     pub(crate) fn rejected_by(&self, sink: &SinkId) -> Vec<RejectedRecord> {
         let mut rejected = Vec::new();
         for ((split, record), (_, refusals)) in &self.all {

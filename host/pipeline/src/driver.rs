@@ -1,9 +1,10 @@
-//! One generation of one pipeline: read the facts, settle what they ask for, fill epochs, decide them, commit them. Recovery is the same path
-//! as a start: the facts of a crashed run are merely facts with something left to do.
+//! Runs one generation of a pipeline: reads the facts, settles open obligations, then fills,
+//! decides and commits epochs. Recovery after a crash takes the same path as any start.
 //!
-//! In reading order: this file, the loop; `phase` what it is doing; `start` from the facts to the commits that are owed; `open` what reads and writes; `fill` what the lanes
-//! read, until the barrier; `decide` the epoch; `settle` what is decided: commits, repairs, confirmations; `delivery` the two deliveries that promise
-//! less; `sight` what the source has seen; `show` how far it is.
+//! This file has the loop, and `phase` its state. `start` raises the generation, `open` opens the
+//! source and writers, `fill` begins and ends epochs, `decide` writes decisions, and `settle`
+//! commits, repairs and confirms. `delivery` handles the two weaker deliveries, `sight` saves the
+//! source's scans, and `show` publishes progress.
 
 mod decide;
 mod delivery;
@@ -50,16 +51,16 @@ use sight::Sight;
 pub(crate) const COMMIT_GRACE: Duration = Duration::from_secs(30);
 /// How long a confirmation waits for a decision to carry it.
 const CONFIRMATION_WAIT: Duration = Duration::from_secs(1);
-/// How often the same records are written anew in one generation before it is somebody's business that their target loses them.
+/// How often one generation repairs the same records before it stops the pipeline.
 const MAX_REPAIRS: u32 = 3;
-/// How often the progress of a busy pipeline is told, at least.
+/// The longest interval between progress updates of a busy pipeline.
 const SHOW_EVERY: Duration = Duration::from_millis(200);
 /// How long a lane may take to close before it is cut off.
 const CLOSE_WAIT: Duration = Duration::from_secs(15);
 /// Slices in the handles of one decision after which the epoch ends, so that an epoch of many small files stays far below
 /// [`weir_protocol::MAX_DECISION_BYTES`]; a slice takes about 700 bytes.
 const MAX_SLICES_PER_DECISION: u64 = 4_000;
-/// Commands that a lane has not taken yet, and reports that the driver has not.
+/// The capacity of the command and report channels.
 const QUEUED_MESSAGES: usize = 64;
 
 /// How a generation ended without a problem.
@@ -73,16 +74,16 @@ pub(crate) enum Ending {
     Outstanding,
 }
 
-/// What a generation is raised for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
     /// To read and write.
     Run,
-    /// Only to settle what the generations before it left, because the pipeline cannot go on, or its source has not answered yet.
+    /// Only to settle earlier generations, because the pipeline has failed or its source has not
+    /// answered yet.
     SettleOnly,
 }
 
-/// What one generation works with.
+/// The inputs of one generation.
 pub(crate) struct Generational<'a> {
     pub(crate) pipeline: &'a PipelineId,
     pub(crate) settings: &'a Settings,
@@ -92,9 +93,9 @@ pub(crate) struct Generational<'a> {
     pub(crate) lease: Lease,
     pub(crate) shutdown: Shutdown,
     pub(crate) progress: Publisher,
-    /// Who asks for checkpoints.
+    /// Checkpoint requests.
     pub(crate) desk: &'a mut Desk,
-    /// Since when earlier generations can send nothing any more.
+    /// When earlier generations stopped sending requests.
     pub(crate) gone: Gone,
     /// How long nothing had been written to the ledger when this process took it over, if that is unusual and nothing vouches for the ledger.
     pub(crate) unused_for: Option<Duration>,
@@ -141,9 +142,9 @@ pub(crate) async fn run(work: Generational<'_>) -> Ended {
 /// A generation at work.
 struct Driver<'a> {
     work: Work<'a>,
-    /// Who asks for checkpoints.
+    /// Checkpoint requests.
     desk: &'a mut Desk,
-    /// What the durable facts mean.
+    /// Derived from the durable facts.
     state: PipelineState,
     phase: Phase,
     /// The newest decision of the generations before.
@@ -156,7 +157,7 @@ struct Driver<'a> {
     /// Commits and repairs under way.
     commits: JoinSet<Result<VisibilityStep, Stop>>,
     repairs: Repairs,
-    /// What is committed by a delivery other than exactly-once.
+    /// Commits under at-least-once or at-most-once.
     deliveries: Deliveries,
     unwritten: Unwritten,
     sweeping: Sweeping,
@@ -168,7 +169,7 @@ struct Driver<'a> {
     unread_due: Instant,
 }
 
-/// What a generation works with, from its start to its end.
+/// The parts of a generation that stay the same for its lifetime.
 struct Work<'a> {
     pipeline: &'a PipelineId,
     settings: &'a Settings,
@@ -182,7 +183,7 @@ struct Work<'a> {
     bounded: bool,
     committers: Committers,
     manifest: Manifest,
-    /// How long each sink's target keeps what is prepared, where it says so.
+    /// How long each target keeps a prepared transaction, if known.
     lifetimes: BTreeMap<SinkId, Duration>,
     generation: Generation,
     watch: Watch,
@@ -194,15 +195,14 @@ impl Work<'_> {
     }
 }
 
-/// Known to be visible, and not yet durable as that.
+/// Confirmations that are not yet in the ledger.
 struct Unwritten {
     confirmations: Vec<Confirmation>,
     since: Instant,
 }
 
-/// The sweep of what former generations left.
 struct Sweeping {
-    /// Those that are still owed.
+    /// Generations whose debt is unpaid.
     debts: BTreeSet<Generation>,
     /// Whether every leftover was aborted once.
     first_pass_done: bool,
@@ -237,18 +237,18 @@ impl Driver<'_> {
         }
     }
 
-    /// Waits for the next thing that happens, and takes note of it.
+    /// Waits for the next event and handles it.
     async fn next_event(&mut self) -> Result<(), Stop> {
         let counts = self.lanes.counts.clone();
         let source = self.work.source.clone();
-        // Lanes that have no epoch to fill take no splits, either.
+        // Lanes take splits only while they fill an epoch.
         let follow = !self.work.bounded && self.sweeping.first_pass_done && self.phase.filling().is_some() && self.lanes.listen();
         let looks_on = !follow && !self.work.bounded && self.phase.ending().is_none() && !self.lanes.handles.is_empty();
         let barrier_due = self.phase.filling().map(|fill| fill.since + self.work.settings.checkpoint.interval);
         let write_due = (!self.unwritten.confirmations.is_empty()).then_some(self.unwritten.since + CONFIRMATION_WAIT);
         let grace_over = self.phase.hurried_since().map(|since| since + COMMIT_GRACE);
-        // First what ends the generation, then what people ask for, then what is done, and last what is due at a time: no branch can keep one below it waiting for long,
-        // since what comes first comes seldom.
+        // The order is: ends of the generation, operator requests, finished work, timers. The
+        // earlier branches fire rarely, so they cannot starve the later ones.
         tokio::select! {
             biased;
             lost = self.work.lease.lost() => return Err(Stop::from_lease(lost)),
@@ -291,13 +291,13 @@ impl Driver<'_> {
             }
             () = tokio::time::sleep_until(self.sight.look_due), if looks_on => self.look_on().await,
             () = until(grace_over) => {}
-            // What was read since, and why a target does not commit, is told at the top of the loop.
+            // Wake up, so that the loop publishes new counts and commit errors.
             () = clock::sleep(SHOW_EVERY), if !self.commits.is_empty() || self.phase.filling().is_some() && !self.lanes.are_drained() => {}
         }
         Ok(())
     }
 
-    /// Is there nothing left to do, or no time left to do it?
+    /// Returns the ending once all work is done or the grace period is over.
     async fn finished(&mut self) -> Result<Option<Ending>, Stop> {
         let Some(Farewell { outcome, hurried_since, .. }) = self.phase.ending() else { return Ok(None) };
         let (outcome, is_hurried, out_of_patience) = (outcome.clone(), hurried_since.is_some(), self.phase.is_out_of_patience());
@@ -318,8 +318,8 @@ impl Driver<'_> {
             let done = settled && self.undecided() == 0;
             return Ok(Some(if done { Ending::ShutDown } else { Ending::Outstanding }));
         }
-        // What a former generation left is worked off before a success is reported; a stop that was asked for does not wait for it, except where
-        // that is what this generation is for.
+        // Pay the debts before reporting success. A requested stop skips that wait, unless this
+        // generation only settles.
         let owes = !self.sweeping.debts.is_empty() && (!is_hurried || self.work.settles_only());
         if self.undecided() > 0 || !settled || owes {
             return Ok(None);
@@ -328,7 +328,8 @@ impl Driver<'_> {
         Ok(Some(ending))
     }
 
-    /// Ends the lanes and waits for them. True: one had to be cut off in the middle of a call, or a repair, or a commit that no decision names.
+    /// Ends the lanes and waits for them. Returns true if it cut off a lane's call, a repair, or a
+    /// commit of a weaker delivery.
     async fn close(&mut self) -> bool {
         self.sweeping.task.abort();
         self.lanes.opening.shutdown().await;
@@ -364,9 +365,10 @@ impl Driver<'_> {
         }
     }
 
-    /// Notes that this generation leaves nothing that the next one would have to sweep, if that is so.
+    /// Records in the ledger that this generation needs no sweep, if that is true.
     async fn step_down(&mut self) -> Result<(), Stop> {
-        // A repair that was cut short has begun what no decision names. A generation that only settles makes none.
+        // An interrupted repair leaves an undecided transaction. A generation that only settles
+        // starts no repairs.
         let repaired = !self.repairs.under_way.is_empty() && !self.work.settles_only();
         if self.undecided() > 0 || self.deliveries.busy() || repaired {
             return Ok(());
@@ -375,7 +377,7 @@ impl Driver<'_> {
         match self.work.ledger.step_down(self.work.pipeline, self.work.generation).await {
             // It only spares the next start a sweep.
             Err(LedgerError::Unavailable { message }) => {
-                tracing::warn!(pipeline = %self.work.pipeline, %message, "cannot note that nothing is left to sweep");
+                tracing::warn!(pipeline = %self.work.pipeline, %message, "cannot record that nothing is left to sweep");
                 Ok(())
             }
             done => done.map_err(Stop::from_ledger),
@@ -383,7 +385,7 @@ impl Driver<'_> {
     }
 }
 
-/// Returns when a stop was asked for so long ago, or so urgently, that nothing is waited for any more.
+/// Returns on an immediate stop, or after the grace period of a normal stop.
 async fn out_of_time(shutdown: &Shutdown) {
     tokio::select! {
         biased;

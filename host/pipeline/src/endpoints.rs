@@ -1,4 +1,4 @@
-//! What a pipeline reads from and writes to, as it sees them. Who composes a host implements these traits.
+//! A pipeline's view of its source and sinks. The code that builds a host implements these traits.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,15 +8,15 @@ use weir_protocol::{Lane, SinkId, SinkManifest};
 use weir_records::source::{Source, SourceError};
 use weir_records::{Committer, Input, PluginError, Profile, Writer};
 
-/// The ends of one pipeline. Each generation gets them anew.
+/// Creates the source and sinks for each generation of a pipeline.
 pub trait Endpoints: Send + Sync {
     /// The source, with nothing opened yet.
     fn source(&self) -> Result<Box<dyn Source>, SourceError>;
 
-    /// What is known of the records without reading any.
+    /// The input format, as far as it is known without reading.
     fn input(&self) -> Input;
 
-    /// Every sink, that of the dead letters among them, for records that are so.
+    /// Every sink for this input, including the dead-letter sink.
     fn sinks(&self, input: &Input) -> BTreeMap<SinkId, Arc<dyn Sink>>;
 }
 
@@ -35,7 +35,7 @@ pub trait Sink: Send + Sync {
     /// Whether its target shows records as soon as they are written.
     fn shows_at_once(&self) -> bool;
 
-    /// Its entry in the pipeline's manifest, given what an instance says of the target.
+    /// Its entry in the pipeline's manifest, given an instance's profile.
     fn manifest(&self, profile: &Profile) -> SinkManifest;
 
     /// An instance that writes one lane's records.

@@ -1,5 +1,5 @@
-//! Named fault points: places at which a test can stop the process. Empty unless the crate is built with the feature `faults`, which only the
-//! binary `weir-faults` of the crash tests is; that one says where.
+//! Named fault points, where a test can stop the process. They need the feature `faults`, which
+//! only the crash tests' binary `weir-faults` enables and configures.
 
 /// Passes a point.
 #[cfg_attr(not(feature = "faults"), expect(unused_variables, reason = "the macro is empty then"))]

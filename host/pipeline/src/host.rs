@@ -29,12 +29,12 @@ use running::Running;
 /// The pipelines of a configuration.
 pub type Pipelines = BTreeMap<PipelineId, Pipeline>;
 
-/// One source, its sinks, and what is done with them.
+/// One source, its sinks, and its settings.
 #[derive(Clone)]
 pub struct Pipeline {
-    /// What is done.
+    /// The checked settings.
     pub settings: Settings,
-    /// What it reads from and writes to.
+    /// The source and the sinks.
     pub endpoints: Arc<dyn Endpoints>,
 }
 
@@ -44,30 +44,30 @@ impl fmt::Debug for Pipeline {
     }
 }
 
-/// What a process runs, and who watches.
+/// The pipelines of a process, and the resources that they share.
 #[derive(Debug)]
 pub struct Host {
     /// Where the durable facts are.
     pub ledger: Arc<dyn Ledger>,
-    /// The same for people.
+    /// The ledger's name in messages.
     pub ledger_name: String,
     /// This process, with its [`Holder::lease_ms`].
     pub holder: Holder,
-    /// By which it counts its right to act.
+    /// The clock that measures the lease's expiry.
     pub boot_clock: Arc<dyn BootClock>,
     /// Every pipeline that the configuration has. A reload sends them again: one whose `endpoints` are the same allocation is unchanged.
     pub pipelines: watch::Receiver<Pipelines>,
-    /// Those to run; none: all of them.
+    /// The pipelines to run; empty means all.
     pub only: Vec<PipelineId>,
-    /// Where to tell how far they are.
+    /// Receives progress updates.
     pub progress: watch::Sender<Progress>,
-    /// What to do while another host holds the ledger's lease.
+    /// Whether to wait while another host holds the lease.
     pub wait: Wait,
-    /// Who asks them for checkpoints.
+    /// Checkpoint requests.
     pub checkpoints: Checkpoints,
 }
 
-/// How a host ended that did not have to give up.
+/// How a host ended, other than by a fatal error.
 #[derive(Debug)]
 pub enum Outcome {
     /// Every pipeline has ended its source or finished its epoch, and everything decided is visible.
@@ -79,7 +79,7 @@ pub enum Outcome {
     },
     /// These pipelines stopped with a coded error; the others have ended.
     Stopped {
-        /// Each with why.
+        /// Each pipeline with its error.
         pipelines: Vec<(PipelineId, Stop)>,
     },
     /// Stopped as asked while another host held the ledger's lease: this one has done nothing.
@@ -87,7 +87,8 @@ pub enum Outcome {
 }
 
 impl Host {
-    /// Runs the pipelines until they end, or until a stop is asked for. An error is one after which this host may decide nothing any more.
+    /// Runs the pipelines until they end or a stop is requested. After an error, this host must
+    /// make no more decisions.
     pub async fn run(self, shutdown: Shutdown) -> Result<Outcome, Stop> {
         let claim = Claim { ledger: self.ledger.clone(), holder: self.holder.clone(), clock: self.boot_clock.clone(), wait: self.wait };
         let (lease, predecessor) = match lease::take(claim, &shutdown, &self.progress).await.map_err(Stop::from_ledger)? {
@@ -98,7 +99,7 @@ impl Host {
         let gone = Gone::since(clock::now(), predecessor);
         let forgotten = self.tell_missing(|_| true).await;
         let unused_for = restored::unused_for(&self.ledger).await.unwrap_or_else(|error| {
-            tracing::warn!(%error, "cannot tell how old this ledger is");
+            tracing::warn!(%error, "cannot determine the age of this ledger");
             None
         });
         let mut telling = JoinSet::new();
@@ -108,17 +109,18 @@ impl Host {
         if outcome.is_ok()
             && let Err(error) = self.ledger.release_lease(&self.holder).await
         {
-            tracing::warn!(%error, "cannot give the lease back; the next start sees that this process is gone");
+            tracing::warn!(%error, "cannot release the lease; the next start sees that this process is gone");
         }
         outcome
     }
 
-    /// Says what pipelines of the ledger owe that the configuration does not have. Those that were taken out of it while they owed commits count as stopped, and the
-    /// others run. A host that is to run some pipelines only leaves them to the one that runs all.
+    /// Reports the obligations of pipelines that are missing from the configuration. Those removed
+    /// while they owed commits count as stopped. A host that runs only selected pipelines just
+    /// warns.
     async fn tell_missing(&self, among: impl Fn(&PipelineId) -> bool) -> Vec<(PipelineId, Stop)> {
         let pipelines = self.pipelines.borrow().clone();
         let known = self.ledger.pipelines().await.unwrap_or_else(|error| {
-            tracing::warn!(%error, "cannot tell whether pipelines that this configuration does not have owe anything");
+            tracing::warn!(%error, "cannot read the obligations of pipelines outside this configuration");
             Vec::new()
         });
         let mut forgotten = Vec::new();

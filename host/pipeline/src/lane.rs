@@ -1,8 +1,9 @@
 //! One of a pipeline's workers: reads its splits, batch by batch, and hands each batch to its writer of every sink. It does what the driver
 //! tells it, and ends an epoch only at a batch boundary.
 //!
-//! In reading order: this file; `part` what it has of an epoch; `write` its part in one sink; `ending` what the barrier makes of it, beside the next epoch;
-//! `noted` what it has read; `narrow` what it does when a target refuses records without saying which, in the order of `search`.
+//! In reading order: `part` holds the lane's share of an epoch, `write` calls the sinks, `ending`
+//! prepares at the barrier, and `noted` tracks the records read. `narrow` and `search` find records
+//! that a target refuses without naming them.
 
 mod ending;
 mod narrow;
@@ -40,16 +41,17 @@ use write::Writing;
 
 /// Batches read from one split before the next one has its turn.
 const BATCHES_PER_TURN: usize = 16;
-/// How long a lane keeps its thread at most, but for a call that takes longer.
+/// How often a lane yields to other tasks, between calls.
 const LEAVES_THREAD_EVERY: Duration = Duration::from_millis(5);
-/// How long it keeps its core from other threads, likewise. After each batch would cost 4 % more CPU time.
+/// How often it yields to other threads. Yielding after each batch would cost 4 % more CPU time.
 const LEAVES_CORE_EVERY: Duration = Duration::from_micros(250);
-/// Readers open in the middle of their splits. With so many, the split under way is read on before another one is taken up.
+/// The limit on readers open in the middle of a split. At the limit, the lane stays with its
+/// current split.
 const MAX_OPEN_READERS: usize = 64;
 /// Readers kept open while their splits have nothing new. The others are opened again at their position.
 const MAX_IDLE_READERS: usize = 128;
 
-/// What the driver tells a lane.
+/// A message from the driver to a lane.
 #[derive(Debug)]
 pub(crate) enum Command {
     /// These splits are yours, too. One that is known already may have something new.
@@ -60,14 +62,14 @@ pub(crate) enum Command {
     Barrier,
 }
 
-/// What a lane tells the driver.
+/// A message from a lane to the driver.
 #[derive(Debug)]
 pub(crate) enum Report {
     /// It has ended an epoch: its sinks have prepared its part of it.
     AtBarrier(Lane, Epoch, LaneEpoch),
     /// It has read everything that it was given, up to the splits' ends.
     Drained(Lane),
-    /// It cannot go on. It has closed its writers, so what they had under way may be aborted.
+    /// The lane failed. It has closed its writers, so their transactions may be aborted.
     Failed(Stop),
 }
 
@@ -79,7 +81,8 @@ pub(crate) struct EpochLimits {
     pub(crate) slices: Option<u64>,
 }
 
-/// What tells when an epoch is full: the driver, which ends it, and the lanes, which read no more of it.
+/// Shared counters that show when an epoch is full. The lanes then stop reading, and the driver
+/// ends the epoch.
 #[derive(Debug, Default)]
 pub(crate) struct Filling {
     limits: EpochLimits,
@@ -89,13 +92,13 @@ pub(crate) struct Filling {
     slices: AtomicU64,
     /// The newest epoch in which a split has moved.
     touched: AtomicU64,
-    /// Whether a lane has so many dead letters that it reads no more of the epoch.
+    /// Whether a lane's dead letters have filled the epoch.
     has_too_many_letters: AtomicBool,
     /// Records, bytes and dead letters since the generation began.
     pub(crate) all_records: AtomicU64,
     pub(crate) all_bytes: AtomicU64,
     pub(crate) all_letters: AtomicU64,
-    /// Told by whoever finds it full. Not after each batch: that would cost the driver's thread being woken every time.
+    /// Notified only when the epoch is full, because waking the driver after each batch is costly.
     pub(crate) filled: Notify,
 }
 
@@ -128,12 +131,13 @@ impl Filling {
         self.touched.fetch_max(epoch.0, Ordering::Relaxed);
     }
 
-    /// Has a split moved in an epoch, the newest of all? False: perhaps not.
+    /// Whether a split is known to have moved in `epoch`, which must be the newest.
     pub(crate) fn touched(&self, epoch: Epoch) -> bool {
         self.touched.load(Ordering::Relaxed) >= epoch.0
     }
 
-    /// The next epoch begins. A lane that is still in the one before may count some of that to it, which ends it so much earlier.
+    /// Resets the counters for the next epoch. A lane still in the previous one may add to them,
+    /// which only ends the new epoch earlier.
     pub(crate) fn start_anew(&self) {
         self.records.store(0, Ordering::Relaxed);
         self.bytes.store(0, Ordering::Relaxed);
@@ -147,9 +151,9 @@ impl Filling {
 pub(crate) struct LetterSink {
     /// The sink that gets them, and nothing else.
     pub(crate) sink: SinkId,
-    /// More than so many in one epoch are too many in any case.
+    /// The pipeline stops if one epoch alone has more dead letters than this.
     pub(crate) stop_after: u64,
-    /// How many records of an epoch are looked for where a sink's target does not say which it refuses.
+    /// The most refused records to search for in an epoch.
     pub(crate) narrow_at_most: u64,
 }
 
@@ -199,12 +203,12 @@ pub(crate) async fn run(
     let end = end.unwrap_or_else(|_| Err(Stop::internal(format!("lane {} panicked", worker.setup.lane))));
     worker.close().await;
     if let Err(stop) = end {
-        // The driver may be gone already, and then nobody needs to know.
+        // The report is not needed if the driver has ended.
         let _ = reports.send(Report::Failed(stop)).await;
     }
 }
 
-/// What a split has left when its turn ends.
+/// The state of a split after its turn.
 enum TurnEnd {
     More,
     Idle,
@@ -213,7 +217,7 @@ enum TurnEnd {
 
 struct Worker {
     setup: Arc<LaneSetup>,
-    /// Those that get every record.
+    /// The writers of all sinks except the dead-letter sink.
     writing: BTreeMap<SinkId, Writing>,
     /// The epoch that is being ended, beside the one that is being filled.
     ending: Endings,
@@ -228,9 +232,9 @@ struct Worker {
     /// Open readers of splits that had nothing new.
     idle: BTreeMap<SplitId, Box<dyn SplitReader>>,
     told_drained: bool,
-    /// When it lets other tasks have its thread.
+    /// When to yield to other tasks next.
     leaves_thread: Instant,
-    /// When it lets other threads have its core.
+    /// When to yield to other threads next.
     leaves_core: Instant,
 }
 
@@ -249,7 +253,7 @@ impl Worker {
                 }
             } else {
                 self.tell_drained(reports).await;
-                // What was written before comes before what is to be done next.
+                // Finish the previous epoch before taking the next command.
                 tokio::select! {
                     biased;
                     ended = self.ending.next() => {
@@ -347,9 +351,9 @@ impl Worker {
         }
     }
 
-    /// Lets others have the thread and the core once in a while. A lane whose source and sinks never make it wait would keep both, and with them whoever waits there:
-    /// on the thread the driver, and the end of the epoch before; on the core the ledger's thread, which Linux may wake on it and leave behind it for a
-    /// whole slice of 3 ms, several times in a decision.
+    /// Yields regularly, so that a busy lane does not starve other work. The driver and the
+    /// previous epoch's prepare may share its thread. The ledger's thread may share its core, where
+    /// Linux can delay it by a 3 ms time slice several times in one decision.
     async fn give_way(&mut self) {
         let now = clock::now();
         if now >= self.leaves_core {
@@ -379,7 +383,7 @@ impl Worker {
         }
     }
 
-    /// Hands one batch to every sink, all at the same time, and notes what was read and what of it a sink can never take.
+    /// Writes one batch to all sinks concurrently, and records its slice and rejections.
     async fn write(&mut self, batch: &Batch, start: &Start) -> Result<(), Stop> {
         let part = self.part.as_mut().ok_or_else(outside_an_epoch)?;
         self.setup.counts.touch(part.epoch);
@@ -403,7 +407,7 @@ impl Worker {
         part.count_letters(&self.setup)
     }
 
-    /// Begins to prepare what was written. The sinks' writers come back when that is done; until then the next epoch is written by others.
+    /// Starts preparing the epoch. Other writers fill the next epoch until these return.
     async fn end_epoch(&mut self, reports: &mpsc::Sender<Report>) -> Result<(), Stop> {
         let part = self.part.take().ok_or_else(outside_an_epoch)?;
         // Epochs are decided one after the other, so a lane prepares one at a time.
@@ -414,7 +418,7 @@ impl Worker {
         let written = std::mem::replace(&mut self.writing, next);
         self.use_spare(spare);
         self.ending.begin(self.setup.clone(), part, written, reports.clone());
-        // It waits behind this task, on the same thread.
+        // Let the new task start. It is queued on this thread.
         tokio::task::yield_now().await;
         Ok(())
     }
@@ -444,7 +448,7 @@ impl Worker {
         }
     }
 
-    /// Closes what is open, so that nothing that this lane has sent can still take effect through it.
+    /// Closes all writers, so that they send no more requests.
     async fn close(&mut self) {
         for (sink, writing) in std::mem::take(&mut self.writing) {
             writing.close(&sink).await;
@@ -454,7 +458,7 @@ impl Worker {
 }
 
 fn outside_an_epoch() -> Stop {
-    Stop::internal("a lane was to read outside an epoch".to_owned())
+    Stop::internal("a lane tried to read outside an epoch".to_owned())
 }
 
 async fn open(source: &RwLock<Box<dyn Source>>, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, Stop> {

@@ -1,12 +1,12 @@
 //! Holding the ledger's lease: one host at a time runs the pipelines of a ledger.
 //!
-//! Safety does not rest on it (the generation in the ledger does that); it keeps two hosts from getting in each other's way, and a host that has
-//! lost it from starting calls.
+//! Safety comes from the generation in the ledger. The lease only keeps two hosts out of each
+//! other's way, and stops a replaced host from starting calls.
 //!
-//! Two clocks. The holder counts its right to act on the one that goes on while the machine is suspended, because whoever waits elsewhere goes on
-//! counting; a host that waits counts on the one that stands still meanwhile, because it must have looked for as long as it counts. Neither is the
-//! wall clock. A virtual machine that is paused as a whole sees neither move: there, and between the last look at a clock and the call
-//! that follows it, the generation alone protects.
+//! The holder measures its lease on a clock that runs during suspend, because standby hosts keep
+//! counting. A standby host uses a clock that stops during suspend, because it may only count time
+//! in which it polled. Neither is the wall clock. Only the generation protects a paused virtual
+//! machine, where both clocks stop, and the gap between a clock check and the following call.
 
 mod standby;
 mod trouble;
@@ -57,21 +57,22 @@ pub enum LeaseLost {
     /// Another host took it, or it was given back.
     #[error("this host no longer holds the ledger's lease: {0} does")]
     Taken(String),
-    /// The ledger is not what it was: nothing that this host still does would be recorded in it.
+    /// The ledger has changed, and would no longer record this host's work.
     #[error("{message}")]
     Ledger {
         /// The ledger error's code.
         code: Code,
-        /// Its words.
+        /// The ledger error's message.
         message: String,
     },
     /// The task that renews it is gone: the host is ending.
-    #[error("nobody renews this host's lease on the ledger any more")]
+    #[error("this host's lease on the ledger is no longer renewed")]
     NotRenewed,
 }
 
 impl Lease {
-    /// Holds a lease that was asked for at `sent` and given: renews it until nobody holds a [`Lease`] any more, or until it is lost.
+    /// Renews a lease that was requested at `sent`, until it is lost or the last [`Lease`] is
+    /// dropped.
     fn keep(Claim { ledger, holder, clock, .. }: Claim, sent: Duration) -> Self {
         let state = Arc::new(Observed::new(State::Until(sent.saturating_add(period(&holder)))));
         let mut renewing = JoinSet::new();
@@ -79,8 +80,10 @@ impl Lease {
         Self(Arc::new(Held { state, clock, _renewing: renewing }))
     }
 
-    /// Returns when a call may be started: at once while heartbeats are answered. Awaited immediately before every call to a plugin and every decision,
-    /// which then begin in the same poll. A ledger that is silent for long only stalls; the generation tells afterwards whether anything has changed.
+    /// Returns when a call may start, which is at once while heartbeats succeed. Await it
+    /// immediately before every plugin call and decision, so that they begin in the same poll. A
+    /// ledger outage only stalls the host; afterwards the generation shows whether another host
+    /// took over.
     pub async fn ready(&self) -> Result<(), LeaseLost> {
         let Held { state, clock, .. } = &*self.0;
         let ready = state.wait_for(|state| match state {
@@ -101,7 +104,7 @@ impl Lease {
     }
 }
 
-/// Tells how the lease stands, and that nobody renews it once it is gone.
+/// Publishes the lease's state, and marks the lease as lost when dropped.
 struct Renewal(Arc<Observed<State>>);
 
 impl Renewal {

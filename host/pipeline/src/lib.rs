@@ -1,11 +1,13 @@
-//! A pipeline's life: who may run it, generation after generation, epoch after epoch. The crate exists to keep wasmtime, SQL, files, sockets, YAML and the
-//! system's clocks out, so that a simulation can run what ships.
+//! Runs pipelines through their generations and epochs. The crate keeps wasmtime, SQL, files,
+//! sockets, YAML and the system's clocks out, so that a simulation can run the shipped code.
 //!
-//! Modules in reading order: [`settings`] and [`endpoints`] what a pipeline is given; [`host`] one process and its pipelines; [`lease`] keeps a second one out;
-//! `supervisor` raises generations, again after a failure; `driver` runs one, with its `lane`s, its `commit`ters, its `repair`s and its `sweep`; [`step`] the calls
-//! that change a target; `replay` what is read again; [`dead_letters`]; `ask` how the ledger is asked until it answers; [`changes`], [`missing`] and `restored` what the
-//! ledger knows and the configuration does not say any more; [`progress`], [`standing`], [`checkpoint`], [`owed`], [`budget`] and [`rewind`] what an operator sees and
-//! asks for; [`stop`] and [`codes`] why a pipeline does not go on.
+//! In reading order: [`settings`] and [`endpoints`] are a pipeline's inputs. [`host`] runs the
+//! pipelines of a process, and [`lease`] keeps a second host out. `supervisor` raises generations.
+//! `driver` runs one, using `lane`, `commit`, `repair`, `sweep`, `replay` and [`dead_letters`].
+//! [`step`] makes the calls that change a target, and `ask` retries ledger calls. [`changes`],
+//! [`missing`] and `restored` compare the configuration with the ledger. [`progress`],
+//! [`standing`], [`checkpoint`], [`owed`], [`budget`] and [`rewind`] serve the operator. [`stop`]
+//! and [`codes`] define the errors.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 

@@ -1,5 +1,5 @@
-//! Pipelines that the ledger knows and the configuration does not have. Nobody commits what such a pipeline has decided, so it is looked for at every start and by
-//! `weir check --connect`.
+//! Pipelines that are in the ledger but missing from the configuration. Their decided transactions
+//! stay uncommitted, so every start and `weir check --connect` look for them.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +11,10 @@ use crate::owed::Owed;
 use crate::progress::{PipelineState, Publisher};
 use crate::stop::{self, Stop};
 
-/// What the ledger says of one.
+/// The ledger's record of a pipeline.
 pub type Known = Option<(PipelineFacts, Times)>;
 
-/// One of them.
+/// A pipeline that is missing from the configuration.
 #[derive(Debug)]
 pub struct Missing {
     /// Its name.
@@ -23,7 +23,7 @@ pub struct Missing {
     ran_with: Option<String>,
     owed: Owed,
     decided: u64,
-    /// Pipelines that begin with this start and read what it has read.
+    /// New pipelines with the same source.
     begun_anew: Vec<PipelineId>,
     /// It was taken out of this very file, so no other configuration will run it.
     taken_out: bool,
@@ -34,7 +34,8 @@ pub fn names<'a>(configured: &'a BTreeMap<PipelineId, Pipeline>, known: &'a [Pip
     known.iter().map(|summary| &summary.pipeline).filter(|pipeline| !configured.contains_key(pipeline))
 }
 
-/// What is to be said of one of them, given what the ledger says. One that cannot be looked at is said so of. `None`: the ledger does not know it any more.
+/// Assesses a missing pipeline. Returns a message if its facts cannot be read, and `None` if the
+/// ledger no longer has it.
 pub fn judge(
     pipeline: &PipelineId,
     found: Result<Known, LedgerError>,
@@ -45,7 +46,7 @@ pub fn judge(
     let (owed, facts) = match found.and_then(|known| known.map(owed).transpose()) {
         Ok(known) => known?,
         Err(error) => {
-            return Some(Err(format!("cannot tell what pipeline {pipeline} owes, which this configuration does not have: {error}")));
+            return Some(Err(format!("cannot read the obligations of pipeline {pipeline}, which this configuration does not have: {error}")));
         }
     };
     let is_new = |id: &PipelineId| !known.iter().any(|summary| summary.pipeline == *id);
@@ -62,18 +63,19 @@ pub fn judge(
     }))
 }
 
-/// What a pipeline reads, as a manifest names it. Nothing is opened.
+/// The identity of a pipeline's source. Opens nothing.
 fn reads(pipeline: &Pipeline) -> Option<String> {
     pipeline.endpoints.source().ok().map(|source| source.identity())
 }
 
 impl Missing {
-    /// What has to be settled before this configuration is right. A pipeline that another file may run is that file's matter: see [`Missing::warnings`].
+    /// The error for a pipeline that was removed from this file while it owed commits. One that
+    /// another file may run only gets [`Missing::warnings`].
     pub fn refusal(&self) -> Option<Stop> {
         (self.taken_out && !self.owed.transactions.is_empty()).then(|| Stop::missing(&self.shown()))
     }
 
-    /// What a person should know, as sentences.
+    /// Warnings for the operator.
     pub fn warnings(&self) -> Vec<String> {
         let owes = !self.owed.is_nothing();
         let owing = (owes && self.refusal().is_none()).then(|| self.shown().to_string());
@@ -87,7 +89,7 @@ impl Missing {
         owing.into_iter().chain(again).collect()
     }
 
-    /// Shows it beside those that run, as one that is stopped: in `/health`, in the metrics and at the end.
+    /// Shows the pipeline as stopped in `/health`, the metrics and the final report.
     pub fn publish(&self, publisher: &Publisher, stop: &Stop) {
         publisher.update(|progress| {
             progress.state = PipelineState::Stopped;

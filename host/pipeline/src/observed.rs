@@ -1,5 +1,5 @@
-//! A value whose changes tasks can wait for. tokio's `watch` wakes them in an order that it draws; here they are woken in the order in which they came, so that a seed of the
-//! simulation is one run.
+//! A value whose changes tasks can wait for. tokio's `watch` wakes tasks in random order. This type
+//! wakes them in arrival order, which keeps the simulation deterministic.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -17,21 +17,20 @@ impl<T> Observed<T> {
         Self { value: Mutex::new(value), changed: Notify::new() }
     }
 
-    /// What `see` makes of the value now.
+    /// Applies `see` to the current value.
     pub(crate) fn see<R>(&self, see: impl FnOnce(&T) -> R) -> R {
         see(&self.lock())
     }
 
-    /// Changes it.
     pub(crate) fn change(&self, change: impl FnOnce(&mut T)) {
         change(&mut self.lock());
         self.changed.notify_waiters();
     }
 
-    /// Returns what `see` makes of the value, as soon as it makes something of it. Looked at now and after each change.
+    /// Applies `see` now and after each change, until it returns `Some`.
     pub(crate) async fn wait_for<R>(&self, mut see: impl FnMut(&T) -> Option<R>) -> R {
         loop {
-            // Made before the look, so that no change in between is missed.
+            // Subscribe before reading, so that no change is missed.
             let changed = self.changed.notified();
             if let Some(seen) = see(&self.lock()) {
                 return seen;

@@ -1,4 +1,5 @@
-//! What a pipeline owes, for people: every decided transaction that is not known to be visible, and what former generations may have left.
+//! A report of a pipeline's obligations: unconfirmed transactions, and possible leftovers of
+//! earlier generations.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,14 +13,16 @@ use weir_protocol::{
 
 use crate::budget;
 
-/// What a pipeline owes.
+/// A pipeline's obligations.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Owed {
     /// Decided and not known to be visible, oldest epoch first.
     pub transactions: Vec<OwedTransaction>,
-    /// Generations that ended and may have left transactions that nobody decided; each is aborted while the pipeline runs.
+    /// Ended generations that may have left undecided transactions. The running pipeline aborts
+    /// those.
     pub sweeps: Vec<OwedSweep>,
-    /// The same of the newest generation, which runs or was cut off. Its transactions are decided by it, or aborted once the next one is raised.
+    /// The newest generation, which is running or was cut off. It decides its transactions, or the
+    /// next generation aborts them.
     pub under_way: Option<OwedSweep>,
 }
 
@@ -32,7 +35,7 @@ pub struct OwedTransaction {
     pub sink: SinkId,
     /// The lane that wrote it.
     pub lane: Lane,
-    /// What becomes of it.
+    /// The next step.
     pub state: OwedState,
     /// Its name at the target.
     pub label: Label,
@@ -48,17 +51,17 @@ pub struct OwedTransaction {
     pub left_ms: Option<u64>,
 }
 
-/// What becomes of an owed transaction.
+/// The next step for an owed transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum OwedState {
     /// It is committed until its target says that it is visible.
     Commit,
-    /// A person has found it to be lost: its records are replayed into another one.
+    /// An operator resolved it as lost. Its records are replayed into a new transaction.
     Replay,
 }
 
-/// What a generation may have left, or may leave.
+/// The possible leftovers of a generation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct OwedSweep {
     /// The generation.
@@ -97,14 +100,14 @@ pub struct UndecidedTransaction {
 pub struct SweptSink {
     /// The sink.
     pub sink: SinkId,
-    /// What it writes to.
+    /// The name of its target.
     pub target: String,
     /// How long a request that was sent can still take effect there, in milliseconds.
     pub settle_ms: u32,
 }
 
 impl Owed {
-    /// What the facts say, with the times that the ledger noted beside them.
+    /// Derives the obligations from the ledger's facts and timestamps.
     pub fn of(facts: &PipelineFacts, times: &Times) -> Result<Self, ProtocolError> {
         let state = PipelineState::from_facts(facts)?;
         let lost: BTreeSet<&Label> = state.known_lost().map(|handle| &handle.transaction.label).collect();
@@ -115,7 +118,6 @@ impl Owed {
         Ok(Self { transactions, sweeps, under_way })
     }
 
-    /// Is there nothing to commit and nothing to abort?
     pub(crate) fn is_nothing(&self) -> bool {
         self.transactions.is_empty() && self.sweeps.is_empty() && self.under_way.is_none()
     }
@@ -159,7 +161,7 @@ impl OwedSweep {
         let raised = times.raised.get(&debt.generation).copied();
         let undecided = |tried: AttemptRecord| {
             let label = tried.transaction(debt.generation, labels)?.label;
-            // No epoch is begun before there is room for one more that is undecided.
+            // An epoch begins only when the limit on undecided epochs allows it.
             let room = times.decided.get(&Epoch(tried.epoch.0.saturating_sub(MAX_UNDECIDED_EPOCHS))).copied();
             let after = raised.into_iter().chain(room).min_by_key(|written| written.age);
             Ok(UndecidedTransaction { epoch: tried.epoch, sink: tried.sink, lane: tried.lane, label, after })

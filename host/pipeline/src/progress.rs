@@ -1,4 +1,5 @@
-//! How far each pipeline is: told by the driver and the supervisor through a `watch` channel, shown by the command line.
+//! The progress of each pipeline. The driver and the supervisor publish it on a `watch` channel,
+//! and the command line shows it.
 
 mod sinks;
 
@@ -32,7 +33,7 @@ pub struct Progress {
 /// How far one pipeline is.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct PipelineProgress {
-    /// What it is doing.
+    /// Its current activity.
     pub state: PipelineState,
     /// Records read since this process began, decided or not.
     pub records: u64,
@@ -46,11 +47,11 @@ pub struct PipelineProgress {
     pub decided: u64,
     /// Handles that are decided and not known to be visible.
     pub unconfirmed: u32,
-    /// Under at-most-once: records that are decided and that a sink does not show and never will, counted for each sink, since this process began.
+    /// Records lost under at-most-once since this process began, summed over the sinks.
     pub lost: u64,
     /// Generations that ended and whose leftovers are not swept yet.
     pub sweeps: u32,
-    /// The oldest of those handles. Ages are told when they are asked for.
+    /// The oldest unconfirmed handle. Its age is computed on request.
     #[serde(skip)]
     pub prepared: Option<Prepared>,
     /// When the oldest epoch began that has records and is not visible.
@@ -91,20 +92,20 @@ impl PipelineProgress {
     }
 }
 
-/// What a pipeline is doing.
+/// The current activity of a pipeline.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PipelineState {
     /// Opening its source and sinks.
     #[default]
     Starting,
-    /// Committing what an earlier run decided.
+    /// Committing the decisions of an earlier run.
     Recovering,
     /// Reading and writing.
     Running,
     /// Waiting for something to read.
     Idle,
-    /// Waiting for a target to commit what is decided, before it may read on.
+    /// Reading is paused until a target commits.
     Stalled,
     /// Waiting before a restart.
     BackingOff,
@@ -162,26 +163,26 @@ impl fmt::Display for PipelineState {
     }
 }
 
-/// Tells one pipeline's progress. Cheap to clone.
+/// Publishes one pipeline's progress. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Publisher {
     all: watch::Sender<Progress>,
     id: PipelineId,
-    /// The transactions that were told as lost, newest last. A sweep that is begun again finds them again.
+    /// Transactions already reported as lost, newest last. A restarted sweep finds them again.
     lost: Arc<Mutex<VecDeque<Label>>>,
-    /// What was said once and need not be said again.
+    /// Warnings that were already logged.
     said: Arc<Mutex<BTreeSet<String>>>,
     letters: Arc<Mutex<Untold>>,
 }
 
-/// Dead letters that the log has not named yet, and when it named some last.
+/// The number of dead letters not logged yet, and the time of the last log line.
 #[derive(Debug, Default)]
 struct Untold {
     letters: u64,
     told: Option<Instant>,
 }
 
-/// How often the log speaks of dead letters, at most.
+/// The shortest interval between log lines about dead letters.
 const TELL_LETTERS_EVERY: Duration = Duration::from_secs(60);
 
 /// Lost transactions that are remembered. Those of one debt are one for each sink and lane.
@@ -197,7 +198,7 @@ impl Publisher {
         &self.id
     }
 
-    /// A transaction's records are lost. False: that was told before.
+    /// Counts a transaction's records as lost. Returns false if they were counted before.
     pub(crate) fn lost(&self, label: &Label, records: u64) -> bool {
         let mut told = self.lost.lock().unwrap_or_else(PoisonError::into_inner);
         if told.contains(label) {
@@ -211,12 +212,12 @@ impl Publisher {
         true
     }
 
-    /// Is this said for the first time? A pipeline's generations find many things alike.
+    /// Whether the warning is new. Successive generations often find the same ones.
     pub(crate) fn is_news(&self, text: &str) -> bool {
         self.said.lock().unwrap_or_else(PoisonError::into_inner).insert(text.to_owned())
     }
 
-    /// So many records became dead letters. Answers how many to tell now, with those that were not told before.
+    /// Counts new dead letters. If a log line is due, returns their number since the last one.
     pub(crate) fn letters(&self, more: u64) -> Option<u64> {
         let mut untold = self.letters.lock().unwrap_or_else(PoisonError::into_inner);
         untold.letters += more;
@@ -228,7 +229,7 @@ impl Publisher {
         Some(std::mem::take(&mut untold.letters))
     }
 
-    /// Changes it.
+    /// Changes the progress and notifies its receivers.
     pub fn update(&self, change: impl FnOnce(&mut PipelineProgress)) {
         self.all.send_modify(|progress| change(progress.pipelines.entry(self.id.clone()).or_default()));
     }

@@ -1,5 +1,6 @@
-//! Filling anew what a target lost after it was decided: exactly the lost handle's slices, less its rejected records, in a fresh transaction of
-//! that sink and lane. Other handles and other sinks see nothing of it.
+//! Repairs a decided transaction that its target lost. Replays its slices, without the rejected
+//! records, into a new transaction of the same sink and lane. Other handles and sinks are
+//! unaffected.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use crate::replay::{Attempts, Replay, by_split};
 use crate::step::{StepError, Steps};
 use crate::stop::Stop;
 
-/// What a repair works with. Cheap to clone: each repair has its own.
+/// The context of a repair. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Repair {
     pub(crate) pipeline: PipelineId,
@@ -26,8 +27,9 @@ pub(crate) struct Repair {
 }
 
 impl Repair {
-    /// Prepares the replacement of a lost handle, and makes it durable. Whatever fails leaves an undecided transaction, which the sweep of this
-    /// generation knows, and the next try begins with the verdict on the lost one.
+    /// Prepares the replacement of a lost handle and makes it durable. A failure leaves an
+    /// undecided transaction for the sweep, and the next attempt first asks for the lost one's
+    /// verdict again.
     pub(crate) async fn replace(&self, lost: &PreparedHandle) -> Result<Durable<Replacement>, Stop> {
         let (sink_id, lane, epoch) = (&lost.transaction.sink, lost.transaction.lane, lost.transaction.epoch);
         let sink = self.sinks.get(sink_id).ok_or_else(|| Stop::internal(format!("sink {sink_id} is gone and has a handle to repair")))?;

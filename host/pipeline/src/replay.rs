@@ -1,4 +1,4 @@
-//! Reading again what was read before, and filling a transaction with it: for the repair of a lost handle, and for finding the records that a
+//! Re-reads records into a new transaction, to repair a lost handle or to find records that a
 //! target refuses.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,8 +28,9 @@ pub(crate) struct Attempts {
     ledger: Arc<dyn Ledger>,
     steps: Steps,
     newest: Arc<Mutex<Newest>>,
-    /// Aborted since the last one was recorded. The ledger forgets them with the next, or a search a minute would leave thousands a day to be aborted
-    /// once more after a crash.
+    /// Attempts aborted since the last one was recorded. The next record removes them from the
+    /// ledger. Otherwise frequent searches would leave thousands a day to abort again after a
+    /// crash.
     aborted: Arc<Mutex<Vec<Label>>>,
 }
 
@@ -37,12 +38,11 @@ pub(crate) struct Attempts {
 type Newest = BTreeMap<(SinkId, Lane, Epoch), Attempt>;
 
 impl Attempts {
-    /// None so far.
     pub(crate) fn new(pipeline: PipelineId, labels: Labels, ledger: Arc<dyn Ledger>, steps: Steps) -> Self {
         Self { pipeline, labels, ledger, steps, newest: Arc::default(), aborted: Arc::default() }
     }
 
-    /// Records the next one. A ledger that cannot be reached is waited for; the lease tells when there is nothing left to wait for.
+    /// Records the next attempt. Waits for an unreachable ledger until the lease is lost.
     pub(crate) async fn next(&self, sink: &SinkId, lane: Lane, epoch: Epoch) -> Result<(Transaction, Attempt), Stop> {
         let attempt = self.count(sink, lane, epoch);
         let transaction = self.labels.transaction(sink, self.steps.generation, epoch, lane, attempt)?;
@@ -55,7 +55,8 @@ impl Attempts {
         Ok((transaction, attempt))
     }
 
-    /// One that the running generation began is aborted. It was prepared, or refused by `bad-data`: nothing that was sent for it is on its way.
+    /// Notes an aborted attempt of this generation. It was prepared or refused with `bad-data`, so
+    /// it has no request in flight.
     pub(crate) fn aborted(&self, label: &Label) {
         self.aborted.lock().unwrap_or_else(PoisonError::into_inner).push(label.clone());
     }
@@ -76,14 +77,13 @@ pub(crate) struct Replay {
     pub(crate) steps: Steps,
 }
 
-/// What is left of some slices to be read again.
+/// A cursor over slices to re-read.
 pub(crate) struct Again<'a> {
     replay: &'a Replay,
     left: std::slice::Iter<'a, Slice>,
     under_way: Option<UnderWay<'a>>,
 }
 
-/// What was read again.
 pub(crate) enum Reread {
     Batch(Batch),
     Undecodable(Undecodable),
@@ -93,7 +93,7 @@ pub(crate) enum Reread {
 struct UnderWay<'a> {
     slice: &'a Slice,
     reader: Box<dyn SplitReader>,
-    /// What it has turned out to be so far.
+    /// The slice as re-read so far.
     found: Slice,
     tail: Vec<u8>,
     content: XxHash3_64,
@@ -111,9 +111,9 @@ impl UnderWay<'_> {
 }
 
 impl Again<'_> {
-    /// The next batch, in the order in which the slices list the records; `None` after the last. Each slice is held against what it was when it was
-    /// first read (EO-8): [`Stop::range_gone`] and [`Stop::range_changed`] name what cannot be read again.
-    /// Records that cannot be decoded are passed over: no sink got them.
+    /// The next batch in slice order, or `None` at the end. Each slice is compared with its first
+    /// read (EO-8), and fails with [`Stop::range_gone`] or [`Stop::range_changed`]. Skips
+    /// undecodable records, which no sink received.
     pub(crate) async fn next(&mut self) -> Result<Option<Batch>, Stop> {
         loop {
             match self.next_of_any().await? {
@@ -181,7 +181,7 @@ impl Replay {
         }
     }
 
-    /// Is what was read what it was?
+    /// Checks that the re-read slice equals the original.
     async fn compare(&self, current: UnderWay<'_>) -> Result<(), Stop> {
         let UnderWay { slice, mut found, tail, content, .. } = current;
         found.tail = Hash::of(&tail);
@@ -201,7 +201,7 @@ impl Replay {
         Stop::range_gone(slice, &place, &error)
     }
 
-    /// Begins a transaction, fills it with what the slices hold and `keep` wants, and prepares it.
+    /// Begins a transaction, fills it with the records that `keep` selects, and prepares it.
     pub(crate) async fn fill(
         &self,
         writer: Writer,
@@ -211,7 +211,7 @@ impl Replay {
     ) -> Result<(Writer, Prepared), StepError> {
         let mut open = self.steps.begin(Fill::Again, writer, transaction, attempt).await?;
         if let Err(error) = self.write(&mut open, slices, keep).await {
-            // Nothing that it has sent may take effect after whoever aborts it has done so.
+            // Close the writer, so that none of its requests takes effect after the abort.
             if let Err(error) = open.close().await {
                 tracing::debug!(sink = %transaction.sink, %error, "a writer did not close in time");
             }
@@ -240,13 +240,13 @@ impl Replay {
 /// Which records of the slices a transaction gets.
 pub(crate) type Keep<'a> = &'a (dyn Fn(&SplitId, u64) -> bool + Send + Sync);
 
-/// Keeps the last bytes of what was read.
+/// Keeps the last bytes read.
 pub(crate) fn remember(tail: &mut Vec<u8>, bytes: &[u8]) {
     tail.extend_from_slice(bytes.get(bytes.len().saturating_sub(TAIL_BYTES)..).unwrap_or_default());
     tail.drain(..tail.len().saturating_sub(TAIL_BYTES));
 }
 
-/// Those records, to look them up in.
+/// Indexes rejected records by split.
 pub(crate) fn by_split(rejected: &[RejectedRecord]) -> BTreeMap<SplitId, BTreeSet<u64>> {
     let mut found: BTreeMap<SplitId, BTreeSet<u64>> = BTreeMap::new();
     for record in rejected {

@@ -1,5 +1,5 @@
-//! A ledger that was restored from an older copy is recognised by its targets: they know labels that it never used. A target that forgets labels cannot tell any more
-//! once the copy is older than that.
+//! Targets reveal a ledger that was restored from an older copy, because they know labels that it
+//! never used. That check fails once a target has forgotten those labels.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,8 +7,8 @@ use std::time::Duration;
 use weir_ledger::{Ledger, LedgerError, Times, Written};
 use weir_protocol::{Epoch, Manifest, SinkManifest};
 
-/// How long ago anything was written to the ledger, if that is longer than its usual pauses: a copy is no older than that. `None`: it is as usual, nothing was written,
-/// or nobody knows. To be asked before this process raises any generation.
+/// The time since the ledger's last write, which bounds the age of a restored copy. Returns `None`
+/// if the time is usual or unknown. Call it before this process raises a generation.
 pub(crate) async fn unused_for(ledger: &Arc<dyn Ledger>) -> Result<Option<Duration>, LedgerError> {
     let mut ages = Vec::new();
     for summary in ledger.pipelines().await? {
@@ -28,8 +28,8 @@ fn unusual(mut ages: Vec<Duration>) -> Option<Duration> {
     ages.first().copied().filter(|newest| *newest > longest.saturating_mul(3) / 2)
 }
 
-/// What to say of each sink whose target could not tell that the ledger is an older copy. `decided`: the pipeline's newest epoch, by generations that ran `before`;
-/// `unused`: how long ago the ledger was written.
+/// A warning for each sink whose target could not detect an older copy of the ledger. `decided` is
+/// the newest epoch, `before` the previous manifest, and `unused` the time since the last write.
 pub(crate) fn unnoticed(decided: Epoch, before: &Manifest, sinks: &[SinkManifest], unused: Duration) -> Vec<String> {
     let known = sinks.iter().filter(|sink| decided > Epoch::GENESIS && before.sink(&sink.sink).is_some());
     let forgetful = known.filter_map(|sink| Some((sink, Duration::from_secs(sink.labels_kept_s?)))).filter(|(_, kept)| unused >= *kept);
@@ -38,8 +38,8 @@ pub(crate) fn unnoticed(decided: Epoch, before: &Manifest, sinks: &[SinkManifest
             let text = |time: Duration| humantime::format_duration(Duration::from_secs(time.as_secs()));
             format!(
                 "nothing was written to this ledger for {}, and the target of sink {} forgets after {} what was loaded. If this ledger was restored from a backup, Weir cannot \
-                 notice it, and everything that was read after epoch {} is written there a second time: then stop this host now and bring back the newest ledger. If it was \
-                 not restored, all is well",
+                 notice it, and everything that was read after epoch {} is written there a second time. In that case, stop this host now and restore the newest ledger. If it was \
+                 not restored, ignore this warning",
                 text(unused),
                 sink.sink,
                 text(kept),

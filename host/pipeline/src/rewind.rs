@@ -1,4 +1,4 @@
-//! Setting a pipeline back to an older epoch, with nobody running it.
+//! Rewinds a stopped pipeline to an older epoch.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,13 +12,13 @@ use crate::lease::Lease;
 use crate::stop::Stop;
 use crate::{ask, clock};
 
-/// For how long a decision whose answer was lost is sent again before somebody has to look.
+/// How long to retry a decision whose answer was lost.
 const LONGEST: Duration = Duration::from_secs(10);
 
 /// Why a pipeline was not set back.
 #[derive(Debug)]
 pub enum NotRewound {
-    /// It may not be.
+    /// The rewind is not allowed.
     Cannot(CannotRewind),
     /// The ledger did not do it, or the protocol's own rules are broken.
     Stop(Stop),
@@ -47,8 +47,9 @@ pub async fn set_back(ledger: &Arc<dyn Ledger>, lease: &Lease, history: &Pipelin
     decide(ledger, lease, &found.decision).await?;
     monitor.observe(&Event::DecisionMade(&found.decision)).map_err(Stop::from)?;
     if let Err(error) = ledger.step_down(&history.pipeline, history.generation).await {
-        // It is done, and who did it again would double what has been read since.
-        tracing::warn!(%error, "cannot note that nothing is left to sweep; the next start finds out");
+        // The rewind succeeded. An error would invite a second one, which would duplicate the
+        // records read in between.
+        tracing::warn!(%error, "cannot record that nothing is left to sweep; the next start finds out");
     }
     Ok(found)
 }

@@ -1,4 +1,4 @@
-//! What a pipeline does, whatever it reads and writes. The values were checked before they came here.
+//! The pipeline settings that are independent of source and sinks. They are already validated.
 
 use std::time::Duration;
 
@@ -6,23 +6,23 @@ use weir_protocol::{Abandoned, Delivery};
 
 use crate::dead_letters::limits::Limits;
 
-/// The name that the sink of a pipeline's dead letters has, and no other sink may have.
+/// The name reserved for the dead-letter sink.
 pub const DEAD_LETTER_SINK: &str = "dead_letter";
 
-/// What a pipeline does.
+/// The settings of one pipeline.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// How many workers read and write beside each other; at least 1.
+    /// The number of parallel workers; at least 1.
     pub lanes: u32,
     /// When an epoch ends.
     pub checkpoint: CheckpointConfig,
-    /// What is promised. Every sink can keep it.
+    /// The delivery guarantee. Every sink supports it.
     pub delivery: Delivery,
-    /// What follows a failure.
+    /// The restart policy.
     pub restart: RestartConfig,
     /// How many dead letters are too many; absent: a record that cannot be decoded, or that a sink can never take, stops the pipeline.
     pub dead_letters: Option<Limits>,
-    /// Pairs of names, each of one target: what it was called, and what it is called now.
+    /// The old and the new name of each renamed target.
     pub same_target: Vec<(String, String)>,
     /// Targets that are gone for good, with the sink that wrote there.
     pub abandon: Vec<Abandoned>,
@@ -41,7 +41,7 @@ pub struct CheckpointConfig {
     pub bytes: Option<u64>,
 }
 
-/// What follows a failure that may pass.
+/// The restart policy for transient failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RestartConfig {
     /// The wait before the first restart; it doubles with every failure in a row. More than zero.

@@ -1,4 +1,4 @@
-//! Tell, drain, wait: how a host that is asked to stop does so.
+//! Graceful shutdown: signal the pipelines, drain them, and wait.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ enum Stage {
     Now,
 }
 
-/// What was asked for, and when first.
+/// The requested stage, and the time of the first request.
 #[derive(Clone, Copy, Debug)]
 struct Asked {
     stage: Stage,
@@ -30,13 +30,13 @@ pub struct Stopper {
     asked: Arc<Observed<Asked>>,
 }
 
-/// Hears of it. Cheap to clone.
+/// Receives stop requests. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Shutdown {
     asked: Arc<Observed<Asked>>,
 }
 
-/// A stopper, and what listens to it.
+/// Creates a stopper and its receiver.
 pub fn channel() -> (Stopper, Shutdown) {
     let asked = Arc::new(Observed::new(Asked { stage: Stage::Running, since: None }));
     (Stopper { asked: asked.clone() }, Shutdown { asked })
@@ -72,7 +72,7 @@ impl Shutdown {
         self.asked.see(|asked| asked.stage >= Stage::Finishing)
     }
 
-    /// When that was, the first time.
+    /// The time of the first stop request.
     pub(crate) fn asked_since(&self) -> Option<Instant> {
         self.asked.see(|asked| asked.since)
     }
@@ -82,7 +82,7 @@ impl Shutdown {
         self.reached(Stage::Finishing).await;
     }
 
-    /// Returns when waiting is over, too.
+    /// Returns when an immediate stop is requested.
     pub async fn wait_now(&self) {
         self.reached(Stage::Now).await;
     }

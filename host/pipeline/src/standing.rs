@@ -1,4 +1,4 @@
-//! What a running host says of its pipelines in the ledger, for `weir status`: which run, and which do not and why.
+//! The status of each pipeline, which a running host writes to the ledger for `weir status`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,14 +19,14 @@ const TELL_FIGURES_EVERY: Duration = Duration::from_secs(5);
 /// How long after a failed write it is tried again.
 const TRY_AGAIN: Duration = Duration::from_secs(5);
 
-/// What a host says of its pipelines.
+/// The status of a host's pipelines.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Standing(BTreeMap<PipelineId, Told>);
 
-/// What it says of one.
+/// The status of one pipeline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Told {
-    /// What it is doing, for more than a moment.
+    /// Its state. Short-lived states count as running.
     pub state: PipelineState,
     /// Why it does not run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -48,24 +48,24 @@ impl Standing {
         self.iter().map(|(id, told)| (id, told.state, &told.note))
     }
 
-    /// What a ledger holds. Another version's words are nobody's loss.
+    /// Parses a stored status. An unreadable one, such as another version's, counts as empty.
     pub fn read(bytes: &[u8]) -> Self {
         serde_json::from_slice(bytes).unwrap_or_default()
     }
 
-    /// What is said of one pipeline.
+    /// The status of one pipeline.
     pub fn get(&self, pipeline: &PipelineId) -> Option<&Told> {
         self.0.get(pipeline)
     }
 
-    /// Everything that is said.
+    /// The status of every pipeline.
     pub fn iter(&self) -> impl Iterator<Item = (&PipelineId, &Told)> {
         self.0.iter()
     }
 }
 
 impl Told {
-    /// A busy pipeline is idle many times a second, which is nobody's news.
+    /// Merges short-lived states, because a busy pipeline is idle many times a second.
     fn of(progress: &PipelineProgress) -> Self {
         use PipelineState::{BackingOff, Done, Idle, Recovering, Running, Stalled, Starting, Stopped, Stopping};
         let (state, note) = match progress.state {
@@ -77,7 +77,7 @@ impl Told {
     }
 }
 
-/// Writes what is new for as long as the host runs.
+/// Writes status changes for as long as the host runs.
 pub async fn tell(ledger: Arc<dyn Ledger>, holder: Holder, mut progress: watch::Receiver<Progress>) {
     let mut told = Standing::default();
     let mut figures_due = clock::now();
@@ -88,7 +88,7 @@ pub async fn tell(ledger: Arc<dyn Ledger>, holder: Holder, mut progress: watch::
             // Names and texts cannot fail to serialize.
             let bytes = serde_json::to_vec(&now).unwrap_or_default();
             if let Err(error) = ledger.tell(&holder, &bytes).await {
-                tracing::debug!(%error, "cannot tell in the ledger how the pipelines are");
+                tracing::debug!(%error, "cannot write the status of the pipelines to the ledger");
                 clock::sleep(TRY_AGAIN).await;
                 continue;
             }

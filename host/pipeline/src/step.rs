@@ -1,5 +1,5 @@
-//! Every call to a plugin that changes something at its target is made here and nowhere else: the crate's clippy settings refuse the calls
-//! themselves in any other file. So none is made without the lease, none unseen by the invariants' monitor, and none without its two fault points.
+//! Makes every plugin call that changes a target. The crate's clippy settings forbid these calls in
+//! other files, so each passes the lease check, the invariants' monitor and two fault points.
 
 use std::time::Duration;
 
@@ -21,15 +21,15 @@ pub enum Step {
     Invoke,
     /// It is prepared.
     Precommit,
-    /// A transaction begins that is filled from records read before: to stand in for a lost one, or to find the records that a target refuses.
+    /// A transaction of replayed records begins, for a repair or a search for refused records.
     RefillBegin,
-    /// A batch is written to such a one.
+    /// A batch is written to a replay transaction.
     RefillInvoke,
-    /// Such a one is prepared.
+    /// A replay transaction is prepared.
     RefillPrecommit,
     /// A prepared transaction is made visible.
     Commit,
-    /// A transaction that no decision names is taken back.
+    /// An undecided transaction is aborted.
     Abort,
     /// A sink works on records that it has committed.
     Tick,
@@ -49,7 +49,7 @@ impl Step {
         Step::Tick,
     ];
 
-    /// Its two fault points: before the call, with everything else done, and after it, with nothing made of the answer.
+    /// Its two fault points: immediately before the call, and before its answer is handled.
     pub fn points(self) -> [&'static str; 2] {
         match self {
             Step::Begin => ["sink.begin.before", "sink.begin.after"],
@@ -65,10 +65,10 @@ impl Step {
     }
 }
 
-/// What a transaction is filled from.
+/// The origin of a transaction's records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fill {
-    /// What the source has next.
+    /// New records from the source.
     Epoch,
     /// Records that were read before.
     Again,
@@ -97,7 +97,6 @@ impl Fill {
     }
 }
 
-/// Why a step was not done, or not done well.
 #[derive(Debug)]
 pub(crate) enum StepError {
     /// It was not started: this host may not, or an invariant forbids it.
@@ -107,7 +106,7 @@ pub(crate) enum StepError {
 }
 
 impl StepError {
-    /// What follows for the pipeline, before the decision.
+    /// Converts an error that happened before the decision.
     pub(crate) fn stop(self, sink: &SinkId) -> Stop {
         match self {
             StepError::Forbidden(stop) => stop,
@@ -116,7 +115,7 @@ impl StepError {
     }
 }
 
-/// What every step needs: the lease, and the invariants' monitor of the generation that acts.
+/// The lease and the invariants' monitor of the acting generation.
 #[derive(Clone, Debug)]
 pub(crate) struct Steps {
     pub(crate) lease: Lease,
@@ -154,7 +153,8 @@ impl Steps {
         answer.map_err(StepError::Plugin)
     }
 
-    /// The error outside says that the call was not made, and the permit is gone with it: no call follows that could need it.
+    /// The outer error means that the call was not made. It drops the permit, because no retry
+    /// follows.
     pub(crate) async fn commit<P: RightToCommit>(
         &self,
         committer: &mut Committer,
@@ -185,8 +185,9 @@ impl Steps {
         self.allow(step, event).await.map_err(StepError::Forbidden)
     }
 
-    /// Waits for the lease, asks the monitor, and passes the step's first point; answers with the second. The caller makes the call without waiting
-    /// for anything in between, so that no time passes after the lease was looked at.
+    /// Waits for the lease, checks with the monitor, passes the first fault point, and returns the
+    /// second. The caller must make the call without another await, so that the lease check is
+    /// fresh.
     async fn allow(&self, step: Step, event: Option<Event<'_>>) -> Result<&'static str, Stop> {
         let [before, after] = step.points();
         self.lease.ready().await.map_err(Stop::from_lease)?;

@@ -1,4 +1,5 @@
-//! Why a pipeline does not go on, and what follows: another try under the restart policy, the end of this pipeline, or the end of the host.
+//! Errors that stop a pipeline. Each leads to a restart, the end of the pipeline, or the end of the
+//! host.
 
 mod unsettled;
 
@@ -15,25 +16,25 @@ use crate::lease::LeaseLost;
 
 pub(crate) use unsettled::{Missing, Owing};
 
-/// What follows from a [`Stop`].
+/// The consequence of a [`Stop`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Then {
     /// Rewind to the last decision and go on, under the pipeline's restart policy.
     Restart,
-    /// This pipeline ends; somebody has to mend something. Other pipelines go on.
+    /// This pipeline ends and needs an operator. Other pipelines continue.
     EndPipeline,
-    /// The host ends: it may decide nothing any more.
+    /// The host ends, because it must make no more decisions.
     EndHost,
 }
 
 /// Why a pipeline does not go on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stop {
-    /// The code; each has a page under docs/errors.
+    /// `weir explain <code>` describes it.
     pub code: Code,
     /// What happened, where, and what to do.
     pub message: String,
-    /// What follows.
+    /// The consequence.
     pub then: Then,
 }
 
@@ -50,7 +51,7 @@ impl Stop {
         Self { code, message, then }
     }
 
-    /// Of two reasons the one that asks for more: the host's end, the pipeline's end, a restart.
+    /// Ending the host outranks ending the pipeline, which outranks a restart.
     pub(crate) fn more_severe(self, other: Option<Self>) -> Self {
         let severity = |stop: &Self| match stop.then {
             Then::Restart => 0,
@@ -63,7 +64,7 @@ impl Stop {
         }
     }
 
-    /// Is what it is about such that nothing may be committed or aborted at a target before somebody has looked?
+    /// Whether all commits and aborts must wait for an operator.
     pub(crate) fn leaves_targets_alone(&self) -> bool {
         const LOOK_FIRST: [Code; 8] = [
             ledger_codes::LEDGER_IS_OLDER,
@@ -78,12 +79,13 @@ impl Stop {
         LOOK_FIRST.contains(&self.code)
     }
 
-    /// Has a plugin used up what one instance may have? One whose memory grows from epoch to epoch goes on with a new instance.
+    /// Whether an instance reached its memory or table limit. A plugin that leaks memory can
+    /// continue in a new instance.
     pub(crate) fn is_used_up_instance(&self) -> bool {
         [plugin_codes::PLUGIN_MEMORY, plugin_codes::PLUGIN_TABLE].contains(&self.code)
     }
 
-    /// Did the ledger not answer? It is waited for, whatever the restart policy says.
+    /// The pipeline waits out a ledger outage, whatever the restart policy says.
     pub(crate) fn is_ledger_outage(&self) -> bool {
         self.code == ledger_codes::LEDGER_UNAVAILABLE && self.then == Then::Restart
     }
@@ -99,7 +101,8 @@ impl Stop {
         Self::new(codes::INTERNAL, Then::EndPipeline, format!("{message}; this is a bug in the host, please report it"))
     }
 
-    /// A call to a plugin failed before the decision. `conflict` on begin means that the label was used by somebody who knew more decisions.
+    /// A plugin call failed before the decision. `conflict` on `begin` means that a host with a
+    /// newer ledger used the label.
     pub fn from_plugin(sink: &SinkId, error: PluginError) -> Self {
         let then = match error.retry() {
             Retry::Later => Then::Restart,
@@ -111,14 +114,14 @@ impl Stop {
                 Then::EndPipeline,
                 format!(
                     "sink {sink}: the target already knows a label that this ledger never used: {error}. \
-                     The ledger is older than the target: a restored copy, or a lost tail. Bring back the newest ledger, or begin anew under another pipeline name"
+                     The ledger is older than the target: it is a restored copy, or it lost its last writes. Restore the newest ledger, or start over under another pipeline name"
                 ),
             );
         }
         Self::new(error.code(), then, format!("sink {sink}: {error}{}", last_lines(&error)))
     }
 
-    /// If records are at fault: which ones it is about.
+    /// Names the affected records in a `bad-data` error.
     pub(crate) fn about(mut self, records: &str) -> Self {
         if self.code == plugin_codes::PLUGIN_BAD_DATA {
             self.message = format!("{}\n    the transaction held {records}; nothing of it is visible", self.message);
@@ -152,19 +155,19 @@ impl Stop {
             codes::RECORD_REJECTED,
             Then::EndPipeline,
             format!(
-                "sink {sink} can never take record {record} of {place}: {reason}. Nothing of its epoch was written; mend the record or the sink's config, and start again"
+                "sink {sink} can never take record {record} of {place}: {reason}. Nothing of its epoch was written; fix the record or the sink's config, and start again"
             ),
         )
     }
 
-    /// A target loses what it has prepared, however often it is filled anew.
+    /// A target keeps losing a transaction after repeated repairs.
     pub(crate) fn lost_again(transaction: &Transaction, repairs: u32) -> Self {
         Self::new(
             codes::TRANSACTION_LOST,
             Then::EndPipeline,
             format!(
-                "sink {} lost the records of epoch {} again, last as transaction {}, after they were written anew {repairs} times: \
-                 something at the target drops what is prepared before it can be committed",
+                "sink {} lost the records of epoch {} again, last as transaction {}, after they were rewritten {repairs} times: \
+                 something at the target drops prepared transactions before they can be committed",
                 transaction.sink, transaction.epoch, transaction.label
             ),
         )
@@ -176,8 +179,8 @@ impl Stop {
             codes::RANGE_GONE,
             Then::EndPipeline,
             format!(
-                "{} have to be read again, and the source no longer has them: {} [{}]. Bring back what {} was, or write those records to the target by hand \
-                 and tell with `weir resolve`",
+                "{} have to be read again, and the source no longer has them: {} [{}]. Restore the original contents of {}, or write those records to the target by hand \
+                 and record the result with `weir resolve`",
                 range(slice, place),
                 error.message,
                 error.code,
@@ -186,20 +189,20 @@ impl Stop {
         )
     }
 
-    /// Records that have to be read again are others now.
+    /// Records that must be replayed have changed.
     pub(crate) fn range_changed(slice: &Slice, found: &Slice, place: &str) -> Self {
         let differ = if found.first != slice.first || found.records != slice.records {
             format!("{} records from record {} on are there now", found.records, found.first)
         } else if found.bytes != slice.bytes {
             format!("they had {} bytes and have {} now", slice.bytes, found.bytes)
         } else {
-            "their bytes are others now".to_owned()
+            "their bytes differ".to_owned()
         };
         Self::new(
             codes::RANGE_CHANGED,
             Then::EndPipeline,
             format!(
-                "{} have to be read again, and are not what they were: {differ} (EO-8). Bring back what {} was",
+                "{} have to be read again, but they have changed: {differ} (EO-8). Restore the original contents of {}",
                 range(slice, place),
                 slice.split
             ),
@@ -218,35 +221,36 @@ impl Stop {
         )
     }
 
-    /// It happened while a lost transaction was filled anew.
+    /// Adds that the error happened during a repair.
     pub(crate) fn in_repair_of(mut self, lost: &Transaction) -> Self {
         self.message =
             format!("{}\n    while repairing transaction {} of epoch {}, which its target lost", self.message, lost.label, lost.epoch);
         self
     }
 
-    /// A person has said that a transaction is visible, while its records were written anew. The next generation knows, and takes back the new ones.
+    /// An operator resolved a transaction as committed during its repair. The next generation
+    /// aborts the replacement.
     pub(crate) fn answered_meanwhile(label: &Label) -> Self {
         Self::new(
             codes::TRANSACTION_NOT_OPEN,
             Then::Restart,
-            format!("somebody has told that transaction {label} is visible, while its records were written anew"),
+            format!("an operator resolved transaction {label} as committed while it was being repaired"),
         )
     }
 
-    /// A target cannot say whether what was decided is visible.
+    /// A target cannot say whether a decided transaction is visible.
     pub(crate) fn unknown(transaction: &Transaction) -> Self {
         Self::new(
             codes::TRANSACTION_UNKNOWN,
             Then::EndPipeline,
             format!(
-                "sink {} no longer remembers transaction {} of epoch {}, which was decided: look at the target whether its records are visible, and tell with `weir resolve`",
+                "sink {} no longer remembers transaction {} of epoch {}, which was decided: check at the target whether its records are visible, and record the result with `weir resolve`",
                 transaction.sink, transaction.label, transaction.epoch
             ),
         )
     }
 
-    /// Under at-least-once: a target cannot show what was to be committed, and no decision names it yet.
+    /// Under at-least-once, a target has lost or forgotten an undecided transaction.
     pub(crate) fn read_again(transaction: &Transaction, has: &str) -> Self {
         Self::new(
             codes::TRANSACTION_READ_AGAIN,
@@ -258,25 +262,27 @@ impl Stop {
         )
     }
 
-    /// A target shows what was never decided here.
+    /// A target shows a transaction that this ledger never decided.
     pub(crate) fn ledger_is_older(transaction: &Transaction) -> Self {
         Self::new(
             ledger_codes::LEDGER_IS_OLDER,
             Then::EndPipeline,
             format!(
                 "sink {} shows transaction {} of epoch {}, which this ledger never decided. \
-                 The ledger is older than the target: a restored copy, or a lost tail. Bring back the newest ledger, or begin anew under another pipeline name",
+                 The ledger is older than the target: it is a restored copy, or it lost its last writes. Restore the newest ledger, or start over under another pipeline name",
                 transaction.sink, transaction.label, transaction.epoch
             ),
         )
     }
 
-    /// A sink that could not be opened at the start has another target now than what it owes is for. The next start compares them all.
+    /// A sink that opened late writes to a different target than its obligations name. The next
+    /// start compares all targets.
     pub(crate) fn writes_elsewhere(sink: &SinkId, owed: &str, found: &str) -> Self {
         Self::new(codes::UNSETTLED_OBLIGATIONS, Then::Restart, format!("sink {sink} writes to {found}, and owes something at {owed}"))
     }
 
-    /// A generation was raised, and this host has not heard of it: most likely by its own last try, because it holds the lease.
+    /// The generation is already raised. This host holds the lease, so most likely the answer to
+    /// its own last attempt was lost.
     pub(crate) fn raised_unheard(generation: Generation) -> Self {
         let message = format!("generation {generation} is raised already: the ledger's answer was lost");
         Self::new(ledger_codes::LEDGER_UNAVAILABLE, Then::Restart, message)
@@ -357,7 +363,7 @@ fn range(slice: &Slice, place: &str) -> String {
     format!("{} records of {place}, from record {} on", slice.records, slice.first)
 }
 
-/// What the plugin wrote last, indented, where it wrote anything.
+/// The plugin's last log lines, indented.
 fn last_lines(error: &PluginError) -> String {
     error.log().iter().map(|line| format!("\n    {line}")).collect()
 }

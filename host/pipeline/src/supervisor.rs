@@ -1,4 +1,4 @@
-//! Runs one pipeline: raises generation after generation, again after a failure, until it ends or is asked to.
+//! Runs one pipeline until it ends or is stopped, and raises a new generation after each failure.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,9 +19,9 @@ use crate::shutdown::Shutdown;
 use crate::stop::{Stop, Then};
 use crate::sweep::Gone;
 
-/// How long a source may take to say what its records are before what is decided is committed without it.
+/// How long to wait for the source's format before committing decided transactions without it.
 const SOURCE_PATIENCE: Duration = Duration::from_secs(1);
-/// How long until that is tried again, at most.
+/// The longest wait between two such attempts.
 const LONGEST_SOURCE_PATIENCE: Duration = Duration::from_secs(60);
 
 /// Runs one pipeline, generation after generation.
@@ -76,7 +76,7 @@ impl Supervisor {
                     stop.then = Then::Restart;
                 }
             }
-            // A ledger that is down for long is nobody's failure: the pipeline waits for it.
+            // A ledger outage does not count as a failure. The pipeline waits for the ledger.
             failures += u32::from(!stop.is_ledger_outage());
             let given_up = restart.attempts.is_some_and(|attempts| failures > attempts);
             match stop.then {
@@ -101,7 +101,7 @@ impl Supervisor {
         }
     }
 
-    /// Commits what is decided and aborts what is not, because a stop was asked for after a failure.
+    /// Settles open transactions when a stop is requested after a failure.
     async fn settle_and_stop(&mut self) -> Result<Ending, Stop> {
         match self.generation(Purpose::SettleOnly).await {
             Err(stop) if stop.then == Then::Restart => {
@@ -112,8 +112,8 @@ impl Supervisor {
         }
     }
 
-    /// What the records are, once the source says so. Until then, and if it fails, what is decided is committed without it: a target does not
-    /// keep it for ever. `None`: a stop was asked for meanwhile.
+    /// Waits for the source to report its format. If it is slow or fails, commits decided
+    /// transactions without it, because they can expire. Returns `None` if a stop is requested.
     async fn ask_source(&mut self, source: &mut dyn Source) -> Result<Option<Input>, Stop> {
         let (shutdown, lease) = (self.shutdown.clone(), self.lease.clone());
         let mut asking = source.prepare();
@@ -140,12 +140,13 @@ impl Supervisor {
         }
     }
 
-    /// Commits what is decided and aborts what is not, without the source. An error is one that ends the pipeline or the host.
+    /// Commits decided transactions and aborts the others, without the source. Returns only errors
+    /// that end the pipeline or the host.
     async fn settle(&mut self) -> Result<(), Stop> {
         match Box::pin(self.generation(Purpose::SettleOnly)).await {
-            Ok(Ending::ShutDown | Ending::EndOfInput) => tracing::info!(pipeline = %self.id, "what earlier runs left is settled"),
+            Ok(Ending::ShutDown | Ending::EndOfInput) => tracing::info!(pipeline = %self.id, "the transactions of earlier runs are settled"),
             Ok(Ending::Outstanding) => {
-                tracing::warn!(pipeline = %self.id, "not everything could be settled; the next start goes on with it")
+                tracing::warn!(pipeline = %self.id, "not everything could be settled; the next start settles the rest")
             }
             Err(stop) if stop.then == Then::Restart => {
                 tracing::warn!(pipeline = %self.id, code = stop.code.text, "not everything could be settled: {}", stop.message)
@@ -155,7 +156,6 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Is anything decided that is not known to be visible?
     async fn owes_commits(&self) -> Result<bool, Stop> {
         Ok(self.owed().await?.is_some_and(|owed| !owed.transactions.is_empty()))
     }
@@ -166,14 +166,14 @@ impl Supervisor {
         Ok(facts.map(|facts| Owed::of(&facts, &Times::default())).transpose()?)
     }
 
-    /// Aborts what the pipeline had under way when it cannot go on, so that nothing stays prepared at a target until somebody mends it. What
-    /// cannot be aborted now stays a debt in the ledger.
+    /// Settles a failed pipeline, so that its transactions do not stay prepared until an operator
+    /// acts. Any that cannot be aborted now remain a debt in the ledger.
     async fn settle_after(&mut self, stop: Stop) -> Stop {
         if stop.leaves_targets_alone() || self.owed().await.is_ok_and(|owed| owed.is_none_or(|owed| owed.is_nothing())) {
             return stop;
         }
-        // Settling can take long, and who watches wants to know now.
-        tracing::warn!(pipeline = %self.id, code = stop.code.text, "{}; what is left is settled before the pipeline ends", stop.message);
+        // Report the error first, because settling can take long.
+        tracing::warn!(pipeline = %self.id, code = stop.code.text, "{}; settling open transactions before the pipeline ends", stop.message);
         self.publisher.update(|progress| progress.failed(&stop));
         if let Err(error) = self.settle().await {
             tracing::warn!(pipeline = %self.id, code = error.code.text, "not everything could be settled: {}", error.message);

@@ -1,4 +1,4 @@
-//! Working off what generations that ended may have left at their targets, beside the generation that runs now.
+//! Aborts transactions that earlier generations may have left, while the current generation runs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,26 +18,25 @@ use crate::stop::Stop;
 use crate::watch::Watch;
 use crate::{ask, clock};
 
-/// What the driver hears.
+/// A message to the driver.
 #[derive(Debug)]
 pub(crate) enum Report {
-    /// Every label of every debt has been aborted once: whatever a former host had completed is gone, and the target has been asked whether it
-    /// shows anything that was never decided. Decisions may be made from here on.
+    /// Every label of every debt has been aborted once. This removes the prepared transactions of
+    /// earlier hosts, and detects visible transactions that were never decided. The driver may now
+    /// decide epochs.
     FirstPass,
-    /// What was to be committed once, and was prepared when its host ended, is not visible and never will be; or nobody can tell any more.
+    /// An at-most-once transaction that was prepared when its host ended is lost, or its outcome
+    /// can no longer be determined.
     Lost {
-        /// What it was.
         once: Box<PreparedHandle>,
-        /// Why, for people.
         reason: &'static str,
     },
-    /// A debt is paid and struck from the ledger.
+    /// A debt is paid and removed from the ledger.
     Paid(Generation),
-    /// It cannot be done.
     Failed(Stop),
 }
 
-/// Why what a sweep aborts is lost.
+/// The reason reported for a lost transaction that a sweep aborts.
 const LEFT_BY_A_HOST: &str = "its host ended before it was known to be committed, and its target does not show it";
 /// The same where `abandon` names the target.
 const GIVEN_UP: &str = "its host ended before it was known to be committed, and its target is given up";
@@ -45,17 +44,18 @@ const GIVEN_UP: &str = "its host ended before it was known to be committed, and 
 /// How long after a lane was cut off a blocking call of its instances may still take effect on this machine.
 const CUT_OFF_SETTLE: Duration = Duration::from_secs(5);
 
-/// Aborts of one generation's leftovers under way at one time. A host that is ended again and again has many to make before it can go on.
+/// Concurrent aborts per debt. After repeated crashes, a host has many to make before it can
+/// continue.
 const ABORTS_AT_ONCE: usize = 8;
 
-/// Since when the generations before this one can send nothing any more.
+/// The times at which earlier generations stopped sending requests.
 #[derive(Clone, Debug)]
 pub(crate) struct Gone {
-    /// Those of earlier processes: since this one holds the lease.
+    /// When this process took the lease.
     earlier_processes: Instant,
-    /// What was known then of the process before.
+    /// The state of the previous process at that time.
     predecessor: Predecessor,
-    /// Those of this process: since they were closed, and whether a lane had to be cut off in the middle of a call.
+    /// When each generation of this process closed, and whether it cut off a call.
     ours: BTreeMap<Generation, (Instant, bool)>,
 }
 
@@ -70,8 +70,8 @@ impl Gone {
         self.ours.insert(generation, (clock::now(), cut_off));
     }
 
-    /// May a generation that owes a sweep, or will as soon as the next one is raised, be of a host that fell silent and was never known to be dead?
-    /// The answer goes on in the manifests, from process to process, for as long as anything of earlier ones is owed.
+    /// Whether a generation that needs a sweep may belong to a silent host that is still alive. The
+    /// manifest passes the answer on to later processes until the earlier debts are paid.
     pub(crate) fn may_be_alive(&self, facts: &PipelineFacts) -> bool {
         let newest = facts.undecided_may_exist.then_some(facts.generation);
         let owing = facts.debts.iter().map(|debt| debt.generation).chain(newest);
@@ -79,8 +79,8 @@ impl Gone {
         others_owe && (self.predecessor == Predecessor::Silent || facts.manifest.after_silence)
     }
 
-    /// When everything that a generation sent has taken effect, or never will. A host that may be alive starts no call since this one holds the lease, and
-    /// can be in the middle of one for as long as its longest takes.
+    /// The time after which no request of a generation can take effect. A silent host starts no
+    /// call after it loses the lease, but a running call can last up to its time limit.
     fn quiet_at(&self, debt: &SweepDebt, after_silence: bool) -> Instant {
         let settle = Duration::from_millis(u64::from(debt.settle_ms()));
         match self.ours.get(&debt.generation) {
@@ -92,7 +92,6 @@ impl Gone {
     }
 }
 
-/// Everything that a sweep works with.
 pub(crate) struct Sweep {
     pub(crate) facts: Durable<PipelineFacts>,
     pub(crate) committers: Committers,
@@ -168,7 +167,7 @@ impl Sweep {
 
     async fn pay(&self, debt: &SweepDebt, reports: &mpsc::Sender<Report>) -> Result<(), Stop> {
         let facts = self.facts.get();
-        let what = format!("the debt of generation {} is struck", debt.generation);
+        let what = format!("the debt of generation {} is cleared", debt.generation);
         let send = || self.ledger.discharge(&facts.pipeline, facts.generation, debt.generation);
         ask::until_answered(&self.lease, &what, send).await?.map_err(Stop::from_ledger)?;
         self.watch.observe(&Event::DebtPaid(debt.generation))?;

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use weir_protocol::invariants::{Event, Monitor, Violation};
 use weir_protocol::{AbortPermit, PipelineFacts, Transaction};
 
-/// Tells the monitor what is about to happen; a violation stops the pipeline before it does.
+/// Reports each action to the monitor in advance, so that a violation stops the pipeline first.
 #[derive(Clone, Debug)]
 pub(crate) struct Watch(Arc<Mutex<Monitor>>);
 

@@ -84,7 +84,7 @@ impl Batch {
     }
 }
 
-/// What the records are.
+/// The format of the records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Format {
@@ -98,10 +98,10 @@ pub enum Format {
     Csv,
 }
 
-/// What a sink gets to read: the same for the life of an instance.
+/// A sink's input, which is fixed for the life of an instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Input {
-    /// What the records are.
+    /// The format of every record.
     pub format: Format,
     /// The names in a CSV header, else empty.
     pub columns: Vec<String>,

@@ -1,4 +1,4 @@
-//! What goes wrong with a plugin, who has to act, and whether trying again can help.
+//! Plugin errors. Each says who has to act and whether a retry can help.
 
 use std::fmt;
 use std::time::Duration;
@@ -99,7 +99,7 @@ impl PluginError {
         }))
     }
 
-    /// The instance goes on.
+    /// Marks the instance as still usable.
     #[must_use]
     pub fn usable(mut self) -> Self {
         self.0.instance = InstanceState::Usable;
@@ -131,7 +131,7 @@ impl PluginError {
         self.0.call
     }
 
-    /// What kind of failure it is; each has a page under `docs/errors/`.
+    /// The kind of failure. `weir explain <code>` describes it.
     pub fn code(&self) -> Code {
         self.0.code
     }
@@ -141,12 +141,12 @@ impl PluginError {
         self.0.code.fault
     }
 
-    /// Whether trying again can help although nobody acts.
+    /// Whether a retry can succeed without intervention.
     pub fn retry(&self) -> Retry {
         self.0.code.retry
     }
 
-    /// What happened, without the plugin's name and the function's.
+    /// The message, without the names of the plugin and the function.
     pub fn message(&self) -> &str {
         &self.0.message
     }
@@ -166,7 +166,8 @@ impl PluginError {
         self.0.instance
     }
 
-    /// The last lines that the plugin wrote, oldest first, and what the host noticed about its requests. A Python traceback is here.
+    /// The plugin's last log lines and the host's notes on its requests, oldest first. A Python
+    /// traceback appears here.
     pub fn log(&self) -> &[String] {
         &self.0.log
     }

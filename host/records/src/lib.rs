@@ -1,7 +1,9 @@
-//! What sources and sinks hand each other: records in batches, where each was read, and the traits of both ends. The crate exists to keep wasmtime, files and SQL out.
+//! The types that sources and sinks share: batches of records, their origins, and the traits of
+//! both ends. The crate keeps wasmtime, files and SQL out.
 //!
-//! Modules in reading order: [`batch`]; [`source`] where records come from; [`sink`] what an opened sink is asked, in the only order that compiles; [`error`] and [`codes`] what
-//! goes wrong with one; [`text`] what comes from a plugin, made fit to be shown.
+//! In reading order: [`batch`] holds records, [`source`] reads them, and [`sink`] enforces the
+//! order of a sink's calls. [`error`] and [`codes`] describe plugin failures, and [`text`]
+//! sanitizes plugin output.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 

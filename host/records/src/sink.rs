@@ -1,5 +1,5 @@
-//! Instances by what they are for. The order of calls that the contract asks for is the only one that compiles: a writer that begins becomes
-//! an open writer, which becomes a writer again with what it prepared; a committer uses up a permit for each commit.
+//! Sink instances by role. The types enforce the contract's order of calls: `begin` turns a writer
+//! into an open writer, and `precommit` turns it back. Each commit consumes a permit.
 
 mod profile;
 
@@ -19,22 +19,23 @@ pub use profile::{AbortAnswer, Description, Guarantee, Need, OpenRequest, Prepar
 /// Longest reason of a rejection, in bytes; the rest is cut. Reasons are kept in the ledger.
 pub const MAX_REASON_BYTES: usize = 1024;
 
-/// An instance of a sink that has been opened: the contract's calls, as `wit/` describes them. It is never called but through [`Writer`], [`Committer`] and suites.
+/// An open sink instance, with the calls that `wit/` describes. Only [`Writer`], [`Committer`] and
+/// conformance suites call it.
 #[async_trait]
 pub trait SinkInstance: Send {
     /// Begins a transaction.
     async fn begin(&mut self, transaction: &Transaction) -> Result<(), PluginError>;
 
-    /// Writes a batch into it. The batch has what `profile` asks for.
+    /// Writes a batch, which has the columns that `profile` asks for.
     async fn invoke(&mut self, label: &Label, batch: &Batch, profile: &Profile) -> Result<Vec<Rejection>, PluginError>;
 
-    /// Ends its writing.
+    /// Prepares the transaction.
     async fn precommit(&mut self, label: &Label) -> Result<Prepared, PluginError>;
 
     /// Makes it visible.
     async fn commit(&mut self, right: CommitCall<'_>) -> Result<Verdict, PluginError>;
 
-    /// Makes sure that it never is.
+    /// Ensures that the transaction never becomes visible.
     async fn abort(&mut self, right: AbortCall<'_>) -> Result<(), PluginError>;
 
     /// Whether the sink exports the optional timer.
@@ -50,17 +51,17 @@ pub trait SinkInstance: Send {
     /// Whether it can be called.
     fn is_alive(&self) -> bool;
 
-    /// An error that its caller found in an answer. It ends the instance: what breaks the contract once is not asked again.
+    /// Reports a contract violation in an answer, and ends the instance.
     fn broke(&mut self, call: Call, code: Code, message: String) -> PluginError;
 
-    /// An error of its caller, which leaves it as it is.
+    /// Reports a mistake of the caller. The instance is unaffected.
     fn misuse(&self, call: Call, code: Code, message: String) -> PluginError;
 
-    /// Ends it, and waits for what it has under way on this machine.
+    /// Ends the instance, and waits for its local operations.
     async fn close(self: Box<Self>) -> Result<(), PluginError>;
 }
 
-/// What a call of `commit` is about. Only who has a right to commit can make one.
+/// The arguments of `commit`. Creating them requires a permit.
 #[derive(Clone, Copy, Debug)]
 pub struct CommitCall<'a> {
     transaction: &'a Transaction,
@@ -68,7 +69,7 @@ pub struct CommitCall<'a> {
 }
 
 impl<'a> CommitCall<'a> {
-    /// By that right.
+    /// Takes the arguments from the permit.
     pub fn by(permit: &'a impl RightToCommit) -> Self {
         Self { transaction: permit.transaction(), handle: permit.handle() }
     }
@@ -78,18 +79,18 @@ impl<'a> CommitCall<'a> {
         self.transaction
     }
 
-    /// What the sink has said of it when it prepared it.
+    /// The handle that `precommit` returned.
     pub fn handle(self) -> &'a [u8] {
         self.handle
     }
 }
 
-/// What a call of `abort` is about. Only who has a right to abort can make one.
+/// The argument of `abort`. Creating it requires a permit.
 #[derive(Clone, Copy, Debug)]
 pub struct AbortCall<'a>(&'a Transaction);
 
 impl<'a> AbortCall<'a> {
-    /// By that right.
+    /// Takes the transaction from the permit.
     pub fn by(permit: &'a AbortPermit) -> Self {
         Self(permit.transaction())
     }
@@ -100,7 +101,7 @@ impl<'a> AbortCall<'a> {
     }
 }
 
-/// Ends an instance after a failure, so that whoever gets the error can count on nothing being under way any more.
+/// Closes a failed instance, so that its operations end before the caller sees the error.
 pub async fn close_after(instance: Box<dyn SinkInstance>, error: PluginError) -> PluginError {
     if let Err(close) = instance.close().await {
         tracing::warn!(error = %close, "an instance did not end in time");
@@ -122,12 +123,12 @@ impl Writer {
         Self { instance, profile, sink: request.sink.clone(), lane: request.lane }
     }
 
-    /// What the plugin asks for and promises.
+    /// The plugin's requirements and guarantees.
     pub fn profile(&self) -> &Profile {
         &self.profile
     }
 
-    /// Begins a transaction. On an error the instance is ended: nothing of it is under way any more when this returns.
+    /// Begins a transaction. On an error, closes the instance before returning.
     pub async fn begin(mut self, transaction: &Transaction) -> Result<OpenWriter, PluginError> {
         let begun = if transaction.sink != self.sink || transaction.lane != self.lane {
             let message =
@@ -142,7 +143,7 @@ impl Writer {
         }
     }
 
-    /// Ends the instance, and waits for what it has under way on this machine.
+    /// Ends the instance, and waits for its local operations.
     pub async fn close(self) -> Result<(), PluginError> {
         self.instance.close().await
     }
@@ -155,7 +156,7 @@ pub struct OpenWriter {
 }
 
 impl OpenWriter {
-    /// What the plugin asks for and promises.
+    /// The plugin's requirements and guarantees.
     pub fn profile(&self) -> &Profile {
         &self.writer.profile
     }
@@ -167,7 +168,8 @@ impl OpenWriter {
 
     /// Writes a batch. Returns the records that the target can never take, in the order of their indexes.
     ///
-    /// After an error the transaction can only be aborted: close this writer first, so that nothing of it is under way.
+    /// After an error the transaction can only be aborted. Close this writer first, to end its
+    /// operations.
     pub async fn invoke(&mut self, batch: &Batch) -> Result<Vec<Rejection>, PluginError> {
         let Writer { instance, profile, .. } = &mut self.writer;
         let filled = (profile.null_columns && missing_column(batch, profile).is_some()).then(|| Box::new(batch.with_null_columns()));
@@ -177,7 +179,7 @@ impl OpenWriter {
         check_rejections(instance.as_mut(), rejections, batch)
     }
 
-    /// Ends the transaction's writing. On an error the instance is ended: nothing of it is under way any more when this returns.
+    /// Prepares the transaction. On an error, closes the instance before returning.
     pub async fn precommit(mut self) -> Result<(Writer, Prepared), PluginError> {
         let instance = &mut self.writer.instance;
         let prepared = instance.precommit(&self.transaction.label).await.and_then(|prepared| check_prepared(instance.as_mut(), prepared));
@@ -187,13 +189,14 @@ impl OpenWriter {
         }
     }
 
-    /// Ends the instance, and waits for what it has under way on this machine. The transaction may be aborted then, by a committer.
+    /// Ends the instance, and waits for its local operations. A committer may then abort the
+    /// transaction.
     pub async fn close(self) -> Result<(), PluginError> {
         self.writer.close().await
     }
 }
 
-/// Commits what there is a right to commit, and aborts what there is a right to abort.
+/// Commits and aborts transactions, each with a permit.
 pub struct Committer {
     instance: Box<dyn SinkInstance>,
     profile: Profile,
@@ -201,12 +204,13 @@ pub struct Committer {
     formats: Vec<String>,
 }
 
-/// A commit that settled nothing. If the right to it is good for another try, that is made in this committer if it is usable, else in another one.
+/// A commit with an unknown outcome. If the permit allows a retry, use this committer while it is
+/// usable, or else a new one.
 #[derive(Debug)]
 pub struct CommitFailure<P: RightToCommit = CommitPermit> {
-    /// What is left of the right: as a rule the right to try again.
+    /// The remaining right, usually to retry.
     pub permit: P::AfterFailure,
-    /// What happened.
+    /// The cause.
     pub problem: CommitProblem,
 }
 
@@ -225,7 +229,7 @@ impl Committer {
         Self { instance, profile, sink: request.sink.clone(), formats }
     }
 
-    /// What the plugin asks for and promises.
+    /// The plugin's requirements and guarantees.
     pub fn profile(&self) -> &Profile {
         &self.profile
     }
@@ -271,7 +275,7 @@ impl Committer {
         }
     }
 
-    /// Ends the instance, and waits for what it has under way on this machine.
+    /// Ends the instance, and waits for its local operations.
     pub async fn close(self) -> Result<(), PluginError> {
         self.instance.close().await
     }
@@ -293,7 +297,7 @@ impl Committer {
     }
 }
 
-/// Whether the records have what the profile asks for.
+/// Checks that the batch has the columns that the profile asks for.
 pub fn check_batch(instance: &dyn SinkInstance, batch: &Batch, profile: &Profile) -> Result<(), PluginError> {
     match missing_column(batch, profile) {
         Some(column) => {
@@ -304,12 +308,12 @@ pub fn check_batch(instance: &dyn SinkInstance, batch: &Batch, profile: &Profile
     }
 }
 
-/// Rejections of records of the batch, each at most once.
+/// Checks that each rejection names a different record of the batch.
 pub fn check_rejections(instance: &mut dyn SinkInstance, rejections: Vec<Rejection>, batch: &Batch) -> Result<Vec<Rejection>, PluginError> {
     checked_rejections(rejections, batch.count).map_err(|what| instance.broke(Call::Invoke, codes::PLUGIN_REJECTION, what))
 }
 
-/// A handle of a size that a ledger keeps.
+/// Checks that the handle fits in the ledger.
 pub fn check_prepared(instance: &mut dyn SinkInstance, prepared: Prepared) -> Result<Prepared, PluginError> {
     match prepared.handle.len() {
         size if size > MAX_HANDLE_BYTES => {

@@ -22,38 +22,40 @@ pub const MAX_BATCH_RECORDS: u32 = 65_536;
 /// Largest sighting, in bytes.
 pub const MAX_SIGHTING_BYTES: usize = 16 * 1024 * 1024;
 
-/// One place to read from, cut into splits. A pipeline has one, and each of its generations a new one: what a source remembers beside the
-/// positions that it is given is true for one generation only.
+/// An input, divided into splits. Each generation of a pipeline gets a new source, so its in-memory
+/// state lasts for one generation.
 #[async_trait]
 pub trait Source: Send + Sync {
-    /// What is read, in a form that stays the same for as long as it is the same place. Kept in the pipeline's manifest.
+    /// A stable name for the input, kept in the pipeline's manifest.
     fn identity(&self) -> String;
 
     /// Whether reading comes to an end.
     fn bounded(&self) -> bool;
 
-    /// Takes what is decided, and what an earlier generation had seen ([`Source::sighting`]), perhaps in another process and another version of Weir. Called once, before
-    /// everything that looks or opens.
+    /// Restores the decided positions and an earlier [`Source::sighting`], which may come from
+    /// another process or version of Weir. Called once, before `discover` and `open`.
     fn recall(&mut self, _decided: &Positions, _sighting: Option<&[u8]>) {}
 
-    /// What it has seen of what it reads and no decided position says, for the ledger to keep. Asked after each look, and when a generation ends, however it does.
-    /// `None`: there is nothing to keep beside the positions. At most [`MAX_SIGHTING_BYTES`].
+    /// Observations that the decided positions do not cover, for the ledger to keep. Called after
+    /// scans and whenever a generation ends. At most [`MAX_SIGHTING_BYTES`].
     fn sighting(&self) -> Option<Vec<u8>> {
         None
     }
 
-    /// Splits whose decided positions need not be kept any longer: they are read to their end and gone. Asked before a decision that lists every position. Those
-    /// that something undecided or unconfirmed names are kept all the same.
+    /// Splits that are fully read and gone, so that their positions can be dropped. Called before a
+    /// decision that lists every position. Splits of undecided or unconfirmed transactions are
+    /// still kept.
     fn forgettable(&self, _decided: &Positions) -> BTreeSet<SplitId> {
         BTreeSet::new()
     }
 
-    /// What the records are. Called once, before `discover`. A followed CSV source without a file waits here for its first header.
+    /// Determines the input format. Called once, before `discover`. A followed CSV source without a
+    /// file waits here for its first header.
     async fn prepare(&mut self) -> Result<Input, SourceError>;
 
-    /// The splits to read, given where the decided ones stand. Called at start, and again after each [`Source::changed`] while following: the answer
-    /// then lists every split that may have something to read, also those listed before. The order is the one to read them in.
-    /// A split that has a position, is not read to its end and cannot be found again is an error, not a silent end.
+    /// Lists, in reading order, every split that may have unread records, including those listed
+    /// before. Called at start and after each [`Source::changed`]. It is an error if a partly read
+    /// split has disappeared.
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError>;
 
     /// Where splits begin, if a later start might choose otherwise: the parts of a file that was cut, or the offset that was a partition's latest. Asked
@@ -62,8 +64,8 @@ pub trait Source: Send + Sync {
         Positions::new()
     }
 
-    /// Opens a split where reading goes on; `None`: at its beginning. Also called for splits that were not listed, to replay a decided slice: where
-    /// the split no longer has what lies before the position, or is gone, that is an error.
+    /// Opens a split at a position, or at its beginning for `None`. A replay may also open unlisted
+    /// splits. Fails if the split is gone, or has lost the data before the position.
     async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError>;
 
     /// Opens a split to read a slice again.
@@ -93,24 +95,23 @@ pub trait Source: Send + Sync {
         Ok(Vec::new())
     }
 
-    /// Returns when there may be something new to read. Never returns early in a loop: at most a few times a second. Only for unbounded sources.
-    /// May be dropped and called again; no change is lost by that.
+    /// Returns when there may be new records, at most a few times a second. Only for unbounded
+    /// sources. Cancel-safe.
     async fn changed(&self) -> Result<(), SourceError>;
 
-    /// Where a position is, for people: the file's name and the byte, or the like.
+    /// Describes a position for messages, for example as a file name and byte offset.
     fn describe(&self, split: &SplitId, position: Option<&Position>) -> String;
 }
 
 /// Reads one split in order.
 #[async_trait]
 pub trait SplitReader: Send {
-    /// The next records, as many as are at hand within the limits. One that cannot be decoded, or that is larger than `limits.bytes`, comes
-    /// by itself.
-    /// May be dropped and called again; no record is lost by that. After an error or [`Read::End`] the reader is of no more use.
+    /// Reads the available records, within the limits. A record that is undecodable or larger than
+    /// `limits.bytes` comes alone. Cancel-safe. Do not call it after an error or [`Read::End`].
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError>;
 
-    /// Where reading would go on after the last read that was returned. A read without records may have moved it, too: past a header or blank
-    /// lines, or to what is known of the file's size.
+    /// The position after the last completed read. A read without records can also change it, by
+    /// passing a header or blank lines or by updating the known file size.
     fn position(&self) -> Position;
 
     /// The number of the next record in the split, unless [`Read::Skipped`] comes first.
@@ -122,7 +123,7 @@ pub trait SplitReader: Send {
     }
 }
 
-/// What a read found.
+/// The result of a read.
 #[derive(Debug)]
 pub enum Read {
     /// Records.
@@ -140,7 +141,7 @@ pub enum Read {
 /// Slices that [`describe_slices`] names; the others are counted.
 const SLICES_NAMED: usize = 3;
 
-/// Which records slices are, for people.
+/// Describes slices for a message.
 pub fn describe_slices(source: &dyn Source, slices: &[Slice]) -> String {
     let named = slices.iter().take(SLICES_NAMED).map(|slice| {
         let place = source.describe(&slice.split, slice.from.as_ref());
@@ -156,18 +157,19 @@ pub fn describe_slices(source: &dyn Source, slices: &[Slice]) -> String {
 /// Most bytes that are kept of a record that is too long.
 pub const MAX_UNDECODABLE_BYTES: usize = 64 * 1024;
 
-/// A record that the source cannot decode. It has its number like every other, and comes again, the same, whenever it is read again.
+/// A record that the source cannot decode. It is numbered like any other, and is identical on every
+/// re-read.
 #[derive(Debug)]
 pub struct Undecodable {
     /// Its split.
     pub split: SplitId,
     /// Its number in the split.
     pub record: u64,
-    /// Its bytes, without what ends it.
+    /// Its bytes, without the terminator.
     pub bytes: Bytes,
     /// True: it is longer, and these are its first bytes, at most [`MAX_UNDECODABLE_BYTES`].
     pub is_cut: bool,
-    /// What is wrong with it, and where it is. For a pipeline without dead letters this ends it.
+    /// The problem and its location. It stops a pipeline that has no dead-letter sink.
     pub error: SourceError,
 }
 
@@ -188,21 +190,21 @@ pub struct BatchLimits {
 #[derive(Debug, Error)]
 #[error("{message}")]
 pub struct SourceError {
-    /// What kind of failure it is.
+    /// The kind of failure.
     pub code: Code,
     /// What happened, where (file, record, byte), and what to do.
     pub message: String,
-    /// Whether the same read may succeed later without anybody's help.
+    /// Whether a later retry may succeed without intervention.
     pub retry: bool,
 }
 
 impl SourceError {
-    /// An error that somebody has to do something about.
+    /// An error that needs an operator.
     pub fn stop(code: Code, message: String) -> Self {
         Self { code, message, retry: false }
     }
 
-    /// An error of the file system. Whether it may pass by itself depends on its kind.
+    /// A file system error. Its kind determines whether it is retried.
     pub fn io(code: Code, what: &str, error: &std::io::Error) -> Self {
         use std::io::ErrorKind::{InvalidInput, IsADirectory, NotADirectory, NotFound, PermissionDenied, Unsupported};
         let lasting = matches!(error.kind(), InvalidInput | IsADirectory | NotADirectory | NotFound | PermissionDenied | Unsupported);

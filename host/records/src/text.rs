@@ -1,4 +1,4 @@
-//! Text that comes from a plugin, made fit for logs, terminals and the ledger.
+//! Sanitizes a plugin's text for logs, terminals and the ledger.
 
 /// At most `limit` bytes of `text`, without control characters other than line feed and tab, so that it can neither fill a disk nor steer a terminal.
 pub fn clean(text: &str, limit: usize) -> String {

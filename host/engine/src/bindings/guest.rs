@@ -1,5 +1,5 @@
-//! What every version of the contract has in common: the calls, and the conversion of their values. A version's own file generates its types by this macro
-//! and adds the conversion of what differs.
+//! The calls and conversions that all contract versions share. Each version's file generates its
+//! types with this macro and adds the conversions that differ.
 
 /// Generates a version's types from its folder, and the calls over them.
 macro_rules! guest {
@@ -42,7 +42,8 @@ macro_rules! guest {
             }
 
             pub(crate) async fn open(&self, store: &mut Store<State>, request: &OpenRequest, role: Role, limit_ms: u32) -> Answer<Profile> {
-                // A committer has to work while the source cannot say what they are, so it never learns.
+                // A committer must work while the source is unavailable, so it never gets the
+                // columns.
                 let columns: &[String] = if role == Role::Committer { &[] } else { &request.input.columns };
                 let columns: Vec<&str> = columns.iter().map(String::as_str).collect();
                 let setup = wit::Setup {

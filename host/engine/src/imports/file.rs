@@ -1,8 +1,10 @@
-//! Writes to files, in the place of wasmtime's own.
+//! Replaces wasmtime's file writes.
 //!
-//! That one copies the bytes out of the plugin's memory and hands them to another thread, for each write: a fifth of all that a file sink takes. This one writes them from where they are,
-//! on the thread that runs the plugin, as long as another one is left for everybody else: a full disk queue can make a write wait. Everything that waits for the disk by its nature,
-//! such as opening and syncing, stays with wasmtime's threads, where a call's time limit ends the wait; and so does every write where a folder is on another machine.
+//! wasmtime copies each write out of the plugin's memory and passes it to another thread, which is
+//! a fifth of a file sink's cost. This version writes in place on the plugin's thread. A full disk
+//! queue can block it, so it always leaves one thread free. Opening, syncing and all writes of an
+//! instance with a network mount stay on blocking threads, where the call's time limit ends the
+//! wait.
 
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
@@ -46,7 +48,8 @@ async fn write(
         Descriptor::Dir(_) => return Ok(Err(ErrorCode::BadDescriptor)),
     };
     let bytes = bytes.as_le_slice(&store);
-    // A pipe or a device can keep its writer waiting for ever, and a network mount whoever asks what a file is.
+    // A write to a pipe or device can block for ever, and so can reading metadata on a network
+    // mount.
     let here = Here::begin(spare_threads).filter(|_| file.metadata().is_ok_and(|meta| meta.is_file()));
     let written = if here.is_some() {
         file.write_at(bytes, offset)
@@ -57,14 +60,15 @@ async fn write(
     Ok(written.map(|written| written as u64).map_err(ErrorCode::from))
 }
 
-/// Whether writes to a folder wait for nothing but this machine. What is not known to be so is taken for a network mount, which costs a copy.
+/// Whether a folder is on a local file system. An unknown one counts as a network mount, which
+/// costs a copy.
 pub(crate) fn is_local(folder: &Path) -> bool {
     // Their numbers in `statfs`: ext, XFS, Btrfs, F2FS, ZFS, bcachefs, tmpfs, and the overlay of containers.
     const LOCAL: [u32; 8] = [0xef53, 0x5846_5342, 0x9123_683e, 0xf2f5_2010, 0x2fc1_2fc1, 0xca45_1a4e, 0x0102_1994, 0x794c_7630];
     rustix::fs::statfs(folder).is_ok_and(|found| u32::try_from(found.f_type).is_ok_and(|number| LOCAL.contains(&number)))
 }
 
-/// Writes that have a thread of the host's at the moment, in all instances.
+/// The number of writes running on the host's threads, across all instances.
 static WRITING_HERE: AtomicUsize = AtomicUsize::new(0);
 
 /// A write that may keep the thread.

@@ -1,9 +1,11 @@
 //! The HTTP client lent to plugins behind wasi:http.
 //!
-//! It differs from wasmtime's own where exactly-once depends on it or an operator would miss it: each request is checked against the grants; a
-//! body that its plugin did not finish ends in an error on the wire and never in a clean last chunk, also when the instance is dropped with it;
-//! the time to the first byte counts from the end of the request, since a body may take an epoch; connections are reused within the instance
-//! and closed with it; a private certificate authority may be trusted; and what went wrong is noted in words among the plugin's log lines.
+//! It differs from wasmtime's client where exactly-once or operators need it. Each request is
+//! checked against the grants. An unfinished body ends in an error on the wire, never in a clean
+//! last chunk, even when the instance is dropped. The time to the first byte counts from the end of
+//! the request, because a body may take an epoch. Connections are reused within the instance and
+//! closed with it. A private certificate authority may be trusted. Failures are explained in the
+//! plugin's log.
 //!
 //! A response may arrive while its request's body is still going out. No redirect is followed: where to go next is the plugin's choice, and
 //! is checked like any request.
@@ -83,7 +85,7 @@ impl Client {
         })
     }
 
-    /// What was asked for since this was last called.
+    /// The connection attempts since the last call.
     pub(crate) fn take_asked(&self) -> Asked {
         std::mem::take(&mut *self.asked())
     }
@@ -109,7 +111,7 @@ impl Client {
             .clone()
             .try_acquire_owned()
             .map_err(|_| Failure::new(Error::ConnectionLimitReached, format!("more than {MAX_HTTP_REQUESTS} requests under way")))?;
-        // What goes on the wire is the path; scheme and authority would be for a proxy.
+        // Send only the path. Scheme and authority are for proxies.
         let path = request.uri().path_and_query().map_or("/", |path| path.as_str());
         *request.uri_mut() = path.parse().map_err(|_| Failure::new(Error::HttpRequestUriInvalid, "the path is not valid".to_owned()))?;
         let (ended, mut request_ended) = watch::channel(false);
@@ -134,7 +136,7 @@ impl Client {
             };
             match answer {
                 Ok(response) => break (sender, response),
-                // A kept connection turned out closed before anything was sent: another one cannot repeat anything.
+                // A pooled connection closed before anything was sent, so a retry is safe.
                 Err(mut failed) => match failed.take_message().filter(|_| reused) {
                     Some(unsent) => request = unsent,
                     None => return Err(Failure::of_hyper(failed.into_error())),
@@ -149,7 +151,7 @@ impl Client {
     /// Checks a request against the grants.
     fn admit(&self, request: &Request<WasiBody>) -> Result<Endpoint, Failure> {
         if request.method() == Method::CONNECT {
-            return Err(Failure::new(Error::HttpRequestMethodInvalid, "CONNECT is not lent to plugins".to_owned()));
+            return Err(Failure::new(Error::HttpRequestMethodInvalid, "plugins may not use CONNECT".to_owned()));
         }
         let invalid = |words: &str| Failure::new(Error::HttpRequestUriInvalid, words.to_owned());
         let authority = request.uri().authority().ok_or_else(|| invalid("no host is named"))?;
@@ -162,10 +164,10 @@ impl Client {
             _ => return Err(invalid("the scheme is neither http nor https")),
         };
         if authority.host().len() > MAX_HOST_BYTES {
-            return Err(invalid("no host has a name as long as that"));
+            return Err(invalid("the host name is too long"));
         }
         let host = authority.host().trim_start_matches('[').trim_end_matches(']').to_ascii_lowercase();
-        // One way of writing each address of version 6, as in the grants.
+        // Normalize IPv6 addresses, as the grants do.
         let host = host.parse::<std::net::Ipv6Addr>().map_or(host, |address| address.to_string());
         let port = authority.port_u16().unwrap_or(if tls { 443 } else { 80 });
         let address = HostPort { host, port };
@@ -193,7 +195,7 @@ impl Client {
     }
 }
 
-/// What a plugin is told, and what a person is told.
+/// An error for the plugin, and a message for the log.
 struct Failure {
     error: Error,
     words: String,
@@ -250,7 +252,7 @@ impl WasiHttpHooks for Hooks {
         let client = self.0.clone();
         Box::new(async move {
             let response = client.send(request, options).await?;
-            // The connection is a task of its own already, so that bodies flow between calls of the plugin.
+            // The connection already has a task, so that bodies flow between calls of the plugin.
             let nothing_left: Box<dyn Future<Output = Result<(), Error>> + Send> = Box::new(std::future::ready(Ok(())));
             Ok((response, nothing_left))
         })

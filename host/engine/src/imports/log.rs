@@ -18,7 +18,8 @@ use weir_records::text::{clean, clean_line};
 /// How much a plugin is told that it may write at once. Nothing is buffered beyond a line, so the number only bounds one copy.
 const WRITE_BYTES: usize = 64 * 1024;
 
-/// How often it is said how many lines were dropped, at most; else a flood of lines became one of these.
+/// The shortest interval between reports of dropped lines, so that the reports do not flood the
+/// log.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Whose log it is.
@@ -46,7 +47,7 @@ struct State {
     lines: Bucket,
     bytes: Bucket,
     dropped: u64,
-    /// When it was last said how many were dropped.
+    /// When dropped lines were last reported.
     reported: Instant,
 }
 
@@ -57,7 +58,7 @@ struct Line {
     cut: bool,
 }
 
-/// So many units a second, and as many at once.
+/// A token bucket whose burst size equals its rate per second.
 #[derive(Debug)]
 struct Bucket {
     left: u64,
@@ -99,11 +100,11 @@ impl Log {
         self.lock().tail.iter().cloned().collect()
     }
 
-    /// Notes what the host saw, so that it stands among the plugin's own lines when a call fails.
+    /// Adds a note of the host, which appears among the plugin's lines when a call fails.
     pub(crate) fn note(&self, text: &str) {
         let text = clean_line(text, MAX_LOG_LINE_BYTES);
         let mut state = self.lock();
-        // A plugin makes the host say something as often as it likes.
+        // Rate-limited, because a plugin can trigger any number of notes.
         self.say(&mut state, "host", &text);
         state.keep(format!("host: {text}"));
     }

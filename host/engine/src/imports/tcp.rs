@@ -32,7 +32,7 @@ impl Sockets {
         Arc::new(Self { grants, log, resolved: Mutex::default(), asked: Mutex::default() })
     }
 
-    /// Lets an instance connect to what is granted. It can neither listen nor use UDP.
+    /// Lets an instance connect to granted addresses. It can neither listen nor use UDP.
     pub(crate) fn lend(self: &Arc<Self>, wasi: &mut WasiCtxBuilder) {
         let sockets = self.clone();
         wasi.allow_tcp(!self.grants.is_empty()).allow_udp(false).allow_ip_name_lookup(false).socket_addr_check(move |address, purpose| {
@@ -48,7 +48,7 @@ impl Sockets {
         });
     }
 
-    /// What was asked for since this was last called.
+    /// The connection attempts since the last call.
     pub(crate) fn take_asked(&self) -> Asked {
         std::mem::take(&mut lock(&self.asked))
     }

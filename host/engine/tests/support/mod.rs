@@ -1,4 +1,5 @@
-//! What the tests of this crate share: where the components are, one engine for a test binary, and transactions with their permits.
+//! Shared test helpers: component paths, one engine per test binary, and transactions with their
+//! permits.
 #![allow(dead_code)] // each test binary uses its own part
 
 use std::path::{Path, PathBuf};
@@ -165,7 +166,7 @@ fn durable<T>(fact: T) -> Durable<T> {
     Durable::attest(fact)
 }
 
-/// What is logged by this thread's tests from now on, as text. The subscriber is the process's, so a test that reads it filters for its own.
+/// Captures log lines as text. The subscriber is global, so a test must filter for its own lines.
 pub(crate) struct Captured(std::sync::Arc<std::sync::Mutex<Vec<u8>>>);
 
 impl Captured {

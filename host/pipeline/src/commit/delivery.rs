@@ -8,21 +8,22 @@ use super::{Aborted, Committers, FIRST_PAUSE, LONGEST_PAUSE, SinkCommitters};
 use crate::clock::{self, Backoff};
 use crate::stop::Stop;
 
-/// What became of a transaction that was to be committed once.
+/// The outcome of an at-most-once commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Fate {
     /// It is visible.
     Visible,
     /// It is not, and never will be.
     Lost {
-        /// Why: the words of the plugin, or of the host.
+        /// The message of the plugin or the host.
         reason: String,
     },
 }
 
 impl Committers {
-    /// Commits a transaction that is not decided, however long it takes: its epoch is decided only when everything of it is visible. One that its target
-    /// has lost or forgotten is read again, under another generation.
+    /// Commits an undecided transaction, retrying without limit. Its epoch is decided only when
+    /// fully visible. If the target has lost or forgotten it, a new generation re-reads its
+    /// records.
     pub(crate) async fn commit_undecided(&self, mut permit: UndecidedPermit) -> Result<Confirmation, Stop> {
         let transaction = permit.transaction().clone();
         let committers = self.sink(&transaction.sink)?;
@@ -38,7 +39,7 @@ impl Committers {
                 Ok(AfterCommit::AskAgain) => unknown_answers += 1,
                 Err(error) => {
                     let (sink, label) = (&transaction.sink, &transaction.label);
-                    tracing::warn!(%sink, %label, %error, "commit failed; the epoch is decided when it is visible, so it is tried again");
+                    tracing::warn!(%sink, %label, %error, "commit failed; the epoch is decided when it is visible, so the commit is retried");
                 }
             }
             let used_up = || Stop::internal(format!("the right to commit {} was used up without an outcome", transaction.label));
@@ -47,8 +48,8 @@ impl Committers {
         }
     }
 
-    /// Commits a transaction once. What is tried again is what comes before the call, and after a call that failed the abort, which finds out what
-    /// became of it and leaves nothing at the target.
+    /// Calls `commit` once. If that fails, an abort finds the outcome and cleans up the target.
+    /// Only opening the committer and the abort are retried.
     pub(crate) async fn commit_once(&self, permit: OncePermit) -> Result<Fate, Stop> {
         let transaction = permit.transaction().clone();
         let committers = self.sink(&transaction.sink)?;
@@ -64,21 +65,21 @@ impl Committers {
                 CommitProblem::Failed(error) => (failure.permit, error.to_string()),
             },
         };
-        tracing::warn!(sink = %transaction.sink, label = %transaction.label, reason, "a commit that is made once has failed; it is taken back");
+        tracing::warn!(sink = %transaction.sink, label = %transaction.label, reason, "an at-most-once commit failed; aborting the transaction");
         match self.abort(&abort).await? {
             Aborted::WasCommitted => Ok(Fate::Visible),
             Aborted::Gone => Ok(Fate::Lost { reason }),
         }
     }
 
-    /// A committer, however long it takes. Nothing is sent for a transaction before there is one.
+    /// Retries until a committer opens. This is safe, because the commit has not been sent yet.
     async fn take_at_last(&self, committers: &SinkCommitters) -> Result<Committer, Stop> {
         let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
         loop {
             self.may_call().await?;
             match committers.take().await? {
                 Ok(committer) => return Ok(committer),
-                Err(error) => tracing::warn!(sink = %committers.sink.id(), %error, "no committer can be opened; it is tried again"),
+                Err(error) => tracing::warn!(sink = %committers.sink.id(), %error, "cannot open a committer; retrying"),
             }
             clock::sleep(backoff.pause()).await;
         }

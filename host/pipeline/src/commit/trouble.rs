@@ -1,4 +1,4 @@
-//! Why targets do not take what is decided, for people.
+//! Commit errors, kept for status reports.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,14 +14,13 @@ pub(crate) struct Trouble {
 
 impl Trouble {
     pub(super) fn failed(&self, sink: &SinkId, error: &PluginError) {
-        self.lock().insert(sink.clone(), (error.code(), format!("sink {sink} does not commit what is decided: {error}")));
+        self.lock().insert(sink.clone(), (error.code(), format!("sink {sink} does not commit decided transactions: {error}")));
     }
 
     pub(super) fn answered(&self, sink: &SinkId) {
         self.lock().remove(sink);
     }
 
-    /// The first of them.
     pub(crate) fn first(&self) -> Option<(Code, String)> {
         self.lock().values().next().cloned()
     }

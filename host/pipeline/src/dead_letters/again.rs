@@ -1,4 +1,4 @@
-//! Filling a transaction of dead letters anew: from the records, which are read again, and from what the decision says of them.
+//! Rebuilds a lost transaction of dead letters from the decision and the re-read records.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +34,7 @@ impl Replay {
                     }
                 },
             };
-            // Nothing that it has sent may take effect after whoever aborts it has done so.
+            // Close the writer, so that none of its requests takes effect after the abort.
             if let Err(error) = open.close().await {
                 tracing::debug!(sink = %transaction.sink, %error, "a writer did not close in time");
             }

@@ -1,4 +1,4 @@
-//! How many dead letters are too many: counted over a window of time, across the generations of this process.
+//! Limits on dead letters, counted over a time window across the generations of this process.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -7,9 +7,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 use weir_protocol::{Decision, Lane};
 
-/// The window is kept as at most about so many parts, whatever the number of epochs in it.
+/// The approximate maximum number of parts in a window, however many epochs it has.
 const PARTS: u32 = 1000;
-/// Records within the window from which on their share is looked at: among fewer a single dead letter may be a large share.
+/// The share limit applies once the window has this many records. Among fewer, one dead letter may
+/// be a large share.
 pub(crate) const RECORDS_FOR_A_SHARE: u64 = 1000;
 /// Hundredths of a percent in a whole.
 const WHOLE: u64 = 10_000;
@@ -17,19 +18,20 @@ const WHOLE: u64 = 10_000;
 /// How many dead letters a pipeline allows.
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// More than so many within the window stop the pipeline.
+    /// The pipeline stops if the window has more dead letters than this.
     pub stop_after: u64,
     /// A larger share than this of the records read within the window stops the pipeline; in hundredths of a percent, from 1 to 10,000.
     pub stop_at_share: Option<u32>,
-    /// How far both look back; more than zero.
+    /// The window of both limits; more than zero.
     pub window: Duration,
-    /// How many records of one epoch, sink and lane are looked for where a target does not say which it refuses; at least 1.
+    /// The most records to search for per epoch, sink and lane when a target refuses records
+    /// without naming them; at least 1.
     pub narrow_at_most: u64,
-    /// What the pipeline's generations have decided lately.
+    /// The counts of recently decided epochs.
     pub recent: Recent,
 }
 
-/// What a pipeline has decided lately. All clones are one memory, so it outlives a generation with the configuration that it is part of.
+/// The counts of recently decided epochs. Clones share them, so they outlive a generation.
 #[derive(Clone, Debug, Default)]
 pub struct Recent(Arc<Mutex<VecDeque<Part>>>);
 
@@ -47,7 +49,7 @@ pub(crate) struct Counted {
     pub(crate) letters: u64,
 }
 
-/// What was exceeded.
+/// The limit that was exceeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TooMany {
     /// `stop_after`, by this count.
@@ -57,7 +59,7 @@ pub(crate) enum TooMany {
 }
 
 impl Counted {
-    /// What an epoch has. Every sink gets all records, so they are those that any of them lists.
+    /// Counts an epoch. Every sink gets all records, so one sink's count is enough.
     pub(crate) fn of(decision: &Decision) -> Self {
         let mut lanes: BTreeMap<Lane, Self> = BTreeMap::new();
         for handle in decision.prepared() {
@@ -74,7 +76,6 @@ impl Counted {
 }
 
 impl TooMany {
-    /// For people.
     pub(crate) fn told(self, limits: &Limits) -> String {
         let window = humantime::format_duration(limits.window);
         match self {
@@ -94,7 +95,8 @@ impl TooMany {
 }
 
 impl Limits {
-    /// May an epoch with so many be decided? Not if there would be too many of them within the window. One without dead letters always may.
+    /// Checks that deciding the epoch keeps the window within the limits. An epoch without dead
+    /// letters always passes.
     pub(crate) fn allows(&self, epoch: Counted, now: Instant) -> Result<(), TooMany> {
         if epoch.letters == 0 {
             return Ok(());

@@ -36,8 +36,8 @@ struct LineRefusal<'a> {
     reason: &'a str,
 }
 
-/// One dead letter as a JSON line, with its line feed. The same letter, place and record give the same bytes, so a transaction that was lost can be
-/// filled anew. `place` is the split for people.
+/// One dead letter as a JSON line, with its line feed. The output is deterministic, so a lost
+/// transaction can be repaired. `place` is the split's readable name.
 pub(crate) fn line(pipeline: &PipelineId, place: &str, letter: &DeadLetter, value: &Value) -> Vec<u8> {
     let text = value.bytes.as_ref().map(|bytes| std::str::from_utf8(bytes));
     let line = Line {
@@ -63,12 +63,13 @@ pub(crate) fn line(pipeline: &PipelineId, place: &str, letter: &DeadLetter, valu
     bytes
 }
 
-/// Makes batches of dead letters: of consecutive records of one split, so that a letter has its record's name for an idempotent sink, too.
+/// Batches dead letters. A batch holds consecutive records of one split, so that an idempotent sink
+/// sees each letter under its record's id.
 pub(crate) struct LetterBatches<'a> {
     pipeline: &'a PipelineId,
     sink: &'a SinkId,
     wished_bytes: Option<usize>,
-    /// The longest letter that the sink takes, where it has a limit of its own.
+    /// The longest letter that the sink accepts, in bytes.
     limit: Option<usize>,
     records: usize,
     open: Option<OpenBatch>,
@@ -82,7 +83,7 @@ struct OpenBatch {
 }
 
 impl<'a> LetterBatches<'a> {
-    /// For a sink that wishes for batches of a size.
+    /// Takes the batch limits from the sink's profile.
     pub(crate) fn new(pipeline: &'a PipelineId, sink: &'a SinkId, profile: &Profile) -> Self {
         let wished_records = profile.max_batch_records.map_or(BATCH_RECORDS, |wish| wish as usize);
         let wished_bytes = profile.max_batch_bytes.map(|wish| wish as usize);
@@ -90,7 +91,7 @@ impl<'a> LetterBatches<'a> {
         Self { pipeline, sink, wished_bytes, limit, records: wished_records.clamp(1, BATCH_RECORDS), open: None }
     }
 
-    /// Adds a letter. Gives the batch before it, if that cannot be gone on with.
+    /// Adds a letter. Returns the previous batch if the letter starts a new one.
     pub(crate) fn add(&mut self, place: &str, letter: &DeadLetter, value: &Value) -> Result<Option<Batch>, Stop> {
         let line = line(self.pipeline, place, letter, value);
         if let Some(limit) = self.limit.filter(|limit| line.len() > *limit) {

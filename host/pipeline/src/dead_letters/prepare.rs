@@ -1,4 +1,5 @@
-//! Preparing the dead letters of a lane: at the barrier, once every other sink has answered, since only then all of them are known.
+//! Prepares a lane's dead letters at the barrier. They are all known only after every other sink
+//! has answered.
 
 use std::collections::BTreeMap;
 
@@ -11,8 +12,8 @@ use crate::lane::{LaneSetup, LetterSink, Part, write};
 use crate::step::Fill;
 use crate::stop::Stop;
 
-/// Prepares a part's dead letters, if there are any. Their sink takes every one of them, or the pipeline stops: there is nowhere else for them to go. The writer
-/// goes and comes back; after an error it is closed.
+/// Prepares a part's dead letters, if any. The pipeline stops if their sink rejects one. Puts the
+/// writer back on success; after an error it is closed.
 pub(crate) async fn prepare(
     setup: &LaneSetup,
     part: &Part,

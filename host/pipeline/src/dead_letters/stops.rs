@@ -1,4 +1,4 @@
-//! Stops that are about dead letters, and about looking for them.
+//! Stops caused by dead letters or by the search for them.
 
 use weir_protocol::SinkId;
 use weir_records::codes as plugin_codes;
@@ -13,7 +13,7 @@ impl Stop {
         Self::new(
             codes::DEAD_LETTER_THRESHOLD,
             Then::EndPipeline,
-            format!("{what}, so nothing of this epoch is decided. Mend the records or the sinks, or allow more. The first of them:{shown}"),
+            format!("{what}, so nothing of this epoch is decided. Fix the records or the sinks, or raise the limit. The first of them:{shown}"),
         )
     }
 
@@ -24,7 +24,7 @@ impl Stop {
             Then::EndPipeline,
             format!(
                 "one epoch has {letters} dead letters of {bytes} bytes, and at most {MAX_LETTERS} of {MAX_LETTER_BYTES} bytes can be kept; nothing of it is decided. \
-                 Make epochs smaller with `checkpoint: {{ records: … }}`, or mend the records or the sinks"
+                 Make epochs smaller with `checkpoint: {{ records: … }}`, or fix the records or the sinks"
             ),
         )
     }
@@ -36,7 +36,7 @@ impl Stop {
             Then::EndPipeline,
             format!(
                 "the dead letter of record {record} of {place} has {bytes} bytes, and sink {sink} takes at most {most} at a time; nothing of its epoch is decided. \
-                 Use a sink for dead letters that takes more, or mend the record"
+                 Use a sink for dead letters with a higher limit, or fix the record"
             ),
         )
     }
@@ -48,19 +48,19 @@ impl Stop {
             Then::EndPipeline,
             format!(
                 "sink {sink} can never take the dead letter of record {record} of {place}: {reason}. There is nowhere else for it to go, so nothing of its epoch is decided. \
-                 The lines that this sink gets are described in docs/dead-letters.md; make it take them"
+                 Make the sink accept the lines that docs/dead-letters.md describes"
             ),
         )
     }
 
-    /// A target refuses more records, without saying which, than are looked for.
+    /// The search for refused records has reached its limit.
     pub(crate) fn narrow_limit(sink: &SinkId, limit: &str, found: &str) -> Self {
         Self::new(
             codes::NARROW_LIMIT,
             Then::EndPipeline,
             format!(
-                "sink {sink}: its target refuses more of the epoch's records than {limit} allows to look for, so nothing of the epoch is decided. \
-                 So many are most often not the records' fault: look at the target's schema. Found so far:{found}"
+                "sink {sink}: its target refuses more of the epoch's records than {limit} allows Weir to look for, so nothing of the epoch is decided. \
+                 The records are rarely the cause of this many refusals, so look at the target's schema. Found so far:{found}"
             ),
         )
     }
@@ -71,7 +71,7 @@ impl Stop {
             plugin_codes::PLUGIN_BAD_DATA,
             Then::EndPipeline,
             format!(
-                "sink {sink}: its target refuses these records together, and takes each part of them that was tried alone: {words}\n    \
+                "sink {sink}: its target refuses these records together, but accepts each part that was sent separately: {words}\n    \
                  the transaction held {records}; nothing of it is visible"
             ),
         )

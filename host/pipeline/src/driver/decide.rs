@@ -60,8 +60,8 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// Decides where splits begin before anything of them is read, so that each record has its name from its first `begin` on: a sink may have written it
-    /// under that name before the first epoch is decided.
+    /// Decides where splits begin before they are read. Record ids must be stable from the first
+    /// `begin`, because a sink may write them before the first epoch is decided.
     pub(super) async fn list_beginnings(&mut self) -> Result<(), Stop> {
         self.lanes.beginnings.retain(|split, _| !self.state.positions().contains_key(split));
         if self.lanes.beginnings.is_empty() {
@@ -84,7 +84,7 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// Stops before a decision with which the pipeline would have more dead letters than it allows.
+    /// Stops the pipeline if the decision would exceed a dead-letter limit.
     fn tolerate(&self, decision: &Decision) -> Result<(), Stop> {
         let Some(limits) = &self.work.settings.dead_letters else { return Ok(()) };
         limits.allows(Counted::of(decision), clock::now()).map_err(|many| {

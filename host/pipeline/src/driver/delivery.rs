@@ -1,8 +1,9 @@
-//! Which comes first, the decision or the commits: what a pipeline's delivery makes of an epoch that stands prepared at every sink.
+//! Orders the decision and the commits of a prepared epoch, according to the delivery.
 //!
-//! Under exactly-once the decision comes first, and names handles that are committed until that is confirmed; the driver does that itself. Here is what
-//! the other two do. In both of them one epoch is committed while the next one fills, and is not decided before that has ended: so at most two
-//! are in flight, they are decided in order, and a sweep has one epoch to look back to.
+//! Under exactly-once, the driver decides first and then commits until the target confirms. This
+//! module implements the other two deliveries. In both, one epoch commits while the next one fills,
+//! and the next is decided only afterwards. So at most two epochs are in flight, they are decided
+//! in order, and a sweep looks back one epoch.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,7 +22,7 @@ use crate::stop::Stop;
 use crate::sweep;
 use weir_records::source;
 
-/// What ends a task of [`Deliveries`].
+/// The result of a task of [`Deliveries`].
 enum Delivered {
     /// Under at-least-once: it is visible.
     Visible(Confirmation),
@@ -33,9 +34,9 @@ enum Delivered {
 pub(super) struct Deliveries {
     rights: Rights,
     tasks: JoinSet<Result<Delivered, Stop>>,
-    /// Under at-least-once: what is decided when all of it is visible.
+    /// Under at-least-once: the epoch to decide once it is fully visible.
     undecided: Option<CommittedFirst>,
-    /// Under at-most-once: what is decided and neither committed nor aborted.
+    /// Under at-most-once: decided transactions that await their commit or abort.
     once: BTreeMap<Label, PreparedHandle>,
 }
 
@@ -54,7 +55,7 @@ impl Deliveries {
         self.undecided.as_ref().map_or(0, CommittedFirst::outstanding) + self.once.len()
     }
 
-    /// The epoch to fill next, after the newest decision and what is about to be decided.
+    /// The epoch to fill next, counting one that is about to be decided.
     pub(super) fn next_epoch(&self, state: &PipelineState) -> Epoch {
         self.undecided.as_ref().map_or(state.head().epoch, CommittedFirst::epoch).next()
     }
@@ -149,7 +150,8 @@ impl Driver<'_> {
                 self.work.watch.observe(&Event::Confirmed(&label))?;
                 if let Some(once) = self.deliveries.once.remove(&label) {
                     self.work.progress.update(|progress| progress.committed(&once));
-                    // The next start then asks nobody whether it is visible: its target may have forgotten it, and a reader may have taken it away.
+                    // Saves the next start from asking the target, which may have forgotten the
+                    // transaction. A consumer may also have removed its records.
                     self.note(Confirmation { epoch: once.transaction.epoch, label, verdict: Verdict::Committed });
                 }
                 Ok(())
@@ -164,14 +166,14 @@ impl Driver<'_> {
         }
     }
 
-    /// Under at-most-once: records that were decided, and that a sink does not show and never will.
+    /// Reports decided records that a sink lost under at-most-once.
     pub(super) fn tell_lost(&self, lost: &PreparedHandle, reason: &str) {
         let (transaction, slices) = (&lost.transaction, &lost.slices);
         let records = records_in(lost);
         if !self.work.progress.lost(&transaction.label, records) {
             return;
         }
-        // A source that does not answer may be about to list its splits, and is not waited for.
+        // Do not wait for the lock, which an unresponsive source may hold while it lists splits.
         let ranges = match self.work.source.try_read() {
             Ok(source) => source::describe_slices(source.as_ref(), slices),
             Err(_) => {
@@ -184,8 +186,9 @@ impl Driver<'_> {
         );
     }
 
-    /// Nothing is begun any more. A commit that is made once is not cut off in the middle, as far as there is time: then its records would be lost for
-    /// another transaction's failure. True: one was cut off; the next generation sweeps what it leaves.
+    /// Ends the running commits. At-most-once commits get time to finish, so that another
+    /// transaction's failure does not lose their records. Returns true if one was cut off; the next
+    /// generation sweeps it.
     pub(super) async fn end_deliveries(&mut self) -> bool {
         let wait = if matches!(self.deliveries.rights, Rights::AtMostOnce(_)) { CLOSE_WAIT } else { Duration::ZERO };
         let all = async {
@@ -207,7 +210,7 @@ impl Driver<'_> {
     }
 }
 
-/// Says that the delivery is another one than in the run before, and what is settled first as that run promised.
+/// Logs a change of delivery, and the transactions that are first settled under the old one.
 pub(super) fn tell_change(pipeline: &PipelineId, facts: &PipelineFacts, manifest: &Manifest) {
     let (from, to) = (facts.manifest.delivery, manifest.delivery);
     if from == to {
@@ -217,9 +220,9 @@ pub(super) fn tell_change(pipeline: &PipelineId, facts: &PipelineFacts, manifest
         .map(|state| state.unconfirmed().map(|handle| handle.transaction.label.to_string()).collect())
         .unwrap_or_default();
     if labels.is_empty() {
-        tracing::info!(%pipeline, %from, %to, "the delivery changes; what is prepared and not decided is swept first");
+        tracing::info!(%pipeline, %from, %to, "the delivery changes; undecided transactions are swept first");
     } else {
         let labels = labels.join(", ");
-        tracing::warn!(%pipeline, %from, %to, labels, "the delivery changes; what is decided and not known to be visible is committed first");
+        tracing::warn!(%pipeline, %from, %to, labels, "the delivery changes; every decided, unconfirmed transaction is committed first");
     }
 }

@@ -1,4 +1,4 @@
-//! Filling epochs: which lane reads what, when an epoch begins and when it ends.
+//! Assigns splits to lanes, and begins and ends epochs.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -23,19 +23,19 @@ pub(super) struct LaneHandle {
     pub(super) drained: bool,
 }
 
-/// The lanes, and what they have under way.
+/// The lanes and their undecided epochs.
 pub(super) struct Lanes {
-    /// None before what they begin with is open.
+    /// Empty until the source and the writers are open.
     pub(super) handles: Vec<LaneHandle>,
-    /// What they begin with; nothing in a generation that only settles.
+    /// Opens the source and the writers. Empty in a generation that only settles.
     pub(super) opening: JoinSet<Result<Opened, Stop>>,
     pub(super) reports: mpsc::Receiver<lane::Report>,
-    /// Whether they have been let to fill any epoch.
+    /// Whether any epoch has begun.
     pub(super) have_filled: bool,
     /// The epochs that they have been told to end and that are not decided, oldest first.
     pub(super) preparing: VecDeque<Preparing>,
     pub(super) counts: Arc<Filling>,
-    /// Records, bytes and dead letters that have been told already.
+    /// Records, bytes and dead letters already published.
     pub(super) published: (u64, u64, u64),
     /// The lane that reads each split.
     pub(super) assigned: BTreeMap<SplitId, usize>,
@@ -54,7 +54,8 @@ impl Lanes {
         self.preparing.front().is_some_and(|oldest| oldest.parts.len() == self.handles.len())
     }
 
-    /// Do they take what they are told? One that waits for the ledger does not, and the driver must not wait for it in turn: it has signals to hear.
+    /// Whether the lanes are taking commands. A lane that waits for the ledger is not, and the
+    /// driver must not block on it, because it has to handle signals.
     pub(super) fn listen(&self) -> bool {
         self.handles.iter().all(|lane| lane.commands.capacity() > QUEUED_MESSAGES / 2)
     }
@@ -69,15 +70,16 @@ impl Lanes {
 /// An epoch that the lanes have been told to end.
 pub(super) struct Preparing {
     pub(super) epoch: Epoch,
-    /// Whether it holds anything for certain, so that its number will be used and the next one can begin.
+    /// Whether the epoch is certain to be non-empty. Its number is then used, so the next epoch can
+    /// begin.
     pub(super) touched: bool,
-    /// What the lanes that stand at the barrier have of it.
+    /// The parts of the lanes that have reached the barrier.
     pub(super) parts: BTreeMap<Lane, LaneEpoch>,
 }
 
 impl Driver<'_> {
-    /// May the lanes begin the next epoch? Not before what a former generation decided is visible and what it left has been swept once, not
-    /// while something is repaired, and not while it is open whether the epoch before it is one.
+    /// Whether the next epoch may begin. Earlier generations must be committed and swept once,
+    /// repairs must be finished, and any preparing epoch must be known to be non-empty.
     pub(super) fn may_fill(&self) -> bool {
         let idle = !self.lanes.handles.is_empty() && matches!(self.phase, Phase::Waiting);
         let numbered = self.lanes.preparing.iter().all(|preparing| preparing.touched);
@@ -109,7 +111,7 @@ impl Driver<'_> {
         self.ages.begun(epoch);
         self.phase = Phase::Filling(Fill { epoch, since: clock::now() });
         self.lanes.tell(|| Command::Fill(epoch)).await;
-        // A lane that has nothing left would not say so again.
+        // A drained lane reports that only once.
         self.end_if_drained().await;
     }
 
@@ -138,7 +140,7 @@ impl Driver<'_> {
         self.end_if_drained().await;
     }
 
-    /// A source that ends has ended once every lane has read all that it was given.
+    /// Ends a bounded source once every lane is drained.
     async fn end_if_drained(&mut self) {
         if self.work.bounded && self.lanes.are_drained() {
             self.barrier().await;
@@ -146,7 +148,8 @@ impl Driver<'_> {
         }
     }
 
-    /// Takes up what the source has to read now. A split whose beginning is not decided waits for the next decision, and the source lists it again.
+    /// Discovers and assigns splits. A split whose beginning is undecided waits for the next
+    /// decision, and the source lists it again.
     pub(super) async fn discover(&mut self) -> Result<(), Stop> {
         let mut source = self.work.source.write().await;
         let mut splits = source.discover(self.state.positions()).await.map_err(Stop::from_discovery)?;

@@ -1,5 +1,5 @@
-//! Opening what the lanes read and write with, beside the commits that are owed: neither a source that does not answer nor a sink that does not open
-//! keeps what is decided from becoming visible.
+//! Opens the source and the writers while owed commits run, so that a slow source or a failing sink
+//! does not delay decided records.
 
 use std::collections::BTreeMap;
 
@@ -14,21 +14,20 @@ use crate::stop::Stop;
 use super::fill::LaneHandle;
 use super::{Driver, QUEUED_MESSAGES};
 
-/// What the lanes begin with.
+/// The initial state of the lanes.
 pub(super) struct Opened {
     setup: LaneSetup,
     reports: mpsc::Sender<Report>,
     /// Where each split goes on.
     positions: Positions,
-    /// Those to read.
     splits: Vec<SplitId>,
     /// Where parts of cut files begin that no decision lists yet.
     beginnings: Positions,
-    /// Of each lane.
+    /// Indexed by lane.
     writers: Vec<BTreeMap<SinkId, Writer>>,
 }
 
-/// Finds out what there is to read, and opens every lane's writers. `setup` is the first lane's.
+/// Discovers the splits and opens every lane's writers. `setup` is the first lane's.
 pub(super) async fn open(setup: LaneSetup, lanes: u32, decided: Positions, reports: mpsc::Sender<Report>) -> Result<Opened, Stop> {
     let (splits, beginnings) = {
         let mut source = setup.source.write().await;

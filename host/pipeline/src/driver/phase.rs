@@ -1,4 +1,5 @@
-//! What a generation is doing: one value, with what only that phase knows. `weir status`, the metrics and the log tell it as [`Driver::shown_state`] shows it.
+//! The phase of a generation. [`Driver::shown_state`] translates it for `weir status`, the metrics
+//! and the log.
 
 use tokio::time::Instant;
 use weir_protocol::Epoch;
@@ -9,10 +10,9 @@ use crate::stop::Stop;
 
 use super::{COMMIT_GRACE, Driver, Ending};
 
-/// What a generation is doing.
 #[derive(Debug)]
 pub(super) enum Phase {
-    /// No epoch is being filled: what the generations before decided and left comes first, or the epochs in flight are as many as there may be.
+    /// Waits for recovery, or because the limit on epochs in flight is reached.
     Waiting,
     /// The lanes fill an epoch.
     Filling(Fill),
@@ -30,11 +30,12 @@ pub(super) struct Fill {
 /// How a generation comes to its end.
 #[derive(Debug)]
 pub(super) struct Farewell {
-    /// What it comes to once the commits under way have ended. An error: a decided handle cannot become visible without a person, or nothing can be read or written.
+    /// The result once the running commits have ended. An error means that a decided handle needs
+    /// an operator, or that reading or writing is impossible.
     pub(super) outcome: Result<Ending, Stop>,
-    /// Since when there is a grace for that; none: it may take as long as it takes.
+    /// The start of the grace period; `None` means no deadline.
     pub(super) hurried_since: Option<Instant>,
-    /// An epoch was being filled, and nobody ends it any more.
+    /// An epoch was being filled and will get no barrier.
     pub(super) leaves_an_epoch: bool,
 }
 
@@ -47,7 +48,6 @@ impl Phase {
         }
     }
 
-    /// How it comes to its end, if it does.
     pub(super) fn ending(&self) -> Option<&Farewell> {
         match self {
             Phase::Ending(farewell) => Some(farewell),
@@ -55,7 +55,7 @@ impl Phase {
         }
     }
 
-    /// No epoch begins any more. The first reason for it counts; the first moment from which there is a grace does, too.
+    /// Stops beginning epochs. The first reason and the first start of a grace period are kept.
     pub(super) fn end(&mut self, ending: Ending, hurried_since: Option<Instant>) {
         if let Phase::Ending(farewell) = self {
             farewell.hurried_since = farewell.hurried_since.or(hurried_since);
@@ -76,7 +76,7 @@ impl Phase {
         }
     }
 
-    /// Nothing is waited for any more.
+    /// Ends without a grace period.
     pub(super) fn end_now(&mut self) {
         self.end(Ending::ShutDown, None);
         if let Phase::Ending(farewell) = self {
@@ -84,19 +84,19 @@ impl Phase {
         }
     }
 
-    /// Since when there is a grace for what is left to do.
+    /// The start of the grace period.
     pub(super) fn hurried_since(&self) -> Option<Instant> {
         self.ending().and_then(|farewell| farewell.hurried_since)
     }
 
-    /// Is that grace over?
+    /// Whether the grace period is over.
     pub(super) fn is_out_of_patience(&self) -> bool {
         self.hurried_since().is_some_and(|since| clock::now().duration_since(since) >= COMMIT_GRACE)
     }
 }
 
 impl Driver<'_> {
-    /// The phase in the words of whoever watches.
+    /// The phase as operators see it.
     pub(super) fn shown_state(&self) -> Shown {
         let has_lanes = !self.lanes.handles.is_empty();
         match &self.phase {

@@ -1,4 +1,4 @@
-//! After the decision: commits, repairs of what was lost, and confirmations.
+//! After the decision: commits, repairs and confirmations.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,14 +15,14 @@ use crate::stop::{Stop, Then};
 
 use super::{Driver, MAX_REPAIRS};
 
-/// Lost handles, and what stands in for them.
+/// Lost handles and their replacements.
 pub(super) struct Repairs {
     pub(super) repair: Repair,
     /// Those whose repair is under way, or cannot be made by this generation.
     pub(super) under_way: BTreeSet<Label>,
-    /// What earlier generations would have written in the place of what is lost, if a newer ledger than this one knew of it.
+    /// Replacements that earlier generations may have written, if this ledger is an older copy.
     pub(super) unheard_of: BTreeMap<Label, Vec<AbortPermit>>,
-    /// How often this generation has repaired what one lane wrote to one sink in one epoch.
+    /// The number of repairs in this generation.
     pub(super) made: BTreeMap<(SinkId, Lane, Epoch), u32>,
 }
 
@@ -32,13 +32,13 @@ pub(super) enum VisibilityStep {
     Answered(Outcome),
     /// It was lost, and another handle stands in for it.
     Replaced(Durable<Replacement>),
-    /// What a person has found lost was aborted, so that its target does not hold it for ever.
+    /// A transaction that an operator resolved as lost was aborted, so that its target releases it.
     TakenBack(Transaction, Aborted),
 }
 
 impl Driver<'_> {
-    /// Starts the commits that are due, all at the same time: at each sink those of its oldest epoch with handles unconfirmed. A sink that cannot commit
-    /// keeps no other sink's transactions open.
+    /// Starts the due commits concurrently: for each sink, those of its oldest unconfirmed epoch. A
+    /// failing sink does not block the others.
     pub(super) fn start_commits(&mut self) {
         if self.permits.is_empty() {
             return;
@@ -54,15 +54,15 @@ impl Driver<'_> {
         }
     }
 
-    /// Fills anew what was lost, once the first sweep has shown that the ledger is not older than its targets: a newer one may know that this was done
-    /// already. No new epoch begins meanwhile.
+    /// Repairs a lost transaction once the first sweep has shown that the ledger is current. An
+    /// older copy could repeat a finished repair. No new epoch begins meanwhile.
     fn start_repair(&mut self, lost: PreparedHandle) {
         if self.repairs.under_way.insert(lost.transaction.label.clone()) && self.sweeping.first_pass_done {
             self.repair_now(lost);
         }
     }
 
-    /// The first sweep has ended: epochs may begin, and what turned out lost meanwhile is filled anew.
+    /// Lets epochs begin, and starts the repairs that waited for the first sweep.
     pub(super) fn first_pass_ended(&mut self) {
         self.sweeping.first_pass_done = true;
         let lost: Vec<_> =
@@ -85,7 +85,7 @@ impl Driver<'_> {
         });
     }
 
-    /// A target has lost what was decided.
+    /// A target has lost a decided transaction.
     fn lost(&mut self, transaction: &Transaction) -> Result<(), Stop> {
         let handle = self.state.unconfirmed().find(|handle| handle.transaction.label == transaction.label).cloned();
         let handle = handle.ok_or_else(|| Stop::internal(format!("{} was lost and is not owed", transaction.label)))?;
@@ -111,7 +111,7 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// A target no longer remembers what was decided. A person may have looked there already.
+    /// A target has forgotten a decided transaction. An operator may have resolved it already.
     fn unknown(&mut self, transaction: &Transaction) -> Result<(), Stop> {
         let found_lost = self.state.known_lost().find(|handle| handle.transaction.label == transaction.label).cloned();
         self.start_repair(found_lost.ok_or_else(|| Stop::unknown(transaction))?);
@@ -123,7 +123,7 @@ impl Driver<'_> {
         if found == Aborted::WasCommitted {
             tracing::error!(
                 pipeline = %self.work.pipeline, sink = %lost.sink, label = %lost.label,
-                "the target shows a transaction that somebody has found lost; its records are there twice"
+                "the target shows a transaction that an operator resolved as lost; its records are there twice"
             );
         }
         Ok(())
@@ -179,7 +179,8 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// Something is known to be visible: the next decision carries that to the ledger, or a write of its own if none comes in time.
+    /// Queues a confirmation. The next decision carries it to the ledger, or a separate write does
+    /// if none comes in time.
     pub(super) fn note(&mut self, confirmation: Confirmation) {
         if self.unwritten.confirmations.is_empty() {
             self.unwritten.since = clock::now();

@@ -1,4 +1,4 @@
-//! What the driver tells of itself while it runs.
+//! Publishes the driver's progress.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -51,7 +51,8 @@ impl Driver<'_> {
         self.answer_checkpoints();
     }
 
-    /// Tells the source what is decided, and asks how far behind that is. A source that is busy with its first look is asked the next time.
+    /// Passes the decided positions to the source and returns its lag. Skips a source that is busy
+    /// with its first scan.
     fn lag(&mut self) -> Option<u64> {
         let source = self.work.source.try_read().ok()?;
         let decided = self.state.head().epoch;
@@ -71,8 +72,8 @@ impl Driver<'_> {
         Some(unread)
     }
 
-    /// A checkpoint is made once everything up to the epoch that holds what was read before it was asked for is durably known to be visible. Which one that
-    /// is is known as soon as its barrier has come, unless it may turn out to hold nothing.
+    /// Answers a request once all records read before it are durably confirmed. The last epoch with
+    /// such records is known at its barrier, unless it may turn out empty.
     fn answer_checkpoints(&mut self) {
         let newest = match self.lanes.preparing.back() {
             _ if self.phase.filling().is_some() => None,

@@ -1,4 +1,5 @@
-//! Keeps in the ledger what the source has seen, so that a later start does not forget it; and looks on while nothing is read.
+//! Saves the source's sighting (the result of its scans) in the ledger for later starts, and keeps
+//! scanning while the lanes wait.
 
 use std::time::Duration;
 
@@ -8,14 +9,14 @@ use crate::clock;
 
 use super::Driver;
 
-/// How often what was seen is written at most, and how often the source looks while a sink keeps the lanes waiting.
+/// The shortest interval between writes, and the scan interval while the lanes wait for a sink.
 const EVERY: Duration = Duration::from_secs(5);
-/// So many bytes are written that often; more of them less often.
+/// Each multiple of this size delays the next write by another interval.
 const BYTES_AT_A_TIME: usize = 256 * 1024;
 /// How long a generation that ends waits for the ledger to take it.
 const LAST_WAIT: Duration = Duration::from_secs(5);
 
-/// What of the source's sighting is in the ledger.
+/// The sighting last written to the ledger.
 pub(super) struct Sight {
     written: Option<Vec<u8>>,
     write_due: Instant,
@@ -23,7 +24,6 @@ pub(super) struct Sight {
 }
 
 impl Sight {
-    /// `written`: what the ledger holds.
     pub(super) fn new(written: Option<Vec<u8>>) -> Self {
         let now = clock::now();
         Self { written, write_due: now, look_due: now + EVERY }
@@ -31,7 +31,8 @@ impl Sight {
 }
 
 impl Driver<'_> {
-    /// The source has looked: what it saw is written down, unless that was done a moment ago. Not synced, since the end of the generation does that.
+    /// Saves the sighting after a scan, if a write is due. Only the write at the end of the
+    /// generation is synced.
     pub(super) async fn looked(&mut self) {
         let now = clock::now();
         self.sight.look_due = now + EVERY;
@@ -46,29 +47,31 @@ impl Driver<'_> {
         }
     }
 
-    /// Looks while the lanes wait for a sink: files can be rotated and removed meanwhile. What there is to read is listed again once reading goes on, and so is what is missing.
+    /// Scans while the lanes wait for a sink, because files can be rotated and removed meanwhile.
+    /// The first scan after reading resumes reports new and missing splits again.
     pub(super) async fn look_on(&mut self) {
         if let Err(error) = self.work.source.write().await.discover(self.state.positions()).await {
-            tracing::debug!(pipeline = %self.work.pipeline, %error, "a look while the lanes wait has failed");
+            tracing::debug!(pipeline = %self.work.pipeline, %error, "scanning the source failed while the lanes wait");
         }
         self.looked().await;
     }
 
-    /// The generation ends, however it does: what was seen is written down for good.
+    /// Saves the sighting durably. Called whenever a generation ends.
     pub(super) async fn keep_sighting(&mut self) {
         let seen = self.work.source.read().await.sighting();
         if let Some(seen) = seen
             && tokio::time::timeout(LAST_WAIT, self.keep(seen, true)).await.is_err()
         {
-            tracing::warn!(pipeline = %self.work.pipeline, "the ledger did not take in time what was seen of the source");
+            tracing::warn!(pipeline = %self.work.pipeline, "saving the source's last scan to the ledger timed out");
         }
     }
 
     async fn keep(&mut self, seen: Vec<u8>, durable: bool) {
         match self.work.ledger.sight(self.work.pipeline, self.work.generation, &seen, durable).await {
             Ok(()) => self.sight.written = Some(seen),
-            // It is evidence beside the positions. Another host that runs the pipeline by now keeps its own.
-            Err(error) => tracing::warn!(pipeline = %self.work.pipeline, %error, "cannot keep what was seen of the source"),
+            // The sighting only supplements the positions. A host that has taken over saves its
+            // own.
+            Err(error) => tracing::warn!(pipeline = %self.work.pipeline, %error, "cannot save the source's last scan"),
         }
     }
 }

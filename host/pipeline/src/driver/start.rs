@@ -1,4 +1,4 @@
-//! From the facts to a driver that commits what is owed, and opens what it reads and writes with.
+//! Builds a driver from the ledger's facts.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -33,7 +33,7 @@ use super::sight::Sight;
 use super::{Driver, Ending, Generational, MAX_SLICES_PER_DECISION, Purpose, QUEUED_MESSAGES, Sweeping, Unwritten, Work, delivery, open};
 
 impl<'a> Driver<'a> {
-    /// From the facts to a driver that can commit, and is opening the rest.
+    /// Returns a driver that can commit. The source and the writers open in the background.
     pub(super) async fn start(mut work: Generational<'a>) -> Result<Self, Stop> {
         work.lease.ready().await.map_err(Stop::from_lease)?;
         let known = work.ledger.peek(work.pipeline).await.map_err(Stop::from_ledger)?;
@@ -73,7 +73,8 @@ impl<'a> Driver<'a> {
             limits.records = limits.records.min(profile.max_batch_records.unwrap_or(MAX_BATCH_RECORDS));
         }
         for (id, lifetime) in profiles.iter().filter_map(|(id, profile)| Some((id, profile.prepared_lifetime?))) {
-            // `weir check` refuses it. A run does not: what is owed is lost more surely by a host that does not start.
+            // `weir check` refuses this. A run only warns, because owed transactions are more
+            // likely to expire if the host does not start.
             let call = Duration::from_millis(manifest.sink(id).map_or(0, |sink| sink.call_ms));
             if let Some(message) = budget::too_short(work.settings, id, lifetime, call) {
                 tracing::warn!(pipeline = %work.pipeline, code = codes::CONFIG_EXPIRY_BUDGET.text, "{message}");
@@ -134,7 +135,7 @@ impl<'a> Driver<'a> {
         let sweeper = tokio::spawn(sweep.run(to_driver));
         let mut phase = Phase::Waiting;
         if work.purpose == Purpose::SettleOnly || hopeless.is_some() {
-            // Who has asked for a stop already does not wait for another grace.
+            // The grace period counts from an earlier stop request, if there was one.
             phase.end(Ending::ShutDown, Some(work.shutdown.asked_since().unwrap_or_else(clock::now)));
         }
         hopeless.into_iter().for_each(|stop| phase.fail(stop));
@@ -185,7 +186,7 @@ impl<'a> Driver<'a> {
     }
 }
 
-/// Takes note that nothing more is done about these obligations. The sweep passes over those that are its own.
+/// Records abandoned commits as resolved. The sweep skips abandoned aborts itself.
 async fn abandon(work: &Generational<'_>, changes: &Changes) -> Result<(), Stop> {
     for sacrifice in changes.sacrifices() {
         tracing::warn!(pipeline = %work.pipeline, "given up, {sacrifice}");
@@ -200,7 +201,8 @@ async fn abandon(work: &Generational<'_>, changes: &Changes) -> Result<(), Stop>
     Ok(())
 }
 
-/// Says what the pipeline runs with and a person should know, once in this process. Before the generation is raised: the next one finds it the same.
+/// Logs each warning once per process. Runs before the generation is raised, because later
+/// generations no longer see the change.
 async fn tell(work: &Generational<'_>, changes: &Changes) {
     let times = work.ledger.times(work.pipeline).await.unwrap_or_default();
     for warning in changes.warnings(&times, work.source.as_ref()) {
@@ -229,7 +231,7 @@ async fn raise(work: &Generational<'_>, known: Option<PipelineFacts>, mut manife
     let seen = known.map_or(Generation(0), |facts| facts.generation);
     work.lease.ready().await.map_err(Stop::from_lease)?;
     work.ledger.raise_generation(work.pipeline, seen, &manifest).await.map_err(|error| match error {
-        // If another host runs the pipeline, the lease will tell.
+        // The lease detects whether another host runs the pipeline.
         LedgerError::Fenced { found, .. } => Stop::raised_unheard(found),
         error => Stop::from_ledger(error),
     })

@@ -51,7 +51,8 @@ impl<'a> Running<'a> {
         Self { host, lease, first_gone, gone: BTreeMap::new(), unused_for, configured: Pipelines::new(), states, tasks: JoinSet::new() }
     }
 
-    /// Returns when every pipeline has ended. A pipeline that may not decide any more ends the host at once, because then none may.
+    /// Returns when every pipeline has ended. If one loses the right to decide, all have lost it,
+    /// so the host ends at once.
     pub(super) async fn run(mut self, shutdown: &Shutdown) -> Result<Outcome, Stop> {
         if let Err(stop) = self.supervise(shutdown).await {
             self.tasks.shutdown().await;

@@ -1,5 +1,5 @@
-//! What a lane does at a barrier: it prepares the epoch at every sink, while it goes on to fill the next one with other writers. A target that takes its time
-//! to prepare costs no throughput, as long as it takes less than an epoch.
+//! At a barrier, a lane prepares the epoch at every sink while other writers fill the next one. A
+//! slow prepare costs no throughput if it takes less than an epoch.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,12 +20,12 @@ use crate::stop::Stop;
 
 /// The epoch that is being ended, if one is, and the writers that are not in use.
 pub(super) struct Endings {
-    /// At most one; a lane that is cut off takes it along.
+    /// At most one task. Cancelling the lane cancels it too.
     task: JoinSet<(Writers, Result<(), Stop>)>,
     handle: Option<AbortHandle>,
-    /// Nobody waits for its outcome any more.
+    /// Set when the epoch is cancelled.
     given_up: Arc<AtomicBool>,
-    /// Of sinks that another writer writes to now.
+    /// Idle writers of sinks that are using another writer.
     spare: BTreeMap<SinkId, Writer>,
     /// The one that gets the dead letters; absent while an epoch is being ended, or without dead letters.
     letter_writer: Option<Writer>,
@@ -159,7 +159,7 @@ async fn end(
     }
     prepared.extend(dead_letters::prepare(setup, &part, &read, &mut writers.letter_writer).await?);
     let Part { epoch, positions, .. } = part;
-    // The driver may be gone already, and then nobody needs to know.
+    // The report is not needed if the driver has ended.
     let _ = reports.send(Report::AtBarrier(setup.lane, epoch, LaneEpoch { positions, read, prepared })).await;
     Ok(())
 }
@@ -172,7 +172,7 @@ async fn narrow(
     refused: Refused,
     given_up: &AtomicBool,
 ) -> Result<(Writer, Option<PreparedHandle>), Stop> {
-    let unknown = || Stop::internal(format!("sink {id} is unknown, or dead letters are"));
+    let unknown = || Stop::internal(format!("sink {id} is unknown, or there is no sink for dead letters"));
     let (Some(sink), Some(config)) = (setup.sinks.get(id), &setup.dead_letters) else { return Err(unknown()) };
     let narrowing = Narrowing::new((setup, config), sink.clone(), part, given_up, &refused);
     let found = narrowing.run(refused).await?;

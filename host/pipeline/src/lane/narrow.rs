@@ -1,7 +1,8 @@
-//! Finding the records behind a `bad-data`: a target that refuses a whole transaction because of some of its records, and cannot say which. The epoch's
-//! records go to it again in ever smaller transactions, until the refused ones stand alone; then everything else, in one.
+//! Finds the records behind a `bad-data` error, where a target refuses a whole transaction without
+//! naming them. Replays the epoch in ever smaller transactions to isolate them, then writes the
+//! rest in one.
 //!
-//! `search` says what to try next; this tries it.
+//! `search` chooses the attempts, and this module runs them.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -33,7 +34,7 @@ pub(super) struct Narrowing<'a> {
     pub(super) epoch: Epoch,
     pub(super) noted: &'a Noted,
     pub(super) letters: &'a mut Letters,
-    /// Nobody waits for the outcome any more.
+    /// Set when the epoch is cancelled.
     given_up: &'a AtomicBool,
     search: Search,
     /// How many records were condemned.
@@ -45,15 +46,14 @@ pub(super) struct Narrowing<'a> {
 /// A transaction that the target refuses because of some of its records.
 #[derive(Debug)]
 pub(crate) struct Refused {
-    /// Not to be decided any more.
+    /// Must never be decided.
     pub(super) transaction: Transaction,
     /// The target's words.
     pub(super) words: String,
-    /// How many records had been read when it said so: what it refuses is among them.
+    /// The number of records read before the refusal. The refused ones are among them.
     pub(super) among: u64,
 }
 
-/// What came of a try.
 enum Tried {
     Taken(Transaction, Prepared),
     Refused(String),
@@ -75,12 +75,13 @@ impl<'a> Narrowing<'a> {
         Self { setup, config, sink, epoch: *epoch, noted, letters, given_up, search, found: 0, tries: 0, writer: None }
     }
 
-    /// Finds them, adds them to the dead letters, and prepares everything else; nothing is prepared if nothing is left. Returns a writer for the next epoch, too.
+    /// Finds the refused records, adds them to the dead letters, and prepares the rest, if any.
+    /// Also returns a writer for the next epoch.
     pub(super) async fn run(mut self, refused: Refused) -> Result<(Writer, Option<PreparedHandle>), Stop> {
         let all = 0..self.noted.records();
         tracing::warn!(
             sink = %self.sink.id(), epoch = %self.epoch, records = all.end, words = refused.words,
-            "the target refuses some of the epoch's records; they are looked for in smaller transactions"
+            "the target refuses some of the epoch's records; searching for them with smaller transactions"
         );
         give_up(self.setup, &refused.transaction).await?;
         let handle = loop {
@@ -122,7 +123,7 @@ impl<'a> Narrowing<'a> {
     /// Sends a range in a transaction of its own. One that is refused is aborted.
     async fn attempt(&mut self, range: &Range<u64>) -> Result<Tried, Stop> {
         if self.given_up.load(Ordering::Relaxed) {
-            return Err(Stop::internal("nobody waits for the epoch any more".to_owned()));
+            return Err(Stop::internal("the epoch was cancelled".to_owned()));
         }
         self.tries += 1;
         if self.tries > MAX_TRIES {
@@ -225,7 +226,7 @@ impl<'a> Reread<'a> {
         Self { range, runs: noted.runs(range).into() }
     }
 
-    /// What has to be read, in this order.
+    /// The slices to read, in order.
     fn slices(&self) -> Vec<Slice> {
         self.runs.iter().map(|run| run.slice.clone()).collect()
     }
@@ -248,7 +249,7 @@ fn uncut(batch: &Batch) -> Stop {
     Stop::internal(format!("a batch of {} that is read again cannot be cut", batch.split))
 }
 
-/// Aborts a transaction that can go into no decision any more.
+/// Aborts a transaction that can no longer be decided.
 pub(super) async fn give_up(setup: &LaneSetup, transaction: &Transaction) -> Result<(), Stop> {
     let permit = setup.steps.watch.give_up(transaction)?;
     setup.committers.abort(&permit).await?;

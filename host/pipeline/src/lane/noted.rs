@@ -1,4 +1,5 @@
-//! What a lane has read of an epoch: as the slices of its handles, and as stretches that can be read again by themselves.
+//! Tracks the records that a lane read in an epoch: as slices for its handles, and as shorter
+//! stretches that can be re-read separately.
 
 use std::collections::HashMap;
 use std::hash::Hasher as _;
@@ -13,14 +14,14 @@ use crate::replay::remember;
 /// Stretches kept at most, as long as neighbours can be joined. With more, two neighbours become one.
 const MAX_STRETCHES: usize = 1024;
 
-/// What was read, in order.
+/// The records read, in order.
 #[derive(Default)]
 pub(super) struct Noted {
     /// One for each split, unless the split was left and taken up again.
     slices: Vec<Piece>,
     /// The last of them for each split.
     newest: HashMap<SplitId, usize>,
-    /// The same records, in pieces that one turn or some gave.
+    /// The same records, in pieces of one or more turns.
     stretches: Vec<Piece>,
     /// Whether the last stretch still waits for the position at its end.
     in_turn: bool,
@@ -44,7 +45,7 @@ struct Piece {
     slice: Slice,
     /// Its last bytes.
     tail: Vec<u8>,
-    /// All of its bytes, where every one of them is added.
+    /// The hash of all its bytes, for a piece that sees them all.
     content: Option<Box<XxHash3_64>>,
 }
 
@@ -60,7 +61,7 @@ pub(super) struct Reading<'a> {
     pub(super) from: &'a Start,
 }
 
-/// A part of what was read, to be read again: the records of a slice have numbers from `start` on among all that was read.
+/// A slice to re-read. `start` is the number of its first record within the lane's epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Run {
     pub(super) start: u64,
@@ -114,7 +115,8 @@ impl Piece {
 }
 
 impl Noted {
-    /// Adds what one read gave. True: it begins a slice. [`Noted::moved`] must follow at the end of the turn.
+    /// Adds one read, and returns true if it begins a slice. [`Noted::moved`] must follow at the
+    /// end of the turn.
     pub(super) fn add(&mut self, reading: Reading<'_>) -> bool {
         let (records, bytes) = (reading.records, reading.bytes.len() as u64);
         self.records += records;
@@ -135,7 +137,7 @@ impl Noted {
         true
     }
 
-    /// A split's turn has ended there, and so does what was read of it so far, also where the reader has moved without a record.
+    /// Sets the end position after a split's turn, even if the reader moved without a record.
     pub(super) fn moved(&mut self, split: &SplitId, to: &Position) {
         if let Some(piece) = self.newest(split) {
             piece.slice.to = to.clone();
@@ -157,13 +159,12 @@ impl Noted {
         self.slices.iter().map(Piece::done).collect()
     }
 
-    /// How many records.
     pub(super) fn records(&self) -> u64 {
         self.records
     }
 
-    /// What has to be read again for a range of the records, counted through in the order of the stretches. The first and the last run may hold others
-    /// besides.
+    /// The runs that cover a range of records, numbered in reading order. The first and last run
+    /// may extend beyond the range.
     pub(super) fn runs(&self, range: &Range<u64>) -> Vec<Run> {
         let mut runs: Vec<(u64, Piece)> = Vec::new();
         let mut start = 0;
@@ -180,7 +181,7 @@ impl Noted {
         runs.into_iter().map(|(start, piece)| Run { start, slice: piece.done() }).collect()
     }
 
-    /// The number of a record among all that was read, counted through in the order of the stretches.
+    /// The number of a record within the lane's epoch, in reading order.
     pub(super) fn number(&self, split: &SplitId, record: u64) -> Option<u64> {
         let mut start = 0;
         for Piece { slice, .. } in &self.stretches {
@@ -192,7 +193,7 @@ impl Noted {
         None
     }
 
-    /// Makes one of every two neighbours that go on with each other, once there are too many.
+    /// Merges contiguous stretches in pairs once there are too many.
     fn thin(&mut self) {
         if self.stretches.len() < 2 * MAX_STRETCHES.max(self.thinned_to) {
             return;
@@ -217,7 +218,7 @@ impl Noted {
 }
 
 impl Run {
-    /// Is a batch that was read again of this run?
+    /// Whether a re-read batch belongs to this run.
     pub(super) fn holds(&self, batch: &Batch) -> bool {
         self.slice.split == batch.split && (self.slice.first..self.slice.first + self.slice.records).contains(&batch.first)
     }
@@ -259,7 +260,7 @@ mod tests {
         begins
     }
 
-    /// What a slice of these records has to be.
+    /// The expected slice for these records.
     fn slice(name: &str, range: Range<u64>) -> Slice {
         let bytes: Vec<u8> = range.clone().flat_map(|record| format!("{record}\n").into_bytes()).collect();
         Slice {

@@ -1,4 +1,4 @@
-//! What a lane has of one epoch: how far it has read, and what it found that no sink can take.
+//! A lane's part of one epoch: its positions, slices and dead letters.
 
 use std::sync::atomic::Ordering;
 
@@ -13,11 +13,11 @@ use weir_records::source::Undecodable;
 /// One lane's part of an epoch.
 pub(crate) struct Part {
     pub(crate) epoch: Epoch,
-    /// Where each split goes on that moved in it.
+    /// The new position of each split that moved.
     pub(super) positions: Positions,
     pub(super) noted: Noted,
     pub(crate) letters: Letters,
-    /// How many of them the driver has been told of.
+    /// The number of dead letters already reported to the driver.
     counted_letters: usize,
 }
 
@@ -33,7 +33,6 @@ impl Part {
         self.noted.moved(split, to);
     }
 
-    /// Notes what was read.
     pub(super) fn note(&mut self, setup: &LaneSetup, reading: Reading<'_>) {
         let (records, bytes) = (reading.records, reading.bytes.len() as u64);
         if self.noted.add(reading) {
@@ -55,7 +54,8 @@ impl Part {
         self.count_letters(setup)
     }
 
-    /// Tells the driver when there are so many dead letters that the epoch has to end, and stops when there are too many in any case.
+    /// Notifies the driver when dead letters fill the epoch. Fails if they alone exceed
+    /// `stop_after`.
     pub(super) fn count_letters(&mut self, setup: &LaneSetup) -> Result<(), Stop> {
         let Some(config) = &setup.dead_letters else { return Ok(()) };
         if self.letters.len() as u64 > config.stop_after {
@@ -70,7 +70,7 @@ impl Part {
         Ok(())
     }
 
-    /// Counts those that came since the last time.
+    /// Adds the new dead letters to the shared counter.
     pub(super) fn tell_letters(&mut self, setup: &LaneSetup) {
         let more = self.letters.len().saturating_sub(self.counted_letters) as u64;
         setup.counts.all_letters.fetch_add(more, Ordering::Relaxed);

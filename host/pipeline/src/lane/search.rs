@@ -1,5 +1,5 @@
-//! How the records are found that a target refuses without saying which: what to try next, from what was refused and taken so far. Pure; `narrow` does the
-//! trying. Records have numbers from 0 on, counted through all that a lane has read.
+//! Bisects an epoch to find the records that a target refuses without naming them. This module is
+//! pure, and `narrow` makes the calls. Records are numbered from 0 across all the lane's splits.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -8,24 +8,23 @@ use std::ops::Range;
 #[derive(Debug)]
 pub(super) struct Search {
     all: Range<u64>,
-    /// Those that the sink does not get again.
+    /// Records excluded from further attempts.
     out: BTreeSet<u64>,
     /// Ranges to be looked at, the next one last.
     pending: Vec<(Range<u64>, Known)>,
-    /// What is being tried.
+    /// The current attempt.
     asked: Option<Asked>,
     /// Whether everything that is left was tried after the first record that was found.
     tried_early: bool,
     try_early: bool,
-    /// Found since everything was tried at last.
+    /// Records found since the last final attempt with all records.
     found: u64,
 }
 
-/// What is known of a range.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Known {
     Nothing,
-    /// Some of it is refused, as follows from what was taken.
+    /// It must hold a refused record, because the other half was accepted.
     Bad,
     /// It was refused, in these words.
     Refused(String),
@@ -41,33 +40,33 @@ enum Asked {
     All,
 }
 
-/// What to do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Next {
-    /// Try what is left of a range, and take it back whatever comes of it.
+    /// Try the remaining records of a range, then abort the transaction.
     Probe(Range<u64>),
     /// Try everything that is left. If it is taken, that is the end.
     All,
-    /// What is left of the range is one record, which was refused alone, in these words.
+    /// The range's only remaining record was refused alone, with this message.
     Condemn(Range<u64>, String),
     /// Nothing is left. That is the end.
     Nothing,
 }
 
 impl Search {
-    /// Of so many records, with some left out already. The first `among` were refused in these words.
+    /// `out` lists records that are already excluded. The target refused the first `among` records
+    /// with the message `words`.
     pub(super) fn new(records: u64, out: BTreeSet<u64>, among: u64, words: String) -> Self {
         let among = among.min(records);
         let pending = vec![(among..records, Known::Nothing), (0..among, Known::Refused(words))];
         Self { all: 0..records, out, pending, asked: None, tried_early: false, try_early: false, found: 0 }
     }
 
-    /// Whether the sink gets a record.
+    /// Whether a record is excluded.
     pub(super) fn is_out(&self, record: u64) -> bool {
         self.out.contains(&record)
     }
 
-    /// What to do next, once the last answer was told.
+    /// The next step. Report the result of the previous one first.
     pub(super) fn next(&mut self) -> Next {
         if std::mem::take(&mut self.try_early) && self.left(&self.all) > 0 {
             self.asked = Some(Asked::AllEarly);
@@ -96,16 +95,17 @@ impl Search {
         Next::All
     }
 
-    /// What was tried last was taken.
+    /// The target accepted the last attempt.
     pub(super) fn taken(&mut self) {
         match self.asked.take() {
-            // So the rest is what is refused.
+            // So a refused record is in the second half.
             Some(Asked::Half(_, second)) => self.pending.push((second, Known::Bad)),
             Some(Asked::Range(_) | Asked::AllEarly | Asked::All) | None => {}
         }
     }
 
-    /// What was tried last was refused. The words come back if that ends the search without a result: the target refuses together what it takes in parts.
+    /// The target refused the last attempt. Returns the message if the search fails, because the
+    /// target accepts the parts but refuses the whole.
     pub(super) fn refused(&mut self, words: String) -> Option<String> {
         match self.asked.take() {
             Some(Asked::Range(range)) => self.pending.push((range, Known::Refused(words))),
@@ -139,7 +139,7 @@ impl Search {
         range.end - range.start - self.out.range(range.clone()).count() as u64
     }
 
-    /// Where to cut a range so that the sink would get so many of what is before.
+    /// The split point that has `wanted` remaining records of the range before it.
     fn cut(&self, range: &Range<u64>, wanted: u64) -> u64 {
         let (mut from, mut to) = (range.start, range.end);
         while from < to {
@@ -157,7 +157,6 @@ mod tests {
 
     use super::*;
 
-    /// What came of a search.
     #[derive(Debug, Default)]
     struct Found {
         condemned: BTreeSet<u64>,

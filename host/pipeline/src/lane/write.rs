@@ -18,13 +18,14 @@ pub(crate) enum Writing {
     Unopened,
     Idle(Writer),
     Open(Transaction, OpenWriter),
-    /// Its target refuses the epoch's transaction because of some of its records. It gets no more of them before the barrier, where they are looked for.
+    /// The target refused the transaction because of some records. The sink gets no more batches
+    /// until the search at the barrier.
     Refused(Refused),
     /// Between two states, or lost in a failed call.
     Gone,
 }
 
-/// What a sink made of the barrier.
+/// A sink's result at the barrier.
 pub(crate) enum Prepared {
     /// Everything is prepared, if there was anything. The writer serves the next epoch.
     All(Box<Writing>, Option<Box<PreparedHandle>>),
@@ -32,7 +33,6 @@ pub(crate) enum Prepared {
 }
 
 impl Writing {
-    /// Closes what is open.
     pub(crate) async fn close(self, sink: &SinkId) {
         match self {
             Writing::Idle(writer) => close(sink, writer.close().await),
@@ -47,7 +47,7 @@ pub(super) struct Invoke<'a> {
     pub(super) setup: &'a LaneSetup,
     pub(super) epoch: Epoch,
     pub(super) batch: &'a Batch,
-    /// Where the turn began that read it.
+    /// The start of the turn that read the batch.
     pub(super) start: &'a Start,
     /// How many records of the epoch were read before it.
     pub(super) read: u64,
@@ -156,7 +156,7 @@ pub(crate) async fn precommit(setup: &LaneSetup, id: SinkId, writing: Writing, r
     (id, done)
 }
 
-/// What a sink has prepared of these slices. Which of their records it does not hold is added when every sink has answered.
+/// Builds the handle. Rejected records are added after every sink has answered.
 pub(crate) fn handle(sink: &dyn Sink, transaction: Transaction, prepared: weir_records::Prepared, slices: Vec<Slice>) -> PreparedHandle {
     PreparedHandle {
         transaction,
@@ -169,7 +169,7 @@ pub(crate) fn handle(sink: &dyn Sink, transaction: Transaction, prepared: weir_r
     }
 }
 
-/// The target's words, if it refuses a transaction because of some of its records, and there is somewhere for them to go.
+/// The target's message, if the error is `bad-data` and the pipeline has a dead-letter sink.
 fn bad_data(setup: &LaneSetup, error: &StepError) -> Option<String> {
     match error {
         StepError::Plugin(error) if error.code() == codes::PLUGIN_BAD_DATA && setup.dead_letters.is_some() => {
@@ -189,7 +189,7 @@ pub(crate) fn close(sink: &SinkId, closed: Result<(), PluginError>) {
 /// Slices named in a message; the others are counted.
 const SLICES_NAMED: usize = 3;
 
-/// What was read, for people.
+/// Describes the slices for a message.
 pub(crate) async fn ranges(setup: &LaneSetup, read: &[Slice]) -> String {
     let mut named = Vec::new();
     for slice in read.iter().take(SLICES_NAMED) {

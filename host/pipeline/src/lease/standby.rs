@@ -12,17 +12,18 @@ use crate::clock::{self, BootClock};
 use crate::progress::Progress;
 use crate::shutdown::Shutdown;
 
-/// How often a host that stands by looks at the holder, at least.
+/// The longest interval at which a standby host polls the lease.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// Looks in a lease period, where that is short.
+/// The minimum number of polls in a lease period.
 const LOOKS_IN_A_PERIOD: u32 = 10;
 
-/// What a host does while another one holds the lease.
+/// The behaviour of a host while another one holds the lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wait {
-    /// Looks again and again, and takes over when the holder gives the lease back, is provably dead on this machine, or is silent for its lease period.
+    /// Polls, and takes over when the holder releases the lease, is provably dead on this machine,
+    /// or is silent for its lease period.
     StandBy,
-    /// Nothing.
+    /// Gives up at once.
     No,
 }
 
@@ -31,9 +32,9 @@ pub enum Wait {
 pub enum Taken {
     /// This host holds it.
     Lease {
-        /// To be asked before every call.
+        /// Check it before every call.
         lease: Lease,
-        /// What is known of the host before.
+        /// The state of the previous holder.
         predecessor: Predecessor,
     },
     /// Another host does; only with [`Wait::No`].
@@ -42,35 +43,37 @@ pub enum Taken {
     Stopped,
 }
 
-/// What is known of the host that held the lease before.
+/// The state of the previous lease holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Predecessor {
-    /// There was none, or it gave the lease back, or it is provably dead: it is in the middle of no call.
+    /// It has no call in progress: there was no holder, it released the lease, or it is provably
+    /// dead.
     Gone,
-    /// It was silent for its lease period. It starts no call any more, and may be in the middle of some.
+    /// It was silent for its lease period. It starts no new calls, but may have some in progress.
     Silent,
 }
 
 /// A host that wants the lease.
 #[derive(Clone, Debug)]
 pub struct Claim {
-    /// Whose lease.
+    /// The ledger that grants the lease.
     pub ledger: Arc<dyn Ledger>,
     /// The host, with its [`Holder::lease_ms`].
     pub holder: Holder,
-    /// By which it counts its right to act.
+    /// The clock that measures the lease's expiry.
     pub clock: Arc<dyn BootClock>,
-    /// What it does while another one holds the lease.
+    /// Whether to wait while another host holds the lease.
     pub wait: Wait,
 }
 
-/// Takes the lease, and tells `progress` while the host stands by. A ledger that cannot be reached for a while is asked again, except with [`Wait::No`].
+/// Takes the lease, and updates `progress` while standing by. Retries an unreachable ledger, except
+/// with [`Wait::No`].
 pub async fn take(claim: Claim, shutdown: &Shutdown, progress: &watch::Sender<Progress>) -> Result<Taken, LedgerError> {
     let mut standby = Standby { claim: &claim, seen: None, took_over: false, locked_since: None, unreachable: false };
     let pause = LOOK_EVERY.min(period(&claim.holder) / LOOKS_IN_A_PERIOD);
     let mut told: Option<Holder> = None;
     let taken = loop {
-        // A look that may be about to take the lease is given up only by a host that ends at once.
+        // A poll may be about to take the lease, so only an immediate stop cancels it.
         let look = tokio::select! {
             biased;
             look = standby.look() => look?,
@@ -101,23 +104,23 @@ pub async fn take(claim: Claim, shutdown: &Shutdown, progress: &watch::Sender<Pr
     Ok(taken)
 }
 
-/// What one look has found.
+/// The result of one poll.
 enum Look {
     Taken { sent: Duration, predecessor: Predecessor },
     Held(Holder),
     Unreachable,
 }
 
-/// What a host has seen while it wants the lease.
 struct Standby<'a> {
     claim: &'a Claim,
-    /// The holder and its counter, and since when they are the same in every look.
+    /// The holder and its counter, and when this host first saw those values.
     seen: Option<(LeaseAnswer, Instant)>,
-    /// It has tried to take the lease from a host that was silent, and may hold it without having heard so.
+    /// This host tried to replace a silent holder, and may have succeeded without getting the
+    /// answer.
     took_over: bool,
-    /// Since when somebody keeps the ledger locked.
+    /// When this host first found the ledger locked.
     locked_since: Option<Instant>,
-    /// Told already.
+    /// Whether the outage has been logged.
     unreachable: bool,
 }
 
@@ -151,8 +154,9 @@ impl Standby<'_> {
         }
     }
 
-    /// Has the same holder shown the same counter in every look for a lease period? Counted from an answer, because the heartbeat that it shows may have
-    /// been sent only just before; and for the holder's own period, because that is what the holder counts.
+    /// Whether the holder's counter has stayed the same for a lease period. The time counts from
+    /// the ledger's answer, because the heartbeat may have been sent just before. The period is at
+    /// least the holder's, because the holder relies on it.
     fn has_been_silent(&mut self, held: &LeaseAnswer) -> bool {
         let now = clock::now();
         match &self.seen {
@@ -167,7 +171,7 @@ impl Standby<'_> {
         }
     }
 
-    /// One try. `None`: the ledger cannot tell now, and this host goes on waiting.
+    /// One attempt. Returns `None` if the ledger cannot answer now.
     async fn ask(&mut self, stale: Option<&LeaseAnswer>) -> Result<Option<LeaseAnswer>, LedgerError> {
         let asked = clock::now();
         match self.claim.ledger.take_lease(&self.claim.holder, stale).await {
@@ -183,11 +187,12 @@ impl Standby<'_> {
                 if !std::mem::replace(&mut self.unreachable, true) {
                     tracing::warn!(%error, "cannot see who holds the ledger's lease; trying again");
                 }
-                // Nobody can have been heard meanwhile, so nobody was silent.
+                // Heartbeats may fail during an outage, so it does not count as silence.
                 self.seen = None;
                 Ok(None)
             }
-            // Somebody is in the middle of a write for very long: a slow disk, or a frozen process, which nobody can take it from.
+            // Another process holds the write lock for very long. Its disk is slow or it is frozen,
+            // and the lock cannot be taken from it.
             Err(error @ LedgerError::CannotOpen { .. }) => {
                 let since = *self.locked_since.get_or_insert(asked);
                 if clock::now().duration_since(since) >= period(&self.claim.holder) {

@@ -1,4 +1,4 @@
-//! What to say while heartbeats get no answer: enough for whoever reads the log, and not a line for each of them.
+//! Limits how often failed heartbeats are logged.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use tokio::time::Instant;
 /// How often a host says that it still cannot renew its lease.
 pub(super) const REMIND_EVERY: Duration = Duration::from_secs(30);
 
-/// A time in which heartbeats get no answer, or none such.
+/// The current run of failed heartbeats, if any.
 #[derive(Debug, Default)]
 pub(super) struct Trouble {
     lasts: Option<Lasting>,
@@ -19,14 +19,14 @@ struct Lasting {
     told: Instant,
 }
 
-/// What is to be said of one more heartbeat without an answer.
+/// How to log a failed heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Word {
     /// The trouble begins.
     Begins,
-    /// It has lasted for so long, and that was not said for a while.
+    /// A reminder is due, with the duration so far.
     Lasts(Duration),
-    /// It was said only just before.
+    /// The failure was logged recently.
     Nothing,
 }
 
@@ -46,7 +46,7 @@ impl Trouble {
         }
     }
 
-    /// A heartbeat was answered: how long the trouble has lasted that is over now, if there was one.
+    /// Records a successful heartbeat. Returns the duration of the outage that it ends, if any.
     pub(super) fn over(&mut self, now: Instant) -> Option<Duration> {
         self.lasts.take().map(|lasting| now.duration_since(lasting.since))
     }

@@ -1,4 +1,4 @@
-//! Stops that are about what earlier runs owe and the configuration cannot settle.
+//! Stops for obligations of earlier runs that the configuration cannot settle.
 
 use std::fmt;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::codes;
 use crate::owed::{self, OwedTransaction};
 
 impl Stop {
-    /// The config cannot settle what is owed. `past`: what it gives up.
+    /// `past` lists the obligations that the configuration abandons.
     pub(crate) fn unsettled(obligations: &[Obligation], past: &Past) -> Self {
         let owed = obligations.iter().map(|obligation| format!("\n  - {}", Owing(obligation))).collect::<String>();
         let mut ways = vec!["Start once with the config they ran under".to_owned()];
@@ -38,7 +38,7 @@ impl Stop {
             }
         }
         if !lines.is_empty() {
-            let old = if is_old { ". The line that is there is older than what is owed now, and gives up nothing of it" } else { "" };
+            let old = if is_old { ". The existing line is older than these obligations and does not cover them" } else { "" };
             ways.push(format!(
                 "Only if a target is gone for good, name it under the pipeline's `abandon`; its records stay missing there: `abandon: [{}]`{old}",
                 lines.join(", ")
@@ -83,7 +83,7 @@ impl fmt::Display for Owing<'_> {
     }
 }
 
-/// What a pipeline owes that the config does not have, as a paragraph.
+/// Describes the obligations of a pipeline that is missing from the configuration.
 pub(crate) struct Missing<'a> {
     pub(crate) pipeline: &'a PipelineId,
     /// The configuration file that it ran with last, where the ledger knows it.
@@ -99,10 +99,10 @@ impl fmt::Display for Missing<'_> {
         if owed.transactions.is_empty() {
             return write!(
                 f,
-                "Nothing that it decided is missing, but it may have left prepared transactions at its targets, and only a start of it aborts them"
+                "Nothing that it decided is missing, but it may have left prepared transactions at its targets, which are aborted only when it runs again"
             );
         }
-        write!(f, "Records that it decided are not known to be visible, and nothing else will show them:")?;
+        write!(f, "Records that it decided are not known to be visible, and only this pipeline will show them:")?;
         owed.transactions.iter().try_for_each(|transaction| write!(f, "\n  - {}", Waiting(transaction)))?;
         write!(
             f,
@@ -112,7 +112,7 @@ impl fmt::Display for Missing<'_> {
     }
 }
 
-/// A decided transaction that nobody commits.
+/// A decided transaction that no running pipeline will commit.
 struct Waiting<'a>(&'a OwedTransaction);
 
 impl fmt::Display for Waiting<'_> {

@@ -1,4 +1,4 @@
-//! Parts of a batch: what is left when some of its records are taken out.
+//! Splits a batch into parts, to leave records out.
 
 use std::ops::Range;
 use std::sync::Arc;

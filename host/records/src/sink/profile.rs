@@ -1,4 +1,4 @@
-//! What a sink says of itself, and what it answers.
+//! The values that a sink receives and returns.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use weir_protocol::{Lane, PipelineId, SinkId};
 
 use crate::batch::{Framing, Input};
 
-/// What a plugin says about itself, checked.
+/// A plugin's validated description of itself.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Description {
     /// Its name: `[a-z0-9][a-z0-9_-]*`. A pipeline names a plugin by its file's stem, not by this.
@@ -35,7 +35,7 @@ impl Description {
     }
 }
 
-/// What a sink can promise.
+/// The delivery guarantee that a sink supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Guarantee {
@@ -56,10 +56,10 @@ pub struct Need {
     pub why: String,
 }
 
-/// What one configured instance asks for and promises, checked.
+/// The validated requirements and guarantees of a configured instance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Profile {
-    /// What is written to, in a form that stays the same for as long as it is the same place.
+    /// A stable name for the target.
     pub target: String,
     /// Whether it wants to know where each record ends, also where line feeds say it.
     pub ends: bool,
@@ -69,15 +69,15 @@ pub struct Profile {
     pub timestamps: bool,
     /// Whether it wants headers.
     pub headers: bool,
-    /// The largest batch it wishes for, in bytes; absent: no wish.
+    /// The preferred maximum batch size in bytes, if any.
     pub max_batch_bytes: Option<u32>,
-    /// Whether a record that is longer than that comes all the same, in a batch of its own.
+    /// Whether it accepts a longer record, alone in a batch.
     #[serde(skip)]
     pub long_records: bool,
     /// Whether it takes null keys, unknown timestamps and no headers from a source that has none of these.
     #[serde(skip)]
     pub null_columns: bool,
-    /// The most records it wishes for in a batch; absent: no wish.
+    /// The preferred maximum number of records in a batch, if any.
     pub max_batch_records: Option<u32>,
     /// How long the target keeps a prepared transaction; absent: for ever.
     pub prepared_lifetime: Option<Duration>,
@@ -96,7 +96,7 @@ impl Profile {
     }
 }
 
-/// What an instance is opened with.
+/// The arguments of `open`.
 #[derive(Clone, Debug)]
 pub struct OpenRequest {
     /// The pipeline.
@@ -107,7 +107,7 @@ pub struct OpenRequest {
     pub lane: Lane,
     /// How many lanes the pipeline has.
     pub lanes: u32,
-    /// What is read.
+    /// The format of the records.
     pub input: Input,
     /// The sink's config, one JSON object that was checked against the plugin's schema.
     pub config_json: String,
@@ -118,11 +118,11 @@ pub struct OpenRequest {
 pub struct Rejection {
     /// Its index in the batch.
     pub index: u32,
-    /// The target's words, bounded in length.
+    /// The target's message, bounded in length.
     pub reason: String,
 }
 
-/// What a plugin returns from precommit, checked.
+/// The validated result of `precommit`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Prepared {
     /// All that a new process needs to commit, besides the transaction.
@@ -131,19 +131,19 @@ pub struct Prepared {
     pub records: Option<u64>,
 }
 
-/// What a plugin that keeps the contract answers to abort.
+/// The valid results of `abort`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AbortAnswer {
     /// The transaction is not visible and never will be.
     Done,
     /// It was committed. The ledger is older than the target, and the pipeline has to stop.
     Committed {
-        /// The plugin's words.
+        /// The plugin's message.
         message: String,
     },
 }
 
-/// What an instance is for.
+/// The purpose of an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Role {

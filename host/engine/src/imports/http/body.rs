@@ -16,8 +16,8 @@ use super::pool::Lease;
 
 /// The body of a request.
 ///
-/// wasmtime's own body ends cleanly when its writer is dropped with the instance, and a clean end would make a target take half of the records
-/// for all of them. So its end counts only while the instance lives.
+/// wasmtime's body ends cleanly when its writer is dropped with the instance, so a target would
+/// accept a partial body as complete. This body ends cleanly only while the instance lives.
 pub(super) struct SentBody {
     inner: WasiBody,
     gate: Gate,
@@ -64,7 +64,8 @@ impl Body for SentBody {
     }
 }
 
-/// The body of a response. At its end the connection goes back for the next request; dropped before, the connection is closed.
+/// The body of a response. Reading it to the end returns the connection to the pool. Dropping it
+/// earlier closes the connection.
 pub(super) struct ReceivedBody {
     incoming: Incoming,
     lease: Option<Lease>,

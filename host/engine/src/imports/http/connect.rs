@@ -16,7 +16,9 @@ use super::pool::Endpoint;
 use super::race;
 use crate::capabilities::HostPort;
 
-/// Connects, and says to which of the name's addresses; `before` is the one of the last time. The connection is driven by a task of its own, which ends when the sender and the response are dropped, or with its runtime.
+/// Connects, and also returns the address reached. `before` is the address that worked last time. A
+/// separate task drives the connection until the sender and the response are dropped, or its
+/// runtime ends.
 pub(super) async fn connect(
     endpoint: &Endpoint,
     tls: &TlsConnector,
@@ -40,7 +42,7 @@ pub(super) async fn connect(
         return Ok((handshake(TokioIo::new(stream)).await?, reached.ip()));
     }
     let name = ServerName::try_from(address.host.clone()).map_err(|error| {
-        let words = format!("{} is no name that a certificate can have: {error}", address.host);
+        let words = format!("{} is not a valid TLS server name: {error}", address.host);
         Failure::new(Error::TlsProtocolError, words)
     })?;
     let stream = tls.connect(name, stream).await.map_err(|error| {
@@ -50,7 +52,7 @@ pub(super) async fn connect(
     Ok((handshake(TokioIo::new(stream)).await?, reached.ip()))
 }
 
-/// What each address said. The plugin is told what the first one did.
+/// The message lists every address's error. The plugin gets the first.
 fn not_connected(address: &HostPort, failures: Vec<(SocketAddr, io::Error)>) -> Failure {
     let said = match failures.as_slice() {
         [(_, error)] => error.to_string(),
@@ -68,7 +70,7 @@ where
 {
     let (sender, connection) = http1::handshake(io).await.map_err(Failure::of_hyper)?;
     tokio::spawn(async move {
-        // Whoever waits for the response gets the error; an idle connection that its target closed is none.
+        // A pending request gets the error itself, and a target may close an idle connection.
         if let Err(error) = connection.await {
             tracing::debug!(%error, "http connection ended");
         }

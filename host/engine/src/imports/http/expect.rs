@@ -22,7 +22,7 @@ pub(super) struct Expectations {
 }
 
 impl Expectations {
-    /// What the body of this request has to wait for, if anything.
+    /// The future that this request's body must wait for, if any.
     pub(super) fn of<B>(&self, request: &mut Request<B>) -> Option<Continue> {
         request.headers().get(EXPECT).filter(|value| value.as_bytes().eq_ignore_ascii_case(b"100-continue"))?;
         let asked = Arc::new(Notify::new());

@@ -19,7 +19,7 @@ pub(super) struct Endpoint {
     pub(super) tls: bool,
 }
 
-/// What one instance knows of its connections.
+/// The connections of one instance.
 pub(super) struct Pool {
     idle: Mutex<HashMap<Endpoint, Vec<Idle>>>,
     reached: Mutex<HashMap<Endpoint, IpAddr>>,
@@ -40,7 +40,6 @@ impl Pool {
         self.reached.lock().unwrap_or_else(PoisonError::into_inner).get(endpoint).copied()
     }
 
-    /// Remembers it.
     pub(super) fn has_reached(&self, endpoint: &Endpoint, address: IpAddr) {
         self.reached.lock().unwrap_or_else(PoisonError::into_inner).insert(endpoint.clone(), address);
     }
@@ -84,7 +83,7 @@ pub(super) struct Lease {
 }
 
 impl Lease {
-    /// Back to the idle ones, unless its request is not over: then nothing can follow on it.
+    /// Returns the connection to the pool if its request was fully sent.
     pub(super) fn give_back(self) {
         let request_is_over = *self.request_ended.borrow();
         if request_is_over && !self.sender.is_closed() {

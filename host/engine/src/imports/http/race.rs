@@ -23,8 +23,8 @@ pub(super) fn in_order(mut addresses: Vec<SocketAddr>, before: Option<IpAddr>) -
     turns.into_iter().map(|(_, address)| address).take(MAX_HTTP_ADDRESSES).collect()
 }
 
-/// The first connection that is there. The next address is tried when the one before has failed or has taken too long; the tries under way go on, and
-/// end with this call. If none works, what each address said.
+/// Returns the first successful connection, or every address's error. The next address is tried
+/// when one fails or is slow. Earlier attempts continue until this call ends.
 pub(super) async fn first<T, F>(
     addresses: Vec<SocketAddr>,
     connect: impl Fn(SocketAddr) -> F,
@@ -40,7 +40,7 @@ where
             let connecting = connect(address);
             tries.spawn(async move { (address, connecting.await) });
         }
-        // With nothing left to try, as long as it takes: whoever calls has a limit for all of it.
+        // No time-out for the last address, because the caller limits the total time.
         let ended = match waiting.len() {
             0 => tries.join_next().await,
             _ => match tokio::time::timeout(NEXT_ADDRESS, tries.join_next()).await {
@@ -51,7 +51,7 @@ where
         match ended {
             Some(Ok((address, Ok(connection)))) => return Ok((address, connection)),
             Some(Ok((address, Err(error)))) => failures.push((address, error)),
-            Some(Err(error)) => tracing::debug!(%error, "a try to connect ended before its time"),
+            Some(Err(error)) => tracing::debug!(%error, "a connection attempt ended unexpectedly"),
             None => return Err(failures),
         }
     }
@@ -82,14 +82,15 @@ mod tests {
         assert_eq!(order, addresses(&["[::1]", "127.0.0.1", "[::2]", "127.0.0.2", "[::3]"]));
         let order = in_order(found.clone(), Some(address("127.0.0.2").ip()));
         assert_eq!(order, addresses(&["127.0.0.2", "[::1]", "127.0.0.1", "[::2]", "[::3]"]));
-        // It is not the name's any more.
+        // The name no longer resolves to this address.
         assert_eq!(in_order(found, Some(address("127.0.0.9").ip()))[0], address("[::1]"));
         assert_eq!(in_order(Vec::new(), None), []);
         let many = (0..=MAX_HTTP_ADDRESSES as u16).map(|port| ([127, 0, 0, 1], port).into()).collect();
         assert_eq!(in_order(many, None).len(), MAX_HTTP_ADDRESSES);
     }
 
-    /// What connecting comes to, by the last number of the address: 1 works, 2 is refused, the others never answer. And which were tried.
+    /// Returns the outcome and the addresses tried. An address that ends in 1 works, one that ends
+    /// in 2 refuses, and the others never answer.
     async fn race(last: &[u8]) -> (Result<SocketAddr, usize>, Vec<u8>) {
         let number = |address: SocketAddr| match address {
             SocketAddr::V4(address) => address.ip().octets()[3],
@@ -125,7 +126,7 @@ mod tests {
     #[cfg(target_os = "linux")]
     #[tokio::test]
     async fn a_machine_that_does_not_answer_does_not_hide_the_one_that_does() {
-        // Its queue of connections is full and nobody takes one, so Linux drops what else comes, as a firewall does.
+        // The accept queue is full, so Linux drops further connections, as a firewall does.
         let silent = TcpSocket::new_v4().unwrap();
         silent.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let silent = silent.listen(1).unwrap();

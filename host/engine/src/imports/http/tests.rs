@@ -142,7 +142,7 @@ async fn a_response_may_arrive_while_the_body_goes_out() {
         connection
     };
     let (response, mut connection) = within(async { tokio::join!(sending, serving) }).await;
-    // Nobody follows it but the plugin.
+    // Only the plugin follows redirects.
     assert_eq!(response.unwrap().status(), StatusCode::TEMPORARY_REDIRECT);
     stream.write(Bytes::from_static(b"still going\n")).unwrap();
     read_until(&mut connection, "still going").await;
@@ -246,7 +246,7 @@ async fn what_went_wrong_is_said_to_the_plugin_and_to_people() {
     let (response, ()) = tokio::join!(fixture.get(), serving);
     assert!(matches!(response.err().unwrap(), Error::ConnectionTerminated));
 
-    // Nobody there.
+    // No server listens.
     drop(std::mem::replace(&mut fixture.listener, TcpListener::bind("127.0.0.1:0").await.unwrap()));
     assert!(matches!(fixture.get().await.err().unwrap(), Error::ConnectionRefused));
 

@@ -1,6 +1,7 @@
 //! Requests that are made and not sent.
 //!
-//! What a plugin writes to one waits in the host's memory, so they are counted where they are made. A response can be made and filled as well, although nobody takes it.
+//! The body of an unsent request is buffered in the host's memory, so the constructor limits their
+//! number. Responses count too, because a plugin can fill one although the host never reads it.
 
 use wasmtime::StoreContextMut;
 use wasmtime::component::{Linker, Resource};
