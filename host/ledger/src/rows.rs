@@ -169,11 +169,11 @@ pub(crate) async fn sighting(sql: &mut impl Sql, pipeline: &PipelineId) -> Resul
 /// Checks the column `body` against the column `hash`, and decodes it.
 pub(crate) fn body<T: DeserializeOwned>(row: &impl Columns, what: &str) -> Result<(T, Hash), LedgerError> {
     let (Some(bytes), Some(hash)) = (row.bytes_or_null("body")?, row.text_or_null("hash")?) else {
-        return Err(LedgerError::corrupt(format!("a {what} is missing")));
+        return Err(LedgerError::corrupt(format!("a stored {what} is missing")));
     };
     let hash: Hash = name(hash)?;
     if Hash::of(bytes) != hash {
-        return Err(LedgerError::corrupt(format!("the bytes of a {what} do not have the hash {hash} that they were written with")));
+        return Err(LedgerError::corrupt(format!("the bytes of a stored {what} do not have the hash {hash} that they were written with")));
     }
     Ok((from_json(bytes, what)?, hash))
 }
@@ -183,7 +183,7 @@ pub(crate) fn head(row: &impl Columns) -> Result<Head, LedgerError> {
 }
 
 pub(crate) fn from_json<T: DeserializeOwned>(bytes: &[u8], what: &str) -> Result<T, LedgerError> {
-    serde_json::from_slice(bytes).map_err(|error| LedgerError::corrupt(format!("a {what} cannot be read: {error}")))
+    serde_json::from_slice(bytes).map_err(|error| LedgerError::corrupt(format!("a stored {what} cannot be read: {error}")))
 }
 
 pub(crate) fn to_json<T: serde::Serialize>(value: &T, what: &'static str) -> Result<Vec<u8>, LedgerError> {

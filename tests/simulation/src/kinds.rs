@@ -37,6 +37,8 @@ kinds! {
     ZombieWoken = "host woken after it was replaced",
     /// SIGTERM.
     ShutdownAsked = "shutdown asked for",
+    /// SIGHUP after a change of the pipeline.
+    Reload = "configuration reloaded",
     /// Two processes that hold, or believe to hold, the pipeline.
     TakenOver = "lease taken from a silent host",
     /// A holder that gave it back, or is provably gone, or never was.

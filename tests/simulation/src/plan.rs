@@ -97,6 +97,7 @@ pub(crate) enum Act {
     Crash,
     Freeze,
     Shutdown,
+    Reload,
     LedgerDown,
     LedgerApart,
     TargetDown,
@@ -110,10 +111,11 @@ pub(crate) enum Act {
     ForgetAndChange,
 }
 
-const ACTS: [Act; 12] = [
+const ACTS: [Act; 13] = [
     Act::Crash,
     Act::Freeze,
     Act::Shutdown,
+    Act::Reload,
     Act::LedgerDown,
     Act::LedgerApart,
     Act::TargetDown,

@@ -39,9 +39,8 @@ impl Contents {
         for (split, (first, _)) in ranges(&lanes)? {
             let Some(next_record) = self.next_record.get(split) else { continue };
             for sink in &sinks {
-                let due = next_record.get(*sink);
-                if due.is_some_and(|due| *due != first) {
-                    return broken("EO-6", format!("sink {sink} resumes at record {first} of split {split}, but {due:?} is due"));
+                if let Some(due) = next_record.get(*sink).filter(|due| **due != first) {
+                    return broken("EO-6", format!("sink {sink} resumes at record {first} of split {split}, but record {due} is due"));
                 }
             }
         }
