@@ -39,6 +39,14 @@ build: objects ## Build the host and the Doris emulator: the binary `weir` in bu
 	@cargo build $(HOST)
 	@mkdir -p build && ln -f "$(CARGO_TARGET_DIR)/release/weir" build/weir 2>/dev/null || cp "$(CARGO_TARGET_DIR)/release/weir" build/weir
 
+.PHONY: package
+package: build ## Make a tarball and a Debian package: build/package
+	@scripts/package.sh
+
+.PHONY: test-install
+test-install: package ## Install Weir in every way into a new Debian system, and run it there; needs root
+	@tests/install/run.sh
+
 .PHONY: demo
 demo: build plugins ## The main job end to end, with the host killed on the way, compared by content
 	@cargo build $(HOST) -p weir-tests --bin demo && "$(CARGO_TARGET_DIR)/release/demo"
@@ -99,7 +107,7 @@ bless: objects ## Write the expected outputs of golden tests anew
 	@BLESS=1 TRYCMD=overwrite cargo test $(CARGO_FLAGS) --test golden
 
 .PHONY: ci
-ci: test instructions lint ## What CI runs
+ci: test instructions lint test-install ## What CI runs
 
 .PHONY: instructions bless-instructions
 instructions: all ## Count the instructions of the hot paths, and compare them with the committed figures

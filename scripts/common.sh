@@ -45,3 +45,15 @@ for port in [*random.sample(below, len(below)), 0]:
         break
 PY
 }
+
+# Installs those of these Debian packages that are missing.
+debian_packages() { # PACKAGE...
+  local package absent=()
+  for package; do
+    [ "$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || absent+=("$package")
+  done
+  [ ${#absent[@]} -gt 0 ] || return 0
+  if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then die "this needs Debian's packages: apt-get install ${absent[*]}"; fi
+  say "installing ${absent[*]}"
+  { apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "${absent[@]}"; } >&2
+}

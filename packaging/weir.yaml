@@ -1,0 +1,13 @@
+# Copies the JSON lines of /var/lib/weir/in into /var/lib/weir/out. Replace it with your pipelines.
+# All keys: /usr/share/doc/weir/docs/configuration.md
+ledger: sqlite:///var/lib/weir/weir.db
+admin: 127.0.0.1:8077
+pipelines:
+  sample:
+    source:
+      file: { path: "/var/lib/weir/in/*.jsonl", format: json, follow: true }
+    sinks:
+      files:
+        plugin: file
+        config: { directory: /out, prefix: sample }
+        grant: { folders: { /out: /var/lib/weir/out } }

@@ -1,0 +1,86 @@
+# shellcheck shell=bash
+# The contents of the packages, and the README's first screen.
+
+test_contents() {
+  local file listing
+  as_root 'sha256sum --check SHA256SUMS'
+  for listing in "$(tar -tf build/package/*.tar.gz)" "$(dpkg-deb -c build/package/*.deb)"; do
+    for file in bin/weir man1/weir{,-run}.1.gz completions/{weir,_weir} weir.fish etc/weir/weir.yaml system/weir.service \
+      docs/errors/README.md LICENSE licenses/{host.txt,sinks.txt,rust-std.html}; do
+      grep -q "$file$" <<< "$listing" || die "a package lacks $file"
+    done
+  done
+  [[ $(readelf -S build/package/tree/bin/weir) != *.symtab* ]]
+  credits host.txt -p weir
+  credits sinks.txt --manifest-path plugins/Cargo.toml --target wasm32-wasip2
+}
+
+# Fails unless a file of licences names every linked crate.
+credits() { # FILE CARGO_FLAGS...
+  cargo tree "${@:2}" --edges normal,no-proc-macro --prefix none | while read -r crate version _; do
+    [ -z "$crate" ] || grep -qxF "  $crate ${version#v}" "build/package/tree/share/doc/weir/licenses/$1" || die "$1 lacks $crate"
+  done
+}
+
+test_oldest_system() {
+  local binary=build/package/tree/bin/weir promised needed libraries
+  promised=$(grep -om 1 'glibc [0-9.]*[0-9]' README.md)
+  needed=$(readelf -V $binary | grep -o 'GLIBC_[0-9.]*' | sort -V | tail -n 1)
+  printf '%s\n' "${needed#*_}" "${promised#* }" | sort -VC || die "the binary needs $needed, and the README promises $promised"
+  libraries=$(readelf -d $binary | grep NEEDED)
+  ! grep -Ev '\[(libc|libm|libgcc_s|ld-linux.*)\.so' <<< "$libraries" || die "the binary needs a library that a minimal system lacks"
+}
+
+# Runs the README's example in an empty folder, kills its `weir run`, and runs the rest again.
+first_minute() { # NAME
+  local example folder=/srv/$1 out=$system/srv/$1/out first
+  example=$(commands README.md 'weir init')
+  as_root "install -d -o nobody $folder"
+  as_nobody "$folder" "echo \$\$ > pid; ${example/weir run/exec weir run}" > "$work/first.log" 2>&1 &
+  first=$!
+  eventually compgen -G "$out/*.jsonl" > /dev/null
+  as_nobody "$folder" "kill -9 $(cat "$system$folder/pid")"
+  if wait $first || holds "$out" 99999; then die "the kill came too late"; fi
+  as_nobody "$folder" "$(grep -v 'weir init' <<< "$example")" > "$work/second.log"
+  grep -q '"customer"' "$work/second.log"
+  holds "$out" 99999
+}
+
+test_package() {
+  as_root "$(commands README.md 'apt install')"
+  first_minute package
+  as_root 'dpkg --purge weir'
+}
+
+test_tarball() {
+  as_root "$(commands docs/installing.md 'tar -')"
+  first_minute tarball
+  rm "$system/usr/local/bin/weir"
+}
+
+# Installs with cargo alone. The shared target folder spares it the dependencies.
+cargo_installs() { # NAME COMMANDS
+  env -u WEIR_PLUGIN_TARGET_DIR CARGO_INSTALL_ROOT="$work/$1" bash -ec "$2"
+  install "$work/$1/bin/weir" "$system/usr/local/bin"
+  first_minute "$1"
+  rm "$system/usr/local/bin/weir"
+}
+
+test_cargo_path() { cargo_installs path "$(commands docs/installing.md '--path')"; }
+
+# Installs the checkout's last commit. The URL is the same for all checkouts, so cargo builds a commit once.
+test_cargo_git() {
+  rm -rf "$cache/weir.git"
+  git clone --quiet --bare . "$cache/weir.git"
+  cargo_installs git "cd $work; $(commands README.md '--git' | grep '^cargo' | sed "s|URL|file://$cache/weir.git|")"
+}
+
+# The build script, with a compiler whose sysroot is empty.
+test_missing_target() {
+  rustc --edition 2024 host/runtime/build.rs -o "$work/build-script"
+  printf '#!/bin/sh\nexec rustc --sysroot %s "$@"\n' "$work" > "$work/rustc"
+  chmod +x "$work/rustc"
+  env -u WEIR_PLUGIN_RUSTC OUT_DIR="$work" CARGO=cargo RUSTC="$work/rustc" "$work/build-script" | grep error= > "$work/errors"
+  [ "$(wc -l < "$work/errors")" = 1 ]
+  grep -q 'rustup target add wasm32-wasip2' "$work/errors"
+}
