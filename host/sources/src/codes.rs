@@ -1,54 +1,54 @@
-//! The codes of what can go wrong while reading. Each has a page under docs/errors with its cause and its remedy.
+//! The error codes of sources.
 
 weir_protocol::codes! {
     BAD_PATTERN = "source-bad-pattern", User, Never,
-        "The pattern of a file source is not one.",
-        "Mend `path`: `*` and `?` stand for characters of a name, `**` for folders, `[…]` for one of several characters.";
+        "The pattern of a file source is invalid.",
+        "Correct `path`: `*` and `?` match characters of a name, `**` matches folders, and `[…]` matches one of several characters.";
     NO_FILES = "source-no-files", User, Never,
-        "No file matches the pattern of a bounded file source that never read any.",
-        "Check `path` and the folder it counts from, or set `follow: true` to wait for files.";
+        "No file matches the pattern, and the source does not follow.",
+        "Check `path`, which is relative to the configuration file, or set `follow: true` to wait for files.";
     UNREADABLE = "source-unreadable", User, Never,
-        "A file or a folder cannot be read, or vanished before it was.",
-        "Mend permissions, mount or link, or narrow the pattern, and start again.";
+        "Weir cannot read a file or a folder.",
+        "Fix the permissions, the mount or the link, or narrow the pattern. Then restart Weir.";
     NOT_A_FILE = "source-not-a-file", User, Never,
         "The pattern matches something that is not a regular file.",
         "Narrow `path` so that it matches files only.";
     RECORD_TOO_LONG = "source-record-too-long", User, Never,
         "A record is longer than the limit.",
-        "Raise `max_record_bytes`, up to `32MiB`, or mend the file.";
+        "Raise `max_record_bytes`, up to `32MiB`, or correct the file.";
     BAD_UTF8 = "source-bad-utf8", User, Never,
-        "A file that promises JSON, or a CSV header, is not UTF-8.",
+        "A JSON line or a CSV header is not valid UTF-8.",
         "Convert the file, or read it as `format: lines` if its encoding does not matter.";
     WRONG_KIND = "source-wrong-kind", User, Never,
-        "A file is of another kind than its name or `format` says.",
-        "Do what the message says, or leave the file out with `exclude`.";
+        "A file's contents do not match its name or `format`.",
+        "Convert or rename the file, or leave it out with `exclude`.";
     BAD_JSON = "source-bad-json", User, Never,
-        "A line is not one JSON value, and `validate` is on.",
-        "Mend the line, or set `validate: false` to leave the judgement to the sink.";
+        "A line is not exactly one JSON value, and `validate` is on.",
+        "Correct the line, or set `validate: false` to let the sink check it.";
     CSV_FIELDS = "source-csv-fields", User, Never,
         "A CSV row has too few or too many fields.",
-        "Mend the row, or the header; `separator` says what stands between fields.";
+        "Correct the row or the header, or set `separator` to the character between the fields.";
     CSV_QUOTE = "source-csv-quote", User, Never,
-        "A quoted CSV field never ends.",
-        "Mend the row: a quote within a quoted field is written twice.";
+        "A quoted CSV field is never closed.",
+        "Close the quote. Inside a quoted field, write each quote twice.";
     CSV_HEADER = "source-csv-header", User, Never,
-        "A CSV file has no usable header, or another one than the first file.",
-        "Give every file the same header of distinct names, or name the columns with `columns`; read files of another shape in a pipeline of their own.";
+        "A CSV header is unusable, or differs from the first file's header.",
+        "Give every file the same header with distinct names, or name the columns with `columns`. Read files with other columns in a separate pipeline.";
     TRUNCATED = "source-truncated", User, Never,
-        "A file was cut short or overwritten before it was read to its end.",
-        "Recover the named bytes from a copy if they matter, then name the split under `abandon`; rotate by rename instead.";
+        "A file was truncated or overwritten before Weir had delivered all of it.",
+        "Put a copy beside the file under a rotated name such as `app.log.1`, or name the split under `abandon` to give up these bytes. Rotate by rename to prevent this.";
     CHANGED = "source-changed", User, Never,
-        "A file does not hold any more what was read from it.",
-        "Bring the file back as it was, or name the split under `abandon`.";
+        "A part of a file has changed since Weir read it.",
+        "Restore the file's earlier contents, or name the split under `abandon`.";
     LOST_FILE = "source-lost-file", User, Never,
-        "A file that was read in part cannot be found again.",
+        "A file vanished before Weir had delivered all of it.",
         "Move the file back into its folder, under any name, or name the split under `abandon`.";
     COMPRESSED_BROKEN = "source-compressed-broken", User, Never,
-        "A compressed file ends too early or is damaged.",
-        "Replace the file by a whole one.";
+        "A compressed file is incomplete or damaged.",
+        "Replace the file with a complete copy.";
     BAD_POSITION = "source-bad-position", User, Never,
         "The ledger holds a position that this source did not write.",
-        "Give a pipeline that reads from elsewhere a new name; after a downgrade, go back to the newer version.";
+        "If you changed the source, give the pipeline a new name. If you downgraded Weir, go back to the newer version.";
 }
 
 #[cfg(test)]
