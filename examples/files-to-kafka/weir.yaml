@@ -1,6 +1,5 @@
 # Writes the JSON lines in this folder to the topic `orders`, with the customer as the key.
 ledger: sqlite://weir.db
-plugins: ../../build/plugins
 pipelines:
   orders:
     source:

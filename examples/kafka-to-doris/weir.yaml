@@ -1,6 +1,5 @@
 # Loads the JSON records of the topic `orders` into the table shop.orders.
 ledger: sqlite://weir.db
-plugins: ../../build/plugins
 pipelines:
   orders:
     source:

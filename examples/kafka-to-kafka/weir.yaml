@@ -1,6 +1,5 @@
 # Copies the topic `orders` to `orders-copy`, with keys, timestamps and headers.
 ledger: sqlite://weir.db
-plugins: ../../build/plugins
 pipelines:
   orders:
     source:

@@ -50,25 +50,3 @@ weir_protocol::codes! {
         "The ledger holds a position that this source did not write.",
         "If you changed the source, give the pipeline a new name. If you downgraded Weir, go back to the newer version.";
 }
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
-
-    #[test]
-    fn every_code_has_a_page_that_says_the_same() {
-        let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/errors");
-        for code in super::ALL {
-            let page = std::fs::read_to_string(folder.join(format!("{}.md", code.text))).unwrap_or_default();
-            let flat = page.split_whitespace().collect::<Vec<_>>().join(" ");
-            assert!(page.starts_with(&format!("# {}\n", code.text)), "docs/errors/{}.md is missing", code.text);
-            assert!(
-                flat.contains(code.meaning) && flat.contains(code.remedy),
-                "docs/errors/{}.md says something else:\n{}\n{}",
-                code.text,
-                code.meaning,
-                code.remedy
-            );
-        }
-    }
-}

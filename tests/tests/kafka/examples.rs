@@ -13,7 +13,6 @@ async fn the_examples_take_orders_from_a_file_through_kafka_to_kafka_and_doris()
     let emulator = Emulator::start(&project.folder("doris")).await;
     emulator.create_strict_table("shop", "orders", ORDERS_COLUMNS).await;
     let [orders, copy] = ["orders", "orders-copy"].map(|name| kafka.create(name, 2, &[]));
-    std::os::unix::fs::symlink(paths::root().join("build"), project.join("build")).unwrap();
     let place = |file: &str| {
         let (file, folder) = (format!("examples/{file}"), file.split('/').next().unwrap());
         project.folder(&format!("examples/{folder}"));
