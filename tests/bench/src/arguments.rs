@@ -14,7 +14,8 @@ const QUICK_RECORDS: u64 = 1_000_000;
 /// Runs of each process, unless said otherwise: the median is quoted, so they are odd in number.
 const RUNS: usize = 3;
 
-/// Measures Weir beside what it is to be compared with: whole processes, run in turn, with what they wrote counted and compared by content.
+/// Measures Weir beside what it is to be compared with: whole processes, run in turn, with what
+/// they wrote counted and compared by content.
 #[derive(Clone, Debug, Parser)]
 #[command(name = "bench", version)]
 pub(crate) struct Arguments {
@@ -24,7 +25,8 @@ pub(crate) struct Arguments {
     /// How often each process is run; their medians are quoted
     #[arg(long, default_value_t = RUNS, value_parser = runs)]
     pub(crate) runs: usize,
-    /// How many records of 100 bytes are read or made in the large cases; the others are scaled with it
+    /// How many records of 100 bytes are read or made in the large cases; the others are scaled
+    /// with it
     #[arg(long)]
     records: Option<u64>,
     /// A twentieth of the records: figures to see that everything works, not to be quoted
@@ -33,7 +35,8 @@ pub(crate) struct Arguments {
     /// Also a hundred million records, which take 10 GB of disk
     #[arg(long, conflicts_with = "quick")]
     pub(crate) full: bool,
-    /// Where to keep inputs, outputs and ledgers. A folder of its own is made there, and removed at the end
+    /// Where to keep inputs, outputs and ledgers. A folder of its own is made there, and removed at
+    /// the end
     #[arg(long, value_name = "DIR", default_value = "build/bench")]
     pub(crate) folder: PathBuf,
     /// Where to write the report as JSON. Default: report.json in that folder
@@ -56,6 +59,11 @@ pub(crate) enum Part {
 }
 
 impl Arguments {
+    /// Rounds for processes that take less than a second. Their times scatter most.
+    pub(crate) fn short_runs(&self) -> usize {
+        5 * self.runs
+    }
+
     /// How many records the large cases have.
     pub(crate) fn records(&self) -> u64 {
         self.records.unwrap_or(if self.quick { QUICK_RECORDS } else { RECORDS }).max(1)

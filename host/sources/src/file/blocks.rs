@@ -124,9 +124,29 @@ impl Blocks {
     /// impossible.
     pub(super) fn fetch_cached(&mut self) -> Option<Fetched> {
         match &self.input {
-            Input::Plain(_) => self.fetch_plain(self.room(), read_cached_at).ok(),
+            Input::Plain(_) => self.fetch_inside_bound().or_else(|| self.fetch_plain(self.room(), read_cached_at).ok()),
             Input::Gzip(_) | Input::Zstd(_) => None,
         }
+    }
+
+    /// Reads a block that lies well before `end`, with two system calls instead of four. The file's
+    /// size does not matter there, and the check after the read alone proves that the bytes belong
+    /// to this file. Returns `None` and changes nothing after any surprise.
+    fn fetch_inside_bound(&mut self) -> Option<Fetched> {
+        let Input::Plain(file) = &self.input else { return None };
+        let (next, room) = (self.next, self.room());
+        if self.end?.saturating_sub(next) <= room as u64 {
+            return None;
+        }
+        let read = |space: &mut [u8]| {
+            if read_cached_at(file, next, space)? < room || !follows(file, next, &self.recent, read_cached_at)? {
+                return Err(io::Error::from(io::ErrorKind::InvalidData));
+            }
+            remember(&mut self.recent, space);
+            Ok(room)
+        };
+        self.next += self.buffer.fill(next, room, read).ok()? as u64;
+        Some(Fetched::More { size: self.next })
     }
 
     fn room(&self) -> usize {
@@ -225,4 +245,25 @@ pub(super) fn is_broken(error: &io::Error) -> bool {
     use io::ErrorKind::{InvalidData, InvalidInput, Other, UnexpectedEof};
     // zstd's own errors have no OS error code.
     error.raw_os_error().is_none() && matches!(error.kind(), InvalidData | InvalidInput | Other | UnexpectedEof)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_that_is_replaced_between_two_blocks_gives_none_of_its_new_bytes() {
+        for new in [vec![b'b'; 4 * BLOCK_BYTES], vec![b'a'; 10]] {
+            let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+            std::fs::write(&path, vec![b'a'; 4 * BLOCK_BYTES]).unwrap();
+            let end = Some(4 * BLOCK_BYTES as u64);
+            let mut blocks = Blocks::open(path.to_path_buf(), File::open(&path).unwrap(), Compression::None, end).unwrap();
+            let mut fetch = || blocks.fetch_cached().unwrap_or_else(|| blocks.fetch().unwrap());
+            assert!(matches!(fetch(), Fetched::More { .. }));
+            std::fs::write(&path, new).unwrap();
+            assert!(matches!(fetch(), Fetched::Replaced { .. }));
+            assert!(blocks.buffer.window() == vec![b'a'; BLOCK_BYTES]);
+        }
+    }
 }

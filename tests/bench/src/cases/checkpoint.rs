@@ -84,7 +84,8 @@ fn records_read(log: &str) -> anyhow::Result<u64> {
     said.and_then(|number| number.replace('_', "").parse().ok()).context("the host does not say how many records it has read")
 }
 
-/// Writes the configuration: records as fast as they are taken, so that the barriers come while the lane is busy.
+/// Writes the configuration: records as fast as they are taken, so that the barriers come while the
+/// lane is busy.
 fn configure(project: &Project, url: &str, sinks: usize) -> anyhow::Result<()> {
     let all: String =
         (0..sinks).map(|number| format!("    nothing-{number}: {{ plugin: \"null\", config: {{ copy: {number} }} }}\n")).collect();
@@ -132,7 +133,8 @@ impl Times {
     }
 }
 
-/// How long it takes to append a few pages to a file and to sync them, in milliseconds: as often as there are barriers.
+/// How long it takes to append a few pages to a file and to sync them, in milliseconds: as often as
+/// there are barriers.
 fn sync_times(path: &Path, times: u64) -> anyhow::Result<Vec<f64>> {
     let mut file = File::create(path)?;
     let bytes = [7; SYNCED_BYTES];

@@ -1,4 +1,5 @@
-//! A target that takes half a second for every answer, beside one that answers at once: with an epoch every two seconds the writers should not notice.
+//! A target that takes half a second for every answer, beside one that answers at once: with an
+//! epoch every two seconds the writers should not notice.
 
 use std::cell::Cell;
 use std::time::Duration;

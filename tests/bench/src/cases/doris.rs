@@ -1,4 +1,5 @@
-//! The Doris sink against an emulator that throws away what it gets, beside a bare HTTP client that sends the same bytes: the same requests, as many loads, nothing else.
+//! The Doris sink against an emulator that throws away what it gets, beside a bare HTTP client that
+//! sends the same bytes: the same requests, as many loads, nothing else.
 
 use std::cell::Cell;
 use std::path::{Path, PathBuf};
@@ -66,7 +67,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
             Ok(usage)
         }),
     ];
-    let series = rounds(bench.arguments.runs, contestants)?;
+    let series = rounds(bench.arguments.short_runs(), contestants)?;
     std::fs::remove_dir_all(&folder)?;
     let [bare, again, weir] = series.as_slice() else { bail!("three series were expected") };
     let compare = |runs, target| Row::of(runs).against(runs, bare, Figure::Cpu, target).against(runs, bare, Figure::Wall, None);

@@ -1,4 +1,5 @@
-//! Files to files, exactly once, with an epoch each second: the plugin in the sandbox, the same natively, and the floor: a copy that is synced.
+//! Files to files, exactly once, with an epoch each second: the plugin in the sandbox, the same
+//! natively, and the floor: a copy that is synced.
 
 use std::process::Command;
 

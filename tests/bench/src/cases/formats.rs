@@ -1,4 +1,5 @@
-//! What real data costs: CSV and JSON into the null sink beside the same file read as lines, and records of 128 bytes beside records of 127.
+//! What real data costs: CSV and JSON into the null sink beside the same file read as lines, and
+//! records of 128 bytes beside records of 127.
 
 use std::fs::File;
 use std::io::{BufWriter, Write as _};
@@ -33,7 +34,8 @@ const CHINESE: Words =
 /// Makes the record with a number.
 type Record = fn(u64) -> String;
 
-/// A name, the keys of the source, how many times the CPU time of lines it may take, and its records.
+/// A name, the keys of the source, how many times the CPU time of lines it may take, and its
+/// records.
 const SAMPLES: [(&str, &str, f64, Record); 5] = [
     ("CSV", CSV, 2.5, |number| row(number, "")),
     ("CSV with quotes", CSV, 2.5, |number| row(number, "\"")),
@@ -57,7 +59,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     Ok(rows)
 }
 
-/// Holds the second of two readings against the first. Each is a name, a file and the keys of its source.
+/// Holds the second of two readings against the first. Each is a name, a file and the keys of its
+/// source.
 fn compare(bench: &Bench, records: u64, readings: [(&str, &Path, &str); 2], most: f64) -> anyhow::Result<[Row; 3]> {
     let project = &bench.project("formats");
     let mut contestants = readings.map(|(name, file, keys)| {
@@ -65,7 +68,7 @@ fn compare(bench: &Bench, records: u64, readings: [(&str, &Path, &str); 2], most
         Contestant::new(name, records, move || null::run(project, Host::Weir, &source, "", records))
     });
     rehearse(&mut contestants)?;
-    let series = rounds(bench.arguments.runs, contestants.into())?;
+    let series = rounds(bench.arguments.short_runs(), contestants.into())?;
     let [first, again, second] = series.as_slice() else { bail!("three series were expected") };
     let compare = |runs, target| Row::of(runs).against(runs, first, Figure::Cpu, target);
     Ok([Row::of(first), compare(again, None), compare(second, Some(Target::AtMost(most)))])

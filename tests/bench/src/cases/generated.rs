@@ -1,4 +1,5 @@
-//! Records made on the spot into files, exactly once, with an epoch each second: Weir beside Apache Flink, by row and with its best bulk writer.
+//! Records made on the spot into files, exactly once, with an epoch each second: Weir beside Apache
+//! Flink, by row and with its best bulk writer.
 
 use anyhow::bail;
 

@@ -20,7 +20,8 @@ const PART: u64 = 20;
 const MANY_FILES: u64 = 10_000;
 /// How many times the records of the smallest run that one has.
 const MANY_FILES_TIMES: u64 = 10;
-/// Runs whose mean is one figure where the input is small: one of them takes hardly longer than its start and its end, which are taken off.
+/// Runs whose mean is one figure where the input is small: one of them takes hardly longer than its
+/// start and its end, which are taken off.
 const SMALL_RUNS: u32 = 10;
 /// A record may take this many times as much CPU time, once all is open.
 const FLAT: Target = Target::AtMost(1.25);

@@ -1,5 +1,5 @@
-//! Records of 100 bytes from a real broker: into the null sink, and into another topic beside a loop over Kafka's Java client. The broker's own CPU
-//! time is not counted.
+//! Records of 100 bytes from a real broker: into the null sink, and into another topic beside a
+//! loop over Kafka's Java client. The broker's own CPU time is not counted.
 
 use std::process::Command;
 
@@ -72,7 +72,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     ])
 }
 
-/// With several partitions the records have keys, which scatter each batch over all partitions of the output.
+/// With several partitions the records have keys, which scatter each batch over all partitions of
+/// the output.
 fn fill(kafka: &Kafka, records: u64, partitions: i32) -> Input {
     let (topic, mut content) = (kafka.topic(partitions), Content::default());
     let record = |number: u64| {
@@ -88,7 +89,8 @@ fn fill(kafka: &Kafka, records: u64, partitions: i32) -> Input {
 fn copy(kafka: &Kafka, input: &Input, run: impl FnOnce(&str) -> anyhow::Result<Usage>) -> anyhow::Result<Usage> {
     let output = kafka.topic(input.partitions);
     let usage = run(&output)?;
-    // The Java client returns before its last commit is visible. Its transactional id is the topic's name.
+    // The Java client returns before its last commit is visible. Its transactional id is the
+    // topic's name.
     kafka.describe(&output);
     let mut content = Content::default();
     kafka.scan(&output, |_, record| content.add(record.value.unwrap_or_default()));

@@ -1,4 +1,5 @@
-//! Two lanes beside one, where the work is the processor's: one large file of JSON lines, each of them parsed, into the sink that counts and drops. The file is cut into ranges.
+//! Two lanes beside one, where the work is the processor's: one large file of JSON lines, each of
+//! them parsed, into the sink that counts and drops. The file is cut into ranges.
 
 use std::fs::File;
 use std::path::Path;

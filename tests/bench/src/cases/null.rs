@@ -1,4 +1,5 @@
-//! What the host and the sandbox cost: files into a sink that counts and drops, in WebAssembly and natively, beside a bare loop.
+//! What the host and the sandbox cost: files into a sink that counts and drops, in WebAssembly and
+//! natively, beside a bare loop.
 
 use std::process::Command;
 
@@ -11,7 +12,8 @@ use crate::measure::{self, Usage};
 use crate::report::{Row, Target};
 use crate::series::{Contestant, Figure, rounds};
 
-/// The plugin compiled to WebAssembly may take this many times the CPU time that it takes natively. The copy into its memory alone makes it 1.15.
+/// The plugin compiled to WebAssembly may take this many times the CPU time that it takes natively.
+/// The copy into its memory alone makes it 1.15.
 const TO_NATIVE: Target = Target::AtMost(1.35);
 /// ... and this many times that of the bare loop.
 const TO_LOOP: Target = Target::AtMost(1.45);
@@ -29,7 +31,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         Contestant::new("native", records, || run(&project, Host::Native, &source, "", records)),
         Contestant::new("batches of 8 KiB", records, || run(&project, Host::Weir, &source, "batch_bytes: 8192", records)),
     ];
-    let series = rounds(bench.arguments.runs, contestants)?;
+    let series = rounds(bench.arguments.short_runs(), contestants)?;
     let [bare, again, wasm, native, small] = series.as_slice() else { bail!("five series were expected") };
     let compare = |runs, other, target| Row::of(runs).against(runs, other, Figure::Cpu, target);
     Ok(vec![
@@ -67,7 +69,8 @@ pub(super) fn run(project: &Project, host: Host, source: &str, config: &str, rec
     Ok(usage)
 }
 
-/// How many records the null sink says that it has committed. Nothing restarts here, so each transaction is committed once.
+/// How many records the null sink says that it has committed. Nothing restarts here, so each
+/// transaction is committed once.
 pub(super) fn committed(log: &str) -> anyhow::Result<u64> {
     let counts = log.lines().filter_map(|line| line.split_once("null: committed ")?.1.split(' ').next()).map(str::parse::<u64>);
     counts.sum::<Result<u64, _>>().context("the null sink's log is not as expected")

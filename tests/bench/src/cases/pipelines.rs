@@ -15,7 +15,8 @@ use crate::series::{Contestant, Figure, rounds};
 const COUNTS: &[u64] = &[1, 10, 100];
 /// Only at work: it takes as many threads.
 const MANY: u64 = 1000;
-/// A record may take this many times as much CPU time beside many pipelines as in one alone, once all have started.
+/// A record may take this many times as much CPU time beside many pipelines as in one alone, once
+/// all have started.
 const FLAT: Target = Target::AtMost(1.25);
 /// The time limit for all pipelines to start.
 const START_WAIT: Duration = Duration::from_secs(120);
@@ -40,7 +41,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         let project = &project;
         Contestant::new(format!("{count} pipelines{what}"), each * count, move || at_work(project, count, each))
     };
-    // The same for each pipeline, so that all together are what was asked for; and one for each, which is their start and end.
+    // The same for each pipeline, so that all together are what was asked for; and one for each,
+    // which is their start and end.
     let pair = |count: u64| [contestant(count, (records / count).max(2), " at work"), contestant(count, 1, " with a record each")];
     let mut series = rounds(bench.arguments.runs, counts.iter().flat_map(|&count| pair(count)).collect())?;
     let again = series.remove(1);

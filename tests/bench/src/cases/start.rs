@@ -1,5 +1,6 @@
-//! From the start of a process to what it is started for: the first record at its sink, or the commit that a killed host still owed. The sink is a plugin in Rust that notes when it is
-//! called (`tests/guests/unruly`).
+//! From the start of a process to what it is started for: the first record at its sink, or the
+//! commit that a killed host still owed. The sink is a plugin in Rust that notes when it is called
+//! (`tests/guests/unruly`).
 
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -19,12 +20,10 @@ const RECOVERY: Target = Target::AtMost(1000.0);
 const WAIT: Duration = Duration::from_secs(60);
 /// How long between two looks.
 const LOOK: Duration = Duration::from_millis(1);
-/// Starts are short, so there are more of them than runs of anything else.
-const STARTS_PER_RUN: usize = 5;
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let project = bench.project("start");
-    let starts = bench.arguments.runs * STARTS_PER_RUN;
+    let starts = bench.arguments.short_runs();
     let (mut cold, mut warm, mut recovery) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..bench.arguments.runs {
         project.forget_compiled()?;
@@ -50,7 +49,8 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     ])
 }
 
-/// Starts a host on a pipeline without an end, and ends it when its sink has got a record. Milliseconds from one to the other.
+/// Starts a host on a pipeline without an end, and ends it when its sink has got a record.
+/// Milliseconds from one to the other.
 fn first_record(project: &Project) -> anyhow::Result<f64> {
     configure(project, "1h", "")?;
     let (started, host) = (now_ns()?, project.start(Host::Weir)?);
@@ -60,7 +60,8 @@ fn first_record(project: &Project) -> anyhow::Result<f64> {
     Ok(milliseconds(started, called?))
 }
 
-/// Kills a host whose first commit has failed, starts another one, and waits until that commit is answered.
+/// Kills a host whose first commit has failed, starts another one, and waits until that commit is
+/// answered.
 fn owed_commit(project: &Project) -> anyhow::Result<f64> {
     configure(project, "50ms", ", abuse: fail, in: commit, kind: unavailable, times: 1")?;
     let host = project.start(Host::Weir)?;
