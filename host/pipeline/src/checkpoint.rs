@@ -60,7 +60,8 @@ pub(crate) struct Desk {
 #[derive(Debug)]
 struct Waiting {
     reply: oneshot::Sender<Result<Epoch, NotMade>>,
-    /// The epoch that holds everything read before the request. `None`: the epoch under way then is still under way.
+    /// The epoch that holds everything read before the request. `None`: the epoch under way then is
+    /// still under way.
     epoch: Option<Epoch>,
 }
 
@@ -87,6 +88,10 @@ impl Checkpoints {
             queues.insert(pipeline.clone(), Queue { sender, desk: None });
             desk
         })
+    }
+
+    pub(crate) fn remove(&self, pipeline: &PipelineId) {
+        self.lock().remove(pipeline);
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<PipelineId, Queue>> {

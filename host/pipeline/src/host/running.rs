@@ -1,7 +1,9 @@
 //! Keeps the running pipelines equal to the configured ones.
 //!
-//! A changed pipeline finishes its epoch, ends, and starts again from the ledger, as it does in a restart of the host. Two rules keep that safe. The new
-//! supervisor starts only after the old one has ended. And it inherits the old one's [`Gone`], so that its sweep still waits for late requests.
+//! A changed pipeline finishes its epoch, ends, and starts again from the ledger, as it does in a
+//! restart of the host. Two rules keep that safe. The new supervisor starts only after the old one
+//! has ended. And it inherits the old one's [`Gone`], so that its sweep still waits for late
+//! requests.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -78,7 +80,8 @@ impl<'a> Running<'a> {
         self.configure(pipelines.borrow_and_update().clone());
         let (mut finishing, mut ending_now) = (false, false);
         loop {
-            // A stop comes first, so that no pipeline starts after it. A reload comes before the last pipeline's end, which ends the host.
+            // A stop comes first, so that no pipeline starts after it. A reload comes before the
+            // last pipeline's end, which ends the host.
             tokio::select! {
                 biased;
                 () = shutdown.wait(), if !finishing => {
@@ -112,7 +115,8 @@ impl<'a> Running<'a> {
         })
     }
 
-    /// Starts new and stopped pipelines, and drains changed and removed ones. Returns the removed ones that have ended already.
+    /// Starts new and stopped pipelines, and drains changed and removed ones. Returns the removed
+    /// ones that have ended already.
     fn configure(&mut self, mut pipelines: Pipelines) -> Vec<PipelineId> {
         pipelines.retain(|id, _| self.host.only.is_empty() || self.host.only.contains(id));
         let mut removed = Vec::new();
@@ -130,7 +134,7 @@ impl<'a> Running<'a> {
             }
         }
         for (id, pipeline) in pipelines {
-            if matches!(self.states.get(&id), None | Some(State::Ended(Err(_)))) {
+            if matches!(self.states.get(&id), None | Some(State::Ended(Err(_) | Ok(Ending::Outstanding)))) {
                 self.start(id, pipeline);
             }
         }
@@ -162,6 +166,11 @@ impl<'a> Running<'a> {
         match (result, self.configured.get(&id)) {
             (Err(stop), _) if stop.then == Then::EndHost => return Err(stop),
             (_, Some(pipeline)) if drained => self.start(id, pipeline.clone()),
+            (Ok(Ending::Outstanding), None) if drained => {
+                tracing::warn!(pipeline = %id, "the removed pipeline could not finish its work; put it back to let it finish");
+                self.states.insert(id.clone(), State::Ended(Ok(Ending::Outstanding)));
+                self.forget(&id).await;
+            }
             (_, None) if drained => self.forget(&id).await,
             (result, _) => drop(self.states.insert(id, State::Ended(result))),
         }
@@ -170,6 +179,7 @@ impl<'a> Running<'a> {
 
     /// Hides a removed pipeline. If it still owes commits, it shows as stopped.
     async fn forget(&mut self, removed: &PipelineId) {
+        self.host.checkpoints.remove(removed);
         self.host.progress.send_modify(|progress| drop(progress.pipelines.remove(removed)));
         for (id, stop) in self.host.tell_missing(|id| id == removed).await {
             self.states.insert(id, State::Ended(Err(stop)));
