@@ -77,7 +77,8 @@ impl Draft {
         }
     }
 
-    /// Whether the file names a folder of plugins. Then the folder must exist: a built-in sink must not silently take the place of the user's own.
+    /// Whether the file names a folder of plugins. Then the folder must exist: a built-in sink must
+    /// not silently take the place of the user's own.
     pub fn names_plugins_folder(&self) -> bool {
         self.root.get("plugins").is_some()
     }
@@ -142,6 +143,8 @@ impl Draft {
             };
         }
         let Some(path) = url.strip_prefix("sqlite://").filter(|path| !path.is_empty() && *path != ":memory:" && !path.contains('?')) else {
+            // A mistyped database URL may hold a password.
+            let shown = if url.contains('@') || url.contains("password") { "this URL" } else { &shown };
             return self.refuse(
                 &at,
                 code::CONFIG_BAD_VALUE,
@@ -287,12 +290,7 @@ impl Draft {
         let (backoff, max_backoff) = (backoff?.0, max_backoff?.0);
         if backoff.is_zero() {
             let help = "write at least `1ms`";
-            return self.refuse(
-                &under(at, "backoff"),
-                code::CONFIG_BAD_VALUE,
-                "`backoff` must be more than zero".to_owned(),
-                help,
-            );
+            return self.refuse(&under(at, "backoff"), code::CONFIG_BAD_VALUE, "`backoff` must be more than zero".to_owned(), help);
         }
         if backoff > max_backoff {
             let key = if self.node(&under(at, "max_backoff")).is_some() { "max_backoff" } else { "backoff" };

@@ -90,3 +90,11 @@ proptest! {
         prop_assert!(!all.contains("secret-value"), "{all}");
     }
 }
+
+#[test]
+fn a_mistyped_ledger_url_is_not_repeated_with_its_password() {
+    let text = "ledger: postgre://weir:hunter2@db/weir".to_owned();
+    let draft = Draft::from_text(Path::new("weir.yaml"), PathBuf::from("/"), text, &super::ProcessVariables).unwrap();
+    let report = draft.ledger().unwrap_err().plain();
+    assert!(report.contains("is not a ledger") && !report.contains("hunter2"), "{report}");
+}
