@@ -1,4 +1,5 @@
-//! Builds the shipped sinks, and lists them and the pages of error codes for inclusion in the binary.
+//! Builds the shipped sinks, and lists them and the pages of error codes for inclusion in the
+//! binary.
 
 use std::env;
 use std::error::Error;
@@ -27,7 +28,8 @@ fn build() -> Result<()> {
         println!("cargo::rerun-if-changed={}", root.join(input).display());
     }
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo did not set OUT_DIR")?);
-    // The outer cargo holds the lock of its own target folder. The Makefile names the folder that it uses for all plugins.
+    // The outer cargo holds the lock of its own target folder. The Makefile names the folder that
+    // it uses for all plugins.
     let target_folder = env::var_os("WEIR_PLUGIN_TARGET_DIR").map_or_else(|| out.join("target"), PathBuf::from);
     compile(&root.join("plugins"), &target_folder)?;
 
@@ -66,7 +68,8 @@ fn compile(workspace: &Path, target_folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The host's compiler, or else the one that `scripts/setup-wasm.sh` makes where rustup cannot add the target.
+/// The host's compiler, or else the one that `scripts/setup-wasm.sh` makes where rustup cannot add
+/// the target.
 fn compiler() -> Result<PathBuf> {
     let has_target = |rustc: &PathBuf| {
         let output = Command::new(rustc).args(["--print", "target-libdir", "--target", TARGET]).output();

@@ -1,4 +1,5 @@
-//! One plugin in the engine, as its own tests use it: a ledger in memory gives the rights to commit and to abort what it prepares.
+//! One plugin in the engine, as its own tests use it: a ledger in memory gives the rights to commit
+//! and to abort what it prepares.
 
 use std::sync::Arc;
 
@@ -102,7 +103,8 @@ impl Bench {
         }
     }
 
-    /// Sweeps what this generation may have left, as the next generation does, and answers for that transaction.
+    /// Sweeps what this generation may have left, as the next generation does, and answers for that
+    /// transaction.
     pub async fn abort(&mut self, transaction: &Transaction) -> Result<AbortAnswer, PluginError> {
         let facts = self.ledger.raise_generation(&pipeline(), self.generation, &self.manifest()).await.unwrap();
         self.generation = facts.get().generation;

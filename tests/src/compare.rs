@@ -1,4 +1,5 @@
-//! Comparison by content: which records are missing at a target, and which are there more than once.
+//! Comparison by content: which records are missing at a target, and which are there more than
+//! once.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -58,7 +59,8 @@ impl Records {
         }
     }
 
-    /// Adds the lines of every file in a folder that readers may look at: those without a leading dot. With `header`, each begins with that line.
+    /// Adds the lines of every file in a folder that readers may look at: those without a leading
+    /// dot. With `header`, each begins with that line.
     pub fn add_folder(&mut self, folder: &Path, header: Option<&[u8]>) {
         for entry in std::fs::read_dir(folder).unwrap() {
             let entry = entry.unwrap();
@@ -98,7 +100,8 @@ impl Records {
     }
 }
 
-/// Files whose name begins with a dot and that are not a folder's marker: what an unfinished transaction leaves.
+/// Files whose name begins with a dot and that are not a folder's marker: what an unfinished
+/// transaction leaves.
 pub fn temporary_files(folder: &Path) -> Vec<String> {
     let names = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
     names.filter(|name| name.starts_with('.') && name.contains("-g")).collect()

@@ -1,9 +1,11 @@
-//! Disks that are too small, and folders that cannot be written: mounted by the test, and unmounted when dropped. The machine's own are left alone.
+//! Disks that are too small, and folders that cannot be written: mounted by the test, and unmounted
+//! when dropped. The machine's own are left alone.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// A file system in memory that holds little. It has to be dropped before the folder that it is mounted on.
+/// A file system in memory that holds little. It has to be dropped before the folder that it is
+/// mounted on.
 #[derive(Debug)]
 pub struct SmallDisk {
     mount: Mount,

@@ -30,7 +30,8 @@ const ALWAYS: u64 = 1_000_000;
 /// Longer than it keeps a prepared transaction.
 const LONGER_THAN_IT_KEEPS: Duration = Duration::from_secs(3_700);
 
-/// A running emulator. Killed when dropped. Its methods block; tests that use it run on a multi-threaded runtime.
+/// A running emulator. Killed when dropped. Its methods block; tests that use it run on a
+/// multi-threaded runtime.
 #[derive(Debug)]
 pub struct Emulator {
     child: Child,
@@ -138,7 +139,8 @@ impl Emulator {
         block_in_place(|| self.client.transactions(&TransactionQuery { state: Some(state), ..TransactionQuery::default() })).unwrap()
     }
 
-    /// Aborts what is prepared in a database under such labels, as an operator would with the transaction's number.
+    /// Aborts what is prepared in a database under such labels, as an operator would with the
+    /// transaction's number.
     pub async fn abort_prepared_by_hand(&self, db: &str, which: impl Fn(&str) -> bool) {
         for transaction in self.transactions(TransactionState::Precommitted).into_iter().filter(|transaction| which(&transaction.label)) {
             let request = format!(

@@ -27,12 +27,14 @@ pub struct HostEnd {
 }
 
 impl Host {
-    /// Starts `weir run` on a config, with more arguments. Every host of a config writes to the end of the same log.
+    /// Starts `weir run` on a config, with more arguments. Every host of a config writes to the end
+    /// of the same log.
     pub fn start(config: &Path, arguments: &[&str]) -> Self {
         Self::spawn("weir", config, arguments, &[], config.with_extension("log"))
     }
 
-    /// Starts the host with fault points, which ends itself at one: its name, and after a colon at which pass. A signal ends the process then.
+    /// Starts the host with fault points, which ends itself at one: its name, and after a colon at
+    /// which pass. A signal ends the process then.
     pub fn start_to_crash(config: &Path, point: &str) -> Self {
         Self::spawn("weir-faults", config, &[], &[("WEIR_CRASH_AT", point)], config.with_extension("log"))
     }
@@ -111,7 +113,8 @@ impl Host {
         HostEnd { code: status.code(), log }
     }
 
-    /// The address that its admin server listens on, once it does. With several hosts of one config: that of the newest.
+    /// The address that its admin server listens on, once it does. With several hosts of one
+    /// config: that of the newest.
     pub async fn admin(&self) -> String {
         let mut found = None;
         eventually("the admin server listens", async || {

@@ -87,7 +87,8 @@ impl Kafka {
         client.retry(work).unwrap()
     }
 
-    /// Runs one of Kafka's own tools, such as `TransactionsCommand list`, and returns what it prints.
+    /// Runs one of Kafka's own tools, such as `TransactionsCommand list`, and returns what it
+    /// prints.
     pub fn tool(&self, command: &str, input: &str) -> String {
         let mut words = command.split_whitespace();
         let mut tool = script();

@@ -18,7 +18,8 @@ pub async fn each(records: u64, mut take: impl FnMut(&[u8])) {
     }
 }
 
-/// The same with other lines among them, each in front of the order of that number, or after the last one.
+/// The same with other lines among them, each in front of the order of that number, or after the
+/// last one.
 pub async fn each_with(records: u64, others: &BTreeMap<u64, Vec<u8>>, mut take: impl FnMut(&[u8])) {
     let mut number = 0;
     each(records, |order| {

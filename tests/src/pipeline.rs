@@ -1,4 +1,5 @@
-//! The pipeline that most tests run, as YAML: `orders`, into a table of Doris and into files, and its dead letters into either.
+//! The pipeline that most tests run, as YAML: `orders`, into a table of Doris and into files, and
+//! its dead letters into either.
 
 use std::path::Path;
 
@@ -23,7 +24,8 @@ pub struct Orders<'a> {
 }
 
 impl<'a> Orders<'a> {
-    /// With the database `shop`, without dead letters, and with restarts that tests need not wait for.
+    /// With the database `shop`, without dead letters, and with restarts that tests need not wait
+    /// for.
     pub fn new(source: &'a str, checkpoint: &'a str) -> Self {
         Self { source, checkpoint, restart: "backoff: 100ms, max_backoff: 1s", database: "shop", dead_letter: None }
     }
@@ -85,7 +87,8 @@ fn set(config: &Path, key: &str, value: &str) {
     std::fs::write(config, with.collect::<Vec<_>>().join("\n") + "\n").unwrap();
 }
 
-/// The keys of a sink into a table of Doris, a line each. What was sent there has settled after a second.
+/// The keys of a sink into a table of Doris, a line each. What was sent there has settled after a
+/// second.
 pub fn doris(emulator: &Emulator, database: &str, table: &str) -> [String; 3] {
     [
         "plugin: doris".to_owned(),

@@ -41,7 +41,8 @@ impl Project {
         path
     }
 
-    /// The decisions of a pipeline that its ledger still keeps, as `weir epochs --json` lists them. None before there is a ledger.
+    /// The decisions of a pipeline that its ledger still keeps, as `weir epochs --json` lists them.
+    /// None before there is a ledger.
     pub fn epochs(&self, pipeline: &str) -> Vec<serde_json::Value> {
         let mut command = std::process::Command::new(crate::paths::binary("weir"));
         command.args(["epochs", pipeline, "--json", "--config"]).arg(self.join("weir.yaml"));
@@ -53,7 +54,8 @@ impl Project {
         epochs["decisions"].as_array().unwrap().clone()
     }
 
-    /// Writes `weir.yaml`: a ledger in this folder, the plugins of a folder, and these pipelines, which are indented under `pipelines:`.
+    /// Writes `weir.yaml`: a ledger in this folder, the plugins of a folder, and these pipelines,
+    /// which are indented under `pipelines:`.
     pub fn config(&self, plugins: &Path, pipelines: &str) -> PathBuf {
         self.config_with("ledger: sqlite://weir.db", plugins, pipelines)
     }

@@ -1,4 +1,5 @@
-//! Compiled plugins, kept in a folder so that a start does not compile them again (a Python plugin takes five seconds).
+//! Compiled plugins, kept in a folder so that a start does not compile them again (a Python plugin
+//! takes five seconds).
 //!
 //! An entry's name has hashes of the component, the host's version and the engine's settings, so
 //! any change recompiles. A SHA-256 in the entry detects damage, but not tampering. Any user who
@@ -41,7 +42,8 @@ impl Cache {
             let mode = metadata.mode() & 0o777;
             return Err(fail(format!("its mode is {mode:04o}, and must be 0700: Weir trusts and runs the compiled plugins in it")));
         }
-        // A new file belongs to this process's user, so that it can be compared with the folder's owner.
+        // A new file belongs to this process's user, so that it can be compared with the folder's
+        // owner.
         let probe = folder.join(temporary_name());
         let owner = create_private(&probe).and_then(|file| file.metadata()).map(|metadata| metadata.uid());
         let owner = owner.map_err(|error| fail(format!("it cannot be written: {error}")))?;

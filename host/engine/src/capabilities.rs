@@ -117,7 +117,8 @@ pub struct MissingGrant {
     pub interface: String,
     /// The plugin's reason, where its description gives one.
     pub why: Option<String>,
-    /// True: its description says that it needs this. False: it imports it, which toolchains of scripts always do.
+    /// True: its description says that it needs this. False: it imports it, which toolchains of
+    /// scripts always do.
     pub declared: bool,
     /// How to grant it.
     pub remedy: Remedy,

@@ -37,12 +37,14 @@ pub struct EngineOptions {
     /// The folder for compiled plugins. Any user who can write to it is trusted. Without it, each
     /// start compiles.
     pub cache: Option<PathBuf>,
-    /// Sinks that are compiled into this host and take the place of plugins, to measure what the sandbox costs. None by default.
+    /// Sinks that are compiled into this host and take the place of plugins, to measure what the
+    /// sandbox costs. None by default.
     pub natives: Natives,
 }
 
 impl Engine {
-    /// Starts the engine and the thread that interrupts running plugins, which ends with the engine's last clone and its last plugin.
+    /// Starts the engine and the thread that interrupts running plugins, which ends with the
+    /// engine's last clone and its last plugin.
     pub fn new(options: EngineOptions) -> Result<Self, EngineError> {
         let start = |error: wasmtime::Error| EngineError::load(codes::ENGINE_START, "engine", format!("{error:#}"));
         let wasm = wasmtime::Engine::new(&config()).map_err(start)?;
@@ -58,7 +60,8 @@ impl Engine {
         self.load_from(Location { path: path.to_owned(), built_in: None }).await
     }
 
-    /// Loads a plugin that is inside the host's binary. It passes the same checks as a file, and runs in the same sandbox.
+    /// Loads a plugin that is inside the host's binary. It passes the same checks as a file, and
+    /// runs in the same sandbox.
     pub async fn load_built_in(&self, name: &str, component: &'static [u8]) -> Result<Plugin, EngineError> {
         self.load_from(Location { path: format!("{name}.wasm").into(), built_in: Some(component) }).await
     }
@@ -84,8 +87,9 @@ impl Engine {
         Plugin::describe(inspection, Maker::Wasm(pre, contract)).await
     }
 
-    /// Loads every `.wasm` file of a folder, in the order of their names. A file that is no plugin is an entry with its error; the others
-    /// can be used. Fails only if the folder itself cannot be read.
+    /// Loads every `.wasm` file of a folder, in the order of their names. A file that is no plugin
+    /// is an entry with its error; the others can be used. Fails only if the folder itself cannot
+    /// be read.
     pub async fn discover(&self, folder: &Path) -> Result<Vec<(String, Result<Plugin, EngineError>)>, EngineError> {
         let fail = |error: std::io::Error| EngineError::load(codes::PLUGIN_FOLDER, folder.display(), format!("it cannot be read: {error}"));
         let mut paths = Vec::new();

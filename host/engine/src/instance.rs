@@ -134,9 +134,7 @@ impl Instance {
     fn take(&mut self, call: Call) -> Result<Box<Live>, PluginError> {
         self.client.take_asked();
         self.sockets.take_asked();
-        self.live
-            .take()
-            .ok_or_else(|| PluginError::new(&self.plugin, call, codes::PLUGIN_DEAD, "an earlier call ended the instance"))
+        self.live.take().ok_or_else(|| PluginError::new(&self.plugin, call, codes::PLUGIN_DEAD, "an earlier call ended the instance"))
     }
 
     /// Runs a call within its time, in the instance's runtime. `None`: out of time.
@@ -336,7 +334,8 @@ impl InstanceRuntime {
         let Some(runtime) = self.runtime.take() else { return true };
         let (ended, wait) = tokio::sync::oneshot::channel();
         let (give, taken) = std::sync::mpsc::channel::<Runtime>();
-        // Dropping a runtime waits for its file operations, which must not hold up a thread of the caller's.
+        // Dropping a runtime waits for its file operations, which must not hold up a thread of the
+        // caller's.
         let waiter = std::thread::Builder::new().name("weir-plugin-end".to_owned()).spawn(move || {
             drop(taken.recv());
             let _ = ended.send(());

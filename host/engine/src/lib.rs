@@ -1,4 +1,5 @@
-//! The sandbox: load, check, limit, instantiate and call sink plugins. The only crate that knows wasmtime.
+//! The sandbox: load, check, limit, instantiate and call sink plugins. The only crate that knows
+//! wasmtime.
 //!
 //! In reading order: [`Engine`] finds, inspects and compiles plugins. A [`Plugin`] opens the sink
 //! instances of `weir-records` under [`Grants`] and [`Limits`]. [`Unordered`] is an instance for

@@ -7,7 +7,8 @@ use std::time::Duration;
 pub const MAX_COMPONENT_BYTES: u64 = 256 * 1024 * 1024;
 /// Longest `describe` and the instantiation before it.
 pub const DESCRIBE_LIMIT: Duration = Duration::from_secs(20);
-/// How often the thread that interrupts running plugins ticks: a plugin in a loop gives its thread back this often.
+/// How often the thread that interrupts running plugins ticks: a plugin in a loop gives its thread
+/// back this often.
 pub const EPOCH_TICK: Duration = Duration::from_millis(10);
 
 /// Longest plugin name and version in a description, in bytes.
@@ -33,9 +34,11 @@ pub const MAX_TARGET_CODE_BYTES: usize = 128;
 /// Longest wait that a plugin can ask for before a retry.
 pub const MAX_RETRY_AFTER: Duration = Duration::from_secs(600);
 
-/// Table elements of one instance, all tables together. StarlingMonkey, the largest seen, has some ten thousand.
+/// Table elements of one instance, all tables together. StarlingMonkey, the largest seen, has some
+/// ten thousand.
 pub const MAX_TABLE_ELEMENTS: usize = 1_000_000;
-/// Core instances, memories and tables of one component instance, each. componentize-py makes some thirty.
+/// Core instances, memories and tables of one component instance, each. componentize-py makes some
+/// thirty.
 pub const MAX_CORE_ITEMS: usize = 1_000;
 /// Host objects (streams, requests, pollables) that an instance may hold at one time.
 pub const MAX_RESOURCES: usize = 10_000;
@@ -70,28 +73,33 @@ pub const MAX_UNSENT_REQUESTS: usize = 16;
 pub const MAX_HOST_BYTES: usize = 253;
 /// Addresses of one name that are tried for a connection.
 pub const MAX_HTTP_ADDRESSES: usize = 64;
-/// How long connecting may take, all addresses of a name and TLS included, where the plugin does not say.
+/// How long connecting may take, all addresses of a name and TLS included, where the plugin does
+/// not say.
 pub const HTTP_CONNECT_LIMIT: Duration = Duration::from_secs(10);
 /// How long the body of a request with `Expect: 100-continue` waits for the target to ask for it.
 pub const HTTP_CONTINUE_LIMIT: Duration = Duration::from_millis(500);
 /// The same after a wait in vain, until a target sends `100 Continue` again.
 pub const HTTP_CONTINUE_SHORT_LIMIT: Duration = Duration::from_millis(20);
-/// How long a target may take from the end of a request to the head of its response, where the plugin does not say.
+/// How long a target may take from the end of a request to the head of its response, where the
+/// plugin does not say.
 pub const HTTP_FIRST_BYTE_LIMIT: Duration = Duration::from_secs(600);
 /// How long a target may pause within a response, where the plugin does not say.
 pub const HTTP_BETWEEN_BYTES_LIMIT: Duration = Duration::from_secs(60);
-/// How long a connection may idle before it is no longer reused. Shorter than the usual keep-alive of servers, so that a request seldom meets
-/// a connection that is just being closed.
+/// How long a connection may idle before it is no longer reused. Shorter than the usual keep-alive
+/// of servers, so that a request seldom meets a connection that is just being closed.
 pub const HTTP_IDLE_LIMIT: Duration = Duration::from_secs(4);
-/// How long a request waits for an idle connection to say that it is ready, before another one is made.
+/// How long a request waits for an idle connection to say that it is ready, before another one is
+/// made.
 pub const HTTP_REUSE_LIMIT: Duration = Duration::from_millis(50);
 
 /// The limits that an operator can set for each sink.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Memory of one instance, in bytes, all its memories together. YAML: `limits.memory`. Default 256 MiB.
+    /// Memory of one instance, in bytes, all its memories together. YAML: `limits.memory`. Default
+    /// 256 MiB.
     pub memory_bytes: usize,
-    /// Longest call. YAML: `limits.call`. Default 60 s. Also what the plugin is told in `setup.call-limit-ms`.
+    /// Longest call. YAML: `limits.call`. Default 60 s. Also what the plugin is told in
+    /// `setup.call-limit-ms`.
     pub call: Duration,
 }
 
@@ -107,7 +115,8 @@ pub const MAX_SOCKETS: usize = 256;
 pub const MAX_RESOLVED_NAMES: usize = 1024;
 /// How long a look-up of a name may take.
 pub const LOOKUP_LIMIT: Duration = Duration::from_secs(10);
-/// How long the answer to a plugin's look-up serves the connects that follow it. Later the host resolves the name again.
+/// How long the answer to a plugin's look-up serves the connects that follow it. Later the host
+/// resolves the name again.
 pub const LOOKUP_LIFETIME: Duration = Duration::from_secs(10);
 /// How long a server may leave encrypted bytes unread before the host ends the connection.
 pub const TLS_WRITE_LIMIT: Duration = Duration::from_secs(600);

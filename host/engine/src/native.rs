@@ -14,7 +14,8 @@ use weir_protocol::{Label, Transaction, Verdict};
 use crate::bindings::{RawDescription, RawError};
 use crate::capabilities::Grants;
 
-/// The contract's calls on one instance, as `wit/` describes them. They may block: their caller is a thread that waits for them.
+/// The contract's calls on one instance, as `wit/` describes them. They may block: their caller is
+/// a thread that waits for them.
 pub trait NativeSink: Send {
     /// Describes the sink. Works before `open`.
     fn describe(&mut self) -> Description;

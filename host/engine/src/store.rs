@@ -28,7 +28,8 @@ pub(crate) struct State {
     pub(crate) sockets: Arc<Sockets>,
     table: ResourceTable,
     limiter: Limiter,
-    /// How many threads of the host's may wait for a write. One is always left, and a network mount gets none.
+    /// How many threads of the host's may wait for a write. One is always left, and a network mount
+    /// gets none.
     pub(crate) spare_threads: usize,
     mount_threads: Option<Handle>,
 }
@@ -60,7 +61,8 @@ pub(crate) struct Opened {
 }
 
 impl Opened {
-    /// Runs on a thread for file operations of the instance, since a network mount may not answer. The error is a message with its code.
+    /// Runs on a thread for file operations of the instance, since a network mount may not answer.
+    /// The error is a message with its code.
     pub(crate) fn open(grants: &Grants, log: &Arc<Log>) -> Result<Self, (Code, String)> {
         let tls = weir_tls::client(grants.ca_file.as_deref(), grants.cert_file.as_deref(), grants.key_file.as_deref());
         let tls = tls.map(TlsConnector::from).map_err(|error| match error {

@@ -42,7 +42,8 @@ impl Unordered {
         check_prepared(self.instance.as_mut(), prepared)
     }
 
-    /// `commit`, in an instance of any role. The permit is used up whatever the answer: a suite draws another one.
+    /// `commit`, in an instance of any role. The permit is used up whatever the answer: a suite
+    /// draws another one.
     pub async fn commit(&mut self, permit: CommitPermit) -> Result<Verdict, PluginError> {
         self.instance.commit(CommitCall::by(&permit)).await
     }
@@ -52,8 +53,8 @@ impl Unordered {
         self.instance.abort(AbortCall::by(permit)).await
     }
 
-    /// How much memory it has, in bytes, all its memories together. WebAssembly never gives memory back, so this is also the most it has had. 0 for
-    /// an instance that was ended.
+    /// How much memory it has, in bytes, all its memories together. WebAssembly never gives memory
+    /// back, so this is also the most it has had. 0 for an instance that was ended.
     pub fn memory_bytes(&self) -> usize {
         self.instance.memory_bytes()
     }

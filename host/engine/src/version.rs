@@ -5,7 +5,8 @@ use weir_records::codes;
 /// The interface that a plugin exports, without its version.
 pub(crate) const INTERFACE: &str = "weir:sink/sink";
 
-/// The versions served, oldest first. Component types match exactly, so each is an entry of its own.
+/// The versions served, oldest first. Component types match exactly, so each is an entry of its
+/// own.
 pub const SUPPORTED: &[&str] = &["0.1.0", "0.2.0"];
 
 /// Finds the contract's version among the names that a component exports.

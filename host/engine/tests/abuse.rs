@@ -1,4 +1,5 @@
-//! Plugins that behave badly, one test for each abuse: it ends in a coded error that a person can read, and the host goes on.
+//! Plugins that behave badly, one test for each abuse: it ends in a coded error that a person can
+//! read, and the host goes on.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod support;
@@ -124,7 +125,8 @@ async fn wait_http() {
     let config = json!({ "directory": "/out", "abuse": "wait-http", "address": address });
     let error = life(config, &grants, SHORT).await.unwrap_err();
     assert_dead(&error, codes::PLUGIN_TIMEOUT, &["0.5 s"]);
-    // Closing the instance closed its connection: the target sees the end, and does not wait for more.
+    // Closing the instance closed its connection: the target sees the end, and does not wait for
+    // more.
     let (mut connection, _) = silent.accept().unwrap();
     connection.set_read_timeout(Some(PATIENT)).unwrap();
     let mut heard = Vec::new();

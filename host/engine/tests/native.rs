@@ -1,4 +1,5 @@
-//! A sink that is compiled into the host takes the place of a plugin, and is held to the same contract.
+//! A sink that is compiled into the host takes the place of a plugin, and is held to the same
+//! contract.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod support;

@@ -12,7 +12,8 @@ use tokio::net::TcpListener;
 use weir_engine::Limits;
 use weir_records::{PluginError, codes};
 
-/// Lets the plugin do something under a grant for `localhost`, where a server starts TLS after one plain byte. `host` is the name that the plugin uses.
+/// Lets the plugin do something under a grant for `localhost`, where a server starts TLS after one
+/// plain byte. `host` is the name that the plugin uses.
 async fn attempt(abuse: &str, host: &str) -> PluginError {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();

@@ -13,7 +13,8 @@ use weir_protocol::Fault;
 use weir_protocol::Verdict;
 use weir_records::{PluginError, Profile, codes};
 
-/// A plugin for each version, and the ending of what it shows. The test components stay at the first version, as the proof that plugins for it keep working.
+/// A plugin for each version, and the ending of what it shows. The test components stay at the
+/// first version, as the proof that plugins for it keep working.
 const PLUGINS: [(&str, &str, &str); 2] = [("0.1.0", "test-guests/unruly.wasm", "data"), ("0.2.0", "guests/count-rust.wasm", "count")];
 
 #[tokio::test(flavor = "multi_thread")]

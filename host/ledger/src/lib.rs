@@ -7,9 +7,10 @@
 //! against all three.
 //!
 //! Every implementation guarantees:
-//! * [`Ledger::decide`] is one conditional write of the pipeline's head: generation and base must match, or nothing is written.
-//! * [`Ledger::raise_generation`] is a synced write, and the facts that it returns were read after it. Rights to commit come only from those
-//!   facts and from decisions made.
+//! * [`Ledger::decide`] is one conditional write of the pipeline's head: generation and base must
+//!   match, or nothing is written.
+//! * [`Ledger::raise_generation`] is a synced write, and the facts that it returns were read after
+//!   it. Rights to commit come only from those facts and from decisions made.
 //! * A write that was reported as done survives a crash of the machine. The exceptions are
 //!   heartbeats, discharged debts and non-durable sightings. Losing those only repeats work.
 
@@ -89,7 +90,8 @@ pub enum Decided {
     },
 }
 
-/// Durable facts of the pipelines of one host. Shared by all of them; every method may be called from several tasks at once.
+/// Durable facts of the pipelines of one host. Shared by all of them; every method may be called
+/// from several tasks at once.
 #[async_trait]
 pub trait Ledger: Send + Sync + std::fmt::Debug {
     /// The random id that the ledger got at creation.
@@ -161,7 +163,8 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
     /// of an undecided transaction fails the whole write.
     async fn decide(&self, decision: &Decision, confirmations: &[Confirmation]) -> Result<Decided, LedgerError>;
 
-    /// Writes confirmations that no decision carried. Fenced by the generation. Repeating one changes nothing.
+    /// Writes confirmations that no decision carried. Fenced by the generation. Repeating one
+    /// changes nothing.
     async fn confirm(&self, pipeline: &PipelineId, generation: Generation, confirmations: &[Confirmation]) -> Result<(), LedgerError>;
 
     /// Writes the handle that replaces a lost one. Fenced by the generation, and durable on return.

@@ -22,7 +22,8 @@ use rustix::process::{Pid, test_kill_process};
 
 use crate::lease::Holder;
 
-/// The initial pid namespace, `PROC_PID_INIT_INO` of Linux' proc_ns.h: a process in it is not in a container.
+/// The initial pid namespace, `PROC_PID_INIT_INO` of Linux' proc_ns.h: a process in it is not in a
+/// container.
 const INITIAL_PID_NAMESPACE: &str = "pid:[4026531836]";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

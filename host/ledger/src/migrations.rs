@@ -1,4 +1,5 @@
-//! The migrations of both databases. A ledger remembers the checksum of each, so a released one never changes.
+//! The migrations of both databases. A ledger remembers the checksum of each, so a released one
+//! never changes.
 
 use std::sync::LazyLock;
 

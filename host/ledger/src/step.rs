@@ -1,4 +1,5 @@
-//! The durable writes of a ledger, by name, so that tests can end the process right before and right after each.
+//! The durable writes of a ledger, by name, so that tests can end the process right before and
+//! right after each.
 //!
 //! Every commit goes through [`commit`], which requires a step. Crash tests iterate over
 //! [`Step::ALL`]. The fault points have a cost only if the crate `fail` is built with its feature

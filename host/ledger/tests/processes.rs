@@ -1,4 +1,5 @@
-//! Several processes on one SQLite ledger: killed while they decide, racing to create it, or without the right to write it.
+//! Several processes on one SQLite ledger: killed while they decide, racing to create it, or
+//! without the right to write it.
 //!
 //! The binary starts itself as those processes, so it needs a main function. If the environment
 //! names a role, it plays that role. Otherwise it runs the tests in sequence.

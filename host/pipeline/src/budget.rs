@@ -11,7 +11,8 @@ use crate::clock;
 use crate::commit::LONGEST_PAUSE;
 use crate::settings::{CheckpointConfig, RestartConfig, Settings};
 
-/// Calls into a plugin between a failure and the commit that follows it: `open`, and the commit itself.
+/// Calls into a plugin between a failure and the commit that follows it: `open`, and the commit
+/// itself.
 const CALLS_TO_A_COMMIT: u32 = 2;
 /// A transaction affects health when at most a quarter of its lifetime is left.
 const NEAR_EXPIRY: u32 = 4;
@@ -129,7 +130,8 @@ impl Ages {
         self.begun.insert(epoch, clock::now());
     }
 
-    /// The oldest epoch of this generation that was not visible at the last look, and when it began.
+    /// The oldest epoch of this generation that was not visible at the last look, and when it
+    /// began.
     pub(crate) fn oldest_open(&self) -> Option<(Epoch, Instant)> {
         self.begun.first_key_value().map(|(epoch, since)| (*epoch, *since))
     }

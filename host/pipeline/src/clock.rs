@@ -23,8 +23,8 @@ pub trait BootClock: Debug + Send + Sync {
     fn now(&self) -> Duration;
 }
 
-/// Growing pauses between tries: doubled each time up to a cap, and each shortened at random by up to a quarter, so that pipelines that failed
-/// together do not come back together.
+/// Growing pauses between tries: doubled each time up to a cap, and each shortened at random by up
+/// to a quarter, so that pipelines that failed together do not come back together.
 #[derive(Clone, Debug)]
 pub(crate) struct Backoff {
     first: Duration,

@@ -1,4 +1,5 @@
-//! Dead letters: records that cannot be decoded or that a sink can never take, as the lines that their own sink gets. docs/dead-letters.md describes a line.
+//! Dead letters: records that cannot be decoded or that a sink can never take, as the lines that
+//! their own sink gets. docs/dead-letters.md describes a line.
 
 //!
 //! This file collects the dead letters of one lane and epoch. `lines` encodes them, `prepare`
@@ -22,11 +23,13 @@ use crate::stop::Stop;
 
 pub(crate) use prepare::prepare;
 
-/// Dead letters of one lane after which its epoch ends, so that neither memory nor a decision grows with them.
+/// Dead letters of one lane after which its epoch ends, so that neither memory nor a decision grows
+/// with them.
 pub(crate) const LETTERS_PER_EPOCH: usize = 1_000;
 /// Their bytes, likewise.
 pub(crate) const LETTER_BYTES_PER_EPOCH: usize = 4 * 1024 * 1024;
-/// Most dead letters of one lane in one epoch. A batch is handed to the sinks as a whole, so one epoch can have more than [`LETTERS_PER_EPOCH`].
+/// Most dead letters of one lane in one epoch. A batch is handed to the sinks as a whole, so one
+/// epoch can have more than [`LETTERS_PER_EPOCH`].
 pub(crate) const MAX_LETTERS: usize = 20_000;
 /// Most bytes of them.
 pub(crate) const MAX_LETTER_BYTES: usize = 64 * 1024 * 1024;

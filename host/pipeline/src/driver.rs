@@ -57,8 +57,8 @@ const MAX_REPAIRS: u32 = 3;
 const SHOW_EVERY: Duration = Duration::from_millis(200);
 /// How long a lane may take to close before it is cut off.
 const CLOSE_WAIT: Duration = Duration::from_secs(15);
-/// Slices in the handles of one decision after which the epoch ends, so that an epoch of many small files stays far below
-/// [`weir_protocol::MAX_DECISION_BYTES`]; a slice takes about 700 bytes.
+/// Slices in the handles of one decision after which the epoch ends, so that an epoch of many small
+/// files stays far below [`weir_protocol::MAX_DECISION_BYTES`]; a slice takes about 700 bytes.
 const MAX_SLICES_PER_DECISION: u64 = 4_000;
 /// The capacity of the command and report channels.
 const QUEUED_MESSAGES: usize = 64;
@@ -70,7 +70,8 @@ pub(crate) enum Ending {
     EndOfInput,
     /// A stop was asked for; everything decided is visible.
     ShutDown,
-    /// A stop was asked for, and there was no time to finish the epoch or to see it visible. The next start goes on with it.
+    /// A stop was asked for, and there was no time to finish the epoch or to see it visible. The
+    /// next start goes on with it.
     Outstanding,
 }
 
@@ -97,7 +98,8 @@ pub(crate) struct Generational<'a> {
     pub(crate) desk: &'a mut Desk,
     /// When earlier generations stopped sending requests.
     pub(crate) gone: Gone,
-    /// How long nothing had been written to the ledger when this process took it over, if that is unusual and nothing vouches for the ledger.
+    /// How long nothing had been written to the ledger when this process took it over, if that is
+    /// unusual and nothing vouches for the ledger.
     pub(crate) unused_for: Option<Duration>,
     pub(crate) purpose: Purpose,
 }
@@ -131,7 +133,8 @@ pub(crate) async fn run(work: Generational<'_>) -> Ended {
     driver.work.source.read().await.close().await;
     let result = match result {
         Ok(ending) => driver.step_down().await.map(|()| ending),
-        // A pipeline that cannot read is started again and again, and each of its generations would owe a sweep.
+        // A pipeline that cannot read is started again and again, and each of its generations would
+        // owe a sweep.
         Err(stop) if !driver.lanes.have_filled && stop.then != Then::EndHost => driver.step_down().await.and(Err(stop)),
         Err(stop) => Err(stop),
     };
@@ -351,7 +354,8 @@ impl Driver<'_> {
         cut_off || commit_cut_off || repair_cut_off
     }
 
-    /// Lets the sinks publish the committed records that they hold back, if the pipeline ends with this generation.
+    /// Lets the sinks publish the committed records that they hold back, if the pipeline ends with
+    /// this generation.
     async fn finish_timers(&mut self, result: Result<Ending, Stop>) -> Result<Ending, Stop> {
         if result.as_ref().is_err_and(|stop| stop.then != Then::EndPipeline || stop.leaves_targets_alone()) {
             return result;

@@ -1,4 +1,5 @@
-//! One process: takes the ledger's lease, runs its pipelines beside each other, and ends when all have ended or when it is asked to.
+//! One process: takes the ledger's lease, runs its pipelines beside each other, and ends when all
+//! have ended or when it is asked to.
 
 mod running;
 
@@ -55,7 +56,8 @@ pub struct Host {
     pub holder: Holder,
     /// The clock that measures the lease's expiry.
     pub boot_clock: Arc<dyn BootClock>,
-    /// Every pipeline that the configuration has. A reload sends them again: one whose `endpoints` are the same allocation is unchanged.
+    /// Every pipeline that the configuration has. A reload sends them again: one whose `endpoints`
+    /// are the same allocation is unchanged.
     pub pipelines: watch::Receiver<Pipelines>,
     /// The pipelines to run; empty means all.
     pub only: Vec<PipelineId>,
@@ -70,9 +72,11 @@ pub struct Host {
 /// How a host ended, other than by a fatal error.
 #[derive(Debug)]
 pub enum Outcome {
-    /// Every pipeline has ended its source or finished its epoch, and everything decided is visible.
+    /// Every pipeline has ended its source or finished its epoch, and everything decided is
+    /// visible.
     Done,
-    /// Stopped as asked, before these pipelines could finish their epoch or see it visible. The next start goes on with it.
+    /// Stopped as asked, before these pipelines could finish their epoch or see it visible. The
+    /// next start goes on with it.
     Outstanding {
         /// Those pipelines.
         pipelines: Vec<PipelineId>,

@@ -1,5 +1,6 @@
-//! One of a pipeline's workers: reads its splits, batch by batch, and hands each batch to its writer of every sink. It does what the driver
-//! tells it, and ends an epoch only at a batch boundary.
+//! One of a pipeline's workers: reads its splits, batch by batch, and hands each batch to its
+//! writer of every sink. It does what the driver tells it, and ends an epoch only at a batch
+//! boundary.
 //!
 //! In reading order: `part` holds the lane's share of an epoch, `write` calls the sinks, `ending`
 //! prepares at the barrier, and `noted` tracks the records read. `narrow` and `search` find records
@@ -48,7 +49,8 @@ const LEAVES_CORE_EVERY: Duration = Duration::from_micros(250);
 /// The limit on readers open in the middle of a split. At the limit, the lane stays with its
 /// current split.
 const MAX_OPEN_READERS: usize = 64;
-/// Readers kept open while their splits have nothing new. The others are opened again at their position.
+/// Readers kept open while their splits have nothing new. The others are opened again at their
+/// position.
 const MAX_IDLE_READERS: usize = 128;
 
 /// A message from the driver to a lane.
@@ -58,7 +60,8 @@ pub(crate) enum Command {
     Splits(Vec<SplitId>),
     /// Fill this epoch until the barrier.
     Fill(Epoch),
-    /// End the epoch: prepare at every sink, and answer with [`Report::AtBarrier`] when that is done. The next epoch may be filled meanwhile.
+    /// End the epoch: prepare at every sink, and answer with [`Report::AtBarrier`] when that is
+    /// done. The next epoch may be filled meanwhile.
     Barrier,
 }
 
@@ -73,7 +76,8 @@ pub(crate) enum Report {
     Failed(Stop),
 }
 
-/// How large an epoch may become, all lanes together. It ends at the end of the batch that reaches it.
+/// How large an epoch may become, all lanes together. It ends at the end of the batch that reaches
+/// it.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct EpochLimits {
     pub(crate) records: Option<u64>,
@@ -295,14 +299,16 @@ impl Worker {
         self.told_drained = false;
     }
 
-    /// Reads some batches of the split whose turn it is. Ends early when the driver has something to say.
+    /// Reads some batches of the split whose turn it is. Ends early when the driver has something
+    /// to say.
     async fn turn(&mut self, commands: &mpsc::Receiver<Command>) -> Result<(), Stop> {
         let Some(split) = self.queue.pop_front() else { return Ok(()) };
         let mut reader = match self.readers.remove(&split) {
             Some(reader) => reader,
             None => open(&self.setup.source, &split, self.position(&split)).await?,
         };
-        // A position is costly to make, so a turn takes one at each end. No barrier comes in between, and after an error the epoch is never decided.
+        // A position is costly to make, so a turn takes one at each end. No barrier comes in
+        // between, and after an error the epoch is never decided.
         let start = Start { position: reader.position(), record: reader.next_record(), skipped: reader.skipped() };
         let end = self.read_batches(&split, reader.as_mut(), &start, commands).await?;
         let to = reader.position();
@@ -438,7 +444,8 @@ impl Worker {
         Ok(())
     }
 
-    /// Gives writers to the sinks that have none for the epoch being filled, and keeps the others for the next one.
+    /// Gives writers to the sinks that have none for the epoch being filled, and keeps the others
+    /// for the next one.
     fn use_spare(&mut self, writers: BTreeMap<SinkId, Writer>) {
         for (id, writer) in writers {
             match self.writing.get_mut(&id) {

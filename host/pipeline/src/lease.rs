@@ -24,7 +24,8 @@ use trouble::{Trouble, Word};
 use crate::clock::{self, BootClock};
 use crate::observed::Observed;
 
-/// How long a holder may be silent before another host takes its place, where the config does not say.
+/// How long a holder may be silent before another host takes its place, where the config does not
+/// say.
 pub const LEASE_PERIOD: Duration = Duration::from_secs(10);
 /// The shortest period that a config may ask for: a host that is merely busy must not seem dead.
 pub const SHORTEST_LEASE_PERIOD: Duration = Duration::from_secs(1);

@@ -46,7 +46,9 @@ pub fn judge(
     let (owed, facts) = match found.and_then(|known| known.map(owed).transpose()) {
         Ok(known) => known?,
         Err(error) => {
-            return Some(Err(format!("cannot read the obligations of pipeline {pipeline}, which this configuration does not have: {error}")));
+            return Some(Err(format!(
+                "cannot read the obligations of pipeline {pipeline}, which this configuration does not have: {error}"
+            )));
         }
     };
     let is_new = |id: &PipelineId| !known.iter().any(|summary| summary.pipeline == *id);

@@ -45,7 +45,8 @@ pub struct OwedTransaction {
     pub records: u64,
     /// When it was decided, or put in the place of the lost one.
     pub since: Option<Written>,
-    /// How long its target keeps it once it is prepared, in milliseconds; absent: for ever, as far as is known.
+    /// How long its target keeps it once it is prepared, in milliseconds; absent: for ever, as far
+    /// as is known.
     pub lifetime_ms: Option<u64>,
     /// How much of that is left, in milliseconds.
     pub left_ms: Option<u64>,
@@ -76,11 +77,13 @@ pub struct OwedSweep {
     pub sinks: Vec<SweptSink>,
     /// Its tries other than the first.
     pub attempts: Vec<AttemptRecord>,
-    /// Every transaction that it may have begun or prepared and that is not certain to be committed, oldest epoch first.
+    /// Every transaction that it may have begun or prepared and that is not certain to be
+    /// committed, oldest epoch first.
     pub transactions: Vec<UndecidedTransaction>,
 }
 
-/// A transaction that no decision makes certain to be committed. Only its target knows whether it was begun and prepared.
+/// A transaction that no decision makes certain to be committed. Only its target knows whether it
+/// was begun and prepared.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct UndecidedTransaction {
     /// Its epoch.

@@ -86,7 +86,8 @@ impl PipelineProgress {
         (self.note, self.last_error) = (Some(note), Some((code, clock::now())));
     }
 
-    /// The age of the oldest transaction that is open at a target, decided or not. In Kafka it holds back every reader of committed records.
+    /// The age of the oldest transaction that is open at a target, decided or not. In Kafka it
+    /// holds back every reader of committed records.
     pub fn oldest_open(&self, now: Instant) -> Option<Duration> {
         self.open_since.map(|since| now.saturating_duration_since(since)).max(self.prepared.map(|prepared| prepared.age(now)))
     }

@@ -19,8 +19,8 @@ use crate::step::{Fill, StepError, Steps};
 use crate::stop::Stop;
 use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader, Undecodable};
 
-/// Transactions of one generation other than the first of their sink, lane and epoch. Each is durable in the ledger before it begins, so that a
-/// sweep knows of it.
+/// Transactions of one generation other than the first of their sink, lane and epoch. Each is
+/// durable in the ledger before it begins, so that a sweep knows of it.
 #[derive(Clone)]
 pub(crate) struct Attempts {
     pipeline: PipelineId,

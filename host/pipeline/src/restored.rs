@@ -19,8 +19,9 @@ pub(crate) async fn unused_for(ledger: &Arc<dyn Ledger>) -> Result<Option<Durati
     Ok(unusual(ages))
 }
 
-/// The least of some ages, if it is more than one and a half times the longest pause between two of them. A job that runs every night pauses for a day each time; a copy
-/// that lacks one of its runs is two days old.
+/// The least of some ages, if it is more than one and a half times the longest pause between two of
+/// them. A job that runs every night pauses for a day each time; a copy that lacks one of its runs
+/// is two days old.
 fn unusual(mut ages: Vec<Duration>) -> Option<Duration> {
     ages.sort_unstable();
     let pauses = ages.iter().zip(ages.iter().skip(1)).map(|(newer, older)| older.saturating_sub(*newer));

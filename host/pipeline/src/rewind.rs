@@ -30,8 +30,8 @@ impl From<Stop> for NotRewound {
     }
 }
 
-/// Raises the generation, decides the older epoch's positions, and steps down. `history`: every decision that is kept,
-/// as read before; if the pipeline has gone on since, the ledger refuses.
+/// Raises the generation, decides the older epoch's positions, and steps down. `history`: every
+/// decision that is kept, as read before; if the pipeline has gone on since, the ledger refuses.
 pub async fn set_back(ledger: &Arc<dyn Ledger>, lease: &Lease, history: &PipelineFacts, to: Epoch) -> Result<Rewind, NotRewound> {
     // Asked first, so that a refusal leaves the generation as it is.
     rewind(history, to).map_err(NotRewound::Cannot)?;

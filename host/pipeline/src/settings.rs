@@ -20,7 +20,8 @@ pub struct Settings {
     pub delivery: Delivery,
     /// The restart policy.
     pub restart: RestartConfig,
-    /// How many dead letters are too many; absent: a record that cannot be decoded, or that a sink can never take, stops the pipeline.
+    /// How many dead letters are too many; absent: a record that cannot be decoded, or that a sink
+    /// can never take, stops the pipeline.
     pub dead_letters: Option<Limits>,
     /// The old and the new name of each renamed target.
     pub same_target: Vec<(String, String)>,

@@ -34,12 +34,14 @@ pub(crate) struct Supervisor {
     pub(crate) publisher: Publisher,
     pub(crate) desk: Desk,
     pub(crate) gone: Gone,
-    /// How long nothing had been written to the ledger when this process took it over, if that is unusual and nothing vouches for the ledger.
+    /// How long nothing had been written to the ledger when this process took it over, if that is
+    /// unusual and nothing vouches for the ledger.
     pub(crate) unused_for: Option<Duration>,
 }
 
 impl Supervisor {
-    /// Runs the pipeline to its end. A later supervisor of the same pipeline needs the returned [`Gone`].
+    /// Runs the pipeline to its end. A later supervisor of the same pipeline needs the returned
+    /// [`Gone`].
     pub(crate) async fn run(mut self) -> (PipelineId, Gone, Result<Ending, Stop>) {
         let result = self.restart_until_it_ends().await;
         match &result {
@@ -144,7 +146,9 @@ impl Supervisor {
     /// that end the pipeline or the host.
     async fn settle(&mut self) -> Result<(), Stop> {
         match Box::pin(self.generation(Purpose::SettleOnly)).await {
-            Ok(Ending::ShutDown | Ending::EndOfInput) => tracing::info!(pipeline = %self.id, "the transactions of earlier runs are settled"),
+            Ok(Ending::ShutDown | Ending::EndOfInput) => {
+                tracing::info!(pipeline = %self.id, "the transactions of earlier runs are settled")
+            }
             Ok(Ending::Outstanding) => {
                 tracing::warn!(pipeline = %self.id, "not everything could be settled; the next start settles the rest")
             }

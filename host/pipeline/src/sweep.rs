@@ -41,7 +41,8 @@ const LEFT_BY_A_HOST: &str = "its host ended before it was known to be committed
 /// The same where `abandon` names the target.
 const GIVEN_UP: &str = "its host ended before it was known to be committed, and its target is given up";
 
-/// How long after a lane was cut off a blocking call of its instances may still take effect on this machine.
+/// How long after a lane was cut off a blocking call of its instances may still take effect on this
+/// machine.
 const CUT_OFF_SETTLE: Duration = Duration::from_secs(5);
 
 /// Concurrent aborts per debt. After repeated crashes, a host has many to make before it can

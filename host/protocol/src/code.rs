@@ -62,7 +62,8 @@ impl Serialize for Code {
     }
 }
 
-/// Makes a constant of each code, and a list of all: `NAME = "text", fault, retry, "meaning", "remedy";`.
+/// Makes a constant of each code, and a list of all:
+/// `NAME = "text", fault, retry, "meaning", "remedy";`.
 #[macro_export]
 macro_rules! codes {
     ($($name:ident = $text:literal, $fault:ident, $retry:ident, $meaning:literal $(, $remedy:literal)?;)*) => {

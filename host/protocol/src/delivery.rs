@@ -110,7 +110,8 @@ impl AtLeastOnce {
     }
 }
 
-/// The right to commit one transaction that is not decided. A commit that failed may be tried again.
+/// The right to commit one transaction that is not decided. A commit that failed may be tried
+/// again.
 #[derive(Debug)]
 pub struct UndecidedPermit(Prepared);
 

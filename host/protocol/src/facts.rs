@@ -47,7 +47,8 @@ pub type Positions = BTreeMap<SplitId, Position>;
 pub struct Slice {
     /// The split.
     pub split: SplitId,
-    /// Where its first record begins; a replay opens the split here. Absent: at the split's beginning.
+    /// Where its first record begins; a replay opens the split here. Absent: at the split's
+    /// beginning.
     pub from: Option<Position>,
     /// Where reading resumes after its last record.
     pub to: Position,
@@ -185,7 +186,8 @@ pub struct Decision {
 impl Decision {
     /// The canonical bytes, which are stored, hashed, and sent again when an answer is lost.
     ///
-    /// JSON with the fields in their order of declaration and maps in key order, so the same decision gives the same bytes.
+    /// JSON with the fields in their order of declaration and maps in key order, so the same
+    /// decision gives the same bytes.
     pub fn to_bytes(&self) -> Result<Vec<u8>, ProtocolError> {
         let bytes = serde_json::to_vec(self).map_err(|source| ProtocolError::Encode { what: "decision", source })?;
         if bytes.len() > MAX_DECISION_BYTES {
@@ -355,7 +357,8 @@ pub struct SinkManifest {
     pub also_known_as: Vec<String>,
     /// The formats of handles that the plugin commits; it writes the first.
     pub handle_formats: Vec<String>,
-    /// How long a request that was sent can still take effect at the target after its sender is gone, in milliseconds.
+    /// How long a request that was sent can still take effect at the target after its sender is
+    /// gone, in milliseconds.
     pub settle_ms: u32,
     /// How long one call may take, in milliseconds. A silent host may still be in a call for this
     /// long.
@@ -470,7 +473,8 @@ pub struct PipelineFacts {
     pub manifest: Manifest,
     /// The newest decision.
     pub head: Head,
-    /// The decisions since the newest snapshot, and every older one that has a handle unconfirmed, ascending.
+    /// The decisions since the newest snapshot, and every older one that has a handle unconfirmed,
+    /// ascending.
     pub decisions: Vec<Decision>,
     /// The confirmations of those decisions' handles, replacements and at-most-once transactions.
     pub confirmations: Vec<Confirmation>,

@@ -1,4 +1,5 @@
-//! Names and numbers. A newtype for each, so that two of them cannot be mixed up, with the limits that labels depend on.
+//! Names and numbers. A newtype for each, so that two of them cannot be mixed up, with the limits
+//! that labels depend on.
 
 use std::fmt;
 use std::str::FromStr;
@@ -74,7 +75,8 @@ macro_rules! name {
 }
 
 name!(
-    /// A pipeline's name: `[a-z0-9][a-z0-9_-]{0,62}`. It is part of every label, so renaming a pipeline makes a new one.
+    /// A pipeline's name: `[a-z0-9][a-z0-9_-]{0,62}`. It is part of every label, so renaming a
+    /// pipeline makes a new one.
     PipelineId, "pipeline"
 );
 name!(
@@ -140,7 +142,8 @@ macro_rules! number {
 }
 
 number!(
-    /// The records between two barriers of a pipeline, numbered from 1. 0 stands for "nothing decided yet".
+    /// The records between two barriers of a pipeline, numbered from 1. 0 stands for "nothing
+    /// decided yet".
     Epoch, u64
 );
 number!(
@@ -248,7 +251,8 @@ impl TryFrom<String> for Hash {
     }
 }
 
-/// A transaction's name at its target: `[a-z0-9-]{1,64}`, deterministic, and used once, ever (EO-5).
+/// A transaction's name at its target: `[a-z0-9-]{1,64}`, deterministic, and used once, ever
+/// (EO-5).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Label(String);

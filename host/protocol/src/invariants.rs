@@ -25,7 +25,8 @@ pub const EPOCHS_REMEMBERED: u64 = 64;
 /// Something that happened to one pipeline, on any host.
 #[derive(Clone, Debug)]
 pub enum Event<'a> {
-    /// A generation was raised. The debt of the one before is written by the same step, so [`Event::DebtOwed`] comes first.
+    /// A generation was raised. The debt of the one before is written by the same step, so
+    /// [`Event::DebtOwed`] comes first.
     GenerationRaised(Generation),
     /// A generation's delivery, if it is weaker than exactly-once. Comes after the generation is
     /// raised, and before its first `begin`.
@@ -403,7 +404,8 @@ impl Monitor {
         }
     }
 
-    /// A sink's epochs become visible in their order, so that a newer value of a key is never overwritten by an older one (EO-9).
+    /// A sink's epochs become visible in their order, so that a newer value of a key is never
+    /// overwritten by an older one (EO-9).
     fn check_is_in_turn(&self, label: &Label, due: &Named) -> Result<(), Violation> {
         let is_before = |named: &Named| named.stage == Stage::Decided && named.sink == due.sink && named.epoch < due.epoch;
         match self.named.iter().find(|(_, named)| is_before(named)) {

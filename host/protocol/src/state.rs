@@ -209,7 +209,8 @@ impl PipelineState {
 }
 
 impl Durable<PipelineFacts> {
-    /// The state, and the right to commit every handle that is decided and not confirmed, oldest epoch first.
+    /// The state, and the right to commit every handle that is decided and not confirmed, oldest
+    /// epoch first.
     pub fn recover(&self) -> Result<(PipelineState, BTreeMap<Epoch, Vec<CommitPermit>>), ProtocolError> {
         let state = PipelineState::from_facts(self.get())?;
         let mut permits: BTreeMap<_, Vec<_>> = BTreeMap::new();

@@ -42,7 +42,8 @@ pub struct HeaderColumns {
     pub values: Column,
 }
 
-/// Records of one split. Cheap to clone: the bytes are shared, and are copied once, into the plugin's memory.
+/// Records of one split. Cheap to clone: the bytes are shared, and are copied once, into the
+/// plugin's memory.
 #[derive(Clone, Debug)]
 pub struct Batch {
     /// The split.
@@ -55,7 +56,8 @@ pub struct Batch {
     pub framing: Framing,
     /// The records.
     pub bytes: Bytes,
-    /// Where each record ends; needed where [`Profile::wants_ends`](crate::Profile::wants_ends) says so, and not handed over otherwise.
+    /// Where each record ends; needed where [`Profile::wants_ends`](crate::Profile::wants_ends)
+    /// says so, and not handed over otherwise.
     pub ends: Option<Arc<[u32]>>,
     /// Rising indexes of null records.
     pub absent: Option<Arc<[u32]>>,
@@ -73,7 +75,8 @@ impl Batch {
         Self { split, first, count, framing, bytes, ends, absent: None, keys: None, timestamps: None, headers: None }
     }
 
-    /// The same records with null keys, unknown timestamps and empty lists of headers, where they have none.
+    /// The same records with null keys, unknown timestamps and empty lists of headers, where they
+    /// have none.
     pub(crate) fn with_null_columns(&self) -> Self {
         let zeros: Arc<[u32]> = vec![0; self.count as usize].into();
         let mut batch = self.clone();

@@ -11,7 +11,8 @@ use weir_protocol::{Code, Fault, Retry};
 pub enum InstanceState {
     /// The plugin answered with an error, and goes on.
     Usable,
-    /// It trapped, ran out of time, broke the contract, or was never made. Close it and make another.
+    /// It trapped, ran out of time, broke the contract, or was never made. Close it and make
+    /// another.
     Dead,
 }
 
@@ -67,7 +68,8 @@ impl fmt::Display for Call {
 
 /// A call of a plugin that did not work.
 ///
-/// The message is for people, bounded in length, and free of control characters other than line feed and tab.
+/// The message is for people, bounded in length, and free of control characters other than line
+/// feed and tab.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("plugin {plugin}, {call}: {message}", plugin = .0.plugin, call = .0.call, message = .0.message)]
 pub struct PluginError(Box<Details>);

@@ -166,7 +166,8 @@ impl OpenWriter {
         &self.transaction
     }
 
-    /// Writes a batch. Returns the records that the target can never take, in the order of their indexes.
+    /// Writes a batch. Returns the records that the target can never take, in the order of their
+    /// indexes.
     ///
     /// After an error the transaction can only be aborted. Close this writer first, to end its
     /// operations.
@@ -244,12 +245,14 @@ impl Committer {
         self.instance.has_timer()
     }
 
-    /// Lets the sink work on committed records, which takes no permit. Returns the delay until the next call.
+    /// Lets the sink work on committed records, which takes no permit. Returns the delay until the
+    /// next call.
     pub async fn tick(&mut self, last: bool) -> Result<Option<Duration>, PluginError> {
         self.instance.tick(last).await
     }
 
-    /// Makes a prepared transaction visible. The verdict is never [`Verdict::Unknown`]: that is a failure, because the permit is needed again.
+    /// Makes a prepared transaction visible. The verdict is never [`Verdict::Unknown`]: that is a
+    /// failure, because the permit is needed again.
     pub async fn commit<P: RightToCommit>(&mut self, permit: P) -> Result<Verdict, Box<CommitFailure<P>>> {
         let answer = match self.refuse(&permit) {
             Some(error) => Err(error),

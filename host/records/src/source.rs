@@ -1,4 +1,5 @@
-//! Where records come from. A source is replayable: opened again at a position, a split reads the same records with the same numbers.
+//! Where records come from. A source is replayable: opened again at a position, a split reads the
+//! same records with the same numbers.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -58,8 +59,9 @@ pub trait Source: Send + Sync {
     /// split has disappeared.
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError>;
 
-    /// Where splits begin, if a later start might choose otherwise: the parts of a file that was cut, or the offset that was a partition's latest. Asked
-    /// after each `discover`. Such a split is read only once its beginning is decided.
+    /// Where splits begin, if a later start might choose otherwise: the parts of a file that was
+    /// cut, or the offset that was a partition's latest. Asked after each `discover`. Such a split
+    /// is read only once its beginning is decided.
     fn beginnings(&self) -> Positions {
         Positions::new()
     }
@@ -81,7 +83,8 @@ pub trait Source: Send + Sync {
         None
     }
 
-    /// About how many bytes are still to be read, for a source that cannot count its unread records.
+    /// About how many bytes are still to be read, for a source that cannot count its unread
+    /// records.
     fn unread_bytes(&self) -> Option<u64> {
         None
     }
@@ -89,8 +92,8 @@ pub trait Source: Send + Sync {
     /// Called when a generation ends.
     async fn close(&self) {}
 
-    /// Looks for trouble ahead, for `weir check --connect`, and returns warnings. Called after `prepare`. `replay_within` is the longest time
-    /// after which a sink may lose a transaction.
+    /// Looks for trouble ahead, for `weir check --connect`, and returns warnings. Called after
+    /// `prepare`. `replay_within` is the longest time after which a sink may lose a transaction.
     async fn probe(&self, _replay_within: Option<Duration>) -> Result<Vec<String>, SourceError> {
         Ok(Vec::new())
     }

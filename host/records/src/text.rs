@@ -1,6 +1,7 @@
 //! Sanitizes a plugin's text for logs, terminals and the ledger.
 
-/// At most `limit` bytes of `text`, without control characters other than line feed and tab, so that it can neither fill a disk nor steer a terminal.
+/// At most `limit` bytes of `text`, without control characters other than line feed and tab, so
+/// that it can neither fill a disk nor steer a terminal.
 pub fn clean(text: &str, limit: usize) -> String {
     let mut out = String::with_capacity(text.len().min(limit));
     for c in text.chars() {

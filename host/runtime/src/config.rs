@@ -138,7 +138,8 @@ impl PipelineConfig {
 pub struct SinkConfig {
     /// The plugin's name.
     pub plugin: String,
-    /// The plugin's own config: one JSON object that its schema accepts. It may hold passwords, so it is never logged.
+    /// The plugin's own config: one JSON object that its schema accepts. It may hold passwords, so
+    /// it is never logged.
     pub config_json: String,
     /// The resources that the plugin may access.
     pub grants: Grants,

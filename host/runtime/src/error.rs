@@ -60,9 +60,7 @@ impl Exit {
             Self::PipelineStopped => "a pipeline stopped with an error; its decided epochs are safe",
             Self::CommitsOutstanding => "stopped on request with commits outstanding; the next run commits them first",
             Self::NotConformant => "`verify`: the plugin failed a case, or could not be tested",
-            Self::NotPossible => {
-                "the state of a target, a host or the ledger does not allow the request"
-            }
+            Self::NotPossible => "the state of a target, a host or the ledger does not allow the request",
         }
     }
 }

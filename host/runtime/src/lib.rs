@@ -1,4 +1,5 @@
-//! The runtime: configuration, command line, admin server, conformance suite. It composes the other crates, and keeps nothing out.
+//! The runtime: configuration, command line, admin server, conformance suite. It composes the other
+//! crates, and keeps nothing out.
 //!
 //! Modules in reading order: [`cli`] holds the commands, and [`config`] checks the file. [`ledger`]
 //! opens the ledger. `endpoints` builds sources and sinks, and `built_in` holds the shipped

@@ -1,4 +1,5 @@
-//! The signals that a host handles: SIGINT and SIGTERM stop it, and SIGHUP reloads its configuration.
+//! The signals that a host handles: SIGINT and SIGTERM stop it, and SIGHUP reloads its
+//! configuration.
 
 use std::io;
 
@@ -6,7 +7,8 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::Notify;
 use weir_pipeline::shutdown::Stopper;
 
-/// Receives SIGHUP. The host makes it before it compiles plugins, so that an early reload does not kill the process.
+/// Receives SIGHUP. The host makes it before it compiles plugins, so that an early reload does not
+/// kill the process.
 #[derive(Debug)]
 pub(crate) struct Hangups {
     signal: Signal,
@@ -21,7 +23,8 @@ impl Hangups {
     }
 }
 
-/// Handles signals until the caller drops it. At the first stop signal the pipelines finish their epochs; at the second they end at once.
+/// Handles signals until the caller drops it. At the first stop signal the pipelines finish their
+/// epochs; at the second they end at once.
 pub(crate) async fn handle(mut hangups: Hangups, stopper: Stopper, reload: &Notify) -> io::Error {
     let (mut interrupt, mut terminate) = match (signal(SignalKind::interrupt()), signal(SignalKind::terminate())) {
         (Ok(interrupt), Ok(terminate)) => (interrupt, terminate),
@@ -47,7 +50,8 @@ fn has_terminal() -> bool {
     std::fs::File::open("/dev/tty").is_ok()
 }
 
-/// Whether `nohup` or a similar program wants this process to outlive its terminal. True where the system does not say.
+/// Whether `nohup` or a similar program wants this process to outlive its terminal. True where the
+/// system does not say.
 fn ignores_hangup() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));

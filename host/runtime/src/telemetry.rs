@@ -48,7 +48,8 @@ pub fn start(options: &LogOptions, display: &MultiProgress) -> Result<(), String
     started.map_err(|error| format!("cannot start logging: {error}"))
 }
 
-/// Users name a part of Weir as `weir::driver` or `weir::source::file`, whichever crate holds it. This adds each such directive under that crate's name.
+/// Users name a part of Weir as `weir::driver` or `weir::source::file`, whichever crate holds it.
+/// This adds each such directive under that crate's name.
 fn in_every_crate(filter: &str) -> String {
     const MOVED: [(&str, &str); 5] = [
         ("weir::", "weir_pipeline::"),

@@ -1,8 +1,9 @@
 //! Keeps glibc's `memcpy` off a slow path of AMD processors.
 //!
-//! glibc copies large blocks with `rep movsb`. On Zen 3 that is ten times slower where the destination lies 1 to 31 bytes behind the source, modulo
-//! 4096, and a plugin chooses where its batches are copied to. glibc reads its settings only when a process starts, so the host sets one and
-//! executes itself again, under the same process id.
+//! glibc copies large blocks with `rep movsb`. On Zen 3 that is ten times slower where the
+//! destination lies 1 to 31 bytes behind the source, modulo 4096, and a plugin chooses where its
+//! batches are copied to. glibc reads its settings only when a process starts, so the host sets one
+//! and executes itself again, under the same process id.
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::process::CommandExt as _;
@@ -11,10 +12,12 @@ use std::process::Command;
 
 const TUNABLES: &str = "GLIBC_TUNABLES";
 const THRESHOLD: &str = "glibc.cpu.x86_rep_movsb_threshold";
-/// Marks the second start. The setting cannot: glibc removes it from the environment of a binary that has capabilities.
+/// Marks the second start. The setting cannot: glibc removes it from the environment of a binary
+/// that has capabilities.
 const TUNED: &str = "WEIR_TUNED";
 
-/// Executes this program again with the setting, where it helps and is missing. Otherwise, and if that fails, it returns.
+/// Executes this program again with the setting, where it helps and is missing. Otherwise, and if
+/// that fails, it returns.
 pub(crate) fn apply() {
     if !is_affected() || std::env::var_os(TUNED).is_some() {
         return;
@@ -39,7 +42,8 @@ fn is_affected() -> bool {
     false
 }
 
-/// The user's settings and a threshold that no batch reaches. `None`: the user has set the threshold.
+/// The user's settings and a threshold that no batch reaches. `None`: the user has set the
+/// threshold.
 fn with_threshold(given: &OsStr) -> Option<OsString> {
     if given.to_string_lossy().contains(THRESHOLD) {
         return None;

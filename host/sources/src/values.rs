@@ -161,7 +161,8 @@ macro_rules! written {
     };
 }
 
-// The title completes "is not …", and `x-weir-write` says what to write instead; a field's own description takes the place of a type's.
+// The title completes "is not …", and `x-weir-write` says what to write instead; a field's own
+// description takes the place of a type's.
 written!(
     Time,
     "Time",

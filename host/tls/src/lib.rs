@@ -20,7 +20,8 @@ pub enum TlsError {
     Identity(String),
 }
 
-/// Trusts the public authorities and those in `ca_file`, and shows the client certificate to servers that ask for one.
+/// Trusts the public authorities and those in `ca_file`, and shows the client certificate to
+/// servers that ask for one.
 pub fn client(ca_file: Option<&Path>, cert_file: Option<&Path>, key_file: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
     let mut roots = RootCertStore { roots: webpki_roots::TLS_SERVER_ROOTS.to_vec() };
     if let Some(path) = ca_file {

@@ -10,7 +10,8 @@ use crate::reply::{LabelState, Reply};
 use crate::transport::{Limits, Method, Request, Response, Transport, TransportError};
 use crate::verdict::refusal;
 
-/// Redirects followed for one request: a follower to its master, the master to a back end, and one to spare.
+/// Redirects followed for one request: a follower to its master, the master to a back end, and one
+/// to spare.
 const HOP_LIMIT: usize = 3;
 /// First pause between tries of one request; it doubles up to [`PAUSE_LIMIT`].
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
@@ -85,7 +86,8 @@ impl<T: Transport> Client<T> {
         Ok(Limits { connect_ms: self.config.connect_timeout_ms.min(total_ms), total_ms })
     }
 
-    /// Waits before try number `attempt + 1`, longer each time. False when tries or time are used up.
+    /// Waits before try number `attempt + 1`, longer each time. False when tries or time are used
+    /// up.
     pub(crate) fn wait_for_another_try(&self, attempt: u32, deadline: Deadline) -> bool {
         let pause = FIRST_PAUSE.saturating_mul(1 << attempt.min(10)).min(PAUSE_LIMIT).as_millis() as u64;
         if attempt + 1 >= TRY_LIMIT || self.transport.now_ms() + pause >= deadline.work_until_ms {
@@ -198,7 +200,8 @@ impl<T: Transport> Client<T> {
         server
     }
 
-    /// Asks front ends in turn, beginning with the one that answered last, until one answers or each was asked once.
+    /// Asks front ends in turn, beginning with the one that answered last, until one answers or
+    /// each was asked once.
     fn try_front_ends<R>(&mut self, mut ask: impl FnMut(&mut Self, Endpoint) -> Result<R, Failed>) -> Result<R, Error> {
         let mut failures: Vec<Error> = Vec::new();
         for _ in 0..self.config.fe.len() {

@@ -42,7 +42,8 @@ const OWNED_HEADERS: &[(&str, &str)] = &[
     ("host", "the host sends it"),
 ];
 
-/// An epoch stays open for longer than its checkpoint interval while the one before cannot be committed.
+/// An epoch stays open for longer than its checkpoint interval while the one before cannot be
+/// committed.
 const SHORTEST_LOAD_TIMEOUT: u32 = 600;
 /// The default maximum of the front ends (FE `Config.java`, `max_stream_load_timeout_second`).
 const LONGEST_LOAD_TIMEOUT: u32 = 259_200;
@@ -233,7 +234,8 @@ impl Config {
         self.load_headers.iter().any(|(given, _)| given.eq_ignore_ascii_case(name))
     }
 
-    /// The table's identity for the host: `doris://<database>.<table>@<cluster, or front ends in order>`.
+    /// The table's identity for the host:
+    /// `doris://<database>.<table>@<cluster, or front ends in order>`.
     pub(crate) fn target(&self) -> String {
         self.table_at(self.cluster.as_deref().unwrap_or(&self.front_ends().join(",")))
     }

@@ -21,11 +21,13 @@ pub(crate) struct Fields {
     pub(crate) empty_is_null: Vec<bool>,
 }
 
-/// Between two values: ASCII's unit separator. One byte, since Doris looks for longer separators more slowly.
+/// Between two values: ASCII's unit separator. One byte, since Doris looks for longer separators
+/// more slowly.
 const VALUE_END: u8 = 0x1f;
 /// After each row: ASCII's record separator.
 const ROW_END: u8 = 0x1e;
-/// [`VALUE_END`] as the header `column_separator` writes it (FE `Separator.java`, `convertSeparator`).
+/// [`VALUE_END`] as the header `column_separator` writes it (FE `Separator.java`,
+/// `convertSeparator`).
 pub(crate) const COLUMN_SEPARATOR: &str = "\\x1f";
 /// [`ROW_END`] as the header `line_delimiter` writes it.
 pub(crate) const LINE_DELIMITER: &str = "\\x1e";

@@ -1,7 +1,8 @@
 //! Addresses: base URLs of the config, and where a redirect may lead.
 //!
-//! A front end (FE) never takes a load's body; it answers 307 with the address of a back end (BE), and puts the caller's user and
-//! password into that address (Doris: `fe/.../httpv2/rest/RestBaseController.java`, `redirectTo`).
+//! A front end (FE) never takes a load's body; it answers 307 with the address of a back end (BE),
+//! and puts the caller's user and password into that address (Doris:
+//! `fe/.../httpv2/rest/RestBaseController.java`, `redirectTo`).
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -66,8 +67,9 @@ impl Endpoint {
         Ok(Self { prefix: path.trim_end_matches('/').to_owned(), ..endpoint })
     }
 
-    /// Where a redirect of `self` leads for a request of `path` (without query and prefix). `addresses` maps registered addresses
-    /// (`host:port`) to the ones to use instead; when it has entries, others are refused.
+    /// Where a redirect of `self` leads for a request of `path` (without query and prefix).
+    /// `addresses` maps registered addresses (`host:port`) to the ones to use instead; when it has
+    /// entries, others are refused.
     ///
     /// User info is dropped, and so is the query: the caller adds its own again.
     pub(crate) fn redirect(

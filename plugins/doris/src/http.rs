@@ -89,8 +89,9 @@ impl WasiUpload {
 }
 
 impl Upload for WasiUpload {
-    /// wasi:http does not show `100 Continue`, but the host takes nothing out of the body's queue before it. So this waits until more empty
-    /// writes have passed than the queue holds. They put nothing on the wire.
+    /// wasi:http does not show `100 Continue`, but the host takes nothing out of the body's queue
+    /// before it. So this waits until more empty writes have passed than the queue holds. They put
+    /// nothing on the wire.
     fn accepted(&self, until_ms: u64) -> bool {
         (0..EMPTY_WRITES).all(|_| self.room(until_ms).is_ok() && self.stream.write(&[]).is_ok()) && !self.ended()
     }

@@ -1,4 +1,5 @@
-//! One load: a request whose body goes out while records arrive, over any number of calls of the sink.
+//! One load: a request whose body goes out while records arrive, over any number of calls of the
+//! sink.
 
 use std::time::Duration;
 

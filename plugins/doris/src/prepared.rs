@@ -24,7 +24,8 @@ pub(crate) struct Handle {
 impl Handle {
     /// Reads a handle of this version.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, Error> {
-        let handle: Self = serde_json::from_slice(bytes).map_err(|error| broken(format!("the handle does not belong to this sink: {error}")))?;
+        let handle: Self =
+            serde_json::from_slice(bytes).map_err(|error| broken(format!("the handle does not belong to this sink: {error}")))?;
         if handle.v != VERSION {
             return Err(refused(format!("the handle has version {}, and this plugin commits {VERSION} ({HANDLE_FORMAT})", handle.v)));
         }

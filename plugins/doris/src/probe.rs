@@ -33,7 +33,10 @@ impl<T: Transport> Client<T> {
             }
             Some(_) => {}
             None if lacks_select(&reply) => {
-                eprintln!("the user may not read the table {} (SELECT), so the sink cannot compare its columns with the input", self.config.table);
+                eprintln!(
+                    "the user may not read the table {} (SELECT), so the sink cannot compare its columns with the input",
+                    self.config.table
+                );
             }
             None => return Err(refusal(&reply).while_doing("Doris does not show the table's schema")),
         }

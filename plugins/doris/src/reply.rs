@@ -1,8 +1,11 @@
-//! Doris's replies. Nearly all come with HTTP status 200, so the body alone says what happened, in one of three dialects:
+//! Doris's replies. Nearly all come with HTTP status 200, so the body alone says what happened, in
+//! one of three dialects:
 //!
 //! * a load: `{"TxnId": 1, "Status": "Success", …}` (BE, `stream_load_context.cpp`, `to_json`)
-//! * two-phase commit, and a front end's refusal: `{"status": "…", "msg": "…"}` (BE, `stream_load_2pc.cpp`; FE, `RestBaseResult`)
-//! * other calls of a front end, and its refusal of credentials: `{"code": 0, "msg": "…", "data": …}` (FE, `ResponseEntityBuilder`)
+//! * two-phase commit, and a front end's refusal: `{"status": "…", "msg": "…"}` (BE,
+//!   `stream_load_2pc.cpp`; FE, `RestBaseResult`)
+//! * other calls of a front end, and its refusal of credentials:
+//!   `{"code": 0, "msg": "…", "data": …}` (FE, `ResponseEntityBuilder`)
 //!
 //! A reply counts as success only if the expected field has the exact expected value.
 
@@ -21,11 +24,13 @@ pub(crate) enum Reply {
     Short { status: String, msg: String },
     /// `code`, `msg` and `data`.
     Entity { code: i64, msg: String, data: Value },
-    /// Not one of Doris's JSON replies: a proxy's page, a route that the server does not have, an HTTP error.
+    /// Not one of Doris's JSON replies: a proxy's page, a route that the server does not have, an
+    /// HTTP error.
     Other { http_status: u16, text: String },
 }
 
-/// Result of a load. Fields that a version leaves out are empty or zero, which never reads as success.
+/// Result of a load. Fields that a version leaves out are empty or zero, which never reads as
+/// success.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub(crate) struct LoadReply {

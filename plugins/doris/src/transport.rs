@@ -28,7 +28,8 @@ pub(crate) struct Response {
     pub(crate) body: Vec<u8>,
 }
 
-/// Largest reply that is read, in bytes. Doris's are a few KiB; an error log can be long and is cut.
+/// Largest reply that is read, in bytes. Doris's are a few KiB; an error log can be long and is
+/// cut.
 pub(crate) const REPLY_LIMIT: usize = 256 * 1024;
 
 /// A failure to send a request or receive its response. HTTP error statuses are not included.
@@ -97,20 +98,24 @@ pub(crate) trait Transport {
     fn upload(&self, request: &Request, limits: Limits) -> Result<Self::Upload, TransportError>;
 }
 
-/// A request whose body is still being written. Dropping it ends the connection without ending the body.
+/// A request whose body is still being written. Dropping it ends the connection without ending the
+/// body.
 pub(crate) trait Upload {
-    /// Waits until the server takes the body. False: it has answered instead, the connection has ended, or the time is over.
+    /// Waits until the server takes the body. False: it has answered instead, the connection has
+    /// ended, or the time is over.
     fn accepted(&self, until_ms: u64) -> bool;
 
     /// Whether the response is there, or the connection has ended.
     fn ended(&self) -> bool;
 
-    /// Writes all of `bytes`, in pieces that the host takes, until `until_ms` on the transport's clock.
+    /// Writes all of `bytes`, in pieces that the host takes, until `until_ms` on the transport's
+    /// clock.
     fn write(&mut self, bytes: &[u8], until_ms: u64) -> Written;
 
     /// Ends the body and waits for the response.
     fn finish(self, until_ms: u64) -> Result<Response, TransportError>;
 
-    /// Reads a response that came before the body's end. The body stays unfinished and the connection is closed.
+    /// Reads a response that came before the body's end. The body stays unfinished and the
+    /// connection is closed.
     fn early_response(self, until_ms: u64) -> Result<Response, TransportError>;
 }

@@ -15,7 +15,8 @@ use crate::reply::{LoadReply, Reply};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum CommitAnswer {
     Committed,
-    /// Committed before. Also the answer to a first request: a back end repeats its call to the front end when the reply is late.
+    /// Committed before. Also the answer to a first request: a back end repeats its call to the
+    /// front end when the reply is late.
     AlreadyCommitted,
     /// Aborted by a request or a timeout, with Doris's reason. This is final.
     Aborted(String),

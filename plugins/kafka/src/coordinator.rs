@@ -43,7 +43,8 @@ impl<'a> Coordinator<'a> {
         Ok(Self { label, address: client.coordinator(weir_kafka::Coordinator::Transaction, label)? })
     }
 
-    /// Whether the cluster has `transaction.version` 2. Below that, version 5 of `EndTxn` wedges a transaction until the coordinator restarts.
+    /// Whether the cluster has `transaction.version` 2. Below that, version 5 of `EndTxn` wedges a
+    /// transaction until the coordinator restarts.
     pub(crate) fn has_v2(&self, client: &mut Client) -> Result<bool, Error> {
         Ok(client.transaction_version(&self.address)? >= 2)
     }
@@ -88,7 +89,11 @@ impl<'a> Coordinator<'a> {
     /// Writes the markers again, using an empty transaction. A marker ends any transaction that its
     /// producer id has open in the partition.
     pub(crate) fn mark_again(&self, client: &mut Client, producer: Producer, end: End, partitions: &[Partition]) -> Result<(), Error> {
-        eprintln!("warning: Kafka has ended {} without a marker in {} partitions; requesting the marker again", self.label, partitions.len());
+        eprintln!(
+            "warning: Kafka has ended {} without a marker in {} partitions; requesting the marker again",
+            self.label,
+            partitions.len()
+        );
         let producer = if end == End::Abort { self.fence(client)? } else { producer };
         self.add(client, producer, &partitions.iter().collect::<Vec<_>>())?;
         self.end(client, producer, end, false).map(drop)

@@ -22,7 +22,8 @@ pub(crate) struct Handle {
     topics: BTreeMap<String, (TopicId, Vec<Row>)>,
 }
 
-/// A partition's index, its first offset, the distance to its last one, and the leader epoch. Short, because a handle has at most 64 KiB.
+/// A partition's index, its first offset, the distance to its last one, and the leader epoch.
+/// Short, because a handle has at most 64 KiB.
 type Row = (i32, i64, i64, i32);
 
 /// Where a transaction's records lie in one partition.

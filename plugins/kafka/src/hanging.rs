@@ -14,7 +14,8 @@ pub(crate) fn partitions(client: &mut Client, producer_id: i64, topic: Option<&S
         client.offsets(&all, Moment::Latest)?.into_iter().map(|(partition, offset)| Fetch { partition, offset, epoch: -1 }).collect();
     let mut open = Vec::new();
     for (fetched, Fetch { partition, .. }) in client.fetch_all(&wanted, Isolation::Committed, 1)?.into_iter().zip(wanted) {
-        // The list of a partition's producers is long, so it is asked for only where readers are held back.
+        // The list of a partition's producers is long, so it is asked for only where readers are
+        // held back.
         if matches!(fetched, Fetched::Records { stable, end, .. } if stable < end) && is_open(client, producer_id, &partition)? {
             open.push(partition);
         }

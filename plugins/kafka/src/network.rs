@@ -119,7 +119,8 @@ impl Write for Socket {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         loop {
             if let room @ 1.. = self.output.check_write().map_err(failed)? {
-                // The short piece goes first. WASI cannot turn off Nagle's algorithm, which would hold it back for 40 ms at a request's end.
+                // The short piece goes first. WASI cannot turn off Nagle's algorithm, which would
+                // hold it back for 40 ms at a request's end.
                 let piece = bytes.rchunks(room as usize).next_back().unwrap_or_default();
                 return self.output.write(piece).map(|()| piece.len()).map_err(failed);
             }

@@ -15,8 +15,9 @@ const STABLE_PREFIX: usize = 15;
 
 /// The topic, or why records cannot go there.
 pub(crate) fn usable_topic(client: &mut Client, name: &str) -> Result<Result<Topic, String>, Error> {
-    let lacks_rights =
-        || Err(format!("the user needs the rights Write, Read and Describe on topic {name}; Read is needed for the check before each commit"));
+    let lacks_rights = || {
+        Err(format!("the user needs the rights Write, Read and Describe on topic {name}; Read is needed for the check before each commit"))
+    };
     Ok(match client.retry(|client| Ok(client.topic(name)?.cloned())) {
         Ok(Some(topic)) if topic.may_write() && topic.may_read() => Ok(topic),
         Ok(Some(_)) => lacks_rights(),

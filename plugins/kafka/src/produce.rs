@@ -1,5 +1,6 @@
-//! Writing one transaction. Each partition has one batch in flight, and a call returns only when all are acknowledged. So the records of a key keep
-//! their order, also when another instance writes the next epoch.
+//! Writing one transaction. Each partition has one batch in flight, and a call returns only when
+//! all are acknowledged. So the records of a key keep their order, also when another instance
+//! writes the next epoch.
 
 mod queue;
 
@@ -42,7 +43,9 @@ impl Open {
             let coordinator = Coordinator::find(client, &label)?;
             match coordinator.describe(client)? {
                 State::NotFound => {}
-                State::Empty(_) if has_asked => return Ok(Err(unavailable(format!("the coordinator of {label} moved while the transaction began")))),
+                State::Empty(_) if has_asked => {
+                    return Ok(Err(unavailable(format!("the coordinator of {label} moved while the transaction began"))));
+                }
                 _ => return Ok(Err(conflict(format!("Kafka knows the transactional id {label} already")))),
             }
             let v2 = coordinator.has_v2(client)?;

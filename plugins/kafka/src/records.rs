@@ -54,7 +54,8 @@ impl<'a> Records<'a> {
         }
     }
 
-    /// A Kafka batch of the first of these records that fit into `limit` bytes, and their number. The same arguments give the same batch.
+    /// A Kafka batch of the first of these records that fit into `limit` bytes, and their number.
+    /// The same arguments give the same batch.
     pub(crate) fn build(&self, indexes: &[u32], limit: usize) -> (Builder, usize) {
         let RecordBatch { values, keys, timestamps, headers, count, .. } = self.batch;
         let average = (values.bytes.len() + keys.as_ref().map_or(0, |keys| keys.bytes.len())) / (*count as usize).max(1);

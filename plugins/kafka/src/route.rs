@@ -98,7 +98,8 @@ fn by_topic(
     topics
 }
 
-/// MurmurHash2 with the seed of Kafka's Java client. `tests/tests/kafka` compares the partitions that both choose.
+/// MurmurHash2 with the seed of Kafka's Java client. `tests/tests/kafka` compares the partitions
+/// that both choose.
 fn murmur2(bytes: &[u8]) -> u32 {
     let mix = |bits: u32| bits.wrapping_mul(0x5bd1_e995);
     let (words, rest) = bytes.as_chunks();

@@ -1,4 +1,5 @@
-//! Commit and abort, from any process. Both ask the coordinator, act on its answer, and ask again until the transaction has ended.
+//! Commit and abort, from any process. Both ask the coordinator, act on its answer, and ask again
+//! until the transaction has ended.
 //!
 //! The coordinator's answer is not enough. If a Kafka 4.4 broker is killed while it ends a
 //! transaction, it can report the transaction as complete after the restart, although no partition

@@ -19,7 +19,8 @@ const OPEN_LIMIT: Duration = Duration::from_secs(8);
 /// A batch of this size, plus record framing, usually fits one Kafka batch and takes one round
 /// trip.
 const BATCH_BYTES: u32 = 768 * 1024;
-/// An abort fences the writer. Only a dead writer's `InitProducerId` can come later, and it leaves an id without records.
+/// An abort fences the writer. Only a dead writer's `InitProducerId` can come later, and it leaves
+/// an id without records.
 const SETTLE_MS: u32 = 1000;
 /// The default of `transactional.id.expiration.ms`.
 const LABELS_KEPT_S: u32 = 7 * 24 * 3600;
@@ -98,7 +99,8 @@ impl Sink {
     pub(crate) fn precommit(&mut self, label: &str) -> Result<Prepared, Error> {
         let (handle, records) = self.take(label)?.0.finish();
         if records == 0 {
-            // A refused batch may have opened the transaction, and its commit will not ask the broker.
+            // A refused batch may have opened the transaction, and its commit will not ask the
+            // broker.
             settle::abort(&mut self.client, label, self.config.topic.as_ref())?;
         }
         Ok(Prepared { handle: handle.encode()?, records: u32::try_from(records).ok() })

@@ -29,7 +29,8 @@ impl Content {
         self.sums.1 = self.sums.1.wrapping_add(XxHash3_64::oneshot_with_seed(OTHER_SEED, record));
     }
 
-    /// The lines of every file below a folder that readers may look at: those without a leading dot.
+    /// The lines of every file below a folder that readers may look at: those without a leading
+    /// dot.
     pub(crate) fn of_folder(folder: &Path) -> anyhow::Result<Self> {
         let mut content = Self::default();
         for_each_line(folder, &mut |line| content.add(line))?;
@@ -45,7 +46,8 @@ impl Content {
     }
 }
 
-/// Refuses a folder that does not hold the records 0 to `records` - 1, each once. A record begins with `prefix` and its number.
+/// Refuses a folder that does not hold the records 0 to `records` - 1, each once. A record begins
+/// with `prefix` and its number.
 pub(crate) fn expect_numbers(folder: &Path, prefix: &[u8], records: u64) -> anyhow::Result<()> {
     let mut seen = vec![false; usize::try_from(records)?];
     let mut wrong = 0_u64;

@@ -12,7 +12,8 @@ pub(crate) const RECORD_BYTES: usize = 100;
 /// The digits of its number, with which it begins.
 const DIGITS: usize = 20;
 
-/// What every record holds; its number takes the place of the zeros, and its line feed that of its last byte. The job for Flink makes the same.
+/// What every record holds; its number takes the place of the zeros, and its line feed that of its
+/// last byte. The job for Flink makes the same.
 const PATTERN: &[u8; RECORD_BYTES] =
     b"00000000000000000000 a record of a hundred bytes, of which the first twenty are its number. Filler.\n";
 

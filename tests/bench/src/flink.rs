@@ -1,4 +1,5 @@
-//! Apache Flink on this machine: a JobManager and a TaskManager, started directly so that their process ids are known, and stopped by them.
+//! Apache Flink on this machine: a JobManager and a TaskManager, started directly so that their
+//! process ids are known, and stopped by them.
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -33,7 +34,8 @@ const OPENS: &[&str] = &[
     "java.util.concurrent.locks",
 ];
 
-/// The TaskManager's memory in MiB, which adds up to the JVM's limits below. All of them have to be said when it is not started by Flink's scripts.
+/// The TaskManager's memory in MiB, which adds up to the JVM's limits below. All of them have to be
+/// said when it is not started by Flink's scripts.
 const TASK_MEMORY: &[(&str, u64)] = &[
     ("framework.heap.size", 128),
     ("task.heap.size", 640),
@@ -150,7 +152,8 @@ impl Cluster {
         }
     }
 
-    /// Runs the job in the running cluster: the time is what Flink says of the job, CPU time and memory are the TaskManager's.
+    /// Runs the job in the running cluster: the time is what Flink says of the job, CPU time and
+    /// memory are the TaskManager's.
     pub(crate) fn run(&self, format: &str, records: u64, output: &Path) -> anyhow::Result<Usage> {
         let worker = self.processes.last().context("the cluster has no TaskManager")?.pid();
         let mut submit = self.flink.java(&self.folder, &["-Xmx256m"], "org.apache.flink.client.cli.CliFrontend");

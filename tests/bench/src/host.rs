@@ -78,7 +78,8 @@ impl Project {
         measure::run(&mut command, &self.join("log")).map(|_| ())
     }
 
-    /// Runs it to its end, right after its configuration was written. The figures are of the process.
+    /// Runs it to its end, right after its configuration was written. The figures are of the
+    /// process.
     pub(crate) fn run(&self, host: Host) -> anyhow::Result<Usage> {
         measure::run(&mut self.command(host)?, &self.join("log"))
     }

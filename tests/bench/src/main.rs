@@ -1,9 +1,10 @@
-//! The benchmark: `make bench`. Whole processes of release builds, run in turn, with what they wrote counted and compared by content.
-//! docs/performance.md explains the method and the figures.
+//! The benchmark: `make bench`. Whole processes of release builds, run in turn, with what they
+//! wrote counted and compared by content. docs/performance.md explains the method and the figures.
 //!
-//! Reading order: `arguments`; `measure` one process; `series` several in turn, and what their figures say of each other; `report` the table and the JSON;
-//! `data` and `content` what is read and how it is compared; `host` a configuration and the host that runs it; `flink`, `emulator`, `floor` and
-//! `bare` what it is compared with; `cases` what is measured.
+//! Reading order: `arguments`; `measure` one process; `series` several in turn, and what their
+//! figures say of each other; `report` the table and the JSON; `data` and `content` what is read
+//! and how it is compared; `host` a configuration and the host that runs it; `flink`, `emulator`,
+//! `floor` and `bare` what it is compared with; `cases` what is measured.
 
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a program for people at a terminal")]
 

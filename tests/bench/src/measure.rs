@@ -11,7 +11,8 @@ use anyhow::{Context as _, bail};
 use rustix::process::{Pid, Signal, kill_process};
 use wait4::Wait4 as _;
 
-/// How often a process is asked for its peak memory. The kernel keeps the peak itself, so only what comes after the last look is missed.
+/// How often a process is asked for its peak memory. The kernel keeps the peak itself, so only what
+/// comes after the last look is missed.
 const LOOK: Duration = Duration::from_millis(5);
 
 /// How long a process may take to end when it is asked to.

@@ -104,7 +104,8 @@ impl<'a> Contestant<'a> {
     }
 }
 
-/// Runs each once, and does not count it: memory is touched, and a virtual machine's code is compiled.
+/// Runs each once, and does not count it: memory is touched, and a virtual machine's code is
+/// compiled.
 pub(crate) fn rehearse(contestants: &mut [Contestant<'_>]) -> anyhow::Result<()> {
     contestants.iter_mut().try_for_each(|contestant| (contestant.run)().map(drop))
 }

@@ -18,8 +18,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 /// Longest time for a whole answer; tables can be large.
 const BODY_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Talks to the control listener of an emulator, in this process or another. Every call blocks; in async code use it on
-/// a thread that may.
+/// Talks to the control listener of an emulator, in this process or another. Every call blocks; in
+/// async code use it on a thread that may.
 #[derive(Debug, Clone)]
 pub struct Client {
     agent: ureq::Agent,
@@ -51,7 +51,8 @@ pub struct CountsQuery {
 /// Why a control call failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// The emulator said no; a mistake in the call, or a wait that was over. Not worth repeating as it is.
+    /// The emulator said no; a mistake in the call, or a wait that was over. Not worth repeating as
+    /// it is.
     #[error("the emulator answered {status} to {call}: {error}")]
     Refused {
         /// Method and path.
@@ -61,7 +62,8 @@ pub enum ClientError {
         /// The emulator's sentence.
         error: String,
     },
-    /// The emulator could not be reached or broke off; it may be worth repeating once it runs again.
+    /// The emulator could not be reached or broke off; it may be worth repeating once it runs
+    /// again.
     #[error("cannot call {call}")]
     Unreachable {
         /// Method and path.
@@ -94,7 +96,8 @@ impl Client {
             .timeout_recv_response(Some(ANSWER_TIMEOUT))
             .timeout_recv_body(Some(BODY_TIMEOUT))
             .proxy(None)
-            // A connection kept from before a restart of the emulator would fail a call that could succeed.
+            // A connection kept from before a restart of the emulator would fail a call that could
+            // succeed.
             .max_idle_connections(0)
             .build();
         Self { agent: config.into(), control }
@@ -125,8 +128,8 @@ impl Client {
         self.get("/tables")
     }
 
-    /// The visible rows in commit order, as a stream of lines: JSON as sent, CSV by RFC 4180. The stream ends with an error if rows are
-    /// missing.
+    /// The visible rows in commit order, as a stream of lines: JSON as sent, CSV by RFC 4180. The
+    /// stream ends with an error if rows are missing.
     pub fn row_stream(&self, db: &str, table: &str) -> Result<impl BufRead + use<>, ClientError> {
         self.stream(&format!("/tables/{db}/{table}/rows"))
     }
@@ -192,7 +195,8 @@ impl Client {
         Ok(answer.get("released").and_then(Value::as_u64).unwrap_or_default())
     }
 
-    /// Moves the emulated clock forward; it never goes back. Returns the new time, milliseconds since 1970.
+    /// Moves the emulated clock forward; it never goes back. Returns the new time, milliseconds
+    /// since 1970.
     pub fn advance_clock(&self, by: Duration) -> Result<u64, ClientError> {
         let by_ms = u64::try_from(by.as_millis()).unwrap_or(u64::MAX);
         self.post("/clock", &json!({ "advance_ms": by_ms })).map(|clock: ClockNow| clock.now_ms)
@@ -223,8 +227,8 @@ impl Client {
         self.get("/traffic")
     }
 
-    /// Waits until a count of [`Traffic`], by the name of its field, is at least a number. Refused (408) when that takes
-    /// longer than `timeout`.
+    /// Waits until a count of [`Traffic`], by the name of its field, is at least a number. Refused
+    /// (408) when that takes longer than `timeout`.
     pub fn wait_for(&self, counter: &str, at_least: u64, timeout: Duration) -> Result<Traffic, ClientError> {
         let path = format!("/wait?counter={counter}&at_least={at_least}&timeout_ms={}", timeout.as_millis());
         let request = self.agent.get(self.url(&path));
@@ -289,7 +293,8 @@ fn check(
     Err(ClientError::Refused { call: call.to_owned(), status: status.as_u16(), error })
 }
 
-/// Adds the parameters that have a value. Labels and names need no encoding but for what is encoded here.
+/// Adds the parameters that have a value. Labels and names need no encoding but for what is encoded
+/// here.
 fn with_query(path: &str, parameters: &[(&str, Option<&str>)]) -> String {
     let safe = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);
     let encode = |byte: u8| if safe(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") };

@@ -20,8 +20,8 @@ const THREADS: usize = 4;
 /// Longest wait for the threads at the end; only a disk that hangs takes it.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A running emulator. Dropping it closes its listeners and connections at once, like a crash; what was promised is on
-/// disk, and an emulator started with the same folder goes on from there.
+/// A running emulator. Dropping it closes its listeners and connections at once, like a crash; what
+/// was promised is on disk, and an emulator started with the same folder goes on from there.
 pub struct Emulator {
     addresses: Addresses,
     runtime: Option<Runtime>,
@@ -70,7 +70,8 @@ impl Emulator {
 }
 
 impl Drop for Emulator {
-    /// Waits until no thread writes to the data folder any more, so that the next emulator on it starts alone.
+    /// Waits until no thread writes to the data folder any more, so that the next emulator on it
+    /// starts alone.
     fn drop(&mut self) {
         let Some(runtime) = self.runtime.take() else { return };
         // A separate thread can block even if the caller is async.

@@ -49,13 +49,16 @@ fault_names! {
     LoadDropBeforeBegin = "load-drop-before-begin",
     /// A load is refused at begin with message `param`; nothing is begun.
     LoadFailAtBegin = "load-fail-at-begin",
-    /// A load's connection is dropped after begin, before the body; `param` `leave-prepare` loses the roll-back as well.
+    /// A load's connection is dropped after begin, before the body; `param` `leave-prepare` loses
+    /// the roll-back as well.
     LoadDropAfterBegin = "load-drop-after-begin",
     /// The BE does not read the body for `delay_ms` after begin, so that the sender's writes block.
     LoadStallBody = "load-stall-body",
-    /// A load's connection is dropped after at least `param` body bytes, and the load is rolled back.
+    /// A load's connection is dropped after at least `param` body bytes, and the load is rolled
+    /// back.
     LoadDropMidBody = "load-drop-mid-body",
-    /// A load's connection is dropped when the body is complete, before precommit; `param` as for load-drop-after-begin.
+    /// A load's connection is dropped when the body is complete, before precommit; `param` as for
+    /// load-drop-after-begin.
     LoadDropAfterBody = "load-drop-after-body",
     /// A load waits `delay_ms` between its complete body and precommit.
     LoadDelay = "load-delay",
@@ -69,15 +72,18 @@ fault_names! {
     LoadFailAfterPrecommit = "load-fail-after-precommit",
     /// A load's reply is sent `delay_ms` after precommit.
     LoadReplyDelay = "load-reply-delay",
-    /// A load is received in full but begins only when released, or after `delay_ms`, even if its client is gone.
+    /// A load is received in full but begins only when released, or after `delay_ms`, even if its
+    /// client is gone.
     LoadHold = "load-hold",
-    /// A load with a complete body becomes PRECOMMITTED only when released, or after `delay_ms`, even if its client is gone.
+    /// A load with a complete body becomes PRECOMMITTED only when released, or after `delay_ms`,
+    /// even if its client is gone.
     LoadHoldPrecommit = "load-hold-precommit",
     /// A commit's connection is dropped and the commit not done.
     CommitDropBefore = "commit-drop-before",
     /// A commit is done and its connection dropped before the reply.
     CommitDropAfter = "commit-drop-after",
-    /// A commit is answered THRIFT_RPC_ERROR though it is done; `param` `not-done` leaves it undone.
+    /// A commit is answered THRIFT_RPC_ERROR though it is done; `param` `not-done` leaves it
+    /// undone.
     CommitThriftError = "commit-thrift-error",
     /// A commit is answered with a lock time-out and not done.
     CommitLockTimeout = "commit-lock-timeout",
@@ -93,7 +99,8 @@ fault_names! {
     AbortDropBefore = "abort-drop-before",
     /// An abort is done and its connection dropped before the reply.
     AbortDropAfter = "abort-drop-after",
-    /// An abort is answered THRIFT_RPC_ERROR though it is done; `param` `not-done` leaves it undone.
+    /// An abort is answered THRIFT_RPC_ERROR though it is done; `param` `not-done` leaves it
+    /// undone.
     AbortThriftError = "abort-thrift-error",
     /// An abort is answered with a lock time-out and not done.
     AbortLockTimeout = "abort-lock-timeout",
@@ -136,7 +143,8 @@ impl FromStr for FaultName {
     }
 }
 
-/// An armed fault: it fires at the next `count` requests that match, after letting `skip` matching ones pass.
+/// An armed fault: it fires at the next `count` requests that match, after letting `skip` matching
+/// ones pass.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fault {
@@ -148,10 +156,12 @@ pub struct Fault {
     /// Matching requests that pass unharmed first.
     #[serde(default)]
     pub skip: u64,
-    /// Only requests whose label begins with this; commits and aborts by id count with their transaction's label.
+    /// Only requests whose label begins with this; commits and aborts by id count with their
+    /// transaction's label.
     #[serde(default)]
     pub label_prefix: String,
-    /// A delay, where the fault point has one, milliseconds of real time. For holds the longest wait; 0 waits for release.
+    /// A delay, where the fault point has one, milliseconds of real time. For holds the longest
+    /// wait; 0 waits for release.
     #[serde(default)]
     pub delay_ms: u64,
     /// What else the fault point takes; see its description.
@@ -217,7 +227,8 @@ pub(crate) struct Faults {
 }
 
 impl Faults {
-    /// Adds a fault; one of the same name and label prefix is replaced, and `count` 0 only removes it.
+    /// Adds a fault; one of the same name and label prefix is replaced, and `count` 0 only removes
+    /// it.
     pub(crate) fn arm(&self, fault: Fault) {
         let mut armed = self.armed.lock().unwrap_or_else(PoisonError::into_inner);
         armed.retain(|old| old.name != fault.name || old.label_prefix != fault.label_prefix);

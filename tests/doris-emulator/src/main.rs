@@ -1,4 +1,5 @@
-//! The program `doris-emulator`: test equipment that speaks Doris's Stream Load with two-phase commit.
+//! The program `doris-emulator`: test equipment that speaks Doris's Stream Load with two-phase
+//! commit.
 
 use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -9,10 +10,11 @@ use clap::Parser;
 use doris_emulator::{Emulator, Options};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// Test equipment: speaks Apache Doris's Stream Load with two-phase commit, and can be told to fail.
+/// Test equipment: speaks Apache Doris's Stream Load with two-phase commit, and can be told to
+/// fail.
 ///
-/// Not a database: it keeps rows and transactions in a folder, answers no query, and trusts whoever reaches its control
-/// port. When ready it prints one line of JSON with its addresses.
+/// Not a database: it keeps rows and transactions in a folder, answers no query, and trusts whoever
+/// reaches its control port. When ready it prints one line of JSON with its addresses.
 #[derive(Debug, Parser)]
 #[command(version)]
 struct Arguments {

@@ -8,11 +8,13 @@ use serde::{Deserialize, Serialize};
 /// How to start an emulator.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// Folder for journal, rows and error logs; created when missing. A second start continues with what is there.
+    /// Folder for journal, rows and error logs; created when missing. A second start continues with
+    /// what is there.
     pub data: PathBuf,
     /// Master FE listeners, at least one. Port 0 takes a free one.
     pub fe: Vec<SocketAddr>,
-    /// Follower FE listeners: they redirect loads like a master, and send questions about labels to the master.
+    /// Follower FE listeners: they redirect loads like a master, and send questions about labels to
+    /// the master.
     pub follower_fe: Vec<SocketAddr>,
     /// BE listeners, at least one.
     pub be: Vec<SocketAddr>,
@@ -29,7 +31,8 @@ pub struct Options {
 }
 
 impl Options {
-    /// One FE, one BE and the control port, each on a free port of 127.0.0.1; user `root` without password.
+    /// One FE, one BE and the control port, each on a free port of 127.0.0.1; user `root` without
+    /// password.
     pub fn new(data: impl Into<PathBuf>) -> Self {
         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
         Self {
@@ -49,7 +52,8 @@ impl Options {
 /// The Doris version whose wording and reply fields are used. Limits are separate settings.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Dialect {
-    /// Doris 1.x: statuses such as `Analysis error`, no code before a message, no two-phase commit by label.
+    /// Doris 1.x: statuses such as `Analysis error`, no code before a message, no two-phase commit
+    /// by label.
     #[serde(rename = "1.x")]
     V1,
     /// Doris 2.0: codes, but no `TStatus:` and no two-phase commit by label.
@@ -92,7 +96,8 @@ pub enum RedirectTarget {
     Address(String),
 }
 
-/// Limits, periods and manners that a test changes at run time. Names and defaults are those of Doris where it has one.
+/// Limits, periods and manners that a test changes at run time. Names and defaults are those of
+/// Doris where it has one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Settings {
@@ -119,13 +124,15 @@ pub struct Settings {
     pub streaming_load_max_bytes: u64,
     /// Time between COMMITTED and VISIBLE, milliseconds of the emulated clock.
     pub publish_delay_ms: u64,
-    /// The FE closes the connection without an answer when body bytes arrive before its redirect (Jetty 12).
+    /// The FE closes the connection without an answer when body bytes arrive before its redirect
+    /// (Jetty 12).
     pub fe_early_close: bool,
     /// How long such an FE looks for body bytes before it answers, milliseconds of real time.
     pub fe_early_window_ms: u64,
     /// Where redirects point.
     pub redirect: RedirectTarget,
-    /// The `host:port` under which the master FE is registered, if it is another than the one it listens at: then no follower reaches it.
+    /// The `host:port` under which the master FE is registered, if it is another than the one it
+    /// listens at: then no follower reaches it.
     pub master: Option<String>,
 }
 

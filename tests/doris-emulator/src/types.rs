@@ -35,11 +35,12 @@ pub struct TableSpec {
     /// Key columns; needed for `UNIQUE`.
     #[serde(default)]
     pub keys: Vec<String>,
-    /// Whether a `UNIQUE` table is merge-on-write, which cloud mode does not load with two-phase commit.
+    /// Whether a `UNIQUE` table is merge-on-write, which cloud mode does not load with two-phase
+    /// commit.
     #[serde(default = "yes")]
     pub merge_on_write: bool,
-    /// The table is partitioned by a column, and the partition of one of its values is not `mutable`: its rows are left out, and their load
-    /// is a success.
+    /// The table is partitioned by a column, and the partition of one of its values is not
+    /// `mutable`: its rows are left out, and their load is a success.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub immutable: Option<Partition>,
 }
@@ -106,12 +107,14 @@ impl TableSpec {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Column {
-    /// Name. Keys of JSON are compared with it as written; the `columns` header of CSV is SQL, which does not look at letter case.
+    /// Name. Keys of JSON are compared with it as written; the `columns` header of CSV is SQL,
+    /// which does not look at letter case.
     pub name: String,
     /// Type of its values.
     #[serde(rename = "type", default)]
     pub kind: ColumnType,
-    /// Whether NULL is a value. Without it, NULL and what does not convert are filtered, as in a `NOT NULL` column.
+    /// Whether NULL is a value. Without it, NULL and what does not convert are filtered, as in a
+    /// `NOT NULL` column.
     #[serde(default)]
     pub nullable: bool,
 }
@@ -192,7 +195,8 @@ pub struct Transaction {
     pub db: String,
     /// Table.
     pub table: String,
-    /// The table's id, which another table of its name does not have. 0 in the journals of older versions.
+    /// The table's id, which another table of its name does not have. 0 in the journals of older
+    /// versions.
     #[serde(default)]
     pub table_id: i64,
     /// Current state.
@@ -205,7 +209,8 @@ pub struct Transaction {
     pub rows: u64,
     /// Bytes of the body.
     pub bytes: u64,
-    /// Sum modulo 2^64 of the XXH3 64-bit hashes of the kept rows (without delimiters): equal for equal rows in any order.
+    /// Sum modulo 2^64 of the XXH3 64-bit hashes of the kept rows (without delimiters): equal for
+    /// equal rows in any order.
     pub hash: u64,
     /// Bytes of its file of rows.
     pub stored_bytes: u64,
@@ -253,7 +258,8 @@ pub struct CsvShape {
     pub enclose: Option<u8>,
     /// Character that takes the meaning from a quote, if the load names one.
     pub escape: Option<u8>,
-    /// Whether a quote always ends a quoted value, and the quotes around it are a part of it, as until 2025.
+    /// Whether a quote always ends a quoted value, and the quotes around it are a part of it, as
+    /// until 2025.
     #[serde(default)]
     pub old_quotes: bool,
     /// Whether a field without anything in it is NULL.

@@ -190,7 +190,8 @@ impl Books {
         read.saturating_sub(self.left_out.get(given).copied().unwrap_or_default())
     }
 
-    /// How many records each sink shows of the epochs since. Not known where some were to be committed once, since those may be missing.
+    /// How many records each sink shows of the epochs since. Not known where some were to be
+    /// committed once, since those may be missing.
     pub(crate) fn shown_since(&self, to: Epoch) -> Option<BTreeMap<SinkId, u64>> {
         let mut shown: BTreeMap<SinkId, u64> = BTreeMap::new();
         for (label, named) in self.named.iter().filter(|(_, named)| named.says.transaction.epoch > to) {
@@ -257,12 +258,14 @@ impl Books {
         Ok(())
     }
 
-    /// May others have brought, or bring, the same records? Only before what may be visible without being decided is decided.
+    /// May others have brought, or bring, the same records? Only before what may be visible without
+    /// being decided is decided.
     fn may_be_doubled(&self, label: &Label) -> bool {
         self.delivery_of(label) == Delivery::AtLeastOnce
     }
 
-    /// The sinks that a record shows for at a target: the target's own, or, for a dead letter, those that have refused it.
+    /// The sinks that a record shows for at a target: the target's own, or, for a dead letter,
+    /// those that have refused it.
     fn concerned(&self, at: &SinkId, label: &Label, record: &Record) -> Result<Vec<SinkId>, Problem> {
         if self.sinks.contains(at) {
             return Ok(vec![at.clone()]);

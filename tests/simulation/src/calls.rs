@@ -1,7 +1,8 @@
 //! Calls of a host to its plugins, and what the network and the plugin do to them.
 //!
-//! A request that has left takes effect at most the target's settle time later, whatever becomes of its sender. Commits and aborts
-//! may take longer, and arrive twice: both are harmless at any time, which is what a run shows.
+//! A request that has left takes effect at most the target's settle time later, whatever becomes of
+//! its sender. Commits and aborts may take longer, and arrive twice: both are harmless at any time,
+//! which is what a run shows.
 
 use std::sync::Arc;
 
@@ -139,11 +140,13 @@ async fn call<T: Send + 'static>(host: &Arc<Host>, sink: &SinkId, what: String, 
     let world = &host.world;
     world.note(&host.name, || format!("{sink} {what}"));
     let limit = world.now() + CALL_LIMIT;
-    // A plugin may be busy for as long as its call may take, and send only then, also from a host that lost its lease meanwhile.
+    // A plugin may be busy for as long as its call may take, and send only then, also from a host
+    // that lost its lease meanwhile.
     if world.goes_wrong(world.plan.rates.call_busy) {
         world.count(Kind::CallBusy);
         let mut shortest = 1;
-        // Often the host loses its ledger meanwhile, so that another one takes over in the middle of the call.
+        // Often the host loses its ledger meanwhile, so that another one takes over in the middle
+        // of the call.
         if world.dice.percent(60) {
             world.count(Kind::LedgerApart);
             host.apart_until.set(world.now() + APART);

@@ -1,4 +1,5 @@
-//! What the pipeline is given: its settings, a source of made-up records, and sinks in front of the targets.
+//! What the pipeline is given: its settings, a source of made-up records, and sinks in front of the
+//! targets.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -159,7 +159,8 @@ impl Host {
         self.thawed.notify_waiters();
     }
 
-    /// Passes a place where the process touches something outside: it may be killed or frozen there, and goes no further while it is.
+    /// Passes a place where the process touches something outside: it may be killed or frozen
+    /// there, and goes no further while it is.
     pub(crate) async fn crosses(self: &Arc<Self>) {
         self.world.step();
         crate::nemesis::strike(self);

@@ -43,7 +43,8 @@ kinds! {
     TakenOver = "lease taken from a silent host",
     /// A holder that gave it back, or is provably gone, or never was.
     Taken = "lease taken that nobody holds",
-    /// A generation that waits longer before it strikes debts, because a host before it may be in the middle of a call.
+    /// A generation that waits longer before it strikes debts, because a host before it may be in
+    /// the middle of a call.
     AfterSilence = "generation after a host that may live",
     /// A process noticed that it was replaced.
     LeaseLost = "lease lost",

@@ -265,7 +265,8 @@ impl Ledger for HostLedger {
 }
 
 impl HostLedger {
-    /// The process may be frozen when it is about to write, and write after another one has taken its place.
+    /// The process may be frozen when it is about to write, and write after another one has taken
+    /// its place.
     async fn about_to_write(&self) {
         let world = &self.host.world;
         if world.goes_wrong(world.plan.rates.freeze_before_write) {

@@ -1,8 +1,12 @@
-//! Seeded runs of the shipped pipelines with everything that can go wrong, on one thread and without a disk or a network.
+//! Seeded runs of the shipped pipelines with everything that can go wrong, on one thread and
+//! without a disk or a network.
 //!
-//! A run is one pipeline's life: a bounded source, one to three sinks, one ledger, and one or two machines that want to run it. Hosts are `weir-pipeline` as it ships, on a clock
-//! that is set; targets answer as the contract with plugins says. A seed decides what is run, how long everything takes, and what goes wrong. After a while nothing goes wrong any
-//! more, and the run must come to its end with every record visible once at every sink, or a dead letter because of it; where less is promised, with what that delivery allows.
+//! A run is one pipeline's life: a bounded source, one to three sinks, one ledger, and one or two
+//! machines that want to run it. Hosts are `weir-pipeline` as it ships, on a clock that is set;
+//! targets answer as the contract with plugins says. A seed decides what is run, how long
+//! everything takes, and what goes wrong. After a while nothing goes wrong any more, and the run
+//! must come to its end with every record visible once at every sink, or a dead letter because of
+//! it; where less is promised, with what that delivery allows.
 //!
 //! In reading order: [`plan`] (a seed's initial choices), [`time`], [`shared`], [`world`] (shared
 //! state and checks), [`books`] (decided and visible records), [`records`], [`target`], [`host`] (a

@@ -1,4 +1,5 @@
-//! Many seeds on all cores. Each run keeps to its thread, so what comes of a seed does not depend on the others.
+//! Many seeds on all cores. Each run keeps to its thread, so what comes of a seed does not depend
+//! on the others.
 
 use std::ops::Range;
 use std::sync::Mutex;

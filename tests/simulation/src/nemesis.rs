@@ -72,7 +72,8 @@ fn sets_back(world: &World) -> bool {
     world.rewinds_left.get() > 0 && !world.calm.get() && world.dice.percent(30)
 }
 
-/// A person looks at a target that no longer remembers a transaction. One that only lags behind is waited for.
+/// A person looks at a target that no longer remembers a transaction. One that only lags behind is
+/// waited for.
 fn resolve(world: &World, transaction: &Transaction) {
     let Some(target) = world.targets.get(&transaction.sink).map(|target| target.borrow()) else { return };
     let label = &transaction.label;

@@ -1,5 +1,6 @@
-//! What one seed decides before its run begins: the pipeline, its targets, and how often what goes wrong. A seed switches some kinds of trouble
-//! off altogether, so that what only shows in good weather, or only in one kind of bad weather, shows too.
+//! What one seed decides before its run begins: the pipeline, its targets, and how often what goes
+//! wrong. A seed switches some kinds of trouble off altogether, so that what only shows in good
+//! weather, or only in one kind of bad weather, shows too.
 
 use std::collections::BTreeMap;
 
@@ -60,11 +61,13 @@ pub(crate) struct SinkPlan {
     pub(crate) reuses_aborted: bool,
     /// One record in so many is rejected; none if 0.
     pub(crate) rejects_one_in: u64,
-    /// One record in so many is refused, and the target does not say which of a transaction's; none if 0.
+    /// One record in so many is refused, and the target does not say which of a transaction's; none
+    /// if 0.
     pub(crate) refuses_one_in: u64,
     /// It gets the dead letters, and nothing else.
     pub(crate) dead_letters: bool,
-    /// It shows records as soon as they are written. Only where nothing more than at-least-once is promised.
+    /// It shows records as soon as they are written. Only where nothing more than at-least-once is
+    /// promised.
     pub(crate) shows_at_once: bool,
 }
 
@@ -139,7 +142,8 @@ impl Plan {
             }
         }
         if sabotage == Some(Sabotage::ForgetsWhoIsSilent) {
-            // It takes a host that falls silent in the middle of a call, and another one that takes over.
+            // It takes a host that falls silent in the middle of a call, and another one that takes
+            // over.
             (plan.machines, plan.death_is_provable, plan.rates.call_busy) = (2, false, 5_000);
             plan.sinks.values_mut().for_each(|sink| sink.settle = 100);
         }
@@ -153,7 +157,8 @@ impl Plan {
         let mut sinks: BTreeMap<_, _> =
             (1..=dice.between(1..=3)).map(|number| (name(&format!("s{number}")), SinkPlan::draw(dice))).collect();
         let undecodable_one_in = dice.one_of([0, 0, 0, 20]);
-        // What is refused has to go somewhere; where nothing is, there may be a sink for it all the same.
+        // What is refused has to go somewhere; where nothing is, there may be a sink for it all the
+        // same.
         if undecodable_one_in > 0 || sinks.values().any(|sink| sink.rejects_one_in + sink.refuses_one_in > 0) || dice.percent(20) {
             sinks.insert(
                 name(DEAD_LETTER_SINK),

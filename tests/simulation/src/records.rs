@@ -1,5 +1,6 @@
-//! Made-up records, as a source reads them and as a sink gets them. A split is read in order, and a position knows what lies before it, so that bytes that have changed are
-//! noticed at the next open.
+//! Made-up records, as a source reads them and as a sink gets them. A split is read in order, and a
+//! position knows what lies before it, so that bytes that have changed are noticed at the next
+//! open.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -134,7 +135,8 @@ pub(crate) struct Reader {
     next: u64,
     /// The last records before that, as they were read.
     before: VecDeque<Record>,
-    /// Behind the trailer, which is no record: reading past it moves the position and gives nothing.
+    /// Behind the trailer, which is no record: reading past it moves the position and gives
+    /// nothing.
     past_end: bool,
 }
 

@@ -32,7 +32,8 @@ pub enum Sabotage {
     ReadsAgain,
     /// A commit counts as done that was never made (EO-6).
     ConfirmsWithoutCommitting,
-    /// The pipeline is set back to other positions than those of the epoch that is asked for (EO-6).
+    /// The pipeline is set back to other positions than those of the epoch that is asked for
+    /// (EO-6).
     SetsBackToOtherPositions,
     /// A debt is cleared without aborting its transactions (EO-7).
     AbortsNothing,

@@ -3,7 +3,8 @@
 
 use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-/// A `RefCell` for such values: to borrow what is being changed is a bug in the simulation, and a panic.
+/// A `RefCell` for such values: to borrow what is being changed is a bug in the simulation, and a
+/// panic.
 #[derive(Debug, Default)]
 pub(crate) struct Shared<T>(RwLock<T>);
 

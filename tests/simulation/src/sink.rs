@@ -1,4 +1,5 @@
-//! The plugins of a host: instances whose calls go to the targets, with whatever becomes of them on the way.
+//! The plugins of a host: instances whose calls go to the targets, with whatever becomes of them on
+//! the way.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! A target that holds transactions by label, and the plugin in front of it, which answers as the contract says.
+//! A target that holds transactions by label, and the plugin in front of it, which answers as the
+//! contract says.
 
 use std::collections::BTreeMap;
 
@@ -166,7 +167,8 @@ impl Target {
         match held.stage {
             Stage::Committed => (Verdict::AlreadyCommitted, Vec::new()),
             Stage::Aborted => (Verdict::Lost, Vec::new()),
-            // A transaction that is still being written is not one that was prepared; what it holds is thrown away.
+            // A transaction that is still being written is not one that was prepared; what it holds
+            // is thrown away.
             Stage::Open => {
                 held.stage = Stage::Aborted;
                 (Verdict::Lost, Vec::new())

@@ -1,4 +1,5 @@
-//! The run's clock, in milliseconds since it began. It stands still while anything can run, and jumps to the next moment at which something can.
+//! The run's clock, in milliseconds since it began. It stands still while anything can run, and
+//! jumps to the next moment at which something can.
 
 use std::time::Duration;
 

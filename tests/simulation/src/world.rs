@@ -1,4 +1,5 @@
-//! Everything that hosts share: the clock, the source, the targets, the ledger, and the judge who sees all of it.
+//! Everything that hosts share: the clock, the source, the targets, the ledger, and the judge who
+//! sees all of it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -132,7 +133,8 @@ impl World {
         self.clock.now()
     }
 
-    /// Does something at that time, whatever becomes of the host that asks for it: a request that has left.
+    /// Does something at that time, whatever becomes of the host that asks for it: a request that
+    /// has left.
     pub(crate) fn at(self: &Arc<Self>, time: Millis, effect: impl FnOnce(&Arc<Self>) + Send + 'static) {
         let world = self.clone();
         tokio::spawn(async move {
@@ -253,7 +255,8 @@ impl World {
         self.ledger.heartbeat(holder).now_or_never().is_some_and(|answer| answer.is_err())
     }
 
-    /// A generation or a host ended with that code. A correct host never comes to some of them, whatever goes wrong around it.
+    /// A generation or a host ended with that code. A correct host never comes to some of them,
+    /// whatever goes wrong around it.
     pub(crate) fn stopped_with(&self, code: &str, message: &str) {
         const BUGS: [Code; 6] = [
             ledger_codes::INVARIANT_VIOLATED,

@@ -1,4 +1,5 @@
-//! The main job, end to end: a real table and a million orders through both plugins, with the host killed on the way, and a comparison by content.
+//! The main job, end to end: a real table and a million orders through both plugins, with the host
+//! killed on the way, and a comparison by content.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a demo that cannot go on must say so and end")]
 
@@ -92,7 +93,8 @@ fn pipelines(project: &Project, emulator: &Emulator) -> String {
     all
 }
 
-/// Runs one pipeline to its end and kills the host on the way, each time when some more of its records are visible.
+/// Runs one pipeline to its end and kills the host on the way, each time when some more of its
+/// records are visible.
 async fn run(config: &std::path::Path, pipeline: &str, records: u64, kills: u64, emulator: &Emulator) -> u64 {
     let arguments = ["--pipeline", pipeline];
     let mut killed = 0;

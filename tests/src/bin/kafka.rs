@@ -1,4 +1,5 @@
-//! Jobs on a real Kafka: `kafka demo`, `kafka soak`, and `kafka count BROKERS TOPIC` for `weir verify`.
+//! Jobs on a real Kafka: `kafka demo`, `kafka soak`, and `kafka count BROKERS TOPIC` for
+//! `weir verify`.
 
 use weir_tests::kafka::Kafka;
 use weir_tests::kafka::job::Job;

@@ -77,7 +77,8 @@ impl Kafka {
         });
     }
 
-    /// What the coordinator knows of a transactional id, once no markers are being written. The state of an unknown id is empty.
+    /// What the coordinator knows of a transactional id, once no markers are being written. The
+    /// state of an unknown id is empty.
     pub fn describe(&self, label: &str) -> TransactionState {
         let request = messages::DescribeTransactionsRequest::default().with_transactional_ids(vec![text(label)]);
         self.ask(|client| {

@@ -1,4 +1,5 @@
-//! Orders from Kafka to Kafka, Doris and files under one decision, in three lanes, while hosts and brokers are killed. The demo, the soak and a test run it.
+//! Orders from Kafka to Kafka, Doris and files under one decision, in three lanes, while hosts and
+//! brokers are killed. The demo, the soak and a test run it.
 
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -42,7 +43,8 @@ struct Run {
 }
 
 impl Job {
-    /// Panics unless each target shows each order once, and nothing is left open. Returns a line for people.
+    /// Panics unless each target shows each order once, and nothing is left open. Returns a line
+    /// for people.
     pub async fn run(self) -> String {
         let text = String::from_utf8(orders::lines(self.orders).await).unwrap();
         let lines: Vec<&str> = text.lines().collect();
@@ -101,7 +103,8 @@ impl Run {
         Self { kafka, input, output, emulator, config, project, written: Records::default() }
     }
 
-    /// Writes orders into an open transaction, behind an aborted one. An order's timestamp is its number.
+    /// Writes orders into an open transaction, behind an aborted one. An order's timestamp is its
+    /// number.
     fn feed(&mut self, orders: &[&str]) -> String {
         let never = (0..PARTITIONS).map(|partition| Record { partition, ..Record::of(orders[0]) });
         self.kafka.end(&self.kafka.write_open(&self.input, never), false);

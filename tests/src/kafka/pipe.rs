@@ -48,7 +48,8 @@ impl<'a> Pipe<'a> {
             .config(&paths::plugins(), &format!("orders: {{ source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }}, {quick}, {keys} }}"))
     }
 
-    /// Runs it to the end of its input, with more keys of the source. Asserts the exit code, and returns the log of all runs.
+    /// Runs it to the end of its input, with more keys of the source. Asserts the exit code, and
+    /// returns the log of all runs.
     pub async fn run(&self, keys: &str, code: i32) -> String {
         self.config(&format!("follow: false, {keys}"));
         self.run_as_configured(code).await

@@ -36,7 +36,8 @@ struct Transaction {
 }
 
 impl Kafka {
-    /// Sends `InitProducerId`. For an id that is in use, that aborts an open transaction and makes the coordinator forget an ended one.
+    /// Sends `InitProducerId`. For an id that is in use, that aborts an open transaction and makes
+    /// the coordinator forget an ended one.
     pub fn init(&self, label: &str) -> Producer {
         let request = InitProducerIdRequest::default().with_transactional_id(Some(text(label))).with_transaction_timeout_ms(600_000);
         self.ask(|client| {

@@ -1,4 +1,5 @@
-//! Every plugin that ships and every example passes every case, under each kind of input that it takes.
+//! Every plugin that ships and every example passes every case, under each kind of input that it
+//! takes.
 
 use std::path::Path;
 

@@ -7,7 +7,8 @@ use weir_tests::project::Project;
 
 use crate::verification::{Verification, all_cases, verify};
 
-/// What is broken, as `tests/guests/README.md` names it, and the cases that must notice. Every case of the suite is in here.
+/// What is broken, as `tests/guests/README.md` names it, and the cases that must notice. Every case
+/// of the suite is in here.
 const BREACHES: &[(&str, &[&str])] = &[
     ("open-cleans", &["open-changes-nothing-at-the-target", "a-prepared-transaction-outlives-every-instance"]),
     ("probe-writes", &["a-probe-writes-nothing"]),

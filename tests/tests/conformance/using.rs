@@ -24,8 +24,8 @@ async fn the_report_for_people_has_a_line_for_each_case_and_a_sum_on_stderr() {
     assert_eq!(run.code, Some(0), "{run:#?}");
     let lines: Vec<&str> = run.stdout.lines().collect();
     let passed = lines.iter().filter(|line| line.starts_with("passed          a-")).count();
-    assert!(passed == 2 && lines.len() == 3 && run.stdout.contains("    note      nobody looked at the target"), "{run:#?}");
-    assert!(run.stderr.contains("2 passed, 0 failed, 0 not applicable; what the target shows was not counted"), "{run:#?}");
+    assert!(passed == 2 && lines.len() == 3 && run.stdout.contains("    note      the suite did not inspect the target"), "{run:#?}");
+    assert!(run.stderr.contains("2 passed, 0 failed, 0 not applicable; the target's records were not counted"), "{run:#?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -68,11 +68,11 @@ async fn bad_use_is_told_with_a_code_and_its_place() {
         (&format!("{GOOD}input: {{ format: yaml }}\n"), &[], 3, "verify.yaml:3:18: error[config-bad-value]"),
         (&format!("{GOOD}input: {deep}\n"), &[], 3, "verify.yaml:3:46: error[config-bad-value]: record 2 is not JSON"),
         (&format!("{GOOD}input: {{ format: csv, records: ['1'] }}\n"), &[], 3, "error[config-missing-key]: CSV records without"),
-        (&format!("{GOOD}input: {{ columns: [id] }}\n"), &[], 3, "error[config-bad-value]: there are columns, and no records"),
+        (&format!("{GOOD}input: {{ columns: [id] }}\n"), &[], 3, "error[config-bad-value]: `columns` needs `records`"),
         (&format!("{GOOD}input: {{ file: ./none.jsonl }}\n"), &[], 3, "error[config-path-missing]: the file of records"),
-        (&format!("{GOOD}limits: {{ call: 0s }}\n"), &[], 3, "verify.yaml:3:17: error[config-bad-value]: no call can end within that"),
+        (&format!("{GOOD}limits: {{ call: 0s }}\n"), &[], 3, "verify.yaml:3:17: error[config-bad-value]: `call` is out of range"),
         (&format!("{GOOD}count: [\"false\"]\n"), &[], 7, "error[verify-count]: the command `false` ended with exit status: 1"),
-        (&GOOD.replace("directory: /out", "directory: /out/missing"), &[], 7, "error[verify-target]: a probe is not accepted"),
+        (&GOOD.replace("directory: /out", "directory: /out/missing"), &[], 7, "error[verify-target]: the probe failed"),
     ];
     let mut wrong = Vec::new();
     for (config, more, code, said) in bad {

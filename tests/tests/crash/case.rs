@@ -1,4 +1,5 @@
-//! One crash and what follows: the process is ended at a point, the restart is looked at, and the pipeline runs to its end.
+//! One crash and what follows: the process is ended at a point, the restart is looked at, and the
+//! pipeline runs to its end.
 
 use crate::found::Found;
 use crate::point::{Point, Step};
@@ -22,8 +23,9 @@ pub(crate) struct Case {
 }
 
 impl Case {
-    /// All of them: every point of every step, in every scenario that passes it, at each of the passes; and once more with a second crash. The points
-    /// of a ledger are passed with each kind of database.
+    /// All of them: every point of every step, in every scenario that passes it, at each of the
+    /// passes; and once more with a second crash. The points of a ledger are passed with each kind
+    /// of database.
     pub(crate) fn all() -> Vec<Self> {
         let mut cases = Vec::new();
         for step in Step::all() {

@@ -12,20 +12,23 @@ use crate::scenario::Scenario;
 const DECIDE: Step = Step::Ledger(LedgerStep::Decide);
 
 impl Point {
-    /// Checks what was found after a crash at a pass of this point, of a process that was started with `order`. Says nothing of points that leave no trace.
+    /// Checks what was found after a crash at a pass of this point, of a process that was started
+    /// with `order`. Says nothing of points that leave no trace.
     pub(crate) fn check(&self, scenario: Scenario, pass: u64, order: &[String], found: &Found) -> Result<(), String> {
         let right = match (scenario, self.step) {
             (Scenario::Run, Step::Sink(step)) => self.check_sink(step, pass, found),
             (Scenario::Rewind, Step::Ledger(LedgerStep::Decide)) => {
                 found.ledger.as_ref().is_some_and(|ledger| ledger.rewound == (self.side == Side::After))
             }
-            // On a busy machine more than one commit may have come after the last decision; only the named one has its answer.
+            // On a busy machine more than one commit may have come after the last decision; only
+            // the named one has its answer.
             (Scenario::Resolve, Step::Ledger(LedgerStep::Resolve)) => found
                 .ledger
                 .as_ref()
                 .is_some_and(|ledger| ledger.open.iter().any(|(_, label)| order.contains(label)) == (self.side == Side::Before)),
             (Scenario::Rewind | Scenario::Resolve, _) => found.ledger.is_some(),
-            // The first load was refused as a whole. The third try was taken, and is there until it is taken back.
+            // The first load was refused as a whole. The third try was taken, and is there until it
+            // is taken back.
             (Scenario::Narrow, Step::Sink(SinkStep::Abort)) => {
                 found.decided() == 0 && found.shown.unfinished == u64::from(pass == 3 && self.side == Side::Before)
             }
@@ -73,9 +76,11 @@ impl Point {
             // The first generation of a scenario that another one leads up to is the second one.
             (LedgerStep::RaiseGeneration, Some(ledger)) => ledger.generation == 1 + u64::from(done && ledger.decided > 0),
             (LedgerStep::Decide, Some(ledger)) => ledger.decided == pass - u64::from(!done),
-            // In the middle of a run, where nothing was decided for a second: two epochs can be under way, and any part of them can be confirmed.
+            // In the middle of a run, where nothing was decided for a second: two epochs can be
+            // under way, and any part of them can be confirmed.
             (LedgerStep::Confirm, Some(ledger)) if ledger.decided > 1 && ledger.records < found.records => true,
-            // A sink may commit so much later than the other that this one's confirmation is written alone.
+            // A sink may commit so much later than the other that this one's confirmation is
+            // written alone.
             (LedgerStep::Confirm, Some(ledger)) => (ledger.open.len() < 2) == done,
             (LedgerStep::Replace, Some(ledger)) => ledger.replaced == usize::try_from(pass).unwrap_or_default() - usize::from(!done),
             (LedgerStep::Discharge, Some(ledger)) => ledger.debts == usize::from(!done),

@@ -60,7 +60,8 @@ impl Found {
                 return Err(format!("{sink} shows {} records, and only {decided} are decided", comparison.found));
             }
         }
-        // What the targets show together with them is right, so a record too many among them would be one that its target misses.
+        // What the targets show together with them is right, so a record too many among them would
+        // be one that its target misses.
         let dead = self.ledger.as_ref().map_or(0, |ledger| ledger.letters);
         if self.shown.letters.len() > dead {
             return Err(format!("there are {:?}, and {dead} dead letters are decided", self.shown.letters));

@@ -1,4 +1,5 @@
-//! Kafka to Kafka on a real broker, ended on both sides of each call to the sink and of each write to the ledger that names offsets or transactions.
+//! Kafka to Kafka on a real broker, ended on both sides of each call to the sink and of each write
+//! to the ledger that names offsets or transactions.
 
 use weir_ledger::Step as LedgerStep;
 use weir_pipeline::step::Step as SinkStep;
@@ -36,7 +37,8 @@ impl Case {
                 Step::Sink(SinkStep::Abort) => (Before::Leftover, &[1]),
                 Step::Sink(SinkStep::RefillBegin | SinkStep::RefillInvoke | SinkStep::RefillPrecommit)
                 | Step::Ledger(LedgerStep::RecordAttempt | LedgerStep::Replace) => (Before::Loss, &[1]),
-                Step::Ledger(_) => continue,
+                // The Kafka sink has no timer.
+                Step::Sink(SinkStep::Tick) | Step::Ledger(_) => continue,
             };
             cases.extend(passes.iter().flat_map(|&pass| step.points().map(|point| Self { before, point: point.name, pass })));
         }

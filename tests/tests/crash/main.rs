@@ -1,13 +1,16 @@
-//! The host is ended at every fault point, before and after each step that is durable or changes a target, and started again; then both targets
-//! must show the input, each record once, with nothing left behind.
+//! The host is ended at every fault point, before and after each step that is durable or changes a
+//! target, and started again; then both targets must show the input, each record once, with nothing
+//! left behind.
 //!
-//! `make crash` runs this and prints the table of all points with what happened at each. A single case runs by its name, or by a part of it:
+//! `make crash` runs this and prints the table of all points with what happened at each. A single
+//! case runs by its name, or by a part of it:
 //! `cargo test --release --workspace --test crash -- ledger.decide.after`.
 //!
-//! Modules in reading order: [`point`] lists the points, and the scenarios that pass each; [`scenario`] is what leads up to the crash; [`case`] is
-//! one crash with its restart; [`rig`] the pipeline and its two targets; [`found`] what a crash leaves, and [`expect`] what
-//! it must; [`kafka`] the same for Kafka; [`table`] the results; [`sources`] reads the
-//! sources, so that no step is without points and no point without a step.
+//! Modules in reading order: [`point`] lists the points, and the scenarios that pass each;
+//! [`scenario`] is what leads up to the crash; [`case`] is one crash with its restart; [`rig`] the
+//! pipeline and its two targets; [`found`] what a crash leaves, and [`expect`] what it must;
+//! [`kafka`] the same for Kafka; [`table`] the results; [`sources`] reads the sources, so that no
+//! step is without points and no point without a step.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
 
@@ -28,7 +31,8 @@ use libtest_mimic::{Arguments, Failed, Trial};
 use case::Case;
 use table::Row;
 
-/// Cases at the same time, for each processor: most of a case is waiting until what a dead host sent must have settled.
+/// Cases at the same time, for each processor: most of a case is waiting until what a dead host
+/// sent must have settled.
 const CASES_PER_PROCESSOR: usize = 4;
 
 fn main() {

@@ -1,4 +1,5 @@
-//! The fault points, from the lists of steps themselves, and the scenarios that pass each. A step without a scenario does not compile.
+//! The fault points, from the lists of steps themselves, and the scenarios that pass each. A step
+//! without a scenario does not compile.
 
 use weir_ledger::Step as LedgerStep;
 use weir_pipeline::step::Step as SinkStep;
@@ -56,24 +57,27 @@ impl Step {
     }
 }
 
-/// Two sinks and one batch an epoch: the seventh pass of a step is in the fourth of six epochs. In [`Scenario::Narrow`] the third begin and precommit, and the
-/// seventh invoke, are of the dead letters; of four tries that find one record the first and the third are refused, the second is taken and taken back, and the
-/// last holds all that is left, in four batches.
+/// Two sinks and one batch an epoch: the seventh pass of a step is in the fourth of six epochs. In
+/// [`Scenario::Narrow`] the third begin and precommit, and the seventh invoke, are of the dead
+/// letters; of four tries that find one record the first and the third are refused, the second is
+/// taken and taken back, and the last holds all that is left, in four batches.
 fn sink(step: SinkStep) -> &'static [Passed] {
     match step {
         SinkStep::Begin | SinkStep::Precommit => &[(Scenario::Run, &[1, 7]), (Scenario::Narrow, &[3])],
         SinkStep::Invoke => &[(Scenario::Run, &[1, 7]), (Scenario::Narrow, &[7])],
-        // In the last one of a run, another sink's handle of the same epoch is visible already. Of lost handles each is asked for twice.
+        // In the last one of a run, another sink's handle of the same epoch is visible already. Of
+        // lost handles each is asked for twice.
         SinkStep::Commit => {
             &[(Scenario::Run, &[1, 2, 7]), (Scenario::Lost, &[1, 4]), (Scenario::Narrow, &[1, 3]), (Scenario::LostLetters, &[2, 5])]
         }
-        // Two handles were lost: of two epochs of one sink, where the first is of an epoch that the other sink has seen confirmed; or of one epoch, one of them
-        // of the dead letters.
+        // Two handles were lost: of two epochs of one sink, where the first is of an epoch that the
+        // other sink has seen confirmed; or of one epoch, one of them of the dead letters.
         SinkStep::RefillBegin | SinkStep::RefillPrecommit => {
             &[(Scenario::Lost, &[1, 2]), (Scenario::Narrow, &[1, 2, 4]), (Scenario::LostLetters, &[1, 2])]
         }
         SinkStep::RefillInvoke => &[(Scenario::Lost, &[1, 2]), (Scenario::Narrow, &[1, 7]), (Scenario::LostLetters, &[1, 2])],
-        // Four labels are aborted in the first pass of a sweep, and again in the second. While a host narrows: what was refused at first, and after the tries.
+        // Four labels are aborted in the first pass of a sweep, and again in the second. While a
+        // host narrows: what was refused at first, and after the tries.
         SinkStep::Abort => &[(Scenario::Leftovers, &[1, 2, 7]), (Scenario::Narrow, &[1, 3])],
         // The first tick finds nothing to join.
         SinkStep::Tick => &[(Scenario::Roll, &[1, 2, 3])],

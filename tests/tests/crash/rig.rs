@@ -19,7 +19,8 @@ pub(crate) use weir_tests::pipeline::PIPELINE;
 const PATIENCE: Duration = Duration::from_secs(60);
 /// The signal that ends a process at a fault point.
 const SIGABRT: i32 = 6;
-/// The variable that says where a process ends; `weir::faults` has it only where fault points do something, which this test is built without.
+/// The variable that says where a process ends; `weir::faults` has it only where fault points do
+/// something, which this test is built without.
 const CRASH_AT: &str = "WEIR_CRASH_AT";
 /// The host as it is shipped.
 const HOST: &str = "weir";
@@ -82,7 +83,8 @@ pub(crate) struct Rig {
     dead_letters: Option<Buried>,
 }
 
-/// The host, as it is shipped and with its fault points, must be as new as its sources: cargo does not build it along with this test.
+/// The host, as it is shipped and with its fault points, must be as new as its sources: cargo does
+/// not build it along with this test.
 pub(crate) fn check_binaries() -> Result<(), String> {
     [HOST, WITH_FAULTS].into_iter().try_for_each(check_binary)
 }

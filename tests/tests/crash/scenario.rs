@@ -22,21 +22,25 @@ pub(crate) enum Scenario {
     Slow,
     /// The same with a file sink that joins the epochs of each second into one file.
     Roll,
-    /// A host was ended in the middle of an epoch, one sink prepared and the other not; the next one takes back what is left of it.
+    /// A host was ended in the middle of an epoch, one sink prepared and the other not; the next
+    /// one takes back what is left of it.
     Leftovers,
-    /// Two epochs are decided and one sink shows neither, because its target was out of reach; the host is ended, and the target forgets both
-    /// before the next start, which fills them anew from the source.
+    /// Two epochs are decided and one sink shows neither, because its target was out of reach; the
+    /// host is ended, and the target forgets both before the next start, which fills them anew from
+    /// the source.
     Lost,
-    /// One epoch, of which Doris refuses a record without saying which, and another one cannot be decoded: the host looks for the first, and both
-    /// are dead letters.
+    /// One epoch, of which Doris refuses a record without saying which, and another one cannot be
+    /// decoded: the host looks for the first, and both are dead letters.
     Narrow,
-    /// The same epoch is decided, its dead letters go to Doris, too, and Doris forgets it all before the next start, which fills anew what it
-    /// wrote to either table.
+    /// The same epoch is decided, its dead letters go to Doris, too, and Doris forgets it all
+    /// before the next start, which fills anew what it wrote to either table.
     LostLetters,
-    /// The pipeline has come to its end, and a person sets it back to its beginning, so that everything is read again and shown twice.
+    /// The pipeline has come to its end, and a person sets it back to its beginning, so that
+    /// everything is read again and shown twice.
     Rewind,
-    /// A host was ended when everything was visible and before it could note so; the target forgets its transactions, the next host stops because it
-    /// cannot find out, and a person says what has become of them.
+    /// A host was ended when everything was visible and before it could note so; the target forgets
+    /// its transactions, the next host stops because it cannot find out, and a person says what has
+    /// become of them.
     Resolve,
 }
 
@@ -56,7 +60,8 @@ impl Scenario {
         }
     }
 
-    /// What is read. An epoch ends soon after its limit, at a batch; a source that paces itself leaves the host the time to end it before the next one.
+    /// What is read. An epoch ends soon after its limit, at a batch; a source that paces itself
+    /// leaves the host the time to end it before the next one.
     pub(crate) fn input(self) -> Input {
         let input = |records, source| Input { records, source, checkpoint: "interval: 1h, records: 100", dead_letters: None };
         match self {
@@ -95,13 +100,15 @@ impl Scenario {
                     return Ok(false);
                 }
                 block_in_place(|| rig.emulator.client.advance_clock(LONGER_THAN_DORIS_REMEMBERS)).map_err(|error| error.to_string())?;
-                // Doris no longer knows the label, so the pipeline stops with `transaction-unknown`.
+                // Doris no longer knows the label, so the pipeline stops with
+                // `transaction-unknown`.
                 run_to_exit(rig, 5).await
             }
         }
     }
 
-    /// What is started next, asked again after each end: a person gives an order until it is done, and then runs the pipeline.
+    /// What is started next, asked again after each end: a person gives an order until it is done,
+    /// and then runs the pipeline.
     pub(crate) async fn next(self, rig: &Rig) -> Result<Vec<String>, String> {
         let known = || async { Ledger::look(rig).await?.ok_or_else(|| "the pipeline is not in the ledger".to_owned()) };
         match self {
@@ -124,7 +131,8 @@ pub(crate) fn words(arguments: &[&str]) -> Vec<String> {
     arguments.iter().map(|word| (*word).to_owned()).collect()
 }
 
-/// Starts the host to be ended at a point. False: it came to its end without passing that, and everything is as it has to be.
+/// Starts the host to be ended at a point. False: it came to its end without passing that, and
+/// everything is as it has to be.
 pub(crate) async fn crash(rig: &Rig, at: &str, arguments: &[String]) -> Result<bool, String> {
     let ended = rig.weir_until(at, arguments).await;
     if ended.crashed() {
@@ -139,7 +147,8 @@ pub(crate) async fn crash(rig: &Rig, at: &str, arguments: &[String]) -> Result<b
     Ok(false)
 }
 
-/// Runs the pipeline until it is ended at a point, without a commit at Doris, which then forgets what is prepared.
+/// Runs the pipeline until it is ended at a point, without a commit at Doris, which then forgets
+/// what is prepared.
 async fn lose(rig: &Rig, at: &str) -> Result<bool, String> {
     rig.emulator.fail_commits(true).await;
     let crashed = crash(rig, at, &words(RUN)).await?;

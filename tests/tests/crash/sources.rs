@@ -45,7 +45,8 @@ const HARMLESS_CALLS: &[(&str, &str)] = &[
     ("Unordered::close", "drops an instance"),
 ];
 
-/// The only functions that pass a point whose name is not written out in the call: each gets it from a step.
+/// The only functions that pass a point whose name is not written out in the call: each gets it
+/// from a step.
 const PASSES: &[&str] = &["host/pipeline/src/faults.rs::point", "host/ledger/src/step.rs::pass"];
 
 /// The only file that calls `faults::point`.

@@ -42,7 +42,8 @@ async fn a_follower_does_as_well_as_a_master() {
     lands(&mut rig, json!({ "fe": [follower] })).await;
 }
 
-/// A master FE that is registered under an address that cannot be reached from here, and a follower: the URLs of both, the follower's first.
+/// A master FE that is registered under an address that cannot be reached from here, and a
+/// follower: the URLs of both, the follower's first.
 async fn behind_a_wall(dialect: &str) -> (Rig, [String; 2]) {
     let rig = Rig::with(|options| options.follower_fe = vec![any()]).await;
     rig.doris.change_settings(&json!({ "dialect": dialect, "master": "doris-fe-0.internal:8030" })).unwrap();

@@ -62,7 +62,8 @@ async fn an_abort_of_what_is_committed_says_so() {
         // As with a copy of the ledger from before the decision.
         rig.bench.forget_decisions().await;
         if publish_delay_ms > 0 {
-            // Until it is visible, the next master could have it prepared again, and then it is aborted.
+            // Until it is visible, the next master could have it prepared again, and then it is
+            // aborted.
             rig.bench.limits.call = Duration::from_secs(2);
             let error = rig.bench.abort(&transaction).await.unwrap_err();
             assert_eq!(error.code(), codes::PLUGIN_UNAVAILABLE, "{error}");

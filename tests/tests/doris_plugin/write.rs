@@ -157,7 +157,8 @@ async fn rows_that_do_not_fit_are_bad_data_in_doriss_words() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn many_rows_that_do_not_fit_are_bad_data_too() {
-    // Doris stops reading at the 52nd and says so when the body is over, in words that do not always tell why.
+    // Doris stops reading at the 52nd and says so when the body is over, in words that do not
+    // always tell why.
     for dialect in DIALECTS {
         let rig = Rig::new().await;
         rig.doris.change_settings(&json!({ "dialect": dialect })).unwrap();

@@ -1,6 +1,8 @@
-//! Badly behaved plugins in one host: each pipeline ends with a coded error, the host lives, and another pipeline goes on.
+//! Badly behaved plugins in one host: each pipeline ends with a coded error, the host lives, and
+//! another pipeline goes on.
 //!
-//! What each abuse does to one instance is tested with the engine alone; this is about the host around it.
+//! What each abuse does to one instance is tested with the engine alone; this is about the host
+//! around it.
 
 use std::net::TcpListener;
 
@@ -11,7 +13,8 @@ use weir_tests::project::Project;
 
 use crate::operators::visible;
 
-/// One badly behaved pipeline: its name, its plugin's config, its limits, and the code that it must end with.
+/// One badly behaved pipeline: its name, its plugin's config, its limits, and the code that it must
+/// end with.
 struct Abuse {
     name: &'static str,
     config: &'static str,

@@ -8,7 +8,8 @@ use weir_tests::project::Project;
 
 use crate::fixture::orders_config;
 
-/// Reads one file into Doris and into files, and gives the rows of the table and the contents of the files.
+/// Reads one file into Doris and into files, and gives the rows of the table and the contents of
+/// the files.
 async fn read(source: &str, data: &[u8]) -> (Vec<String>, String) {
     let project = Project::default();
     let emulator = Emulator::start(&project.folder("doris")).await;

@@ -1,7 +1,8 @@
 //! Unreadable input stops the pipeline with a code, the file and the position. No record is lost
 //! once the input is fixed.
 //!
-//! Every kind of bad input is tested with the source alone; this is about what the host makes of it.
+//! Every kind of bad input is tested with the source alone; this is about what the host makes of
+//! it.
 
 use weir_tests::compare::Records;
 use weir_tests::emulator::{Emulator, ORDERS_COLUMNS};

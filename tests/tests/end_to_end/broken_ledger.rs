@@ -1,4 +1,5 @@
-//! Ledger files that were cut, changed, lost or exchanged, while the host was stopped and while it ran.
+//! Ledger files that were cut, changed, lost or exchanged, while the host was stopped and while it
+//! ran.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
@@ -105,7 +106,8 @@ async fn a_ledger_that_is_cut_while_the_host_runs_stops_it() {
     let orders = orders().await;
     for kept_percent in [0, 40, 90] {
         let host = running(&orders).await;
-        // Frozen, so that the copy is of the very state that is cut. In the middle of a decision it would still make that, and the copy would not have it.
+        // Frozen, so that the copy is of the very state that is cut. In the middle of a decision it
+        // would still make that, and the copy would not have it.
         freeze_between_writes(&host, &orders).await;
         let kept = keep(&orders);
         let file = File::options().write(true).open(ledger(&orders)).unwrap();
@@ -196,7 +198,8 @@ const FEW: u64 = 30_000;
 /// How many places are tried.
 const PLACES: u64 = 12;
 
-/// Flips every bit of a byte: in the file's header, in the newest decision's handle, and then here and there.
+/// Flips every bit of a byte: in the file's header, in the newest decision's handle, and then here
+/// and there.
 fn flip(path: &Path, number: u64) {
     let bytes = std::fs::read(path).unwrap();
     let handle = || {

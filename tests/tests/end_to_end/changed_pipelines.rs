@@ -41,7 +41,8 @@ impl Shop {
         )
     }
 
-    /// The same pipeline with another address of the front end, instead of the one that it has or beside it.
+    /// The same pipeline with another address of the front end, instead of the one that it has or
+    /// beside it.
     fn through_localhost(&self, pipeline: &str, beside: bool) -> String {
         let known = format!("\"{}\"", self.emulator.fe());
         let port = known.rsplit_once(':').unwrap().1.trim_end_matches('"');
@@ -114,7 +115,7 @@ async fn a_pipeline_that_is_renamed_while_it_owes_commits_is_reported_and_the_ot
     let end = run(&renamed, &["--pipeline", "other"]).await;
     assert_eq!(end.code, Some(0), "{}", end.log);
     let status = weir(&renamed, &["status"]).await;
-    assert!(status.stderr.contains("orders: this configuration does not have it"), "{status:?}");
+    assert!(status.stderr.contains("orders: the configuration lacks this pipeline"), "{status:?}");
 
     let both = shop.config(&[old, new.clone()]);
     let end = run(&both, &["--pipeline", "orders"]).await;

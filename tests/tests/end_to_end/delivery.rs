@@ -1,4 +1,5 @@
-//! The deliveries that promise less than exactly once: each errs on its own side, by one epoch, and never on the other.
+//! The deliveries that promise less than exactly once: each errs on its own side, by one epoch, and
+//! never on the other.
 
 use std::path::Path;
 use std::process::Command;
@@ -16,7 +17,8 @@ use crate::fixture::{Database, Orders};
 /// Records of most runs, a few thousand in an epoch.
 const RECORDS: u64 = 24_000;
 const RATE: &str = ", rate: 20_000";
-/// The records end an epoch where a slow disk would let it grow, so that there are always more than three.
+/// The records end an epoch where a slow disk would let it grow, so that there are always more than
+/// three.
 const EPOCHS: &str = "interval: 150ms, records: 4_000";
 
 /// Which records a target has to show: each so often.

@@ -17,10 +17,12 @@ use crate::letters::{Pipeline, write_orders};
 const SOURCE: &str = "file: { path: in/a.jsonl, format: json, validate: true }";
 /// Orders in the input.
 const RECORDS: u64 = 4_000;
-/// A line that is no JSON is in front of each order with a number that this divides, so that every epoch has dead letters.
+/// A line that is no JSON is in front of each order with a number that this divides, so that every
+/// epoch has dead letters.
 const UNDECODABLE_EVERY: u64 = 100;
-/// An order that Doris alone refuses is in the middle between two of them, this often. The first epochs have none: to find it takes longer than a host lives
-/// that is killed, and those have to show something, too.
+/// An order that Doris alone refuses is in the middle between two of them, this often. The first
+/// epochs have none: to find it takes longer than a host lives that is killed, and those have to
+/// show something, too.
 const POISONED_EVERY: u64 = 1_000;
 
 /// A pipeline whose every epoch has dead letters, and its lines in their order.

@@ -1,4 +1,5 @@
-//! The binary alone in an empty folder. `make test-install` does the same with each way to install it.
+//! The binary alone in an empty folder. `make test-install` does the same with each way to install
+//! it.
 
 use std::process::Stdio;
 

@@ -82,8 +82,9 @@ impl Orders {
         orders
     }
 
-    /// The same with hosts that hold their lease for two seconds. A host that takes over from a silent one waits for the longest call before it has
-    /// swept what that one left, so that is short, too.
+    /// The same with hosts that hold their lease for two seconds. A host that takes over from a
+    /// silent one waits for the longest call before it has swept what that one left, so that is
+    /// short, too.
     pub(crate) async fn with_short_lease(database: Database, records: u64, source: &str, checkpoint: &str) -> Self {
         Self::with_short_lease_at(&database.url(), records, source, checkpoint).await
     }
@@ -128,7 +129,8 @@ impl Orders {
         self.project.join("out")
     }
 
-    /// Checks by content that both targets show every record once, that no transaction is left at Doris, and no temporary file.
+    /// Checks by content that both targets show every record once, that no transaction is left at
+    /// Doris, and no temporary file.
     pub(crate) async fn assert_exactly_once(&self) {
         let read = generated_orders(self.records).await;
         assert_shown_once(&read, &self.emulator, &self.out()).await;

@@ -1,4 +1,5 @@
-//! A host that was frozen in the middle of a write to the ledger, and holds its locks; and how to freeze one that is not.
+//! A host that was frozen in the middle of a write to the ledger, and holds its locks; and how to
+//! freeze one that is not.
 
 use std::time::{Duration, Instant};
 
@@ -54,7 +55,8 @@ const IDLE_IN_TRANSACTION: Duration = Duration::from_secs(4);
 /// What a busy machine may need for everything else.
 const SLACK: Duration = Duration::from_secs(20);
 
-/// Freezes a host within a transaction that has locked the row of a table, lets another one take over, and wakes it.
+/// Freezes a host within a transaction that has locked the row of a table, lets another one take
+/// over, and wakes it.
 async fn loses_its_locks(table: &str) {
     let orders = long(Database::Postgres, "interval: 100ms").await;
     let (first, second) = orders.two_hosts(0).await;
@@ -103,7 +105,8 @@ async fn freeze_with_row_of(table: &str, host: &Host, orders: &Orders) -> Instan
     Instant::now()
 }
 
-/// Freezes a host that holds no lock in the ledger, so that another one can take over when the lease has run out, and no later.
+/// Freezes a host that holds no lock in the ledger, so that another one can take over when the
+/// lease has run out, and no later.
 pub(crate) async fn freeze_between_writes(host: &Host, orders: &Orders) {
     eventually("the host is frozen between two writes", async || {
         host.freeze().await;
@@ -117,7 +120,8 @@ pub(crate) async fn freeze_between_writes(host: &Host, orders: &Orders) {
     .await;
 }
 
-/// Is a frozen host within a transaction that has locked something? In PostgreSQL it can also be another host.
+/// Is a frozen host within a transaction that has locked something? In PostgreSQL it can also be
+/// another host.
 async fn may_hold_locks(host: &Host, orders: &Orders) -> bool {
     match orders.ledger.rsplit_once("schema=") {
         None => holds_write_lock(host.pid(), &orders.project.join("weir.db-shm")),
@@ -128,8 +132,9 @@ async fn may_hold_locks(host: &Host, orders: &Orders) -> bool {
     }
 }
 
-/// SQLite's lock on writing to a write-ahead log: the byte after the header and the checkpoint's lock bytes of its index, see
-/// <https://sqlite.org/walformat.html>. Which process holds it, the kernel tells.
+/// SQLite's lock on writing to a write-ahead log: the byte after the header and the checkpoint's
+/// lock bytes of its index, see <https://sqlite.org/walformat.html>. Which process holds it, the
+/// kernel tells.
 fn holds_write_lock(pid: u32, index: &std::path::Path) -> bool {
     use std::os::unix::fs::MetadataExt;
     const WRITE_LOCK: &str = "120";

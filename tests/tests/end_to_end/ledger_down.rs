@@ -7,7 +7,8 @@ use weir_tests::postgres::{Server, Session, url_of_new_schema, with_schema};
 
 use crate::fixture::{Orders, SHORT_LEASE};
 
-/// How long the database is gone, in seconds, which is longer than the hosts' lease. `WEIR_TEST_OUTAGE_S` can make it minutes.
+/// How long the database is gone, in seconds, which is longer than the hosts' lease.
+/// `WEIR_TEST_OUTAGE_S` can make it minutes.
 fn outage() -> Duration {
     let seconds = std::env::var("WEIR_TEST_OUTAGE_S").map_or(5, |seconds| seconds.parse().expect("WEIR_TEST_OUTAGE_S is a number"));
     Duration::from_secs(seconds)

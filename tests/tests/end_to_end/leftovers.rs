@@ -22,7 +22,8 @@ async fn killed_with_a_load_on_its_way(records: u64) -> Orders {
     orders
 }
 
-/// Waits until more loads have begun than these: the next generation has swept once what it found, and reads.
+/// Waits until more loads have begun than these: the next generation has swept once what it found,
+/// and reads.
 async fn goes_on(orders: &Orders, begun: u64) {
     eventually("the next generation goes on", async || orders.emulator.loads_begun().await > begun).await;
 }
@@ -45,7 +46,8 @@ async fn the_time_in_which_a_load_may_still_arrive_begins_anew_with_every_host_a
     let orders = killed_with_a_load_on_its_way(300_000).await;
     let first_gone = Instant::now();
 
-    // One that is killed before that time is over, and one that fails and raises another generation within it.
+    // One that is killed before that time is over, and one that fails and raises another generation
+    // within it.
     let begun = orders.emulator.loads_begun().await;
     let mut host = Host::start(&orders.config, &[]);
     goes_on(&orders, begun).await;
@@ -57,7 +59,8 @@ async fn the_time_in_which_a_load_may_still_arrive_begins_anew_with_every_host_a
     host.says("reading again from the last decision").await;
     let begun = orders.emulator.loads_begun().await;
     goes_on(&orders, begun).await;
-    // The first host has been gone for longer than its loads may take to arrive; the third one cannot know that.
+    // The first host has been gone for longer than its loads may take to arrive; the third one
+    // cannot know that.
     tokio::time::sleep((SETTLE + Duration::from_secs(1)).saturating_sub(first_gone.elapsed())).await;
     orders.emulator.release_held_loads().await;
     let end = host.wait().await;

@@ -23,8 +23,8 @@ pub(crate) struct Pipeline {
 }
 
 impl Pipeline {
-    /// Into a table of Doris that takes orders and nothing else, and into files. `source` and the others are the contents of YAML flow mappings;
-    /// `dead_letter` comes after others.
+    /// Into a table of Doris that takes orders and nothing else, and into files. `source` and the
+    /// others are the contents of YAML flow mappings; `dead_letter` comes after others.
     pub(crate) async fn into_doris(source: &str, checkpoint: &str, dead_letter: &str) -> Self {
         let project = project();
         let emulator = Emulator::start(&project.folder("doris")).await;
@@ -48,8 +48,8 @@ impl Pipeline {
         Host::start(&self.config, &[])
     }
 
-    /// Kills hosts at random moments. Doris takes its time with each load meanwhile, so that the search for one refused row lasts about as long as a host
-    /// lives, however fast the machine is.
+    /// Kills hosts at random moments. Doris takes its time with each load meanwhile, so that the
+    /// search for one refused row lasts about as long as a host lives, however fast the machine is.
     pub(crate) async fn kill_at_work(&self, kills: u32, longest_life: Duration) {
         let emulator = self.emulator.as_ref().unwrap();
         let slow = Fault::new(FaultName::LoadDelay).delay(Duration::from_millis(150));
@@ -92,7 +92,8 @@ impl Pipeline {
         letters::in_folder(&self.project.join("dead"))
     }
 
-    /// What each sink shows of what was read, together with the dead letters that are there because of it.
+    /// What each sink shows of what was read, together with the dead letters that are there because
+    /// of it.
     pub(crate) async fn placed(&self, read: &Records) -> BTreeMap<&'static str, Comparison> {
         let letters = self.dead_letters();
         let mut archive = read.same_hashes();

@@ -1,5 +1,5 @@
-//! The real binary, the shipped plugins, real files, and a server that speaks Doris's protocol. Each test's name is a sentence about the
-//! guarantee.
+//! The real binary, the shipped plugins, real files, and a server that speaks Doris's protocol.
+//! Each test's name is a sentence about the guarantee.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
 

@@ -1,5 +1,5 @@
-//! A configuration that was changed while something is owed under the old one: refused at start, naming each, before anything is touched; and with the
-//! old configuration everything is settled.
+//! A configuration that was changed while something is owed under the old one: refused at start,
+//! naming each, before anything is touched; and with the old configuration everything is settled.
 
 use std::path::Path;
 

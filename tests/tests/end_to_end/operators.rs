@@ -1,10 +1,8 @@
-//! What an operator sees and does: status, transactions, checkpoints, rewinds, checks of what is behind a configuration, and the admin server.
-
-use std::path::Path;
+//! What an operator sees and does: status, transactions, checkpoints, rewinds, checks of what is
+//! behind a configuration, and the admin server.
 
 use doris_emulator::{Fault, FaultName};
 use serde_json::Value;
-use tokio::task::block_in_place;
 use weir_tests::compare::Comparison;
 use weir_tests::host::{Host, eventually, weir};
 use weir_tests::paths;
@@ -185,7 +183,7 @@ async fn a_rewind_doubles_exactly_what_it_says_and_epoch_numbers_go_on() {
     assert!(newest >= 4, "{before}");
     let impossible = weir(&orders.config, &["rewind", "orders", "--to", "1000", "--yes"]).await;
     assert_eq!(impossible.code, Some(8), "{impossible:?}");
-    assert!(impossible.stderr.contains(&format!("possible are 0 to {}", newest - 1)), "{impossible:?}");
+    assert!(impossible.stderr.contains(&format!("the possible epochs are 0 to {}", newest - 1)), "{impossible:?}");
     let unconfirmed = weir(&orders.config, &["rewind", "orders", "--to", "2"]).await;
     assert_eq!(unconfirmed.code, Some(2), "{unconfirmed:?}");
     assert!(unconfirmed.stderr.contains("error[usage-not-confirmed]") && unconfirmed.stderr.contains("twice"), "{unconfirmed:?}");

@@ -102,7 +102,8 @@ async fn shows_all_in_the_end(project: &Project) {
     assert_eq!(["well", "ill"].map(|sink| visible(project, sink)), [RECORDS; 2]);
 }
 
-/// Doris cannot commit the first epoch. The second one is decided all the same, and would else stay prepared everywhere until Doris can.
+/// Doris cannot commit the first epoch. The second one is decided all the same, and would else stay
+/// prepared everywhere until Doris can.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sink_that_cannot_commit_keeps_no_other_from_showing_the_next_epoch() {
     const EPOCH: u64 = 1_000;

@@ -1,4 +1,5 @@
-//! A target loses what was decided: exactly that is filled anew, or a coded stop names what can no longer be read.
+//! A target loses what was decided: exactly that is filled anew, or a coded stop names what can no
+//! longer be read.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -21,7 +22,8 @@ const RECORDS: u64 = 60_000;
 /// Small epochs. Each ends at a batch boundary after this many records.
 const CHECKPOINT: &str = "interval: 1m, records: 1000";
 
-/// A pipeline from a file of orders, whose host is gone after it has decided epochs that Doris then lost.
+/// A pipeline from a file of orders, whose host is gone after it has decided epochs that Doris then
+/// lost.
 struct Lost {
     project: Project,
     emulator: Emulator,
@@ -216,7 +218,8 @@ fn overwrite(path: &PathBuf, at: usize, byte: u8) {
     std::fs::File::options().write(true).open(path).unwrap().write_all_at(&[byte], at as u64).unwrap();
 }
 
-/// Its target cannot tell what became of it, holds it prepared, and commits nothing of it. A person says that it is lost.
+/// Its target cannot tell what became of it, holds it prepared, and commits nothing of it. A person
+/// says that it is lost.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_person_found_lost_does_not_stay_prepared_for_ever() {
     let project = Project::default();

@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use weir_tests::compare::Records;
 use weir_tests::emulator::{Emulator, ORDERS_COLUMNS};
-use weir_tests::host::{Host, PATIENCE, eventually, signal};
+use weir_tests::host::{Host, PATIENCE, eventually};
 use weir_tests::other_program::Lock;
 use weir_tests::paths;
 use weir_tests::project::Project;

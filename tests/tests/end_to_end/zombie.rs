@@ -44,7 +44,8 @@ async fn wake(host: Host) -> HostEnd {
     end
 }
 
-/// Waits until the second host has taken over from a frozen one: after their own lease period, and not after the default one.
+/// Waits until the second host has taken over from a frozen one: after their own lease period, and
+/// not after the default one.
 pub(crate) async fn taken_over(second: &Host, frozen: Instant) {
     second.says("taking over").await;
     let waited = frozen.elapsed();
@@ -65,7 +66,8 @@ async fn one_that_was_frozen_while_it_was_busy_decides_nothing_and_calls_nothing
     let before = orders.emulator.traffic().await;
     wake(first).await;
     let after = orders.emulator.traffic().await;
-    // What it was in the middle of: one request of its writer and one of its committer, each by way of an FE.
+    // What it was in the middle of: one request of its writer and one of its committer, each by way
+    // of an FE.
     assert!(after.load_requests <= before.load_requests + 1, "{before:?}\n{after:?}");
     assert!(after.commit_requests <= before.commit_requests + 1, "{before:?}\n{after:?}");
     assert_eq!(after.abort_requests, before.abort_requests, "it aborted something");

@@ -1,4 +1,5 @@
-//! The picture in ARCHITECTURE.md: which crate may depend on which, and what only one of them may know.
+//! The picture in ARCHITECTURE.md: which crate may depend on which, and what only one of them may
+//! know.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -87,7 +88,8 @@ fn only_one_crate_knows_sql_and_only_one_knows_wasmtime() {
     }
 }
 
-/// Nothing below the pipelines, however deep, may bring in what they keep out: a simulation runs them as they ship.
+/// Nothing below the pipelines, however deep, may bring in what they keep out: a simulation runs
+/// them as they ship.
 #[test]
 fn the_pipelines_keep_out_wasmtime_sql_sockets_and_yaml() {
     let output = std::process::Command::new(env!("CARGO"))

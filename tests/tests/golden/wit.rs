@@ -1,4 +1,5 @@
-//! The contract: a released folder never changes, and the one that may still move does not move by accident.
+//! The contract: a released folder never changes, and the one that may still move does not move by
+//! accident.
 
 use weir_protocol::Hash;
 

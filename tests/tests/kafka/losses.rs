@@ -102,7 +102,8 @@ async fn an_outage_is_waited_for_and_a_truncated_log_is_noticed_by_source_and_si
     assert_eq!(pipe.numbers(), (0..150).collect::<Vec<_>>());
 }
 
-/// A broker that is killed while it ends a transaction leaves this state now and then. Here the marker is cut off.
+/// A broker that is killed while it ends a transaction leaves this state now and then. Here the
+/// marker is cut off.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_marker_that_is_missing_behind_a_complete_transaction_is_written_again() {
     for version in [2, 1] {

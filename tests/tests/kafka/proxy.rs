@@ -1,4 +1,5 @@
-//! Stands between a client and its brokers, to lose an answer or to act just before a request arrives.
+//! Stands between a client and its brokers, to lose an answer or to act just before a request
+//! arrives.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -8,7 +9,8 @@ use weir_kafka::Address;
 use weir_kafka::messages::ApiKey;
 use weir_tests::kafka::Kafka;
 
-/// Runs before the first request of a kind is passed on, and says whether the client gets the answer.
+/// Runs before the first request of a kind is passed on, and says whether the client gets the
+/// answer.
 type Hook = Box<dyn FnOnce() -> bool + Send>;
 
 struct Proxy {

@@ -98,7 +98,8 @@ fn values(folder: &Path, mut records: Records) -> Records {
     records
 }
 
-/// Moves the times in the emulated Doris's journal, the newest to now: it forgets what was prepared an hour ago.
+/// Moves the times in the emulated Doris's journal, the newest to now: it forgets what was prepared
+/// an hour ago.
 fn bring_up_to_now(journal: &Path) {
     const TIMES: [&str; 5] = ["begun_ms", "precommitted_ms", "committed_ms", "visible_ms", "aborted_ms"];
     let mut entries: Vec<Value> = fs::read_to_string(journal).unwrap().lines().map(|line| serde_json::from_str(line).unwrap()).collect();
@@ -113,7 +114,8 @@ fn bring_up_to_now(journal: &Path) {
     fs::write(journal, entries.iter().map(|entry| format!("{entry}\n")).collect::<String>()).unwrap();
 }
 
-/// Copies a folder with what is in it. Git keeps no times, so each file gets one: the same for all, as after a restore.
+/// Copies a folder with what is in it. Git keeps no times, so each file gets one: the same for all,
+/// as after a restore.
 fn copy(from: &Path, to: &Path) {
     let written = SystemTime::now() - Duration::from_secs(3600);
     fs::create_dir_all(to).unwrap();

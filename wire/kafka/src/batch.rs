@@ -1,5 +1,5 @@
-//! Record batches in message format 2, as "Messages" in Kafka's documentation describes them. Records are read and written in place, without an
-//! allocation for each.
+//! Record batches in message format 2, as "Messages" in Kafka's documentation describes them.
+//! Records are read and written in place, without an allocation for each.
 
 mod aborted;
 mod codec;

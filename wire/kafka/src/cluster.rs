@@ -76,7 +76,8 @@ impl<N: Network> Cluster<N> {
         self.time_left().clamp(SHORTEST_LIMIT, most)
     }
 
-    /// Repeats the work while its error is retriable and time is left. Each new try asks for the leaders again.
+    /// Repeats the work while its error is retriable and time is left. Each new try asks for the
+    /// leaders again.
     pub fn retry<T>(&mut self, mut work: impl FnMut(&mut Self) -> Result<T, Error>) -> Result<T, Error> {
         let mut pause = FIRST_PAUSE;
         loop {

@@ -1,4 +1,5 @@
-//! One connection to one broker: frames, versions and the login. It has one request in flight at a time.
+//! One connection to one broker: frames, versions and the login. It has one request in flight at a
+//! time.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -79,7 +79,8 @@ impl Error {
     }
 }
 
-/// Turns a response's error code into an error. `subject` names the topic, partition or id that it is about.
+/// Turns a response's error code into an error. `subject` names the topic, partition or id that it
+/// is about.
 pub fn check(code: i16, subject: impl Display) -> Result<(), Error> {
     ResponseError::try_from_code(code).map_or(Ok(()), |error| {
         Err(Error { kind: ErrorKind::Broker(error), message: format!("{subject}: the broker answers {error:?} (error {code})") })

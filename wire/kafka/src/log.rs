@@ -88,7 +88,8 @@ impl<N: Network> Cluster<N> {
         Ok(all)
     }
 
-    /// The offset of a moment in each partition. A partition is missing if its topic was deleted, or if it has no record from that time on.
+    /// The offset of a moment in each partition. A partition is missing if its topic was deleted,
+    /// or if it has no record from that time on.
     pub fn offsets(&mut self, partitions: &[Partition], moment: Moment) -> Result<BTreeMap<Partition, i64>, Error> {
         let timestamp = match moment {
             Moment::Earliest => -2,
@@ -120,7 +121,8 @@ impl<N: Network> Cluster<N> {
         Ok(offsets)
     }
 
-    /// Fetches about `bytes` from each leader, and at least one whole batch, without waiting for new records. The answers are in the order of `wanted`.
+    /// Fetches about `bytes` from each leader, and at least one whole batch, without waiting for
+    /// new records. The answers are in the order of `wanted`.
     pub fn fetch_all(&mut self, wanted: &[Fetch], isolation: Isolation, bytes: i32) -> Result<Vec<Fetched>, Error> {
         let mut fetched = BTreeMap::new();
         for (leader, topics) in self.by_leader(wanted, |fetch| &fetch.partition)? {
@@ -164,7 +166,8 @@ impl Fetched {
         if data.error_code == ResponseError::OffsetOutOfRange.code() {
             return Ok(Self::OutOfRange);
         }
-        // An unknown topic id is retriable: the next try learns from the metadata whether the topic is gone.
+        // An unknown topic id is retriable: the next try learns from the metadata whether the topic
+        // is gone.
         check(data.error_code, partition)?;
         if data.diverging_epoch.end_offset >= 0 {
             return Ok(Self::Diverged { end: data.diverging_epoch.end_offset });

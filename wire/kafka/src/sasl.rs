@@ -10,7 +10,8 @@ use sha2::{Sha256, Sha512};
 
 use crate::Error;
 
-/// Kafka stores 4096 to 16384. Fewer would make the password cheap to guess, and many more would stall the client.
+/// Kafka stores 4096 to 16384. Fewer would make the password cheap to guess, and many more would
+/// stall the client.
 const ITERATIONS: RangeInclusive<u32> = 4096..=65_536;
 
 /// The key `sasl` of a configuration.

@@ -14,7 +14,8 @@ macro_rules! guest {
         use super::{Answer, ErrorKind, RawDescription, RawError};
         use crate::store::State;
 
-        /// Borrowed where the host gives, owned where the plugin gives: a batch is copied once, from its buffer into the plugin's memory.
+        /// Borrowed where the host gives, owned where the plugin gives: a batch is copied once,
+        /// from its buffer into the plugin's memory.
         #[allow(unsafe_code, missing_docs, unreachable_pub)] // generated: typed functions whose types were checked a line above
         mod generated {
             wasmtime::component::bindgen!({

@@ -8,7 +8,8 @@ use ipnet::IpNet;
 
 use crate::limits::MAX_HOST_BYTES;
 
-/// Servers that a plugin may connect to: `db:5432`, `*.kafka.example:9092`, `10.0.3.0/24:9092-9094`, `[fd00::/64]:9092`.
+/// Servers that a plugin may connect to: `db:5432`, `*.kafka.example:9092`,
+/// `10.0.3.0/24:9092-9094`, `[fd00::/64]:9092`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TcpGrant {
     hosts: Hosts,

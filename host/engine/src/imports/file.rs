@@ -63,7 +63,8 @@ async fn write(
 /// Whether a folder is on a local file system. An unknown one counts as a network mount, which
 /// costs a copy.
 pub(crate) fn is_local(folder: &Path) -> bool {
-    // Their numbers in `statfs`: ext, XFS, Btrfs, F2FS, ZFS, bcachefs, tmpfs, and the overlay of containers.
+    // Their numbers in `statfs`: ext, XFS, Btrfs, F2FS, ZFS, bcachefs, tmpfs, and the overlay of
+    // containers.
     const LOCAL: [u32; 8] = [0xef53, 0x5846_5342, 0x9123_683e, 0xf2f5_2010, 0x2fc1_2fc1, 0xca45_1a4e, 0x0102_1994, 0x794c_7630];
     rustix::fs::statfs(folder).is_ok_and(|found| u32::try_from(found.f_type).is_ok_and(|number| LOCAL.contains(&number)))
 }

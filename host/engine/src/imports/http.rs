@@ -7,8 +7,8 @@
 //! closed with it. A private certificate authority may be trusted. Failures are explained in the
 //! plugin's log.
 //!
-//! A response may arrive while its request's body is still going out. No redirect is followed: where to go next is the plugin's choice, and
-//! is checked like any request.
+//! A response may arrive while its request's body is still going out. No redirect is followed:
+//! where to go next is the plugin's choice, and is checked like any request.
 
 mod body;
 mod connect;
@@ -44,7 +44,8 @@ use crate::limits::{
 
 pub(crate) use self::unsent::add_to_linker;
 
-/// Says whether an instance still lives. It is closed before the instance is dropped, so that a body that ends afterwards is known to be unfinished.
+/// Says whether an instance still lives. It is closed before the instance is dropped, so that a
+/// body that ends afterwards is known to be unfinished.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Gate(Arc<AtomicBool>);
 

@@ -1,4 +1,5 @@
-//! A plugin's stdout and stderr: each line becomes a log line of the host, bounded in length and rate. The last lines are kept for errors.
+//! A plugin's stdout and stderr: each line becomes a log line of the host, bounded in length and
+//! rate. The last lines are kept for errors.
 
 use std::collections::VecDeque;
 use std::io;
@@ -15,7 +16,8 @@ use wasmtime_wasi::p2::{OutputStream, Pollable, StreamResult};
 use crate::limits::{LOG_BYTES_PER_SECOND, LOG_LINES_PER_SECOND, LOG_TAIL_LINES, MAX_LOG_LINE_BYTES};
 use weir_records::text::{clean, clean_line};
 
-/// How much a plugin is told that it may write at once. Nothing is buffered beyond a line, so the number only bounds one copy.
+/// How much a plugin is told that it may write at once. Nothing is buffered beyond a line, so the
+/// number only bounds one copy.
 const WRITE_BYTES: usize = 64 * 1024;
 
 /// The shortest interval between reports of dropped lines, so that the reports do not flood the
@@ -109,7 +111,8 @@ impl Log {
         state.keep(format!("host: {text}"));
     }
 
-    /// Ends lines that are not ended, and says how many were dropped. Called when a call failed and when the instance ends.
+    /// Ends lines that are not ended, and says how many were dropped. Called when a call failed and
+    /// when the instance ends.
     pub(crate) fn finish(&self) {
         let mut state = self.lock();
         for stream in [Stream::Stdout, Stream::Stderr] {

@@ -1,4 +1,5 @@
-//! Where a plugin's sockets may go. wasmtime's own check sees addresses and never names, so the host resolves the granted names itself.
+//! Where a plugin's sockets may go. wasmtime's own check sees addresses and never names, so the
+//! host resolves the granted names itself.
 
 mod linker;
 
@@ -22,7 +23,8 @@ pub(crate) use linker::add_to_linker;
 pub(crate) struct Sockets {
     grants: Vec<TcpGrant>,
     log: Arc<Log>,
-    /// The newest answer for each name, and its time. A name server may give other addresses each time that it is asked.
+    /// The newest answer for each name, and its time. A name server may give other addresses each
+    /// time that it is asked.
     resolved: Mutex<BTreeMap<String, (Instant, Vec<IpAddr>)>>,
     asked: Mutex<Asked>,
 }
@@ -65,7 +67,8 @@ impl Sockets {
     }
 
     async fn has_granted_name(&self, address: SocketAddr) -> bool {
-        // The names that had this address come first, so that a name without an answer does not delay the others.
+        // The names that had this address come first, so that a name without an answer does not
+        // delay the others.
         let mut names = self.names_of(address.ip());
         names.extend(self.grants.iter().filter_map(TcpGrant::name).cloned().collect::<BTreeSet<_>>());
         for name in names {
@@ -94,7 +97,8 @@ impl Sockets {
         is_known || self.look_up(&name).await.is_ok_and(|ips| ips.contains(&address.ip()))
     }
 
-    /// The addresses of a name that a grant covers. Any other name could carry records to a name server.
+    /// The addresses of a name that a grant covers. Any other name could carry records to a name
+    /// server.
     async fn look_up(&self, name: &str) -> Result<Vec<IpAddr>, ErrorCode> {
         if let Ok(ip) = name.trim_matches(['[', ']']).parse() {
             return Ok(vec![ip]);

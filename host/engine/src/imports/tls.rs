@@ -1,4 +1,5 @@
-//! `weir:net/tls`: the host encrypts a plugin's connection. TLS in WebAssembly would take seven times the CPU time, and show the plugin the client's key.
+//! `weir:net/tls`: the host encrypts a plugin's connection. TLS in WebAssembly would take seven
+//! times the CPU time, and show the plugin the client's key.
 
 use std::any::Any;
 use std::net::SocketAddr;
@@ -69,7 +70,8 @@ async fn handshake(state: &mut State, (socket, input, output, name, timeout_ms):
     Ok(Ok((table.push_child(input, &socket)?, table.push_child(output, &socket)?)))
 }
 
-/// Takes a stream out of the table. With the stream of another socket, the check of the server's name would prove nothing.
+/// Takes a stream out of the table. With the stream of another socket, the check of the server's
+/// name would prove nothing.
 fn take_child<T: Any>(table: &mut ResourceTable, stream: Resource<T>, socket: &Resource<TcpSocket>) -> wasmtime::Result<T> {
     let wanted = table.get(&stream)?;
     if !table.iter_children(socket)?.any(|child| child.downcast_ref::<T>().is_some_and(|child| std::ptr::eq(child, wanted))) {
@@ -78,7 +80,8 @@ fn take_child<T: Any>(table: &mut ResourceTable, stream: Resource<T>, socket: &R
     Ok(table.delete(stream)?)
 }
 
-/// Moves encrypted bytes between the socket and rustls, until the plugin has dropped both streams or the server stops reading.
+/// Moves encrypted bytes between the socket and rustls, until the plugin has dropped both streams
+/// or the server stops reading.
 async fn relay(mut input: DynInputStream, mut output: DynOutputStream, pipe: DuplexStream) {
     let (mut from_tls, mut to_tls) = tokio::io::split(pipe);
     let inward = async {
@@ -104,7 +107,8 @@ async fn relay(mut input: DynInputStream, mut output: DynOutputStream, pipe: Dup
     }
 }
 
-/// The short piece goes first. wasmtime leaves Nagle's algorithm on, which would hold it back for 40 ms at a message's end.
+/// The short piece goes first. wasmtime leaves Nagle's algorithm on, which would hold it back for
+/// 40 ms at a message's end.
 async fn write_all(output: &mut DynOutputStream, mut bytes: Bytes) -> StreamResult<()> {
     while !bytes.is_empty() {
         let room = output.write_ready().await?.max(1);

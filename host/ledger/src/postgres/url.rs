@@ -12,7 +12,8 @@ const DEFAULT_SCHEMA: &str = "weir";
 /// PostgreSQL truncates longer names.
 const MAX_NAME_BYTES: usize = 63;
 
-/// Where a ledger in PostgreSQL is: `postgres://USER:PASSWORD@HOST:PORT/DATABASE?sslmode=…&schema=…`.
+/// Where a ledger in PostgreSQL is:
+/// `postgres://USER:PASSWORD@HOST:PORT/DATABASE?sslmode=…&schema=…`.
 ///
 /// Missing parts come from the same places as for `psql`: variables such as `PGHOST` and
 /// `PGPASSWORD`, and `~/.pgpass`. The options are `sslmode`, `sslrootcert`, `sslcert`, `sslkey`,

@@ -1,4 +1,5 @@
-//! Small builders for ledger tests: a pipeline with one lane and one sink, and a host that decides epochs of ten records.
+//! Small builders for ledger tests: a pipeline with one lane and one sink, and a host that decides
+//! epochs of ten records.
 
 #![allow(dead_code, unreachable_pub, reason = "each test binary uses a part of it")]
 

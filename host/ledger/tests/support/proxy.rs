@@ -186,7 +186,8 @@ impl Relay {
         }
     }
 
-    /// Reads the client's messages up to one that the server answers: a simple query, a sync, a password, or the first.
+    /// Reads the client's messages up to one that the server answers: a simple query, a sync, a
+    /// password, or the first.
     async fn question(&mut self) -> std::io::Result<Vec<u8>> {
         let mut question = Vec::new();
         loop {
@@ -200,7 +201,8 @@ impl Relay {
         }
     }
 
-    /// Reads the server's messages until it waits for the client again, and passes them on or keeps them.
+    /// Reads the server's messages until it waits for the client again, and passes them on or keeps
+    /// them.
     async fn answer(&mut self, pass_on: bool) -> std::io::Result<()> {
         loop {
             let kind = self.server.read_u8().await?;
@@ -218,7 +220,8 @@ impl Relay {
     }
 }
 
-/// A startup message without its parameter `options`: a length, a version, and names and values that each end with a zero.
+/// A startup message without its parameter `options`: a length, a version, and names and values
+/// that each end with a zero.
 fn without_settings(message: &[u8]) -> Vec<u8> {
     let (head, parameters) = message.split_at(8);
     let words: Vec<&[u8]> = parameters.split(|byte| *byte == 0).collect();

@@ -12,7 +12,8 @@ use crate::step::{Fill, StepError};
 use crate::stop::Stop;
 
 impl Replay {
-    /// Begins a transaction, fills it with the dead letters that the lost one held, and prepares it.
+    /// Begins a transaction, fills it with the dead letters that the lost one held, and prepares
+    /// it.
     pub(crate) async fn fill_with_letters(
         &self,
         pipeline: &PipelineId,

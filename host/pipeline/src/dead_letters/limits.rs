@@ -20,7 +20,8 @@ const WHOLE: u64 = 10_000;
 pub struct Limits {
     /// The pipeline stops if the window has more dead letters than this.
     pub stop_after: u64,
-    /// A larger share than this of the records read within the window stops the pipeline; in hundredths of a percent, from 1 to 10,000.
+    /// A larger share than this of the records read within the window stops the pipeline; in
+    /// hundredths of a percent, from 1 to 10,000.
     pub stop_at_share: Option<u32>,
     /// The window of both limits; more than zero.
     pub window: Duration,

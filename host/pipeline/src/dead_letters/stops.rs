@@ -13,7 +13,9 @@ impl Stop {
         Self::new(
             codes::DEAD_LETTER_THRESHOLD,
             Then::EndPipeline,
-            format!("{what}, so nothing of this epoch is decided. Fix the records or the sinks, or raise the limit. The first of them:{shown}"),
+            format!(
+                "{what}, so nothing of this epoch is decided. Fix the records or the sinks, or raise the limit. The first of them:{shown}"
+            ),
         )
     }
 

@@ -21,7 +21,8 @@ impl Driver<'_> {
         self.lanes.preparing.pop_front_if(|oldest| oldest.parts.len() == lanes)
     }
 
-    /// Decides and commits the epoch, in the order that the delivery says, or finds that there is nothing to decide.
+    /// Decides and commits the epoch, in the order that the delivery says, or finds that there is
+    /// nothing to decide.
     pub(super) async fn decide(&mut self, prepared: Preparing) -> Result<(), Stop> {
         let Preparing { epoch, touched, mut parts } = prepared;
         for (split, position) in std::mem::take(&mut self.lanes.beginnings) {

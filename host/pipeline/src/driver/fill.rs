@@ -115,7 +115,8 @@ impl Driver<'_> {
         self.end_if_drained().await;
     }
 
-    /// Ends the epoch that is being filled, if one is. The lanes go on with the next one as soon as it may begin, while their sinks prepare this one.
+    /// Ends the epoch that is being filled, if one is. The lanes go on with the next one as soon as
+    /// it may begin, while their sinks prepare this one.
     pub(super) async fn barrier(&mut self) {
         let Some(Fill { epoch, .. }) = self.phase.filling() else { return };
         self.phase = Phase::Waiting;

@@ -195,7 +195,8 @@ impl Driver<'_> {
         }
         match self.work.ledger.confirm(self.work.pipeline, self.work.generation, &self.unwritten.confirmations).await {
             Ok(()) => self.unwritten.confirmations.clear(),
-            // They are only a note that spares the next start some work; a decision or a later try carries them.
+            // They are only a note that spares the next start some work; a decision or a later try
+            // carries them.
             Err(LedgerError::Unavailable { message }) => {
                 tracing::warn!(pipeline = %self.work.pipeline, %message, "cannot write confirmations yet");
                 self.unwritten.since = clock::now();

@@ -7,7 +7,7 @@ use weir_protocol::Epoch;
 
 use crate::budget::Prepared;
 use crate::clock;
-use crate::progress::{PipelineState as Shown, Waiting, records_in};
+use crate::progress::{Waiting, records_in};
 
 use super::Driver;
 

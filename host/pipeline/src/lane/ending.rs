@@ -27,7 +27,8 @@ pub(super) struct Endings {
     given_up: Arc<AtomicBool>,
     /// Idle writers of sinks that are using another writer.
     spare: BTreeMap<SinkId, Writer>,
-    /// The one that gets the dead letters; absent while an epoch is being ended, or without dead letters.
+    /// The one that gets the dead letters; absent while an epoch is being ended, or without dead
+    /// letters.
     letter_writer: Option<Writer>,
 }
 
@@ -117,8 +118,8 @@ impl Endings {
     }
 }
 
-/// Prepares what was written at every sink, all at the same time; then looks for the records that a target refuses without saying which, and prepares
-/// the dead letters.
+/// Prepares what was written at every sink, all at the same time; then looks for the records that a
+/// target refuses without saying which, and prepares the dead letters.
 async fn end(
     setup: &LaneSetup,
     mut part: Part,

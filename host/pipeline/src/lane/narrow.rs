@@ -231,7 +231,8 @@ impl<'a> Reread<'a> {
         self.runs.iter().map(|run| run.slice.clone()).collect()
     }
 
-    /// The parts of the next batch that are in the range and not refused, each with the number of its first record, counted through.
+    /// The parts of the next batch that are in the range and not refused, each with the number of
+    /// its first record, counted through.
     fn parts(&mut self, batch: &Batch, search: &Search) -> Result<Vec<(u64, Batch)>, Stop> {
         while self.runs.front().is_some_and(|run| !run.holds(batch)) {
             self.runs.pop_front();

@@ -11,7 +11,8 @@ use weir_records::Batch;
 
 use crate::replay::remember;
 
-/// Stretches kept at most, as long as neighbours can be joined. With more, two neighbours become one.
+/// Stretches kept at most, as long as neighbours can be joined. With more, two neighbours become
+/// one.
 const MAX_STRETCHES: usize = 1024;
 
 /// The records read, in order.

@@ -1,4 +1,5 @@
-//! One lane's part in one sink: a transaction begins with an epoch's first record, gets each batch, and is prepared at the barrier.
+//! One lane's part in one sink: a transaction begins with an epoch's first record, gets each batch,
+//! and is prepared at the barrier.
 
 use std::collections::BTreeMap;
 
@@ -75,7 +76,8 @@ impl Invoke<'_> {
         failed.map_or(Ok(rejections), Err)
     }
 
-    /// The rare paths are boxed: they would make the future of every batch large, and costly to move.
+    /// The rare paths are boxed: they would make the future of every batch large, and costly to
+    /// move.
     async fn one(&self, id: &SinkId, writing: &mut Writing) -> Result<Vec<(SinkId, Rejection)>, Stop> {
         if !matches!(writing, Writing::Open(..) | Writing::Refused(_)) {
             Box::pin(self.begin(id, writing)).await?;
@@ -98,7 +100,8 @@ impl Invoke<'_> {
         Ok(())
     }
 
-    /// Closes the writer of a failed call. The lane goes on if the bad records can be looked for at the barrier.
+    /// Closes the writer of a failed call. The lane goes on if the bad records can be looked for at
+    /// the barrier.
     async fn failed(&self, id: &SinkId, writing: &mut Writing, error: StepError) -> Result<(), Stop> {
         let Self { setup, batch, start, read, .. } = self;
         let Writing::Open(transaction, writer) = std::mem::replace(writing, Writing::Gone) else { return Err(no_writer(id)) };
@@ -179,7 +182,8 @@ fn bad_data(setup: &LaneSetup, error: &StepError) -> Option<String> {
     }
 }
 
-/// Notes that a writer did not close in time. The debt that this generation leaves is paid only after its settle time, which covers this.
+/// Notes that a writer did not close in time. The debt that this generation leaves is paid only
+/// after its settle time, which covers this.
 pub(crate) fn close(sink: &SinkId, closed: Result<(), PluginError>) {
     if let Err(error) = closed {
         tracing::debug!(%sink, %error, "a writer did not close in time");

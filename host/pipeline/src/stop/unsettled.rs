@@ -24,7 +24,8 @@ impl Stop {
                 "If a target is the same place under another name, say so in the pipeline: `same_target: [{{ was: \"{was}\", now: \"{now}\" }}]`"
             ));
         }
-        // The newest of them all, so that one start with the line gives up everything that is named here. No configuration has an epoch 0.
+        // The newest of them all, so that one start with the line gives up everything that is named
+        // here. No configuration has an epoch 0.
         let newest = obligations.iter().map(|obligation| obligation.epoch).fold(Epoch::GENESIS.next(), Epoch::max);
         let mut lines: Vec<String> = Vec::new();
         let mut is_old = false;

@@ -15,7 +15,8 @@ pub struct Rewind {
     /// A snapshot of the older epoch's positions, without handles. It takes the next epoch number,
     /// because epoch numbers never go back.
     pub decision: Decision,
-    /// How many records each sink was given since that epoch. It shows them already, and will get them again.
+    /// How many records each sink was given since that epoch. It shows them already, and will get
+    /// them again.
     pub doubled: BTreeMap<SinkId, u64>,
     /// Whether `doubled` is exact. False if a decision since that epoch was pruned, or was itself a
     /// rewind.
@@ -87,7 +88,8 @@ pub fn rewind(history: &PipelineFacts, to: Epoch) -> Result<Rewind, CannotRewind
     Ok(Rewind { decision, doubled, counted })
 }
 
-/// The positions after each kept decision that has a snapshot before it, without a gap between them.
+/// The positions after each kept decision that has a snapshot before it, without a gap between
+/// them.
 fn known_positions(history: &PipelineFacts) -> BTreeMap<Epoch, Positions> {
     let mut known = BTreeMap::new();
     let mut standing: Option<(Epoch, Positions)> = None;

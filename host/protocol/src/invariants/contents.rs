@@ -16,7 +16,8 @@ type Range = (u64, u64);
 pub(super) struct Contents {
     /// The number of the next record that each sink expects from each split.
     next_record: BTreeMap<SplitId, BTreeMap<SinkId, u64>>,
-    /// The sinks that this generation gives records to. Empty before its first decision with records.
+    /// The sinks that this generation gives records to. Empty before its first decision with
+    /// records.
     sinks: BTreeSet<SinkId>,
 }
 

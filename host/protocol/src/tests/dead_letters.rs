@@ -25,7 +25,8 @@ fn reject(handle: &mut PreparedHandle, records: &[u64]) {
     handle.held = Some(handle.records_read() - records.len() as u64);
 }
 
-/// One lane's part of the first epoch: records 0 to 9 in two slices, of which 2 cannot be decoded, `a` refuses 3, and both refuse 7.
+/// One lane's part of the first epoch: records 0 to 9 in two slices, of which 2 cannot be decoded,
+/// `a` refuses 3, and both refuse 7.
 fn part() -> LaneEpoch {
     let read = vec![slice(0, 5), slice(5, 8), slice(8, 10)];
     let hold = |name: &str, rejected: &[u64]| {

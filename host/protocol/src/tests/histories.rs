@@ -270,7 +270,8 @@ impl World {
         Ok(true)
     }
 
-    /// Commits a sink's oldest epoch. A host that was replaced commits too, and can confirm nothing.
+    /// Commits a sink's oldest epoch. A host that was replaced commits too, and can confirm
+    /// nothing.
     fn commit(&mut self, host: &mut Host, sink: &SinkId) -> Result<bool, Violation> {
         let Some(mut epoch) = host.state.epochs_to_commit().remove(sink) else { return Ok(true) };
         let of_sink: Vec<_> = host.state.unconfirmed().filter(|handle| handle.transaction.sink == *sink).cloned().collect();

@@ -22,7 +22,8 @@ fn start(facts: &mut PipelineFacts, mut wanted: Manifest, abandoned: &[Abandoned
     gaps
 }
 
-/// How many obligations a start with this manifest could not settle, and how many of them it gives up.
+/// How many obligations a start with this manifest could not settle, and how many of them it gives
+/// up.
 fn left_by(facts: &PipelineFacts, mut wanted: Manifest, abandoned: &[Abandoned]) -> (usize, usize) {
     wanted.succeed(facts, abandoned).unwrap();
     let all = unsettled(facts, &wanted).unwrap();

@@ -3,7 +3,8 @@
 use super::*;
 use crate::decide::{Obligation, Owed, Unsettled, unsettled};
 
-/// Generation 3: one handle of each sink unconfirmed, generation 1 in debt, generation 2 stepped down.
+/// Generation 3: one handle of each sink unconfirmed, generation 1 in debt, generation 2 stepped
+/// down.
 fn owing() -> PipelineFacts {
     let mut facts = PipelineFacts { generation: Generation(3), ..no_facts(&["a", "b"]) };
     decide(&mut facts);

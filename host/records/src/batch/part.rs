@@ -8,14 +8,15 @@ use bytes::Bytes;
 use super::{Batch, Column, HeaderColumns};
 
 impl Batch {
-    /// The bytes of one record, with its line feed if it has one. `None` if there is no such record, or the batch does not say where it ends.
+    /// The bytes of one record, with its line feed if it has one. `None` if there is no such
+    /// record, or the batch does not say where it ends.
     pub fn record(&self, index: u32) -> Option<Bytes> {
         let ends = self.ends.as_ref()?;
         Some(self.bytes.slice(span(ends, index..index.checked_add(1)?, self.bytes.len())?))
     }
 
-    /// The records of a range of indexes, under their own numbers. `None` if the range is empty or not within the batch, or if the batch does not say
-    /// where its records end.
+    /// The records of a range of indexes, under their own numbers. `None` if the range is empty or
+    /// not within the batch, or if the batch does not say where its records end.
     pub fn part(&self, range: Range<u32>) -> Option<Self> {
         if range.is_empty() || range.end > self.count {
             return None;
@@ -47,8 +48,9 @@ impl Batch {
         })
     }
 
-    /// The batch without the records that `drop` names by their number in the split, as the parts between them, in order. `None` if that cannot
-    /// be done because the batch does not say where its records end.
+    /// The batch without the records that `drop` names by their number in the split, as the parts
+    /// between them, in order. `None` if that cannot be done because the batch does not say where
+    /// its records end.
     pub fn without(&self, drop: impl Fn(u64) -> bool) -> Option<Vec<Self>> {
         let mut parts = Vec::new();
         let mut start = 0;

@@ -74,18 +74,21 @@ pub struct Profile {
     /// Whether it accepts a longer record, alone in a batch.
     #[serde(skip)]
     pub long_records: bool,
-    /// Whether it takes null keys, unknown timestamps and no headers from a source that has none of these.
+    /// Whether it takes null keys, unknown timestamps and no headers from a source that has none of
+    /// these.
     #[serde(skip)]
     pub null_columns: bool,
     /// The preferred maximum number of records in a batch, if any.
     pub max_batch_records: Option<u32>,
     /// How long the target keeps a prepared transaction; absent: for ever.
     pub prepared_lifetime: Option<Duration>,
-    /// How long a request that was sent can still take effect at the target after its sender is gone, in milliseconds.
+    /// How long a request that was sent can still take effect at the target after its sender is
+    /// gone, in milliseconds.
     pub settle_ms: u32,
     /// Other names of the same place.
     pub also_known_as: Vec<String>,
-    /// How long the target remembers the label of a finished transaction, at the least; absent: for ever, or not said.
+    /// How long the target remembers the label of a finished transaction, at the least; absent: for
+    /// ever, or not said.
     pub labels_kept: Option<Duration>,
 }
 

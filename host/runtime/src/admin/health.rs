@@ -26,7 +26,8 @@ pub struct Reason {
 pub enum Kind {
     /// A pipeline stopped with an error that an operator must fix.
     PipelineStopped,
-    /// A target may soon forget a transaction that is decided: no more than a quarter of its lifetime is left.
+    /// A target may soon forget a transaction that is decided: no more than a quarter of its
+    /// lifetime is left.
     ExpiryNear,
     /// This host runs nothing: another one holds the ledger's lease.
     StandingBy,

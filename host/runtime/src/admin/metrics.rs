@@ -76,7 +76,9 @@ fn gauges(registry: &mut Registry, progress: &Progress) {
         }
         registry.register(name, help, family);
     };
-    add_if_known("source_lag_records", "Records in the source after the decided positions, if the source reports them", |pipeline| pipeline.lag);
+    add_if_known("source_lag_records", "Records in the source after the decided positions, if the source reports them", |pipeline| {
+        pipeline.lag
+    });
     add_if_known("source_lag_bytes", "Bytes of files that the source has not read yet", |pipeline| pipeline.unread_bytes);
     let states: Family<Labels, Gauge> = Family::default();
     for (labels, pipeline) in labels(progress) {
@@ -99,11 +101,7 @@ fn ages(registry: &mut Registry, progress: &Progress, now: Instant) {
             left.get_or_create(&labels).set(time.as_secs_f64());
         }
     }
-    registry.register(
-        "oldest_open_age_seconds",
-        "Age of the oldest open transaction, decided or not, or 0 if there is none",
-        open,
-    );
+    registry.register("oldest_open_age_seconds", "Age of the oldest open transaction, decided or not, or 0 if there is none", open);
     registry.register(
         "oldest_prepared_age_seconds",
         "Age of the oldest decided but unconfirmed transaction, or 0 if there is none",
@@ -139,5 +137,9 @@ fn sinks(registry: &mut Registry, progress: &Progress, now: Instant) {
     registry.register("lag_records", "Decided records that the sink has not committed yet", lag);
     registry.register("unconfirmed_transactions", "Decided transactions that the sink has not committed yet", unconfirmed);
     registry.register("lag_seconds", "Age of the sink's oldest unconfirmed transaction, or 0 if there is none", oldest);
-    registry.register("prepared_budget_seconds", "Time until the target may forget an unconfirmed transaction; absent if none can expire", left);
+    registry.register(
+        "prepared_budget_seconds",
+        "Time until the target may forget an unconfirmed transaction; absent if none can expire",
+        left,
+    );
 }

@@ -22,7 +22,8 @@ pub(super) const HEADERS: [(HeaderName, &str); 3] = [
 const REFRESH_SECONDS: u32 = 3;
 /// The page lists transactions that have waited this long. Most commit within milliseconds.
 const LIST_AFTER_SECONDS: u64 = 2;
-/// A pipeline that runs on after an error stays marked for this long, which is more than the pause between two retries.
+/// A pipeline that runs on after an error stays marked for this long, which is more than the pause
+/// between two retries.
 const RECENT_SECONDS: u64 = 60;
 const UNKNOWN: &str = "–";
 

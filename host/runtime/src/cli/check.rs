@@ -57,8 +57,7 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
         let pipelines = config.pipelines.len();
         let pipelines = if pipelines == 1 { "1 pipeline".to_owned() } else { format!("{pipelines} pipelines") };
         output.tell(&match args.connect {
-            true => "every checked target accepts its sink, and the pipelines can settle all their transactions"
-                .to_owned(),
+            true => "every checked target accepts its sink, and the pipelines can settle all their transactions".to_owned(),
             false => format!("{}: no errors in {pipelines}", config.file.display()),
         });
     }

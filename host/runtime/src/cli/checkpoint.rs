@@ -1,4 +1,5 @@
-//! `weir checkpoint PIPELINE`: asks the running host for a checkpoint now, through its admin server.
+//! `weir checkpoint PIPELINE`: asks the running host for a checkpoint now, through its admin
+//! server.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -71,7 +72,8 @@ fn ask(address: SocketAddr, path: &str, timeout: Duration) -> Result<(u16, Value
 }
 
 fn unreachable(address: SocketAddr, why: &str) -> Failure {
-    let message =
-        format!("no running host answers at {address}: {why}. Start `weir run` with this configuration, or find the host with `weir status`");
+    let message = format!(
+        "no running host answers at {address}: {why}. Start `weir run` with this configuration, or find the host with `weir status`"
+    );
     Failure::Coded { code: code::ADMIN_UNREACHABLE, message, exit: Exit::NotPossible }
 }

@@ -37,7 +37,8 @@ pub(super) async fn load(file: &Path, engine: &EngineArgs) -> Result<(Config, BT
     Ok((config, catalog.into_plugins()))
 }
 
-/// A dangling link or an unreadable folder counts, so that a built-in sink never runs in the place of the user's own.
+/// A dangling link or an unreadable folder counts, so that a built-in sink never runs in the place
+/// of the user's own.
 fn may_exist(file: &Path) -> bool {
     !file.symlink_metadata().is_err_and(|error| matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory))
 }

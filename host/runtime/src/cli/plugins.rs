@@ -64,7 +64,8 @@ pub(super) async fn plugins(args: PluginsArgs, output: Output) -> Result<Exit, F
     Ok(if bad == 0 { Exit::Done } else { Exit::ConfigRefused })
 }
 
-/// The folder that was named, or the configuration's, or the default where there is no configuration. True: the user named it.
+/// The folder that was named, or the configuration's, or the default where there is no
+/// configuration. True: the user named it.
 fn folder(args: &PluginsArgs) -> Result<(PathBuf, bool), Failure> {
     if let Some(folder) = &args.folder {
         return Ok((folder.clone(), true));

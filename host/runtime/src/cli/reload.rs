@@ -36,7 +36,8 @@ impl Reloader {
                     self.apply(config, plugins);
                     continue;
                 }
-                // A new pipeline would run under the old ledger now, and write everything again under the new one.
+                // A new pipeline would run under the old ledger now, and write everything again
+                // under the new one.
                 Ok(_) => "a change of `ledger` needs a restart".to_owned(),
                 Err(Failure::Config(report)) => report.plain(),
                 Err(Failure::Coded { message, .. }) => message,

@@ -40,9 +40,7 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
         output.tell(&format!("{}: recorded. It takes effect when the pipeline starts next", args.label));
     }
     if let Some(holder) = reader.holder().await.map_err(refused)? {
-        output.tell(&format!(
-            "{holder} holds the ledger's lease. If that host is running and its pipeline has stopped, restart the host"
-        ));
+        output.tell(&format!("{holder} holds the ledger's lease. If that host is running and its pipeline has stopped, restart the host"));
     }
     Ok(Exit::Done)
 }
@@ -75,7 +73,8 @@ fn not_open(facts: &PipelineFacts, owed: &Owed, label: &Label) -> Failure {
         "it is already resolved, or no stored decision names it"
     };
     let open: Vec<String> = owed.transactions.iter().map(listed).collect();
-    let help = if open.is_empty() { "; no transaction is open".to_owned() } else { format!("; the open transactions are:{}", open.concat()) };
+    let help =
+        if open.is_empty() { "; no transaction is open".to_owned() } else { format!("; the open transactions are:{}", open.concat()) };
     let message = format!("cannot resolve transaction {label}: {why}{help}");
     Failure::Coded { code: code::TRANSACTION_NOT_OPEN, message, exit: Exit::NotPossible }
 }

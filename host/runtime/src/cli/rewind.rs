@@ -90,7 +90,7 @@ fn cannot(facts: &PipelineFacts, why: &CannotRewind) -> Failure {
             let labels: Vec<String> = labels.iter().map(|label| format!("\n  - {label}")).collect();
             format!("; run the pipeline until they are committed, then stop it and try again:{}", labels.concat())
         }
-        CannotRewind::NotKept { .. } | CannotRewind::Newest(_) => format!("; possible are {}", ranges(&rewindable(facts))),
+        CannotRewind::NotKept { .. } | CannotRewind::Newest(_) => format!("; the possible epochs are {}", ranges(&rewindable(facts))),
         CannotRewind::Protocol(_) => String::new(),
     };
     let message = format!("pipeline {} cannot be set back: {why}{help}", facts.pipeline);

@@ -113,7 +113,7 @@ impl Pipeline {
         let mut remarks = Vec::new();
         if !self.configured && !self.owed.transactions.is_empty() {
             remarks.push(format!(
-                "{id}: this configuration does not have it, so its {} transactions stay uncommitted; `weir explain unsettled-obligations` says what to do",
+                "{id}: the configuration lacks this pipeline, so its {} transactions stay uncommitted; `weir explain unsettled-obligations` says what to do",
                 self.owed.transactions.len()
             ));
         }
@@ -123,7 +123,9 @@ impl Pipeline {
             remarks.extend(age.map(|age| format!("{id}: the oldest open transaction is {age} old")));
         }
         let joined = self.facts.manifest.past.joined.iter();
-        remarks.extend(joined.map(|(sink, since)| format!("{id}: sink {sink} has every record from epoch {since} on, but lacks some earlier records")));
+        remarks.extend(
+            joined.map(|(sink, since)| format!("{id}: sink {sink} has every record from epoch {since} on, but lacks some earlier records")),
+        );
         remarks
     }
 

@@ -42,7 +42,7 @@ pub(super) async fn transactions(args: TransactionsArgs, output: Output) -> Resu
     let owes = !owed.transactions.is_empty() || !owed.sweeps.is_empty();
     if owes && !configured {
         output.tell(&format!(
-            "{}: this configuration does not have it, so its transactions stay unsettled; `weir explain unsettled-obligations` says what to do",
+            "{}: the configuration lacks this pipeline, so its transactions stay unsettled; `weir explain unsettled-obligations` says what to do",
             facts.pipeline
         ));
     }

@@ -99,7 +99,7 @@ fn tell(plugin: &Plugin, suite: &Suite, reports: &[CaseReport], output: Output) 
         });
         output.data(&all.to_string());
     } else {
-        let counted = if suite.counts() { "" } else { "; what the target shows was not counted, because the config has no `count`" };
+        let counted = if suite.counts() { "" } else { "; the target's records were not counted, because the config has no `count`" };
         output.tell(&format!("{} {}: {passed} passed, {failed} failed, {skipped} not applicable{counted}", about.name, about.version));
     }
     if failed == 0 { Exit::Done } else { Exit::NotConformant }

@@ -41,7 +41,8 @@ pub struct Unusable {
     pub remedy: String,
 }
 
-/// Plugins that the engine has loaded, by name, and the names of the files that it was not asked to load.
+/// Plugins that the engine has loaded, by name, and the names of the files that it was not asked to
+/// load.
 #[derive(Default)]
 pub struct LoadedPlugins {
     names: Vec<String>,

@@ -24,7 +24,8 @@ fn build(document: &Json, schema: &Json, depth: usize) -> Option<String> {
     }
     let nested = |inner: Option<&Json>| inner.and_then(|inner| build(document, inner, depth + 1)).unwrap_or_else(|| BLANK.to_owned());
     if let Some(properties) = resolved.get("properties").and_then(Json::as_object) {
-        let mut keys: Vec<&str> = resolved.get("required").and_then(Json::as_array).into_iter().flatten().filter_map(Json::as_str).collect();
+        let mut keys: Vec<&str> =
+            resolved.get("required").and_then(Json::as_array).into_iter().flatten().filter_map(Json::as_str).collect();
         if keys.is_empty() {
             keys.push(properties.keys().next()?.as_str());
         }

@@ -97,14 +97,7 @@ impl Site<'_> {
         };
         let mut steps = self.at.clone();
         steps.push(Step::Key(key.to_owned()));
-        Explained {
-            code: code::CONFIG_UNKNOWN_KEY,
-            message: format!("unknown key `{key}`"),
-            help,
-            steps,
-            at_key: true,
-            about_value: false,
-        }
+        Explained { code: code::CONFIG_UNKNOWN_KEY, message: format!("unknown key `{key}`"), help, steps, at_key: true, about_value: false }
     }
 
     fn missing_key(&self, key: &str) -> Explained {

@@ -27,7 +27,9 @@ pub(crate) struct File {
     /// Controls when a standby host takes over.
     #[serde(default)]
     lease: Lease,
-    /// A folder with more plugins: `mine.wasm` adds the plugin `mine`, and `doris.wasm` replaces the built-in `doris`. The default folder need not exist. A relative path counts from the folder of this file.
+    /// A folder with more plugins: `mine.wasm` adds the plugin `mine`, and `doris.wasm` replaces
+    /// the built-in `doris`. The default folder need not exist. A relative path counts from the
+    /// folder of this file.
     #[serde(default = "default_plugins")]
     plugins: String,
     /// The local IP address and port that serve the status page, health, metrics and the HTTP API.
@@ -251,7 +253,8 @@ pub(crate) struct Sink {
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct DeadLetter {
-    /// The plugin: `doris`, `file`, `kafka`, or the name of a file in the plugin folder. It gets JSON lines, whatever the source reads.
+    /// The plugin: `doris`, `file`, `kafka`, or the name of a file in the plugin folder. It gets
+    /// JSON lines, whatever the source reads.
     #[schemars(extend("examples" = ["file"]))]
     plugin: String,
     /// The plugin's own config. `weir plugins inspect PLUGIN` prints its schema.

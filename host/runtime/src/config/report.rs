@@ -68,7 +68,8 @@ impl Report {
         let mut out = String::new();
         for error in &self.errors {
             if handler.render_report(&mut out, &Shown { error, source: &source }).is_err() {
-                // Rendering into a string fails only if a span lies outside the text; the plain form needs no span.
+                // Rendering into a string fails only if a span lies outside the text; the plain
+                // form needs no span.
                 return self.plain();
             }
             out.push('\n');

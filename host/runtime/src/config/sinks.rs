@@ -141,7 +141,7 @@ fn read_limits(draft: &mut Draft, at: &[Step]) -> Option<Limits> {
     }
     if let Some(Some(Time(time))) = call {
         if time.is_zero() || time.as_millis() > MAX_CALL_MS {
-            let message = "no call can end within that".to_owned();
+            let message = "`call` is out of range".to_owned();
             draft.refuse::<()>(&under(at, "call"), code::CONFIG_BAD_VALUE, message, "write a time from `1ms` to `49d`");
         } else {
             limits.call = time;
@@ -292,8 +292,11 @@ pub(super) fn refuse_twins(draft: &mut Draft, at_pipeline: &[Step]) {
     for (at_sink, name) in all {
         let Some(identity) = draft.node(&at_sink).filter(|sink| sink.get("plugin").is_some()).map(identity) else { continue };
         if let Some((_, twin)) = seen.iter().find(|(other, _)| *other == identity) {
-            let harm =
-                if name == DEAD_LETTER_SINK { "dead letters would be mixed with its records" } else { "each record would be written twice" };
+            let harm = if name == DEAD_LETTER_SINK {
+                "dead letters would be mixed with its records"
+            } else {
+                "each record would be written twice"
+            };
             let message = format!("sink {name} has the same plugin, config and grants as sink {twin}, so {harm}");
             draft.refuse::<()>(&at_sink, code::CONFIG_SAME_SINK, message, "remove one of the two, or let them write to different places");
         } else {

@@ -1,4 +1,5 @@
-//! `${NAME}` in strings. A string that holds one stays a string whatever the variable's value looks like, and its value is never shown.
+//! `${NAME}` in strings. A string that holds one stays a string whatever the variable's value looks
+//! like, and its value is never shown.
 
 use super::node::{Node, Origin, Step, Value, path_text};
 use super::report::ConfigError;

@@ -44,7 +44,8 @@ pub struct VerifyConfig {
 #[schemars(deny_unknown_fields, title = "a file for `weir verify`")]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 struct File {
-    /// The plugin's own config, as in a sink's entry. `weir plugins inspect FILE` prints its schema.
+    /// The plugin's own config, as in a sink's entry. `weir plugins inspect FILE` prints its
+    /// schema.
     #[serde(default)]
     config: BTreeMap<String, Json>,
     /// The resources that the plugin may access, as in a sink's entry.
@@ -56,7 +57,8 @@ struct File {
     /// The records to write.
     #[serde(default)]
     input: InputKeys,
-    /// A command that prints how many records the target shows now, and its arguments. It runs in the folder of this file.
+    /// A command that prints how many records the target shows now, and its arguments. It runs in
+    /// the folder of this file.
     #[serde(default)]
     #[schemars(length(min = 1), extend("examples" = [["sh", "-c", "cat out/*.jsonl | wc -l"]]))]
     count: Vec<String>,
@@ -136,7 +138,7 @@ fn read_samples(draft: &mut Draft, input: &InputKeys) -> Option<Vec<Bytes>> {
         (None, Some(path)) => (read_file(draft, &under(&at, "file"), path)?, under(&at, "file")),
         (None, None) if input.columns.is_empty() => return Some(Vec::new()),
         (None, None) => {
-            let message = "there are columns, and no records".to_owned();
+            let message = "`columns` needs `records`".to_owned();
             return draft.refuse(&under(&at, "columns"), code::CONFIG_BAD_VALUE, message, "add `records` or `file`, or remove the columns");
         }
     };

@@ -1,5 +1,6 @@
-//! YAML text to a tree of values. YAML 1.2 with its core schema, plus underscores in whole numbers (`500_000`). Anchors and aliases
-//! are followed; merge keys (`<<`) and tags other than `!!str` are not part of it.
+//! YAML text to a tree of values. YAML 1.2 with its core schema, plus underscores in whole numbers
+//! (`500_000`). Anchors and aliases are followed; merge keys (`<<`) and tags other than `!!str` are
+//! not part of it.
 
 use std::collections::HashMap;
 

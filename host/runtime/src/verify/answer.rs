@@ -176,8 +176,7 @@ impl Shown for Vec<Rejection> {
 
 impl Shown for Prepared {
     fn shown(&self) -> String {
-        let records =
-            self.records.map_or_else(|| "an unreported number of records".to_owned(), |count| format!("{count} records"));
+        let records = self.records.map_or_else(|| "an unreported number of records".to_owned(), |count| format!("{count} records"));
         format!("a handle of {} bytes for {records}", self.handle.len())
     }
 }

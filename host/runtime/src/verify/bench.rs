@@ -123,8 +123,5 @@ fn request(pipeline: &PipelineId, sink: &SinkId, lane: Lane, samples: &Samples, 
 
 fn not_accepted(error: &PluginError) -> Trouble {
     let log: String = error.log().iter().map(|line| format!("\n    {line}")).collect();
-    Trouble {
-        code: code::VERIFY_TARGET,
-        message: format!("a probe is not accepted, so the suite cannot run: {error} [{}]{log}", error.code()),
-    }
+    Trouble { code: code::VERIFY_TARGET, message: format!("the probe failed, so the suite cannot run: {error} [{}]{log}", error.code()) }
 }

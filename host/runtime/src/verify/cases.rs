@@ -1,4 +1,5 @@
-//! The cases, in the order in which they run: each is a function whose name is a sentence of the contract.
+//! The cases, in the order in which they run: each is a function whose name is a sentence of the
+//! contract.
 
 mod crashing;
 mod describing;

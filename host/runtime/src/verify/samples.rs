@@ -14,7 +14,8 @@ use weir_sources::generate::{GenerateFormat, GenerateSource, GenerateSourceConfi
 
 /// The number of generated records. After that, they repeat.
 const MADE_UP: u64 = 1_000;
-/// The time of record 0, in milliseconds since 1970; each record is a second later than the one before.
+/// The time of record 0, in milliseconds since 1970; each record is a second later than the one
+/// before.
 const FIRST_TIMESTAMP_MS: i64 = 1_700_000_000_000;
 
 /// The records of a verification: number n is always the same.

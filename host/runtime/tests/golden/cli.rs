@@ -19,7 +19,8 @@ fn commands_answer_as_their_transcripts_say() {
         .case(cases.join("*.toml"));
 }
 
-/// The transcripts' configurations find the ledgers in `LEDGERS`: one that no host runs, and one whose host is this process.
+/// The transcripts' configurations find the ledgers in `LEDGERS`: one that no host runs, and one
+/// whose host is this process.
 #[tokio::test]
 async fn commands_on_a_ledger_answer_as_their_transcripts_say() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,4 +1,5 @@
-//! The commands that load plugins, with the shipped ones. `make plugins` builds them into `build/plugins`.
+//! The commands that load plugins, with the shipped ones. `make plugins` builds them into
+//! `build/plugins`.
 
 use std::path::Path;
 use std::process::Command;

@@ -79,7 +79,8 @@ pub(super) fn doubt(names: &[String], config: &FileSourceConfig) -> Option<Strin
             other.written()
         ));
     }
-    // Merged cells above the real header leave names with gaps between them. Empty columns at the right are common, and mean nothing.
+    // Merged cells above the real header leave names with gaps between them. Empty columns at the
+    // right are common, and mean nothing.
     let has_gaps = names.iter().skip_while(|name| !name.is_empty()).any(|name| !name.is_empty());
     let unnamed = names.iter().filter(|name| name.is_empty()).count();
     if config.header && names.len() > 2 && unnamed * 2 + usize::from(has_gaps) > names.len() {

@@ -3,8 +3,10 @@
 use std::ffi::OsStr;
 use std::path::Path;
 
-/// The name that a log had before it was rotated and compressed: without `.gz` or `.zst`, without numbers at its end, and without a date before its extension.
-/// `app.log.2.gz`, `app.log-20261224` and `app.log` are one family, and so are `app-20261224.log` and `app.log`; `worker-1.log` and `worker.log` are two.
+/// The name that a log had before it was rotated and compressed: without `.gz` or `.zst`, without
+/// numbers at its end, and without a date before its extension. `app.log.2.gz`, `app.log-20261224`
+/// and `app.log` are one family, and so are `app-20261224.log` and `app.log`; `worker-1.log` and
+/// `worker.log` are two.
 pub(super) fn family(path: &Path) -> String {
     let name = path.file_name().map(OsStr::to_string_lossy).unwrap_or_default();
     let packed = name.rsplit_once('.').filter(|(_, end)| end.eq_ignore_ascii_case("gz") || end.eq_ignore_ascii_case("zst"));

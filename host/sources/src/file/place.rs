@@ -54,7 +54,8 @@ pub(super) struct Place {
     /// The modification time at the latest scan, in nanoseconds since 1970. Absent in version 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) changed: Option<u64>,
-    /// Hash of the bytes before [`Place::mark_end`], at most [`MAX_TAIL_BYTES`] of them: it recognises a file that has become shorter than the offset.
+    /// Hash of the bytes before [`Place::mark_end`], at most [`MAX_TAIL_BYTES`] of them: it
+    /// recognises a file that has become shorter than the offset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) mark: Option<String>,
     /// The file has grown since it was found, so it is a log rather than a file written once.

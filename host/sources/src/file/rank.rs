@@ -267,7 +267,8 @@ mod tests {
     const SHORTER: Proof = Proof { begins: true, tail: false, mark: true };
     const OTHER: Proof = Proof { begins: false, tail: false, mark: false };
 
-    /// The file `app.log` with inode 7, made and changed at second 10, of which 1000 bytes were read.
+    /// The file `app.log` with inode 7, made and changed at second 10, of which 1000 bytes were
+    /// read.
     fn place() -> Place {
         let beginning = Place::beginning("/in/app.log".to_owned(), 1000, Some(10_000_000_001), false);
         Place { offset: 1000, record: 9, changed: Some(10_000_000_005), ..beginning }

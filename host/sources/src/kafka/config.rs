@@ -51,7 +51,8 @@ pub struct KafkaSourceConfig {
     /// it is UTF-8.
     #[serde(default)]
     pub(super) validate: bool,
-    /// A consumer group to which Weir reports decided offsets, for tools that show lag. Weir never reads them.
+    /// A consumer group to which Weir reports decided offsets, for tools that show lag. Weir never
+    /// reads them.
     #[serde(default, skip_serializing)]
     #[schemars(with = "String", length(min = 1))]
     pub(super) group: Option<String>,

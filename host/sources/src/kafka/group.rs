@@ -1,4 +1,5 @@
-//! Reports decided offsets to a consumer group, for tools that show lag. Weir never reads them, so a failure here stops nothing.
+//! Reports decided offsets to a consumer group, for tools that show lag. Weir never reads them, so
+//! a failure here stops nothing.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +12,8 @@ use weir_records::source::SourceError;
 
 use super::Shared;
 
-/// As often as Kafka's own consumers commit. Offsets that have not changed are sent, too, since Kafka would expire them.
+/// As often as Kafka's own consumers commit. Offsets that have not changed are sent, too, since
+/// Kafka would expire them.
 const REPORT_EVERY: Duration = Duration::from_secs(5);
 /// A pipeline that ends waits this long for its last report.
 const REPORT_LIMIT: Duration = Duration::from_secs(3);

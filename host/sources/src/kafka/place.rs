@@ -18,7 +18,8 @@ pub(super) struct Place {
     pub(super) partition: Partition,
     /// The first offset that has not been read.
     pub(super) offset: i64,
-    /// The leader epoch of the last batch that was read. An offset alone does not name a record: a truncated log uses offsets again.
+    /// The leader epoch of the last batch that was read. An offset alone does not name a record: a
+    /// truncated log uses offsets again.
     epoch: i32,
     /// The number of offsets skipped since the last record.
     pub(super) skipped: u64,

@@ -14,7 +14,8 @@ use super::cursor::Cursor;
 use super::place::Place;
 use super::{Shared, codes, survey};
 
-/// Bytes that the readers of all partitions hold together, unless single batches are larger than their share.
+/// Bytes that the readers of all partitions hold together, unless single batches are larger than
+/// their share.
 const ALL_FETCH_BYTES: usize = 16 * 1024 * 1024;
 const MIN_FETCH_BYTES: usize = 64 * 1024;
 const MAX_FETCH_BYTES: usize = 2 * 1024 * 1024;

@@ -16,7 +16,8 @@ use super::{Shared, codes};
 
 /// How often the end offsets are fetched, with one request per leader.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// Brokers learn of a new topic one after the other, so a topic counts as deleted only if it is still missing after this time.
+/// Brokers learn of a new topic one after the other, so a topic counts as deleted only if it is
+/// still missing after this time.
 pub(super) const METADATA_DELAY: Duration = Duration::from_secs(2);
 /// A marker position that shows that the pipeline has started. Without it, a pattern that matched
 /// nothing at first would apply `start: latest` to its first topic after a restart.
@@ -117,7 +118,8 @@ pub(super) async fn keep_looking(shared: Arc<Shared>) {
     }
 }
 
-/// Finds the partitions and their ends, and a beginning for each new one: at `start` if its topic `obeys_start`, else at its earliest.
+/// Finds the partitions and their ends, and a beginning for each new one: at `start` if its topic
+/// `obeys_start`, else at its earliest.
 async fn look_at_topics(shared: &Shared, obeys_start: impl Fn(&String) -> bool) -> Result<(), SourceError> {
     let mut found = topics(shared).await;
     if found.as_ref().is_err_and(|error| error.code == codes::TOPIC_REPLACED) {
@@ -155,7 +157,8 @@ async fn offsets(shared: &Shared, partitions: Vec<Partition>, moment: Moment) ->
     shared.brokers.ask(move |cluster| cluster.offsets(&partitions, moment)).await
 }
 
-/// The topics to read. An error if one is missing or forbidden, or is no longer the one that was read.
+/// The topics to read. An error if one is missing or forbidden, or is no longer the one that was
+/// read.
 pub(super) async fn topics(shared: &Shared) -> Result<Vec<Topic>, SourceError> {
     let config = &shared.config;
     let pattern = config.pattern().map_err(unchecked)?;

@@ -91,7 +91,8 @@ impl Queue {
         self.log.records += count as u64;
     }
 
-    /// Nothing of the batch was appended. Rejects the records that the broker names, or halves the batch until one is left.
+    /// Nothing of the batch was appended. Rejects the records that the broker names, or halves the
+    /// batch until one is left.
     fn refused(&mut self, error: &Error, answer: &Answer, records: &mut Records<'_>) {
         let (count, bytes) = self.sent;
         let named = answer.record_errors.iter().filter(|one| (one.batch_index as usize) < count);

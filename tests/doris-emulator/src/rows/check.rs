@@ -1,4 +1,5 @@
-//! Checks rows against a table, as far as the emulator knows types, and reads the keys of UNIQUE tables.
+//! Checks rows against a table, as far as the emulator knows types, and reads the keys of UNIQUE
+//! tables.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -38,7 +39,8 @@ pub(crate) struct MissingColumn {
 }
 
 impl Checker {
-    /// For one load. In `strict` mode what does not convert is filtered in nullable columns too; otherwise it becomes NULL.
+    /// For one load. In `strict` mode what does not convert is filtered in nullable columns too;
+    /// otherwise it becomes NULL.
     pub(crate) fn new(spec: Arc<TableSpec>, format: RowFormat, strict: bool) -> Result<Self, MissingColumn> {
         let fields = match &format {
             RowFormat::Csv(shape) => csv_fields(&spec, shape)?,
@@ -196,7 +198,8 @@ fn is_datetime(text: &[u8]) -> bool {
     date && (text.len() == 10 || time() && (text.len() == 19 || fraction()))
 }
 
-/// The values of a JSON object's columns, by position in the table, and whether it names any; the last of equal names wins.
+/// The values of a JSON object's columns, by position in the table, and whether it names any; the
+/// last of equal names wins.
 struct Object<'a> {
     columns: &'a [Column],
 }

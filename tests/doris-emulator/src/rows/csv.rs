@@ -1,8 +1,9 @@
-//! Cuts CSV rows into fields, and makes values of them, as a BE does: commit 82bd980a6a, `csv_reader.cpp`,
-//! `new_plain_text_line_reader.cpp`, `data_type_string_serde.h`.
+//! Cuts CSV rows into fields, and makes values of them, as a BE does: commit 82bd980a6a,
+//! `csv_reader.cpp`, `new_plain_text_line_reader.cpp`, `data_type_string_serde.h`.
 //!
-//! What stands in quotes was read in another way before 2025 ([`CsvShape::old_quotes`]). A quote ended the value, whatever followed, until
-//! apache/doris#50101, and the quotes around a value stayed in it until #54937.
+//! What stands in quotes was read in another way before 2025 ([`CsvShape::old_quotes`]). A quote
+//! ended the value, whatever followed, until apache/doris#50101, and the quotes around a value
+//! stayed in it until #54937.
 
 use memchr::memmem;
 
@@ -88,7 +89,8 @@ enum At {
     /// Behind a quote that may be the first of two.
     Quote,
     Behind,
-    /// Old readers look for no more separators once something other than one stands behind a closing quote.
+    /// Old readers look for no more separators once something other than one stands behind a
+    /// closing quote.
     Rest,
 }
 
@@ -136,7 +138,8 @@ impl Scan {
     }
 }
 
-/// Values as the row that is kept and shown, whatever separators and quotes they came in: by RFC 4180, with `\N` for NULL.
+/// Values as the row that is kept and shown, whatever separators and quotes they came in: by RFC
+/// 4180, with `\N` for NULL.
 pub(crate) fn shown(fields: &[Option<Vec<u8>>]) -> Vec<u8> {
     let mut row = Vec::new();
     for (at, field) in fields.iter().enumerate() {

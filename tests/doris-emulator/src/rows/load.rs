@@ -11,7 +11,8 @@ use super::split::{Layout, SplitError, Splitter};
 use super::store::{RowStore, RowWriter};
 use crate::transactions::Outcome;
 
-/// Filtered rows that an error log names. A load that tolerates none reads no further than to the next one (`runtime_state.cpp`).
+/// Filtered rows that an error log names. A load that tolerates none reads no further than to the
+/// next one (`runtime_state.cpp`).
 const LOGGED_ROWS_MAX: u64 = 51;
 
 /// The counts of a body so far.
@@ -216,7 +217,8 @@ impl ErrorLog {
 pub(crate) enum LoadError {
     #[error("[DATA_QUALITY_ERROR]{0}")]
     Split(#[from] SplitError),
-    /// The reader has closed the pipe, and the body still flows. What this is called depends on the version.
+    /// The reader has closed the pipe, and the body still flows. What this is called depends on the
+    /// version.
     #[error("closed")]
     Closed,
     #[error("[IO_ERROR]cannot keep rows: {0}")]

@@ -11,7 +11,8 @@ const ROW_BYTES_MAX: usize = 100 << 20;
 /// How rows follow each other in a body.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Layout {
-    /// Ended by a delimiter. With a shape, which names a quote character, it means nothing inside of quotes.
+    /// Ended by a delimiter. With a shape, which names a quote character, it means nothing inside
+    /// of quotes.
     Lines { delimiter: Vec<u8>, quoted: Option<CsvShape> },
     /// One JSON document: an object, or with `strip_outer_array` an array of rows.
     Document { strip_outer_array: bool },
@@ -170,7 +171,8 @@ impl Splitter {
                         (self.json.outer_closed, start) = (true, at + 1);
                     }
                 }
-                // Between rows only blanks and commas; what is no object or array is left for the end to complain of.
+                // Between rows only blanks and commas; what is no object or array is left for the
+                // end to complain of.
                 b',' if self.json.depth == row_depth && strip_outer_array => start = at + 1,
                 _ if self.json.depth == row_depth && !byte.is_ascii_whitespace() => return Err(SplitError::Garbage),
                 _ => {}

@@ -20,8 +20,8 @@ pub(crate) struct RowStore {
 }
 
 impl RowStore {
-    /// Opens the folders, creating them where needed. Held bodies of an earlier run are dropped: like a request on a
-    /// wire that broke, they promised nothing.
+    /// Opens the folders, creating them where needed. Held bodies of an earlier run are dropped:
+    /// like a request on a wire that broke, they promised nothing.
     pub(crate) fn open(data: &Path, discard: bool) -> Result<Self, EmulatorError> {
         let store = Self { rows: data.join("rows"), errors: data.join("errors"), held: data.join("held"), discard };
         if store.held.exists() {
@@ -53,7 +53,8 @@ impl RowStore {
         Ok(RowReader { file: BufReader::with_capacity(WRITE_BUFFER_BYTES, file.take(stored_bytes)) })
     }
 
-    /// Removes the rows of a transaction that will never be visible. A file that stays is removed at the next start.
+    /// Removes the rows of a transaction that will never be visible. A file that stays is removed
+    /// at the next start.
     pub(crate) fn remove(&self, transaction: i64) {
         let path = self.path(transaction);
         match fs::remove_file(&path) {

@@ -34,8 +34,8 @@ pub(crate) struct View {
 }
 
 impl View {
-    /// Writes all rows in commit order. A UNIQUE table shows only the last row of each key, for which all keys are held
-    /// in memory.
+    /// Writes all rows in commit order. A UNIQUE table shows only the last row of each key, for
+    /// which all keys are held in memory.
     pub(crate) fn write(&self, each: &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
         let winners = match self.spec.key_type {
             KeyType::Duplicate => None,

@@ -104,7 +104,8 @@ impl Source {
         }
     }
 
-    /// Gathers the rest of the body in a file. Returns it with its size, and whether it is complete.
+    /// Gathers the rest of the body in a file. Returns it with its size, and whether it is
+    /// complete.
     pub(crate) async fn gather(mut self, path: &Path) -> io::Result<(Self, u64, bool)> {
         let mut file = io::BufWriter::new(File::create(path)?);
         let (mut size, mut broken) = (0_u64, false);

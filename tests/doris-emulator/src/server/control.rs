@@ -1,4 +1,5 @@
-//! The control API: tables, faults, clock, settings, and read-only views for tests. JSON in and out.
+//! The control API: tables, faults, clock, settings, and read-only views for tests. JSON in and
+//! out.
 
 use std::io;
 use std::sync::{Arc, PoisonError};
@@ -153,8 +154,10 @@ fn table_counts(state: &State, db: &str, table: &str) -> Outcome {
     ok(&counts.ok_or_else(|| no_table(db, table))?)
 }
 
-/// A body of the pieces that are sent, which `None` ends. If the sender goes away before that, the body ends in an error, which tells the reader that rows
-/// are missing. The end travels behind the pieces in one queue: `http_body_util::Channel` has two, and drops a piece that is sent just before the end.
+/// A body of the pieces that are sent, which `None` ends. If the sender goes away before that, the
+/// body ends in an error, which tells the reader that rows are missing. The end travels behind the
+/// pieces in one queue: `http_body_util::Channel` has two, and drops a piece that is sent just
+/// before the end.
 fn streamed() -> (mpsc::Sender<Option<io::Result<Bytes>>>, Body) {
     let (sender, mut pieces) = mpsc::channel::<Option<io::Result<Bytes>>>(4);
     let frames = futures_util::stream::poll_fn(move |context| {

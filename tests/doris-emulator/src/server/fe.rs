@@ -1,7 +1,8 @@
-//! The FE's routes: it redirects loads and two-phase operations to a BE, and answers questions about labels.
+//! The FE's routes: it redirects loads and two-phase operations to a BE, and answers questions
+//! about labels.
 //!
-//! Order of checks and words: Apache Doris at commit 82bd980a6a, `LoadAction.java`, `RestBaseController.java`,
-//! `GetStreamLoadState.java`, `CancelLoadAction.java`.
+//! Order of checks and words: Apache Doris at commit 82bd980a6a, `LoadAction.java`,
+//! `RestBaseController.java`, `GetStreamLoadState.java`, `CancelLoadAction.java`.
 
 use std::time::Duration;
 
@@ -148,7 +149,8 @@ fn redirect_to_be(state: &State, head: &Head, label: &str) -> Response<Body> {
     redirect(head, &target)
 }
 
-/// 307 with the credentials in the address and, as Java's URI prints an empty query, a `?` at its end.
+/// 307 with the credentials in the address and, as Java's URI prints an empty query, a `?` at its
+/// end.
 fn redirect(head: &Head, target: &str) -> Response<Body> {
     let location = format!("http://{}{target}{}?{}", user_info_of(head), head.uri.path(), head.uri.query().unwrap_or_default());
     let mut response = http_answer(StatusCode::TEMPORARY_REDIRECT, "text/html;charset=utf-8", "");

@@ -1,4 +1,5 @@
-//! Requests that are kept back after they arrived: they take effect when released, their client gone or not.
+//! Requests that are kept back after they arrived: they take effect when released, their client
+//! gone or not.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -45,7 +46,8 @@ impl Holds {
         released
     }
 
-    /// Waits for the release, at most `limit`; zero is no limit. The request is not listed any more afterwards.
+    /// Waits for the release, at most `limit`; zero is no limit. The request is not listed any more
+    /// afterwards.
     pub(crate) async fn wait(&self, id: u64, released: oneshot::Receiver<()>, limit: Duration) {
         // Both outcomes let the request go on: a release, and a time-out.
         if limit.is_zero() {

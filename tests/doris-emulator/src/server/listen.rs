@@ -17,8 +17,8 @@ use super::tap::{Framing, Shared, Tap};
 use super::{be, control, fe};
 use crate::faults::FaultName;
 
-/// What an FE reads and forgets after an early redirect, so that the redirect arrives. The numbers are those of
-/// `stream_load_redirect_bounded_drain_max_bytes` and its time limit in Doris 4.1.
+/// What an FE reads and forgets after an early redirect, so that the redirect arrives. The numbers
+/// are those of `stream_load_redirect_bounded_drain_max_bytes` and its time limit in Doris 4.1.
 const FE_DRAIN_BYTES: usize = 16 << 20;
 const FE_DRAIN_TIME: Duration = Duration::from_millis(2_000);
 
@@ -89,7 +89,8 @@ pub(crate) async fn serve(state: Arc<State>, listener: TcpListener, role: Role) 
                 tokio::spawn(connection(state.clone(), stream, peer.ip(), role));
             }
             Err(error) => {
-                // Out of file descriptors, most likely; the next try is worth it once some are free again.
+                // Out of file descriptors, most likely; the next try is worth it once some are free
+                // again.
                 tracing::warn!(%error, "cannot accept");
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }

@@ -20,7 +20,8 @@ use crate::types::{KeyType, TableSpec};
 /// How often a load without two-phase commit looks whether its rows are visible.
 const LOOK_AGAIN: Duration = Duration::from_millis(10);
 
-/// Answers a load request: everything up to the label is checked before the client may send its body.
+/// Answers a load request: everything up to the label is checked before the client may send its
+/// body.
 pub(crate) async fn stream_load(state: &Arc<State>, backend: usize, head: &Head, (db, table): (&str, &str), body: Incoming) -> Answer {
     state.count(|traffic| traffic.load_requests += 1);
     let settings = state.settings();

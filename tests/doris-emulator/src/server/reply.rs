@@ -1,7 +1,7 @@
 //! The three JSON dialects of Doris: the load reply, the two-phase reply and the FE's own.
 //!
-//! Shapes: Apache Doris at commit 82bd980a6a, `stream_load_context.cpp` (`to_json`), `stream_load_2pc.cpp`,
-//! `RestBaseResult.java`, `ResponseEntityBuilder.java`.
+//! Shapes: Apache Doris at commit 82bd980a6a, `stream_load_context.cpp` (`to_json`),
+//! `stream_load_2pc.cpp`, `RestBaseResult.java`, `ResponseEntityBuilder.java`.
 
 use serde::Serialize;
 use serde_json::ser::PrettyFormatter;
@@ -110,8 +110,8 @@ fn existing_job_status(state: TransactionState) -> &'static str {
     }
 }
 
-/// The reply to a two-phase operation: lower-case keys, no line feed at the end. `code` is a status code name; the first
-/// versions had words of their own for it.
+/// The reply to a two-phase operation: lower-case keys, no line feed at the end. `code` is a status
+/// code name; the first versions had words of their own for it.
 pub(crate) fn two_phase(code: &str, message: &str, dialect: Dialect) -> String {
     let status = match (code, dialect) {
         ("ANALYSIS_ERROR", Dialect::V1) => "Analysis error",

@@ -1,7 +1,8 @@
 //! What a Stream Load request asks for.
 //!
-//! Headers and messages: Apache Doris at commit 82bd980a6a, `be/src/http/action/stream_load.cpp` and `http_common.h`.
-//! A header that changes what is loaded and that the emulator does not know is refused, never ignored.
+//! Headers and messages: Apache Doris at commit 82bd980a6a, `be/src/http/action/stream_load.cpp`
+//! and `http_common.h`. A header that changes what is loaded and that the emulator does not know is
+//! refused, never ignored.
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 
@@ -50,8 +51,8 @@ pub(crate) struct LoadRequest {
 }
 
 impl LoadRequest {
-    /// What the reply repeats even when the rest cannot be read: label, comment and whether two-phase commit is asked
-    /// for. The value must be exactly `true`.
+    /// What the reply repeats even when the rest cannot be read: label, comment and whether
+    /// two-phase commit is asked for. The value must be exactly `true`.
     pub(crate) fn echo(head: &Head, dialect: Dialect) -> (String, String, bool) {
         let label = if loses_its_label(head, dialect) { None } else { head.header("label") };
         let label = label.map_or_else(random_label, str::to_owned);
@@ -86,8 +87,9 @@ impl LoadRequest {
     }
 }
 
-/// Group commit takes the label of a chunked load, in the two-phase case too. Since 4.1 (apache/doris#61242) that is every chunked load without
-/// `off_mode`, since the table could ask for group commit.
+/// Group commit takes the label of a chunked load, in the two-phase case too. Since 4.1
+/// (apache/doris#61242) that is every chunked load without `off_mode`, since the table could ask
+/// for group commit.
 fn loses_its_label(head: &Head, dialect: Dialect) -> bool {
     let may_be_grouped = match head.header("group_commit") {
         Some(mode) => !mode.eq_ignore_ascii_case("off_mode"),
@@ -162,7 +164,8 @@ fn read_format(head: &Head, settings: &Settings) -> Result<(RowFormat, Layout), 
 
 fn read_csv(head: &Head, settings: &Settings) -> Result<(RowFormat, Layout), String> {
     let separator = |name: &str, default: &str| unescape(head.header(name).unwrap_or(default), name);
-    // The values are taken as they are: a header value cannot carry blanks at its ends, so these come escaped.
+    // The values are taken as they are: a header value cannot carry blanks at its ends, so these
+    // come escaped.
     let column_separator = separator("column_separator", "\\t")?;
     let delimiter = separator("line_delimiter", "\\n")?;
     let character = |name: &str| match head.header(name).map(str::as_bytes) {
@@ -217,7 +220,8 @@ fn read_columns(head: &Head) -> Result<Vec<String>, String> {
     Ok(names)
 }
 
-/// `\x01` is hexadecimal, also for several bytes; `\t`, `\n`, `\r` and `\\` are what they look like.
+/// `\x01` is hexadecimal, also for several bytes; `\t`, `\n`, `\r` and `\\` are what they look
+/// like.
 fn unescape(text: &str, name: &str) -> Result<Vec<u8>, String> {
     if let Some(digits) = text.strip_prefix("\\x").or_else(|| text.strip_prefix("\\X")) {
         let bytes = data_encoding::HEXLOWER_PERMISSIVE.decode(digits.replace("\\x", "").as_bytes());

@@ -55,14 +55,15 @@ impl State {
         })
     }
 
-    /// Lets the transaction manager decide something at the current emulated time, after what is due by then. It may
-    /// wait for the disk, so the runtime is told that this thread blocks.
+    /// Lets the transaction manager decide something at the current emulated time, after what is
+    /// due by then. It may wait for the disk, so the runtime is told that this thread blocks.
     pub(crate) fn decide<T>(&self, decide: impl FnOnce(&mut Manager, At<'_>) -> T) -> T {
         tokio::task::block_in_place(|| {
             let settings = self.settings();
             let mut manager = self.manager.lock().unwrap_or_else(PoisonError::into_inner);
             let at = At { now_ms: self.clock.now_ms(), settings: &settings };
-            // A sweep fails only when the journal did, and then what follows is refused for the same reason.
+            // A sweep fails only when the journal did, and then what follows is refused for the
+            // same reason.
             if let Err(error) = manager.sweep(at) {
                 tracing::error!(?error, "cannot record what is due");
             }

@@ -1,7 +1,7 @@
 //! A socket that remembers the head of the request on it.
 //!
-//! An HTTP library hides two things that Doris looks at: whether a request names both framings, and whether body bytes
-//! arrive before an answer.
+//! An HTTP library hides two things that Doris looks at: whether a request names both framings, and
+//! whether body bytes arrive before an answer.
 
 use std::io;
 use std::pin::Pin;
@@ -78,7 +78,8 @@ impl Shared {
         framing
     }
 
-    /// Whether body bytes are there already or arrive within `window`. The end of an empty chunked body is none.
+    /// Whether body bytes are there already or arrive within `window`. The end of an empty chunked
+    /// body is none.
     pub(crate) async fn early_body(&self, window: Duration) -> bool {
         let early = {
             let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
@@ -101,7 +102,8 @@ impl Shared {
         !std::mem::replace(&mut seen.early_noted, true)
     }
 
-    /// Reads on after the last answer, so that unread bytes do not make the system destroy the answer on its way.
+    /// Reads on after the last answer, so that unread bytes do not make the system destroy the
+    /// answer on its way.
     pub(crate) async fn drain(&self, limit_bytes: usize, limit: Duration) {
         let drain = async {
             let (mut buffer, mut left) = (vec![0_u8; 64 << 10], limit_bytes);

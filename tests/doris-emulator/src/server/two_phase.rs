@@ -1,4 +1,5 @@
-//! `_stream_load_2pc` on a BE: commit and abort, with everything that can go wrong on the way to the FE.
+//! `_stream_load_2pc` on a BE: commit and abort, with everything that can go wrong on the way to
+//! the FE.
 
 use super::auth::{Credentials, check_or_denied};
 use super::body::{Answer, Dropped, be_answer};
@@ -178,8 +179,9 @@ impl Call<'_> {
         }
     }
 
-    /// The BE asks for a roll-back of transaction -1, which the FE does not find, and does not look at the answer
-    /// (`cloud_stream_load_executor.cpp`, `operate_txn_2pc`): nothing is aborted, and that is a success.
+    /// The BE asks for a roll-back of transaction -1, which the FE does not find, and does not look
+    /// at the answer (`cloud_stream_load_executor.cpp`, `operate_txn_2pc`): nothing is aborted, and
+    /// that is a success.
     fn cloud_abort_by_label(&self) -> bool {
         self.dialect == Dialect::Cloud && self.operation == Operation::Abort && self.which.id.is_none()
     }

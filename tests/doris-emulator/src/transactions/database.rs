@@ -128,7 +128,8 @@ impl Database {
         }
     }
 
-    /// What is due at `now_ms`: publishes in place, and returns time-outs and evictions for the journal.
+    /// What is due at `now_ms`: publishes in place, and returns time-outs and evictions for the
+    /// journal.
     pub(crate) fn sweep(&mut self, now_ms: u64, settings: &Settings) -> Swept {
         let mut swept = Swept::default();
         let mut published = Vec::new();

@@ -1,7 +1,8 @@
-//! The append-only file behind every promise: one JSON record a line, synced before the promise is made.
+//! The append-only file behind every promise: one JSON record a line, synced before the promise is
+//! made.
 //!
-//! Records are whole snapshots, so replaying is "the last one wins". PREPARE transactions are not in it, as they are
-//! not in Doris's edit log: a restart loses them.
+//! Records are whole snapshots, so replaying is "the last one wins". PREPARE transactions are not
+//! in it, as they are not in Doris's edit log: a restart loses them.
 
 use std::fs::{File, OpenOptions};
 use std::io::{BufRead, BufReader, Write};
@@ -38,8 +39,8 @@ pub(crate) struct Journal {
 }
 
 impl Journal {
-    /// Opens or creates the journal in the data folder and returns its records. A torn last line, which is all that a
-    /// kill can leave, is cut off: nothing that it says was promised.
+    /// Opens or creates the journal in the data folder and returns its records. A torn last line,
+    /// which is all that a kill can leave, is cut off: nothing that it says was promised.
     pub(crate) fn open(data: &Path) -> Result<(Self, Vec<Record>), EmulatorError> {
         let path = data.join("journal.jsonl");
         let mut options = OpenOptions::new();
@@ -83,7 +84,8 @@ fn read(file: &File, path: &Path) -> Result<(Vec<Record>, u64), EmulatorError> {
         }
         match serde_json::from_slice(&line) {
             Ok(record) => records.push(record),
-            // A file system may tear a line in its middle and still show its end; only the last line can be torn.
+            // A file system may tear a line in its middle and still show its end; only the last
+            // line can be torn.
             Err(_) if reader.fill_buf().map_err(EmulatorError::file("read", path))?.is_empty() => {
                 return Ok((records, whole));
             }

@@ -1,4 +1,5 @@
-//! The transaction manager: every decision is checked, written to the journal, and only then takes place.
+//! The transaction manager: every decision is checked, written to the journal, and only then takes
+//! place.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,7 +28,8 @@ pub(crate) struct Manager {
     next_id: i64,
     ids_end: i64,
     clock_offset_ms: u64,
-    /// Set when the journal failed: what is in memory may differ from what is on disk, so nothing more is promised.
+    /// Set when the journal failed: what is in memory may differ from what is on disk, so nothing
+    /// more is promised.
     failed: Option<String>,
 }
 
@@ -148,7 +150,8 @@ impl Manager {
     /// Applies the publications, time-outs and evictions that are due. Called before every other
     /// operation.
     pub(crate) fn sweep(&mut self, at: At<'_>) -> Result<(), Refusal> {
-        // Evictions can follow from the aborts of the same moment, so it goes on until nothing is due.
+        // Evictions can follow from the aborts of the same moment, so it goes on until nothing is
+        // due.
         loop {
             let (mut records, mut without_rows) = (Vec::new(), Vec::new());
             for (name, database) in &mut self.databases {
@@ -172,8 +175,8 @@ impl Manager {
         self.record(vec![Record::Clock(offset_ms)])
     }
 
-    /// Creates a table, and its database with the first. An equal one that exists is fine; another one is replaced
-    /// only after it was dropped.
+    /// Creates a table, and its database with the first. An equal one that exists is fine; another
+    /// one is replaced only after it was dropped.
     pub(crate) fn create_table(&mut self, spec: TableSpec) -> Result<bool, Refusal> {
         if let Some(table) = self.table(&spec.db, &spec.table) {
             return Ok(*table.spec == spec);
@@ -209,7 +212,8 @@ impl Manager {
         Ok(id)
     }
 
-    /// Begins a transaction; checks in Doris's order: database and table, label format, label, limit, time-out.
+    /// Begins a transaction; checks in Doris's order: database and table, label format, label,
+    /// limit, time-out.
     pub(crate) fn begin(&mut self, begin: Begin<'_>, at: At<'_>) -> Result<(i64, Arc<TableSpec>), Refusal> {
         let unknown_db = || Refusal::UnknownDatabase { db: begin.db.to_owned() };
         let database = self.databases.get(begin.db).ok_or_else(unknown_db)?;
@@ -238,8 +242,8 @@ impl Manager {
         Ok((id, spec))
     }
 
-    /// PREPARE to PRECOMMITTED, or without two-phase commit to COMMITTED. The rows must be on disk. Returns when they
-    /// will be visible, for the latter.
+    /// PREPARE to PRECOMMITTED, or without two-phase commit to COMMITTED. The rows must be on disk.
+    /// Returns when they will be visible, for the latter.
     pub(crate) fn finish(&mut self, db: &str, id: i64, body: &Outcome, at: At<'_>) -> Result<Option<u64>, Refusal> {
         let transaction = self.databases.get(db).and_then(|database| database.get(id));
         let transaction = transaction.ok_or(Refusal::GoneWhileLoading)?;
@@ -260,7 +264,8 @@ impl Manager {
         Ok(visible_ms)
     }
 
-    /// What a BE does when a load fails: aborts it if that is still possible. Errors are only logged there, too.
+    /// What a BE does when a load fails: aborts it if that is still possible. Errors are only
+    /// logged there, too.
     pub(crate) fn roll_back(&mut self, db: &str, id: i64, reason: &str, at: At<'_>) {
         let found = self.databases.get(db).and_then(|database| database.get(id));
         let Some(transaction) = found.filter(|it| is_abortable(it.state)) else { return };

@@ -1,8 +1,8 @@
 //! Doris's error messages, in each dialect.
 //!
-//! Sources: Apache Doris at commit 82bd980a6a, `DatabaseTransactionMgr.java`, `FrontendServiceImpl.java`,
-//! `LabelAlreadyUsedException.java`, `meta_service_txn.cpp`, `stream_load_2pc.cpp`; older wordings from connector
-//! fixtures. Spelling mistakes are theirs.
+//! Sources: Apache Doris at commit 82bd980a6a, `DatabaseTransactionMgr.java`,
+//! `FrontendServiceImpl.java`, `LabelAlreadyUsedException.java`, `meta_service_txn.cpp`,
+//! `stream_load_2pc.cpp`; older wordings from connector fixtures. Spelling mistakes are theirs.
 
 use crate::options::Dialect;
 use crate::types::TransactionState;
@@ -107,7 +107,8 @@ impl Refusal {
             Self::NoPrivilege => "Access denied; you need (at least one of) the (LOAD) privilege(s) for this operation".to_owned(),
             Self::NotFound { transaction } => format!("transaction [{transaction}] not found"),
             Self::LabelUnknown { label } => format!("transaction not found, label={label}"),
-            // The meta service is asked for a label and the states that are wanted, and finds it or not.
+            // The meta service is asked for a label and the states that are wanted, and finds it or
+            // not.
             Self::LabelNotRunning { label } if dialect == Dialect::Cloud => format!("transaction not found, label={label}"),
             Self::LabelNotRunning { label } => format!("running transaction not found, label={label}"),
             Self::CommitRefused { transaction, state, reason, db_id } => commit_refused(*transaction, *state, reason, *db_id, dialect),
@@ -125,7 +126,8 @@ impl Refusal {
         }
     }
 
-    /// The status code name: the `status` of a two-phase reply, and in brackets in front of a load's message.
+    /// The status code name: the `status` of a two-phase reply, and in brackets in front of a
+    /// load's message.
     pub(crate) fn code(&self) -> &'static str {
         match self {
             Self::LabelUsed { .. } => "LABEL_ALREADY_EXISTS",

@@ -8,7 +8,8 @@ use super::refusal::Refusal;
 use crate::types::{StateCounts, TableCounts, TableSpec, Transaction, TransactionState};
 
 impl Manager {
-    /// Label, table id and table of the transaction that a two-phase request means, if there is one.
+    /// Label, table id and table of the transaction that a two-phase request means, if there is
+    /// one.
     pub(crate) fn locate(&self, db: &str, which: &Which) -> Option<(String, i64, String)> {
         let database = self.databases.get(db)?;
         let transaction = match (which.id, &which.label) {

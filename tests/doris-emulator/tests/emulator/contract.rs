@@ -1,5 +1,6 @@
-//! What connectors rely on, as the regression tests of Doris freeze it: `flink_connector_response.groovy`,
-//! `test_stream_load_2pc.groovy`, `test_stream_load_properties.groovy` and `test_stream_load.groovy` of `apache/doris`.
+//! What connectors rely on, as the regression tests of Doris freeze it:
+//! `flink_connector_response.groovy`, `test_stream_load_2pc.groovy`,
+//! `test_stream_load_properties.groovy` and `test_stream_load.groovy` of `apache/doris`.
 
 use crate::support::{Doris, load, two_phase};
 

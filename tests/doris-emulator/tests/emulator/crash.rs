@@ -1,4 +1,5 @@
-//! The program itself: its line when ready, its help, SIGKILL at any moment, and memory under a large body.
+//! The program itself: its line when ready, its help, SIGKILL at any moment, and memory under a
+//! large body.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::SocketAddr;
@@ -67,7 +68,8 @@ struct Told {
     aborted: Vec<i64>,
 }
 
-/// Loads, commits and aborts one after another until the program is gone; notes only what was answered.
+/// Loads, commits and aborts one after another until the program is gone; notes only what was
+/// answered.
 fn work(be: SocketAddr, run: u64, started: &AtomicBool) -> Told {
     let mut told = Told::default();
     for number in 0.. {

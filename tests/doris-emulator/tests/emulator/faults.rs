@@ -6,7 +6,8 @@ use doris_emulator::{ClientError, Fault, FaultName, TransactionState};
 
 use crate::support::{Connection, Doris, LIMIT, ROOT, json_lines, two_phase};
 
-/// A two-phase load without waiting for `100 Continue`; `None` when the connection was dropped without an answer.
+/// A two-phase load without waiting for `100 Continue`; `None` when the connection was dropped
+/// without an answer.
 fn load(doris: &Doris, label: &str) -> Option<serde_json::Value> {
     let body = json_lines(0, 10);
     let headers = [

@@ -7,7 +7,8 @@ use doris_emulator::{Fault, FaultName, TransactionState};
 
 use crate::support::{Connection, Doris, LIMIT, ROOT, json_lines};
 
-/// Sends a load and goes away, with the body complete or broken off; returns once the emulator holds it.
+/// Sends a load and goes away, with the body complete or broken off; returns once the emulator
+/// holds it.
 fn send_and_die(doris: &Doris, label: &str, complete: bool) {
     let body = json_lines(0, 100);
     let length = if complete { body.len() } else { body.len() + 1 };

@@ -21,7 +21,8 @@ fn a_load_is_redirected_with_its_credentials_in_the_address() {
     assert_eq!(reply.header("location"), Some(format!("http://root:@{}{LOAD}?", doris.be()).as_str()));
     assert_eq!(reply.header("content-type"), Some("text/html;charset=utf-8"));
     assert!(reply.body.is_empty());
-    // A query is kept, and what Java's URI class does not allow in user info is encoded: "a b:p@ss/%".
+    // A query is kept, and what Java's URI class does not allow in user info is encoded: "a
+    // b:p@ss/%".
     doris.client.add_user(&User { name: "a b".to_owned(), password: "p@ss/%".to_owned(), may_load: true, may_select: true }).unwrap();
     let credentials = "Authorization: Basic YSBiOnBAc3MvJQ==";
     let reply = put(&doris, &format!("{LOAD}?x=1"), &[credentials, "Expect: 100-continue", "Content-Length: 0"]);

@@ -1,4 +1,5 @@
-//! What a BE does with the bytes of a load: when it begins, when it says `100 Continue`, how bodies may end.
+//! What a BE does with the bytes of a load: when it begins, when it says `100 Continue`, how bodies
+//! may end.
 
 use std::io::Read;
 use std::time::Duration;

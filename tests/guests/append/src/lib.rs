@@ -1,5 +1,6 @@
-//! A sink whose records are visible as soon as they are written: a transaction is the file `<label>.lines`, and each batch is appended to it. What is
-//! written cannot be taken back, so it gives at-least-once and nothing better.
+//! A sink whose records are visible as soon as they are written: a transaction is the file
+//! `<label>.lines`, and each batch is appended to it. What is written cannot be taken back, so it
+//! gives at-least-once and nothing better.
 
 use std::cell::RefCell;
 use std::fs::{File, OpenOptions};

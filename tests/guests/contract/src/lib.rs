@@ -28,7 +28,8 @@ pub fn description(name: &str) -> types::Description {
     }
 }
 
-/// Exports a component whose `describe` is the given function. It gets no further: every other call is the error `refused`.
+/// Exports a component whose `describe` is the given function. It gets no further: every other call
+/// is the error `refused`.
 #[macro_export]
 macro_rules! export_describe {
     ($describe:path) => {

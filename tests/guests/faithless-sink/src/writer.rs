@@ -130,7 +130,8 @@ impl Writer {
             return Err(broken(format!("precommit of {label}, which is not open")));
         };
         if self.is(Breach::PreparesInTwoSteps) {
-            // Before anything is synced: that can take longer than a call has had when it is cut off.
+            // Before anything is synced: that can take longer than a call has had when it is cut
+            // off.
             self.folder.publish(label)?;
             std::thread::sleep(HALF_WAY);
             self.folder.hide(label)?;

@@ -1,6 +1,8 @@
-//! The sink itself, the same in WebAssembly and compiled into a host: a transaction is a number of records, and its handle is that number in decimal.
+//! The sink itself, the same in WebAssembly and compiled into a host: a transaction is a number of
+//! records, and its handle is that number in decimal.
 //!
-//! What is dropped is never visible twice, so it is exactly once by construction, and the handle is all that a commit needs.
+//! What is dropped is never visible twice, so it is exactly once by construction, and the handle is
+//! all that a commit needs.
 
 /// The format of its handles.
 pub(crate) const FORMAT: &str = "null-1";

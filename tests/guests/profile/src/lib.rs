@@ -32,7 +32,8 @@ struct Config {
     breach: Option<Breach>,
 }
 
-/// A committer says something else than a probe: another name of the target, another time for which labels are kept.
+/// A committer says something else than a probe: another name of the target, another time for which
+/// labels are kept.
 #[derive(Deserialize, PartialEq, Eq)]
 #[serde(rename_all = "kebab-case")]
 enum Breach {

@@ -1,4 +1,5 @@
-//! What happens inside a call before it is answered. Abuses of the answer itself are in `answer.rs`.
+//! What happens inside a call before it is answered. Abuses of the answer itself are in
+//! `answer.rs`.
 
 use std::fs::{self, File};
 use std::io;

@@ -11,7 +11,8 @@ pub(crate) fn profile(mut profile: Profile, abuse: Option<Abuse>, config: &Confi
     profile
 }
 
-/// How many records of the batch are taken. Only `reject-last` keeps the contract; the other rejections lie about what was taken.
+/// How many records of the batch are taken. Only `reject-last` keeps the contract; the other
+/// rejections lie about what was taken.
 pub(crate) fn taken(abuse: Option<Abuse>, batch: &RecordBatch) -> u32 {
     batch.count - u32::from(abuse == Some(Abuse::RejectLast))
 }

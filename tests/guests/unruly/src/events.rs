@@ -1,7 +1,8 @@
-//! The log of calls: what the host asked for and in what order, for tests of the life of an instance.
+//! The log of calls: what the host asked for and in what order, for tests of the life of an
+//! instance.
 //!
-//! One file for each instance, `events-<n>.jsonl` in the order of opening, because appends of two instances to one file could overwrite each
-//! other. A test merges them by `at_ns`, the wall clock.
+//! One file for each instance, `events-<n>.jsonl` in the order of opening, because appends of two
+//! instances to one file could overwrite each other. A test merges them by `at_ns`, the wall clock.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};
@@ -32,7 +33,8 @@ impl Events {
         Err(errors::broken("no number is left for this instance"))
     }
 
-    /// `fields` is an object; what every event has is added. One line for each event, written at once.
+    /// `fields` is an object; what every event has is added. One line for each event, written at
+    /// once.
     pub(crate) fn write(&mut self, call: &str, fields: Value) -> Result<(), Error> {
         let at_ns = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos());
         let common = json!({ "at_ns": at_ns as u64, "instance": self.instance, "role": self.role, "lane": self.lane, "call": call });

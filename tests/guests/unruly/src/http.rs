@@ -21,7 +21,8 @@ pub(crate) fn get(address: &str) -> Result<u16, String> {
     }
 }
 
-/// Makes requests, writes to each as much as it takes, and keeps them without sending one. What went wrong.
+/// Makes requests, writes to each as much as it takes, and keeps them without sending one. What
+/// went wrong.
 pub(crate) fn hoard() -> String {
     let piece = vec![b'x'; 1 << 20];
     loop {

@@ -1,7 +1,8 @@
 //! A sink that keeps a log of its calls, and behaves badly where its configuration says so.
 //!
-//! In reading order: this file is the border to the host, `config.rs` lists the abuses, `abuse.rs` and `answer.rs` do them,
-//! `mirror.rs` is the sink that is left when there is none, `events.rs` the log of calls.
+//! In reading order: this file is the border to the host, `config.rs` lists the abuses, `abuse.rs`
+//! and `answer.rs` do them, `mirror.rs` is the sink that is left when there is none, `events.rs`
+//! the log of calls.
 
 mod abuse;
 mod answer;

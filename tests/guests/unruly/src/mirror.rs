@@ -1,4 +1,5 @@
-//! The sink that behaves: a transaction is the hidden file `.<label>.part`, committed it is `<label>.data`, with one line for each record.
+//! The sink that behaves: a transaction is the hidden file `.<label>.part`, committed it is
+//! `<label>.data`, with one line for each record.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};

@@ -21,8 +21,9 @@ pub(crate) fn hoard() -> usize {
     all.len()
 }
 
-/// Connects to the port at 127.0.0.1, exchanges a plain byte as PostgreSQL's clients do, starts TLS under the address's name, and returns the answer
-/// to `ping`. `crossed`: it shows the host another socket than the one that has the streams.
+/// Connects to the port at 127.0.0.1, exchanges a plain byte as PostgreSQL's clients do, starts TLS
+/// under the address's name, and returns the answer to `ping`. `crossed`: it shows the host another
+/// socket than the one that has the streams.
 pub(crate) fn start_tls(address: &str, crossed: bool) -> Result<String, Box<dyn Error>> {
     let (name, port) = address.rsplit_once(':').ok_or("no port")?;
     let remote = IpSocketAddress::Ipv4(Ipv4SocketAddress { port: port.parse()?, address: (127, 0, 0, 1) });

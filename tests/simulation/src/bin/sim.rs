@@ -11,8 +11,8 @@ const LOG_LINES: usize = 200;
 /// Enough seeds to draw every kind of event.
 const ENOUGH_SEEDS: u64 = 5_000;
 
-/// Plays seeded runs of the protocol with everything that can go wrong. Fails if one breaks a promise, and, with many seeds, if something that a
-/// run can draw was never drawn.
+/// Plays seeded runs of the protocol with everything that can go wrong. Fails if one breaks a
+/// promise, and, with many seeds, if something that a run can draw was never drawn.
 #[derive(Parser)]
 struct Arguments {
     /// How many seeds to play.

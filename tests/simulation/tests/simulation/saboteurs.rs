@@ -1,4 +1,5 @@
-//! Each invariant broken on purpose, and seen. Hosts with a planted fault are played with the same seeds as correct ones; nothing but that invariant may be reported, and it must be.
+//! Each invariant broken on purpose, and seen. Hosts with a planted fault are played with the same
+//! seeds as correct ones; nothing but that invariant may be reported, and it must be.
 
 use weir_simulation::{By, Sabotage, run};
 
@@ -38,13 +39,15 @@ faults! {
     eo_3_a_decision_without_positions: ForgetsThePositions, [("EO-3", By::Monitor)];
     eo_3_a_position_one_record_too_far: DecidesTooFar, [("EO-3", By::Monitor)];
     eo_4_a_ledger_that_lets_an_old_generation_decide: LedgerWithoutFence, [("EO-4", By::Monitor)];
-    /// Where the target says how many records it holds, the decision is not even sealed; where it does not, only its contents show it.
+    /// Where the target says how many records it holds, the decision is not even sealed; where it
+    /// does not, only its contents show it.
     eo_6_a_batch_that_is_left_out_at_one_sink: DropsABatch, [("EO-6", By::Host), ("EO-6", By::Contents)];
     eo_6_a_batch_that_is_written_twice: RepeatsABatch, [("EO-6", By::Host), ("EO-6", By::Contents)];
     eo_6_a_dead_letter_that_is_forgotten: ForgetsADeadLetter, [("EO-6", By::Host), ("EO-6", By::Contents)];
     /// The newer epoch of the same sink is committed then, which another monitor sees.
     eo_6_a_commit_that_was_never_made: ConfirmsWithoutCommitting, [("EO-6", By::Contents), ("EO-9", By::Monitor)];
-    /// Every decision that follows fits the positions. That records are missing which were to be read again shows at the end.
+    /// Every decision that follows fits the positions. That records are missing which were to be
+    /// read again shows at the end.
     eo_6_a_rewind_to_other_positions: SetsBackToOtherPositions, [("EO-6", By::Contents)];
     eo_7_a_debt_that_is_struck_without_an_abort: AbortsNothing, [("EO-7", By::Monitor)];
     /// Every label was aborted once. That something came after it shows in the target alone.
@@ -52,13 +55,15 @@ faults! {
     eo_7_a_debt_that_is_struck_while_a_silent_host_may_call: ForgetsWhoIsSilent, [("EO-7", By::Contents)];
 }
 
-/// What was not decided is decided again by the host's own reckoning: the next decision does not extend the one that was made.
+/// What was not decided is decided again by the host's own reckoning: the next decision does not
+/// extend the one that was made.
 #[test]
 fn eo_6_a_decision_without_one_of_its_handles() {
     is_seen(Sabotage::ForgetsAHandle, &[("EO-6", By::Monitor), ("EO-7", By::Monitor), ("EO-4", By::Host)]);
 }
 
-/// Reading goes on where no position leads that a later start could take up: then the pipeline does not come to its end.
+/// Reading goes on where no position leads that a later start could take up: then the pipeline does
+/// not come to its end.
 #[test]
 fn eo_6_records_that_are_read_again() {
     is_seen(Sabotage::ReadsAgain, &[("EO-6", By::Host), ("none", By::Liveness)]);

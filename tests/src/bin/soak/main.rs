@@ -1,6 +1,8 @@
-//! A long run in which the host is killed a thousand times, now and then with another one standing by, and a comparison by content.
+//! A long run in which the host is killed a thousand times, now and then with another one standing
+//! by, and a comparison by content.
 //!
-//! `make soak`. `WEIR_SOAK_KILLS` makes it shorter or longer, `WEIR_TEST_SEED` draws the moments of an earlier run again.
+//! `make soak`. `WEIR_SOAK_KILLS` makes it shorter or longer, `WEIR_TEST_SEED` draws the moments of
+//! an earlier run again.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a soak that cannot go on must say so and end")]
 

@@ -10,7 +10,8 @@ use weir_tests::emulator::Emulator;
 use weir_tests::host::weir;
 use weir_tests::pipeline::PIPELINE;
 
-/// How often hosts were killed in which phase. One host can be in several at a time: the next epoch fills while the last one is committed.
+/// How often hosts were killed in which phase. One host can be in several at a time: the next epoch
+/// fills while the last one is committed.
 #[derive(Debug)]
 pub(crate) struct Phases {
     /// How many of those killed this knows about.
@@ -90,7 +91,8 @@ impl Phases {
         }
     }
 
-    /// What Doris had of a host that had written, given what it has decided and does not know to be visible.
+    /// What Doris had of a host that had written, given what it has decided and does not know to be
+    /// visible.
     fn wrote(&mut self, generation: u64, decided: &[Value], open: &[String], prepared: &[String]) {
         let decided: BTreeSet<&str> = decided.iter().filter_map(|transaction| transaction["label"].as_str()).collect();
         let its = |label: &&String| label.contains(&format!("-g{generation}-"));

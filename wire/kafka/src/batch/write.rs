@@ -75,7 +75,8 @@ impl Builder {
         self.bytes.len()
     }
 
-    /// The batch on the wire. In a transaction it names the producer, and the sequence number of its first record.
+    /// The batch on the wire. In a transaction it names the producer, and the sequence number of
+    /// its first record.
     pub fn finish(mut self, codec: Codec, transaction: Option<(Producer, i32)>) -> Result<Bytes, Error> {
         if codec != Codec::None {
             let plain = self.bytes.split_off(HEADER_BYTES);

@@ -26,7 +26,8 @@ pub(super) struct SentBody {
 }
 
 impl SentBody {
-    /// `ended` becomes true when the body has been handed over whole, and is dropped when it never will be.
+    /// `ended` becomes true when the body has been handed over whole, and is dropped when it never
+    /// will be.
     pub(super) fn new(inner: WasiBody, gate: Gate, ended: watch::Sender<bool>, held: Option<Continue>) -> Self {
         if inner.is_end_stream() {
             ended.send_replace(true);

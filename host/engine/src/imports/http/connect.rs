@@ -34,7 +34,8 @@ pub(super) async fn connect(
         .collect();
     let reached = race::first(race::in_order(addresses, before), TcpStream::connect).await;
     let (reached, stream) = reached.map_err(|failures| not_connected(address, failures))?;
-    // Bodies are written in large pieces, and small requests should not wait for an acknowledgement.
+    // Bodies are written in large pieces, and small requests should not wait for an
+    // acknowledgement.
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%error, "cannot set TCP_NODELAY");
     }

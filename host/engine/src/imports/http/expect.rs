@@ -1,6 +1,8 @@
-//! `Expect: 100-continue` (RFC 9110, section 10.1.1): a request's body waits until the server asks for it.
+//! `Expect: 100-continue` (RFC 9110, section 10.1.1): a request's body waits until the server asks
+//! for it.
 //!
-//! A server that refuses a request closes the connection, and a body in flight can then destroy the refusal before it is read.
+//! A server that refuses a request closes the connection, and a body in flight can then destroy the
+//! refusal before it is read.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -12,10 +14,12 @@ use tokio::sync::Notify;
 
 use crate::limits::{HTTP_CONTINUE_LIMIT, HTTP_CONTINUE_SHORT_LIMIT};
 
-/// Ready when the body may start. Its time counts from the first poll, which follows the request's head.
+/// Ready when the body may start. Its time counts from the first poll, which follows the request's
+/// head.
 pub(super) type Continue = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// Remembers whether the last wait of an instance was in vain: some proxies never pass `100 Continue` on.
+/// Remembers whether the last wait of an instance was in vain: some proxies never pass
+/// `100 Continue` on.
 #[derive(Clone, Default)]
 pub(super) struct Expectations {
     was_silent: Arc<AtomicBool>,
@@ -36,7 +40,8 @@ impl Expectations {
         let was_silent = self.was_silent.clone();
         Some(Box::pin(async move {
             let limit = if was_silent.load(Ordering::Relaxed) { HTTP_CONTINUE_SHORT_LIMIT } else { HTTP_CONTINUE_LIMIT };
-            // hyper drops the callback with the final answer, and a server that has answered was not silent.
+            // hyper drops the callback with the final answer, and a server that has answered was
+            // not silent.
             if tokio::time::timeout(limit, asked.notified()).await.is_err() && Arc::strong_count(&asked) > 1 {
                 was_silent.store(true, Ordering::Relaxed);
             }

@@ -1,4 +1,5 @@
-//! Connections that wait for their next request, and the addresses that new ones go to first. Each instance has its own, so that dropping it closes all of them.
+//! Connections that wait for their next request, and the addresses that new ones go to first. Each
+//! instance has its own, so that dropping it closes all of them.
 
 use std::collections::HashMap;
 use std::net::IpAddr;

@@ -1,4 +1,5 @@
-//! Connecting to a name that has several addresses, as RFC 8305 says ("happy eyeballs"): one that does not answer holds up the others for a moment only.
+//! Connecting to a name that has several addresses, as RFC 8305 says ("happy eyeballs"): one that
+//! does not answer holds up the others for a moment only.
 
 use std::future::Future;
 use std::io;
@@ -12,7 +13,8 @@ use crate::limits::MAX_HTTP_ADDRESSES;
 /// How long an address may take before the next one is tried beside it.
 const NEXT_ADDRESS: Duration = Duration::from_millis(250);
 
-/// The order in which addresses are tried: first the one that worked `before`, then the two families by turns, each in the resolver's order.
+/// The order in which addresses are tried: first the one that worked `before`, then the two
+/// families by turns, each in the resolver's order.
 pub(super) fn in_order(mut addresses: Vec<SocketAddr>, before: Option<IpAddr>) -> Vec<SocketAddr> {
     // The sort is stable.
     addresses.sort_by_key(|address| Some(address.ip()) != before);

@@ -89,7 +89,8 @@ async fn read_rest(connection: &mut TcpStream) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_body_dropped_with_its_instance_is_never_ended_cleanly() {
-    // The order in which an instance's parts go is not ours to choose, so each end is tried many times.
+    // The order in which an instance's parts go is not ours to choose, so each end is tried many
+    // times.
     for round in 0..50 {
         let fixture = Fixture::new().await;
         let (host, mut stream, sent) = body();

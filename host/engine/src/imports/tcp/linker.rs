@@ -1,4 +1,5 @@
-//! The functions of wasi:sockets that the host replaces: look-ups, which wasmtime allows for all names or none, and new sockets, which it does not count.
+//! The functions of wasi:sockets that the host replaces: look-ups, which wasmtime allows for all
+//! names or none, and new sockets, which it does not count.
 
 use std::net::IpAddr;
 

@@ -99,7 +99,8 @@ pub(super) async fn open_changes_nothing_at_the_target(trial: &mut Trial) -> Che
     committer.end().await
 }
 
-/// Opening and ending an instance leaves the granted folders and the number of records as they were.
+/// Opening and ending an instance leaves the granted folders and the number of records as they
+/// were.
 async fn unchanged_by(trial: &mut Trial, role: Role) -> Checked {
     let grants = trial.bench.sink.grants.clone();
     let before = Snapshot::take(&grants);

@@ -14,7 +14,9 @@ const RACES: usize = 8;
 pub(super) async fn a_prepared_transaction_is_invisible_until_its_commit(trial: &mut Trial) -> Checked {
     trial.needs_transactions()?;
     if !trial.counts() {
-        trial.note("nobody looked at the target; add `count` to the configuration to count its records before and after the commit");
+        trial.note(
+            "the suite did not inspect the target; add `count` to the configuration to count its records before and after the commit",
+        );
     }
     let mut writer = trial.writer().await?;
     let mut ready = trial.prepare(&mut writer).await?;

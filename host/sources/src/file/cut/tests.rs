@@ -142,7 +142,8 @@ fn lines() -> impl Strategy<Value = Vec<u8>> {
     })
 }
 
-/// Rows of three fields, some quoted with line feeds, quotes and commas inside, ended in three ways, with empty lines between.
+/// Rows of three fields, some quoted with line feeds, quotes and commas inside, ended in three
+/// ways, with empty lines between.
 fn rows() -> impl Strategy<Value = Vec<u8>> {
     let field = prop_oneof![3 => Just(String::new()), 3 => "[a-z ]{0,6}", 1 => "[a-z,\r\n]{0,6}".prop_map(|text| format!("\"{text}\"")), 1 => Just("\"a\"\"b\"".to_owned())];
     let row = (prop::collection::vec(field, 3), prop_oneof![Just("\n"), Just("\r\n"), Just("\n\n"), Just("\r\n\r\n")]);

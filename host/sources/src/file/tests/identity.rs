@@ -1,4 +1,5 @@
-//! Files keep their identity through ordinary life: renamed, copied, restored, compressed, written again.
+//! Files keep their identity through ordinary life: renamed, copied, restored, compressed, written
+//! again.
 
 use std::fs::{File, FileTimes};
 

@@ -5,7 +5,8 @@
 //! There is one known gap. If a log contains only the common banner line and is removed, another
 //! log can be mistaken for it. So a few lives may lose a banner.
 //!
-//! `WEIR_LIVES` says how many lives are played, from `WEIR_FIRST_LIFE` on. A life that goes wrong prints its seed and its steps.
+//! `WEIR_LIVES` says how many lives are played, from `WEIR_FIRST_LIFE` on. A life that goes wrong
+//! prints its seed and its steps.
 
 mod folder;
 mod host;

@@ -1,4 +1,5 @@
-//! Counting with valgrind: the same work done once and several times more, so that start and end cancel out.
+//! Counting with valgrind: the same work done once and several times more, so that start and end
+//! cancel out.
 
 use std::process::Command;
 

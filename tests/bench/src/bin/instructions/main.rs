@@ -2,7 +2,8 @@
 //! `tests/bench/instructions.json`. Unlike time, the count is the same on a busy machine. It covers
 //! code that needs no compiler at run time: the protocol, the sources and batches.
 //!
-//! `instructions` compares, `instructions --bless` writes the table anew; `instructions do WORK TIMES` is what valgrind runs.
+//! `instructions` compares, `instructions --bless` writes the table anew;
+//! `instructions do WORK TIMES` is what valgrind runs.
 
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a program for people at a terminal")]
 

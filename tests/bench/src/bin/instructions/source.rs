@@ -1,4 +1,5 @@
-//! The sources' way from blocks of bytes to batches, and batches into parts. The disk has no part in it: only instructions are counted.
+//! The sources' way from blocks of bytes to batches, and batches into parts. The disk has no part
+//! in it: only instructions are counted.
 
 use std::fmt::Write as _;
 

@@ -1,7 +1,9 @@
-//! Finds regular rows with vector instructions, 64 bytes at a time. Every other row is left to csv-core.
+//! Finds regular rows with vector instructions, 64 bytes at a time. Every other row is left to
+//! csv-core.
 //!
-//! A row is regular if it has the expected number of fields, holds a value, and opens quotes only where RFC 4180 does. Then a byte is within quotes
-//! exactly if an odd number of quotes lies before it.
+//! A row is regular if it has the expected number of fields, holds a value, and opens quotes only
+//! where RFC 4180 does. Then a byte is within quotes exactly if an odd number of quotes lies before
+//! it.
 
 use fearless_simd::prelude::*;
 use fearless_simd::{Level, dispatch, u8x64};
@@ -34,7 +36,8 @@ pub(super) fn find(bytes: &[u8], shape: Shape, ends: &mut Vec<u32>) -> bool {
 #[inline(always)]
 fn find_with<S: Simd>(simd: S, bytes: &[u8], shape: Shape, ends: &mut Vec<u32>) -> bool {
     let (mut start, mut fields, mut has_returns) = (0, 1, false);
-    // Carried from one vector to the next: all ones within quotes, and 1 if a quote may open at its first byte.
+    // Carried from one vector to the next: all ones within quotes, and 1 if a quote may open at its
+    // first byte.
     let (mut within, mut may_open) = (0_u64, 1_u64);
     for (index, vector) in bytes.as_chunks::<WIDTH>().0.iter().enumerate() {
         let vector = u8x64::from_slice(simd, vector);

@@ -1,4 +1,5 @@
-//! One pass over a block of JSON lines with vector instructions: it counts the lines, and makes sure that all are UTF-8 and none is blank.
+//! One pass over a block of JSON lines with vector instructions: it counts the lines, and makes
+//! sure that all are UTF-8 and none is blank.
 //!
 //! A separate simdutf8 pass would make non-ASCII text 1.4 times as costly as plain lines. This
 //! module uses the same method: Keiser and Lemire, "Validating UTF-8 In Less Than One Instruction
@@ -20,7 +21,8 @@ const ANY: u16 = 0xffff;
 const CONTINUATION: u16 = 0x0f00;
 const LEAD: u16 = 0xf000;
 
-/// Pairs of bytes that a block must not have, by the high half of the first, the low half of the first, and the high half of the second.
+/// Pairs of bytes that a block must not have, by the high half of the first, the low half of the
+/// first, and the high half of the second.
 const WRONG_PAIRS: [[u16; 3]; 8] = [
     // A line that begins below the digits may be blank.
     [1, 1 << 0xa, 0b111],
@@ -33,7 +35,8 @@ const WRONG_PAIRS: [[u16; 3]; 8] = [
     // Only F1 to F4 come before 80 to 8F, and only F0 to F3 before 90 to BF.
     [1 << 0xf, !0b1_1110, 1 << 8],
     [1 << 0xf, !0b1111, 0b111 << 9],
-    // This pair must stand at the third and fourth byte of a character, and nowhere else. It has the highest bit.
+    // This pair must stand at the third and fourth byte of a character, and nowhere else. It has
+    // the highest bit.
     [!LEAD, ANY, CONTINUATION],
 ];
 
