@@ -3,7 +3,7 @@
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
-# Each tool runs for seconds, so it is not optimised.
+# Builds a tool once. Full optimisation would take far longer than it saves.
 tool() { # CRATE@VERSION FLAGS...
   local folder=$cache/tools/$1
   [ -d "$folder/bin" ] || env -u CARGO_TARGET_DIR CARGO_PROFILE_DEV_DEBUG=0 cargo install --locked --debug --root "$folder" "$@"
@@ -18,7 +18,8 @@ cd "$root"
 umask 022
 debian_packages dpkg-dev xz-utils
 tool cargo-deb@3.8.0 --no-default-features
-tool cargo-about@0.9.3 --features cli
+tool cargo-about@0.9.3 --features cli --config profile.dev.debug-assertions=false \
+  --config=profile.dev.package.{spdx,regex,regex-automata,aho-corasick,memchr,unicode-normalization}.opt-level=2
 
 out=build/package
 tree=$out/tree

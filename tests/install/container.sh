@@ -15,7 +15,7 @@ test_container() {
   feed "$image$volume" 0 999
   setpriv --reuid "${user%:*}" --regid "${user#*:}" --clear-groups env -i PATH=/usr/bin "$variable" \
     bwrap --unshare-all --as-pid-1 --die-with-parent --ro-bind "$image" / --proc /proc --dev /dev \
-    --bind "$image$volume" "$volume" --chdir "$(instruction WORKDIR)" "${command[@]}" 2> "$work/container.log" &
+    --bind "$image$volume" "$volume" --chdir "$(instruction WORKDIR)" "${command[@]}" &
   sandbox=$!
   eventually holds "$image$volume/out" 999
   pid=$(pgrep -P $sandbox -x weir)
@@ -25,5 +25,5 @@ test_container() {
   kill -TERM "$pid"
   eventually test ! -d "/proc/$pid"
   wait $sandbox
-  ! grep WARN "$work/container.log" || die "the host warns in the container"
+  [ -n "$(ls "$image${variable#*=}/weir/compiled")" ]
 }

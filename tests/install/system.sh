@@ -28,8 +28,10 @@ boot() {
   debian_packages mmdebstrap systemd-container bubblewrap procps
   chmod 755 "$work"
   new_system "$system"
+  echo localhost > "$system/etc/hostname"
+  echo "127.0.0.1 localhost" > "$system/etc/hosts"
   cp build/package/{*.deb,*.tar.gz,SHA256SUMS} "$system/srv"
-  systemd-nspawn --quiet --boot --register=no --keep-unit --private-network --link-journal=no --hostname=localhost \
+  systemd-nspawn --quiet --boot --register=no --keep-unit --private-network --link-journal=no \
     --console=read-only --directory "$system" > "$work/console" &
   nspawn=$!
   eventually is_booted
