@@ -1,4 +1,6 @@
-//! From a batch of records to the bytes of a text file, and to the records that have no form in one.
+//! Turns a batch of records into the bytes of a file, and rejects records that a file cannot hold.
+
+use std::borrow::Cow;
 
 use crate::config::Separator;
 use crate::error::Error;
@@ -17,7 +19,7 @@ pub enum Format {
 }
 
 impl Format {
-    /// What file names end in where the config does not say.
+    /// The default extension.
     pub fn extension(self) -> &'static str {
         match self {
             Self::Opaque => "bin",
@@ -37,19 +39,28 @@ pub enum Framing {
     LineFeed,
 }
 
-/// What this sink reads of a contract's `record-batch`.
+/// The parts of the contract's `record-batch` that this sink reads.
 #[derive(Debug, Clone, Copy)]
 pub struct Batch<'a> {
     /// How the records end.
     pub framing: Framing,
-    /// How many there are.
+    /// The number of records.
     pub count: u32,
     /// Their bytes back to back.
     pub bytes: &'a [u8],
-    /// Where each ends. Empty with line-feed framing, as this sink does not ask for it.
+    /// The end of each record. With line-feed framing, it is empty unless the sink asked for it.
     pub ends: &'a [u32],
     /// Rising indexes of null values.
     pub absent: &'a [u32],
+    /// Milliseconds since 1970, or `i64::MIN` if unknown. Empty unless the sink asked for them.
+    pub timestamps: &'a [i64],
+}
+
+impl Batch<'_> {
+    /// The timestamp of a record, if its source gave one.
+    pub fn timestamp_ms(&self, index: u32) -> Option<i64> {
+        self.timestamps.get(index as usize).copied().filter(|&time| time != i64::MIN)
+    }
 }
 
 /// A record that no file can hold.
@@ -57,17 +68,18 @@ pub struct Batch<'a> {
 pub struct Rejection {
     /// Its index in the batch.
     pub index: u32,
-    /// Why.
-    pub reason: &'static str,
+    /// Shown to the user, and kept with the dead letter.
+    pub reason: Cow<'static, str>,
 }
 
 /// The reason for a null value.
-pub const NULL_VALUE: &str = "a null value has no form in a file of records";
+pub const NULL_VALUE: &str = "a file cannot hold a null value";
 /// The reason for a record that would become two.
 pub const LINE_FEED_INSIDE: &str =
     "the record has a line feed inside, so it would be read as two; with `separator: none` it is written as it is";
 
-/// Gives the batch's bytes to `out`, in as few pieces as possible, and returns the records that were left out.
+/// Gives the batch's bytes to `out`, in as few pieces as possible, and returns the records that
+/// were left out.
 pub fn write(
     batch: Batch<'_>,
     format: Format,
@@ -90,7 +102,25 @@ pub fn write(
             return Err(Error::Nulls);
         }
     }
+    each_record(batch, format, separator, |_, record, ending| {
+        out(record)?;
+        if !ending.is_empty() {
+            out(ending)?;
+        }
+        Ok(None)
+    })
+}
+
+/// Calls `take` with the index, the bytes and the added ending of each record that a file can hold.
+/// `take` may return a reason to reject the record. The batch must have its `ends`.
+pub fn each_record(
+    batch: Batch<'_>,
+    format: Format,
+    separator: Separator,
+    mut take: impl FnMut(u32, &[u8], &[u8]) -> Result<Option<String>, Error>,
+) -> Result<Vec<Rejection>, Error> {
     check_ends(&batch)?;
+    let ending: &[u8] = if batch.framing == Framing::LineFeed || separator == Separator::None { b"" } else { b"\n" };
     let mut rejections = Vec::new();
     let mut absent = batch.absent.iter().copied().peekable();
     let mut start = 0;
@@ -98,15 +128,12 @@ pub fn write(
         let record = batch.bytes.get(start..end).ok_or_else(|| Error::Contract("the ends of a batch do not rise".to_owned()))?;
         start = end;
         if absent.next_if_eq(&index).is_some() {
-            rejections.push(Rejection { index, reason: NULL_VALUE });
-        } else if batch.framing == Framing::LineFeed || separator == Separator::None {
-            out(record)?;
-        } else if format != Format::Csv && record.contains(&b'\n') {
+            rejections.push(Rejection { index, reason: NULL_VALUE.into() });
+        } else if !ending.is_empty() && format != Format::Csv && record.contains(&b'\n') {
             // A CSV row may have line feeds, inside quotes.
-            rejections.push(Rejection { index, reason: LINE_FEED_INSIDE });
-        } else {
-            out(record)?;
-            out(b"\n")?;
+            rejections.push(Rejection { index, reason: LINE_FEED_INSIDE.into() });
+        } else if let Some(reason) = take(index, record, ending)? {
+            rejections.push(Rejection { index, reason: reason.into() });
         }
     }
     match absent.next() {
@@ -117,13 +144,14 @@ pub fn write(
 
 fn check_ends(batch: &Batch<'_>) -> Result<(), Error> {
     let all = batch.ends.len() as u64 == u64::from(batch.count);
-    if all && batch.ends.last().is_some_and(|&end| end as usize == batch.bytes.len()) {
+    if all && batch.ends.last().map_or(0, |&end| end as usize) == batch.bytes.len() {
         return Ok(());
     }
     Err(Error::Contract(format!("a batch of {} records has {} ends, and {} bytes", batch.count, batch.ends.len(), batch.bytes.len())))
 }
 
-/// The line with the names of the columns, quoted where CSV needs it (RFC 4180), with its line feed.
+/// The line with the names of the columns, quoted where CSV needs it (RFC 4180), with its line
+/// feed.
 pub fn header_line(columns: &[String]) -> Vec<u8> {
     let mut writer = csv_core::Writer::new();
     let mut line = Vec::new();
@@ -158,13 +186,13 @@ mod tests {
     }
 
     fn bare<'a>(bytes: &'a str, ends: &'a [u32], absent: &'a [u32]) -> Batch<'a> {
-        Batch { framing: Framing::Bare, count: ends.len() as u32, bytes: bytes.as_bytes(), ends, absent }
+        Batch { framing: Framing::Bare, count: ends.len() as u32, bytes: bytes.as_bytes(), ends, absent, timestamps: &[] }
     }
 
     #[test]
     fn lines_are_forwarded_in_one_piece() {
         let bytes = "a\n\nc\n";
-        let batch = Batch { framing: Framing::LineFeed, count: 3, bytes: bytes.as_bytes(), ends: &[], absent: &[] };
+        let batch = Batch { framing: Framing::LineFeed, count: 3, bytes: bytes.as_bytes(), ends: &[], absent: &[], timestamps: &[] };
         let mut pieces = Vec::new();
         for separator in [Separator::LineFeed, Separator::None] {
             write(batch, Format::Lines, separator, |piece| {
@@ -185,10 +213,10 @@ mod tests {
 
     #[test]
     fn a_null_value_is_rejected_and_an_empty_one_is_not() {
-        let rejected = |index| vec![Rejection { index, reason: NULL_VALUE }];
+        let rejected = |index| vec![Rejection { index, reason: NULL_VALUE.into() }];
         let batch = bare("ab", &[1, 1, 1, 2], &[2]);
         assert_eq!(text(batch, Format::Json, Separator::LineFeed).unwrap(), ("a\n\nb\n".to_owned(), rejected(2)));
-        let framed = Batch { framing: Framing::LineFeed, count: 3, bytes: b"a\n\nb\n", ends: &[2, 3, 5], absent: &[1] };
+        let framed = Batch { framing: Framing::LineFeed, count: 3, bytes: b"a\n\nb\n", ends: &[2, 3, 5], absent: &[1], timestamps: &[] };
         assert_eq!(text(framed, Format::Json, Separator::LineFeed).unwrap(), ("a\nb\n".to_owned(), rejected(1)));
         let blind = Batch { ends: &[], ..framed };
         assert!(matches!(text(blind, Format::Json, Separator::LineFeed), Err(Error::Nulls)));
@@ -199,7 +227,7 @@ mod tests {
         let batch = bare("a\nbc", &[3, 4], &[]);
         for format in [Format::Opaque, Format::Lines, Format::Json] {
             let (bytes, rejections) = text(batch, format, Separator::LineFeed).unwrap();
-            assert_eq!((bytes.as_str(), rejections), ("c\n", vec![Rejection { index: 0, reason: LINE_FEED_INSIDE }]));
+            assert_eq!((bytes.as_str(), rejections), ("c\n", vec![Rejection { index: 0, reason: LINE_FEED_INSIDE.into() }]));
             assert_eq!(text(batch, format, Separator::None).unwrap(), ("a\nbc".to_owned(), Vec::new()));
         }
         assert_eq!(text(batch, Format::Csv, Separator::LineFeed).unwrap(), ("a\nb\nc\n".to_owned(), Vec::new()));
@@ -220,7 +248,7 @@ mod tests {
             let batch = if batch.framing == Framing::LineFeed { Batch { count: 2, ..batch } } else { batch };
             assert!(matches!(text(batch, Format::Json, Separator::LineFeed), Err(Error::Contract(_))), "{batch:?}");
         }
-        let nothing = Batch { framing: Framing::LineFeed, count: 0, bytes: b"", ends: &[], absent: &[] };
+        let nothing = Batch { framing: Framing::LineFeed, count: 0, bytes: b"", ends: &[], absent: &[], timestamps: &[] };
         assert_eq!(text(nothing, Format::Json, Separator::LineFeed).unwrap(), (String::new(), Vec::new()));
     }
 

@@ -1,33 +1,77 @@
-//! What the operator configures, finished before any file is touched.
+//! The sink's config. It is checked before any file is touched.
 
 use std::fmt;
 
 use serde::Deserialize;
 
+use crate::batch::{self, Format};
+use crate::compression::Compression;
 use crate::error::Error;
 use crate::name::{Extension, Prefix};
+use crate::route::template::Template;
 
 /// The JSON Schema of the config, as `describe` gives it.
 pub const SCHEMA: &str = include_str!("../config.schema.json");
 
+/// An idle sink looks at its queue once in each interval.
+const MIN_ROLL_INTERVAL_MS: u32 = 100;
+const MAX_ROLL_INTERVAL_MS: u32 = 24 * 60 * 60 * 1_000;
+
 /// The checked config.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct Config {
     /// Where to write.
     pub directory: Directory,
-    /// What published names begin with.
-    pub prefix: Prefix,
-    /// What published names end in; nothing leaves it to the input's format.
+    /// The start of the final names.
+    pub prefix: Naming,
+    /// The field that gives the date in a template.
+    pub time_field: Option<String>,
+    /// Applies to whole files, including the header.
+    pub compression: Compression,
+    /// How long committed records stay hidden, so that several epochs share a file.
+    pub roll_interval_ms: Option<u32>,
+    /// The end of the final names. The default depends on the input's format.
     pub extension: Option<Extension>,
     /// The size in bytes at which a file is followed by another.
     pub roll_bytes: Option<u64>,
-    /// Whether files of CSV begin with the names of the columns.
+    /// Whether CSV files start with the names of the columns.
     pub header: bool,
-    /// What ends a record that arrives without a line feed.
+    /// Applies only to records that arrive without a line feed.
     pub separator: Separator,
 }
 
-/// What ends a record that arrives without a line feed.
+/// The `prefix` key.
+#[derive(Debug, Clone)]
+pub enum Naming {
+    /// The same for every record.
+    Fixed(Prefix),
+    /// Has date parts or fields.
+    Template(Template),
+}
+
+impl Naming {
+    fn parse(text: &str) -> Result<Self, Error> {
+        let invalid = |reason: &str| Error::Config(format!("prefix cannot be {text:?}: {reason}"));
+        if text.contains(['%', '{']) {
+            Template::parse(text).map(Self::Template).map_err(|reason| invalid(&reason))
+        } else if text.contains('/') {
+            Err(invalid("only a template can have folders; put a fixed folder into `directory`"))
+        } else {
+            checked("prefix", text, Prefix::parse(text)).map(Self::Fixed)
+        }
+    }
+
+    /// Returns none for a template.
+    pub fn fixed(&self) -> Option<&Prefix> {
+        if let Self::Fixed(prefix) = self { Some(prefix) } else { None }
+    }
+
+    fn has_date(&self) -> bool {
+        matches!(self, Self::Template(template) if template.has_date())
+    }
+}
+
+/// The ending for a record that arrives without a line feed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Separator {
@@ -43,6 +87,10 @@ pub enum Separator {
 struct Raw {
     directory: String,
     prefix: String,
+    time_field: Option<String>,
+    #[serde(default)]
+    compression: Compression,
+    roll_interval: Option<String>,
     extension: Option<String>,
     roll_bytes: Option<u64>,
     #[serde(default = "yes")]
@@ -58,32 +106,64 @@ fn yes() -> bool {
 impl Config {
     /// Reads the JSON object that `open` receives.
     pub fn parse(json: &str) -> Result<Self, Error> {
-        let raw: Raw = serde_json::from_str(json).map_err(|error| Error::Config(error.to_string()))?;
+        let raw: Raw = serde_json::from_slice(json.as_bytes()).map_err(|error| Error::Config(error.to_string()))?;
         let extension = raw.extension.as_deref().map(|text| checked("extension", text, Extension::parse(text)));
         if raw.roll_bytes == Some(0) {
-            return Err(Error::Config("roll_bytes is 0".to_owned()));
+            return Err(Error::Config("roll_bytes must be more than 0".to_owned()));
+        }
+        let prefix = Naming::parse(&raw.prefix)?;
+        if raw.time_field.is_some() && !prefix.has_date() {
+            return Err(Error::Config("time_field needs a date in prefix, for example dt=%Y-%m-%d/orders".to_owned()));
         }
         Ok(Self {
             directory: checked("directory", &raw.directory, Directory::parse(&raw.directory))?,
-            prefix: checked("prefix", &raw.prefix, Prefix::parse(&raw.prefix))?,
+            prefix,
+            time_field: raw.time_field,
+            compression: raw.compression,
+            roll_interval_ms: raw.roll_interval.as_deref().map(interval_ms).transpose()?,
             extension: extension.transpose()?,
             roll_bytes: raw.roll_bytes,
             header: raw.header,
             separator: raw.separator,
         })
     }
+
+    /// Whether the sink needs to know where each record ends.
+    pub fn wants_ends(&self) -> bool {
+        self.prefix.fixed().is_none()
+    }
+
+    /// Whether the date in the names comes from the records' timestamps.
+    pub fn wants_timestamps(&self) -> bool {
+        self.prefix.has_date() && self.time_field.is_none()
+    }
+
+    pub(crate) fn extension_for(&self, format: Format) -> Extension {
+        self.extension.clone().unwrap_or_else(|| Extension::of(format))
+    }
+
+    /// The first line of each file. Empty if the files have no header.
+    pub(crate) fn header_for(&self, format: Format, columns: &[String]) -> Vec<u8> {
+        if self.header && format == Format::Csv && !columns.is_empty() { batch::header_line(columns) } else { Vec::new() }
+    }
+}
+
+fn interval_ms(text: &str) -> Result<u32, Error> {
+    let ms = humantime::parse_duration(text).ok().and_then(|interval| u32::try_from(interval.as_millis()).ok());
+    ms.filter(|ms| (MIN_ROLL_INTERVAL_MS..=MAX_ROLL_INTERVAL_MS).contains(ms))
+        .ok_or_else(|| Error::Config(format!("roll_interval cannot be {text:?}: write a time from 100ms to 24h, for example 10m")))
 }
 
 fn checked<T>(key: &str, text: &str, parsed: Option<T>) -> Result<T, Error> {
-    parsed.ok_or_else(|| Error::Config(format!("{key} cannot be {text:?}; `weir plugins inspect` shows what it can be")))
+    parsed.ok_or_else(|| Error::Config(format!("{key} cannot be {text:?}; `weir plugins inspect` shows the allowed values")))
 }
 
-/// An absolute path, as the plugin sees it, in the one form that names the same folder always.
+/// A normalised absolute path, as the plugin sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Directory(String);
 
 impl Directory {
-    /// Nothing if it is relative, or has a part `.` or `..`. Slashes at the end and doubled ones are dropped.
+    /// Returns none if the path is relative or has a `.` or `..` part. Drops extra slashes.
     pub fn parse(text: &str) -> Option<Self> {
         let parts = || text.split('/').filter(|part| !part.is_empty());
         if !text.starts_with('/') || parts().any(|part| matches!(part, "." | "..")) {
@@ -93,15 +173,15 @@ impl Directory {
         Some(Self(if joined.is_empty() { "/".to_owned() } else { joined }))
     }
 
-    /// The way from a granted folder to this one, empty if it is the same; nothing if this one is outside.
+    /// The relative path from a granted folder to this one, or none if this one is outside it.
     pub fn inside(&self, granted: &str) -> Option<String> {
         let granted = Self::parse(granted)?.0;
         let rest = self.0.strip_prefix(granted.trim_end_matches('/'))?;
         (rest.is_empty() || rest.starts_with('/')).then(|| rest.trim_start_matches('/').to_owned())
     }
 
-    /// The host keeps this with what it owes. It is the place as the config names it; whether the folder found there is the same one is
-    /// told by its marker, which does not exist before the first transaction and so cannot be part of this.
+    /// The host stores this name with each transaction. It must never change, so it leaves out the
+    /// marker's id, which does not exist before the first transaction.
     pub fn target(&self) -> String {
         format!("file:{self}")
     }
@@ -136,6 +216,10 @@ mod tests {
             with("prefix", json!("a.b_c-9")),
             with("extension", json!("csv.part")),
             with("roll_bytes", json!(1)),
+            with("prefix", json!("dt=%Y-%m-%d/country={country}/orders")),
+            with("prefix", json!("{a.b}")),
+            with("compression", json!("zstd")),
+            with("roll_interval", json!("1h 30m")),
             with("header", json!(false)),
             with("separator", json!("none")),
         ];
@@ -155,6 +239,8 @@ mod tests {
             with("roll_bytes", json!(0)),
             with("roll_bytes", json!(-1)),
             with("roll_bytes", json!("1MiB")),
+            with("compression", json!("lz4")),
+            with("roll_interval", json!(10)),
             with("header", json!("yes")),
             with("separator", json!("tab")),
             with("colour", json!("red")),

@@ -1,4 +1,4 @@
-//! Everything that can go wrong, with whose fault it is and whether trying again helps.
+//! The sink's errors. Each has a kind, which says who must act and whether a retry helps.
 
 use crate::config::Directory;
 use crate::folder::{Cause, Fault};
@@ -9,7 +9,7 @@ use crate::name::Label;
 pub enum Kind {
     /// Try again.
     Unavailable,
-    /// The config, the grant, the permissions or the mount need a person.
+    /// The operator must fix the config, the grant, the permissions or the mount.
     Refused,
     /// The transaction has records that cannot be written.
     BadData,
@@ -22,7 +22,8 @@ pub enum Kind {
 /// Why a call failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The config breaks a rule. The host has checked the schema, so this is a rule that the schema cannot express, or no schema was used.
+    /// The config breaks a rule. The host has checked the schema, so this is a rule that the schema
+    /// cannot express, or no schema was used.
     #[error("config: {0}")]
     Config(String),
 
@@ -33,12 +34,13 @@ pub enum Error {
         directory: Directory,
     },
 
-    /// The directory cannot be opened. It is never made: a missing folder is most often a missing mount.
+    /// The directory cannot be opened. It is never made: a missing folder is most often a missing
+    /// mount.
     #[error("cannot open the folder {directory}: {fault}")]
     NoFolder {
         /// The directory of the config.
         directory: Directory,
-        /// What the file system said.
+        /// The file system's error.
         fault: Fault,
     },
 
@@ -47,11 +49,12 @@ pub enum Error {
     NotWritable {
         /// The directory of the config.
         directory: Directory,
-        /// What the file system said.
+        /// The file system's error.
         fault: Fault,
     },
 
-    /// Files of the transaction are missing, and the folder is not the one that they were prepared in.
+    /// Files of the transaction are missing, and the folder is not the one that they were prepared
+    /// in.
     #[error(
         "files of {label} are missing in {directory}, and this is not the folder that they were prepared in: its marker {marker} {found}, \
          and should say {expected}. Mount or put back the right folder; if the files were deleted, say so with `weir resolve`",
@@ -75,12 +78,12 @@ pub enum Error {
     Step {
         /// A verb and its object.
         step: String,
-        /// What the file system said.
+        /// The file system's error.
         fault: Fault,
     },
 
-    /// The marker is there and cannot be read.
-    #[error("the folder's marker {0} has been changed and has no id any more")]
+    /// The marker exists but is malformed.
+    #[error("the folder's marker {0} is damaged: restore it or remove it")]
     Marker(&'static str),
 
     /// `begin` found a file of the label.
@@ -101,8 +104,10 @@ pub enum Error {
         name: String,
     },
 
-    /// A published file of the name is there beside the temporary one. Renaming would overwrite it, and nothing tells whose it is.
-    #[error("both {temporary} and {published} are there: somebody copied or made one of them; keep the right one and remove the other")]
+    /// A file exists under both names. A rename would overwrite a file of unknown origin.
+    #[error(
+        "both {temporary} and {published} are there: another program copied or made one of them. Keep the right one and remove the other"
+    )]
     Both {
         /// The temporary name.
         temporary: String,
@@ -111,7 +116,7 @@ pub enum Error {
     },
 
     /// A prepared file has another size than when it was prepared.
-    #[error("the prepared files of {label} have {found} bytes, and {expected} were prepared: somebody changed them")]
+    #[error("the prepared files of {label} have {found} bytes, and {expected} were prepared: another program changed them")]
     Changed {
         /// The label of the transaction.
         label: Label,
@@ -121,15 +126,48 @@ pub enum Error {
         found: u64,
     },
 
-    /// A file that was written is not there at `precommit`, or has another size. Nothing is decided yet, so the records are read again.
-    #[error("{name} was removed or changed while it was written: does something clean the folder's hidden files?")]
+    /// A hidden file changed its size after it was finished.
+    #[error("{name} has {found} bytes instead of {expected}: another program changed it. Restore the file")]
+    Resized {
+        /// The file's path.
+        name: String,
+        /// Its size when it was finished.
+        expected: u64,
+        /// Its size now.
+        found: u64,
+    },
+
+    /// Committed records were deleted or changed while they waited for a roll.
+    #[error(
+        "committed records may be lost: hidden files in {first} were deleted or changed (damaged folders: {count}). \
+         Does a job delete old or hidden files? Restore the files and remove `.damaged` from the folder's name, \
+         or remove the folder to accept the loss"
+    )]
+    Damaged {
+        /// The path of one damaged folder.
+        first: String,
+        /// The number of damaged folders in the queue.
+        count: usize,
+    },
+
+    /// The queue had entries, and its folder is gone. The sink never removes that folder.
+    #[error("committed records may be lost: the folder {0} was removed. Restore it, and stop the job that removes hidden folders")]
+    QueueGone(String),
+
+    /// A library failed to compress or serialise in memory.
+    #[error("cannot encode the output: {0}")]
+    Encode(String),
+
+    /// A file that was written is not there at `precommit`, or has another size. Nothing is decided
+    /// yet, so the records are read again.
+    #[error("{name} was removed or changed while it was written: does a job delete the folder's hidden files?")]
     Disturbed {
         /// The temporary name.
         name: String,
     },
 
-    /// `roll_bytes` is too small for the epoch.
-    #[error("a transaction has at most {limit} files: raise roll_bytes, or make checkpoints more often")]
+    /// `roll_bytes` is too small for the epoch, or the template gives too many names.
+    #[error("a transaction has at most {limit} files: raise roll_bytes, use fewer values in prefix, or make checkpoints more often")]
     TooManyFiles {
         /// The limit.
         limit: u32,
@@ -140,7 +178,7 @@ pub enum Error {
     Nulls,
 
     /// A handle that no version of this plugin wrote.
-    #[error("the handle is not of this plugin: {0}")]
+    #[error("the handle is not valid for this plugin: {0}")]
     Handle(String),
 
     /// The host broke the contract.
@@ -149,7 +187,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whose fault it is.
+    /// Who must act.
     pub fn kind(&self) -> Kind {
         match self {
             Self::Config(_)
@@ -160,6 +198,9 @@ impl Error {
             | Self::Marker(_)
             | Self::Both { .. }
             | Self::Changed { .. }
+            | Self::Resized { .. }
+            | Self::Damaged { .. }
+            | Self::QueueGone(_)
             | Self::TooManyFiles { .. } => Kind::Refused,
             Self::Step { fault, .. } => match fault.cause {
                 Cause::Denied | Cause::WrongKind | Cause::Unsupported => Kind::Refused,
@@ -168,11 +209,11 @@ impl Error {
             Self::Disturbed { .. } => Kind::Unavailable,
             Self::Taken { .. } | Self::Committed { .. } => Kind::Conflict,
             Self::Nulls => Kind::BadData,
-            Self::Handle(_) | Self::Contract(_) => Kind::Broken,
+            Self::Encode(_) | Self::Handle(_) | Self::Contract(_) => Kind::Broken,
         }
     }
 
-    /// The file system's code, or nothing.
+    /// The file system's code. Empty for other errors.
     pub fn code(&self) -> &str {
         match self {
             Self::Step { fault, .. } | Self::NoFolder { fault, .. } | Self::NotWritable { fault, .. } => &fault.code,

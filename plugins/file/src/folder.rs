@@ -1,43 +1,48 @@
-//! What the sink needs of a file system, and how it fails.
+//! The file system operations that the sink needs, and their errors.
 //!
-//! The rest of the plugin is written against [`Folder`], so that its steps can be tested one by one against a file system that
-//! crashes, forgets what was not synced, fills up, or is changed by somebody else. The one that is shipped is `wasi`.
+//! The plugin uses only [`Folder`], so tests can give it a file system that crashes, loses unsynced
+//! changes or fills up. The shipped implementation is `wasi`.
 
 #[cfg(not(target_family = "wasm"))]
 pub mod native;
+pub(crate) mod steps;
 #[cfg(target_family = "wasm")]
 pub mod wasi;
 
-/// The most bytes that one write hands to the file system. A longer write is cut here, because WASI hosts bound what one call lifts.
+/// The most bytes of one write, because WASI hosts limit the size of a call.
 pub const WRITE_PIECE_BYTES: usize = 1 << 20;
 
-/// One folder. Every name is a plain file name: no separator, never `.` or `..`.
+/// The sink's folder. Every name is a relative path without `..`.
 ///
 /// Each method is one step that can be the last before a crash. None retries.
 pub trait Folder {
     /// A file open for writing.
     type File: OutputFile;
 
-    /// Makes a file and opens it. [`Cause::Exists`] if the name is taken, by whatever.
+    /// Creates and opens a file. Fails with [`Cause::Exists`] if the name is taken.
     fn create(&self, name: &str) -> Result<Self::File, Fault>;
 
-    /// Opens a file for writing and keeps what it has; makes it if it is not there.
+    /// Opens a file for writing and keeps its content. Creates it if it is missing.
     fn open(&self, name: &str) -> Result<Self::File, Fault>;
 
-    /// The size in bytes of what has this name, or nothing if nothing has.
+    /// Opens an existing file for writing. Fails with [`Cause::Missing`] if there is none.
+    fn reopen(&self, name: &str) -> Result<Self::File, Fault>;
+
+    /// The size of an entry in bytes, or none if it is missing.
     fn size(&self, name: &str) -> Result<Option<u64>, Fault>;
 
-    /// Up to `limit` bytes of a file from an offset on, or nothing if it is not there.
+    /// Reads up to `limit` bytes from an offset. Returns none if the file is missing.
     fn read(&self, name: &str, offset: u64, limit: u64) -> Result<Option<Vec<u8>>, Fault>;
 
-    /// Makes a file look changed just now, for jobs that delete what is old. It may fail: only the file's owner can do this everywhere.
+    /// Updates a file's modification time. This may fail if another user owns the file.
     fn touch(&self, name: &str) -> Result<(), Fault>;
 
-    /// Gives a file another name in one step; at no moment has it both or none. It replaces what has the new name.
-    /// [`Cause::Missing`] if the old name is not there.
+    /// Renames a file or folder atomically, and replaces a file with the new name. Fails with
+    /// [`Cause::Missing`] if the old name or the new name's folder is missing.
     fn rename(&self, from: &str, to: &str) -> Result<(), Fault>;
 
-    /// Gives a file a second name. [`Cause::Exists`] if that is taken, [`Cause::Missing`] if the first is not there.
+    /// Gives a file a second name. [`Cause::Exists`] if that is taken, [`Cause::Missing`] if the
+    /// first is not there.
     fn link(&self, from: &str, to: &str) -> Result<(), Fault>;
 
     /// Removes a file. [`Cause::Missing`] if it is not there.
@@ -46,11 +51,23 @@ pub trait Folder {
     /// The names for which `wanted` holds. It reads the whole folder.
     fn names(&self, wanted: &dyn Fn(&str) -> bool) -> Result<Vec<String>, Fault>;
 
-    /// Makes every change of names so far survive a crash of the machine.
+    /// Makes the names in this folder survive a power loss. Subfolders need their own sync.
     fn sync(&self) -> Result<(), Fault>;
 
-    /// Asks whether names may be changed here, without changing one: `absent` is a name that nothing has; `present` is, if there is
-    /// one, a file. A file system that cannot be asked without writing answers yes.
+    /// Makes a subfolder. Fails with [`Cause::Exists`] if the name is taken.
+    fn make_folder(&self, name: &str) -> Result<(), Fault>;
+
+    /// Removes an empty subfolder. Fails with [`Cause::Exists`] if it has entries.
+    fn remove_folder(&self, name: &str) -> Result<(), Fault>;
+
+    /// Lists a subfolder.
+    fn names_in(&self, name: &str) -> Result<Vec<String>, Fault>;
+
+    /// Like [`Folder::sync`], for a subfolder or for `.`.
+    fn sync_folder(&self, name: &str) -> Result<(), Fault>;
+
+    /// Checks for write access without writing. `absent` is an unused name, and `present` is an
+    /// existing file. Succeeds if the file system cannot tell.
     fn check_changeable(&self, absent: &str, present: Option<&str>) -> Result<(), Fault>;
 }
 
@@ -59,17 +76,17 @@ pub trait OutputFile {
     /// Writes some of the bytes at an offset and says how many.
     fn write_at(&mut self, bytes: &[u8], offset: u64) -> Result<usize, Fault>;
 
-    /// Makes the bytes written so far survive a crash of the machine. The file's name is another matter: [`Folder::sync`].
+    /// Makes the written bytes survive a power loss. The file's name needs [`Folder::sync`].
     fn sync(&mut self) -> Result<(), Fault>;
 }
 
-/// Writes all bytes at an offset, in pieces of at most [`WRITE_PIECE_BYTES`], however few a write takes.
+/// Writes all bytes at an offset, in pieces of at most [`WRITE_PIECE_BYTES`].
 pub fn write_all(file: &mut impl OutputFile, bytes: &[u8], mut offset: u64) -> Result<(), Fault> {
     for piece in bytes.chunks(WRITE_PIECE_BYTES) {
         let mut rest = piece;
         while !rest.is_empty() {
             let taken = file.write_at(rest, offset)?;
-            // A file system that takes nothing, or claims more than it was given, would be asked for ever.
+            // Without this check, a write that takes no bytes would be retried for ever.
             rest = match rest.get(taken..) {
                 Some(left) if taken > 0 => left,
                 _ => return Err(Fault::new(Cause::Failed, "short-write")),
@@ -89,12 +106,12 @@ pub fn if_present(outcome: Result<(), Fault>) -> Result<bool, Fault> {
     }
 }
 
-/// Why the file system said no.
+/// Why a step failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
-    /// Nothing has the name.
+    /// The entry does not exist.
     Missing,
-    /// Something has the name.
+    /// The name is taken, or the folder to remove has entries.
     Exists,
     /// The device or the quota is full.
     Full,
@@ -102,17 +119,17 @@ pub enum Cause {
     Denied,
     /// A file where a folder should be, or the reverse.
     WrongKind,
-    /// The file system cannot do this at all: a file this large, a name this long, a second name for a file.
+    /// The file is too large, the name is too long, or the file system has no hard links.
     Unsupported,
     /// Anything else: an input/output error, a busy or stale device, too little memory.
     Failed,
 }
 
-/// One step that failed, in words for people and with the file system's own code.
+/// A failed step.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{} ({code})", self.words())]
 pub struct Fault {
-    /// What to make of it.
+    /// Decides whether a retry can help.
     pub cause: Cause,
     /// The code of WASI, such as `insufficient-space`.
     pub code: String,
@@ -132,7 +149,8 @@ impl Fault {
             Cause::Denied => "it is not permitted, by the folder's permissions, its mount or the grant",
             Cause::WrongKind => "a file stands where a folder should be, or the reverse",
             Cause::Unsupported => "the file system cannot do this",
-            // wasmtime-wasi 48 has no code for a read-only file system and for an exhausted quota, and reports both as this.
+            // wasmtime-wasi 48 has no code for a read-only file system and for an exhausted quota,
+            // and reports both as this.
             Cause::Failed => "the file system failed, is read-only, or its quota is used up",
         }
     }

@@ -1,4 +1,4 @@
-//! The contract's side: exports that turn its types into the plugin's own and back, and nothing more.
+//! The component's exports. They only convert between the contract's types and the plugin's.
 
 use std::cell::RefCell;
 
@@ -7,21 +7,27 @@ use crate::config::{Config, SCHEMA};
 use crate::error::{Error, Kind};
 use crate::folder::wasi::WasiFolder;
 use crate::settle::Verdict;
-use crate::sink::{Role, Sink};
+use crate::sink::{Instance, Role, Sink};
 use crate::{handle, transaction};
 
 #[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated")]
 mod bindings {
-    wit_bindgen::generate!({ path: "../../wit/since-v0.2.0", world: "plugin" });
+    wit_bindgen::generate!({
+        path: ["../../wit/since-v0.2.0", "../../wit/timer/since-v0.1.0"],
+        inline: "package weir:file; world file { include weir:sink/plugin@0.2.0; include weir:timer/exports@0.1.0; }",
+        world: "weir:file/file",
+        generate_all,
+    });
     export!(FileSink with_types_in self);
     use super::FileSink;
 }
 
 use bindings::exports::weir::sink::sink::Guest;
+use bindings::exports::weir::timer::timer;
 use bindings::weir::sink::types;
 
 thread_local! {
-    /// What `open` made. An instance runs one call at a time.
+    /// Set by `open`. An instance runs one call at a time.
     static OPENED: RefCell<Option<Sink<WasiFolder>>> = const { RefCell::new(None) };
 }
 
@@ -49,18 +55,20 @@ impl Guest for FileSink {
         let config = Config::parse(&setup.config)?;
         let target = config.directory.target();
         let folder = WasiFolder::open(&config.directory)?;
-        let sink = Sink::open(config, setup.input.format.into(), &setup.input.columns, setup.role.into(), folder, random())?;
+        let (ends, timestamps) = (config.wants_ends(), config.wants_timestamps());
+        let instance = Instance::new(&setup.pipeline, &setup.sink, setup.call_limit_ms, random());
+        let sink = Sink::open(config, setup.input.format.into(), &setup.input.columns, setup.role.into(), folder, instance)?;
         OPENED.set(Some(sink));
         Ok(types::Profile {
             target,
-            ends: false,
+            ends,
             keys: false,
-            timestamps: false,
+            timestamps,
             headers: false,
             max_batch_bytes: transaction::BUFFER_BYTES as u32,
             max_batch_records: 0,
             prepared_lifetime_s: None,
-            // A step of a file system that was begun is done when the process that asked for it is gone.
+            // No file system call outlives its process.
             settle_ms: 0,
             also_known_as: Vec::new(),
             labels_kept_s: None,
@@ -78,9 +86,10 @@ impl Guest for FileSink {
             bytes: &batch.values.bytes,
             ends: &batch.values.ends,
             absent: &batch.values.absent,
+            timestamps: batch.timestamps.as_deref().unwrap_or_default(),
         };
         let rejections = opened(|sink| sink.invoke(&label, batch))?;
-        Ok(rejections.into_iter().map(|one| types::Rejection { index: one.index, reason: one.reason.to_owned() }).collect())
+        Ok(rejections.into_iter().map(|one| types::Rejection { index: one.index, reason: one.reason.into_owned() }).collect())
     }
 
     fn precommit(label: String) -> Result<types::Prepared, types::Error> {
@@ -98,6 +107,12 @@ impl Guest for FileSink {
 
     fn abort(transaction: types::Transaction) -> Result<(), types::Error> {
         opened(|sink| sink.abort(&transaction.label))
+    }
+}
+
+impl timer::Guest for FileSink {
+    fn tick(last: bool) -> Result<Option<u32>, String> {
+        opened(|sink| sink.tick(last)).map_err(|error| error.message)
     }
 }
 

@@ -1,4 +1,4 @@
-//! What a prepared transaction is, in bytes that another process can commit from.
+//! The handle of a plain transaction: the facts that another process needs to commit it.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,18 +6,18 @@ use crate::error::Error;
 use crate::marker::FolderId;
 use crate::name::{Extension, Prefix, Published};
 
-/// The formats that this version commits; it writes the first. A transaction whose handle is of the second may have been committed by a
-/// version that kept no [`record`](crate::record) of it.
+/// The formats that this version commits. It writes the first. Versions that wrote the second kept
+/// no [`record`](crate::record) of their commits.
 pub const FORMATS: [&str; 2] = ["file-2", "file-1"];
 
-/// A prepared transaction, less its label, which the host gives back with it. Its size does not depend on the number of files.
+/// A prepared transaction. Its size does not depend on the number of files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Handle {
     /// The folder that has the temporary files.
     pub folder: FolderId,
-    /// What they will be called.
+    /// Their final names.
     pub published: Published,
-    /// How many there are, numbered from 0.
+    /// The number of files. They are numbered from 0.
     pub files: u32,
     /// Their sizes together, in bytes.
     pub bytes: u64,
@@ -53,7 +53,7 @@ impl Handle {
         serde_json::to_vec(&raw).map_err(|error| Error::Handle(error.to_string()))
     }
 
-    /// Reads the bytes back. They come from a ledger that may be damaged, so the names in them are held to the rules of the config.
+    /// Checks the names like those of a config, because the ledger may be damaged.
     pub fn parse(bytes: &[u8]) -> Result<Self, Error> {
         let raw: Raw = serde_json::from_slice(bytes).map_err(|error| Error::Handle(error.to_string()))?;
         let [with_record, without_record] = FORMATS;

@@ -1,11 +1,12 @@
-//! The file sink: records into files of a folder, each exactly once. README.md is its description for users.
+//! The file sink: writes each record exactly once into the files of a folder.
 //!
-//! Reading order: [`name`] what files are called; [`transaction`] how they are written; [`settle`] how they become visible or go away;
-//! [`marker`] how the folder is known again, and [`record`] what was committed in it; [`sink`] the calls of the contract over all of it.
-//! [`folder`] is what it needs of a file system, so that everything but `guest` and `folder::wasi` is tested natively against file systems
-//! that misbehave.
+//! Start with [`sink`], which has the contract's calls. A plain transaction is written by
+//! [`transaction`] and ended by [`settle`]. One with a template ([`route`]), [`compression`] or
+//! `roll_interval` is [`staged`], and `roll` joins many of those. All file access goes through
+//! [`folder`], so the tests run natively on a file system that misbehaves.
 
 pub mod batch;
+pub mod compression;
 pub mod config;
 pub mod error;
 pub mod folder;
@@ -13,8 +14,11 @@ pub mod handle;
 pub mod marker;
 pub mod name;
 pub mod record;
+mod roll;
+pub mod route;
 pub mod settle;
 pub mod sink;
+pub mod staged;
 pub mod transaction;
 
 #[cfg(target_family = "wasm")]

@@ -1,7 +1,7 @@
 //! The hidden file that says which folder this is.
 //!
-//! Where the files of a transaction are there, they prove that this is its folder. Where they are missing, they may be in another folder,
-//! as when a mount is missing; so the handle carries the id of the folder it was prepared in, and `commit` compares.
+//! Missing files of a transaction may be in another folder, for example when a mount is missing. So
+//! the handle has the folder's id, and `commit` compares it with the marker.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +10,7 @@ use crate::folder::{Cause, Folder, OutputFile, if_present, write_all};
 
 /// The marker's file name.
 pub const NAME: &str = ".weir-folder";
-/// What the marker is called while it is made. Each attempt has a name of its own, with its id.
+/// Each attempt to create the marker writes a file of its own, with its id in the name.
 const UNFINISHED_PREFIX: &str = ".weir-folder.";
 const UNFINISHED_SUFFIX: &str = ".new";
 /// Far more than a marker has.
@@ -29,7 +29,7 @@ impl FolderId {
         Self(random.iter().map(|byte| format!("{byte:02x}")).collect())
     }
 
-    /// Nothing if it is no id.
+    /// Returns none if the text is not a valid id.
     pub fn parse(text: &str) -> Option<Self> {
         let digit = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
         (text.len() == 32 && text.bytes().all(digit)).then(|| Self(text.to_owned()))
@@ -49,7 +49,7 @@ struct Content {
     note: String,
 }
 
-/// The id of the folder, or nothing if no transaction was ever begun in it.
+/// Returns the folder's id, or none if the folder has no marker.
 pub fn read(folder: &impl Folder) -> Result<Option<FolderId>, Error> {
     let Some(bytes) = folder.read(NAME, 0, LIMIT_BYTES).during(|| format!("read the folder's marker {NAME}"))? else {
         return Ok(None);
@@ -61,21 +61,24 @@ pub fn read(folder: &impl Folder) -> Result<Option<FolderId>, Error> {
     FolderId::parse(&content.id).map(Some).ok_or(Error::Marker(NAME))
 }
 
-/// The id of the folder; where it has none, the marker is made from `random`. Two writers may do this at once, and get the same answer.
+/// Returns the folder's id, and creates it from `random` if needed. Two writers that do this at
+/// once get the same id.
 pub fn ensure(folder: &impl Folder, random: [u8; 16]) -> Result<FolderId, Error> {
     if let Some(id) = read(folder)? {
-        // So that a job that deletes old files leaves it alone while the folder is in use. Only its owner can do this everywhere, and what
-        // is prepared is found without the marker, too.
+        // Protects the marker from jobs that delete old files. A failure is harmless: prepared
+        // files are found without the marker.
         folder.touch(NAME).ok();
         return Ok(id);
     }
     let id = FolderId::new(random);
     make(folder, &id)?;
-    // Another writer may have been first. If the marker is gone again, the files of the transaction still prove their folder.
+    // Another writer may have been first. If the marker is gone again, the files of the transaction
+    // still prove their folder.
     Ok(read(folder)?.unwrap_or(id))
 }
 
-/// Makes the marker appear whole or not at all, and never over another one: it is written under another name and then linked.
+/// Writes the marker under another name and links it. So it appears whole, and never replaces
+/// another marker.
 fn make(folder: &impl Folder, id: &FolderId) -> Result<(), Error> {
     let unfinished = format!("{UNFINISHED_PREFIX}{}{UNFINISHED_SUFFIX}", id.as_str());
     let content = Content { format: FORMAT.to_owned(), id: id.as_str().to_owned(), note: NOTE.to_owned() };
@@ -95,7 +98,7 @@ fn make(folder: &impl Folder, id: &FolderId) -> Result<(), Error> {
     Ok(())
 }
 
-/// Whether a name is a marker that somebody was making when it crashed, or is making now; removing it makes the latter try again.
+/// Whether a name is an unfinished marker. It is safe to remove: a live writer retries.
 pub fn is_unfinished(name: &str) -> bool {
     let id = name.strip_prefix(UNFINISHED_PREFIX).and_then(|rest| rest.strip_suffix(UNFINISHED_SUFFIX));
     id.is_some_and(|id| FolderId::parse(id).is_some())

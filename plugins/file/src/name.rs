@@ -1,9 +1,11 @@
-//! The names of files: what each is called, and that none leads out of the folder.
+//! The names of files. No name leads out of the folder.
 //!
-//! A label has no dot, so a name that begins with `.<label>.` or `<prefix>-<label>.` belongs to that label and to no other. Temporary
-//! names are made of the label alone: `abort` knows nothing else, and finds them also after the prefix was changed.
+//! A label has no dot, so a name that starts with `.<label>.` or `<prefix>-<label>.` belongs to one
+//! label. Temporary names use only the label, so `abort` finds them after the prefix has changed.
 
 use std::fmt;
+
+use crate::batch::Format;
 
 /// The most bytes in a label, by the contract.
 const LABEL_BYTES: usize = 64;
@@ -17,7 +19,7 @@ const EXTENSION_PART_BYTES: usize = 16;
 pub struct Label(String);
 
 impl Label {
-    /// Nothing if it breaks the contract's rule.
+    /// Returns none if the text breaks the contract's rule.
     pub fn parse(text: &str) -> Option<Self> {
         let allowed = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
         let fits = (1..=LABEL_BYTES).contains(&text.len()) && text.bytes().all(allowed);
@@ -29,9 +31,27 @@ impl Label {
         &self.0
     }
 
-    /// What a file is called until it is committed. It begins with a dot: readers of a folder leave such files alone.
+    /// A file's name until its commit. Readers skip it, because it starts with a dot.
     pub fn temporary(&self, number: u32) -> String {
         format!(".{self}.{number}.open")
+    }
+
+    /// The hidden folder of a staged transaction.
+    pub fn stage(&self) -> String {
+        format!(".{self}.stage")
+    }
+
+    /// Splits a label of the form `<before>-e<epoch>-<after>`. The contract does not promise this
+    /// form, so exactly-once must not depend on it.
+    pub fn around_epoch(&self) -> Option<(&str, u64, &str)> {
+        let (before, rest) = self.0.rsplit_once("-e")?;
+        let (epoch, after) = rest.split_once('-').filter(|(epoch, _)| !epoch.starts_with('0'))?;
+        Some((before, epoch.parse().ok()?, after))
+    }
+
+    /// Whether a name is a final name of this label, with any prefix.
+    pub fn is_in_published(&self, name: &str) -> bool {
+        is_visible(name) && name.contains(&format!("-{self}."))
     }
 
     /// Whether a name is a temporary one of this label.
@@ -47,12 +67,12 @@ impl fmt::Display for Label {
     }
 }
 
-/// What published names begin with.
+/// The fixed start of final names.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Prefix(String);
 
 impl Prefix {
-    /// Nothing if it could make a hidden name or lead out of the folder.
+    /// Returns none if the text could hide a file or lead out of the folder.
     pub fn parse(text: &str) -> Option<Self> {
         let inside = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'.' | b'-');
         let first = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
@@ -72,12 +92,17 @@ impl Prefix {
     }
 }
 
-/// What published names end in.
+/// The end of final names.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Extension(String);
 
 impl Extension {
-    /// Nothing if it is not one or two short words with a dot between them.
+    /// The default for a format.
+    pub fn of(format: Format) -> Self {
+        Self(format.extension().to_owned())
+    }
+
+    /// Accepts one short word, or two with a dot between them.
     pub fn parse(text: &str) -> Option<Self> {
         let word = |part: &str| {
             let allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
@@ -93,24 +118,36 @@ impl Extension {
     }
 }
 
-/// How the files of one transaction are called once they are committed. The handle carries it, so that a changed config cannot rename
-/// what was prepared before.
+/// The final names of a plain transaction. The handle has them, so a changed config does not affect
+/// prepared files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Published {
-    /// What they begin with.
+    /// Comes before the label.
     pub prefix: Prefix,
-    /// What they end in.
+    /// Comes last.
     pub extension: Extension,
-    /// Whether they have numbers: where rolling is on, also if there is but one.
+    /// True with `roll_bytes`, even for a single file.
     pub numbered: bool,
 }
 
 impl Published {
-    /// The name of one file. Numbers have five digits, so that sorting by name is sorting by number.
+    /// The name of one file.
     pub fn name(&self, label: &Label, number: u32) -> String {
-        let (prefix, extension) = (self.prefix.as_str(), self.extension.as_str());
-        if self.numbered { format!("{prefix}-{label}.{number:05}.{extension}") } else { format!("{prefix}-{label}.{extension}") }
+        published(self.prefix.as_str(), label, self.numbered.then_some(number), self.extension.as_str())
     }
+}
+
+/// The final path of a file. Numbers have five digits, so that names sort by number.
+pub(crate) fn published(stem: &str, label: &Label, number: Option<u32>, extension: &str) -> String {
+    match number {
+        Some(number) => format!("{stem}-{label}.{number:05}.{extension}"),
+        None => format!("{stem}-{label}.{extension}"),
+    }
+}
+
+/// Whether a path stays inside the folder and has no hidden part.
+pub(crate) fn is_visible(path: &str) -> bool {
+    path.split('/').all(|name| !name.is_empty() && !name.starts_with('.'))
 }
 
 fn is_number(text: &str) -> bool {

@@ -1,11 +1,12 @@
-//! The hidden file that says which transactions were committed in this folder.
+//! The hidden file that lists the recent commits of plain transactions.
 //!
-//! A prepared file that is gone was either published and then taken by a reader, or deleted before its commit, as by a job that deletes
-//! old files. The first is a success, the second a loss, and nothing else in the folder tells them apart. So `commit` writes here that it
-//! begins, before it renames the first file.
+//! A missing prepared file was either published and taken by a reader, or deleted before its
+//! commit. To tell a success from a loss, `commit` writes an entry before it renames the first
+//! file.
 //!
-//! The file has a fixed number of places. A transaction's place follows from its label, and an entry stays until another label needs the
-//! place. So the file never grows, nothing has to clean it, and two committers write at once without coming in each other's way.
+//! The file has a fixed number of places, and a label's hash selects one. An entry stays until
+//! another label needs its place. So the file needs no cleaning, and two committers can write at
+//! once.
 
 use crate::error::{During, Error};
 use crate::folder::{Cause, Folder, OutputFile, if_present, write_all};
@@ -13,17 +14,17 @@ use crate::name::Label;
 
 /// The file's name.
 pub const NAME: &str = ".weir-committed";
-/// An entry, in words that go on after "the folder has".
+/// Follows "the folder has" in messages.
 pub const EVIDENCE: &str = "a note of its commit in .weir-committed";
-/// How many places there are: far more than commits that wait for their confirmation. The file has at most 64 KiB.
+/// Far more than the number of unconfirmed commits. The file has at most 64 KiB.
 const PLACES: u64 = 4096;
 /// An entry: the label's hash in hexadecimal digits.
 const ENTRY_BYTES: usize = 16;
 /// An entry that stands for no label.
 const NO_ENTRY: [u8; ENTRY_BYTES] = [b'-'; ENTRY_BYTES];
 
-/// Makes the file where it is missing. `begin` does so, because `precommit` then makes the name durable together with those of the
-/// transaction's files.
+/// Creates the file if it is missing. `begin` calls this, so the sync in `precommit` covers its
+/// name.
 pub fn ensure(folder: &impl Folder) -> Result<(), Error> {
     if folder.size(NAME).during(|| format!("look at {NAME}"))?.is_some() {
         return Ok(());
@@ -34,7 +35,8 @@ pub fn ensure(folder: &impl Folder) -> Result<(), Error> {
     }
 }
 
-/// Whether a commit of the transaction has begun here. A `false` can also mean that the entry is gone.
+/// Whether a commit of the transaction has begun here. A `false` can also mean that the entry is
+/// gone.
 pub fn has(folder: &impl Folder, label: &Label) -> Result<bool, Error> {
     let (place, entry) = place(label);
     let found = folder.read(NAME, place, ENTRY_BYTES as u64).during(|| format!("read {NAME}"))?;
@@ -47,7 +49,7 @@ pub fn note(folder: &impl Folder, label: &Label) -> Result<(), Error> {
     write(folder, place, &entry)
 }
 
-/// Takes the note back, where a transaction is aborted of which nothing was published yet.
+/// Removes the note of a commit that has published nothing.
 pub fn take_back(folder: &impl Folder, label: &Label) -> Result<(), Error> {
     write(folder, place(label).0, &NO_ENTRY)
 }
@@ -55,7 +57,8 @@ pub fn take_back(folder: &impl Folder, label: &Label) -> Result<(), Error> {
 fn write(folder: &impl Folder, place: u64, entry: &[u8]) -> Result<(), Error> {
     let step = || format!("write {NAME}");
     let mut file = match folder.open(NAME) {
-        // Another user's host made it. What it says is lost with it, and a commit that asks for it in vain answers that it does not know.
+        // Another user owns the file. Replacing it loses its entries, so a commit that needs one
+        // answers `unknown`.
         Err(fault) if fault.cause == Cause::Denied => {
             if_present(folder.remove(NAME)).during(step)?;
             folder.open(NAME).during(step)?
@@ -66,7 +69,8 @@ fn write(folder: &impl Folder, place: u64, entry: &[u8]) -> Result<(), Error> {
     file.sync().during(step)
 }
 
-/// Where a label's entry stands, and the entry. The hash is FNV-1a; labels that differ in one digit never share a place.
+/// A label's offset and entry. The hash is FNV-1a, so labels that differ in one digit never share a
+/// place.
 fn place(label: &Label) -> (u64, Vec<u8>) {
     let hash = label.as_str().bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3));
     (hash % PLACES * ENTRY_BYTES as u64, format!("{hash:016x}").into_bytes())

@@ -1,26 +1,24 @@
-//! How a transaction ends: `commit` and `abort`, from any process, any number of times, two at once.
+//! Commits plain transactions and aborts all kinds: from any process, repeatedly, and two at once.
 //!
-//! A file is published by renaming it, because that is one step: before it, the temporary name is there and the published one is not;
-//! after it, the reverse, until a reader takes the file away. So the temporary name alone tells whether a file still has to be published,
-//! whoever crashed when. The other way, linking the published name and then removing the temporary one, never overwrites, but has a
-//! moment between: a reader that takes the file away in that moment finds it there again after the next attempt, and reads it twice.
-//! What renaming could overwrite is a file that is there beside the temporary one, which is looked for first; only somebody
-//! who makes a file of exactly this name between that look and the renaming loses it.
+//! A file is published by an atomic rename. So after any crash, the temporary name alone shows
+//! whether the file still has to be published. A rename can overwrite, so `commit` checks the final
+//! name first. `docs/design/0003-publish-by-rename.md` explains why a hard link would not work.
 //!
-//! Files that are there prove that this is their folder, whatever its marker says. Only where some are missing does it matter why: see
-//! [`Missing`].
+//! If all prepared files are present, the marker does not matter. Otherwise see [`Missing`].
 
 use crate::config::Directory;
 use crate::error::{During, Error};
+use crate::folder::steps::size;
 use crate::folder::{Folder, if_present};
 use crate::handle::Handle;
 use crate::name::{Label, Prefix};
+use crate::staged::{self, history};
 use crate::{marker, record};
 
-/// The verdicts of the contract that this sink can give. Never `lost`: it cannot be sure.
+/// The verdicts that this sink can give. It can never be sure enough for `lost`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// This call made the transaction, or the rest of it, visible.
+    /// This call did the commit, or the rest of it.
     Committed,
     /// There was nothing left to do.
     AlreadyCommitted,
@@ -28,7 +26,7 @@ pub enum Verdict {
     Unknown,
 }
 
-/// What became of files that do not have their temporary names any more.
+/// The reason why temporary files are missing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Missing {
     /// An earlier commit published them, and readers took them.
@@ -41,10 +39,7 @@ enum Missing {
 pub fn commit(folder: &impl Folder, directory: &Directory, label: &Label, handle: &Handle) -> Result<Verdict, Error> {
     let prepared = prepared(folder, label, handle)?;
     if prepared.len() < handle.files as usize && missing(folder, directory, label, handle, &prepared)? == Missing::Unaccounted {
-        eprintln!(
-            "files of {label} are gone, and {} does not say that they were published: does a job delete old or hidden files in {directory}?",
-            record::NAME
-        );
+        report_gone(directory, label, record::NAME);
         return Ok(Verdict::Unknown);
     }
     if !prepared.is_empty() {
@@ -56,14 +51,14 @@ pub fn commit(folder: &impl Folder, directory: &Directory, label: &Label, handle
             verdict = Verdict::Committed;
         }
     }
-    // Also when there was nothing to do: whoever did it may have crashed before its renaming was durable, and the host forgets the
-    // transaction after this answer.
+    // Sync even if nothing was renamed. An earlier committer may have crashed before its sync, and
+    // the host forgets the transaction after this answer.
     folder.sync().during(|| "sync the folder".to_owned())?;
     Ok(verdict)
 }
 
-/// The numbers of the files that have their temporary names. If these are all, they have to be what was prepared; a part of them cannot be
-/// compared with anything.
+/// The numbers of the files that still have temporary names. The handle has only the total size, so
+/// the size is checked only if all files are present.
 fn prepared(folder: &impl Folder, label: &Label, handle: &Handle) -> Result<Vec<u32>, Error> {
     let (mut numbers, mut found) = (Vec::new(), 0);
     for number in 0..handle.files {
@@ -78,23 +73,36 @@ fn prepared(folder: &impl Folder, label: &Label, handle: &Handle) -> Result<Vec<
     Err(Error::Changed { label: label.clone(), expected: handle.bytes, found })
 }
 
-/// Finds out what became of the files that are not among those still `prepared`. An error if they may be in another folder.
+/// Explains the files that are not in `prepared`. Fails if they may be in another folder.
 fn missing(folder: &impl Folder, directory: &Directory, label: &Label, handle: &Handle, prepared: &[u32]) -> Result<Missing, Error> {
-    // The first file is renamed when the record is there already, so another committer at work now is no exception.
+    // A committer writes its note before its first rename, so this holds during a race too.
     if record::has(folder, label)? || are_published(folder, label, handle, prepared)? {
         return Ok(Missing::Published);
     }
+    check_folder(folder, directory, label, handle.folder.as_str())?;
+    Ok(if handle.recorded { Missing::Unaccounted } else { Missing::Published })
+}
+
+/// Logs the likely cause of the verdict `unknown`.
+pub(crate) fn report_gone(directory: &Directory, label: &Label, notes: &str) {
+    eprintln!(
+        "files of {label} are gone, and {notes} does not say that they were published: does a job delete old or hidden files in {directory}?"
+    );
+}
+
+/// Fails unless the folder's marker has the id from the handle.
+pub(crate) fn check_folder(folder: &impl Folder, directory: &Directory, label: &Label, expected: &str) -> Result<(), Error> {
     let found = marker::read(folder)?;
-    if found.as_ref() != Some(&handle.folder) {
+    if found.as_ref().is_none_or(|id| id.as_str() != expected) {
         return Err(Error::OtherFolder {
             directory: directory.clone(),
             label: label.clone(),
             marker: marker::NAME,
-            expected: handle.folder.as_str().to_owned(),
+            expected: expected.to_owned(),
             found: found.map(|id| id.as_str().to_owned()),
         });
     }
-    Ok(if handle.recorded { Missing::Unaccounted } else { Missing::Published })
+    Ok(())
 }
 
 fn are_published(folder: &impl Folder, label: &Label, handle: &Handle, prepared: &[u32]) -> Result<bool, Error> {
@@ -120,29 +128,33 @@ fn publish(folder: &impl Folder, label: &Label, handle: &Handle, number: u32) ->
     }
 }
 
-fn size(folder: &impl Folder, name: &str) -> Result<Option<u64>, Error> {
-    folder.size(name).during(|| format!("look at {name}"))
-}
-
-/// Removes what a transaction that no decision names has left. It reads the whole folder, since after a crash any of the files may be
-/// missing; aborts are rare.
-pub fn abort(folder: &impl Folder, prefix: &Prefix, label: &Label) -> Result<(), Error> {
-    let is_published = |name: &str| prefix.owns_published(label, name);
-    let wanted = |name: &str| is_published(name) || label.owns_temporary(name) || marker::is_unfinished(name);
+/// Removes the files of an undecided transaction. It lists the whole folder, because a crash can
+/// leave gaps in the numbers. Aborts are rare.
+pub fn abort(folder: &impl Folder, prefix: Option<&Prefix>, label: &Label) -> Result<(), Error> {
+    let is_published = |name: &str| match prefix {
+        Some(prefix) => prefix.owns_published(label, name),
+        None => label.is_in_published(name),
+    };
+    let stage = label.stage();
+    let is_staged = |name: &str| name == stage || name == history::NAME;
+    let wanted = |name: &str| is_published(name) || is_staged(name) || label.owns_temporary(name) || marker::is_unfinished(name);
     let names = folder.names(&wanted).during(|| "read the folder".to_owned())?;
     if let Some(name) = names.iter().find(|name| is_published(name)) {
         return Err(Error::Committed { label: label.clone(), name: name.clone() });
     }
     if record::has(folder, label)? {
-        // The first file is published first. If it is gone, readers have taken what was published; if not, the commit went no further.
+        // The first file is published first. If it is still hidden, the commit published nothing.
         if !names.contains(&label.temporary(0)) {
             return Err(Error::Committed { label: label.clone(), name: record::EVIDENCE.to_owned() });
         }
         record::take_back(folder, label)?;
     }
-    for name in &names {
+    if names.iter().any(|name| is_staged(name)) {
+        staged::settle::abort(folder, label)?;
+    }
+    for name in names.iter().filter(|name| !is_staged(name)) {
         if_present(folder.remove(name)).during(|| format!("remove {name}"))?;
     }
-    // Also when there was nothing to do: whoever did it may have crashed before this.
+    // Sync even if nothing was removed. An earlier abort may have crashed before its sync.
     folder.sync().during(|| "sync the folder".to_owned())
 }

@@ -1,12 +1,19 @@
 //! The sink: an instance with its config, its folder and the transaction that is open.
 
+use std::time::SystemTime;
+
 use crate::batch::{self, Batch, Format, Rejection};
-use crate::config::Config;
-use crate::error::{During, Error};
-use crate::folder::Folder;
+use crate::compression::Compression;
+use crate::config::{Config, Naming};
+use crate::error::Error;
+use crate::folder::{Folder, steps};
 use crate::handle::Handle;
-use crate::name::{Extension, Label, Published};
+use crate::name::{Label, Published};
+use crate::roll::Roller;
+use crate::route::Router;
 use crate::settle::{self, Verdict};
+use crate::staged::handle::StagedHandle;
+use crate::staged::{self, Staged, history};
 use crate::transaction::Transaction;
 use crate::{marker, record};
 
@@ -17,7 +24,7 @@ pub enum Role {
     Writer,
     /// Commits, aborts.
     Committer,
-    /// Is asked once, and writes nothing.
+    /// Checks the folder and writes nothing.
     Probe,
 }
 
@@ -30,38 +37,74 @@ pub struct Prepared {
     pub records: Option<u32>,
 }
 
-/// One instance.
+/// The facts that an instance gets from its host.
+pub struct Instance {
+    /// Names the sink's queue. It stays the same across restarts.
+    pub owner: String,
+    /// The host ends a call that takes longer.
+    pub call_limit_ms: u32,
+    /// Must differ between instances: the names of rolls derive from it.
+    pub random: [u8; 16],
+    /// Returns the milliseconds since 1970.
+    pub clock: fn() -> i64,
+}
+
+impl Instance {
+    /// An instance on the system's clock.
+    pub fn new(pipeline: &str, sink: &str, call_limit_ms: u32, random: [u8; 16]) -> Self {
+        let clock = || SystemTime::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as i64);
+        Self { owner: format!("{pipeline}.{sink}"), call_limit_ms, random, clock }
+    }
+}
+
+/// An opened sink.
 pub struct Sink<F: Folder> {
     config: Config,
     format: Format,
+    columns: Vec<String>,
     role: Role,
     folder: F,
-    published: Published,
-    header: Vec<u8>,
-    transaction: Option<Transaction<F>>,
+    instance: Instance,
+    transaction: Option<Open<F>>,
+    roller: Roller<F>,
+    /// Cleared when a plain sink finds no history, so that it looks only once.
+    may_have_history: bool,
+}
+
+enum Open<F: Folder> {
+    Plain(Transaction<F>),
+    Staged(Staged<F>),
+}
+
+impl<F: Folder> Open<F> {
+    fn label(&self) -> &Label {
+        match self {
+            Self::Plain(open) => open.label(),
+            Self::Staged(open) => open.label(),
+        }
+    }
 }
 
 impl<F: Folder> Sink<F> {
-    /// Takes the config and the opened folder. Changes nothing in it. `random` names the file that a probe looks for in vain.
-    pub fn open(config: Config, format: Format, columns: &[String], role: Role, folder: F, random: [u8; 16]) -> Result<Self, Error> {
-        let by_format = || Extension::parse(format.extension()).ok_or_else(|| Error::Config("extension".to_owned()));
-        let published = Published {
-            prefix: config.prefix.clone(),
-            extension: config.extension.clone().map_or_else(by_format, Ok)?,
-            numbered: config.roll_bytes.is_some(),
-        };
-        let with_header = config.header && format == Format::Csv && !columns.is_empty();
-        let header = if with_header { batch::header_line(columns) } else { Vec::new() };
-        let sink = Self { config, format, role, folder, published, header, transaction: None };
+    /// Checks the config against the input. Changes nothing in the folder.
+    pub fn open(config: Config, format: Format, columns: &[String], role: Role, folder: F, instance: Instance) -> Result<Self, Error> {
+        // An empty source has no CSV header yet. `begin` checks the fields then.
+        let knows_input = role != Role::Committer && (format != Format::Csv || !columns.is_empty());
+        if knows_input && let Naming::Template(template) = &config.prefix {
+            Router::new(template, config.time_field.as_deref(), format, columns)?;
+        }
+        let roller = Roller::new(&instance, config.roll_interval_ms);
+        let sink =
+            Self { config, format, columns: columns.to_vec(), role, folder, instance, transaction: None, roller, may_have_history: true };
         if role == Role::Probe {
-            sink.probe(random)?;
+            sink.probe()?;
         }
         Ok(sink)
     }
 
-    fn probe(&self, random: [u8; 16]) -> Result<(), Error> {
+    fn probe(&self) -> Result<(), Error> {
         let marker = marker::read(&self.folder)?.map(|_| marker::NAME);
-        let absent = format!("{}.{}.probe", marker::NAME, marker::FolderId::new(random).as_str());
+        let absent = format!("{}.{}.probe", marker::NAME, marker::FolderId::new(self.instance.random).as_str());
         self.folder
             .check_changeable(&absent, marker)
             .map_err(|fault| Error::NotWritable { directory: self.config.directory.clone(), fault })
@@ -76,32 +119,60 @@ impl<F: Folder> Sink<F> {
         }
         self.check_unused(&label)?;
         let folder_id = marker::ensure(&self.folder, random)?;
-        record::ensure(&self.folder)?;
-        let (published, header) = (self.published.clone(), self.header.clone());
-        self.transaction = Some(Transaction::begin(&self.folder, label, folder_id, published, header, self.config.roll_bytes)?);
+        self.transaction = Some(match self.published().filter(|_| self.is_plain()) {
+            Some(published) => {
+                record::ensure(&self.folder)?;
+                let header = self.config.header_for(self.format, &self.columns);
+                Open::Plain(Transaction::begin(&self.folder, label, folder_id, published, header, self.config.roll_bytes)?)
+            }
+            None => Open::Staged(Staged::begin(&self.folder, label, folder_id, &self.config, self.format, &self.columns)?),
+        });
         Ok(())
     }
 
     /// Takes the records of a batch and returns those that it cannot take.
     pub fn invoke(&mut self, label: &str, batch: Batch<'_>) -> Result<Vec<Rejection>, Error> {
         let mut transaction = self.take(label, "invoke")?;
-        let rejections = batch::write(batch, self.format, self.config.separator, |bytes| transaction.append(&self.folder, bytes))?;
-        transaction.end_batch(u64::from(batch.count).saturating_sub(rejections.len() as u64))?;
-        // After an error the transaction is gone: what was written of the batch is not known any more.
+        let rejections = match &mut transaction {
+            Open::Plain(open) => {
+                let rejections = batch::write(batch, self.format, self.config.separator, |bytes| open.append(&self.folder, bytes))?;
+                open.end_batch(u64::from(batch.count).saturating_sub(rejections.len() as u64))?;
+                rejections
+            }
+            Open::Staged(open) => open.invoke(&self.folder, batch, self.format, self.config.separator, (self.instance.clock)())?,
+        };
+        // An error drops the transaction, because an unknown part of the batch was written.
         self.transaction = Some(transaction);
         Ok(rejections)
     }
 
-    /// Ends the writing; afterwards nothing of the transaction is in memory.
+    /// Makes the transaction durable, and frees its memory.
     pub fn precommit(&mut self, label: &str) -> Result<Prepared, Error> {
-        let (handle, records) = self.take(label, "precommit")?.precommit(&self.folder)?;
-        Ok(Prepared { handle: handle.to_bytes()?, records: u32::try_from(records).ok() })
+        let (handle, records) = match self.take(label, "precommit")? {
+            Open::Plain(open) => open.precommit(&self.folder).and_then(|(handle, records)| Ok((handle.to_bytes()?, records)))?,
+            Open::Staged(open) => open.precommit(&self.folder)?,
+        };
+        Ok(Prepared { handle, records: u32::try_from(records).ok() })
     }
 
-    /// Makes a prepared transaction visible.
+    /// Makes a prepared transaction visible. With `roll_interval`, it queues it for `tick`.
     pub fn commit(&mut self, label: &str, handle: &[u8]) -> Result<Verdict, Error> {
         self.expect(Role::Committer, "commit")?;
-        settle::commit(&self.folder, &self.config.directory, &parse(label)?, &Handle::parse(handle)?)
+        let (label, directory) = (parse(label)?, &self.config.directory);
+        match Handle::parse(handle) {
+            Ok(handle) => settle::commit(&self.folder, directory, &label, &handle),
+            Err(error) => {
+                let handle = StagedHandle::parse(handle).ok_or(error)?;
+                staged::settle::commit(&self.folder, directory, self.roller.queue(), &label, &handle, (self.instance.clock)())
+            }
+        }
+    }
+
+    /// Publishes the committed records that are due, or all of them if `last` is set. Returns the
+    /// milliseconds until the next call, if one is needed.
+    pub fn tick(&mut self, last: bool) -> Result<Option<u32>, Error> {
+        self.expect(Role::Committer, "tick")?;
+        self.roller.tick(&self.folder, &self.instance, last)
     }
 
     /// Makes sure that a transaction never becomes visible.
@@ -111,16 +182,24 @@ impl<F: Folder> Sink<F> {
         }
         let label = parse(label)?;
         self.transaction.take_if(|open| *open.label() == label);
-        settle::abort(&self.folder, &self.config.prefix, &label)
+        settle::abort(&self.folder, self.config.prefix.fixed(), &label)
     }
 
-    /// Finds out whether the transaction was committed before, also where readers have taken its files.
-    fn check_unused(&self, label: &Label) -> Result<(), Error> {
-        for numbered in [false, true] {
-            let name = Published { numbered, ..self.published.clone() }.name(label, 0);
-            if self.folder.size(&name).during(|| format!("look at {name}"))?.is_some() {
-                return Err(Error::Taken { label: label.clone(), name });
+    /// Fails if the label was committed before, even if readers have taken its files.
+    fn check_unused(&mut self, label: &Label) -> Result<(), Error> {
+        if let Some(published) = self.published() {
+            for numbered in [false, true] {
+                let name = Published { numbered, ..published.clone() }.name(label, 0);
+                if steps::size(&self.folder, &name)?.is_some() {
+                    return Err(Error::Taken { label: label.clone(), name });
+                }
             }
+        }
+        if self.may_have_history && self.is_plain() {
+            self.may_have_history = steps::size(&self.folder, history::NAME)?.is_some();
+        }
+        if self.may_have_history && history::has(&self.folder, label)? {
+            return Err(Error::Taken { label: label.clone(), name: history::EVIDENCE.to_owned() });
         }
         if record::has(&self.folder, label)? {
             return Err(Error::Taken { label: label.clone(), name: record::EVIDENCE.to_owned() });
@@ -128,7 +207,18 @@ impl<F: Folder> Sink<F> {
         Ok(())
     }
 
-    fn take(&mut self, label: &str, call: &str) -> Result<Transaction<F>, Error> {
+    /// Whether transactions need no stage.
+    fn is_plain(&self) -> bool {
+        self.config.prefix.fixed().is_some() && self.config.compression == Compression::None && self.config.roll_interval_ms.is_none()
+    }
+
+    /// The names of plain transactions with this prefix.
+    fn published(&self) -> Option<Published> {
+        let prefix = self.config.prefix.fixed()?.clone();
+        Some(Published { prefix, extension: self.config.extension_for(self.format), numbered: self.config.roll_bytes.is_some() })
+    }
+
+    fn take(&mut self, label: &str, call: &str) -> Result<Open<F>, Error> {
         self.expect(Role::Writer, call)?;
         self.transaction
             .take_if(|open| parse(label).is_ok_and(|label| *open.label() == label))
@@ -141,5 +231,5 @@ impl<F: Folder> Sink<F> {
 }
 
 fn parse(label: &str) -> Result<Label, Error> {
-    Label::parse(label).ok_or_else(|| Error::Contract(format!("{label:?} is no label")))
+    Label::parse(label).ok_or_else(|| Error::Contract(format!("{label:?} is not a valid label")))
 }

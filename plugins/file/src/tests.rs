@@ -1,20 +1,27 @@
-//! The life of a transaction, natively: in a real folder, and in one in memory that crashes at every step, loses what was not synced,
-//! fails at every step, and is used by several at once.
+//! Native tests of the sink, in a real folder and in a simulated one that crashes and fails.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test may stop at the first surprise")]
 
 mod memory;
+mod rig;
 
 mod crashes;
 mod lifecycle;
 mod races;
+mod roll_faults;
+mod rolls;
+mod routes;
 mod schedules;
+mod stages;
+
+use std::cell::Cell;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::batch::{Batch, Format, Framing};
 use crate::config::Config;
 use crate::error::Error;
 use crate::folder::Folder;
-use crate::sink::{Prepared, Role, Sink};
+use crate::sink::{Instance, Prepared, Role, Sink};
 use crate::{marker, record};
 
 /// A config that rolls after every batch.
@@ -22,13 +29,24 @@ const ROLLING: &str = r#"{"directory":"/out","prefix":"orders","roll_bytes":1}"#
 /// A config with one file a transaction.
 const PLAIN: &str = r#"{"directory":"/out","prefix":"orders"}"#;
 
+thread_local! {
+/// The clock of the sinks in this test.
+static NOW_MS: Cell<i64> = const { Cell::new(1_772_366_400_000) }; // 2026-03-01T12:00:00Z
+}
+
+fn instance() -> Instance {
+    static COUNT: AtomicU64 = AtomicU64::new(1 << 60);
+    let random = (u128::from(COUNT.fetch_add(1, Ordering::Relaxed)) << 64).to_be_bytes();
+    Instance { clock: || NOW_MS.get(), ..Instance::new("orders", "archive", 60_000, random) }
+}
+
 fn open<F: Folder>(config: &str, role: Role, folder: F) -> Sink<F> {
-    Sink::open(Config::parse(config).unwrap(), Format::Json, &[], role, folder, [9; 16]).unwrap()
+    Sink::open(Config::parse(config).unwrap(), Format::Json, &[], role, folder, instance()).unwrap()
 }
 
 fn lines(text: &str) -> Batch<'_> {
     let count = text.lines().count() as u32;
-    Batch { framing: Framing::LineFeed, count, bytes: text.as_bytes(), ends: &[], absent: &[] }
+    Batch { framing: Framing::LineFeed, count, bytes: text.as_bytes(), ends: &[], absent: &[], timestamps: &[] }
 }
 
 /// Everything up to a prepared transaction.
@@ -40,7 +58,7 @@ fn prepare<F: Folder>(sink: &mut Sink<F>, label: &str, batches: &[&str]) -> Resu
     sink.precommit(label)
 }
 
-/// What a reader of the folder sees: the files that are not hidden, by name.
+/// The visible files of the top folder, sorted by name.
 fn visible<F: Folder>(folder: &F) -> Vec<(String, String)> {
     let mut names = folder.names(&|name| !name.starts_with('.')).unwrap();
     names.sort();
@@ -51,7 +69,7 @@ fn visible<F: Folder>(folder: &F) -> Vec<(String, String)> {
     names.into_iter().map(read).collect()
 }
 
-/// What the sink keeps from readers, but for what is there to stay.
+/// The hidden names, except for the marker and the record.
 fn hidden<F: Folder>(folder: &F) -> Vec<String> {
     folder.names(&|name| name.starts_with('.') && ![marker::NAME, record::NAME].contains(&name)).unwrap()
 }

@@ -1,7 +1,7 @@
-//! The transaction that is open in a writer: from `begin` over `invoke` to `precommit`.
+//! A plain transaction in a writer, from `begin` to `precommit`.
 //!
-//! Its files have temporary names. At most [`BUFFER_BYTES`] are held back, to make writes large; whatever else was taken is in a file.
-//! A transaction that failed is dropped, and its files stay until `abort`.
+//! Its files have temporary names. It buffers up to [`BUFFER_BYTES`] to make writes large. A failed
+//! transaction is dropped, and its files stay until `abort`.
 
 use crate::error::{During, Error};
 use crate::folder::{Folder, OutputFile, write_all};
@@ -11,7 +11,7 @@ use crate::name::{Label, Published};
 
 /// The most bytes that wait in memory.
 pub const BUFFER_BYTES: usize = 1 << 20;
-/// Bytes that come in at least this many at once are not copied into the buffer but written from where they are.
+/// A piece of at least this size bypasses the buffer.
 const DIRECT_BYTES: usize = BUFFER_BYTES / 4;
 /// The most files of a transaction: `commit` has to rename them all within one call.
 pub const FILES: u32 = 10_000;
@@ -21,7 +21,7 @@ pub struct Transaction<F: Folder> {
     label: Label,
     folder_id: FolderId,
     published: Published,
-    /// What every file begins with.
+    /// The first bytes of each file.
     header: Vec<u8>,
     roll_bytes: Option<u64>,
     /// The file that is written; none between two files.
@@ -31,7 +31,8 @@ pub struct Transaction<F: Folder> {
     records: u64,
 }
 
-struct Output<T> {
+/// A file that is written from start to end, in large pieces.
+pub(crate) struct Output<T> {
     name: String,
     file: T,
     /// Bytes in the file.
@@ -69,8 +70,8 @@ impl<F: Folder> Transaction<F> {
         output.append(bytes)
     }
 
-    /// Counts the records of a batch whose bytes were taken, and ends the file if it is large enough. Files end between batches, because
-    /// where records end inside one is not known.
+    /// Counts a batch's records, and ends the file if it is large enough. Files end only between
+    /// batches, because the ends of single records are unknown.
     pub fn end_batch(&mut self, records: u64) -> Result<(), Error> {
         self.records += records;
         match (&self.current, self.roll_bytes) {
@@ -79,7 +80,7 @@ impl<F: Folder> Transaction<F> {
         }
     }
 
-    /// Makes the files survive a crash under their temporary names, and says what `commit` needs and how many records there are.
+    /// Makes the temporary files durable. Returns the handle and the number of records.
     pub fn precommit(mut self, folder: &F) -> Result<(Handle, u64), Error> {
         self.complete_file()?;
         folder.sync().during(|| "sync the folder".to_owned())?;
@@ -95,8 +96,8 @@ impl<F: Folder> Transaction<F> {
         Ok((handle, self.records))
     }
 
-    /// An open file takes writes also when its name is gone, and `commit` finds only names. So a name that something removed meanwhile is
-    /// noticed here, where the records can still be read again.
+    /// Writes to an open file succeed even after it is deleted. This check notices the deletion
+    /// while the host can still replay the records.
     fn check_names(&self, folder: &F) -> Result<(), Error> {
         for (number, &written) in (0..).zip(&self.complete) {
             let name = self.label.temporary(number);
@@ -117,27 +118,29 @@ impl<F: Folder> Transaction<F> {
             }
             created => created.during(|| format!("create {name}"))?,
         };
-        let output = self.current.insert(Output { name, file, written: 0, buffer: Vec::new() });
+        let output = self.current.insert(Output::new(name, file));
         output.append(&self.header)?;
         Ok(output)
     }
 
     fn complete_file(&mut self) -> Result<(), Error> {
-        if let Some(mut output) = self.current.take() {
-            output.flush()?;
-            output.file.sync().during(|| format!("sync {}", output.name))?;
-            self.complete.push(output.written);
+        if let Some(output) = self.current.take() {
+            self.complete.push(output.finish()?);
         }
         Ok(())
     }
 }
 
 impl<T: OutputFile> Output<T> {
-    fn size(&self) -> u64 {
+    pub(crate) fn new(name: String, file: T) -> Self {
+        Self { name, file, written: 0, buffer: Vec::new() }
+    }
+
+    pub(crate) fn size(&self) -> u64 {
         self.written + self.buffer.len() as u64
     }
 
-    fn append(&mut self, bytes: &[u8]) -> Result<(), Error> {
+    pub(crate) fn append(&mut self, bytes: &[u8]) -> Result<(), Error> {
         if self.buffer.len() + bytes.len() > BUFFER_BYTES || bytes.len() >= DIRECT_BYTES {
             self.flush()?;
         }
@@ -146,6 +149,13 @@ impl<T: OutputFile> Output<T> {
         }
         self.buffer.extend_from_slice(bytes);
         Ok(())
+    }
+
+    /// Flushes and syncs the file. Returns its size in bytes.
+    pub(crate) fn finish(mut self) -> Result<u64, Error> {
+        self.flush()?;
+        self.file.sync().during(|| format!("sync {}", self.name))?;
+        Ok(self.written)
     }
 
     fn flush(&mut self) -> Result<(), Error> {

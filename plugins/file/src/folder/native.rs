@@ -1,4 +1,4 @@
-//! A folder of this machine, through `std::fs`: for tests, and for measuring what the sandbox costs.
+//! A folder through `std::fs`, for tests and for measuring the cost of the sandbox.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{ErrorKind, Read, Seek, SeekFrom};
@@ -21,6 +21,10 @@ impl Folder for NativeFolder {
 
     fn open(&self, name: &str) -> Result<File, Fault> {
         OpenOptions::new().write(true).create(true).truncate(false).open(self.0.join(name)).map_err(fault)
+    }
+
+    fn reopen(&self, name: &str) -> Result<File, Fault> {
+        OpenOptions::new().write(true).open(self.0.join(name)).map_err(fault)
     }
 
     fn size(&self, name: &str) -> Result<Option<u64>, Fault> {
@@ -62,7 +66,7 @@ impl Folder for NativeFolder {
         let entries = fs::read_dir(&self.0).map_err(fault)?;
         let mut names = Vec::new();
         for entry in entries {
-            // A name that is no text is none of this sink's.
+            // The sink writes only UTF-8 names.
             if let Ok(name) = entry.map_err(fault)?.file_name().into_string()
                 && wanted(&name)
             {
@@ -74,6 +78,22 @@ impl Folder for NativeFolder {
 
     fn sync(&self) -> Result<(), Fault> {
         File::open(&self.0).and_then(|folder| folder.sync_all()).map_err(fault)
+    }
+
+    fn make_folder(&self, name: &str) -> Result<(), Fault> {
+        fs::create_dir(self.0.join(name)).map_err(fault)
+    }
+
+    fn remove_folder(&self, name: &str) -> Result<(), Fault> {
+        fs::remove_dir(self.0.join(name)).map_err(fault)
+    }
+
+    fn names_in(&self, name: &str) -> Result<Vec<String>, Fault> {
+        Self(self.0.join(name)).names(&|_| true)
+    }
+
+    fn sync_folder(&self, name: &str) -> Result<(), Fault> {
+        Self(self.0.join(name)).sync()
     }
 
     fn check_changeable(&self, absent: &str, present: Option<&str>) -> Result<(), Fault> {
@@ -101,7 +121,7 @@ impl OutputFile for File {
 fn fault(error: std::io::Error) -> Fault {
     let cause = match error.kind() {
         ErrorKind::NotFound => Cause::Missing,
-        ErrorKind::AlreadyExists => Cause::Exists,
+        ErrorKind::AlreadyExists | ErrorKind::DirectoryNotEmpty => Cause::Exists,
         ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem => Cause::Denied,
         ErrorKind::StorageFull | ErrorKind::QuotaExceeded => Cause::Full,
         ErrorKind::NotADirectory | ErrorKind::IsADirectory => Cause::WrongKind,

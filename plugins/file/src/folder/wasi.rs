@@ -1,7 +1,7 @@
 //! A folder reached through `wasi:filesystem`.
 //!
-//! Not through `std::fs`: that writes through a stream in pieces of 64 KiB, each of them a task of its own in the host, while
-//! `descriptor.write` takes a megabyte in one call (wasmtime-wasi 48, `p2/host/filesystem.rs`).
+//! `std::fs` would write in pieces of 64 KiB, and each piece is a task in the host.
+//! `descriptor.write` takes 1 MiB in one call (wasmtime-wasi 48, `p2/host/filesystem.rs`).
 
 use wasip2::filesystem::preopens;
 use wasip2::filesystem::types::{Descriptor, DescriptorFlags, ErrorCode, NewTimestamp, OpenFlags, PathFlags};
@@ -12,6 +12,9 @@ use crate::error::Error;
 
 /// No symbolic link is followed at the end of a name.
 const NO_FOLLOW: PathFlags = PathFlags::empty();
+
+/// The most bytes that one read asks for, because the host allocates them first.
+const READ_PIECE_BYTES: u64 = 1 << 20;
 
 /// A folder that the operator granted, or one inside it.
 pub struct WasiFolder(Descriptor);
@@ -33,6 +36,10 @@ impl WasiFolder {
             Err(code) => Err(Error::NoFolder { directory: directory.clone(), fault: fault(code) }),
         }
     }
+
+    fn subfolder(&self, name: &str) -> Result<Self, Fault> {
+        self.0.open_at(PathFlags::SYMLINK_FOLLOW, name, OpenFlags::DIRECTORY, DescriptorFlags::READ).map(Self).map_err(fault)
+    }
 }
 
 impl Folder for WasiFolder {
@@ -45,6 +52,10 @@ impl Folder for WasiFolder {
 
     fn open(&self, name: &str) -> Result<Descriptor, Fault> {
         self.0.open_at(NO_FOLLOW, name, OpenFlags::CREATE, DescriptorFlags::WRITE).map_err(fault)
+    }
+
+    fn reopen(&self, name: &str) -> Result<Descriptor, Fault> {
+        self.0.open_at(NO_FOLLOW, name, OpenFlags::empty(), DescriptorFlags::WRITE).map_err(fault)
     }
 
     fn size(&self, name: &str) -> Result<Option<u64>, Fault> {
@@ -64,7 +75,7 @@ impl Folder for WasiFolder {
         let mut bytes = Vec::new();
         loop {
             let done = bytes.len() as u64;
-            let (piece, ended) = file.read(limit.saturating_sub(done), offset + done).map_err(fault)?;
+            let (piece, ended) = file.read(limit.saturating_sub(done).min(READ_PIECE_BYTES), offset + done).map_err(fault)?;
             bytes.extend_from_slice(&piece);
             if ended || piece.is_empty() || bytes.len() as u64 >= limit {
                 return Ok(Some(bytes));
@@ -96,9 +107,9 @@ impl Folder for WasiFolder {
                 Ok(Some(entry)) if wanted(&entry.name) => names.push(entry.name),
                 Ok(Some(_)) => {}
                 Ok(None) => return Ok(names),
-                // A name that is no text is none of this sink's; and a reader may take a file away between the listing and the look that
-                // the host takes at each entry. Both are said of the one entry, and the next call goes on behind it (wasmtime-wasi 48,
-                // `p2/host/filesystem.rs`, `read_directory`).
+                // The name is not UTF-8, or a reader has just removed the file. Both errors concern
+                // one entry, and the next call continues after it (wasmtime-wasi 48,
+                // `read_directory`).
                 Err(ErrorCode::IllegalByteSequence | ErrorCode::NoEntry) => {}
                 Err(code) => return Err(fault(code)),
             }
@@ -107,6 +118,22 @@ impl Folder for WasiFolder {
 
     fn sync(&self) -> Result<(), Fault> {
         self.0.sync().map_err(fault)
+    }
+
+    fn make_folder(&self, name: &str) -> Result<(), Fault> {
+        self.0.create_directory_at(name).map_err(fault)
+    }
+
+    fn remove_folder(&self, name: &str) -> Result<(), Fault> {
+        self.0.remove_directory_at(name).map_err(fault)
+    }
+
+    fn names_in(&self, name: &str) -> Result<Vec<String>, Fault> {
+        self.subfolder(name)?.names(&|_| true)
+    }
+
+    fn sync_folder(&self, name: &str) -> Result<(), Fault> {
+        self.subfolder(name)?.sync()
     }
 
     fn check_changeable(&self, absent: &str, present: Option<&str>) -> Result<(), Fault> {
@@ -119,8 +146,8 @@ impl Folder for WasiFolder {
             Ok(()) | Err(ErrorCode::NoEntry) => {}
             Err(code) => return Err(fault(code)),
         }
-        // ... and asks for the permission to change the folder before it finds that a file is no folder, so this removes nothing
-        // and still tells. WASI 0.2 has no `access`.
+        // Linux also checks the permission before it notices that the entry is a file. So this call
+        // tests the permission and removes nothing. WASI 0.2 has no `access`.
         match present.map(|file| self.0.remove_directory_at(file)) {
             Some(Err(code @ (ErrorCode::Access | ErrorCode::NotPermitted | ErrorCode::ReadOnly))) => Err(fault(code)),
             _ => Ok(()),
@@ -130,7 +157,7 @@ impl Folder for WasiFolder {
 
 impl OutputFile for Descriptor {
     fn write_at(&mut self, bytes: &[u8], offset: u64) -> Result<usize, Fault> {
-        // More than fits a usize is more than was given; the caller refuses that.
+        // The caller refuses a count that is larger than its input.
         self.write(bytes, offset).map(|taken| usize::try_from(taken).unwrap_or(usize::MAX)).map_err(fault)
     }
 
@@ -142,10 +169,10 @@ impl OutputFile for Descriptor {
 fn fault(code: ErrorCode) -> Fault {
     let cause = match code {
         ErrorCode::NoEntry => Cause::Missing,
-        ErrorCode::Exist => Cause::Exists,
+        ErrorCode::Exist | ErrorCode::NotEmpty => Cause::Exists,
         ErrorCode::InsufficientSpace | ErrorCode::Quota => Cause::Full,
         ErrorCode::Access | ErrorCode::NotPermitted | ErrorCode::ReadOnly => Cause::Denied,
-        ErrorCode::NotDirectory | ErrorCode::IsDirectory | ErrorCode::NotEmpty | ErrorCode::Loop => Cause::WrongKind,
+        ErrorCode::NotDirectory | ErrorCode::IsDirectory | ErrorCode::Loop => Cause::WrongKind,
         ErrorCode::FileTooLarge | ErrorCode::NameTooLong | ErrorCode::TooManyLinks | ErrorCode::Unsupported | ErrorCode::CrossDevice => {
             Cause::Unsupported
         }

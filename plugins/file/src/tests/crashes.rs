@@ -1,4 +1,4 @@
-//! A process that ends, or a step that fails, at every place there is; with and without a loss of power; with and without a reader.
+//! A crash or an error at every step, with and without a power loss and a reader.
 
 use super::memory::{Memory, Plan};
 use super::*;
@@ -8,7 +8,7 @@ use crate::settle::Verdict;
 
 const BATCHES: [&str; 3] = ["{\"order\":1}\n", "{\"order\":2}\n{\"order\":3}\n", "{\"order\":4}\n"];
 
-/// What a loss of power may leave: nothing of what was not synced, all of it, or some, differently by number.
+/// Power losses that keep none, all, or a seeded part of the unsynced changes.
 fn power_losses() -> impl Iterator<Item = Box<dyn Fn(&Memory)>> {
     let some = (1..24_u64).map(|seed| {
         let lose: Box<dyn Fn(&Memory)> = Box::new(move |memory| {
@@ -27,8 +27,9 @@ fn power_losses() -> impl Iterator<Item = Box<dyn Fn(&Memory)>> {
     [none, all, only_the_process].into_iter().chain(some)
 }
 
-/// Runs a call in processes that end before step 0, 1, 2 … until one gets through; gives each its own copy of the folder.
-fn crash_everywhere(start: &Memory, call: impl Fn(Memory) -> bool, check: impl Fn(&Memory, u32)) -> u32 {
+/// Runs a call in processes that end before step 0, 1, 2 … until one gets through; gives each its
+/// own copy of the folder.
+pub(super) fn crash_everywhere(start: &Memory, call: impl Fn(Memory) -> bool, check: impl Fn(&Memory, u32)) -> u32 {
     for step in 0.. {
         let folder = start.copy();
         if call(folder.process(Plan::Crash(step))) {
@@ -113,7 +114,8 @@ fn a_committer_that_ends_at_any_step_is_finished_by_the_next_whatever_readers_to
 fn what_commit_answered_survives_a_loss_of_power_also_when_another_committer_did_the_work() {
     for config in [PLAIN, ROLLING] {
         let (folder, handle) = prepared(config);
-        // The first may end anywhere, before its renaming is durable too; the second answers that nothing was left to do.
+        // The first may end anywhere, before its renaming is durable too; the second answers that
+        // nothing was left to do.
         for step in 0.. {
             let folder = folder.copy();
             let first = open(config, Role::Committer, folder.process(Plan::Crash(step))).commit("l", &handle);
@@ -150,7 +152,8 @@ fn an_abort_that_ends_at_any_step_is_finished_by_the_next() {
     assert_eq!(steps, 3 + BATCHES.len() as u32, "a look at the folder and one at the record, one removal a file, one sync");
 }
 
-/// Runs a call with a fault at every step in turn, done and not done, until it no longer meets one. Returns how many it got over by itself.
+/// Runs a call with a fault at every step in turn, done and not done, until it no longer meets one.
+/// Returns how many it got over by itself.
 fn fail_everywhere(cause: Cause, call: impl Fn(&Memory) -> Option<Kind>, start: &Memory, check: impl Fn(&Memory, u32)) -> u32 {
     let mut got_over = 0;
     for done in [false, true] {

@@ -102,7 +102,7 @@ fn every_csv_file_begins_with_the_header() {
         ("on", r#"{"directory":"/out","prefix":"p","roll_bytes":1}"#, ["id,a name\n1,x\n", "id,a name\n2,y\n"]),
         ("off", r#"{"directory":"/out","prefix":"q","roll_bytes":1,"header":false}"#, ["1,x\n", "2,y\n"]),
     ] {
-        let sink = |role| Sink::open(Config::parse(config).unwrap(), Format::Csv, &columns, role, folder.clone(), [9; 16]).unwrap();
+        let sink = |role| Sink::open(Config::parse(config).unwrap(), Format::Csv, &columns, role, folder.clone(), instance()).unwrap();
         let prepared = prepare(&mut sink(Role::Writer), label, &["1,x\n", "2,y\n"]).unwrap();
         sink(Role::Committer).commit(label, &prepared.handle).unwrap();
         let files = visible(&folder);
@@ -336,7 +336,7 @@ fn a_transaction_of_which_every_record_was_rejected_is_an_empty_file() {
     let (_directory, folder) = folder();
     let mut writer = open(PLAIN, Role::Writer, folder.clone());
     writer.begin("l", [1; 16]).unwrap();
-    let batch = Batch { framing: Framing::Bare, count: 1, bytes: b"a\nb", ends: &[3], absent: &[] };
+    let batch = Batch { framing: Framing::Bare, count: 1, bytes: b"a\nb", ends: &[3], absent: &[], timestamps: &[] };
     assert_eq!(writer.invoke("l", batch).unwrap().len(), 1);
     let prepared = writer.precommit("l").unwrap();
     assert_eq!(prepared.records, Some(0));
@@ -429,6 +429,19 @@ fn the_folder_in_memory_behaves_as_a_real_one() {
             done(folder.touch("x")),
             done(folder.check_changeable("x", Some("d"))),
             done(folder.sync()),
+            done(folder.reopen("x").map(drop)),
+            done(folder.make_folder("f/g")),
+            done(folder.rename("d", "f/d")),
+            done(folder.make_folder("f")),
+            done(folder.make_folder("f")),
+            done(folder.rename("d", "f/d")),
+            done(folder.remove_folder("f")),
+            done(folder.rename("f", "g")),
+            sizes("f/d"),
+            sizes("g/d"),
+            done(folder.sync_folder("f")),
+            done(folder.names_in("f").map(drop)),
+            Ok(Some(folder.names_in("g").unwrap().concat().into_bytes())),
             Ok(Some(names())),
         ]
     }

@@ -10,7 +10,8 @@ const FIRST: usize = 0;
 const SECOND: usize = 1;
 const READER: usize = 2;
 
-/// All ways to arrange so many steps of two committers, and in each a reader at any place. The two are alike, so one of them may always begin.
+/// All ways to arrange so many steps of two committers, and in each a reader at any place. The two
+/// are alike, so one of them may always begin.
 fn orders(steps: usize) -> Vec<Vec<usize>> {
     fn arrange(first: usize, second: usize, so_far: &mut Vec<usize>, found: &mut Vec<Vec<usize>>) {
         if first == 0 && second == 0 {
@@ -34,7 +35,7 @@ fn orders(steps: usize) -> Vec<Vec<usize>> {
     found
 }
 
-/// What the reader read, during and after, and the verdicts.
+/// Returns the contents that the reader got, and the verdicts.
 fn race(start: &Memory, handle: &[u8], order: Vec<usize>) -> (Vec<String>, [Verdict; 2]) {
     let folder = start.copy();
     let turns = Turns::new(order);

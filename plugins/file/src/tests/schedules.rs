@@ -1,4 +1,4 @@
-//! Whole histories: epochs that are written, decided, committed and read, with processes that end anywhere and power that goes.
+//! Random histories of epochs, with crashes, power losses and readers.
 
 use proptest::prelude::*;
 
@@ -6,7 +6,7 @@ use super::memory::{Memory, Plan};
 use super::*;
 use crate::settle::Verdict;
 
-/// What befalls one epoch.
+/// The faults of one epoch.
 #[derive(Debug, Clone)]
 struct Epoch {
     batches: Vec<u8>,
@@ -14,7 +14,7 @@ struct Epoch {
     writer_ends: u32,
     /// Committers that end before these steps, one after the other, before one that does not.
     committers_end: Vec<u32>,
-    /// Whether the power goes with each process that ends, and what is kept then.
+    /// For each crash, the seed of a power loss, if there is one.
     power: Vec<Option<u64>>,
     reader_comes: bool,
 }
@@ -27,7 +27,7 @@ fn epoch() -> impl Strategy<Value = Epoch> {
     )
 }
 
-fn lose(folder: &Memory, seed: Option<u64>) {
+pub(super) fn lose(folder: &Memory, seed: Option<u64>) {
     let Some(mut state) = seed else { return };
     folder.lose_power(|most| {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -89,7 +89,7 @@ proptest! {
     }
 }
 
-/// What befalls a prepared transaction until a commit of it is asked for that does not end.
+/// An event between `precommit` and the final commit.
 #[derive(Debug, Clone)]
 enum Event {
     /// A committer ends before this step.
@@ -133,7 +133,8 @@ proptest! {
                 Event::ReaderComes => read.extend(folder.take_visible()),
                 Event::PowerGoes(seed) => lose(&folder, Some(seed)),
                 Event::Cleaned { marker, record, prepared } => {
-                    // A commit that was cut off has noted that it begins; what is deleted after that is taken for published.
+                    // After an interrupted commit has written its note, deleted files count as
+                    // published.
                     let prepared = prepared && !begun;
                     deleted |= prepared;
                     record_deleted |= record;

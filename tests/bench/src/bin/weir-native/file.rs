@@ -5,7 +5,7 @@ use file_sink::config::{Config, SCHEMA};
 use file_sink::error::{Error, Kind};
 use file_sink::folder::native::NativeFolder;
 use file_sink::settle::Verdict as Settled;
-use file_sink::sink::{Role as SinkRole, Sink};
+use file_sink::sink::{Instance, Role as SinkRole, Sink};
 use file_sink::{handle, transaction};
 use weir_engine::{ErrorKind, Folder, Grants, NativeSink, RawError};
 use weir_protocol::{Label, Transaction, Verdict};
@@ -42,12 +42,17 @@ impl NativeSink for File {
             inside.min_by_key(|(_, rest)| rest.len()).ok_or_else(|| raw(Error::NotGranted { directory: config.directory.clone() }))?;
         let folder = NativeFolder(granted.host.join(rest));
         let (format, columns) = (format(request.input.format), &request.input.columns);
-        self.opened = Some(Sink::open(config, format, columns, sink_role(role), folder, random()?).map_err(raw)?);
+        if config.roll_interval_ms.is_some() {
+            return Err(raw(Error::Config("roll_interval needs a timer, which a native sink does not have".to_owned())));
+        }
+        let (ends, timestamps) = (config.wants_ends(), config.wants_timestamps());
+        let instance = Instance::new(request.pipeline.as_str(), request.sink.as_str(), u32::MAX, random()?);
+        self.opened = Some(Sink::open(config, format, columns, sink_role(role), folder, instance).map_err(raw)?);
         Ok(Profile {
             target,
-            ends: false,
+            ends,
             keys: false,
-            timestamps: false,
+            timestamps,
             headers: false,
             max_batch_bytes: u32::try_from(transaction::BUFFER_BYTES).ok(),
             max_batch_records: None,
@@ -73,9 +78,10 @@ impl NativeSink for File {
         // The boundary leaves out what the profile did not ask for, and so does this.
         let ends = batch.ends.as_deref().filter(|_| profile.wants_ends(batch.framing)).unwrap_or_default();
         let absent = batch.absent.as_deref().unwrap_or_default();
-        let piece = Piece { framing, count: batch.count, bytes: &batch.bytes, ends, absent };
+        let timestamps = batch.timestamps.as_deref().filter(|_| profile.timestamps).unwrap_or_default();
+        let piece = Piece { framing, count: batch.count, bytes: &batch.bytes, ends, absent, timestamps };
         let rejections = self.opened()?.invoke(label.as_str(), piece).map_err(raw)?;
-        Ok(rejections.into_iter().map(|one| Rejection { index: one.index, reason: one.reason.to_owned() }).collect())
+        Ok(rejections.into_iter().map(|one| Rejection { index: one.index, reason: one.reason.into_owned() }).collect())
     }
 
     fn precommit(&mut self, label: &Label) -> Result<Prepared, RawError> {

@@ -1,0 +1,119 @@
+//! Reads named fields of a JSON or CSV record as text. A missing or null field is empty.
+
+use std::borrow::Cow;
+use std::fmt;
+
+use serde::de::{MapAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+use serde_json::value::RawValue;
+
+use crate::batch::Format;
+use crate::error::Error;
+
+pub(super) enum Fields {
+    /// No field is needed, so the record is not parsed.
+    None,
+    Json(Vec<String>),
+    Csv(Box<Csv>),
+}
+
+impl Fields {
+    pub(super) fn new(names: Vec<String>, format: Format, columns: &[String]) -> Result<Self, Error> {
+        let Some(first) = names.first() else { return Ok(Self::None) };
+        match format {
+            Format::Json => Ok(Self::Json(names)),
+            Format::Csv if !columns.is_empty() => {
+                let unknown = |name| Error::Config(format!("the input has no column `{name}`; its columns are {}", columns.join(", ")));
+                let wanted = names.iter().map(|name| columns.iter().position(|column| column == name).ok_or_else(|| unknown(name)));
+                let wanted = wanted.collect::<Result<_, _>>()?;
+                Ok(Self::Csv(Box::new(Csv { wanted, reader: csv_core::Reader::new(), text: Vec::new(), ends: vec![0; columns.len()] })))
+            }
+            _ => Err(Error::Config(format!("the field `{first}` needs JSON input, or CSV input with a header"))),
+        }
+    }
+
+    /// Returns one value for each name, or the reason to reject the record.
+    pub(super) fn read<'a>(&'a mut self, record: &'a [u8]) -> Result<Vec<Cow<'a, [u8]>>, String> {
+        match self {
+            Self::None => Ok(Vec::new()),
+            Self::Csv(csv) => Ok(csv.read(record)),
+            Self::Json(names) => {
+                let object = Object::parse(record).ok_or("the record is not a JSON object, so it has no fields for `prefix`")?;
+                let unfit = |name| format!("the field `{name}` is not a valid string, a number or a boolean");
+                names.iter().map(|name| text(object.find(name).unwrap_or("null")).ok_or_else(|| unfit(name))).collect()
+            }
+        }
+    }
+}
+
+pub(super) struct Csv {
+    wanted: Vec<usize>,
+    reader: csv_core::Reader,
+    /// The unquoted fields of the current row, back to back.
+    text: Vec<u8>,
+    ends: Vec<usize>,
+}
+
+impl Csv {
+    fn read(&mut self, row: &[u8]) -> Vec<Cow<'_, [u8]>> {
+        self.reader.reset();
+        self.text.resize(row.len() + 1, 0);
+        let (outcome, _, _, mut count) = self.reader.read_record(row, &mut self.text, &mut self.ends);
+        if outcome == csv_core::ReadRecordResult::InputEmpty {
+            // The row has no line feed. Empty input ends its last field.
+            count += self.reader.read_record(&[], &mut [0], self.ends.get_mut(count..).unwrap_or_default()).3;
+        }
+        let ends = self.ends.get(..count).unwrap_or_default();
+        let field = |index: usize| self.text.get(*ends.get(..index)?.last().unwrap_or(&0)..*ends.get(index)?);
+        self.wanted.iter().map(|&index| field(index).unwrap_or_default().into()).collect()
+    }
+}
+
+/// A JSON object whose values stay unparsed, so that a number keeps its spelling.
+struct Object<'a>(Vec<(Text<'a>, &'a RawValue)>);
+
+/// A JSON string, copied only if it has escapes.
+#[derive(Deserialize)]
+struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
+
+impl<'a> Object<'a> {
+    fn parse(json: &'a [u8]) -> Option<Self> {
+        serde_json::Deserializer::from_slice(json).deserialize_map(Self(Vec::with_capacity(16))).ok()
+    }
+
+    /// `a.b` is the key `a.b` if the object has it, else the key `b` of the object `a`.
+    fn find(&self, name: &str) -> Option<&'a str> {
+        let get = |name: &str| self.0.iter().rfind(|(key, _)| key.0 == name).map(|&(_, value)| value.get());
+        get(name).or_else(|| {
+            let (outer, inner) = name.split_once('.')?;
+            Self::parse(get(outer)?.as_bytes())?.find(inner)
+        })
+    }
+}
+
+impl<'a> Visitor<'a> for Object<'a> {
+    type Value = Self;
+
+    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("an object")
+    }
+
+    fn visit_map<M: MapAccess<'a>>(mut self, mut map: M) -> Result<Self, M::Error> {
+        while let Some(entry) = map.next_entry()? {
+            self.0.push(entry);
+        }
+        Ok(self)
+    }
+}
+
+fn text(json: &str) -> Option<Cow<'_, [u8]>> {
+    match json.as_bytes() {
+        b"null" => Some(Cow::default()),
+        [b'{' | b'[', ..] => None,
+        string @ [b'"', ..] => Some(match serde_json::from_slice::<Text<'_>>(string).ok()?.0 {
+            Cow::Borrowed(text) => text.as_bytes().into(),
+            Cow::Owned(text) => text.into_bytes().into(),
+        }),
+        scalar => Some(scalar.into()),
+    }
+}

@@ -1,0 +1,133 @@
+//! A `prefix` with folders, date parts and fields, such as `dt=%Y-%m-%d/country={country}/orders`.
+
+use std::borrow::Cow;
+use std::fmt::Write;
+
+use chrono::{DateTime, Datelike, Timelike, Utc};
+use percent_encoding::percent_encode_byte;
+
+const TEMPLATE_CHARS: usize = 256;
+const STEM_BYTES: usize = 512;
+/// The limit of common file systems.
+const FOLDER_BYTES: usize = 255;
+/// Leaves room in a file's name for the label, the number and the extension.
+const FILE_BYTES: usize = 140;
+/// Hive, Spark and Trino read this value as null.
+const NULL: &str = "__HIVE_DEFAULT_PARTITION__";
+/// Replaces [`NULL`] at the start of a name, because those readers skip names that start with `_`.
+const NULL_AT_START: &str = "null";
+
+/// A checked template. No record can make it hide a file or leave the folder.
+#[derive(Debug, Clone)]
+pub struct Template(Vec<Part>);
+
+#[derive(Debug, Clone)]
+enum Part {
+    Text(char),
+    Date { digits: usize, of: fn(DateTime<Utc>) -> i64 },
+    Field(String),
+}
+
+impl Template {
+    /// The error says which rule the text breaks.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        if text.chars().count() > TEMPLATE_CHARS {
+            return Err(format!("a template has at most {TEMPLATE_CHARS} characters"));
+        }
+        if text.split('/').any(|name| name.is_empty() || name.starts_with(['.', '-'])) {
+            return Err("a name is empty or starts with `.` or `-`; write for example dt=%Y-%m-%d/orders".to_owned());
+        }
+        let (mut parts, mut rest) = (Vec::new(), text.chars());
+        while let Some(next) = rest.next() {
+            match next {
+                '%' => match rest.next() {
+                    Some('F') => parts.extend(Self::parse("%Y-%m-%d")?.0),
+                    letter => parts.push(letter.and_then(date_part).ok_or("the date parts are %Y %y %m %d %F %j %G %V %H %M %S %s")?),
+                },
+                '{' => {
+                    let field = rest.as_str().split_once('}').filter(|(name, _)| !name.is_empty() && !name.contains(['{', '/']));
+                    let (name, after) = field.ok_or("write a field as {name}")?;
+                    parts.push(Part::Field(name.trim().to_owned()));
+                    rest = after.chars();
+                }
+                _ if next.is_ascii_alphanumeric() || "_.-=/".contains(next) => parts.push(Part::Text(next)),
+                _ => return Err(format!("{next:?} is not allowed; use letters, digits and _ . - = /")),
+            }
+        }
+        let template = Self(parts);
+        template.render(DateTime::UNIX_EPOCH, &vec![Cow::from(b"x"); template.fields().count()], &mut String::new())?;
+        Ok(template)
+    }
+
+    /// The names of the fields, from left to right.
+    pub fn fields(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().filter_map(|part| if let Part::Field(name) = part { Some(name.as_str()) } else { None })
+    }
+
+    /// Whether a record's time matters.
+    pub fn has_date(&self) -> bool {
+        self.0.iter().any(|part| matches!(part, Part::Date { .. }))
+    }
+
+    /// Replaces `stem` with the filled template. `values` are in the order of [`Self::fields`].
+    pub(super) fn render(&self, time: DateTime<Utc>, values: &[Cow<'_, [u8]>], stem: &mut String) -> Result<(), String> {
+        stem.clear();
+        let mut values = values.iter();
+        for part in &self.0 {
+            match part {
+                Part::Text(text) => stem.push(*text),
+                Part::Date { digits, of } => write!(stem, "{:0digits$}", of(time)).map_err(|error| error.to_string())?,
+                Part::Field(_) => escape(values.next().map_or(&[], |value| value), stem),
+            }
+        }
+        let (folders, file) = stem.rsplit_once('/').unwrap_or(("", stem));
+        if stem.len() > STEM_BYTES || file.len() > FILE_BYTES || folders.split('/').any(|name| name.len() > FOLDER_BYTES) {
+            return Err(format!(
+                "the filled `prefix` is too long: the limits are {FOLDER_BYTES} bytes for a folder, {FILE_BYTES} for the file's part \
+                 and {STEM_BYTES} in all"
+            ));
+        }
+        Ok(())
+    }
+}
+
+fn date_part(letter: char) -> Option<Part> {
+    let (digits, of): (_, fn(DateTime<Utc>) -> i64) = match letter {
+        'Y' => (4, |time| time.year().into()),
+        'y' => (2, |time| (time.year() % 100).into()),
+        'm' => (2, |time| time.month().into()),
+        'd' => (2, |time| time.day().into()),
+        'j' => (3, |time| time.ordinal().into()),
+        'G' => (4, |time| time.iso_week().year().into()),
+        'V' => (2, |time| time.iso_week().week().into()),
+        'H' => (2, |time| time.hour().into()),
+        'M' => (2, |time| time.minute().into()),
+        'S' => (2, |time| time.second().into()),
+        's' => (1, |time| time.timestamp()),
+        _ => return None,
+    };
+    Some(Part::Date { digits, of })
+}
+
+/// Appends a value to a path, with percent escapes. Like Hive, it keeps text beyond ASCII.
+pub(crate) fn escape(value: &[u8], path: &mut String) {
+    let at_start = |path: &str| path.is_empty() || path.ends_with('/');
+    if value.is_empty() {
+        path.push_str(if at_start(path) { NULL_AT_START } else { NULL });
+    }
+    // The caller rejects a longer value, so the rest would only cost memory.
+    for chunk in value.get(..=STEM_BYTES).unwrap_or(value).utf8_chunks() {
+        for next in chunk.valid().chars() {
+            let keep = match next {
+                '.' | '_' | '-' => !at_start(path),
+                _ => next.is_ascii_alphanumeric() || !(next.is_ascii() || next.is_control()),
+            };
+            if keep {
+                path.push(next);
+            } else {
+                path.extend(next.encode_utf8(&mut [0; 4]).bytes().map(percent_encode_byte));
+            }
+        }
+        path.extend(chunk.invalid().iter().copied().map(percent_encode_byte));
+    }
+}

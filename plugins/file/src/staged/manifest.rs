@@ -1,0 +1,92 @@
+//! The list of finished hidden files and their final names. Any process can publish from it.
+
+use serde::{Deserialize, Serialize};
+
+use crate::error::{During, Error};
+use crate::folder::{Folder, OutputFile, steps, write_all};
+use crate::name;
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Manifest {
+    #[serde(skip)]
+    pub(crate) path: String,
+    pub(crate) files: Vec<Entry>,
+    /// In a roll: the segments whose records are in the files.
+    pub(crate) segments: Vec<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Entry {
+    /// The final path.
+    pub(crate) name: String,
+    pub(crate) bytes: u64,
+}
+
+/// The path of a transaction's manifest.
+pub(crate) fn of_stage(stage: &str) -> String {
+    format!("{stage}/.files")
+}
+
+/// The path of a manifest's file before it is published.
+pub(crate) fn hidden(manifest: &str, index: usize) -> String {
+    format!("{manifest}.{index}")
+}
+
+impl Manifest {
+    /// Returns none if the manifest is missing or damaged.
+    pub(crate) fn read(folder: &impl Folder, path: String) -> Result<Option<Self>, Error> {
+        let bytes = folder.read(&path, 0, u64::MAX).during(|| format!("read {path}"))?;
+        let manifest = bytes.and_then(|bytes| serde_json::from_slice::<Self>(&bytes).ok());
+        let sound = |found: &Self| found.files.iter().map(|file| &file.name).chain(&found.segments).all(|path| name::is_visible(path));
+        Ok(manifest.filter(sound).map(|found| Self { path, ..found }))
+    }
+
+    pub(super) fn write(&self, folder: &impl Folder) -> Result<u64, Error> {
+        let bytes = serde_json::to_vec(self).map_err(|error| Error::Encode(error.to_string()))?;
+        let step = || format!("write {}", self.path);
+        let mut file = folder.create(&self.path).during(step)?;
+        write_all(&mut file, &bytes, 0).and_then(|()| file.sync()).during(step)?;
+        Ok(bytes.len() as u64)
+    }
+
+    /// Whether every file is still hidden and has its size.
+    pub(crate) fn is_whole(&self, folder: &impl Folder) -> Result<bool, Error> {
+        for (index, file) in self.files.iter().enumerate() {
+            if steps::size(folder, &hidden(&self.path, index))? != Some(file.bytes) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// The hidden and final paths of the files that are still hidden. Fails if one has changed.
+    pub(crate) fn pending(&self, folder: &impl Folder) -> Result<Vec<(String, &str)>, Error> {
+        let mut pending = Vec::new();
+        for (index, file) in self.files.iter().enumerate() {
+            let path = hidden(&self.path, index);
+            match steps::size(folder, &path)? {
+                Some(found) if found != file.bytes => return Err(Error::Resized { name: path, expected: file.bytes, found }),
+                Some(_) => pending.push((path, file.name.as_str())),
+                None => {}
+            }
+        }
+        Ok(pending)
+    }
+
+    /// Gives the pending files their final names, durably. Returns whether this call renamed one.
+    pub(crate) fn publish(&self, folder: &impl Folder, pending: &[(String, &str)]) -> Result<bool, Error> {
+        steps::make_folders(folder, pending.iter().map(|(_, name)| steps::parent(name)))?;
+        let mut renamed = false;
+        for (path, name) in pending {
+            if steps::size(folder, name)?.is_none() {
+                renamed |= steps::rename(folder, path, name)?;
+            } else if steps::size(folder, path)?.is_some() {
+                return Err(Error::Both { temporary: path.clone(), published: (*name).to_owned() });
+            }
+        }
+        // This covers all files, because an earlier call may have crashed before its sync.
+        steps::sync_parents(folder, self.files.iter().map(|file| file.name.as_str()).chain([self.path.as_str()]))?;
+        Ok(renamed)
+    }
+}

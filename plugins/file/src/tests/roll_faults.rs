@@ -1,0 +1,140 @@
+//! Rolls under crashes, power losses, errors, frozen hosts and races.
+
+use std::sync::{Arc, Mutex};
+
+use proptest::collection::vec;
+use proptest::prelude::*;
+
+use super::crashes::crash_everywhere;
+use super::memory::{Memory, Plan, Turns};
+use super::rig::*;
+use super::schedules::lose;
+use super::*;
+use crate::folder::Cause;
+use crate::settle::Verdict;
+
+const CONFIG: &str = r#"{"directory":"/out","prefix":"{k}/o","roll_interval":"10m"}"#;
+const RECORDS: [&str; 4] = [r#"{"k":1}"#, r#"{"k":2}"#, r#"{"k":1,"n":2}"#, r#"{"k":2,"n":2}"#];
+
+/// A folder in which all records but the last are committed, and the number of steps of its roll.
+fn queued() -> (Memory, u32) {
+    let folder = Memory::new();
+    commit(CONFIG, &folder, "a", &RECORDS[..2]);
+    commit(CONFIG, &folder, "b", &RECORDS[2..3]);
+    let alone = folder.copy();
+    roll(&alone).unwrap();
+    (folder, alone.steps())
+}
+
+fn roll(folder: &Memory) -> Result<Option<u32>, Error> {
+    committer(CONFIG, folder).tick(true)
+}
+
+#[test]
+fn a_roll_that_crashes_at_any_step_is_finished_by_the_next() {
+    crash_everywhere(
+        &queued().0,
+        |folder| roll(&folder).is_ok(),
+        |after, step| {
+            assert_once(&after.copy(), Vec::new(), &RECORDS[..3], &format!("step {step}"));
+            let taken = after.take_visible();
+            commit(CONFIG, after, "c", &RECORDS[3..]);
+            assert_once(after, taken, &RECORDS, &format!("step {step}, with a reader"));
+        },
+    );
+}
+
+#[test]
+fn an_error_at_any_step_of_a_roll_loses_nothing_even_if_the_step_happened() {
+    let (start, steps) = queued();
+    for (step, done) in (0..steps).flat_map(|step| [(step, false), (step, true)]) {
+        let folder = start.copy();
+        let outcome = roll(&folder.process(Plan::Fail { step, cause: Cause::Failed, done }));
+        assert!(outcome.is_err(), "step {step}");
+        assert_once(&folder, folder.take_visible(), &RECORDS[..3], &format!("step {step}"));
+    }
+}
+
+#[test]
+fn a_host_that_freezes_at_any_step_can_wake_up_at_any_step_of_its_successor() {
+    let (start, steps) = queued();
+    for (frozen, reached) in (0..steps).flat_map(|frozen| (0..2 * steps).map(move |reached| (frozen, reached))) {
+        let (folder, taken) = (start.copy(), Arc::new(Mutex::new(Vec::new())));
+        let (successor, reader) = (folder.clone(), taken.clone());
+        let old = folder.frozen_at(frozen, move || {
+            commit(CONFIG, &successor, "c", &RECORDS[3..]);
+            roll(&successor.process(Plan::Crash(reached))).ok();
+            *reader.lock().unwrap() = successor.take_visible();
+        });
+        let case = format!("frozen at {frozen}, successor at {reached}");
+        roll(&old).expect(&case);
+        assert_once(&folder, taken.lock().unwrap().clone(), &RECORDS, &case);
+    }
+}
+
+#[test]
+fn deleting_the_hidden_files_after_a_crash_is_reported_unless_all_records_were_published() {
+    let (start, steps) = queued();
+    for step in 0..steps {
+        let folder = start.copy();
+        roll(&folder.process(Plan::Crash(step))).unwrap_err();
+        folder.paths().iter().filter(|path| path.starts_with('.')).for_each(|path| folder.remove(path).unwrap());
+        if !matches!(roll(&folder), Err(Error::Damaged { .. })) {
+            assert_once(&folder, Vec::new(), &RECORDS[..3], &format!("step {step}"));
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 500, failure_persistence: None, ..Default::default() })]
+
+    #[test]
+    fn three_hosts_that_commit_and_roll_at_once_show_each_record_once(runs in vec((0..4_usize, 1..16_usize), 80), rolled: bool) {
+        let folder = queued().0;
+        let handle = stage(if rolled { CONFIG } else { r#"{"directory":"/out","prefix":"{k}/o"}"# }, &folder, "c", &RECORDS[3..]).unwrap();
+        let turns = Turns::new(runs.iter().flat_map(|&(actor, steps)| vec![actor; if actor == 3 { 1 } else { steps }]).collect());
+        let host = |actor| {
+            let mut host = committer(CONFIG, &folder.in_turns(&turns, actor));
+            let outcome = (host.tick(actor == 0), host.commit("c", &handle), host.tick(true));
+            turns.end(actor);
+            assert!(matches!(outcome, (Ok(_), Ok(Verdict::Committed | Verdict::AlreadyCommitted), Ok(None))), "{outcome:?}");
+        };
+        let mut taken = Vec::new();
+        std::thread::scope(|scope| {
+            for actor in 0..3 {
+                scope.spawn(move || host(actor));
+            }
+            for _ in &runs {
+                let _turn = turns.take(3);
+                taken.extend(folder.take_visible());
+            }
+            turns.end(3);
+        });
+        assert_once(&folder, taken, &RECORDS, "race");
+    }
+
+    #[test]
+    fn a_history_of_crashes_power_losses_and_config_changes_shows_each_record_once(
+        epochs in vec((0..5_usize, vec((0..20_u32, 0..90_u32, any::<Option<u64>>(), any::<bool>()), 0..4)), 1..8),
+    ) {
+        let (folder, mut taken) = (Memory::new(), Vec::new());
+        let records: Vec<_> = (0..2 * epochs.len()).map(|n| format!(r#"{{"k":{},"n":{n}}}"#, n % 3)).collect();
+        let records: Vec<_> = records.iter().map(String::as_str).collect();
+        let (small, direct) = (CONFIG.replace("\"10m\"", "\"1m\",\"roll_bytes\":20"), CONFIG.replace("\"10m\"", "null"));
+        for (epoch, (config, crashes)) in epochs.into_iter().enumerate() {
+            let (config, label) = ([CONFIG, CONFIG, &small, &direct, ROLLING][config], format!("g-e{epoch}-l0"));
+            let handle = stage(config, &folder, &label, &records[2 * epoch..][..2]).unwrap();
+            for (in_commit, in_tick, power, reader) in crashes {
+                committer(config, &folder.process(Plan::Crash(in_commit))).commit(&label, &handle).ok();
+                pass(4);
+                committer(config, &folder.process(Plan::Crash(in_tick))).tick(false).ok();
+                lose(&folder, power);
+                if reader {
+                    taken.extend(folder.take_visible());
+                }
+            }
+            assert_ne!(committer(config, &folder).commit(&label, &handle).unwrap(), Verdict::Unknown);
+        }
+        assert_once(&folder, taken, &records, "history");
+    }
+}
