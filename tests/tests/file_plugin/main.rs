@@ -6,6 +6,7 @@
 
 mod cleaned;
 mod rig;
+mod rolled;
 
 use std::ffi::OsStr;
 use std::fs;
