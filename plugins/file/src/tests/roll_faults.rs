@@ -45,6 +45,21 @@ fn a_roll_that_crashes_at_any_step_is_finished_by_the_next() {
 }
 
 #[test]
+fn a_segment_that_the_winner_did_not_copy_survives_a_crash_on_its_way_back() {
+    let (start, queue) = (queued().0, ".weir-queue/orders.archive");
+    let segment = start.names_in(queue).unwrap().remove(0);
+    let done = format!("{queue}/1.0.done");
+    start.make_folder(&done).unwrap();
+    start.rename(&format!("{queue}/{segment}"), &format!("{done}/{segment}")).unwrap();
+    start.lose_power(|all| all);
+    crash_everywhere(
+        &start,
+        |folder| roll(&folder).is_ok(),
+        |after, step| assert_once(after, Vec::new(), &RECORDS[..3], &format!("step {step}")),
+    );
+}
+
+#[test]
 fn an_error_at_any_step_of_a_roll_loses_nothing_even_if_the_step_happened() {
     let (start, steps) = queued();
     for (step, done) in (0..steps).flat_map(|step| [(step, false), (step, true)]) {
