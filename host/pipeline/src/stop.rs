@@ -132,8 +132,7 @@ impl Stop {
 
     /// A record stopped the pipeline that a sink of dead letters could have taken.
     pub(crate) fn without_dead_letters(mut self) -> Self {
-        self.message
-            .push_str("\n    to go on without such records, give the pipeline a `dead_letter` sink: it gets them, each with the reason");
+        self.message.push_str("\n    To set such records aside and continue, give the pipeline a `dead_letter` sink");
         self
     }
 

@@ -157,7 +157,7 @@ impl Source for FileSource {
 
     fn unread_bytes(&self) -> Option<u64> {
         let memory = self.shared.config.memory.lock();
-        memory.has_looked.then(|| memory.files.values().map(memory::Trace::unread_bytes).sum())
+        memory.has_looked.then(|| self.shared.progress.unread_bytes(&memory, &self.known))
     }
 
     fn forgettable(&self, decided: &Positions) -> BTreeSet<SplitId> {

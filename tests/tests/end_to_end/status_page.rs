@@ -26,9 +26,13 @@ async fn each_sink_shows_its_own_lag_commits_and_dead_letters() {
     let stalled = [[0.0, 10.0, 1.0], [11.0, 0.0, 0.0], [1.0, 0.0, 0.0]];
     eventually("only Doris lags", async || ["doris", "archive", "dead_letter"].map(of) == stalled).await;
     eventually("half a line is unread", async || metric(&admin, r#"weir_source_lag_bytes{pipeline="orders"}"#) == Some(4.0)).await;
-    for text in
-        ["waits at <b>doris</b> with 10 records", "Time left: <b>59m", "<dt>Dead letters</dt><dd>1<", "weir explain plugin-unavailable"]
-    {
+    for text in [
+        "waiting for a target",
+        "waits at <b>doris</b> with 10 records",
+        "Time left: <b>59m",
+        "<dt>Dead letters</dt><dd>1<",
+        "weir explain plugin-unavailable",
+    ] {
         eventually(text, async || get(&admin, "/").1.contains(text)).await;
     }
     doris.fail_commits(false).await;
@@ -40,7 +44,7 @@ async fn each_sink_shows_its_own_lag_commits_and_dead_letters() {
 async fn a_failed_pipeline_comes_first_with_its_remedy_and_foreign_text_stays_text() {
     let pipeline = Pipeline::into_files(FOLLOWED, "interval: 200ms", "");
     pipeline.project.write("<img src=x> & co.bad", "no json\n");
-    let failing = "pipelines:\n  wrong: { source: { file: { path: '*.bad', format: json } }, sinks: { files: \
+    let failing = "pipelines:\n  wrong: { source: { file: { path: '*.bad', format: json, validate: true } }, sinks: { files: \
         { plugin: file, config: { directory: /out, prefix: wrong }, grant: { folders: { /out: ./out } } } } }\n";
     edit(&pipeline.config, "pipelines:\n", failing);
     serve_admin(&pipeline.config);
@@ -49,7 +53,7 @@ async fn a_failed_pipeline_comes_first_with_its_remedy_and_foreign_text_stays_te
     eventually("it has stopped", async || get(&admin, "/health").0 == 503).await;
     let (_, page) = get(&admin, "/");
     assert!(page.contains("&lt;img src=x&gt; &amp; co.bad") && !page.contains("<img"), "{page}");
-    let order = ["Pipelines with problems: 1 of 2", "<h2>wrong<", "What to do", "weir explain source-", "<h2>orders<"];
+    let order = ["Pipelines with problems: 1 of 2", "<h2>wrong<", "<dd>8 B<", "What to do", "weir explain source-", "<h2>orders<"];
     assert!(order.map(|text| page.find(text).unwrap_or_else(|| panic!("{text} is not in {page}"))).is_sorted(), "{page}");
     assert!(page.contains("refresh") && !get(&admin, "/?paused").1.contains("refresh"));
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 use weir_protocol::SinkId;
+use weir_records::Committer;
 
 use super::{Committers, FIRST_PAUSE, LONGEST_PAUSE};
 use crate::clock::{self, Backoff};
@@ -42,9 +43,11 @@ impl Timers {
 
 async fn run(committers: Committers, sink: SinkId, progress: Publisher, ending: Arc<Observed<bool>>) -> Result<(), Stop> {
     let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+    // The timer keeps its instance, so that the sink can continue long work from call to call.
+    let mut instance = None;
     loop {
         let last = ending.see(|ending| *ending);
-        let delay = match tick(&committers, &sink, last).await {
+        let delay = match tick(&committers, &sink, &mut instance, last).await {
             Ok(None) => return Ok(()),
             Ok(Some(delay)) => {
                 backoff.reset();
@@ -66,11 +69,17 @@ async fn run(committers: Committers, sink: SinkId, progress: Publisher, ending: 
     }
 }
 
-async fn tick(committers: &Committers, sink: &SinkId, last: bool) -> Result<Option<Duration>, Stop> {
+async fn tick(committers: &Committers, sink: &SinkId, instance: &mut Option<Committer>, last: bool) -> Result<Option<Duration>, Stop> {
     let instances = committers.sink(sink)?;
     committers.may_call().await?;
-    let mut committer = instances.take().await?.map_err(|error| Stop::from_plugin(sink, error))?;
+    let mut committer = match instance.take() {
+        Some(committer) => committer,
+        None => instances.take().await?.map_err(|error| Stop::from_plugin(sink, error))?,
+    };
     let answer = committers.steps.tick(&mut committer, last).await;
-    instances.put_back(committer, answer.is_ok()).await;
+    match answer {
+        Ok(Some(_)) => *instance = Some(committer),
+        _ => instances.put_back(committer, answer.is_ok()).await,
+    }
     answer.map_err(|error| error.stop(sink))
 }

@@ -108,7 +108,9 @@ impl Driver<'_> {
                 }
             }
             Phase::Ending(_) => Shown::Stopping,
-            Phase::Filling(_) if !self.work.bounded && self.lanes.are_drained() => Shown::Idle,
+            Phase::Filling(_) if !self.work.bounded && self.lanes.are_drained() => {
+                self.work.committers.trouble.first().map_or(Shown::Idle, |_| Shown::Stalled)
+            }
             Phase::Filling(_) => Shown::Running,
             Phase::Waiting if self.lanes.has_prepared() => Shown::Stalled,
             Phase::Waiting if !self.lanes.preparing.is_empty() => Shown::Running,

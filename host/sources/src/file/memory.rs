@@ -60,13 +60,15 @@ impl Trace {
         Self { name, place: Arc::new(place), rests_since: now, dangles: None }
     }
 
-    /// A compressed file counts with its size on disk until it is read to its end.
-    pub(super) fn unread_bytes(&self) -> u64 {
-        match &*self.place {
-            Place { gone: true, .. } | Place { whole: true, .. } => 0,
-            Place { compressed: true, seen, .. } => *seen,
-            Place { seen, offset, .. } => self.name.range.clamp(*seen).saturating_sub(*offset),
+    /// The bytes after the position `read`. A compressed file counts with its size on disk until it
+    /// is read to its end.
+    fn bytes_after(&self, read: Option<&Place>) -> u64 {
+        let (file, range) = (&self.place, self.name.range);
+        let offset = read.map_or(range.from.max(file.start).max(file.after), |read| read.offset);
+        if file.gone || file.whole && offset >= file.offset {
+            return 0;
         }
+        if file.compressed { file.seen } else { range.clamp(file.seen).saturating_sub(offset) }
     }
 }
 
@@ -244,6 +246,13 @@ impl Progress {
                 all.insert(split.clone(), place.clone());
             }
         }
+    }
+
+    /// The bytes that this generation still has to read.
+    pub(super) fn unread_bytes(&self, memory: &Remembered, decided: &Known) -> u64 {
+        let read = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let position = |split| read.get(split).or_else(|| decided.get(split).map(|(_, place)| place));
+        memory.files.iter().map(|(split, trace)| trace.bytes_after(position(split))).sum()
     }
 
     /// How far a split has been read.
