@@ -52,7 +52,8 @@ impl Kafka {
         self.ask(|client| until(client.offsets(&self.partitions(name), Moment::Latest)?.len() == count as usize, "the topic has changed"));
     }
 
-    pub(super) fn partitions(&self, name: &str) -> Vec<Partition> {
+    /// The partitions that a topic has now.
+    pub fn partitions(&self, name: &str) -> Vec<Partition> {
         self.ask(|client| Ok(client.topic(name)?.iter().flat_map(|topic| topic.partitions()).collect()))
     }
 

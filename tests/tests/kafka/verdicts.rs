@@ -161,9 +161,14 @@ async fn an_abort_that_a_late_commit_overtakes_is_a_conflict() {
 async fn a_lost_answer_to_a_write_or_a_commit_doubles_nothing() {
     for (key, verdict) in [(ApiKey::Produce, Committed), (ApiKey::EndTxn, AlreadyCommitted)] {
         let mut rig = Rig::new(Kafka::shared()).await;
-        rig.connect_to(&proxy::start(Kafka::shared(), key, || false));
+        let (lose, lost) = std::sync::mpsc::channel();
+        rig.connect_to(&proxy::start(Kafka::shared(), key, move || {
+            lose.send(()).unwrap();
+            false
+        }));
         rig.prepare(&RECORDS).await;
         assert_eq!(rig.commit().await, verdict);
+        lost.try_recv().expect("the proxy has dropped an answer");
         assert_eq!(rig.values(), RECORDS);
     }
 }

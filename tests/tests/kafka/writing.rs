@@ -2,6 +2,7 @@
 
 use serde_json::json;
 use weir_kafka::messages::ApiKey;
+use weir_kafka::{Fetch, Fetched, Isolation, Moment};
 use weir_protocol::Verdict;
 use weir_tests::bench::bare;
 use weir_tests::kafka::{Kafka, Pipe, Record, unique_name};
@@ -35,13 +36,17 @@ async fn keys_timestamps_headers_tombstones_and_partitions_arrive_as_they_were()
 async fn compression_and_partitions_agree_with_the_java_client_in_both_directions() {
     let (kafka, pipe) = (Kafka::shared(), Pipe::new(Kafka::shared()));
     [&pipe.input, &pipe.output].iter().for_each(|topic| kafka.grow(topic, 7));
-    for codec in ["gzip", "snappy", "lz4", "zstd"] {
+    for (id, codec) in (1..).zip(["gzip", "snappy", "lz4", "zstd"]) {
+        let (partition, offset) = kafka.ask(|client| client.offsets(&kafka.partitions(&pipe.output), Moment::Latest)).pop_first().unwrap();
+        let next = Fetch { partition, offset, epoch: -1 };
         let lines: String =
             (0..500).map(|number| format!("h:{number}\t{number}{}\t{}\n", "ü".repeat(number % 5), codec.repeat(number))).collect();
         let parse = "--reader-property parse.key=true --reader-property parse.headers=true";
         kafka.tool(&format!("ConsoleProducer --topic {} --compression-codec {codec} --batch-size 200000 {parse}", pipe.input), &lines);
         pipe.config_of(&pipe.source("follow: false"), &pipe.sink(&format!("compression: {codec}")), "");
         pipe.run_as_configured(0).await;
+        let Fetched::Records { bytes, .. } = kafka.ask(|client| client.fetch(&next, Isolation::Committed, 1)) else { panic!("no batch") };
+        assert_eq!(bytes[22] & 7, id, "the batch's attributes must name {codec}");
     }
     let print = ["key", "headers", "partition", "timestamp"].map(|part| format!("--formatter-property print.{part}=true")).join(" ");
     let [written, copied] = [&pipe.input, &pipe.output].map(|topic| {
@@ -118,4 +123,16 @@ async fn the_next_epoch_cannot_overtake_a_slow_write() {
     first.prepared = writer.precommit().await.unwrap().1;
     assert_eq!([first.commit().await, second.commit().await], [Verdict::Committed; 2]);
     assert_eq!(first.values(), ["old", "new"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn silent_brokers_at_the_start_of_the_list_leave_time_for_the_others() {
+    let kafka = Kafka::shared();
+    let silent = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let brokers: Vec<String> = silent.iter().map(|socket| socket.local_addr().unwrap().to_string()).chain(kafka.brokers.clone()).collect();
+    let mut rig = Rig::new(kafka).await;
+    rig.connect_to(&brokers);
+    rig.prepare(&["{}"]).await;
+    assert_eq!(rig.commit().await, Verdict::Committed);
+    assert_eq!(rig.values(), ["{}"]);
 }

@@ -126,7 +126,13 @@ impl<N: Network> Cluster<N> {
     pub fn call_any<R: Request>(&mut self, request: &R, version: i16) -> Result<R::Response, Error> {
         let known = self.bootstrap.len() + self.brokers.len();
         let address = self.bootstrap.iter().chain(self.brokers.values()).nth(self.turn % known.max(1)).cloned();
-        let answer = self.call(&address.ok_or_else(|| Error::refused("`brokers` is empty"))?, request, version);
+        let (address, deadline) = (address.ok_or_else(|| Error::refused("`brokers` is empty"))?, self.deadline);
+        if known > 1 {
+            // A broker that is silent must leave time for the next one.
+            self.deadline -= self.time_left() / 2;
+        }
+        let answer = self.call(&address, request, version);
+        self.deadline = deadline;
         self.turn += usize::from(answer.is_err());
         answer
     }
@@ -227,6 +233,10 @@ impl<N: Network> Cluster<N> {
         let resource =
             DescribeConfigsResource::default().with_resource_type(kind).with_resource_name(text(&name)).with_configuration_keys(None);
         let answer = self.call(&address.clone(), &DescribeConfigsRequest::default().with_resources(vec![resource]), 4)?;
+        for result in &answer.results {
+            check(result.error_code, format_args!("the settings of {name}"))
+                .or_else(|error| if error.is_denial() { Ok(()) } else { Err(error) })?;
+        }
         let settings = answer.results.into_iter().flat_map(|result| result.configs);
         Ok(settings.filter_map(|setting| Some((setting.name.to_string(), setting.value?.to_string()))).collect())
     }

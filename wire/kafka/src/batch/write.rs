@@ -79,8 +79,8 @@ impl Builder {
     /// its first record.
     pub fn finish(mut self, codec: Codec, transaction: Option<(Producer, i32)>) -> Result<Bytes, Error> {
         if codec != Codec::None {
-            let plain = self.bytes.split_off(HEADER_BYTES);
-            codec.compress(&plain, &mut self.bytes).map_err(Error::malformed)?;
+            let plain = std::mem::replace(&mut self.bytes, vec![0; HEADER_BYTES]);
+            codec.compress(plain.split_at(HEADER_BYTES).1, &mut self.bytes).map_err(Error::malformed)?;
         }
         let (producer, sequence) = transaction.unwrap_or((Producer { id: -1, epoch: -1 }, -1));
         let length = self.bytes.len() - LENGTH_END;
