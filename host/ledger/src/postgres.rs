@@ -143,7 +143,7 @@ impl Ledger for PostgresLedger {
     async fn tell(&self, holder: &Holder, standing: &[u8]) -> Result<(), LedgerError> {
         let mut session = self.beats.begin().await?;
         let written = write::tell(session.line(), holder, standing).await;
-        finish(session, written, Step::Heartbeat).await
+        finish(session, written, Step::Tell).await
     }
 
     async fn release_lease(&self, holder: &Holder) -> Result<(), LedgerError> {

@@ -208,7 +208,7 @@ impl Ledger for SqliteLedger {
     async fn tell(&self, holder: &Holder, standing: &[u8]) -> Result<(), LedgerError> {
         let mut session = self.beats.begin().await?;
         let written = write::tell(session.conn(), holder, standing).await;
-        finish(session, written, Step::Heartbeat).await
+        finish(session, written, Step::Tell).await
     }
 
     async fn release_lease(&self, holder: &Holder) -> Result<(), LedgerError> {

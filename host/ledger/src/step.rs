@@ -14,6 +14,8 @@ pub enum Step {
     TakeLease,
     /// [`Ledger::heartbeat`](crate::Ledger::heartbeat).
     Heartbeat,
+    /// [`Ledger::tell`](crate::Ledger::tell).
+    Tell,
     /// [`Ledger::release_lease`](crate::Ledger::release_lease).
     ReleaseLease,
     /// [`Ledger::raise_generation`](crate::Ledger::raise_generation).
@@ -42,6 +44,7 @@ impl Step {
         Self::Create,
         Self::TakeLease,
         Self::Heartbeat,
+        Self::Tell,
         Self::ReleaseLease,
         Self::RaiseGeneration,
         Self::Decide,
@@ -69,6 +72,7 @@ impl Step {
             Self::Create => ("ledger.create.before", "ledger.create.after"),
             Self::TakeLease => ("ledger.take-lease.before", "ledger.take-lease.after"),
             Self::Heartbeat => ("ledger.heartbeat.before", "ledger.heartbeat.after"),
+            Self::Tell => ("ledger.tell.before", "ledger.tell.after"),
             Self::ReleaseLease => ("ledger.release-lease.before", "ledger.release-lease.after"),
             Self::RaiseGeneration => ("ledger.raise-generation.before", "ledger.raise-generation.after"),
             Self::Decide => ("ledger.decide.before", "ledger.decide.after"),

@@ -89,7 +89,7 @@ fn ledger(step: LedgerStep) -> &'static [Passed] {
         LedgerStep::Create => &[(Scenario::Run, &[1])],
         LedgerStep::TakeLease => &[(Scenario::Run, &[1]), (Scenario::Rewind, &[1])],
         LedgerStep::RaiseGeneration => &[(Scenario::Run, &[1]), (Scenario::Leftovers, &[1]), (Scenario::Rewind, &[1])],
-        LedgerStep::Heartbeat => &[(Scenario::Slow, &[1])],
+        LedgerStep::Heartbeat | LedgerStep::Tell => &[(Scenario::Slow, &[1])],
         LedgerStep::Decide => &[(Scenario::Run, &[1, 4]), (Scenario::Rewind, &[1]), (Scenario::Narrow, &[1])],
         // Once because no decision carries them within a second, and once at the end.
         LedgerStep::Confirm => &[(Scenario::Slow, &[1]), (Scenario::Run, &[1])],

@@ -18,7 +18,6 @@ const READS: &[(&str, &str)] = &[
     ("times", "reads, for people"),
     ("pipelines", "reads"),
     ("sighting", "reads"),
-    ("tell", "writes for people, and the next word replaces it"),
 ];
 
 /// A step of the ledger that is no method of it: opening one makes or migrates it.
