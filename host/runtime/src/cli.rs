@@ -75,10 +75,7 @@ async fn main(cli: Cli) -> Exit {
         Ok(()) => command(cli.command, output, display).await,
         Err(message) => Err(Failure::Coded { code: code::USAGE_BAD_LOG, message, exit: Exit::Usage }),
     };
-    match result {
-        Ok(exit) => exit,
-        Err(failure) => output.failure(&failure),
-    }
+    output.finish(result.unwrap_or_else(|failure| output.failure(&failure)))
 }
 
 async fn command(command: Command, output: Output, display: MultiProgress) -> Result<Exit, Failure> {

@@ -62,7 +62,7 @@ async fn bad_use_is_told_with_a_code_and_its_place() {
             &GOOD.replace("prefix", "prefx"),
             &[],
             3,
-            "verify.yaml:1:28: error[config-plugin-refuses]: plugin file refuses its config: `prefx`",
+            "verify.yaml:1:28: error[config-plugin-refuses]: plugin file refuses its config: unknown key `prefx`",
         ),
         (&format!("{GOOD}imput: {{ format: json }}\n"), &[], 3, "verify.yaml:3:1: error[config-unknown-key]"),
         (&format!("{GOOD}input: {{ format: yaml }}\n"), &[], 3, "verify.yaml:3:18: error[config-bad-value]"),

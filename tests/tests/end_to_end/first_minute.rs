@@ -74,9 +74,16 @@ async fn a_file_in_the_plugin_folder_adds_a_sink_or_replaces_a_built_in_one() {
         (file["built_in"] == true, file["digest"] == Hash::of(&other).to_string())
     };
     assert_eq!(["doris", "kafka", "file", "mine"].map(found), [(true, false), (true, false), (false, true), (false, true)]);
+    assert!(expect(&project, "plugins inspect file", 0).await.contains("plugins/file.wasm"));
     assert!(expect(&project, "run", 3).await.contains("prefix"), "the replacement has no such key");
 
     std::fs::remove_file(project.join("plugins/file.wasm")).unwrap();
     std::os::unix::fs::symlink("missing", project.join("plugins/file.wasm")).unwrap();
     assert!(expect(&project, "run", 3).await.contains("plugin-file"), "a broken replacement is an error");
+}
+
+#[tokio::test]
+async fn output_that_cannot_be_written_is_a_failure() {
+    let (project, full) = (Project::default(), std::fs::File::options().write(true).open("/dev/full").unwrap());
+    assert_eq!(weir(&project, "schema").stdout(full).stderr(Stdio::null()).status().await.unwrap().code(), Some(1));
 }

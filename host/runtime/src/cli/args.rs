@@ -179,7 +179,7 @@ pub(super) enum PluginsCommand {
 
 #[derive(Debug, Args)]
 pub(super) struct InspectArgs {
-    /// A .wasm file, or the name of a built-in plugin
+    /// A .wasm file, or a name that `weir plugins` lists
     #[arg(value_name = "PLUGIN")]
     pub(super) file: PathBuf,
     #[command(flatten)]
@@ -199,7 +199,7 @@ pub(super) struct EpochsArgs {
 
 #[derive(Debug, Args)]
 pub(super) struct VerifyArgs {
-    /// A .wasm file, or the name of a built-in plugin
+    /// A .wasm file, or a name that `weir plugins` lists
     #[arg(value_name = "PLUGIN", required_unless_present = "list")]
     pub(super) file: Option<PathBuf>,
     /// The file with the plugin's config, grants and test records

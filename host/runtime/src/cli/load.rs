@@ -8,10 +8,10 @@ use weir_engine::{Engine, EngineError, EngineOptions, Plugin};
 use weir_records::codes;
 
 use super::Failure;
-use super::args::EngineArgs;
+use super::args::{DEFAULT_CONFIG, EngineArgs};
 use crate::built_in;
 use crate::config::catalog::LoadedPlugins;
-use crate::config::{Config, Draft, ProcessVariables};
+use crate::config::{Config, DEFAULT_PLUGINS, Draft, ProcessVariables};
 use crate::error::Exit;
 
 /// Reads and checks a configuration, and loads the plugins that it names. Opens nothing else.
@@ -25,10 +25,7 @@ pub(super) async fn load(file: &Path, engine: &EngineArgs) -> Result<(Config, BT
     if !used.is_empty() {
         let engine = start(engine)?;
         for name in used {
-            let plugin = match folder.as_ref().map(|folder| folder.join(format!("{name}.wasm"))).filter(|file| may_exist(file)) {
-                Some(file) => Some(engine.load(&file).await),
-                None => built_in::load(&engine, &name).await,
-            };
+            let plugin = by_name(&engine, folder.as_deref(), &name).await;
             loaded.extend(plugin.map(|plugin| (name, plugin)));
         }
     }
@@ -37,20 +34,44 @@ pub(super) async fn load(file: &Path, engine: &EngineArgs) -> Result<(Config, BT
     Ok((config, catalog.into_plugins()))
 }
 
+/// Loads the folder's plugin of that name, or else the built-in one.
+async fn by_name(engine: &Engine, folder: Option<&Path>, name: &str) -> Option<Result<Plugin, EngineError>> {
+    match folder.map(|folder| folder.join(format!("{name}.wasm"))).filter(|file| may_exist(file)) {
+        Some(file) => Some(engine.load(&file).await),
+        None => built_in::load(engine, name).await,
+    }
+}
+
 /// A dangling link or an unreadable folder counts, so that a built-in sink never runs in the place
 /// of the user's own.
 fn may_exist(file: &Path) -> bool {
     !file.symlink_metadata().is_err_and(|error| matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory))
 }
 
-/// Loads the plugin that an argument names: a built-in sink, or a `.wasm` file.
+/// Loads the plugin that an argument names: a `.wasm` file, or a name that `weir plugins` lists.
 pub(super) async fn load_plugin(argument: &Path, engine: &EngineArgs) -> Result<Plugin, Failure> {
     let engine = start(engine)?;
-    let plugin = match built_in::load(&engine, &argument.to_string_lossy()).await {
+    let named = match argument.to_str().filter(|name| !name.contains(['.', '/'])) {
+        Some(name) => by_name(&engine, Some(&plugin_folder(Path::new(DEFAULT_CONFIG))?.0), name).await,
+        None => None,
+    };
+    let plugin = match named {
         Some(plugin) => plugin,
         None => engine.load(argument).await,
     };
     plugin.map_err(|error| refused(&error))
+}
+
+/// The plugin folder of a configuration that may be missing, and whether the user named it.
+pub(super) fn plugin_folder(config: &Path) -> Result<(PathBuf, bool), Failure> {
+    if !config.exists() {
+        return Ok((PathBuf::from(DEFAULT_PLUGINS), false));
+    }
+    let draft = Draft::read(config, &ProcessVariables)?;
+    match draft.plugins_folder() {
+        Some(folder) => Ok((folder, draft.names_plugins_folder())),
+        None => Err(draft.report().into()),
+    }
 }
 
 /// Starts the engine with its cache of compiled plugins. A service may have no writable home, so an

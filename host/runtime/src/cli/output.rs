@@ -1,12 +1,16 @@
 //! Printing.
 
 use std::io::{self, IsTerminal, Write};
+use std::sync::OnceLock;
 
 use serde_json::json;
 
 use super::Failure;
 use crate::config::Report;
-use crate::error::Exit;
+use crate::error::{Exit, code};
+
+/// The first error of a write to stdout.
+static STDOUT_ERROR: OnceLock<io::Error> = OnceLock::new();
 
 /// Whether data and errors are JSON.
 #[derive(Clone, Copy, Debug)]
@@ -17,8 +21,17 @@ pub(super) struct Output {
 impl Output {
     /// Data, to stdout, with a line feed at its end.
     pub(super) fn data(self, text: &str) {
+        if let Err(error) = writeln!(io::stdout().lock(), "{text}").and_then(|()| io::stdout().flush()) {
+            STDOUT_ERROR.get_or_init(|| error);
+        }
+    }
+
+    /// Turns a success into a failure if the command's data was not written.
+    pub(super) fn finish(self, exit: Exit) -> Exit {
         // A reader that went away (`weir epochs orders | head`) has seen enough.
-        let _ = writeln!(io::stdout().lock(), "{text}").and_then(|()| io::stdout().flush());
+        let Some(error) = STDOUT_ERROR.get().filter(|error| error.kind() != io::ErrorKind::BrokenPipe) else { return exit };
+        self.tell(&format!("error[{}]: the output is incomplete: {error}", code::INTERNAL));
+        if exit == Exit::Done { Exit::Internal } else { exit }
     }
 
     /// Text for people, to stderr.

@@ -1,17 +1,14 @@
 //! `weir plugins` and `weir plugins inspect PLUGIN`.
 
-use std::path::PathBuf;
-
 use serde_json::{Value, json};
 use weir_engine::Plugin;
 
 use super::Failure;
 use super::args::{InspectArgs, PluginsArgs, PluginsCommand};
 use super::check::class;
-use super::load::{load_plugin, refused, start};
+use super::load::{load_plugin, plugin_folder, refused, start};
 use super::output::{Output, table};
 use crate::built_in;
-use crate::config::{DEFAULT_PLUGINS, Draft, ProcessVariables};
 use crate::error::Exit;
 use crate::units::size;
 
@@ -20,7 +17,10 @@ pub(super) async fn plugins(args: PluginsArgs, output: Output) -> Result<Exit, F
     if let Some(PluginsCommand::Inspect(args)) = args.command {
         return inspect(args, output).await;
     }
-    let (folder, must_exist) = folder(&args)?;
+    let (folder, must_exist) = match args.folder {
+        Some(folder) => (folder, true),
+        None => plugin_folder(&args.config.config)?,
+    };
     let engine = start(&args.engine)?;
     let mut found =
         if must_exist || folder.is_dir() { engine.discover(&folder).await.map_err(|error| refused(&error))? } else { Vec::new() };
@@ -62,23 +62,6 @@ pub(super) async fn plugins(args: PluginsArgs, output: Output) -> Result<Exit, F
         output.data(&table(&["NAME", "VERSION", "CLASS", "SHA-256", "FROM", "SUMMARY"], &rows));
     }
     Ok(if bad == 0 { Exit::Done } else { Exit::ConfigRefused })
-}
-
-/// The folder that was named, or the configuration's, or the default where there is no
-/// configuration. True: the user named it.
-fn folder(args: &PluginsArgs) -> Result<(PathBuf, bool), Failure> {
-    if let Some(folder) = &args.folder {
-        return Ok((folder.clone(), true));
-    }
-    let config = &args.config.config;
-    if !config.exists() {
-        return Ok((PathBuf::from(DEFAULT_PLUGINS), false));
-    }
-    let draft = Draft::read(config, &ProcessVariables)?;
-    match draft.plugins_folder() {
-        Some(folder) => Ok((folder, draft.names_plugins_folder())),
-        None => Err(draft.report().into()),
-    }
 }
 
 async fn inspect(args: InspectArgs, output: Output) -> Result<Exit, Failure> {

@@ -107,7 +107,7 @@ async fn only_regular_files_are_read() {
     assert_error(&folder.refused().await, codes::NOT_A_FILE, &["in-folder is a folder"]);
     fs::remove_dir(folder.path("in-folder")).unwrap();
     let _socket = std::os::unix::net::UnixListener::bind(folder.path("in-socket")).unwrap();
-    assert_error(&folder.refused().await, codes::NOT_A_FILE, &["in-socket is no regular file"]);
+    assert_error(&folder.refused().await, codes::NOT_A_FILE, &["in-socket is not a regular file"]);
 }
 
 #[tokio::test]
