@@ -10,6 +10,7 @@ test_contents() {
       grep -q "$file$" <<< "$listing" || die "a package lacks $file"
     done
   done
+  [ -z "$(find build/package/tree -empty)" ]
   [[ $(readelf -S build/package/tree/bin/weir) != *.symtab* ]]
   credits host.txt -p weir
   credits sinks.txt --manifest-path plugins/Cargo.toml --target wasm32-wasip2

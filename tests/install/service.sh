@@ -11,6 +11,7 @@ test_service() {
   as_root "$(commands docs/installing.md 'systemctl enable')"
   feed "$state" 0 999
   eventually holds "$state/out" 999
+  as_root "$(commands docs/installing.md systemd-run)" < /dev/null 2>&1 | grep 'file:/out'
   pid=$(unit MainPID)
   [ "$(as_root "stat -c %U /proc/$pid")" = weir ]
   [ -n "$(ls "$system/var/cache/weir")" ]

@@ -16,7 +16,7 @@ new_system() { # FOLDER
   local image=$cache/debian.tar
   if [ ! -e "$image" ]; then
     python3 scripts/apt-sources.py this > "$work/debian.sources"
-    mmdebstrap --variant=apt --include=systemd,sudo --setup-hook='sync-in /etc/apt/apt.conf.d /etc/apt/apt.conf.d' \
+    mmdebstrap --variant=apt --include=systemd,dbus,sudo --setup-hook='sync-in /etc/apt/apt.conf.d /etc/apt/apt.conf.d' \
       '' "$work/debian.tar" "$work/debian.sources"
     mv "$work/debian.tar" "$image"
   fi
