@@ -44,6 +44,15 @@ impl Growing {
         self.ends.push(self.bytes.len() as u32);
     }
 
+    /// Appends nulls until the column has `count` entries.
+    #[inline(always)]
+    fn pad(&mut self, count: usize) {
+        if self.ends.len() < count {
+            self.absent.extend(self.ends.len() as u32..count as u32);
+            self.ends.resize(count, self.bytes.len() as u32);
+        }
+    }
+
     fn finish(self) -> Column {
         Column { bytes: self.bytes.into(), ends: self.ends.into(), absent: self.absent.into() }
     }
@@ -97,20 +106,32 @@ impl<'a> Columns<'a> {
     pub(super) fn push(&mut self, record: &Record<'_>) {
         self.bytes += record.size();
         self.values.push(record.value);
-        self.keys.push(record.key);
+        // Missing keys and headers are filled in later, many at a time.
+        let index = self.timestamps.len();
+        if record.key.is_some() {
+            self.keys.pad(index);
+            self.keys.push(record.key);
+        }
         self.timestamps.push(if record.timestamp == -1 { UNKNOWN_TIMESTAMP } else { record.timestamp });
         if record.has_headers() {
+            self.end_headers(index);
             for (name, value) in record.headers() {
                 self.header_names.push(Some(name));
                 self.header_values.push(value);
             }
         }
-        self.header_ends.push(self.header_names.ends.len() as u32);
+    }
+
+    /// Ends the headers of the first `count` records.
+    fn end_headers(&mut self, count: usize) {
+        self.header_ends.resize(count, self.header_names.ends.len() as u32);
     }
 
     /// The batch, if it has a record.
-    pub(super) fn finish(self, first: u64) -> Option<Batch> {
+    pub(super) fn finish(mut self, first: u64) -> Option<Batch> {
         let count = Some(self.timestamps.len() as u32).filter(|count| *count > 0)?;
+        self.keys.pad(count as usize);
+        self.end_headers(count as usize);
         let Column { bytes, ends, absent } = self.values.finish();
         Some(Batch {
             absent: Some(absent),

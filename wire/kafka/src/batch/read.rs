@@ -149,12 +149,25 @@ fn field<'a>(bytes: &mut &'a [u8]) -> Option<Option<&'a [u8]>> {
 /// A zigzag number, seven bits in each byte.
 #[inline(always)]
 fn varint(bytes: &mut &[u8]) -> Option<i64> {
+    let signed = |bits: u64| (bits >> 1).cast_signed() ^ -(bits & 1).cast_signed();
+    // Nearly all numbers of a record have one or two bytes.
+    match **bytes {
+        [low @ ..0x80, ref rest @ ..] => {
+            *bytes = rest;
+            return Some(signed(low.into()));
+        }
+        [low, high @ ..0x80, ref rest @ ..] => {
+            *bytes = rest;
+            return Some(signed(u64::from(low & 0x7f) | u64::from(high) << 7));
+        }
+        _ => {}
+    }
     let mut bits = 0_u64;
     for group in 0..10 {
         let byte = *bytes.split_off_first()?;
         bits |= u64::from(byte & 0x7f) << (7 * group);
         if byte < 0x80 {
-            return Some((bits >> 1).cast_signed() ^ -(bits & 1).cast_signed());
+            return Some(signed(bits));
         }
     }
     None
