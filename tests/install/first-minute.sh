@@ -69,11 +69,13 @@ cargo_installs() { # NAME COMMANDS
 
 test_cargo_path() { cargo_installs path "$(commands docs/installing.md '--path')"; }
 
-# Installs the checkout's last commit. The URL is the same for all checkouts, so cargo builds a commit once.
+# Installs the checkout's last commit. Cargo would take the objects of this checkout for that commit's, and compile nothing.
+# So the test removes the build script's output, and the mark of scripts/claim-objects.sh.
 test_cargo_git() {
-  rm -rf "$cache/weir.git"
+  rm -rf "$cache/weir.git" "$CARGO_TARGET_DIR"/{checkout,release/build/weir-????????????????}
   git clone --quiet --bare . "$cache/weir.git"
   cargo_installs git "cd $work; $(commands README.md '--git' | grep '^cargo' | sed "s|URL|file://$cache/weir.git|")"
+  compgen -G "$CARGO_TARGET_DIR/release/build/weir-*/out/target/wasm32-wasip2/release/file.wasm"
 }
 
 # The build script, with a compiler whose sysroot is empty.
