@@ -13,8 +13,9 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 /// Test equipment: speaks Apache Doris's Stream Load with two-phase commit, and can be told to
 /// fail.
 ///
-/// Not a database: it keeps rows and transactions in a folder, answers no query, and trusts whoever
-/// reaches its control port. When ready it prints one line of JSON with its addresses.
+/// It is not a database. It keeps rows and transactions in a folder, answers no query, and trusts
+/// any client that reaches its control port. When ready it prints one line of JSON with its
+/// addresses.
 #[derive(Debug, Parser)]
 #[command(version)]
 struct Arguments {

@@ -104,7 +104,7 @@ kinds! {
 
     /// A generation was raised.
     GenerationRaised = "generation raised",
-    /// A generation failed and the same process began anew.
+    /// A generation failed and the same process began again.
     Restarted = "generation failed, begun anew",
     /// A decision became durable.
     Decided = "epoch decided",
@@ -167,9 +167,9 @@ kinds! {
     KilledBeforeReplace = "killed before a replacement was recorded",
     /// A replacement became durable.
     Replaced = "handle replaced",
-    /// A handle of dead letters was filled anew.
+    /// A handle of dead letters was filled again.
     LettersRefilled = "dead letters filled anew",
-    /// A handle with rejected records was filled anew.
+    /// A handle with rejected records was filled again.
     RejectedRefilled = "handle filled anew without what was rejected",
     /// A sink rejected in a replay what it had taken before.
     RejectedAgain = "replay rejected what was taken",

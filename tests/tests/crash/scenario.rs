@@ -26,14 +26,14 @@ pub(crate) enum Scenario {
     /// one takes back what is left of it.
     Leftovers,
     /// Two epochs are decided and one sink shows neither, because its target was out of reach; the
-    /// host is ended, and the target forgets both before the next start, which fills them anew from
-    /// the source.
+    /// host is ended, and the target forgets both before the next start, which fills them again
+    /// from the source.
     Lost,
     /// One epoch, of which Doris refuses a record without saying which, and another one cannot be
     /// decoded: the host looks for the first, and both are dead letters.
     Narrow,
     /// The same epoch is decided, its dead letters go to Doris, too, and Doris forgets it all
-    /// before the next start, which fills anew what it wrote to either table.
+    /// before the next start, which fills again what it wrote to either table.
     LostLetters,
     /// The pipeline has come to its end, and a person sets it back to its beginning, so that
     /// everything is read again and shown twice.

@@ -125,7 +125,8 @@ async fn a_commit_survives_restarts_of_doris() {
 async fn a_transaction_id_that_is_somebody_elses_by_now_is_never_committed() {
     let mut rig = Rig::new().await;
     let (transaction, permit) = decided(&mut rig).await;
-    // The cluster is set up anew and counts from the beginning, and another load is prepared there.
+    // The cluster is set up again and counts from the beginning, and another load is prepared
+    // there.
     let anew = Rig::new().await;
     let theirs = anew.transaction(2);
     let mut open = anew.writer(json!({})).await.begin(&theirs).await.unwrap();

@@ -14,7 +14,7 @@ on_both_databases! {
     hosts_whose_clocks_are_an_hour_off_and_are_set_back_and_forward_neither_take_over_early_nor_late,
 }
 
-/// A host's wall clock, as a file that libfaketime reads anew every second. Its monotonic clocks
+/// A host's wall clock, as a file that libfaketime reads again every second. Its monotonic clocks
 /// stay what they are, and so do the machine's.
 struct WallClock {
     library: String,

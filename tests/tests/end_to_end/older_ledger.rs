@@ -102,7 +102,7 @@ async fn is_noticed_under(delivery: &str) {
 }
 
 /// The copy knows that the epoch was decided, and not that Doris lost it and that it was written
-/// anew.
+/// again.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copy_that_does_not_know_of_a_repair_is_noticed_before_another_one() {
     const RECORDS: u64 = 1_000;

@@ -1,4 +1,4 @@
-//! A target loses what was decided: exactly that is filled anew, or a coded stop names what can no
+//! A target loses what was decided: exactly that is filled again, or a coded stop names what can no
 //! longer be read.
 
 use std::collections::BTreeSet;

@@ -24,7 +24,7 @@ async fn fifty_kills_at_random_moments_lose_nothing_and_double_nothing() {
         if kills % 10 == 0 {
             eventually("a host has shown something", async || orders.visible().await > before).await;
             // So that kills come before the lease, in the recovery, in the sweep, in an epoch, in a
-            // barrier, in a decision, in a commit, however fast the machine is; and measured anew
+            // barrier, in a decision, in a commit, however fast the machine is; and measured again
             // now and then, because a single start can take very long.
             longest_life = started.elapsed() * 3 / 2;
         } else {

@@ -337,7 +337,7 @@ impl Manager {
         Ok((database, transaction))
     }
 
-    /// The FE restarts: PREPARE transactions are gone, and the precommit time-out is read anew.
+    /// The FE restarts: PREPARE transactions are gone, and the precommit time-out is read again.
     pub(crate) fn restart_fe(&mut self, at: At<'_>) {
         for database in self.databases.values_mut() {
             for id in database.preparing(None) {

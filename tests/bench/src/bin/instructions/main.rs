@@ -2,7 +2,7 @@
 //! `tests/bench/instructions.json`. Unlike time, the count is the same on a busy machine. It covers
 //! code that needs no compiler at run time: the protocol, the sources and batches.
 //!
-//! `instructions` compares, `instructions --bless` writes the table anew;
+//! `instructions` compares, `instructions --bless` writes the table again;
 //! `instructions do WORK TIMES` is what valgrind runs.
 
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a program for people at a terminal")]
@@ -24,7 +24,7 @@ use work::Work;
 /// Counts the instructions of some of Weir's work, and compares them with the committed table.
 #[derive(Debug, Parser)]
 struct Arguments {
-    /// Write the table anew
+    /// Write the table again
     #[arg(long)]
     bless: bool,
     #[command(subcommand)]
