@@ -364,7 +364,12 @@ impl Driver<'_> {
         // Finished work counts, also when the time is up.
         tokio::select! {
             biased;
-            finished = timers.finish() => result.and_then(|ending| finished.map(|()| ending)),
+            finished = timers.finish() => {
+                if let (Err(_), Err(also)) = (&result, &finished) {
+                    tracing::warn!(pipeline = %self.work.pipeline, code = also.code.text, "{}", also.message);
+                }
+                result.and_then(|ending| finished.map(|()| ending))
+            }
             () = out_of_time(&self.work.shutdown) => result.and(Ok(Ending::Outstanding)),
         }
     }
