@@ -8,10 +8,7 @@ library() { find /usr/lib /usr/local/lib /opt/homebrew/lib -name 'libfaketimeMT*
 
 if [ -z "$(library)" ]; then
   lock faketime
-  remedy="install libfaketime (on Debian: apt-get install libfaketime)"
-  if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then die "there is no libfaketime here: $remedy"; fi
-  say "installing Debian's package libfaketime"
-  { apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends libfaketime; } >&2 || die "that failed: $remedy"
-  [ -n "$(library)" ] || die "the package has no libfaketimeMT: $remedy"
+  debian_packages libfaketime
+  [ -n "$(library)" ] || die "the package libfaketime has no libfaketimeMT"
 fi
 library
