@@ -1,33 +1,35 @@
-# The front door. `make` alone says what there is; a recipe is one or two lines, and what is longer is a script.
+# The entry point for builds and tests. `make` lists the targets. A recipe has one or two lines;
+# longer ones go into scripts.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
 
-# What is costly to make and cheap to lose: toolchains, builders, compiled crates.
+# Toolchains, builders and compiled crates: slow to build, but safe to delete.
 export WEIR_CACHE ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/weir
 
 .PHONY: help
-help: ## Say what can be made
+help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z][a-z-]*:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: setup setup-plugins setup-host
-setup: ## Check that this machine has what is needed, and get the toolchain for plugins
+setup: ## Check for the required tools, and install the plugin toolchain
 	@scripts/setup.sh
 setup-plugins:
 	@scripts/setup.sh plugins
 setup-host:
 	@scripts/setup.sh host
 
-# One target folder for every checkout and for CI, so that a fresh clone compiles only what is in this tree. A command builds what it runs, or the whole workspace:
-# the features of the dependencies are the same, since the workspace lists them.
+# All checkouts and CI share one target folder, so a fresh clone compiles only this tree's crates. A
+# command builds either the programs it runs or the whole workspace. The dependencies have the same
+# features in both cases, because the workspace lists them.
 export CARGO_TARGET_DIR ?= $(WEIR_CACHE)/target
-# For the host's build script: it shares the objects of `make plugins`, and its fallback compiler.
+# The host's build script uses the same target folder and fallback compiler as `make plugins`.
 export WEIR_PLUGIN_TARGET_DIR := $(WEIR_CACHE)/guest-target
 export WEIR_PLUGIN_RUSTC := $(WEIR_CACHE)/wasm-toolchain/bin/rustc
 LOCKED := $(if $(CI),--locked)
 CARGO_FLAGS := --release --workspace $(LOCKED)
 HOST := --release -p weir -p doris-emulator $(LOCKED)
 
-# Most tests wait for processes, leases and time-outs, and not for the processor.
+# Most tests wait for processes, leases and timeouts, so they use little CPU.
 export RUST_TEST_THREADS ?= $(shell echo $$((2 * $$(nproc))))
 
 .PHONY: objects
@@ -44,36 +46,37 @@ package: build ## Make a tarball and a Debian package: build/package
 	@scripts/package.sh
 
 .PHONY: test-install
-test-install: package ## Install Weir in every way into a new Debian system, and run it there; needs root
+test-install: package ## Install Weir by each method on a fresh Debian system, and run it there; needs root
 	@tests/install/run.sh
 
 .PHONY: demo
-demo: build plugins ## The main job end to end, with the host killed on the way, compared by content
+demo: build plugins ## Run the main job end to end, kill the host during the run, and verify the output's content
 	@cargo build $(HOST) -p weir-tests --bin demo && "$(CARGO_TARGET_DIR)/release/demo"
 
 .PHONY: demo-kafka
-demo-kafka: build plugins ## A million orders from Kafka to Kafka, with the host and the broker killed on the way
+demo-kafka: build plugins ## Copy a million orders from Kafka to Kafka, and kill the host and the broker during the run
 	@cargo build $(HOST) -p weir-tests --bin kafka && "$(CARGO_TARGET_DIR)/release/kafka" demo
 
-# Everything, for the programs that measure and play.
+# Builds the whole workspace, including the benchmarks and test programs.
 .PHONY: all
 all: build
 	@cargo build $(CARGO_FLAGS)
 
 .PHONY: soak
-soak: all plugins ## A thousand kills over a long run, then kills of hosts and Kafka brokers, compared by content; takes half an hour
+soak: all plugins ## Verify the output's content after a thousand kills, then after kills of hosts and Kafka brokers; takes half an hour
 	@"$(CARGO_TARGET_DIR)/release/soak"
 	@"$(CARGO_TARGET_DIR)/release/kafka" soak
 
 .PHONY: bench
-bench: all plugins test-guests ## Measure side by side: docs/performance.md; BENCH="--quick", BENCH="--case file --runs 5"
+bench: all plugins test-guests ## Run the side-by-side benchmarks of docs/performance.md; for example BENCH="--quick" or BENCH="--case file --runs 5"
 	@"$(CARGO_TARGET_DIR)/release/bench" $(BENCH)
 
 .PHONY: real-doris
-real-doris: all plugins ## The main job against a real Doris; docs/doris.md says how
+real-doris: all plugins ## Run the main job against a real Doris; see docs/doris.md
 	@"$(CARGO_TARGET_DIR)/release/real_doris"
 
-# The host once more, with its fault points: beside the other objects, of which only our own crates and `fail` are built again.
+# Builds a second host binary with fault points. It uses the same target folder, so cargo rebuilds
+# only our own crates and `fail`.
 .PHONY: faults
 faults: objects
 	@cargo build $(CARGO_FLAGS) --features weir/faults --bin weir-faults
@@ -84,7 +87,7 @@ servers:
 	@scripts/kafka.sh install >/dev/null
 
 .PHONY: crash
-crash: servers build faults plugins ## End the host at every fault point, restart, compare by content; prints the table
+crash: servers build faults plugins ## Crash and restart the host at every fault point, verify the output's content, and print a table
 	@cargo test $(CARGO_FLAGS) --test crash
 
 .PHONY: test
@@ -94,25 +97,25 @@ test: servers build faults plugins guests test-plugins ## Run every test
 .PHONY: sim
 SEEDS ?= 10000
 FROM ?= 0
-sim: objects ## Play simulated runs with everything that can go wrong: SEEDS=10000 of them, FROM=0 on
+sim: objects ## Simulate runs with all kinds of faults: SEEDS=10000 runs, starting at seed FROM=0
 	@cargo build $(CARGO_FLAGS) --bin sim && "$(CARGO_TARGET_DIR)/release/sim" --seeds $(SEEDS) --from $(FROM)
 
 .PHONY: lint
-lint: objects lint-plugins lint-scripts ## Check format and lints of everything
+lint: objects lint-plugins lint-scripts ## Check formatting and lint all code
 	@cargo fmt --check
 	@cargo clippy $(CARGO_FLAGS) --all-targets -- -D warnings
 
 .PHONY: bless
-bless: objects ## Write the expected outputs of golden tests anew
+bless: objects ## Regenerate the expected outputs of the golden tests
 	@BLESS=1 TRYCMD=overwrite cargo test $(CARGO_FLAGS) --test golden
 
 .PHONY: ci
-ci: test instructions lint test-install ## What CI runs
+ci: test instructions lint test-install ## Run all CI checks
 
 .PHONY: instructions bless-instructions
 instructions: all ## Count the instructions of the hot paths, and compare them with the committed figures
 	@scripts/instructions.sh "$(CARGO_TARGET_DIR)/release/instructions"
-bless-instructions: all ## Write these figures anew
+bless-instructions: all ## Regenerate the committed instruction counts
 	@scripts/instructions.sh "$(CARGO_TARGET_DIR)/release/instructions" --bless
 
 .PHONY: plugins
@@ -120,7 +123,7 @@ plugins: setup-plugins objects ## Build the shipped sinks: build/plugins/*.wasm
 	@scripts/build-rust.sh plugins build/plugins
 
 .PHONY: guests example-guests test-guests
-guests: example-guests test-guests ## Build the example sinks and the badly behaved ones of the tests: build/guests, build/test-guests
+guests: example-guests test-guests ## Build the example sinks and the misbehaving test sinks: build/guests, build/test-guests
 example-guests: setup
 	@scripts/build-rust.sh guest-examples build/guests
 	@scripts/build-python.sh guest-examples/count-python build/guests/count-python.wasm
@@ -128,7 +131,7 @@ example-guests: setup
 test-guests: setup
 	@scripts/build-rust.sh tests/guests build/test-guests
 
-# Workspaces of plugins: their own lock files, one shared target folder.
+# Each plugin workspace has its own lock file. They share one target folder.
 GUEST_WORKSPACES := plugins guest-examples tests/guests
 
 .PHONY: test-plugins
@@ -136,7 +139,7 @@ test-plugins: ## Run the plugins' and the examples' own tests, natively and with
 	@for each in plugins guest-examples; do (cd $$each && CARGO_TARGET_DIR=$(WEIR_CACHE)/guest-target cargo test --release) || exit; done
 
 .PHONY: lint-plugins
-lint-plugins: ## Check format and lints of all plugins
+lint-plugins: ## Check formatting and lint all plugins
 	@for each in $(GUEST_WORKSPACES); do (cd $$each && cargo fmt --check && \
 	  CARGO_TARGET_DIR=$(WEIR_CACHE)/guest-target cargo clippy --release --all-targets -- -D warnings) || exit; done
 
@@ -145,5 +148,5 @@ lint-scripts: ## Check the scripts with shellcheck
 	@scripts/lint.sh
 
 .PHONY: clean
-clean: ## Remove what was built here; the cache folder stays
+clean: ## Remove build/, and keep the cache folder
 	@rm -rf build

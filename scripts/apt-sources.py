@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Prints apt sources (deb822) for a Debian release, derived from the sources that this machine already has.
 
-    apt-sources.py this       this machine's release, with its security updates, and nothing else that is configured here
-    apt-sources.py RELEASE    the main archive of another release, from the same mirror with the same keys (a source without it is no harm)
+    apt-sources.py this       this machine's release and its security updates only
+    apt-sources.py RELEASE    the main archive of another release, from the same mirror with the same keys (a source may lack that release)
 
-No mirror is named here, so this works with whatever mirror the machine was set up for.
+The script has no built-in mirror, so it works with any mirror that the machine uses.
 """
 
 import glob
@@ -39,7 +39,7 @@ def configured():
     for text in read(sorted(glob.glob("/etc/apt/sources.list.d/*.sources"))):
         text = re.sub(r"^#.*\n", "", text, flags=re.M)
         for stanza in re.split(r"\n[ \t]*\n", text):
-            # A line that starts with a blank goes on with the field before it (a key block, for one).
+            # An indented line continues the previous field, such as a key block.
             fields = dict(re.findall(r"^([A-Za-z-]+):[ \t]*(.*(?:\n[ \t].*)*)", stanza, re.M))
             if "deb" in fields.get("Types", "").split() and fields.get("Enabled", "yes") != "no":
                 yield {**fields, "Types": "deb"}

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Builds a sink plugin written in JavaScript with componentize-qjs, unless COMPONENT is newer than everything it is made of.
+# Builds a JavaScript sink plugin with componentize-qjs, unless COMPONENT is newer than its inputs.
 #
 #   build-js.sh EXAMPLE WORLD COMPONENT
 #
-# EXAMPLE holds the modules, of which sink.js is the first, wit/ with the world, and package-lock.json with the builder's version.
-# The builder lives in the cache folder.
+# EXAMPLE holds the modules (sink.js is the entry point), wit/ with the world, and package-lock.json
+# with the builder's version. The script installs the builder in the cache folder.
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
@@ -28,7 +28,7 @@ fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$(dirname "$component")"
-# --sync: the contract is of WASI 0.2; without it the component would want the asynchronous calls of 0.3.
+# The contract uses WASI 0.2. Without --sync, the component would need the async calls of WASI 0.3.
 "$builder/node_modules/.bin/componentize-qjs" --sync --wit "$example/wit" --world "$world" --js "$example/sink.js" \
   --output "$work/component.wasm" > "$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
 python3 "$root/scripts/check-component.py" "$work/component.wasm" 2> "$work/check" || { cat "$work/check" >&2; exit 1; }

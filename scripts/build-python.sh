@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Builds a sink plugin written in Python with componentize-py, unless COMPONENT is newer than everything it is made of.
+# Builds a Python sink plugin with componentize-py, unless COMPONENT is newer than its inputs.
 #
 #   build-python.sh EXAMPLE COMPONENT
 #
-# EXAMPLE holds the modules, of which app.py is the first, and requirements.txt with the builder's version. The builder lives in a
-# virtual environment in the cache folder.
+# EXAMPLE holds the modules (app.py is the entry point) and requirements.txt with the builder's
+# version. The script installs the builder in a virtual environment in the cache folder.
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
@@ -25,7 +25,7 @@ if ! cmp -s "$example/requirements.txt" "$builder/requirements.txt"; then
   cp "$example/requirements.txt" "$builder/"
 fi
 
-# The builder writes beside the modules that it reads.
+# Build from a copy, because the builder writes files next to the modules.
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir "$work/modules"

@@ -3,7 +3,8 @@
 #
 #   build-rust.sh WORKSPACE FOLDER
 #
-# All workspaces share one target folder, so what they have in common (the bindings generator, above all) is compiled once.
+# All workspaces share one target folder, so cargo compiles their common dependencies (mainly the
+# bindings generator) once.
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
@@ -14,7 +15,7 @@ mkdir -p "$folder"
 
 toolchain=$("$root/scripts/setup-wasm.sh")
 cd "$workspace"
-# In CI a lock file that does not fit is a mistake; elsewhere somebody is just adding a dependency.
+# In CI, an outdated lock file is an error. Elsewhere, a developer may be adding a dependency.
 RUSTUP_TOOLCHAIN=$toolchain CARGO_TARGET_DIR=$cache/guest-target \
   cargo build --release --target wasm32-wasip2 ${CI:+--locked} --message-format json-render-diagnostics |
   python3 "$root/scripts/collect-components.py" "$folder"

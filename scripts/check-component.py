@@ -1,16 +1,16 @@
 #!/usr/bin/env python3
-"""Checks that files are WebAssembly components that export the contract, and says how large each one is.
+"""Checks that files are WebAssembly components that export the contract, and prints their sizes.
 
     check-component.py FILE...
 
-Catches what a builder can get wrong without noticing: a core module instead of a component, or a world without the contract.
+Catches mistakes that a builder does not report: a core module instead of a component, or a world without the contract.
 The host checks far more when it loads a plugin.
 """
 
 import pathlib
 import sys
 
-# One folder a version.
+# Each contract version has its own folder.
 WIT = pathlib.Path(__file__).resolve().parent.parent / "wit"
 CONTRACTS = {f"weir:sink/sink@{folder.name.removeprefix('since-v')}" for folder in WIT.glob("since-v*")}
 # A component's first 8 bytes: the magic number, version 13, layer 1 (a core module has version 1, layer 0).
@@ -19,7 +19,7 @@ EXPORTS = 11  # a section id of the component binary format
 
 
 def number(data, at):
-    """An unsigned LEB128 number, and where it ends."""
+    """Returns an unsigned LEB128 number and the offset after it."""
     value = shift = 0
     while True:
         byte = data[at]
@@ -39,7 +39,7 @@ def sections(data):
 
 
 def first_name(section):
-    """The first name in a section of exports. Tools write one entry a section, which is all that is needed here."""
+    """Returns an export section's first name. That is enough: tools write one entry per section."""
     _, at = number(section, 0)
     size, at = number(section, at + 1)
     return section[at : at + size].decode()

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# All checkouts share one folder of objects, and cargo tells our crates in two checkouts apart only by the age of their files: what another
-# checkout has just built looks newer than the sources here. So a checkout that was not the last one to build marks its sources as changed.
+# All checkouts share one target folder, and cargo detects changes to our crates only by file
+# modification time. Another checkout's fresh build looks newer than the sources here. So if another
+# checkout built last, this script marks the sources here as changed.
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 

@@ -3,7 +3,7 @@
 
     cargo build --message-format json ... | collect-components.py FOLDER
 
-A copy that is the same already is left alone, so that nothing that depends on it looks out of date.
+Skips unchanged components, so that files that depend on them stay up to date.
 """
 
 import json
@@ -33,7 +33,7 @@ def main():
         target = folder / f"{name}.wasm"
         if target.exists() and target.read_bytes() == built.read_bytes():
             continue
-        # Never half a file under the final name: a host may be reading the folder.
+        # Replace the file atomically, because a host may be reading the folder.
         partial = target.with_suffix(".partial")
         shutil.copyfile(built, partial)
         os.replace(partial, target)

@@ -1,19 +1,19 @@
 # shellcheck shell=bash
-# What the scripts of this folder share. Sourced, never run.
+# Shared helpers for the scripts in this folder. Source this file instead of running it.
 
 # shellcheck disable=SC2034 # for the scripts that source this
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-# Everything that is costly to make and cheap to lose: toolchains, builders, compiled crates.
+# Toolchains, builders and compiled crates: slow to build, but safe to delete.
 cache=${WEIR_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/weir}
 me=$(basename "$0" .sh)
 mkdir -p "$cache"
 
-# Text for people goes to stderr: stdout carries results.
+# Messages go to stderr, because stdout carries results.
 say() { echo "$me: $*" >&2; }
 die() { say "$*"; exit 1; }
 
-# Waits until no other process holds the lock NAME, and keeps it until this one ends. Where there is no flock (macOS),
-# two builds at once are the caller's risk.
+# Waits for the lock NAME, and holds it until this process exits. On systems without flock (macOS),
+# the caller must avoid concurrent builds.
 lock() { # NAME
   command -v flock >/dev/null || return 0
   exec 9> "$cache/$1.lock"
@@ -27,14 +27,15 @@ stale() { # OUTPUT INPUT...
   [ -n "$(find -L "$@" -type f -newer "$output" -print -quit)" ]
 }
 
-# Prints a free port. None of those that the system hands out: another process would get it while the server is stopped.
+# Prints a free port below the ephemeral range. The system could give an ephemeral port to another
+# process while the server is stopped.
 free_port() {
   local handed_out
   handed_out=$(cut -f 1 /proc/sys/net/ipv4/ip_local_port_range 2>/dev/null || echo 32768)
   python3 - "$handed_out" <<'PY'
 import random, socket, sys
 below = range(1024, int(sys.argv[1]))
-# 0 is any, for a system that hands out all of them.
+# Fall back to 0 (any free port), in case the ephemeral range covers all ports.
 for port in [*random.sample(below, len(below)), 0]:
     with socket.socket() as listener:
         try:
@@ -46,7 +47,7 @@ for port in [*random.sample(below, len(below)), 0]:
 PY
 }
 
-# Installs those of these Debian packages that are missing.
+# Installs the given Debian packages if they are missing.
 debian_packages() { # PACKAGE...
   local package absent=()
   for package; do

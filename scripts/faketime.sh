@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Prints where the library is with which tests give one program a wall clock of its own, and installs it before where that is possible.
+# Prints the path of libfaketime, which tests use to give one program its own wall clock. If the
+# library is missing, tries to install it first.
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
-# The build for programs with threads.
+# Finds the variant for multithreaded programs.
 library() { find /usr/lib /usr/local/lib /opt/homebrew/lib -name 'libfaketimeMT*' -print -quit 2>/dev/null || true; }
 
 if [ -z "$(library)" ]; then

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Apache Flink, for the benchmark: gets its libraries with pip into the cache folder, compiles the job of tests/bench/flink, and prints two lines:
-# the folder of the libraries and the job's jar. Starts nothing. Ends with 3 where it cannot be had, and says why.
+# Prepares Apache Flink for the benchmark, without starting it. Downloads its libraries with pip
+# into the cache folder, compiles the job in tests/bench/flink, and prints two lines: the library
+# folder and the job's jar. If Java or Flink is unavailable, prints the reason and exits with 3.
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
@@ -21,7 +22,8 @@ libraries=$home/pyflink/lib
 if [ ! -d "$libraries" ]; then
   say "getting Flink $version (330 MB)"
   rm -rf "$home.partial"
-  # Only the package with the jars: the other one has start scripts, and JVMs are started directly here, so that their process ids are known.
+  # Install only the package with the jars. The other package has start scripts, but the benchmark
+  # starts the JVMs directly, so that it knows their process ids.
   python3 -m pip install --quiet --no-deps --no-compile --target "$home.partial" "apache-flink-libraries==$version" >&2 || lacking "pip cannot get Flink"
   [ -d "$home.partial/pyflink/lib" ] || lacking "the package has no libraries"
   rm -rf "$home"

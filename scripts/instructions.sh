@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# The regression guard: counts instructions with valgrind, which it installs where it can, and compares them with tests/bench/instructions.json.
+# Detects performance regressions: counts instructions with valgrind, and compares the counts with
+# tests/bench/instructions.json. If valgrind is missing, tries to install it first.
 #
 #   instructions.sh BINARY [--bless]
 set -euo pipefail

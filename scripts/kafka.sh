@@ -1,18 +1,21 @@
 #!/usr/bin/env bash
-# A private Apache Kafka for tests: a data folder of its own, free ports of 127.0.0.1, gone afterwards.
+# Runs a private Apache Kafka for tests, on free ports of 127.0.0.1. Deletes its temporary data
+# folder on exit.
 #
-#   scripts/kafka.sh install             makes sure that Java and Kafka's jars are there, and prints their class path
+#   scripts/kafka.sh install             installs Java and Kafka's jars if missing, and prints the class path
 #   scripts/kafka.sh tool CLASS [ARG...] runs one of Kafka's tools, such as TopicCommand or consumer.ConsoleConsumer
-#   scripts/kafka.sh serve [OPTION...]   starts a cluster, and prints one line: its folder, its brokers with commas between them, and its
-#                                        secure listeners. Then obeys `kill N` and `start N` from stdin, each answered by a line; ends with stdin
+#   scripts/kafka.sh serve [OPTION...]   starts a cluster, and prints one line: its folder, its comma-separated brokers, and its
+#                                        secure listeners. Then reads `kill N` and `start N` from stdin,
+#                                        and answers each with a line. Exits when stdin closes
 #
 # Options of serve:
-#   --brokers N     so many brokers, from 1 on. More than one get a controller of their own, so that any of them can be killed
+#   --brokers N     starts N brokers, numbered from 1. With more than one, the controller runs
+#                   separately, so that a test can kill any broker
 #   --feature F=V   the level of a feature, such as transaction.version=0
 #   --secure        access control, a listener for client certificates, and one for SASL over TLS. The folder holds ca.pem, client.pem and
 #                   client.key. User `weir` may do everything, `guest` nothing; both have the password in the file `password`
-#   --optimised     with Java's optimising compiler: slower to start, faster for millions of records
-#   KEY=VALUE       a setting of the brokers
+#   --optimised     enables Java's optimising compiler: slower to start, faster for millions of records
+#   KEY=VALUE       a broker setting
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
@@ -28,7 +31,7 @@ need() { # PROGRAM PACKAGE
   { apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "$2"; } >&2
 }
 
-# In a shell of its own, so that no broker inherits the lock.
+# Runs in a subshell, so that no broker inherits the lock.
 install() (
   lock kafka
   need javac default-jdk-headless

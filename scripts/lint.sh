@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Checks the shell scripts with shellcheck and the Python ones for syntax. Where there is no shellcheck, bash's own check has to do;
-# with CI set, that is an error.
+# Lints the shell scripts with shellcheck, and checks the syntax of the Python scripts.
+# If shellcheck is missing, falls back to bash's syntax check, or fails when CI is set.
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 

@@ -1,14 +1,16 @@
 #!/usr/bin/env bash
-# A private PostgreSQL server for tests: a data folder of its own, a free port of 127.0.0.1, gone afterwards.
+# Runs a private PostgreSQL server for tests, on a free port of 127.0.0.1. Deletes its temporary
+# data folder on exit.
 #
-#   scripts/postgres.sh install   makes sure that PostgreSQL is there
-#   scripts/postgres.sh serve     the same, starts a server and prints its URL; then obeys lines from stdin, `stop` and `start`, each answered by a
-#                                 line; ends with stdin
-#   scripts/postgres.sh sql URL   obeys SQL from stdin at a server, and prints bare rows
+#   scripts/postgres.sh install   installs PostgreSQL if it is missing
+#   scripts/postgres.sh serve     also starts a server and prints its URL. Then reads `stop` and
+#                                 `start` from stdin, and answers each with a line. Exits when
+#                                 stdin closes
+#   scripts/postgres.sh sql URL   runs SQL from stdin on a server, and prints unformatted rows
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
-# The folder of initdb and pg_ctl: on the path, or where Debian keeps them.
+# Prints the folder of initdb and pg_ctl. Searches PATH first, then Debian's location.
 programs() {
   local folder
   if folder=$(command -v initdb); then
@@ -25,7 +27,7 @@ install() {
   local remedy="install PostgreSQL's server (on Debian: apt-get install postgresql), or set WEIR_TEST_POSTGRES_URL to a database that tests may fill"
   if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then die "there is no PostgreSQL here: $remedy"; fi
   say "installing Debian's package postgresql"
-  # The package would make a cluster of its own, and start it.
+  # Stop the package from creating and starting its default cluster.
   mkdir -p /etc/postgresql-common
   [ -e /etc/postgresql-common/createcluster.conf ] || echo "create_main_cluster = false" > /etc/postgresql-common/createcluster.conf
   {
@@ -35,7 +37,7 @@ install() {
   [ -n "$(programs)" ] || die "the package has no initdb: $remedy"
 }
 
-# The server refuses to run as root, so that it runs as somebody who can do nothing else.
+# The server refuses to run as root, so root runs it as an unprivileged user.
 as_server() {
   if [ "$(id -u)" = 0 ]; then
     setpriv --reuid="$server_user" --regid="$(id -g "$server_user")" --clear-groups -- "$@"
@@ -54,7 +56,7 @@ serve() {
   if [ "$server_user" = root ]; then server_user=$(id -un postgres 2>/dev/null || echo nobody); fi
   data=$(mktemp -d "${TMPDIR:-/tmp}/weir-postgres.XXXXXX")
   trap 'stop 2>/dev/null || true; rm -rf "$data"' EXIT
-  # Only this test run knows the password, and whoever may read this process's memory.
+  # Only this test run, and users who can read this process's memory, know the password.
   password=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
   (umask 077 && echo "$password" > "$data/password")
   if [ "$(id -u)" = 0 ]; then chown -R "$server_user" "$data"; fi

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prints the rustup toolchain that compiles Rust for wasm32-wasip2, after making one where there is none:
+# Prints the rustup toolchain that compiles Rust for wasm32-wasip2. Creates one first if needed:
 #
 #   RUSTUP_TOOLCHAIN=$(scripts/setup-wasm.sh) cargo build --release --target wasm32-wasip2
 #
@@ -9,7 +9,7 @@
 # 4. The fallback, on Debian: Debian's rustc, the source of its standard library, and wasi-libc become a toolchain in the cache
 #    folder (wasm-toolchain.sh). Needs no root and changes nothing outside the cache.
 #
-# WEIR_WASM_NO_RUSTUP=1 leaves out 1 and 3, so that the fallback can be tested where rustup has the target.
+# WEIR_WASM_NO_RUSTUP=1 skips steps 1 and 3, so that the fallback can be tested where rustup has the target.
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
@@ -20,7 +20,7 @@ rustup_seconds=120
 command -v rustup >/dev/null ||
   die "rustup is missing; it is how this project gets its Rust: install it, then a stable toolchain with 'rustup toolchain install stable'"
 
-# Called from a build that already runs on the fallback: judge the toolchain beneath it.
+# If the calling build already uses the fallback, check the underlying toolchain instead.
 [ "${RUSTUP_TOOLCHAIN:-}" != "$fallback" ] || unset RUSTUP_TOOLCHAIN
 active=$(cd "$root" && rustup show active-toolchain | awk 'NR == 1 { print $1 }')
 [ -n "$active" ] || die "rustup has no active toolchain: 'rustup default stable' makes one"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Checks that this machine has what the project is built with, and names all that is missing at once, with what to install.
+# Checks for the required build tools. Lists all missing tools at once, and how to install them.
 #
-#   setup.sh           everything; and makes sure that Rust can be compiled to WebAssembly components
+#   setup.sh           checks all tools, and makes sure that Rust compiles to WebAssembly components
 #   setup.sh plugins   the same for the shipped plugins alone: no Node.js
 #   setup.sh host      for the host alone: no Python and no Node.js
 set -euo pipefail

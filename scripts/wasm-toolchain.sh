@@ -1,23 +1,23 @@
 #!/usr/bin/env bash
 # Makes a Rust toolchain for wasm32-wasip2 from Debian's packages, for machines where rustup cannot add the target.
 #
-#   wasm-toolchain.sh TOOLCHAIN DIR           makes it in DIR; TOOLCHAIN is a rustup toolchain that lends cargo and the linker
-#   wasm-toolchain.sh --check TOOLCHAIN DIR   succeeds when DIR is whole and made for this TOOLCHAIN
+#   wasm-toolchain.sh TOOLCHAIN DIR           makes it in DIR; TOOLCHAIN is a rustup toolchain that provides cargo and the linker
+#   wasm-toolchain.sh --check TOOLCHAIN DIR   succeeds when DIR is complete and was built for this TOOLCHAIN
 #
-# What goes in, and why it is enough:
+# The toolchain needs only these parts:
 #   rustc            Debian's rustc-web, the recent rustc that Debian's stable releases carry for browsers, unpacked into DIR
 #   standard library compiled here, once, from the source package that belongs to that rustc
 #   wasi-libc        crt1-command.o, crt1-reactor.o and libc.a of a newer Debian release (this release's own is too old)
 #   linker           wasm-component-ld and rust-lld, which every rustup toolchain has
 #
-# Packages are downloaded and unpacked, never installed: no root needed, and neither the system nor its package lists change.
-# The mirror is the one that this machine's own apt sources name.
+# The script only downloads and unpacks packages. It needs no root, and leaves the system and its
+# package lists unchanged. It uses the mirror from this machine's apt sources.
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
 target=wasm32-wasip2
 newer_releases="forky trixie sid"
-layout=1 # raise it when what this script makes changes
+layout=1 # increase this when the toolchain's contents change
 
 check_only=
 [ "${1:-}" != --check ] || { check_only=1; shift; }
@@ -42,7 +42,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 chmod 755 "$work" # root's apt-get downloads as the user _apt
 
-# apt-get or apt-cache with package lists of its own, made from the sources of one release.
+# Runs apt-get or apt-cache with private package lists, built from the sources of one release.
 apt() { # RELEASE TOOL ARGS...
   local at=$work/apt-$1 tool=$2; shift 2
   "$tool" -o Dir::Etc::sourcelist=/dev/null -o "Dir::Etc::sourceparts=$at/sources" -o "Dir::State::Lists=$at/lists" \
@@ -53,7 +53,8 @@ fetch_lists() { # RELEASE
   mkdir -p "$at/sources" "$at/lists/partial" "$at/cache/archives/partial" "$at/packages"
   python3 "$root/scripts/apt-sources.py" "$1" > "$at/sources/weir.sources" || return
   [ "$(id -u)" != 0 ] || chown _apt "$at/lists/partial" "$at/packages" 2>/dev/null || true
-  # A source that lacks the release makes this fail although another has it: whether the packages come down is what counts.
+  # The update fails if one source lacks the release, even when another source has it. Ignore that
+  # failure: only the package download must succeed.
   apt "$1" apt-get -qq update >&2 || true
 }
 unpack() { # RELEASE INTO PACKAGE...
@@ -67,7 +68,7 @@ mkdir -p "$dir/bin" "$dir/debian"
 
 say "downloading rustc and the source of its standard library"
 fetch_lists this || die "this release's package lists cannot be read: the message above says why"
-# What apt would install now, plus what may be installed already but is needed here as a file.
+# The packages that apt would install now, plus those we must unpack even if they are installed.
 mapfile -t packages < <({
   printf '%s\n' rustc-web rust-web-src
   apt this apt-get -s -o Debug::NoLocking=1 install --no-install-recommends rustc-web rust-web-src | awk '/^Inst/ { print $2 }'
@@ -88,9 +89,10 @@ done
 [ -n "$libc" ] || die "none of the Debian releases $newer_releases gave a wasi-libc with $target"
 say "wasi-libc from $release"
 
-# --- a folder that rustup takes for a toolchain ---------------------------------------------------------------------------
+# --- a folder that rustup accepts as a toolchain --------------------------------------------------------------------------
 host_libs=$(dirname "$(find "$dir/debian/usr/lib" -name 'librustc_driver-*.so' | head -n 1)")
-# rustc finds its own libraries where Debian would have installed them, and takes no sysroot from its own path.
+# rustc looks for its libraries in Debian's install location, and does not derive the sysroot from
+# its own path. The wrapper sets both.
 cat > "$dir/bin/rustc" <<WRAPPER
 #!/bin/sh
 LD_LIBRARY_PATH="$host_libs\${LD_LIBRARY_PATH:+:\$LD_LIBRARY_PATH}" exec "$dir/debian/usr/bin/rustc" --sysroot "$dir" "\$@"
@@ -108,7 +110,7 @@ mkdir -p "$rustlib/src/rust"
 ln -s "$source" "$rustlib/src/rust/library"
 
 cp "$libc"/{crt1-command.o,crt1-reactor.o,libc.a} "$rustlib/$target/lib/self-contained/"
-# Before forky the stubs of threads, which the standard library refers to, lie in an archive of their own.
+# Before forky, the thread stubs that the standard library needs are in a separate archive.
 if [ -e "$libc/libwasi-emulated-pthread.a" ]; then
   printf 'create %s\naddlib %s\naddlib %s\nsave\nend\n' "$rustlib/$target/lib/self-contained/libc.a" \
     "$libc/libc.a" "$libc/libwasi-emulated-pthread.a" | ar -M
@@ -135,7 +137,8 @@ TOML
   RUSTFLAGS="-C embed-bitcode=yes" "$dir/bin/cargo" build -q --release --target "$target" -Zbuild-std=std,panic_abort >&2)
 find "$work/std/target/$target/release" -name '*.rlib' ! -name '*std_for_guests*' -exec cp {} "$rustlib/$target/lib/" \;
 
-# Crates compiled against an earlier standard library of the same rustc version would not be found stale.
+# Cargo would not rebuild crates compiled against an earlier standard library of the same rustc
+# version, so delete them.
 rm -rf "$cache/guest-target/$target"
 stamp > "$dir/stamp"
 say "done"

@@ -160,7 +160,7 @@ async fn flood_log() {
     let (_, records, _) = life(config, &grants, PATIENT).await.expect("a flood is dropped, and harms nothing");
     assert_eq!(records, Some(3));
     let text = log.text();
-    assert!(text.contains("log lines dropped"), "nobody says that lines were dropped");
+    assert!(text.contains("log lines dropped"), "the host did not report the dropped lines");
     assert!(text.len() < 5_000_000, "{} bytes were logged", text.len());
     assert!(text.contains("weir::plugin") && text.contains("sink=\"out\"") && text.contains("stream=\"stderr\""));
 }

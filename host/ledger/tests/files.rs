@@ -597,7 +597,7 @@ mod copies {
             assert_eq!(reader.id(), host.ledger.id());
             let facts = reader.peek(&pipeline()).await.unwrap().unwrap();
             assert!(facts.head.epoch >= before.head.epoch && facts.head.epoch >= decided[2].epoch);
-            assert_eq!(reader.holder().await.unwrap(), None, "nobody uses the copy");
+            assert_eq!(reader.holder().await.unwrap(), None, "no host uses the copy");
             let elsewhere = tempfile::tempdir().unwrap();
             let there = elsewhere.path().join("weir.db");
             fs::copy(&copy, &there).unwrap();

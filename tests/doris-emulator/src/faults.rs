@@ -41,7 +41,7 @@ fault_names! {
     FeUnavailable = "fe-unavailable",
     /// An FE waits `delay_ms` before it answers.
     FeDelay = "fe-delay",
-    /// An FE redirects to an address where nobody listens.
+    /// An FE redirects to an address where no server listens.
     FeRedirectDead = "fe-redirect-dead",
     /// An FE redirects to `param`: the number of a BE, or `host:port`.
     FeRedirectTo = "fe-redirect-to",

@@ -1,4 +1,4 @@
-//! What can happen in a run, counted, so that nothing stops happening without anybody noticing.
+//! The kinds of events in a run. The simulator counts them to show when one no longer occurs.
 
 use std::fmt;
 
@@ -58,9 +58,9 @@ kinds! {
     PutBack = "sink put back into the pipeline",
     /// A sink could not be taken out, because something was owed to it.
     CannotLeaveOut = "sink not taken out, something is owed",
-    /// Nobody reaches the ledger.
+    /// No host can reach the ledger.
     LedgerDown = "ledger down",
-    /// One host does not.
+    /// One host cannot reach the ledger.
     LedgerApart = "one host apart from the ledger",
     /// A target answers nothing.
     TargetDown = "target down",

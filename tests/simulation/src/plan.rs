@@ -25,13 +25,13 @@ pub(crate) struct Plan {
     pub(crate) splits: BTreeMap<SplitId, u64>,
     /// One record in so many cannot be decoded; none if 0.
     pub(crate) undecodable_one_in: u64,
-    /// How many dead letters a minute the configuration allows until somebody allows more.
+    /// The configured limit of dead letters per minute, until an operator raises it.
     pub(crate) letters_allowed: u64,
     /// The number of lanes that a process starts with is drawn from these.
     pub(crate) lanes: [u32; 2],
     /// What a process delivers is drawn from these.
     pub(crate) deliveries: [Delivery; 2],
-    /// How often somebody sets the pipeline back to an older epoch.
+    /// How often an operator rewinds the pipeline to an older epoch.
     pub(crate) rewinds: u32,
     /// An epoch ends after so many records of all lanes, or after this time.
     pub(crate) epoch_records: u64,
@@ -169,7 +169,7 @@ impl Plan {
         let long = dice.percent(2);
         let splits = (1..=dice.between(1..=5)).map(|number| (split(&format!("p{number}")), dice.between(0..=100))).collect();
         let acts = ACTS.iter().copied().filter(|_| dice.percent(50)).collect();
-        // Somebody gets the records all the same.
+        // Always keep the first regular sink, so that one sink still receives the records.
         let others: Vec<_> = sinks.iter().filter(|(_, sink)| !sink.dead_letters).map(|(id, _)| id.clone()).skip(1).collect();
         let left_out = dice.pick(&others).filter(|_| dice.percent(30)).cloned();
         Self {

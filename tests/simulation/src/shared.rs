@@ -18,7 +18,7 @@ impl<T> Shared<T> {
     }
 
     pub(crate) fn borrow_mut(&self) -> RwLockWriteGuard<'_, T> {
-        self.0.try_write().expect("somebody looks at it")
+        self.0.try_write().expect("the value is already borrowed")
     }
 }
 

@@ -84,7 +84,7 @@ impl Running {
             let expected = match () {
                 () if value.starts_with(CUT_OFF.as_bytes()) => [true, true],
                 () if value.starts_with(POISON.as_bytes()) => [false, true],
-                () => panic!("nobody refuses {letter:?}"),
+                () => panic!("no sink should refuse {letter:?}"),
             };
             assert_eq!(refused_by, expected, "{letter:?}");
         }

@@ -36,7 +36,7 @@ async fn on_sqlite_it_keeps_the_files_lock_and_is_named_by_who_wants_to_take_ove
 
     first.wake();
     let end = first.wait().await;
-    assert_eq!(end.code, Some(0), "nobody has taken its place, so it goes on: {}", end.log);
+    assert_eq!(end.code, Some(0), "no other host took over, so the first host continues: {}", end.log);
     orders.assert_exactly_once().await;
 }
 

@@ -39,7 +39,7 @@ async fn a_database_that_is_gone_for_seconds_stalls_the_pipeline_and_loses_nothi
     assert!(since < 20_000, "{since} rows became visible without a ledger");
     server.recover();
     let end = first.wait().await;
-    assert_eq!(end.code, Some(0), "nobody takes its place because the database was silent: {}", end.log);
+    assert_eq!(end.code, Some(0), "a database outage must not make another host take over: {}", end.log);
     // Once; after half a minute it says that it still cannot.
     assert_eq!(end.log.matches(": cannot renew the ledger's lease").count(), 1, "{}", end.log);
     assert_eq!(end.log.matches("the ledger's lease is renewed again").count(), 1, "{}", end.log);

@@ -51,7 +51,7 @@ async fn while_a_target_is_down_everybody_is_told_what_waits_for_how_long_and_ho
 
     let admin = host.admin().await;
     let (code, health) = get(&admin, "/health");
-    assert_eq!(code, 200, "an hour is left, so nobody has to look yet: {health}");
+    assert_eq!(code, 200, "an hour is left, so no operator has to act yet: {health}");
     let shown = json(&get(&admin, "/api/v1/status").1);
     assert_eq!(shown["pipelines"]["orders"]["state"], "stalled", "{shown}");
     assert!(shown["pipelines"]["orders"]["left_ms"].as_u64().is_some_and(|left| left < 3_600_000), "{shown}");
@@ -391,5 +391,5 @@ async fn a_person_who_was_wrong_can_say_that_a_transaction_is_visible_after_all(
     }
     let end = Host::start(&config, &[]).wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);
-    assert_eq!(visible(&project, "out"), 0, "it was written anew:\n{}", end.log);
+    assert_eq!(visible(&project, "out"), 0, "the host wrote the records again:\n{}", end.log);
 }

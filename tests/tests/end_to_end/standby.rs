@@ -62,7 +62,7 @@ async fn of_three_hosts_each_goes_on_where_the_one_before_was_killed(database: D
     let mut hosts = vec![first, second, third];
     for _ in 0..2 {
         let before = orders.visible().await;
-        eventually("somebody goes on", async || orders.visible().await > before + 10_000).await;
+        eventually("a host continues the pipeline", async || orders.visible().await > before + 10_000).await;
         // The logs show which standby was faster.
         let at = hosts.iter().rposition(|host| host.read_log().contains("generation raised")).unwrap();
         assert!(hosts.remove(at).kill().await);

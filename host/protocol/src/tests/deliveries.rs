@@ -53,7 +53,7 @@ mod rights {
         let mut after = facts.clone();
         after.head = decision.head().unwrap();
         after.decisions.push(decision.clone());
-        assert_eq!(PipelineState::from_facts(&after).unwrap().unconfirmed().count(), 0, "nobody owes its commit");
+        assert_eq!(PipelineState::from_facts(&after).unwrap().unconfirmed().count(), 0, "no host has to commit it");
         let permits = withheld.permits(&durable(decision)).unwrap();
         assert!(permits.iter().all(|permit| !permit.handle().is_empty() && permit.format() == "v1"));
     }

@@ -6,7 +6,7 @@ use super::*;
 fn a_generation_with_fewer_lanes_looks_at_what_it_would_have_written_in_the_others() {
     let looked_at = |facts: &PipelineFacts| {
         let permits = durable(facts.clone()).in_other_lanes().unwrap();
-        assert!(permits.iter().all(|permit| !permit.may_be_committed(true)), "nobody can have committed it");
+        assert!(permits.iter().all(|permit| !permit.may_be_committed(true)), "no host can have committed it");
         permits.into_iter().map(|permit| permit.transaction().clone()).collect::<Vec<_>>()
     };
     let mut facts = no_facts(&["a", "b"]);
@@ -37,7 +37,7 @@ fn a_repair_that_a_newer_ledger_knows_of_is_looked_for_under_its_label() {
     facts.generation = Generation(2);
     let [lost, repair] = [1, 2].map(|attempt| transaction("a", 1, 1, attempt));
     let found = looked_for(&facts);
-    assert_eq!(found.keys().collect::<Vec<_>>(), [&lost.label], "what is visible is not written anew");
+    assert_eq!(found.keys().collect::<Vec<_>>(), [&lost.label], "the host does not rewrite visible records");
     let under: Vec<_> = found[&lost.label].iter().map(|permit| permit.transaction().clone()).collect();
     assert_eq!(under, [2, 3, 4].map(|attempt| transaction("a", 1, 1, attempt)));
     // A repair that this ledger knows must be committed, never aborted.

@@ -1,4 +1,4 @@
-//! Aborting what nobody has shown to be undecided: a transaction's name is no right.
+//! An abort needs proof that the transaction is undecided. The transaction's name is not enough.
 
 use weir_protocol::{AbortPermit, Transaction};
 

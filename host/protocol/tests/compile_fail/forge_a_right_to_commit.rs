@@ -1,4 +1,4 @@
-//! Nobody else can be a right to commit: the trait is sealed.
+//! Other crates cannot implement `RightToCommit`: the trait is sealed.
 
 use weir_protocol::{RightToCommit, Transaction};
 

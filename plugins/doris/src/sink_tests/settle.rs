@@ -56,7 +56,7 @@ fn commit_answers_with_a_verdict_after_whatever_came_before() {
         ("aborted, and its label used again", vec![prepared(), timed_out()], Lost),
         ("forgotten after it had ended: 12 hours, or 2000 others", unknown_label(), Unknown),
         ("forgotten between two questions", vec![is("ABORTED"), unknown_id(), is("UNKNOWN")], Unknown),
-        ("the cluster was set up anew: the id is free, or another load's", unknown_label(), Unknown),
+        ("the cluster was recreated: the id is free, or another load's", unknown_label(), Unknown),
         ("the cluster's metadata is from before the load: likewise", unknown_label(), Unknown),
         ("the cluster's metadata is from before the commit", vec![prepared(), done()], Committed),
         ("a front end that does not know yet", vec![is("UNKNOWN"), done_by_label()], Committed),

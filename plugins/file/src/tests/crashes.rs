@@ -211,7 +211,7 @@ fn an_error_at_any_step_of_commit_is_reported_and_the_next_attempt_finishes() {
             },
         );
         let expected = if cause == Cause::Denied { 2 } else { 0 };
-        assert_eq!(got_over, expected, "a record that is another user's is made anew, and nothing else goes unreported");
+        assert_eq!(got_over, expected, "the sink recreates a record that another user owns, and reports every other failure");
     }
 }
 

@@ -98,7 +98,7 @@ fn redirects_go_round_the_bes_or_where_a_test_wants_them() {
     assert_eq!([target(), target()], [bes[0].clone(), bes[1].clone()]);
     doris.client.arm(&Fault::new(FaultName::FeRedirectDead)).unwrap();
     let dead = target();
-    assert!(std::net::TcpStream::connect(&dead).is_err(), "nobody may listen on {dead}");
+    assert!(std::net::TcpStream::connect(&dead).is_err(), "no server may listen on {dead}");
     doris.client.change_settings(&json!({ "redirect": "dead" })).unwrap();
     assert_eq!(target(), dead);
     doris.client.change_settings(&json!({ "redirect": { "address": "elsewhere:8040" } })).unwrap();

@@ -91,7 +91,8 @@ fn a_load_that_tolerates_no_bad_row_is_not_read_to_its_end() {
         connection.send(b"0\r\n\r\n");
         connection.read_reply().json()
     };
-    // Too many, but the body ends before anybody notices; or not too many; or any number is fine.
+    // Three cases: too many bad rows, but the body ends before the BE notices; few enough bad rows;
+    // and a load that allows any number of them.
     for (label, more, pieces) in
         [("end", &[][..], &[bad(60)][..]), ("few", &[], &[bad(51), bad(1)]), ("ratio", &["max_filter_ratio: 0.5"], &[bad(60), bad(1)])]
     {

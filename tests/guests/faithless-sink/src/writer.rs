@@ -116,7 +116,7 @@ impl Writer {
             return Err(error(ErrorKind::Refused, "it does not like this batch"));
         }
         if self.is(Breach::TrapsOnNull) && !batch.values.absent.is_empty() {
-            panic!("nobody said that a value can be null");
+            panic!("this sink does not expect null values");
         }
         let reason = "a null value is no line";
         let rejections: Vec<_> = batch.values.absent.iter().map(|index| Rejection { index: *index, reason: reason.to_owned() }).collect();
