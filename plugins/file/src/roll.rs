@@ -57,13 +57,18 @@ impl<F: Folder> Roller<F> {
         if own.is_empty() && std::mem::take(&mut self.had_entries) {
             return Err(Error::QueueGone(self.own.path().to_owned()));
         }
+        // Reported last, so that it holds up no other queue.
+        let mut own_result = Ok(());
         for queue in own.iter().chain(&others) {
             let wait_ms = loop {
                 match self.step(folder, queue, instance.clock, last) {
                     Ok(Outcome::Worked) if (instance.clock)().abs_diff(started_ms) >= slice_ms.into() => return Ok(Some(0)),
                     Ok(Outcome::Worked) => {}
                     Ok(Outcome::Idle { wait_ms }) => break wait_ms,
-                    Err(error) if *queue == self.own => return Err(error),
+                    Err(error) if *queue == self.own => {
+                        own_result = Err(error);
+                        break None;
+                    }
                     Err(error) => {
                         eprintln!("cannot publish the records of another sink in {}: {error}", queue.path());
                         break Some(ADOPT_AFTER_MS);
@@ -72,6 +77,7 @@ impl<F: Folder> Roller<F> {
             };
             next_ms = next_ms.into_iter().chain(wait_ms.map(|wait_ms| (instance.clock)() + wait_ms)).min();
         }
+        own_result?;
         Ok(next_ms.filter(|_| !last).map(|next_ms| (next_ms - (instance.clock)()).clamp(0, u32::MAX.into()) as u32))
     }
 

@@ -66,12 +66,21 @@ impl<F: Folder> Attempt<F> {
         };
         // Frees the space now, or each retry on a full disk would leave another copy.
         let own = manifest_of(&path, self.id);
-        for file in steps::list(folder, &path)?.iter().map(|name| format!("{path}/{name}")).filter(|file| file.starts_with(&own)) {
+        let copies = steps::list(folder, &path)?.into_iter().filter(|name| Segment::parse(name).is_none());
+        let (own, others): (Vec<_>, Vec<_>) = copies.map(|name| format!("{path}/{name}")).partition(|file| file.starts_with(&own));
+        for file in own {
             steps::remove(folder, &file)?;
         }
         match failure {
             // If the roll is gone, the step failed only because another attempt has won.
-            Some(error) if steps::size(folder, &path)?.is_some() => Err(error),
+            Some(error) if steps::size(folder, &path)?.is_some() => {
+                // The copies of cut-off attempts may fill the disk. They can be removed only when
+                // no attempt can win, so this gives the roll up.
+                if !others.is_empty() {
+                    steps::rename(folder, &path, &self.queue.at(&Roll { state: State::Done, ..self.roll }))?;
+                }
+                Err(error)
+            }
             _ => Ok(None),
         }
     }

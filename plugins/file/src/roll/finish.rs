@@ -11,7 +11,12 @@ pub(super) fn publish(folder: &impl Folder, queue: &Queue, roll: Roll, attempt: 
     let Some(manifest) = Manifest::read(folder, manifest_of(&path, attempt))? else {
         return queue.set_aside(folder, &path, &roll);
     };
-    manifest.publish(folder, &manifest.pending(folder)?)?;
+    let pending = manifest.pending(folder)?;
+    steps::make_folders(folder, pending.folders())?;
+    manifest.publish(folder, &pending)?;
+    if pending.resized.is_some() {
+        return queue.set_aside(folder, &path, &roll);
+    }
     for segment in &manifest.segments {
         steps::remove_with_files(folder, &format!("{path}/{segment}"))?;
     }

@@ -97,7 +97,8 @@ pub(super) enum State {
     Joining,
     /// The files of this attempt replace the segments in its manifest.
     Joined { attempt: u128 },
-    /// The files are published, and their segments are removed.
+    /// The files are published, and their segments are removed. Or the roll was given up, and it
+    /// still has all its segments.
     Done,
 }
 

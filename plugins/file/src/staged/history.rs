@@ -21,9 +21,10 @@ pub(crate) fn has(folder: &impl Folder, label: &Label) -> Result<bool, Error> {
     Ok(folder.read(&path, offset, 1).during(|| format!("read {path}"))?.is_some_and(|bytes| bytes == [NOTED]))
 }
 
-/// Notes durably that a commit begins.
-pub(super) fn note(folder: &impl Folder, label: &Label) -> Result<(), Error> {
-    steps::make_folders(folder, [NAME])?;
+/// Notes durably that a commit begins. Makes its `targets` folders first: after the note, a deleted
+/// file looks like a published one.
+pub(super) fn note<'a>(folder: &impl Folder, label: &Label, targets: impl IntoIterator<Item = &'a str>) -> Result<(), Error> {
+    steps::make_folders(folder, targets.into_iter().chain([NAME]))?;
     write(folder, label, NOTED)?;
     steps::sync(folder, NAME)
 }

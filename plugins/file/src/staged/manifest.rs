@@ -23,6 +23,22 @@ pub(crate) struct Entry {
     pub(crate) bytes: u64,
 }
 
+/// The files of a manifest that are still hidden.
+#[derive(Default)]
+pub(crate) struct Pending<'a> {
+    /// The hidden and final paths of the intact files.
+    pub(crate) files: Vec<(String, &'a str)>,
+    /// Names a file whose size has changed.
+    pub(crate) resized: Option<Error>,
+}
+
+impl Pending<'_> {
+    /// The folders that must exist before the files are published.
+    pub(crate) fn folders(&self) -> impl Iterator<Item = &str> {
+        self.files.iter().map(|(_, name)| steps::parent(name))
+    }
+}
+
 /// The path of a transaction's manifest.
 pub(crate) fn of_stage(stage: &str) -> String {
     format!("{stage}/.files")
@@ -60,14 +76,13 @@ impl Manifest {
         Ok(true)
     }
 
-    /// The hidden and final paths of the files that are still hidden. Fails if one has changed.
-    pub(crate) fn pending(&self, folder: &impl Folder) -> Result<Vec<(String, &str)>, Error> {
-        let mut pending = Vec::new();
+    pub(crate) fn pending(&self, folder: &impl Folder) -> Result<Pending<'_>, Error> {
+        let mut pending = Pending::default();
         for (index, file) in self.files.iter().enumerate() {
             let path = hidden(&self.path, index);
             match steps::size(folder, &path)? {
-                Some(found) if found != file.bytes => return Err(Error::Resized { name: path, expected: file.bytes, found }),
-                Some(_) => pending.push((path, file.name.as_str())),
+                Some(found) if found != file.bytes => pending.resized = Some(Error::Resized { name: path, expected: file.bytes, found }),
+                Some(_) => pending.files.push((path, file.name.as_str())),
                 None => {}
             }
         }
@@ -75,10 +90,9 @@ impl Manifest {
     }
 
     /// Gives the pending files their final names, durably. Returns whether this call renamed one.
-    pub(crate) fn publish(&self, folder: &impl Folder, pending: &[(String, &str)]) -> Result<bool, Error> {
-        steps::make_folders(folder, pending.iter().map(|(_, name)| steps::parent(name)))?;
+    pub(crate) fn publish(&self, folder: &impl Folder, pending: &Pending<'_>) -> Result<bool, Error> {
         let mut renamed = false;
-        for (path, name) in pending {
+        for (path, name) in &pending.files {
             if steps::size(folder, name)?.is_none() {
                 renamed |= steps::rename(folder, path, name)?;
             } else if steps::size(folder, path)?.is_some() {

@@ -45,10 +45,13 @@ fn publish(folder: &impl Folder, label: &Label, bytes: u64) -> Result<Verdict, E
         return Ok(if done { Verdict::AlreadyCommitted } else { Verdict::Unknown });
     };
     let pending = manifest.pending(folder)?;
-    if pending.len() < manifest.files.len() && !history::has(folder, label)? {
+    if let Some(error) = pending.resized {
+        return Err(error);
+    }
+    if pending.files.len() < manifest.files.len() && !history::has(folder, label)? {
         return Ok(Verdict::Unknown);
     }
-    history::note(folder, label)?;
+    history::note(folder, label, pending.folders())?;
     let renamed = manifest.publish(folder, &pending)?;
     steps::remove(folder, &manifest.path)?;
     steps::remove_if_empty(folder, &stage)?;
@@ -59,8 +62,7 @@ fn enqueue(folder: &impl Folder, queue: &Queue, segment: &Segment) -> Result<Ver
     let (label, stage) = (&segment.label, segment.label.stage());
     let mut verdict = Verdict::AlreadyCommitted;
     if is_present(folder, &segment::records(&stage), segment.bytes)? {
-        steps::make_folders(folder, [queue.path()])?;
-        history::note(folder, label)?;
+        history::note(folder, label, [queue.path()])?;
         if steps::rename(folder, &stage, &queue.at(segment))? {
             verdict = Verdict::Committed;
         }

@@ -100,6 +100,65 @@ fn deleting_the_hidden_files_after_a_crash_is_reported_unless_all_records_were_p
     }
 }
 
+/// Crashes a roll as soon as it has a copy in this state. Also returns the copy's path.
+fn crashed_with_copy(state: &str) -> (Memory, String) {
+    let (start, steps) = queued();
+    let crash = |step| {
+        let folder = start.copy();
+        roll(&folder.process(Plan::Crash(step))).unwrap_err();
+        folder.paths().into_iter().find(|path| path.contains(state) && path.ends_with(".0")).map(|path| (folder, path))
+    };
+    (0..steps).find_map(crash).unwrap()
+}
+
+#[test]
+fn a_full_disk_frees_the_copies_of_attempts_that_were_cut_off() {
+    let (folder, _) = crashed_with_copy(".joining/");
+    folder.limit_space(Some(0));
+    roll(&folder).unwrap_err();
+    let with_space = folder.copy();
+    roll(&folder).unwrap_err();
+    assert_eq!(folder.paths().len(), queued().0.paths().len());
+    with_space.limit_space(None);
+    crash_everywhere(
+        &with_space,
+        |folder| roll(&folder).is_ok(),
+        |after, step| assert_once(after, Vec::new(), &RECORDS[..3], &format!("step {step}")),
+    );
+}
+
+#[test]
+fn a_frozen_host_can_wake_up_after_its_roll_was_given_up() {
+    let (start, steps) = queued();
+    for (frozen, tries) in (0..steps).flat_map(|frozen| [(frozen, 1), (frozen, 2)]) {
+        let folder = start.copy();
+        let successor = folder.clone();
+        let old = folder.frozen_at(frozen, move || {
+            successor.limit_space(Some(0));
+            (0..tries).for_each(|_| drop(roll(&successor)));
+            successor.limit_space(None);
+        });
+        let case = format!("frozen at {frozen}, {tries} tries");
+        roll(&old).expect(&case);
+        assert_once(&folder, Vec::new(), &RECORDS[..3], &case);
+    }
+}
+
+#[test]
+fn a_truncated_joined_file_is_reported_until_it_is_restored_and_blocks_no_other() {
+    let (folder, path) = crashed_with_copy(".joined/");
+    let bytes = folder.read(&path, 0, u64::MAX).unwrap().unwrap();
+    folder.remove(&path).unwrap();
+    let mut truncated = folder.create(&path).unwrap();
+    commit(CONFIG, &folder, "c", &RECORDS[3..]);
+    let Err(Error::Damaged { first, count: 1 }) = roll(&folder) else { panic!("the roll was not set aside") };
+    assert_eq!(shown(&folder).len(), 2);
+    crate::folder::write_all(&mut truncated, &bytes, 0).unwrap();
+    crate::folder::OutputFile::sync(&mut truncated).unwrap();
+    folder.rename(&first, first.trim_end_matches(".damaged")).unwrap();
+    assert_once(&folder, Vec::new(), &RECORDS, "restored");
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 500, failure_persistence: None, ..Default::default() })]
 

@@ -158,3 +158,13 @@ fn a_segment_of_the_first_format_stays_readable() {
     committer(PLAIN, &folder).tick(false).unwrap();
     assert_eq!(shown(&folder), ["d/o-l.csv: k\n1\n"]);
 }
+
+#[test]
+fn a_damaged_entry_does_not_stop_the_adoption_of_another_queue() {
+    let folder = committed();
+    crate::folder::steps::make_folders(&folder, [".weir-queue/renamed/x.damaged"]).unwrap();
+    pass(20);
+    let outcome = committer_as(Instance { owner: "renamed".into(), ..instance() }, &folder).tick(false);
+    assert!(matches!(outcome, Err(Error::Damaged { .. })));
+    assert_eq!(shown(&folder), ["o-a.jsonl: 1\n"]);
+}

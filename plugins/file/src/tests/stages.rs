@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::crashes::crash_everywhere;
-use super::memory::Memory;
+use super::memory::{Memory, Plan};
 use super::rig::*;
 use super::*;
 use crate::compression::Compression;
@@ -146,6 +146,22 @@ fn an_older_ledger_is_a_conflict_with_any_config_after_readers_took_the_files() 
         for label in ["g1-e6-l0", "g1-e8-l0", "g1-e07-l0", "g1-e7-l1", "g2-e7-l0"] {
             commit(&config, &folder, label, &RECORDS);
         }
+    }
+}
+
+#[test]
+fn files_deleted_after_a_commit_failed_to_make_their_folders_are_never_a_success() {
+    let [config, _] = modes();
+    let (start, handle) = prepared(&config);
+    for step in 0.. {
+        let folder = start.copy();
+        let failing = folder.process(Plan::Fail { step, cause: crate::folder::Cause::Denied, done: false });
+        committer(&config, &failing).commit("l", &handle).unwrap_err();
+        if folder.size("2026/2").unwrap().is_some() {
+            break;
+        }
+        crate::folder::steps::remove_with_files(&folder, ".l.stage").unwrap();
+        assert_eq!(committer(&config, &folder).commit("l", &handle).unwrap(), Verdict::Unknown, "step {step}");
     }
 }
 
