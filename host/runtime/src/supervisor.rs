@@ -16,7 +16,7 @@ use weir_pipeline::stop::Stop;
 use weir_protocol::{Code, PipelineId};
 
 use crate::clock::{self, MachineClock};
-use crate::config::{Config, LedgerConfig};
+use crate::config::LedgerConfig;
 use crate::error::Exit;
 
 pub use weir_pipeline::host::Outcome;
@@ -58,16 +58,16 @@ impl From<Stop> for RunError {
 /// The retry interval for a ledger that is unreachable at the start.
 const OPEN_LEDGER_EVERY: Duration = Duration::from_secs(1);
 
-/// Runs the pipelines under the ledger of a configuration, until they end or the caller stops them.
-pub async fn run(config: &Config, options: RunOptions, shutdown: Shutdown) -> Result<Outcome, RunError> {
-    let Some(ledger) = open_ledger(&config.ledger, options.wait, &shutdown).await.map_err(Stop::from_ledger)? else {
+/// Runs the pipelines under a ledger, until they end or the caller stops them.
+pub async fn run(config: &LedgerConfig, lease_period: Duration, options: RunOptions, shutdown: Shutdown) -> Result<Outcome, RunError> {
+    let Some(ledger) = open_ledger(config, options.wait, &shutdown).await.map_err(Stop::from_ledger)? else {
         return Ok(Outcome::StoodBy);
     };
     raise_file_limit();
     let host = Host {
         ledger,
-        ledger_name: config.ledger.to_string(),
-        holder: this_host(config.lease.period)?,
+        ledger_name: config.to_string(),
+        holder: this_host(lease_period)?,
         boot_clock: Arc::new(MachineClock),
         pipelines: options.pipelines,
         only: options.only,

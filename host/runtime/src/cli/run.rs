@@ -44,14 +44,16 @@ pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -
     let shown = !args.no_progress && io::stderr().is_terminal();
     let display = shown.then(|| tokio::spawn(display::show(watched.clone(), display)));
     let wait = if args.no_wait { Wait::No } else { Wait::StandBy };
-    let (reloader, pipelines) = Reloader::new(config.clone(), plugins, args.engine);
+    // Only the reloader keeps the configuration, because it holds the sources' open files.
+    let (ledger, lease_period) = (config.ledger.clone(), config.lease.period);
+    let (reloader, pipelines) = Reloader::new(config, plugins, args.engine);
     let ((stopper, shutdown), reload) = (shutdown::channel(), Notify::new());
     let options = RunOptions { pipelines, only: args.pipeline, progress, checkpoints, wait };
     // The signal handlers are in place before the ledger opens.
     let result = tokio::select! {
         biased;
         error = signals::handle(hangups, stopper, &reload) => return Err(no_signals(error)),
-        result = supervisor::run(&config, options, shutdown) => result,
+        result = supervisor::run(&ledger, lease_period, options, shutdown) => result,
         never = reloader.run(&reload) => match never {},
     };
     if let Some(display) = display {
