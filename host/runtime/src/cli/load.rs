@@ -65,6 +65,9 @@ pub(super) async fn load_plugin(argument: &Path, engine: &EngineArgs) -> Result<
 /// The plugin folder of a configuration that may be missing, and whether the user named it.
 pub(super) fn plugin_folder(config: &Path) -> Result<(PathBuf, bool), Failure> {
     if !config.exists() {
+        if config != Path::new(DEFAULT_CONFIG) {
+            tracing::warn!("{} does not exist; using the default plugin folder", config.display());
+        }
         return Ok((PathBuf::from(DEFAULT_PLUGINS), false));
     }
     let draft = Draft::read(config, &ProcessVariables)?;
