@@ -30,6 +30,7 @@ struct Shared {
     inspection: Inspection,
     description: Description,
     maker: Maker,
+    exports_timer: bool,
 }
 
 impl fmt::Debug for Plugin {
@@ -45,8 +46,9 @@ impl Plugin {
         let limits = Limits { call: DESCRIBE_LIMIT, ..Limits::default() };
         let mut instance = Instance::start(&maker, origin, &Grants::default(), &limits).await?;
         let description = described(&mut instance).await?;
+        let exports_timer = instance.has_timer();
         drop(instance); // It was granted nothing, so it has nothing under way.
-        Ok(Self { shared: Arc::new(Shared { inspection, description, maker }) })
+        Ok(Self { shared: Arc::new(Shared { inspection, description, maker, exports_timer }) })
     }
 
     /// Calls `describe` twice in a new instance without grants. The contract requires both results
@@ -67,6 +69,11 @@ impl Plugin {
     /// The validated result of `describe`.
     pub fn description(&self) -> &Description {
         &self.shared.description
+    }
+
+    /// Whether it exports `weir:timer`.
+    pub fn exports_timer(&self) -> bool {
+        self.shared.exports_timer
     }
 
     /// The facts read from its file.

@@ -111,6 +111,8 @@ pub(crate) struct Ended {
     pub(crate) generation: Option<Generation>,
     /// Whether a lane had to be cut off in the middle of a call.
     pub(crate) cut_off: bool,
+    /// Whether every timer has answered that it needs no further call.
+    pub(crate) timers_done: bool,
 }
 
 /// Runs one generation to its end.
@@ -120,11 +122,11 @@ pub(crate) async fn run(work: Generational<'_>) -> Ended {
         biased;
         started = Driver::start(work) => started,
         // Nothing has begun, so there is nothing to finish.
-        () = out_of_time(&shutdown) => return Ended { result: Ok(Ending::Outstanding), generation: None, cut_off: false },
+        () = out_of_time(&shutdown) => return Ended { result: Ok(Ending::Outstanding), generation: None, cut_off: false, timers_done: false },
     };
     let mut driver = match started {
         Ok(driver) => driver,
-        Err(stop) => return Ended { result: Err(stop), generation: None, cut_off: false },
+        Err(stop) => return Ended { result: Err(stop), generation: None, cut_off: false, timers_done: false },
     };
     let result = driver.drive().await;
     driver.publish();
@@ -139,7 +141,7 @@ pub(crate) async fn run(work: Generational<'_>) -> Ended {
         Err(stop) => Err(stop),
     };
     let result = driver.finish_timers(result).await;
-    Ended { result, generation: Some(driver.work.generation), cut_off }
+    Ended { result, generation: Some(driver.work.generation), cut_off, timers_done: driver.timers.as_ref().is_some_and(Timers::are_done) }
 }
 
 /// A generation at work.
@@ -360,7 +362,7 @@ impl Driver<'_> {
         if result.as_ref().is_err_and(|stop| stop.then != Then::EndPipeline || stop.leaves_targets_alone()) {
             return result;
         }
-        let timers = self.timers.take().unwrap_or_else(|| Timers::start(&self.work.committers, &self.work.progress));
+        let timers = self.timers.get_or_insert_with(|| Timers::start(&self.work.committers, &self.work.progress));
         // Finished work counts, also when the time is up.
         tokio::select! {
             biased;

@@ -35,6 +35,11 @@ pub trait Sink: Send + Sync {
     /// Whether its target shows records as soon as they are written.
     fn shows_at_once(&self) -> bool;
 
+    /// Whether its plugin exports a timer. Known without opening an instance.
+    fn exports_timer(&self) -> bool {
+        false
+    }
+
     /// Its entry in the pipeline's manifest, given an instance's profile.
     fn manifest(&self, profile: &Profile) -> SinkManifest;
 

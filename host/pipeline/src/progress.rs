@@ -70,6 +70,9 @@ pub struct PipelineProgress {
     /// The code of that error, and when it last happened.
     #[serde(skip)]
     pub last_error: Option<(Code, Instant)>,
+    /// The sinks whose timer fails: since when, and the newest error.
+    #[serde(skip)]
+    pub failing_timers: BTreeMap<SinkId, (Instant, String)>,
     /// The counters of each sink.
     pub sinks: BTreeMap<SinkId, SinkProgress>,
     /// The transactions that wait for their commit, oldest first.
@@ -80,6 +83,11 @@ pub struct PipelineProgress {
 impl PipelineProgress {
     pub(crate) fn failed(&mut self, stop: &Stop) {
         self.note_error(stop.code, stop.to_string());
+    }
+
+    pub(crate) fn timer_failed(&mut self, sink: &SinkId, stop: &Stop) {
+        let since = self.failing_timers.get(sink).map_or_else(clock::now, |(since, _)| *since);
+        self.failing_timers.insert(sink.clone(), (since, stop.to_string()));
     }
 
     pub(crate) fn note_error(&mut self, code: Code, note: String) {

@@ -28,7 +28,7 @@ pub struct Standing(BTreeMap<PipelineId, Told>);
 pub struct Told {
     /// Its state. Short-lived states count as running.
     pub state: PipelineState,
-    /// Why it does not run.
+    /// Why it does not run, or why a sink's timer fails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
     /// About how many records the source holds behind the decided positions.
@@ -69,7 +69,7 @@ impl Told {
     fn of(progress: &PipelineProgress) -> Self {
         use PipelineState::{BackingOff, Done, Idle, Recovering, Running, Stalled, Starting, Stopped, Stopping};
         let (state, note) = match progress.state {
-            Starting | Recovering | Running | Idle => (Running, None),
+            Starting | Recovering | Running | Idle => (Running, progress.failing_timers.values().next().map(|(_, error)| error.clone())),
             state @ (Stopping | Done) => (state, None),
             state @ (Stalled | BackingOff | Stopped) => (state, progress.note.clone()),
         };

@@ -37,6 +37,8 @@ pub(crate) struct Supervisor {
     /// How long nothing had been written to the ledger when this process took it over, if that is
     /// unusual and nothing vouches for the ledger.
     pub(crate) unused_for: Option<Duration>,
+    /// Whether the timers of the last generation finished. False at first: it may have crashed.
+    pub(crate) timers_done: bool,
 }
 
 impl Supervisor {
@@ -115,7 +117,8 @@ impl Supervisor {
     }
 
     /// Waits for the source to report its format. If it is slow or fails, commits decided
-    /// transactions without it, because they can expire. Returns `None` if a stop is requested.
+    /// transactions without it, because they can expire, and lets the sinks publish the records
+    /// that they hold back. Returns `None` if a stop is requested.
     async fn ask_source(&mut self, source: &mut dyn Source) -> Result<Option<Input>, Stop> {
         let (shutdown, lease) = (self.shutdown.clone(), self.lease.clone());
         let mut asking = source.prepare();
@@ -132,7 +135,7 @@ impl Supervisor {
                 () = clock::sleep(patience.pause()) => None,
             };
             // A ledger that does not answer is asked again with the next round.
-            if self.owes_commits().await.unwrap_or(false) {
+            if self.owes_commits_or_tick().await.unwrap_or(false) {
                 self.settle().await?;
                 self.publisher.update(|progress| progress.state = PipelineState::Starting);
             }
@@ -160,8 +163,14 @@ impl Supervisor {
         Ok(())
     }
 
-    async fn owes_commits(&self) -> Result<bool, Stop> {
-        Ok(self.owed().await?.is_some_and(|owed| !owed.transactions.is_empty()))
+    async fn owes_commits_or_tick(&self) -> Result<bool, Stop> {
+        Ok(self.owed().await?.is_some_and(|owed| !owed.transactions.is_empty() || self.owes_tick()))
+    }
+
+    /// Whether a sink may hold back committed records until the last call of its timer.
+    fn owes_tick(&self) -> bool {
+        let endpoints = &self.pipeline.endpoints;
+        !self.timers_done && endpoints.sinks(&endpoints.input()).values().any(|sink| sink.exports_timer())
     }
 
     /// `None`: the ledger does not know the pipeline.
@@ -173,7 +182,9 @@ impl Supervisor {
     /// Settles a failed pipeline, so that its transactions do not stay prepared until an operator
     /// acts. Any that cannot be aborted now remain a debt in the ledger.
     async fn settle_after(&mut self, stop: Stop) -> Stop {
-        if stop.leaves_targets_alone() || self.owed().await.is_ok_and(|owed| owed.is_none_or(|owed| owed.is_nothing())) {
+        // A generation that expects a restart makes no last call.
+        let owes_tick = stop.then == Then::Restart && self.owes_tick();
+        if stop.leaves_targets_alone() || self.owed().await.is_ok_and(|owed| owed.is_none_or(|owed| owed.is_nothing() && !owes_tick)) {
             return stop;
         }
         // Report the error first, because settling can take long.
@@ -193,11 +204,11 @@ impl Supervisor {
             Purpose::SettleOnly => endpoints.input(),
             Purpose::Run => match self.ask_source(&mut *source).await? {
                 Some(input) => input,
-                None if self.owes_commits().await? => return Ok(Ending::Outstanding),
+                None if self.owes_commits_or_tick().await? => return Ok(Ending::Outstanding),
                 None => return Ok(Ending::ShutDown),
             },
         };
-        let Ended { result, generation, cut_off } = driver::run(Generational {
+        let Ended { result, generation, cut_off, timers_done } = driver::run(Generational {
             pipeline: &self.id,
             settings: &self.pipeline.settings,
             source,
@@ -214,6 +225,7 @@ impl Supervisor {
         .await;
         if let Some(generation) = generation {
             self.gone.add(generation, cut_off);
+            self.timers_done = timers_done;
         }
         if let Err(stop) = &result {
             self.desk.failed(stop);

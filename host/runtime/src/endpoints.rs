@@ -128,6 +128,10 @@ impl Sink for PluginSink {
         self.plugin.description().guarantee == Guarantee::AtLeastOnce
     }
 
+    fn exports_timer(&self) -> bool {
+        self.plugin.exports_timer()
+    }
+
     fn manifest(&self, profile: &Profile) -> SinkManifest {
         SinkManifest { dead_letters: self.takes_dead_letters, ..manifest(&self.id, &self.plugin, &self.config, profile) }
     }

@@ -37,4 +37,5 @@ mod sigkill;
 mod standby;
 mod status_page;
 mod target_down;
+mod timers;
 mod zombie;

@@ -1,5 +1,6 @@
 //! Calls the timers of the sinks that have one, as `wit/timer` describes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,19 +20,31 @@ const SHORTEST_DELAY: Duration = Duration::from_millis(10);
 /// The timers of one generation. Dropping them cuts their calls off, which the contract allows.
 pub(crate) struct Timers {
     tasks: JoinSet<Result<(), Stop>>,
+    /// The sinks that may need another call, including those that failed to open.
+    unfinished: Arc<Observed<BTreeSet<SinkId>>>,
     ending: Arc<Observed<bool>>,
 }
 
 impl Timers {
     pub(crate) fn start(committers: &Committers, progress: &Publisher) -> Self {
         let ending = Arc::new(Observed::new(false));
+        let ids: BTreeSet<SinkId> =
+            committers.sinks.iter().filter(|(_, pool)| pool.sink.exports_timer()).map(|(id, _)| id.clone()).collect();
+        progress.update(|progress| progress.failing_timers.retain(|id, _| ids.contains(id)));
+        let unfinished = Arc::new(Observed::new(ids));
         let sinks = committers.sinks.iter().filter(|(_, sink)| sink.has_timer);
-        let tasks = sinks.map(|(id, _)| run(committers.clone(), id.clone(), progress.clone(), ending.clone())).collect();
-        Self { tasks, ending }
+        let tasks =
+            sinks.map(|(id, _)| run(committers.clone(), id.clone(), progress.clone(), ending.clone(), unfinished.clone())).collect();
+        Self { tasks, unfinished, ending }
+    }
+
+    /// Whether every sink has answered that it needs no further call.
+    pub(crate) fn are_done(&self) -> bool {
+        self.unfinished.see(|sinks| sinks.is_empty())
     }
 
     /// Makes the last calls. A sink that fails does not cut the others off.
-    pub(crate) async fn finish(mut self) -> Result<(), Stop> {
+    pub(crate) async fn finish(&mut self) -> Result<(), Stop> {
         self.ending.change(|ending| *ending = true);
         let mut result = Ok(());
         while let Some(ended) = self.tasks.join_next().await {
@@ -41,14 +54,32 @@ impl Timers {
     }
 }
 
-async fn run(committers: Committers, sink: SinkId, progress: Publisher, ending: Arc<Observed<bool>>) -> Result<(), Stop> {
+async fn run(
+    committers: Committers,
+    sink: SinkId,
+    progress: Publisher,
+    ending: Arc<Observed<bool>>,
+    unfinished: Arc<Observed<BTreeSet<SinkId>>>,
+) -> Result<(), Stop> {
     let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
     // The timer keeps its instance, so that the sink can continue long work from call to call.
     let mut instance = None;
     loop {
         let last = ending.see(|ending| *ending);
-        let delay = match tick(&committers, &sink, &mut instance, last).await {
-            Ok(None) => return Ok(()),
+        let answer = tick(&committers, &sink, &mut instance, last).await;
+        match &answer {
+            // The sink is in the middle of its work, which may fail again.
+            Ok(Some(delay)) if delay.is_zero() => {}
+            Ok(_) => progress.update(|progress| drop(progress.failing_timers.remove(&sink))),
+            Err(stop) => progress.update(|progress| progress.timer_failed(&sink, stop)),
+        }
+        let delay = match answer {
+            Ok(None) => {
+                unfinished.change(|sinks| {
+                    sinks.remove(&sink);
+                });
+                return Ok(());
+            }
             Ok(Some(delay)) => {
                 backoff.reset();
                 delay.max(SHORTEST_DELAY)

@@ -78,6 +78,10 @@ impl<'a> Running<'a> {
     async fn supervise(&mut self, shutdown: &Shutdown) -> Result<(), Stop> {
         let mut pipelines = self.host.pipelines.clone();
         self.configure(pipelines.borrow_and_update().clone());
+        // A reload during standby may have removed pipelines.
+        for id in self.host.checkpoints.pipelines().iter().filter(|id| !self.configured.contains_key(*id)) {
+            self.host.checkpoints.remove(id);
+        }
         let (mut finishing, mut ending_now) = (false, false);
         loop {
             // A stop comes first, so that no pipeline starts after it. A reload comes before the
@@ -130,6 +134,10 @@ impl<'a> Running<'a> {
                     self.states.insert(id, State::Draining(stopper));
                 }
                 _ if pipelines.contains_key(&id) => {}
+                Some(State::Ended(Err(stop))) => {
+                    tracing::warn!(pipeline = %id, code = stop.code.text, "the removed pipeline had failed, and its sinks may hold hidden records: {}", stop.message);
+                    removed.push(id);
+                }
                 _ => removed.push(id),
             }
         }
@@ -157,6 +165,7 @@ impl<'a> Running<'a> {
             ledger: self.host.ledger.clone(),
             lease: self.lease.clone(),
             shutdown,
+            timers_done: false,
         };
         self.tasks.spawn(supervisor.run());
     }
@@ -165,10 +174,15 @@ impl<'a> Running<'a> {
         let drained = matches!(self.states.remove(&id), Some(State::Draining(_))) && !finishing;
         match (result, self.configured.get(&id)) {
             (Err(stop), _) if stop.then == Then::EndHost => return Err(stop),
-            (_, Some(pipeline)) if drained => self.start(id, pipeline.clone()),
-            (Ok(Ending::Outstanding), None) if drained => {
+            (result, Some(pipeline)) if drained => {
+                if matches!(result, Err(_) | Ok(Ending::Outstanding)) {
+                    tracing::warn!(pipeline = %id, "the changed pipeline could not finish its work; a removed or moved sink may hold hidden records until you put it back");
+                }
+                self.start(id, pipeline.clone());
+            }
+            (result @ (Err(_) | Ok(Ending::Outstanding)), None) if drained => {
                 tracing::warn!(pipeline = %id, "the removed pipeline could not finish its work; put it back to let it finish");
-                self.states.insert(id.clone(), State::Ended(Ok(Ending::Outstanding)));
+                self.states.insert(id.clone(), State::Ended(result));
                 self.forget(&id).await;
             }
             (_, None) if drained => self.forget(&id).await,

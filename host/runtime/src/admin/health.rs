@@ -29,6 +29,8 @@ pub enum Kind {
     /// A target may soon forget a transaction that is decided: no more than a quarter of its
     /// lifetime is left.
     ExpiryNear,
+    /// A sink's timer keeps failing, so committed records may stay hidden.
+    TimerFailing,
     /// This host runs nothing: another one holds the ledger's lease.
     StandingBy,
     /// A pipeline has been waiting for a target. No data is at risk yet, so the host counts as
@@ -38,6 +40,8 @@ pub enum Kind {
 
 /// How old a decided transaction is before its pipeline counts as stalled.
 const STALLED_AFTER: Duration = Duration::from_secs(10);
+/// How long a timer may fail before the host counts as unhealthy.
+const TIMER_FAILING_AFTER: Duration = Duration::from_secs(10);
 
 /// Whether the host can continue without an operator.
 pub fn is_healthy(reasons: &[Reason]) -> bool {
@@ -63,6 +67,11 @@ pub fn reasons(progress: &Progress, now: Instant) -> Vec<Reason> {
             let age = seconds(prepared.age(now));
             let message = format!("a transaction that was decided {age} s ago is not visible, and its target may forget it in {left} s");
             reasons.push(about(Kind::ExpiryNear, message));
+        }
+        for (since, error) in pipeline.failing_timers.values() {
+            if now.saturating_duration_since(*since) >= TIMER_FAILING_AFTER {
+                reasons.push(about(Kind::TimerFailing, error.clone()));
+            }
         }
         if pipeline.state == PipelineState::Stalled && pipeline.prepared.is_some_and(|prepared| prepared.age(now) >= STALLED_AFTER) {
             let note = pipeline.note.clone().unwrap_or_else(|| "a target has not committed a decided transaction yet".to_owned());
