@@ -41,6 +41,12 @@ pub(super) fn no_json_lines(beginning: &[u8]) -> Option<&'static str> {
     None
 }
 
+/// Whether the only line so far begins a list of objects. The end of a long list may be unread.
+pub(super) fn is_one_list(beginning: &[u8]) -> bool {
+    let text = beginning.strip_prefix(BYTE_ORDER_MARK).unwrap_or(beginning).trim_ascii();
+    text.strip_prefix(b"[").is_some_and(|rest| rest.trim_ascii_start().starts_with(b"{") && !rest.contains(&b'\n'))
+}
+
 /// Whether the first non-blank line, if any, is a JSON value.
 pub(super) fn begins_with_json(beginning: &[u8]) -> bool {
     let text = beginning.strip_prefix(BYTE_ORDER_MARK).unwrap_or(beginning);
@@ -59,6 +65,16 @@ mod tests {
         }
         for text in ["", "id,name\n", "PK,name\n1,a\n", "Object,name\n"] {
             assert_eq!(no_text(text.as_bytes()), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_single_list_of_objects_is_told_from_lines_of_lists() {
+        for text in ["[{},{}]", "\u{feff}\n[ {} ]\r\n", "[{},{\"id"] {
+            assert!(is_one_list(text.as_bytes()), "{text}");
+        }
+        for text in ["", "[1,2]\n", "[{}]\n[{}]\n", "{\"a\":[{}]}\n"] {
+            assert!(!is_one_list(text.as_bytes()), "{text}");
         }
     }
 

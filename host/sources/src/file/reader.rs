@@ -349,17 +349,16 @@ impl FileReader {
             }
             FileFormat::Json => {
                 let Some(encoding) = Encoding::of(window).or(last.then_some(Encoding::Utf8)) else { return Ok(false) };
-                let is_seen = last || memchr::memchr(b'\n', window).is_some();
-                if let Some(kind) = kind::no_json_lines(window).filter(|_| is_seen && encoding == Encoding::Utf8) {
+                let text = encoding.to_utf8(window);
+                let is_seen = last || memchr::memchr(b'\n', &text).is_some();
+                if let Some(kind) = kind::no_json_lines(&text).filter(|_| is_seen) {
                     return Err(header::wrong_kind(path, kind));
                 }
                 let config = &self.shared.config;
-                if is_seen
-                    && encoding == Encoding::Utf8
-                    && !config.validate
-                    && !kind::begins_with_json(window)
-                    && config.memory.tell_once("no JSON".to_owned())
-                {
+                if kind::is_one_list(&text) && config.memory.tell_once("one list".to_owned()) {
+                    tracing::warn!(file = %path.display(), "the first line is a JSON list, which Weir reads as one record. For one record per element, convert the file: `jq -c '.[]' FILE`");
+                }
+                if is_seen && !config.validate && !kind::begins_with_json(&text) && config.memory.tell_once("no JSON".to_owned()) {
                     tracing::warn!(file = %path.display(), "the first line is not a JSON value. Lines go to the sinks unchanged; set `validate: true` to stop at invalid lines");
                 }
                 self.cutter.set_encoding(encoding);

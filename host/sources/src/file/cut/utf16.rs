@@ -1,6 +1,8 @@
 //! Converts UTF-16 to UTF-8. Windows programs and spreadsheets save it as "Unicode text". Positions
 //! remain offsets in the file.
 
+use std::borrow::Cow;
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::file) enum Encoding {
     #[default]
@@ -27,6 +29,14 @@ impl Encoding {
             [0, 1..=0x7f, 0, 1..=0x7f, ..] => Some(BIG_ENDIAN),
             [0xff | 0xfe] | [0] | [1..=0x7f, 0] | [0, 1..=0x7f] | [1..=0x7f, 0, 1..=0x7f] | [0, 1..=0x7f, 0] => None,
             _ => Some(Self::Utf8),
+        }
+    }
+
+    /// Converts the beginning of a file, up to its last complete character.
+    pub(in crate::file) fn to_utf8(self, beginning: &[u8]) -> Cow<'_, [u8]> {
+        match self {
+            Self::Utf8 => Cow::Borrowed(beginning),
+            Self::Utf16 { big_endian } => Cow::Owned(Decoded::new(beginning, big_endian, true, false).text.into_bytes()),
         }
     }
 }
