@@ -172,14 +172,14 @@ pub(crate) struct Checkpoint {
     #[schemars(with = "Count")]
     pub(crate) records: Option<Count>,
     /// Ends the epoch after this many bytes of records.
-    #[serde(skip_serializing)]
     #[schemars(with = "Size")]
     pub(crate) bytes: Option<Size>,
 }
 
 impl Default for Checkpoint {
     fn default() -> Self {
-        Self { interval: Time(std::time::Duration::from_secs(5)), records: None, bytes: None }
+        // Doris before version 4 ends a load at 10 GiB, so a larger epoch could never pass.
+        Self { interval: Time(std::time::Duration::from_secs(5)), records: None, bytes: Some(Size(4 << 30)) }
     }
 }
 
