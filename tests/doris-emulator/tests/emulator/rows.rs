@@ -3,7 +3,7 @@
 use doris_emulator::{ColumnType, TableSpec};
 use serde_json::{Value, json};
 
-use crate::support::{Connection, Doris, LIMIT, ROOT, load};
+use crate::support::{Connection, Doris, LIMIT, ROOT, load, load_bytes};
 
 /// An emulator with a table `shop.typed` of an id, a nullable price and a nullable time.
 fn typed() -> Doris {
@@ -126,6 +126,9 @@ fn names_of_columns_are_sql_and_values_are_utf8() {
     doris.client.create_table(&table).unwrap();
     let headers = ["column_separator: ,", "columns: `ID`,`full name`"];
     assert_eq!(loaded(&doris, "people", &headers, "1,Anna\n2,\n"), ["1,Anna", "2,"]);
+    let latin1 = load_bytes(doris.be(), "people", "latin1", &headers, b"4,Zo\xeb\n");
+    assert!(latin1["FirstErrorMsg"].as_str().unwrap().contains("only support csv data in utf8 codec"), "{latin1}");
+    assert_eq!(loaded(&doris, "people", &headers, "4,Zoë\n"), ["4,Zoë"]);
     let as_null = [headers[0], headers[1], "empty_field_as_null: true"];
     assert_eq!(loaded(&doris, "people", &as_null, "3,\n"), ["3,\\N"]);
     let json = ["format: json", "read_json_by_line: true"];

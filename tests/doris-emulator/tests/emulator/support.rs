@@ -101,6 +101,11 @@ impl Doris {
 
 /// A load with two-phase commit and Content-Length, sent as curl does: head, `100 Continue`, body.
 pub(crate) fn load(be: SocketAddr, table: &str, label: &str, headers: &[&str], body: &str) -> Value {
+    load_bytes(be, table, label, headers, body.as_bytes())
+}
+
+/// The same with a body that need not be UTF-8.
+pub(crate) fn load_bytes(be: SocketAddr, table: &str, label: &str, headers: &[&str], body: &[u8]) -> Value {
     let label = format!("label: {label}");
     let length = format!("Content-Length: {}", body.len());
     let all = [&[ROOT, "Expect: 100-continue", "two_phase_commit: true", &label, &length], headers].concat();
@@ -110,7 +115,7 @@ pub(crate) fn load(be: SocketAddr, table: &str, label: &str, headers: &[&str], b
     if first.status != 100 {
         return first.json();
     }
-    connection.send(body.as_bytes());
+    connection.send(body);
     connection.read_reply().json()
 }
 
