@@ -1,5 +1,5 @@
-//! Stands between a client and its brokers, to lose an answer or to act just before a request
-//! arrives.
+//! Stands between a client and its brokers, to lose or change an answer, or to act just before a
+//! request arrives.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -13,19 +13,32 @@ use weir_tests::kafka::Kafka;
 /// answer.
 type Hook = Box<dyn FnOnce() -> bool + Send>;
 
+/// Runs on each answer to a kind of request.
+type Edit = Box<dyn Fn(&mut Vec<u8>) + Send + Sync>;
+
 struct Proxy {
     key: ApiKey,
     hook: Mutex<Option<Hook>>,
+    edit: Edit,
     /// Each broker's address in an answer, and what the client reads instead.
     addresses: Vec<(Vec<u8>, Vec<u8>)>,
 }
 
 /// Returns the addresses to use instead of the brokers'.
 pub(crate) fn start(kafka: &Kafka, key: ApiKey, hook: impl FnOnce() -> bool + Send + 'static) -> Vec<String> {
+    listen(kafka, key, Some(Box::new(hook)), Box::new(|_| ()))
+}
+
+/// The same for a proxy that changes answers.
+pub(crate) fn editing(kafka: &Kafka, key: ApiKey, edit: impl Fn(&mut Vec<u8>) + Send + Sync + 'static) -> Vec<String> {
+    listen(kafka, key, None, Box::new(edit))
+}
+
+fn listen(kafka: &Kafka, key: ApiKey, hook: Option<Hook>, edit: Edit) -> Vec<String> {
     let listeners: Vec<_> = kafka.brokers.iter().map(|broker| (broker.clone(), TcpListener::bind("127.0.0.1:0").unwrap())).collect();
     let own: Vec<String> = listeners.iter().map(|(_, listener)| listener.local_addr().unwrap().to_string()).collect();
     let addresses = kafka.brokers.iter().zip(&own).map(|(broker, own)| (on_the_wire(broker), on_the_wire(own))).collect();
-    let proxy = Arc::new(Proxy { key, hook: Mutex::new(Some(Box::new(hook))), addresses });
+    let proxy = Arc::new(Proxy { key, hook: Mutex::new(hook), edit, addresses });
     for (broker, listener) in listeners {
         let proxy = proxy.clone();
         std::thread::spawn(move || {
@@ -47,12 +60,16 @@ impl Proxy {
     fn relay(&self, mut client: TcpStream, mut broker: TcpStream) -> io::Result<()> {
         loop {
             let request = read(&mut client)?;
-            let hook = self.hook.lock().unwrap().take_if(|_| request[..2] == (self.key as i16).to_be_bytes());
+            let is_chosen = request[..2] == (self.key as i16).to_be_bytes();
+            let hook = self.hook.lock().unwrap().take_if(|_| is_chosen);
             let answers = hook.is_none_or(|hook| hook());
             write(&mut broker, &request)?;
             let mut answer = read(&mut broker)?;
             if !answers {
                 return Ok(());
+            }
+            if is_chosen {
+                (self.edit)(&mut answer);
             }
             for (real, own) in &self.addresses {
                 if let Some(at) = answer.windows(real.len()).position(|bytes| bytes == real) {

@@ -1,5 +1,7 @@
 //! What commit and abort answer in each state of a transaction.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -180,4 +182,40 @@ async fn begin_never_repeats_a_request_whose_answer_was_lost() {
     rig.connect_to(&proxy::start(kafka, ApiKey::InitProducerId, || false));
     assert_eq!(rig.begin().await.err().unwrap().code(), codes::PLUGIN_UNAVAILABLE);
     assert_eq!(kafka.describe(&rig.label).producer_epoch, 0);
+}
+
+/// A broker gives these answers only for milliseconds, so the proxy writes them.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_commit_asks_again_while_a_transaction_is_ending_or_its_coordinator_is_away() {
+    /// Where version 0 of the answer has the error code of its first transaction.
+    const ERROR_CODE: std::ops::Range<usize> = 10..12;
+    for (error, state, verdict) in [
+        (0_i16, "PrepareCommit", AlreadyCommitted),
+        (0, "PrepareAbort", Lost),
+        (14, "", Committed),
+        (15, "", Committed),
+        (16, "", Committed),
+    ] {
+        let mut rig = Rig::prepared(Kafka::shared()).await;
+        match state {
+            "PrepareCommit" => assert_eq!(rig.commit().await, Committed),
+            "PrepareAbort" => assert!(rig.abort().await),
+            _ => {}
+        }
+        let asked = Arc::new(AtomicU32::new(0));
+        let (label, count) = (rig.label.clone(), asked.clone());
+        rig.connect_to(&proxy::editing(Kafka::shared(), ApiKey::DescribeTransactions, move |answer| {
+            let Some(at) = answer.windows(label.len()).position(|bytes| bytes == label.as_bytes()) else { return };
+            if count.fetch_add(1, Ordering::SeqCst) < 2 {
+                answer[ERROR_CODE].copy_from_slice(&error.to_be_bytes());
+                // The state follows the label. Its first byte is its length plus one.
+                let start = at + label.len();
+                let end = start + usize::from(answer[start]);
+                answer.splice(start..end, std::iter::once(state.len() as u8 + 1).chain(state.bytes()));
+            }
+        }));
+        assert_eq!(rig.commit().await, verdict, "{error} {state}");
+        assert!(asked.load(Ordering::SeqCst) > 2, "{error} {state}");
+        assert_eq!(rig.values().len(), if state == "PrepareAbort" { 0 } else { RECORDS.len() }, "{error} {state}");
+    }
 }
