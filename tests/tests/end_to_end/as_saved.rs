@@ -8,6 +8,10 @@ use weir_tests::project::Project;
 
 use crate::fixture::orders_config;
 
+pub(crate) fn utf16(text: &str) -> Vec<u8> {
+    text.encode_utf16().flat_map(u16::to_le_bytes).collect()
+}
+
 /// Reads one file into Doris and into files, and gives the rows of the table and the contents of
 /// the files.
 async fn read(source: &str, data: &[u8]) -> (Vec<String>, String) {
@@ -29,7 +33,6 @@ async fn read(source: &str, data: &[u8]) -> (Vec<String>, String) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_table_arrives_whatever_program_saved_it() {
-    let utf16 = |text: &str| text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
     for (source, data) in [
         ("format: csv", b"id,name,price\n1,a;b,\n2,\"Zo\xc3\xab, x\",2.5\n".to_vec()),
         ("format: csv, separator: \";\"", b"\xef\xbb\xbfid;name;price\r\n1;\"a;b\";\r\n2;Zo\xc3\xab, x;2.5\r\n;;\r\n;;\r\n".to_vec()),
@@ -39,6 +42,33 @@ async fn a_table_arrives_whatever_program_saved_it() {
         let (rows, written) = read(source, &data).await;
         assert_eq!(rows, [r"1,a;b,\N", "2,\"Zoë, x\",2.5"], "{source}");
         assert_eq!(written.replace("\"a;b\"", "a;b"), "id,name,price\n1,a;b,\n2,\"Zoë, x\",2.5\n", "{source}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn json_lines_arrive_whatever_program_saved_them() {
+    let lines = [r#"{"id":1,"name":"a"}"#, r#"{"id":2,"name":"Zoë"}"#];
+    let (unix, windows) = (lines.join("\n") + "\n", lines.join("\r\n") + "\r\n");
+    for (way, data) in [
+        ("byte order mark", format!("\u{feff}{unix}").into_bytes()),
+        ("CRLF", windows.clone().into_bytes()),
+        ("UTF-16", utf16(&format!("\u{feff}{windows}"))),
+        ("big-endian UTF-16", unix.encode_utf16().flat_map(u16::to_be_bytes).collect()),
+    ] {
+        let (rows, written) = read("format: json", &data).await;
+        // A carriage return is white space in JSON, and stays in its record.
+        assert_eq!(rows.iter().map(|row| row.trim_end()).collect::<Vec<_>>(), lines, "{way}");
+        assert_eq!(written.replace("\r\n", "\n"), unix, "{way}");
+    }
+}
+
+/// In YAML, an unquoted `null` is normally not a string.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_key_null_names_the_unquoted_text_that_means_null() {
+    for text in ["NULL", ""] {
+        let data = format!("id,name,price\n1,{text},2.5\n2,\"{text}\",2.5\n");
+        let (rows, _) = read(&format!("format: csv, null: \"{text}\""), data.as_bytes()).await;
+        assert_eq!(rows, [r"1,\N,2.5".to_owned(), format!("2,{text},2.5")]);
     }
 }
 

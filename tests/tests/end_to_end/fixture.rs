@@ -143,6 +143,22 @@ pub(crate) fn orders_config(project: &Project, emulator: &Emulator, source: &str
     project.config(&paths::plugins(), &pipeline::Orders::new(source, checkpoint).yaml(emulator))
 }
 
+/// The same into the folder alone, with short epochs.
+pub(crate) fn files_config(project: &Project, source: &str) -> PathBuf {
+    project.folder("out");
+    project.config(&paths::plugins(), &pipeline::Orders::new(source, "interval: 100ms").yaml_of_files())
+}
+
+/// Waits until the folder `out` shows this many records.
+pub(crate) async fn files_show(project: &Project, records: u64) {
+    eventually(&format!("the files show {records} records"), async || {
+        let mut shown = Records::default();
+        shown.add_folder(&project.join("out"), None);
+        shown.len() == records
+    })
+    .await;
+}
+
 /// The orders that the source generates, as it promises them.
 pub(crate) async fn generated_orders(records: u64) -> Records {
     let mut read = Records::default();

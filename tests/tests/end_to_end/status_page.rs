@@ -1,6 +1,6 @@
 //! The status page, and the metrics of each sink.
 
-use weir_tests::host::eventually;
+use weir_tests::host::{eventually, weir};
 use weir_tests::letters::poisoned;
 use weir_tests::orders;
 use weir_tests::pipeline::edit;
@@ -56,4 +56,23 @@ async fn a_failed_pipeline_comes_first_with_its_remedy_and_foreign_text_stays_te
     let order = ["Pipelines with problems: 1 of 2", "<h2>wrong<", "<dd>8 B<", "What to do", "weir explain source-", "<h2>orders<"];
     assert!(order.map(|text| page.find(text).unwrap_or_else(|| panic!("{text} is not in {page}"))).is_sorted(), "{page}");
     assert!(page.contains("refresh") && !get(&admin, "/?paused").1.contains("refresh"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_page_shows_the_throughput_and_the_newest_epoch() {
+    let pipeline = Pipeline::into_files(FOLLOWED, "interval: 200ms", "");
+    pipeline.project.write("in/1.jsonl", orders::lines(100).await);
+    serve_admin(&pipeline.config);
+    let host = pipeline.host();
+    let admin = host.admin().await;
+    let figure = |name: &str| -> Option<f64> {
+        let (_, page) = get(&admin, "/");
+        page.split_once(&format!("<dt>{name}</dt><dd>"))?.1.split_once('<')?.0.parse().ok()
+    };
+    eventually("the page shows a rate", async || figure("Records/s").is_some_and(|rate| rate > 0.0 && rate <= 100.0)).await;
+    eventually("the page shows the ledger's newest epoch", async || {
+        let decided = weir(&pipeline.config, &["status", "--json"]).await.json()["pipelines"]["orders"]["head"]["epoch"].as_f64();
+        decided >= Some(1.0) && figure("Newest epoch") == decided
+    })
+    .await;
 }
