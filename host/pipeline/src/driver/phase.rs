@@ -113,7 +113,7 @@ impl Driver<'_> {
             }
             Phase::Filling(_) => Shown::Running,
             Phase::Waiting if self.lanes.has_prepared() => Shown::Stalled,
-            Phase::Waiting if !self.lanes.preparing.is_empty() => Shown::Running,
+            Phase::Waiting if !self.lanes.preparing.is_empty() || self.may_fill() => Shown::Running,
             Phase::Waiting if self.recovered() && has_lanes => Shown::Stalled,
             Phase::Waiting => Shown::Recovering,
         }
