@@ -40,6 +40,7 @@ pub(crate) async fn until_answered_or<'a, T>(
     let mut out_of_time = std::pin::pin!(out_of_time);
     let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
     loop {
+        // With a valid lease, ask once even if the time is up.
         tokio::select! {
             biased;
             ready = lease.ready() => ready.map_err(Stop::from_lease)?,
@@ -48,6 +49,7 @@ pub(crate) async fn until_answered_or<'a, T>(
         match call().await {
             Err(LedgerError::Unavailable { message }) => {
                 tracing::warn!(%message, "it is unknown whether {what}; asking again");
+                // A lost lease ends the host, so it comes first.
                 tokio::select! {
                     biased;
                     lost = lease.lost() => return Err(Stop::from_lease(lost)),

@@ -118,6 +118,7 @@ pub(crate) struct Ended {
 /// Runs one generation to its end.
 pub(crate) async fn run(work: Generational<'_>) -> Ended {
     let shutdown = work.shutdown.clone();
+    // A generation that was raised must be closed, even if the time is up.
     let started = tokio::select! {
         biased;
         started = Driver::start(work) => started,
@@ -398,6 +399,7 @@ impl Driver<'_> {
 
 /// Returns on an immediate stop, or after the grace period of a normal stop.
 async fn out_of_time(shutdown: &Shutdown) {
+    // Either order would do.
     tokio::select! {
         biased;
         () = shutdown.wait_now() => {}

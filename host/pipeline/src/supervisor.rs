@@ -97,6 +97,7 @@ impl Supervisor {
                 progress.restarts += 1;
                 progress.failed(&stop);
             });
+            // A stop comes before another restart.
             tokio::select! {
                 biased;
                 () = self.shutdown.wait() => return self.settle_and_stop().await,
@@ -124,6 +125,7 @@ impl Supervisor {
         let mut asking = source.prepare();
         let mut patience = Backoff::new(SOURCE_PATIENCE, LONGEST_SOURCE_PATIENCE);
         loop {
+            // A lost lease ends the host. The source's answer comes next, so that no error is hidden.
             let answer = tokio::select! {
                 biased;
                 lost = lease.lost() => return Err(Stop::from_lease(lost)),

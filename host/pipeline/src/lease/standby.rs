@@ -94,6 +94,7 @@ pub async fn take(claim: Claim, shutdown: &Shutdown, progress: &watch::Sender<Pr
             }
             Look::Held(_) | Look::Unreachable => {}
         }
+        // A stop comes before another poll.
         tokio::select! {
             biased;
             () = shutdown.wait() => break Taken::Stopped,
