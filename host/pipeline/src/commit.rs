@@ -21,8 +21,8 @@ use weir_protocol::{
 use weir_records::{AbortAnswer as Answer, CommitProblem, Committer, PluginError, Profile};
 
 use crate::clock::{self, Backoff};
+use crate::effect::{EffectError, Effects};
 use crate::endpoints::Sink;
-use crate::step::{StepError, Steps};
 use crate::stop::{Stop, Then};
 
 pub(crate) use delivery::Fate;
@@ -38,7 +38,7 @@ pub(crate) const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 #[derive(Clone)]
 pub(crate) struct Committers {
     sinks: Arc<BTreeMap<SinkId, SinkCommitters>>,
-    steps: Steps,
+    effects: Effects,
     pub(crate) trouble: Trouble,
 }
 
@@ -135,8 +135,8 @@ impl Committers {
     }
 
     /// The generation is raised, and these act for it.
-    pub(crate) fn acting(opened: Opened, steps: Steps) -> Self {
-        Self { sinks: Arc::new(opened.committers), steps, trouble: Trouble::default() }
+    pub(crate) fn acting(opened: Opened, effects: Effects) -> Self {
+        Self { sinks: Arc::new(opened.committers), effects, trouble: Trouble::default() }
     }
 
     fn sink(&self, id: &SinkId) -> Result<&SinkCommitters, Stop> {
@@ -145,7 +145,7 @@ impl Committers {
 
     /// Opening a committer is a call, too, although it changes nothing at the target.
     async fn may_call(&self) -> Result<(), Stop> {
-        self.steps.lease.ready().await.map_err(Stop::from_lease)
+        self.effects.lease.ready().await.map_err(Stop::from_lease)
     }
 
     /// Commits one decided handle. The decision is final, so every error is retried on a new
@@ -162,7 +162,7 @@ impl Committers {
         loop {
             let label = &transaction.label;
             self.may_call().await?;
-            let (verdict, unused) = committers.try_commit(&self.steps, permit).await?;
+            let (verdict, unused) = committers.try_commit(&self.effects, permit).await?;
             let verdict = match verdict {
                 Err(error) if found_lost && error.retry() == Retry::Never => {
                     tracing::warn!(sink = %transaction.sink, %label, %error, "commit failed, and an operator resolved the transaction as lost");
@@ -195,7 +195,7 @@ impl Committers {
         let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
         loop {
             self.may_call().await?;
-            match after_abort(committers.abort_once(&self.steps, permit).await?) {
+            match after_abort(committers.abort_once(&self.effects, permit).await?) {
                 AfterAbort::Clean => return Ok(Aborted::Gone),
                 AfterAbort::LedgerIsOlder if permit.may_be_committed(committers.show_at_once()) => return Ok(Aborted::WasCommitted),
                 AfterAbort::LedgerIsOlder => return Err(Stop::ledger_is_older(transaction)),
@@ -212,7 +212,7 @@ impl SinkCommitters {
     }
 
     /// One try. The permit comes back unless the transaction's fate is known now.
-    async fn try_commit<P>(&self, steps: &Steps, permit: P) -> Result<(Result<Verdict, PluginError>, Option<P>), Stop>
+    async fn try_commit<P>(&self, effects: &Effects, permit: P) -> Result<(Result<Verdict, PluginError>, Option<P>), Stop>
     where
         P: RightToCommit<AfterFailure = P>,
     {
@@ -220,7 +220,7 @@ impl SinkCommitters {
             Ok(committer) => committer,
             Err(error) => return Ok((Err(error), Some(permit))),
         };
-        let answer = match steps.commit(&mut committer, permit).await? {
+        let answer = match effects.commit(&mut committer, permit).await? {
             Ok(verdict) => (Ok(verdict), None),
             Err(failure) => match failure.problem {
                 CommitProblem::Unknown => (Ok(Verdict::Unknown), Some(failure.permit)),
@@ -232,16 +232,16 @@ impl SinkCommitters {
     }
 
     /// One try.
-    async fn abort_once(&self, steps: &Steps, permit: &AbortPermit) -> Result<AbortAnswer, Stop> {
+    async fn abort_once(&self, effects: &Effects, permit: &AbortPermit) -> Result<AbortAnswer, Stop> {
         let mut committer = match self.take().await? {
             Ok(committer) => committer,
             Err(error) => return Ok(abort_failed(permit, &error)),
         };
-        let answer = match steps.abort(&mut committer, permit).await {
+        let answer = match effects.abort(&mut committer, permit).await {
             Ok(Answer::Done) => AbortAnswer::Gone,
             Ok(Answer::Committed { .. }) => AbortAnswer::FoundCommitted,
-            Err(StepError::Plugin(error)) => abort_failed(permit, &error),
-            Err(StepError::Forbidden(stop)) => return Err(stop),
+            Err(EffectError::Plugin(error)) => abort_failed(permit, &error),
+            Err(EffectError::Forbidden(stop)) => return Err(stop),
         };
         self.put_back(committer, answer != AbortAnswer::Failed).await;
         Ok(answer)

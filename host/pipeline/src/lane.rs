@@ -29,9 +29,9 @@ use weir_records::{Batch, Writer};
 use crate::clock;
 use crate::commit::Committers;
 use crate::dead_letters::{Value, with_ends};
+use crate::effect::Effects;
 use crate::endpoints::Sink;
 use crate::replay::{Attempts, Replay};
-use crate::step::Steps;
 use crate::stop::Stop;
 use weir_records::source::{BatchLimits, Read, Source, SplitReader};
 
@@ -171,7 +171,7 @@ pub(crate) struct LaneSetup {
     pub(crate) sinks: Arc<BTreeMap<SinkId, Arc<dyn Sink>>>,
     pub(crate) limits: BatchLimits,
     pub(crate) counts: Arc<Filling>,
-    pub(crate) steps: Steps,
+    pub(crate) effects: Effects,
     /// Absent: a record that cannot be decoded, or that a sink can never take, ends the pipeline.
     pub(crate) dead_letters: Option<LetterSink>,
     pub(crate) attempts: Attempts,

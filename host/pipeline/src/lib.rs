@@ -4,7 +4,7 @@
 //! In reading order: [`settings`] and [`endpoints`] are a pipeline's inputs. [`host`] runs the
 //! pipelines of a process, and [`lease`] keeps a second host out. `supervisor` raises generations.
 //! `driver` runs one, using `lane`, `commit`, `repair`, `sweep`, `replay` and [`dead_letters`].
-//! [`step`] makes the calls that change a target, and `ask` retries ledger calls. [`changes`],
+//! [`effect`] makes the calls that change a target, and `ask` retries ledger calls. [`changes`],
 //! [`missing`] and `restored` compare the configuration with the ledger. [`progress`],
 //! [`standing`], [`checkpoint`], [`owed`], [`budget`] and [`rewind`] serve the operator. [`stop`]
 //! and [`codes`] define the errors.
@@ -19,6 +19,7 @@ pub mod budget;
 pub mod changes;
 pub mod checkpoint;
 pub mod dead_letters;
+pub mod effect;
 pub mod lease;
 pub mod missing;
 pub mod owed;
@@ -26,7 +27,6 @@ pub mod progress;
 pub mod rewind;
 pub mod shutdown;
 pub mod standing;
-pub mod step;
 
 mod ask;
 mod commit;

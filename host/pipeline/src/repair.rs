@@ -11,9 +11,9 @@ use weir_protocol::invariants::Event;
 use weir_protocol::{Durable, PipelineId, PreparedHandle, ProtocolError, Replacement, SinkId, SplitId};
 
 use crate::ask;
+use crate::effect::{EffectError, Effects};
 use crate::endpoints::Sink;
 use crate::replay::{Attempts, Replay, by_split};
-use crate::step::{StepError, Steps};
 use crate::stop::Stop;
 
 /// The context of a repair. Cheap to clone.
@@ -44,8 +44,8 @@ impl Repair {
             self.replay.fill_with_letters(&self.pipeline, writer, (&transaction, attempt), lost).await
         };
         let (writer, prepared) = filled.map_err(|error| match error {
-            StepError::Forbidden(stop) => stop,
-            StepError::Plugin(error) => Stop::from_plugin(sink_id, error).in_repair_of(&lost.transaction),
+            EffectError::Forbidden(stop) => stop,
+            EffectError::Plugin(error) => Stop::from_plugin(sink_id, error).in_repair_of(&lost.transaction),
         })?;
         if let Err(error) = writer.close().await {
             tracing::debug!(sink = %sink_id, %error, "a writer did not close in time");
@@ -63,13 +63,13 @@ impl Repair {
         let replacement = Replacement { lost: lost.transaction.label.clone(), handle };
         let durable = self.write(&replacement).await?;
         let label = &replacement.handle.transaction.label;
-        self.replay.steps.watch.observe(&Event::Replaced { lost: &replacement.lost, replacement: label })?;
+        self.replay.effects.watch.observe(&Event::Replaced { lost: &replacement.lost, replacement: label })?;
         Ok(durable)
     }
 
     /// Sends the replacement until it is known to be durable.
     async fn write(&self, replacement: &Replacement) -> Result<Durable<Replacement>, Stop> {
-        let Steps { lease, generation, .. } = &self.replay.steps;
+        let Effects { lease, generation, .. } = &self.replay.effects;
         let what = format!("{} stands in for {}", replacement.handle.transaction.label, replacement.lost);
         let send = || self.ledger.replace(&self.pipeline, *generation, replacement);
         ask::until_answered(lease, &what, send).await?.map_err(|error| match error {

@@ -15,7 +15,7 @@ use weir_protocol::{
 use weir_records::{Batch, OpenWriter, Prepared, Writer};
 
 use crate::ask;
-use crate::step::{Fill, StepError, Steps};
+use crate::effect::{EffectError, Effects, Fill};
 use crate::stop::Stop;
 use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader, Undecodable};
 
@@ -26,7 +26,7 @@ pub(crate) struct Attempts {
     pipeline: PipelineId,
     labels: Labels,
     ledger: Arc<dyn Ledger>,
-    steps: Steps,
+    effects: Effects,
     newest: Arc<Mutex<Newest>>,
     /// Attempts aborted since the last one was recorded. The next record removes them from the
     /// ledger. Otherwise frequent searches would leave thousands a day to abort again after a
@@ -38,20 +38,20 @@ pub(crate) struct Attempts {
 type Newest = BTreeMap<(SinkId, Lane, Epoch), Attempt>;
 
 impl Attempts {
-    pub(crate) fn new(pipeline: PipelineId, labels: Labels, ledger: Arc<dyn Ledger>, steps: Steps) -> Self {
-        Self { pipeline, labels, ledger, steps, newest: Arc::default(), aborted: Arc::default() }
+    pub(crate) fn new(pipeline: PipelineId, labels: Labels, ledger: Arc<dyn Ledger>, effects: Effects) -> Self {
+        Self { pipeline, labels, ledger, effects, newest: Arc::default(), aborted: Arc::default() }
     }
 
     /// Records the next attempt. Waits for an unreachable ledger until the lease is lost.
     pub(crate) async fn next(&self, sink: &SinkId, lane: Lane, epoch: Epoch) -> Result<(Transaction, Attempt), Stop> {
         let attempt = self.count(sink, lane, epoch);
-        let transaction = self.labels.transaction(sink, self.steps.generation, epoch, lane, attempt)?;
+        let transaction = self.labels.transaction(sink, self.effects.generation, epoch, lane, attempt)?;
         let record = AttemptRecord { sink: sink.clone(), lane, epoch, attempt };
         let aborted = std::mem::take(&mut *self.aborted.lock().unwrap_or_else(PoisonError::into_inner));
         let what = format!("the attempt {} is recorded", transaction.label);
-        let send = || self.ledger.record_attempt(&self.pipeline, self.steps.generation, &record, &aborted);
-        ask::until_answered(&self.steps.lease, &what, send).await?.map_err(Stop::from_ledger)?;
-        self.steps.watch.observe(&Event::AttemptRecorded(&transaction))?;
+        let send = || self.ledger.record_attempt(&self.pipeline, self.effects.generation, &record, &aborted);
+        ask::until_answered(&self.effects.lease, &what, send).await?.map_err(Stop::from_ledger)?;
+        self.effects.watch.observe(&Event::AttemptRecorded(&transaction))?;
         Ok((transaction, attempt))
     }
 
@@ -74,7 +74,7 @@ impl Attempts {
 pub(crate) struct Replay {
     pub(crate) source: Arc<RwLock<Box<dyn Source>>>,
     pub(crate) limits: BatchLimits,
-    pub(crate) steps: Steps,
+    pub(crate) effects: Effects,
 }
 
 /// A cursor over slices to re-read.
@@ -190,7 +190,7 @@ impl Replay {
             let place = self.source.read().await.describe(&slice.split, slice.from.as_ref());
             return Err(Stop::range_changed(slice, &found, &place));
         }
-        Ok(self.steps.watch.observe(&Event::Replay { decided: slice, found: &found })?)
+        Ok(self.effects.watch.observe(&Event::Replay { decided: slice, found: &found })?)
     }
 
     async fn gone(&self, slice: &Slice, error: SourceError) -> Stop {
@@ -208,8 +208,8 @@ impl Replay {
         (transaction, attempt): (&Transaction, Attempt),
         slices: &[Slice],
         keep: Keep<'_>,
-    ) -> Result<(Writer, Prepared), StepError> {
-        let mut open = self.steps.begin(Fill::Again, writer, transaction, attempt).await?;
+    ) -> Result<(Writer, Prepared), EffectError> {
+        let mut open = self.effects.begin(Fill::Again, writer, transaction, attempt).await?;
         if let Err(error) = self.write(&mut open, slices, keep).await {
             // Close the writer, so that none of its requests takes effect after the abort.
             if let Err(error) = open.close().await {
@@ -217,19 +217,19 @@ impl Replay {
             }
             return Err(error);
         }
-        self.steps.precommit(Fill::Again, open).await
+        self.effects.precommit(Fill::Again, open).await
     }
 
-    async fn write(&self, open: &mut OpenWriter, slices: &[Slice], keep: Keep<'_>) -> Result<(), StepError> {
+    async fn write(&self, open: &mut OpenWriter, slices: &[Slice], keep: Keep<'_>) -> Result<(), EffectError> {
         let mut again = self.again(slices);
-        while let Some(batch) = again.next().await.map_err(StepError::Forbidden)? {
+        while let Some(batch) = again.next().await.map_err(EffectError::Forbidden)? {
             let parts = batch.without(|record| !keep(&batch.split, record));
-            let parts = parts.ok_or_else(|| StepError::Forbidden(Stop::internal(format!("a batch of {} cannot be cut", batch.split))))?;
+            let parts = parts.ok_or_else(|| EffectError::Forbidden(Stop::internal(format!("a batch of {} cannot be cut", batch.split))))?;
             for part in parts {
-                let rejected = self.steps.invoke(Fill::Again, open, &part).await?;
+                let rejected = self.effects.invoke(Fill::Again, open, &part).await?;
                 if let Some(rejection) = rejected.first() {
                     let (sink, record) = (&open.transaction().sink, part.first + u64::from(rejection.index));
-                    return Err(StepError::Forbidden(Stop::rejected_again(sink, &part.split, record, &rejection.reason)));
+                    return Err(EffectError::Forbidden(Stop::rejected_again(sink, &part.split, record, &rejection.reason)));
                 }
             }
         }

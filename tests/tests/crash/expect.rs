@@ -2,7 +2,7 @@
 //! its step.
 
 use weir_ledger::Step as LedgerStep;
-use weir_pipeline::step::Step as SinkStep;
+use weir_pipeline::effect::Effect;
 
 use crate::found::Found;
 use crate::point::{Point, Side, Step};
@@ -29,12 +29,12 @@ impl Point {
             (Scenario::Rewind | Scenario::Resolve, _) => found.ledger.is_some(),
             // The first load was refused as a whole. The third try was taken, and is there until it
             // is taken back.
-            (Scenario::Narrow, Step::Sink(SinkStep::Abort)) => {
+            (Scenario::Narrow, Step::Sink(Effect::Abort)) => {
                 found.decided() == 0 && found.shown.unfinished == u64::from(pass == 3 && self.side == Side::Before)
             }
             // One decision holds everything, and the search comes before it.
             (Scenario::Narrow, step) => {
-                found.decided() == u64::from(step == Step::Sink(SinkStep::Commit) || (step == DECIDE && self.side == Side::After))
+                found.decided() == u64::from(step == Step::Sink(Effect::Commit) || (step == DECIDE && self.side == Side::After))
             }
             // Both handles are of one epoch, so their repairs go on beside each other.
             (Scenario::LostLetters, Step::Ledger(LedgerStep::Replace)) => {
@@ -49,20 +49,20 @@ impl Point {
     }
 
     /// In a run, each step is passed once for each of two sinks and each epoch.
-    fn check_sink(&self, step: SinkStep, pass: u64, found: &Found) -> bool {
+    fn check_sink(&self, step: Effect, pass: u64, found: &Found) -> bool {
         let epoch = pass.div_ceil(2);
         let decided = found.decided();
         let fewest = found.shown.doris.found.min(found.shown.files.found);
         match (step, self.side) {
-            (SinkStep::Begin | SinkStep::Precommit, _) | (SinkStep::Invoke, Side::Before) if pass == 1 => decided == 0 && fewest == 0,
+            (Effect::Begin | Effect::Precommit, _) | (Effect::Invoke, Side::Before) if pass == 1 => decided == 0 && fewest == 0,
             // An epoch is filled, and may be prepared, before the one before it is decided.
-            (SinkStep::Begin | SinkStep::Precommit, _) => decided == epoch - 1 || decided + 2 == epoch,
-            (SinkStep::Invoke, _) => decided < epoch,
+            (Effect::Begin | Effect::Precommit, _) => decided == epoch - 1 || decided + 2 == epoch,
+            (Effect::Invoke, _) => decided < epoch,
             // The decision came before, and what it names is visible only after.
-            (SinkStep::Commit, Side::Before) if pass == 1 => decided == 1 && fewest == 0,
-            (SinkStep::Commit, Side::After) if pass == 1 => decided == 1 && found.shown.doris.found.max(found.shown.files.found) > 0,
-            (SinkStep::Commit, _) => decided >= epoch,
-            (SinkStep::RefillBegin | SinkStep::RefillInvoke | SinkStep::RefillPrecommit | SinkStep::Abort | SinkStep::Tick, _) => false,
+            (Effect::Commit, Side::Before) if pass == 1 => decided == 1 && fewest == 0,
+            (Effect::Commit, Side::After) if pass == 1 => decided == 1 && found.shown.doris.found.max(found.shown.files.found) > 0,
+            (Effect::Commit, _) => decided >= epoch,
+            (Effect::RefillBegin | Effect::RefillInvoke | Effect::RefillPrecommit | Effect::Abort | Effect::Tick, _) => false,
         }
     }
 

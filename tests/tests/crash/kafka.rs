@@ -2,7 +2,7 @@
 //! to the ledger that names offsets or transactions.
 
 use weir_ledger::Step as LedgerStep;
-use weir_pipeline::step::Step as SinkStep;
+use weir_pipeline::effect::Effect;
 use weir_tests::kafka::{Kafka, Pipe, Record};
 
 use crate::point::Step;
@@ -33,12 +33,12 @@ impl Case {
             let (before, passes): (_, &[u64]) = match step {
                 // The first decision holds the beginnings.
                 Step::Ledger(LedgerStep::Decide) => (Before::Nothing, &[1, 3]),
-                Step::Sink(SinkStep::Begin | SinkStep::Invoke | SinkStep::Precommit | SinkStep::Commit) => (Before::Nothing, &[2]),
-                Step::Sink(SinkStep::Abort) => (Before::Leftover, &[1]),
-                Step::Sink(SinkStep::RefillBegin | SinkStep::RefillInvoke | SinkStep::RefillPrecommit)
+                Step::Sink(Effect::Begin | Effect::Invoke | Effect::Precommit | Effect::Commit) => (Before::Nothing, &[2]),
+                Step::Sink(Effect::Abort) => (Before::Leftover, &[1]),
+                Step::Sink(Effect::RefillBegin | Effect::RefillInvoke | Effect::RefillPrecommit)
                 | Step::Ledger(LedgerStep::RecordAttempt | LedgerStep::Replace) => (Before::Loss, &[1]),
                 // The Kafka sink has no timer.
-                Step::Sink(SinkStep::Tick) | Step::Ledger(_) => continue,
+                Step::Sink(Effect::Tick) | Step::Ledger(_) => continue,
             };
             cases.extend(passes.iter().flat_map(|&pass| step.points().map(|point| Self { before, point: point.name, pass })));
         }

@@ -2,7 +2,7 @@
 //! without a scenario does not compile.
 
 use weir_ledger::Step as LedgerStep;
-use weir_pipeline::step::Step as SinkStep;
+use weir_pipeline::effect::Effect;
 
 use crate::scenario::Scenario;
 
@@ -10,7 +10,7 @@ use crate::scenario::Scenario;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
     /// A call to a plugin.
-    Sink(SinkStep),
+    Sink(Effect),
     /// A write to the ledger.
     Ledger(LedgerStep),
 }
@@ -36,7 +36,7 @@ pub(crate) type Passed = (Scenario, &'static [u64]);
 impl Step {
     /// Every step of the host.
     pub(crate) fn all() -> impl Iterator<Item = Step> {
-        SinkStep::ALL.iter().copied().map(Step::Sink).chain(LedgerStep::ALL.iter().copied().map(Step::Ledger))
+        Effect::ALL.iter().copied().map(Step::Sink).chain(LedgerStep::ALL.iter().copied().map(Step::Ledger))
     }
 
     /// Its two points.
@@ -61,26 +61,26 @@ impl Step {
 /// [`Scenario::Narrow`] the third begin and precommit, and the seventh invoke, are of the dead
 /// letters; of four tries that find one record the first and the third are refused, the second is
 /// taken and taken back, and the last holds all that is left, in four batches.
-fn sink(step: SinkStep) -> &'static [Passed] {
+fn sink(step: Effect) -> &'static [Passed] {
     match step {
-        SinkStep::Begin | SinkStep::Precommit => &[(Scenario::Run, &[1, 7]), (Scenario::Narrow, &[3])],
-        SinkStep::Invoke => &[(Scenario::Run, &[1, 7]), (Scenario::Narrow, &[7])],
+        Effect::Begin | Effect::Precommit => &[(Scenario::Run, &[1, 7]), (Scenario::Narrow, &[3])],
+        Effect::Invoke => &[(Scenario::Run, &[1, 7]), (Scenario::Narrow, &[7])],
         // In the last one of a run, another sink's handle of the same epoch is visible already. Of
         // lost handles each is asked for twice.
-        SinkStep::Commit => {
+        Effect::Commit => {
             &[(Scenario::Run, &[1, 2, 7]), (Scenario::Lost, &[1, 4]), (Scenario::Narrow, &[1, 3]), (Scenario::LostLetters, &[2, 5])]
         }
         // Two handles were lost: of two epochs of one sink, where the first is of an epoch that the
         // other sink has seen confirmed; or of one epoch, one of them of the dead letters.
-        SinkStep::RefillBegin | SinkStep::RefillPrecommit => {
+        Effect::RefillBegin | Effect::RefillPrecommit => {
             &[(Scenario::Lost, &[1, 2]), (Scenario::Narrow, &[1, 2, 4]), (Scenario::LostLetters, &[1, 2])]
         }
-        SinkStep::RefillInvoke => &[(Scenario::Lost, &[1, 2]), (Scenario::Narrow, &[1, 7]), (Scenario::LostLetters, &[1, 2])],
+        Effect::RefillInvoke => &[(Scenario::Lost, &[1, 2]), (Scenario::Narrow, &[1, 7]), (Scenario::LostLetters, &[1, 2])],
         // Four labels are aborted in the first pass of a sweep, and again in the second. While a
         // host narrows: what was refused at first, and after the tries.
-        SinkStep::Abort => &[(Scenario::Leftovers, &[1, 2, 7]), (Scenario::Narrow, &[1, 3])],
+        Effect::Abort => &[(Scenario::Leftovers, &[1, 2, 7]), (Scenario::Narrow, &[1, 3])],
         // The first tick finds nothing to join.
-        SinkStep::Tick => &[(Scenario::Roll, &[1, 2, 3])],
+        Effect::Tick => &[(Scenario::Roll, &[1, 2, 3])],
     }
 }
 

@@ -49,7 +49,7 @@ const HARMLESS_CALLS: &[(&str, &str)] = &[
 const PASSES: &[&str] = &["host/pipeline/src/faults.rs::point", "host/ledger/src/step.rs::pass"];
 
 /// The only file that calls `faults::point`.
-const CALLS_POINT: &str = "host/pipeline/src/step.rs";
+const CALLS_POINT: &str = "host/pipeline/src/effect.rs";
 
 /// The checks as tests.
 pub(crate) fn trials() -> Vec<Trial> {

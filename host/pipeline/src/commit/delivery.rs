@@ -31,7 +31,7 @@ impl Committers {
         let mut unknown_answers = 0;
         loop {
             self.may_call().await?;
-            let (verdict, unused) = committers.try_commit(&self.steps, permit).await?;
+            let (verdict, unused) = committers.try_commit(&self.effects, permit).await?;
             match verdict.map(|verdict| after_commit(&transaction, verdict, unknown_answers)) {
                 Ok(AfterCommit::Confirm(confirmation)) => return Ok(confirmation),
                 Ok(AfterCommit::Repair) => return Err(Stop::read_again(&transaction, "has lost")),
@@ -54,7 +54,7 @@ impl Committers {
         let transaction = permit.transaction().clone();
         let committers = self.sink(&transaction.sink)?;
         let mut committer = self.take_at_last(committers).await?;
-        let answer = self.steps.commit(&mut committer, permit).await?;
+        let answer = self.effects.commit(&mut committer, permit).await?;
         committers.put_back(committer, answer.is_ok()).await;
         let (abort, reason) = match answer {
             Ok(Verdict::Committed | Verdict::AlreadyCommitted) => return Ok(Fate::Visible),

@@ -107,7 +107,7 @@ async fn tick(committers: &Committers, sink: &SinkId, instance: &mut Option<Comm
         Some(committer) => committer,
         None => instances.take().await?.map_err(|error| Stop::from_plugin(sink, error))?,
     };
-    let answer = committers.steps.tick(&mut committer, last).await;
+    let answer = committers.effects.tick(&mut committer, last).await;
     match answer {
         Ok(Some(_)) => *instance = Some(committer),
         _ => instances.put_back(committer, answer.is_ok()).await,

@@ -7,8 +7,8 @@ use weir_records::{Batch, Prepared, Profile, Writer};
 
 use super::Value;
 use super::lines::LetterBatches;
+use crate::effect::{EffectError, Fill};
 use crate::replay::{Replay, Reread};
-use crate::step::{Fill, StepError};
 use crate::stop::Stop;
 
 impl Replay {
@@ -20,18 +20,18 @@ impl Replay {
         writer: Writer,
         (transaction, attempt): (&Transaction, Attempt),
         lost: &PreparedHandle,
-    ) -> Result<(Writer, Prepared), StepError> {
+    ) -> Result<(Writer, Prepared), EffectError> {
         let profile = writer.profile().clone();
-        let batches = self.letters_again(pipeline, &profile, lost).await.map_err(StepError::Forbidden)?;
-        let mut open = self.steps.begin(Fill::Again, writer, transaction, attempt).await?;
+        let batches = self.letters_again(pipeline, &profile, lost).await.map_err(EffectError::Forbidden)?;
+        let mut open = self.effects.begin(Fill::Again, writer, transaction, attempt).await?;
         for batch in batches {
-            let problem = match self.steps.invoke(Fill::Again, &mut open, &batch).await {
+            let problem = match self.effects.invoke(Fill::Again, &mut open, &batch).await {
                 Err(error) => error,
                 Ok(rejected) => match rejected.first() {
                     None => continue,
                     Some(rejection) => {
                         let record = batch.first + u64::from(rejection.index);
-                        StepError::Forbidden(Stop::rejected_again(&transaction.sink, &batch.split, record, &rejection.reason))
+                        EffectError::Forbidden(Stop::rejected_again(&transaction.sink, &batch.split, record, &rejection.reason))
                     }
                 },
             };
@@ -41,7 +41,7 @@ impl Replay {
             }
             return Err(problem);
         }
-        self.steps.precommit(Fill::Again, open).await
+        self.effects.precommit(Fill::Again, open).await
     }
 
     /// The lost dead letters in batches.

@@ -8,8 +8,8 @@ use weir_records::{Batch, Profile, Writer};
 
 use super::Letters;
 use super::lines::LetterBatches;
+use crate::effect::Fill;
 use crate::lane::{LaneSetup, LetterSink, Part, write};
-use crate::step::Fill;
 use crate::stop::Stop;
 
 /// Prepares a part's dead letters, if any. The pipeline stops if their sink rejects one. Puts the
@@ -31,7 +31,7 @@ pub(crate) async fn prepare(
     let batches = letter_batches(setup, config, &part.letters, &profile).await?;
     let (transaction, mut open) = write::begin(setup, id, part.epoch, writer).await?;
     for batch in batches {
-        let problem = match setup.steps.invoke(Fill::Epoch, &mut open, &batch).await {
+        let problem = match setup.effects.invoke(Fill::Epoch, &mut open, &batch).await {
             Err(error) => error.stop(id),
             Ok(rejected) => match rejected.first() {
                 None => continue,
@@ -44,7 +44,7 @@ pub(crate) async fn prepare(
         write::close(id, open.close().await);
         return Err(problem);
     }
-    let (writer, prepared) = setup.steps.precommit(Fill::Epoch, open).await.map_err(|error| error.stop(id))?;
+    let (writer, prepared) = setup.effects.precommit(Fill::Epoch, open).await.map_err(|error| error.stop(id))?;
     let dead_letters = part.letters.facts();
     let holds = |slice: &&Slice| dead_letters.iter().any(|letter| letter.split == slice.split && within(slice, letter.record));
     let slices = read.iter().filter(holds).cloned().collect();

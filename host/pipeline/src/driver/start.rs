@@ -15,11 +15,11 @@ use crate::changes::{self, Changes};
 use crate::clock;
 use crate::codes;
 use crate::commit::Committers;
+use crate::effect::Effects;
 use crate::lane::{EpochLimits, Filling, LaneSetup, LetterSink};
 use crate::repair::Repair;
 use crate::replay::{Attempts, Replay};
 use crate::restored;
-use crate::step::Steps;
 use crate::stop::Stop;
 use crate::sweep::Sweep;
 use crate::watch::Watch;
@@ -55,8 +55,8 @@ impl<'a> Driver<'a> {
         let generation = facts.get().generation;
         let labels = Labels::new(work.ledger.id(), work.pipeline.clone());
         let watch = Watch::new(facts.get());
-        let steps = Steps { lease: work.lease.clone(), watch: watch.clone(), generation };
-        let committers = Committers::acting(opened, steps.clone());
+        let effects = Effects { lease: work.lease.clone(), watch: watch.clone(), generation };
+        let committers = Committers::acting(opened, effects.clone());
         let debts = facts.get().debts.iter().map(|debt| debt.generation).collect();
         tracing::info!(pipeline = %work.pipeline, %generation, decided = %state.head().epoch, unconfirmed = state.unconfirmed().count(), "generation raised");
 
@@ -84,8 +84,8 @@ impl<'a> Driver<'a> {
         let bounded = work.source.bounded();
         let source = Arc::new(RwLock::new(work.source));
         let sinks = Arc::new(work.sinks);
-        let attempts = Attempts::new(work.pipeline.clone(), labels.clone(), work.ledger.clone(), steps.clone());
-        let replay = Replay { source: source.clone(), limits, steps: steps.clone() };
+        let attempts = Attempts::new(work.pipeline.clone(), labels.clone(), work.ledger.clone(), effects.clone());
+        let replay = Replay { source: source.clone(), limits, effects: effects.clone() };
         let dead_letters = work.settings.dead_letters.as_ref().and_then(|limits| {
             let (sink, _) = sinks.iter().find(|(_, sink)| sink.takes_dead_letters())?;
             Some(LetterSink { sink: sink.clone(), stop_after: limits.stop_after, narrow_at_most: limits.narrow_at_most })
@@ -114,7 +114,7 @@ impl<'a> Driver<'a> {
                 sinks,
                 limits,
                 counts: counts.clone(),
-                steps,
+                effects,
                 dead_letters,
                 attempts,
                 replay,

@@ -19,8 +19,8 @@ use super::search::{Next, Search};
 use super::write::close;
 use super::{LaneSetup, LetterSink};
 use crate::dead_letters::{Letters, Value};
+use crate::effect::{EffectError, Fill};
 use crate::endpoints::Sink;
-use crate::step::{Fill, StepError};
 use crate::stop::Stop;
 
 /// Most transactions that one search tries.
@@ -139,7 +139,7 @@ impl<'a> Narrowing<'a> {
                 self.writer = Some(writer);
                 Ok(Tried::Taken(transaction, prepared))
             }
-            Err(StepError::Plugin(error)) if error.code() == codes::PLUGIN_BAD_DATA => {
+            Err(EffectError::Plugin(error)) if error.code() == codes::PLUGIN_BAD_DATA => {
                 give_up(self.setup, &transaction).await?;
                 Ok(Tried::Refused(error.message().to_owned()))
             }
@@ -153,28 +153,28 @@ impl<'a> Narrowing<'a> {
         transaction: &Transaction,
         attempt: Attempt,
         range: &Range<u64>,
-    ) -> Result<(Writer, Prepared), StepError> {
-        let mut open = self.setup.steps.begin(Fill::Again, writer, transaction, attempt).await?;
+    ) -> Result<(Writer, Prepared), EffectError> {
+        let mut open = self.setup.effects.begin(Fill::Again, writer, transaction, attempt).await?;
         if let Err(error) = self.write(&mut open, range).await {
             // Nothing that it has sent may take effect after it is aborted.
             close(self.sink.id(), open.close().await);
             return Err(error);
         }
-        self.setup.steps.precommit(Fill::Again, open).await
+        self.setup.effects.precommit(Fill::Again, open).await
     }
 
-    async fn write(&mut self, open: &mut OpenWriter, range: &Range<u64>) -> Result<(), StepError> {
+    async fn write(&mut self, open: &mut OpenWriter, range: &Range<u64>) -> Result<(), EffectError> {
         let mut reading = Reread::new(self.noted, range);
         let slices = reading.slices();
         let mut again = self.setup.replay.again(&slices);
-        while let Some(batch) = again.next().await.map_err(StepError::Forbidden)? {
-            for (number, part) in reading.parts(&batch, &self.search).map_err(StepError::Forbidden)? {
-                for rejection in self.setup.steps.invoke(Fill::Again, open, &part).await? {
+        while let Some(batch) = again.next().await.map_err(EffectError::Forbidden)? {
+            for (number, part) in reading.parts(&batch, &self.search).map_err(EffectError::Forbidden)? {
+                for rejection in self.setup.effects.invoke(Fill::Again, open, &part).await? {
                     let (index, record) = (rejection.index, part.first + u64::from(rejection.index));
-                    let value = Value::of(&part, index).ok_or_else(|| StepError::Forbidden(uncut(&part)))?;
+                    let value = Value::of(&part, index).ok_or_else(|| EffectError::Forbidden(uncut(&part)))?;
                     self.letters
                         .refuse(Some(self.sink.id()), &part.split, record, value, &rejection.reason)
-                        .map_err(StepError::Forbidden)?;
+                        .map_err(EffectError::Forbidden)?;
                     self.search.rejected(number + u64::from(index));
                 }
             }
@@ -252,9 +252,9 @@ fn uncut(batch: &Batch) -> Stop {
 
 /// Aborts a transaction that can no longer be decided.
 pub(super) async fn give_up(setup: &LaneSetup, transaction: &Transaction) -> Result<(), Stop> {
-    let permit = setup.steps.watch.give_up(transaction)?;
+    let permit = setup.effects.watch.give_up(transaction)?;
     setup.committers.abort(&permit).await?;
-    setup.steps.watch.observe(&Event::Aborted(&transaction.label))?;
+    setup.effects.watch.observe(&Event::Aborted(&transaction.label))?;
     setup.attempts.aborted(&transaction.label);
     Ok(())
 }

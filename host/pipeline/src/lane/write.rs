@@ -9,8 +9,8 @@ use weir_records::{Batch, OpenWriter, PluginError, Rejection, Writer, codes};
 use super::LaneSetup;
 use super::narrow::Refused;
 use super::noted::Start;
+use crate::effect::{EffectError, Fill};
 use crate::endpoints::Sink;
-use crate::step::{Fill, StepError};
 use crate::stop::Stop;
 
 /// A sink's writer in this lane.
@@ -83,7 +83,7 @@ impl Invoke<'_> {
             Box::pin(self.begin(id, writing)).await?;
         }
         let Writing::Open(_, writer) = writing else { return Ok(Vec::new()) };
-        match self.setup.steps.invoke(Fill::Epoch, writer, self.batch).await {
+        match self.setup.effects.invoke(Fill::Epoch, writer, self.batch).await {
             Ok(rejected) => Ok(rejected.into_iter().map(|rejection| (id.clone(), rejection)).collect()),
             Err(error) => Box::pin(self.failed(id, writing, error)).await.map(|()| Vec::new()),
         }
@@ -102,7 +102,7 @@ impl Invoke<'_> {
 
     /// Closes the writer of a failed call. The lane goes on if the bad records can be looked for at
     /// the barrier.
-    async fn failed(&self, id: &SinkId, writing: &mut Writing, error: StepError) -> Result<(), Stop> {
+    async fn failed(&self, id: &SinkId, writing: &mut Writing, error: EffectError) -> Result<(), Stop> {
         let Self { setup, batch, start, read, .. } = self;
         let Writing::Open(transaction, writer) = std::mem::replace(writing, Writing::Gone) else { return Err(no_writer(id)) };
         close(id, writer.close().await);
@@ -122,14 +122,14 @@ fn no_writer(id: &SinkId) -> Stop {
 /// Opens another writer of a sink.
 async fn open(setup: &LaneSetup, id: &SinkId) -> Result<Writer, Stop> {
     let sink = setup.sinks.get(id).ok_or_else(|| Stop::internal(format!("sink {id} is unknown")))?;
-    setup.steps.lease.ready().await.map_err(Stop::from_lease)?;
+    setup.effects.lease.ready().await.map_err(Stop::from_lease)?;
     sink.open_writer(setup.lane).await.map_err(|error| Stop::from_plugin(id, error))
 }
 
 /// Begins a sink's transaction in the epoch.
 pub(crate) async fn begin(setup: &LaneSetup, id: &SinkId, epoch: Epoch, writer: Writer) -> Result<(Transaction, OpenWriter), Stop> {
-    let transaction = setup.labels.transaction(id, setup.steps.generation, epoch, setup.lane, Attempt::FIRST)?;
-    let begun = setup.steps.begin(Fill::Epoch, writer, &transaction, Attempt::FIRST).await;
+    let transaction = setup.labels.transaction(id, setup.effects.generation, epoch, setup.lane, Attempt::FIRST)?;
+    let begun = setup.effects.begin(Fill::Epoch, writer, &transaction, Attempt::FIRST).await;
     Ok((transaction, begun.map_err(|error| error.stop(id))?))
 }
 
@@ -142,7 +142,7 @@ pub(crate) async fn precommit(setup: &LaneSetup, id: SinkId, writing: Writing, r
             Writing::Refused(refused) => return Ok(Prepared::Refused(refused)),
             Writing::Gone => return Err(no_writer(&id)),
         };
-        let error = match setup.steps.precommit(Fill::Epoch, writer).await {
+        let error = match setup.effects.precommit(Fill::Epoch, writer).await {
             Ok((writer, prepared)) => {
                 let sink = setup.sinks.get(&id).ok_or_else(|| Stop::internal(format!("sink {id} is unknown")))?;
                 let handle = handle(sink.as_ref(), transaction, prepared, read.to_vec());
@@ -173,12 +173,12 @@ pub(crate) fn handle(sink: &dyn Sink, transaction: Transaction, prepared: weir_r
 }
 
 /// The target's message, if the error is `bad-data` and the pipeline has a dead-letter sink.
-fn bad_data(setup: &LaneSetup, error: &StepError) -> Option<String> {
+fn bad_data(setup: &LaneSetup, error: &EffectError) -> Option<String> {
     match error {
-        StepError::Plugin(error) if error.code() == codes::PLUGIN_BAD_DATA && setup.dead_letters.is_some() => {
+        EffectError::Plugin(error) if error.code() == codes::PLUGIN_BAD_DATA && setup.dead_letters.is_some() => {
             Some(error.message().to_owned())
         }
-        StepError::Plugin(_) | StepError::Forbidden(_) => None,
+        EffectError::Plugin(_) | EffectError::Forbidden(_) => None,
     }
 }
 

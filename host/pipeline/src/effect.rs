@@ -14,7 +14,7 @@ use crate::watch::Watch;
 
 /// A call that changes something at a target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Step {
+pub enum Effect {
     /// An epoch's transaction begins.
     Begin,
     /// A batch is written to it.
@@ -35,32 +35,32 @@ pub enum Step {
     Tick,
 }
 
-impl Step {
-    /// Every step.
-    pub const ALL: [Step; 9] = [
-        Step::Begin,
-        Step::Invoke,
-        Step::Precommit,
-        Step::RefillBegin,
-        Step::RefillInvoke,
-        Step::RefillPrecommit,
-        Step::Commit,
-        Step::Abort,
-        Step::Tick,
+impl Effect {
+    /// Every effect.
+    pub const ALL: [Effect; 9] = [
+        Effect::Begin,
+        Effect::Invoke,
+        Effect::Precommit,
+        Effect::RefillBegin,
+        Effect::RefillInvoke,
+        Effect::RefillPrecommit,
+        Effect::Commit,
+        Effect::Abort,
+        Effect::Tick,
     ];
 
     /// Its two fault points: immediately before the call, and before its answer is handled.
     pub fn points(self) -> [&'static str; 2] {
         match self {
-            Step::Begin => ["sink.begin.before", "sink.begin.after"],
-            Step::Invoke => ["sink.invoke.before", "sink.invoke.after"],
-            Step::Precommit => ["sink.precommit.before", "sink.precommit.after"],
-            Step::RefillBegin => ["sink.refill-begin.before", "sink.refill-begin.after"],
-            Step::RefillInvoke => ["sink.refill-invoke.before", "sink.refill-invoke.after"],
-            Step::RefillPrecommit => ["sink.refill-precommit.before", "sink.refill-precommit.after"],
-            Step::Commit => ["sink.commit.before", "sink.commit.after"],
-            Step::Abort => ["sink.abort.before", "sink.abort.after"],
-            Step::Tick => ["sink.tick.before", "sink.tick.after"],
+            Effect::Begin => ["sink.begin.before", "sink.begin.after"],
+            Effect::Invoke => ["sink.invoke.before", "sink.invoke.after"],
+            Effect::Precommit => ["sink.precommit.before", "sink.precommit.after"],
+            Effect::RefillBegin => ["sink.refill-begin.before", "sink.refill-begin.after"],
+            Effect::RefillInvoke => ["sink.refill-invoke.before", "sink.refill-invoke.after"],
+            Effect::RefillPrecommit => ["sink.refill-precommit.before", "sink.refill-precommit.after"],
+            Effect::Commit => ["sink.commit.before", "sink.commit.after"],
+            Effect::Abort => ["sink.abort.before", "sink.abort.after"],
+            Effect::Tick => ["sink.tick.before", "sink.tick.after"],
         }
     }
 }
@@ -75,82 +75,82 @@ pub(crate) enum Fill {
 }
 
 impl Fill {
-    fn begin(self) -> Step {
+    fn begin(self) -> Effect {
         match self {
-            Fill::Epoch => Step::Begin,
-            Fill::Again => Step::RefillBegin,
+            Fill::Epoch => Effect::Begin,
+            Fill::Again => Effect::RefillBegin,
         }
     }
 
-    fn invoke(self) -> Step {
+    fn invoke(self) -> Effect {
         match self {
-            Fill::Epoch => Step::Invoke,
-            Fill::Again => Step::RefillInvoke,
+            Fill::Epoch => Effect::Invoke,
+            Fill::Again => Effect::RefillInvoke,
         }
     }
 
-    fn precommit(self) -> Step {
+    fn precommit(self) -> Effect {
         match self {
-            Fill::Epoch => Step::Precommit,
-            Fill::Again => Step::RefillPrecommit,
+            Fill::Epoch => Effect::Precommit,
+            Fill::Again => Effect::RefillPrecommit,
         }
     }
 }
 
 #[derive(Debug)]
-pub(crate) enum StepError {
+pub(crate) enum EffectError {
     /// It was not started: this host may not, or an invariant forbids it.
     Forbidden(Stop),
     /// The plugin was called and failed.
     Plugin(PluginError),
 }
 
-impl StepError {
+impl EffectError {
     /// Converts an error that happened before the decision.
     pub(crate) fn stop(self, sink: &SinkId) -> Stop {
         match self {
-            StepError::Forbidden(stop) => stop,
-            StepError::Plugin(error) => Stop::from_plugin(sink, error),
+            EffectError::Forbidden(stop) => stop,
+            EffectError::Plugin(error) => Stop::from_plugin(sink, error),
         }
     }
 }
 
 /// The lease and the invariants' monitor of the acting generation.
 #[derive(Clone, Debug)]
-pub(crate) struct Steps {
+pub(crate) struct Effects {
     pub(crate) lease: Lease,
     pub(crate) watch: Watch,
     pub(crate) generation: Generation,
 }
 
 #[expect(clippy::disallowed_methods, reason = "this is the place where the calls are made")]
-impl Steps {
+impl Effects {
     pub(crate) async fn begin(
         &self,
         fill: Fill,
         writer: Writer,
         transaction: &Transaction,
         attempt: Attempt,
-    ) -> Result<OpenWriter, StepError> {
+    ) -> Result<OpenWriter, EffectError> {
         let event = Event::Begin { transaction, generation: self.generation, attempt };
         let after = self.before(fill.begin(), Some(event)).await?;
         let answer = writer.begin(transaction).await;
         faults::point(after);
-        answer.map_err(StepError::Plugin)
+        answer.map_err(EffectError::Plugin)
     }
 
-    pub(crate) async fn invoke(&self, fill: Fill, writer: &mut OpenWriter, batch: &Batch) -> Result<Vec<Rejection>, StepError> {
+    pub(crate) async fn invoke(&self, fill: Fill, writer: &mut OpenWriter, batch: &Batch) -> Result<Vec<Rejection>, EffectError> {
         let after = self.before(fill.invoke(), None).await?;
         let answer = writer.invoke(batch).await;
         faults::point(after);
-        answer.map_err(StepError::Plugin)
+        answer.map_err(EffectError::Plugin)
     }
 
-    pub(crate) async fn precommit(&self, fill: Fill, writer: OpenWriter) -> Result<(Writer, Prepared), StepError> {
+    pub(crate) async fn precommit(&self, fill: Fill, writer: OpenWriter) -> Result<(Writer, Prepared), EffectError> {
         let after = self.before(fill.precommit(), None).await?;
         let answer = writer.precommit().await;
         faults::point(after);
-        answer.map_err(StepError::Plugin)
+        answer.map_err(EffectError::Plugin)
     }
 
     /// The outer error means that the call was not made. It drops the permit, because no retry
@@ -161,35 +161,35 @@ impl Steps {
         permit: P,
     ) -> Result<Result<Verdict, Box<CommitFailure<P>>>, Stop> {
         let label = permit.transaction().label.clone();
-        let after = self.allow(Step::Commit, Some(Event::Commit(&label))).await?;
+        let after = self.allow(Effect::Commit, Some(Event::Commit(&label))).await?;
         let answer = committer.commit(permit).await;
         faults::point(after);
         Ok(answer)
     }
 
-    pub(crate) async fn abort(&self, committer: &mut Committer, permit: &AbortPermit) -> Result<AbortAnswer, StepError> {
-        let after = self.before(Step::Abort, Some(Event::Abort(&permit.transaction().label))).await?;
+    pub(crate) async fn abort(&self, committer: &mut Committer, permit: &AbortPermit) -> Result<AbortAnswer, EffectError> {
+        let after = self.before(Effect::Abort, Some(Event::Abort(&permit.transaction().label))).await?;
         let answer = committer.abort(permit).await;
         faults::point(after);
-        answer.map_err(StepError::Plugin)
+        answer.map_err(EffectError::Plugin)
     }
 
-    pub(crate) async fn tick(&self, committer: &mut Committer, last: bool) -> Result<Option<Duration>, StepError> {
-        let after = self.before(Step::Tick, None).await?;
+    pub(crate) async fn tick(&self, committer: &mut Committer, last: bool) -> Result<Option<Duration>, EffectError> {
+        let after = self.before(Effect::Tick, None).await?;
         let answer = committer.tick(last).await;
         faults::point(after);
-        answer.map_err(StepError::Plugin)
+        answer.map_err(EffectError::Plugin)
     }
 
-    async fn before(&self, step: Step, event: Option<Event<'_>>) -> Result<&'static str, StepError> {
-        self.allow(step, event).await.map_err(StepError::Forbidden)
+    async fn before(&self, effect: Effect, event: Option<Event<'_>>) -> Result<&'static str, EffectError> {
+        self.allow(effect, event).await.map_err(EffectError::Forbidden)
     }
 
     /// Waits for the lease, checks with the monitor, passes the first fault point, and returns the
     /// second. The caller must make the call without another await, so that the lease check is
     /// fresh.
-    async fn allow(&self, step: Step, event: Option<Event<'_>>) -> Result<&'static str, Stop> {
-        let [before, after] = step.points();
+    async fn allow(&self, effect: Effect, event: Option<Event<'_>>) -> Result<&'static str, Stop> {
+        let [before, after] = effect.points();
         self.lease.ready().await.map_err(Stop::from_lease)?;
         if let Some(event) = event {
             self.watch.observe(&event)?;
