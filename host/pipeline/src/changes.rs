@@ -5,6 +5,7 @@
 use weir_ledger::Times;
 use weir_protocol::decide::{Obligation, unsettled};
 use weir_protocol::past::{Gap, GivenUp, Missed};
+use weir_protocol::window::WindowManifest;
 use weir_protocol::{Abandoned, Manifest, Past, PipelineFacts, ProtocolError, SinkManifest, Slice};
 use weir_records::source::{Source, describe_slices};
 
@@ -45,7 +46,8 @@ pub struct Warning {
 /// The manifest of a generation that would run a configuration.
 pub fn manifest(settings: &Settings, source: String, sinks: Vec<SinkManifest>) -> Manifest {
     let past = Past { config: Some(settings.file.clone()), ..Past::default() };
-    let mut manifest = Manifest { lanes: settings.lanes, source, delivery: settings.delivery, sinks, after_silence: false, past };
+    let window = settings.steps.window.as_ref().map(|window| WindowManifest { late: window.late.clone() });
+    let mut manifest = Manifest { lanes: settings.all_lanes(), source, delivery: settings.delivery, sinks, after_silence: false, window, past };
     manifest.rename_targets(&settings.same_target);
     manifest
 }
@@ -114,7 +116,7 @@ impl Missing {
             for slice in read {
                 match slices.iter_mut().find(|known| known.split == slice.split) {
                     Some(known) => known.records = known.records.saturating_add(slice.records),
-                    None => slices.push(slice.clone()),
+                    None => slices.push(Slice { from: slice.from.as_ref().map(weir_steps::position::of_source), ..slice.clone() }),
                 }
             }
         }

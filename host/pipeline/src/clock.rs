@@ -1,5 +1,5 @@
 //! The crate's only source of time and randomness. The code that builds a host supplies the
-//! [`BootClock`].
+//! [`BootClock`] and the [`WallClock`].
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -21,6 +21,12 @@ pub async fn sleep(time: Duration) {
 pub trait BootClock: Debug + Send + Sync {
     /// The time since the machine was started.
     fn now(&self) -> Duration;
+}
+
+/// The time of day. It keeps a record from the future from closing windows, and never closes one.
+pub trait WallClock: Send + Sync {
+    /// Milliseconds since 1970 UTC.
+    fn now_ms(&self) -> i64;
 }
 
 /// Growing pauses between tries: doubled each time up to a cap, and each shortened at random by up

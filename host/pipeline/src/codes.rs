@@ -16,5 +16,13 @@ weir_protocol::codes! {
     PREPARED_WRONG = "prepared-wrong", Plugin, Never, "A prepared transaction does not match the records that Weir sent.";
     DECISION_TOO_LARGE = "decision-too-large", User, Never, "A decision would list too many splits or slices.";
     CONFIG_EXPIRY_BUDGET = "config-expiry-budget", User, Never, "A target expires prepared transactions too soon for this pipeline.";
+    STATE_GONE = "state-gone", User, Never, "A file with a window's state is missing or damaged.",
+        "Restore the file, or correct `state.folder`. To give up the open windows instead, name the file under `state.abandon`.";
+    STATE_TOO_LARGE = "state-too-large", User, Never, "A pipeline's open windows need more memory than it allows.",
+        "Raise `state.memory`. Or run `weir close PIPELINE`, and then use shorter windows or fewer keys.";
+    STATE_FOLDER = "state-folder", User, Later, "Weir cannot read or write the state folder.",
+        "Check the folder's permissions and free space. Weir retries.";
+    WINDOW_CHANGED = "window-changed", User, Never, "A window was added, changed or removed before the earlier work was finished.",
+        "Put the earlier steps back. Run `weir close PIPELINE`, or `weir run` if there was no window. Then make the change.";
     INTERNAL = "internal", Host, Never, "The host had an internal error.";
 }

@@ -4,7 +4,7 @@
 //! This file has the loop, and `phase` its state. `start` raises the generation, `open` opens the
 //! source and writers, `fill` begins and ends epochs, `decide` writes decisions, and `settle`
 //! commits, repairs and confirms. `delivery` handles the two weaker deliveries, `sight` saves the
-//! source's scans, and `show` publishes progress.
+//! source's scans, `window` feeds a window, and `show` publishes progress.
 
 mod decide;
 mod delivery;
@@ -15,6 +15,7 @@ mod settle;
 mod show;
 mod sight;
 mod start;
+mod window;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,12 +27,13 @@ use tokio::time::Instant;
 use weir_ledger::{Ledger, LedgerError};
 use weir_protocol::{CommitPermit, Confirmation, Epoch, Generation, Manifest, PipelineId, PipelineState, SinkId};
 use weir_records::source::Source;
+use weir_steps::Inputs;
 
 use crate::budget::Ages;
 use crate::checkpoint::Desk;
 use crate::clock;
 use crate::commit::{Committers, Timers};
-use crate::endpoints::Sink;
+use crate::endpoints::{Endpoints, Sink};
 use crate::lane;
 use crate::lease::Lease;
 use crate::progress::Publisher;
@@ -88,7 +90,9 @@ pub(crate) enum Purpose {
 pub(crate) struct Generational<'a> {
     pub(crate) pipeline: &'a PipelineId,
     pub(crate) settings: &'a Settings,
+    pub(crate) endpoints: &'a dyn Endpoints,
     pub(crate) source: Box<dyn Source>,
+    pub(crate) inputs: Inputs,
     pub(crate) sinks: BTreeMap<SinkId, Arc<dyn Sink>>,
     pub(crate) ledger: Arc<dyn Ledger>,
     pub(crate) lease: Lease,
@@ -267,6 +271,8 @@ impl Driver<'_> {
             () = self.desk.asked() => self.barrier().await,
             report = self.lanes.reports.recv(), if !self.lanes.handles.is_empty() => match report {
                 Some(lane::Report::AtBarrier(lane, epoch, part)) => self.at_barrier(lane, epoch, part),
+                Some(lane::Report::Added(epoch, sums)) => self.added(epoch, *sums),
+                Some(lane::Report::Merged(epoch, state)) => self.merged(epoch, state),
                 Some(lane::Report::Drained(lane)) => self.drained(lane).await,
                 Some(lane::Report::Failed(stop)) => return Err(stop),
                 None => return Err(Stop::internal("every lane has ended".to_owned())),
@@ -343,7 +349,8 @@ impl Driver<'_> {
         let repair_cut_off = !self.repairs.under_way.is_empty() && !self.commits.is_empty();
         self.commits.shutdown().await;
         self.lanes.reports.close();
-        let tasks: Vec<JoinHandle<()>> = std::mem::take(&mut self.lanes.handles).into_iter().map(|lane| lane.task).collect();
+        let mut tasks: Vec<JoinHandle<()>> = std::mem::take(&mut self.lanes.handles).into_iter().map(|lane| lane.task).collect();
+        tasks.extend(self.lanes.window.take().into_iter().flat_map(|window| window.tasks));
         let mut cut_off = false;
         let deadline = clock::now() + CLOSE_WAIT;
         for mut task in tasks {

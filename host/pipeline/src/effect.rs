@@ -1,5 +1,6 @@
-//! Makes every plugin call that changes a target. The crate's clippy settings forbid these calls in
-//! other files, so each passes the lease check, the invariants' monitor and two fault points.
+//! Makes every call that changes a target or the state folder. The crate's clippy settings forbid
+//! these calls in other files, so each passes the lease check, the invariants' monitor and two
+//! fault points.
 
 use std::time::Duration;
 
@@ -11,8 +12,9 @@ use crate::faults;
 use crate::lease::Lease;
 use crate::stop::Stop;
 use crate::watch::Watch;
+use crate::window::{FileKind, FileName, StateStore};
 
-/// A call that changes something at a target.
+/// A call that changes something at a target or in the state folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Effect {
     /// An epoch's transaction begins.
@@ -33,11 +35,17 @@ pub enum Effect {
     Abort,
     /// A sink works on records that it has committed.
     Tick,
+    /// A window's rows or late records are written to a file.
+    WriteOutput,
+    /// A window's state is written to a file.
+    WriteState,
+    /// A file that is no longer needed is removed.
+    RemoveFile,
 }
 
 impl Effect {
     /// Every effect.
-    pub const ALL: [Effect; 9] = [
+    pub const ALL: [Effect; 12] = [
         Effect::Begin,
         Effect::Invoke,
         Effect::Precommit,
@@ -46,8 +54,7 @@ impl Effect {
         Effect::RefillPrecommit,
         Effect::Commit,
         Effect::Abort,
-        Effect::Tick,
-    ];
+        Effect::Tick, Effect::WriteOutput, Effect::WriteState, Effect::RemoveFile];
 
     /// Its two fault points: immediately before the call, and before its answer is handled.
     pub fn points(self) -> [&'static str; 2] {
@@ -61,6 +68,9 @@ impl Effect {
             Effect::Commit => ["sink.commit.before", "sink.commit.after"],
             Effect::Abort => ["sink.abort.before", "sink.abort.after"],
             Effect::Tick => ["sink.tick.before", "sink.tick.after"],
+Effect::WriteOutput => ["state.write-output.before", "state.write-output.after"],
+Effect::WriteState => ["state.write-state.before", "state.write-state.after"],
+Effect::RemoveFile => ["state.remove.before", "state.remove.after"],
         }
     }
 }
@@ -179,6 +189,21 @@ impl Effects {
         let answer = committer.tick(last).await;
         faults::point(after);
         answer.map_err(EffectError::Plugin)
+    }
+
+    pub(crate) async fn write_file(&self, store: &dyn StateStore, file: &FileName, contents: Vec<u8>) -> Result<(), Stop> {
+        let after = self.allow(if file.kind == FileKind::State { Effect::WriteState } else { Effect::WriteOutput }, None).await?;
+        let answer = store.create(&file.to_string(), contents).await;
+        faults::point(after);
+        answer.map_err(|error| Stop::state_folder(store, &format!("write {file}"), &error))
+    }
+
+    pub(crate) async fn remove_file(&self, store: &dyn StateStore, file: &FileName) -> Result<(), Stop> {
+        let name = file.to_string();
+        let after = self.allow(Effect::RemoveFile, Some(Event::RemoveFile { name: &name, epoch: file.epoch })).await?;
+        let answer = store.remove(&name).await;
+        faults::point(after);
+        answer.map_err(|error| Stop::state_folder(store, &format!("remove {file}"), &error))
     }
 
     async fn before(&self, effect: Effect, event: Option<Event<'_>>) -> Result<&'static str, EffectError> {

@@ -4,9 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use weir_protocol::{Lane, SinkId, SinkManifest};
+use weir_protocol::{Lane, LedgerId, SinkId, SinkManifest};
 use weir_records::source::{Source, SourceError};
 use weir_records::{Committer, Input, PluginError, Profile, Writer};
+use weir_steps::Inputs;
+
+use crate::clock::WallClock;
+use crate::window::StateStore;
 
 /// Creates the source and sinks for each generation of a pipeline.
 pub trait Endpoints: Send + Sync {
@@ -16,8 +20,14 @@ pub trait Endpoints: Send + Sync {
     /// The input format, as far as it is known without reading.
     fn input(&self) -> Input;
 
-    /// Every sink for this input, including the dead-letter sink.
-    fn sinks(&self, input: &Input) -> BTreeMap<SinkId, Arc<dyn Sink>>;
+    /// Every sink for these formats, including the dead-letter sink.
+    fn sinks(&self, inputs: &Inputs) -> BTreeMap<SinkId, Arc<dyn Sink>>;
+
+    /// The folder for a window's files. No other pipeline or ledger uses it.
+    fn state_store(&self, ledger: LedgerId) -> Arc<dyn StateStore>;
+
+    /// The clock that limits a window's time.
+    fn wall_clock(&self) -> Arc<dyn WallClock>;
 }
 
 /// One sink of a pipeline. It opens instances, all under the same configuration.

@@ -4,13 +4,14 @@
 //!
 //! In reading order: `part` holds the lane's share of an epoch, `write` calls the sinks, `ending`
 //! prepares at the barrier, and `noted` tracks the records read. `narrow` and `search` find records
-//! that a target refuses without naming them.
+//! that a target refuses without naming them. `window` has a lane's two tasks beside a window.
 
 mod ending;
 mod narrow;
 mod noted;
 mod part;
 mod search;
+mod window;
 pub(crate) mod write;
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
@@ -23,6 +24,7 @@ use futures_util::FutureExt as _;
 use tokio::sync::{Notify, RwLock, mpsc};
 use tokio::time::Instant;
 use weir_protocol::decide::LaneEpoch;
+use weir_protocol::window::WindowState;
 use weir_protocol::{Epoch, Labels, Lane, PipelineId, Position, Positions, SinkId, SplitId};
 use weir_records::{Batch, Writer};
 
@@ -33,6 +35,7 @@ use crate::effect::Effects;
 use crate::endpoints::Sink;
 use crate::replay::{Attempts, Replay};
 use crate::stop::Stop;
+use crate::window::{Adding, Sums, WindowSetup};
 use weir_records::source::{BatchLimits, Read, Source, SplitReader};
 
 use ending::{Ended, Endings};
@@ -58,18 +61,24 @@ const MAX_IDLE_READERS: usize = 128;
 pub(crate) enum Command {
     /// These splits are yours, too. One that is known already may have something new.
     Splits(Vec<SplitId>),
-    /// Fill this epoch until the barrier.
-    Fill(Epoch),
+    /// Fill this epoch until the barrier. Windows that start before the time are closed.
+    Fill(Epoch, Option<i64>),
+    /// Fill this epoch with a window's output file, if there is one, and end it.
+    Write(Epoch, Option<SplitId>),
     /// End the epoch: prepare at every sink, and answer with [`Report::AtBarrier`] when that is
     /// done. The next epoch may be filled meanwhile.
     Barrier,
 }
 
-/// A message from a lane to the driver.
+/// A message from a lane or the window to the driver.
 #[derive(Debug)]
 pub(crate) enum Report {
     /// It has ended an epoch: its sinks have prepared its part of it.
     AtBarrier(Lane, Epoch, LaneEpoch),
+    /// It has added up its records of an epoch for the window.
+    Added(Epoch, Box<Sums>),
+    /// The window has written an epoch's files. `None`: its state has not changed.
+    Merged(Epoch, Option<Box<WindowState>>),
     /// It has read everything that it was given, up to the splits' ends.
     Drained(Lane),
     /// The lane failed. It has closed its writers, so their transactions may be aborted.
@@ -96,8 +105,8 @@ pub(crate) struct Filling {
     slices: AtomicU64,
     /// The newest epoch in which a split has moved.
     touched: AtomicU64,
-    /// Whether a lane's dead letters have filled the epoch.
-    has_too_many_letters: AtomicBool,
+    /// Whether a lane's dead letters or sums have filled the epoch.
+    ends_early: AtomicBool,
     /// Records, bytes and dead letters since the generation began.
     pub(crate) all_records: AtomicU64,
     pub(crate) all_bytes: AtomicU64,
@@ -114,7 +123,7 @@ impl Filling {
     /// Is the epoch as large as it may become?
     pub(crate) fn is_full(&self) -> bool {
         let over = |count: &AtomicU64, limit: Option<u64>| limit.is_some_and(|limit| count.load(Ordering::Relaxed) >= limit);
-        self.has_too_many_letters.load(Ordering::Relaxed)
+        self.ends_early.load(Ordering::Relaxed)
             || over(&self.records, self.limits.records)
             || over(&self.bytes, self.limits.bytes)
             || over(&self.slices, self.limits.slices)
@@ -128,6 +137,11 @@ impl Filling {
         if self.is_full() {
             self.filled.notify_one();
         }
+    }
+
+    fn end_early(&self) {
+        self.ends_early.store(true, Ordering::Relaxed);
+        self.filled.notify_one();
     }
 
     /// A split has moved in an epoch.
@@ -146,7 +160,7 @@ impl Filling {
         self.records.store(0, Ordering::Relaxed);
         self.bytes.store(0, Ordering::Relaxed);
         self.slices.store(0, Ordering::Relaxed);
-        self.has_too_many_letters.store(false, Ordering::Relaxed);
+        self.ends_early.store(false, Ordering::Relaxed);
     }
 }
 
@@ -161,11 +175,23 @@ pub(crate) struct LetterSink {
     pub(crate) narrow_at_most: u64,
 }
 
+/// What a lane does.
+#[derive(Clone)]
+pub(crate) enum Role {
+    /// Writes the source's records to the sinks.
+    Copy,
+    /// Adds up the source's records for a window.
+    Add(Arc<WindowSetup>),
+    /// Writes a window's output to the sinks.
+    Output,
+}
+
 /// Everything a lane works with.
 #[derive(Clone)]
 pub(crate) struct LaneSetup {
     pub(crate) pipeline: PipelineId,
     pub(crate) lane: Lane,
+    pub(crate) role: Role,
     pub(crate) labels: Labels,
     pub(crate) source: Arc<RwLock<Box<dyn Source>>>,
     pub(crate) sinks: Arc<BTreeMap<SinkId, Arc<dyn Sink>>>,
@@ -192,6 +218,7 @@ pub(crate) async fn run(
     let mut worker = Worker {
         writing: writers.into_iter().map(|(sink, writer)| (sink, Writing::Idle(writer))).collect(),
         ending: Endings::new(letter_writer),
+        adding: if let Role::Add(window) = &setup.role { Some(Box::new(Adding::new(window.clone()))) } else { None },
         setup: Arc::new(setup),
         part: None,
         positions,
@@ -223,6 +250,8 @@ struct Worker {
     setup: Arc<LaneSetup>,
     /// The writers of all sinks except the dead-letter sink.
     writing: BTreeMap<SinkId, Writing>,
+    /// Takes the records in place of the writers, if the pipeline has a window.
+    adding: Option<Box<Adding>>,
     /// The epoch that is being ended, beside the one that is being filled.
     ending: Endings,
     /// The epoch being filled; none while the lane waits.
@@ -272,7 +301,13 @@ impl Worker {
             };
             match command {
                 Some(Command::Splits(splits)) => self.take_up(splits),
-                Some(Command::Fill(epoch)) => self.part = Some(Part::new(epoch)),
+                Some(Command::Fill(epoch, closed)) => {
+                    self.part = Some(Part::new(epoch));
+                    if let Some(adding) = &mut self.adding {
+                        adding.closed = closed;
+                    }
+                }
+                Some(Command::Write(epoch, split)) => Box::pin(self.write_output(epoch, split, commands, reports)).await?,
                 Some(Command::Barrier) => self.end_epoch(reports).await?,
                 None => self.turn(commands).await?,
             }
@@ -317,6 +352,7 @@ impl Worker {
             part.moved(&split, &to);
             self.setup.counts.touch(part.epoch);
         }
+        self.tell_watermark(&split, &end);
         match end {
             TurnEnd::More => self.queue_again(split, reader),
             TurnEnd::Idle => self.rest(split, reader),
@@ -332,8 +368,13 @@ impl Worker {
         start: &Start,
         commands: &mpsc::Receiver<Command>,
     ) -> Result<TurnEnd, Stop> {
-        for _ in 0..BATCHES_PER_TURN {
-            match reader.read(&self.setup.limits).await.map_err(|error| Stop::from_source(split, error))? {
+        for reads in 1.. {
+            let read = reader.read(&self.setup.limits).await.map_err(|error| Stop::from_source(split, error))?;
+            if let Some(adding) = &mut self.adding {
+                adding.saw(split, reader.event_times().and_then(|times| times.newest));
+            }
+            match read {
+                Read::Batch(batch) if self.adding.is_some() => Box::pin(self.add(&batch, start, reader.event_times())).await?,
                 Read::Batch(batch) => self.write(&batch, start).await?,
                 Read::Undecodable(bad) => self.part.as_mut().ok_or_else(outside_an_epoch)?.take_undecodable(&self.setup, bad, start)?,
                 // The records behind a gap begin a slice, which needs the position.
@@ -341,7 +382,8 @@ impl Worker {
                 Read::Idle => return Ok(TurnEnd::Idle),
                 Read::End => return Ok(TurnEnd::SplitEnded),
             }
-            if !commands.is_empty() || self.is_full() || self.ending.is_finished() {
+            let is_over = reads >= BATCHES_PER_TURN || !commands.is_empty() || self.is_full() || self.ending.is_finished();
+            if is_over && !reader.has_pending() {
                 break;
             }
             self.give_way().await;
@@ -416,6 +458,10 @@ impl Worker {
     /// Starts preparing the epoch. Other writers fill the next epoch until these return.
     async fn end_epoch(&mut self, reports: &mpsc::Sender<Report>) -> Result<(), Stop> {
         let part = self.part.take().ok_or_else(outside_an_epoch)?;
+        if let Some(adding) = &mut self.adding {
+            // The report is not needed if the driver has ended.
+            let _ = reports.send(Report::Added(part.epoch, Box::new(adding.take(part.noted.records() > 0)))).await;
+        }
         // Epochs are decided one after the other, so a lane prepares one at a time.
         self.finish_ending().await?;
         self.positions.extend(part.positions.clone());

@@ -3,7 +3,8 @@
 //!
 //! In reading order: [`settings`] and [`endpoints`] are a pipeline's inputs. [`host`] runs the
 //! pipelines of a process, and [`lease`] keeps a second host out. `supervisor` raises generations.
-//! `driver` runs one, using `lane`, `commit`, `repair`, `sweep`, `replay` and [`dead_letters`].
+//! `driver` runs one, using `lane`, `commit`, `repair`, `sweep`, `replay`, [`dead_letters`]
+//! and [`window`].
 //! [`effect`] makes the calls that change a target, and `ask` retries ledger calls. [`changes`],
 //! [`missing`] and `restored` compare the configuration with the ledger. [`progress`],
 //! [`standing`], [`checkpoint`], [`owed`], [`budget`] and [`rewind`] serve the operator. [`stop`]
@@ -27,6 +28,7 @@ pub mod progress;
 pub mod rewind;
 pub mod shutdown;
 pub mod standing;
+pub mod window;
 
 mod ask;
 mod commit;

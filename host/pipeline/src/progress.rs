@@ -16,6 +16,7 @@ use weir_protocol::{Code, Label, PipelineId, SinkId};
 use crate::budget::Prepared;
 use crate::clock;
 use crate::stop::Stop;
+use crate::window::WindowProgress;
 
 pub(crate) use sinks::records_in;
 pub use sinks::{SinkProgress, Waiting};
@@ -63,6 +64,9 @@ pub struct PipelineProgress {
     /// About how many bytes of its files the source has not read yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unread_bytes: Option<u64>,
+    /// Its window, if it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub window: Option<WindowProgress>,
     /// Restarts since this process began.
     pub restarts: u32,
     /// The last error, in one line.

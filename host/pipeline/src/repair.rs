@@ -15,6 +15,7 @@ use crate::effect::{EffectError, Effects};
 use crate::endpoints::Sink;
 use crate::replay::{Attempts, Replay, by_split};
 use crate::stop::Stop;
+use crate::window::FileName;
 
 /// The context of a repair. Cheap to clone.
 #[derive(Clone)]
@@ -24,6 +25,8 @@ pub(crate) struct Repair {
     pub(crate) ledger: Arc<dyn Ledger>,
     pub(crate) attempts: Attempts,
     pub(crate) replay: Replay,
+    /// Reads a window's output files.
+    pub(crate) output: Option<Replay>,
 }
 
 impl Repair {
@@ -33,15 +36,20 @@ impl Repair {
     pub(crate) async fn replace(&self, lost: &PreparedHandle) -> Result<Durable<Replacement>, Stop> {
         let (sink_id, lane, epoch) = (&lost.transaction.sink, lost.transaction.lane, lost.transaction.epoch);
         let sink = self.sinks.get(sink_id).ok_or_else(|| Stop::internal(format!("sink {sink_id} is gone and has a handle to repair")))?;
+        let replay = match &self.output {
+            Some(output) if lost.slices.iter().any(|slice| FileName::of_split(&slice.split).is_some()) => output,
+            Some(_) if lost.dead_letters.is_empty() => return Err(Stop::lost_before_window(&lost.transaction)),
+            Some(_) | None => &self.replay,
+        };
         let (transaction, attempt) = self.attempts.next(sink_id, lane, epoch).await?;
         tracing::info!(sink = %sink_id, %epoch, lost = %lost.transaction.label, label = %transaction.label, "repairing a lost transaction");
         let writer = sink.open_writer(lane).await.map_err(|error| Stop::from_plugin(sink_id, error))?;
         let rejected = by_split(&lost.rejected);
         let keep = |split: &SplitId, record: u64| !rejected.get(split).is_some_and(|records| records.contains(&record));
         let filled = if lost.dead_letters.is_empty() {
-            self.replay.fill(writer, (&transaction, attempt), &lost.slices, &keep).await
+            replay.fill(writer, (&transaction, attempt), &lost.slices, &keep).await
         } else {
-            self.replay.fill_with_letters(&self.pipeline, writer, (&transaction, attempt), lost).await
+            replay.fill_with_letters(&self.pipeline, writer, (&transaction, attempt), lost).await
         };
         let (writer, prepared) = filled.map_err(|error| match error {
             EffectError::Forbidden(stop) => stop,

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use weir_protocol::window::OUTPUT_LANES;
 use weir_protocol::{Abandoned, Delivery};
+use weir_steps::Steps;
 
 use crate::dead_letters::limits::Limits;
 
@@ -14,6 +16,8 @@ pub const DEAD_LETTER_SINK: &str = "dead_letter";
 pub struct Settings {
     /// The number of parallel workers; at least 1.
     pub lanes: u32,
+    /// What happens to records between the source and the sinks.
+    pub steps: Steps,
     /// When an epoch ends.
     pub checkpoint: CheckpointConfig,
     /// The delivery guarantee. Every sink supports it.
@@ -29,6 +33,13 @@ pub struct Settings {
     pub abandon: Vec<Abandoned>,
     /// The file that names the pipeline, as later starts know it.
     pub file: String,
+}
+
+impl Settings {
+    /// The lanes that sinks see: the configured ones, and those of a window's output.
+    pub fn all_lanes(&self) -> u32 {
+        self.lanes + if self.steps.window.is_some() { OUTPUT_LANES } else { 0 }
+    }
 }
 
 /// When an epoch ends: whichever comes first.

@@ -11,6 +11,7 @@ use weir_protocol::PipelineId;
 
 use crate::clock;
 use crate::progress::{PipelineProgress, PipelineState, Progress};
+use crate::window::WindowProgress;
 
 /// The shortest time between two writes.
 const TELL_EVERY: Duration = Duration::from_millis(200);
@@ -37,6 +38,9 @@ pub struct Told {
     /// The age of the oldest open transaction, in seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub oldest_open_s: Option<u64>,
+    /// Its window, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub window: Option<WindowProgress>,
 }
 
 impl Standing {
@@ -73,7 +77,7 @@ impl Told {
             state @ (Stopping | Done) => (state, None),
             state @ (Stalled | BackingOff | Stopped) => (state, progress.note.clone()),
         };
-        Self { state, note, lag: progress.lag, oldest_open_s: progress.oldest_open(clock::now()).map(|age| age.as_secs()) }
+        Self { state, note, lag: progress.lag, window: progress.window.clone(), oldest_open_s: progress.oldest_open(clock::now()).map(|age| age.as_secs()) }
     }
 }
 

@@ -7,6 +7,7 @@ use weir_ledger::{Ledger, Times};
 use weir_protocol::PipelineId;
 use weir_records::Input;
 use weir_records::source::Source;
+use weir_steps::Inputs;
 
 use crate::checkpoint::Desk;
 use crate::clock::{self, Backoff};
@@ -210,11 +211,17 @@ impl Supervisor {
                 None => return Ok(Ending::ShutDown),
             },
         };
+        let inputs = match self.pipeline.settings.steps.inputs(&input).await {
+            Ok(inputs) => inputs,
+            // A broken step must not keep decided transactions from their commit.
+            Err(_) if purpose == Purpose::SettleOnly => Inputs { source: input.clone(), window: input.clone(), sinks: input },
+            Err(error) => return Err(Stop::from_discovery(error)),
+        };
         let Ended { result, generation, cut_off, timers_done } = driver::run(Generational {
             pipeline: &self.id,
             settings: &self.pipeline.settings,
             source,
-            sinks: endpoints.sinks(&input),
+            sinks: endpoints.sinks(&inputs), inputs, endpoints: endpoints.as_ref(),
             ledger: self.ledger.clone(),
             lease: self.lease.clone(),
             shutdown: self.shutdown.clone(),

@@ -147,6 +147,6 @@ fn holds(slice: &Slice, (split, record): Record<'_>) -> bool {
     slice.split == *split && (slice.first..slice.first.saturating_add(slice.records)).contains(&record)
 }
 
-fn count(slices: &[Slice]) -> u64 {
+pub(crate) fn count(slices: &[Slice]) -> u64 {
     slices.iter().fold(0, |sum, slice| sum.saturating_add(slice.records))
 }

@@ -11,6 +11,7 @@ use crate::error::ProtocolError;
 use crate::facts::{Confirmation, Decision, MAX_HANDLE_BYTES, Manifest, Positions, PreparedHandle, Slice, Verdict};
 use crate::ids::{Generation, Lane, PipelineId, SinkId, SplitId, Transaction};
 use crate::state::PipelineState;
+use crate::window::WindowState;
 
 pub use obligations::{Obligation, Owed, Unsettled, still_writes_there, unsettled};
 pub use rewind::{CannotRewind, Rewind, rewind, rewindable};
@@ -59,12 +60,12 @@ impl EpochDraft<'_> {
     /// the end of the split's last slice (EO-3). Returns `None` if nothing moved. The epoch's
     /// number then stays unused.
     pub fn seal(self) -> Result<Option<Decision>, ProtocolError> {
-        self.seal_without(&BTreeSet::new())
+        self.seal_with(&BTreeSet::new(), None)
     }
 
     /// Like [`Self::seal`], but a snapshot omits `forgettable` splits, unless an unconfirmed handle
-    /// names them.
-    pub fn seal_without(self, forgettable: &BTreeSet<SplitId>) -> Result<Option<Decision>, ProtocolError> {
+    /// names them. `state` is the window's state, if the epoch changed it.
+    pub fn seal_with(self, forgettable: &BTreeSet<SplitId>, mut state: Option<Box<WindowState>>) -> Result<Option<Decision>, ProtocolError> {
         let epoch = self.state.head().epoch.next();
         if let Some(lane) = self.lanes.keys().copied().find(|lane| lane.0 >= self.manifest.lanes) {
             return Err(ProtocolError::NoSuchLane { epoch, lane, lanes: self.manifest.lanes });
@@ -80,7 +81,7 @@ impl EpochDraft<'_> {
                 return Err(ProtocolError::WrongPosition { epoch, lane, split: (*split).clone() });
             }
             let holdings = self.holdings(&part);
-            let sinks = self.manifest.sinks.iter().filter(|sink| !sink.dead_letters).map(|sink| &sink.sink).collect();
+            let sinks = self.manifest.sinks.iter().filter(|sink| self.manifest.feeds(lane, sink)).map(|sink| &sink.sink).collect();
             holdings.check(&sinks).map_err(|(sink, problem)| wrong(&sink, problem))?;
             for (sink, prepared) in part.prepared {
                 let transaction = &prepared.transaction;
@@ -93,9 +94,18 @@ impl EpochDraft<'_> {
                 }
                 handles.push(prepared);
             }
+            // A window's output files are read once, so they keep no position.
+            if lane < self.manifest.first_reading_lane() {
+                continue;
+            }
             positions.extend(part.positions);
+            match state.as_mut().and_then(|state| state.change.as_mut()) {
+                Some(change) => change.read.extend(part.read),
+                None if self.manifest.window.is_none() || part.read.is_empty() => {}
+                None => return Err(ProtocolError::StateMissing { epoch, lane }),
+            }
         }
-        if handles.is_empty() && positions.iter().all(|(split, to)| self.state.positions().get(split) == Some(to)) {
+        if handles.is_empty() && state.is_none() && positions.iter().all(|(split, to)| self.state.positions().get(split) == Some(to)) {
             return Ok(None);
         }
         let snapshot = self.state.is_snapshot_due();
@@ -116,7 +126,7 @@ impl EpochDraft<'_> {
             positions,
             handles,
             once: Vec::new(),
-            rewound_to: None,
+            rewound_to: None, state: state.or_else(|| self.manifest.window.as_ref().and(self.state.window()).map(WindowState::repeated)),
         }))
     }
 

@@ -145,6 +145,14 @@ pub enum ProtocolError {
         /// The split.
         split: SplitId,
     },
+    /// Records were read for a window, and its state stayed the same (EO-10).
+    #[error("EO-10: epoch {epoch}: lane {lane} read records that the window did not take in")]
+    StateMissing {
+        /// The epoch.
+        epoch: Epoch,
+        /// The lane.
+        lane: Lane,
+    },
     /// A lane that the manifest does not have (EO-6).
     #[error("EO-6: epoch {epoch}: there is no lane {lane}, the manifest has {lanes}")]
     NoSuchLane {

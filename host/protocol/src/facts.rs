@@ -10,6 +10,7 @@ use crate::error::ProtocolError;
 use crate::ids::{Attempt, Epoch, Generation, Hash, Label, Labels, Lane, LedgerId, PipelineId, SinkId, SplitId, Transaction};
 use crate::past::Past;
 use crate::permit::{AbortPermit, Durable};
+use crate::window::{WindowManifest, WindowState};
 
 /// Largest handle that a plugin may return, in bytes.
 pub const MAX_HANDLE_BYTES: usize = 64 * 1024;
@@ -151,7 +152,7 @@ impl PreparedHandle {
     }
 }
 
-/// An epoch's positions and handles, written in one step (EO-3). After this write the epoch is
+/// An epoch's positions, handles and state, written in one step (EO-3). After this write the epoch is
 /// certain to commit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -181,6 +182,10 @@ pub struct Decision {
     /// are re-read. Such a decision is a snapshot of that epoch's positions, without handles.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rewound_to: Option<Epoch>,
+    /// The window's state after this epoch. A host that does not know the field refuses the
+    /// decision.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state: Option<Box<WindowState>>,
 }
 
 impl Decision {
@@ -336,6 +341,9 @@ pub struct Manifest {
     /// The history of earlier configurations.
     #[serde(default, skip_serializing_if = "Past::is_empty")]
     pub past: Past,
+    /// Present if the pipeline has a window. `lanes` then includes the lanes of its output.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub window: Option<WindowManifest>,
 }
 
 /// One sink of a manifest.

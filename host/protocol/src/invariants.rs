@@ -1,4 +1,4 @@
-//! A monitor that checks events against the invariants EO-1 to EO-9.
+//! A monitor that checks events against the invariants EO-1 to EO-10.
 //!
 //! The runtime reports its actions to the monitor, and stops the pipeline on a violation. Tests and
 //! simulations report the actions of several hosts on one target. Memory use is bounded by the
@@ -6,6 +6,7 @@
 
 mod contents;
 mod delivery;
+mod window;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -68,6 +69,13 @@ pub enum Event<'a> {
     DebtOwed(Generation),
     /// The debt is removed, because the sweep has aborted all of its transactions.
     DebtPaid(Generation),
+    /// A file in the state folder is about to be removed.
+    RemoveFile {
+        /// Its name.
+        name: &'a str,
+        /// The epoch that wrote it.
+        epoch: Epoch,
+    },
     /// A decided slice was read again.
     Replay {
         /// The slice in the decision.
@@ -81,7 +89,7 @@ pub enum Event<'a> {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{invariant}: {what}")]
 pub struct Violation {
-    /// `EO-1` to `EO-9`.
+    /// `EO-1` to `EO-10`.
     pub invariant: &'static str,
     /// Describes the violation, with the names involved.
     pub what: String,
@@ -231,6 +239,12 @@ impl Monitor {
                 Ok(())
             }
             Event::DebtPaid(generation) => self.paid(*generation),
+            Event::RemoveFile { name, epoch } => {
+                if self.contents.window.names(name) || *epoch >= self.oldest_unsettled() {
+                    return broken("EO-3", format!("{name} is removed, but a start or a repair may need it"));
+                }
+                Ok(())
+            }
             Event::Replay { decided, found } => {
                 if decided == found {
                     return Ok(());

@@ -9,10 +9,10 @@
 //! the unconfirmed handles, aborts the undecided transactions of earlier generations (the *sweep
 //! debt*), and resumes at the decided positions. There is no separate path after a crash.
 //!
-//! Modules in reading order: [`ids`] (names and labels), [`facts`] (durable values), [`past`]
+//! Modules in reading order: [`ids`] (names and labels), [`facts`] (durable values), [`window`] (those of a window), [`past`]
 //! (earlier configurations), [`permit`] (rights to commit and abort), [`delivery`] (rights of the
 //! weaker deliveries), `older` (detecting a restored ledger), [`state`] (state derived from facts),
-//! [`decide`] (the next step), [`invariants`] (a monitor for EO-1 to EO-9), [`error`], and [`code`]
+//! [`decide`] (the next step), [`invariants`] (a monitor for EO-1 to EO-10), [`error`], and [`code`]
 //! (error codes).
 //!
 //! This crate must never panic or miss a case. So extra lints forbid indexing, arithmetic that can
@@ -40,6 +40,7 @@ mod older;
 pub mod past;
 pub mod permit;
 pub mod state;
+pub mod window;
 #[cfg(test)]
 mod tests;
 

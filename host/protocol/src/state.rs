@@ -12,12 +12,14 @@ use crate::facts::{
 };
 use crate::ids::{Epoch, Label, SinkId};
 use crate::permit::{CommitPermit, Durable};
+use crate::window::WindowState;
 
 /// A pipeline between two durable writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PipelineState {
     head: Head,
     positions: Positions,
+    window: Option<Box<WindowState>>,
     /// The handles that wait for their confirmation, by epoch. An epoch without any is not listed.
     unconfirmed: BTreeMap<Epoch, BTreeMap<Label, PreparedHandle>>,
     /// The unconfirmed handles that an operator has resolved as lost.
@@ -31,7 +33,7 @@ impl PipelineState {
     pub fn from_facts(facts: &PipelineFacts) -> Result<Self, ProtocolError> {
         let mut state = Self {
             head: Head::GENESIS,
-            positions: Positions::new(),
+            positions: Positions::new(), window: None,
             unconfirmed: BTreeMap::new(),
             lost: BTreeSet::new(),
             decisions_since_snapshot: 0,
@@ -121,6 +123,11 @@ impl PipelineState {
         &self.positions
     }
 
+    /// The window's state, as the newest decision names it.
+    pub fn window(&self) -> Option<&WindowState> {
+        self.window.as_deref()
+    }
+
     /// Decided handles that are not known to be visible, oldest epoch first.
     pub fn unconfirmed(&self) -> impl Iterator<Item = &PreparedHandle> {
         self.unconfirmed.values().flat_map(BTreeMap::values)
@@ -178,6 +185,7 @@ impl PipelineState {
             let handles = decision.handles.iter().map(|handle| (handle.transaction.label.clone(), handle.clone())).collect();
             self.unconfirmed.insert(decision.epoch, handles);
         }
+        self.window = decision.state.as_deref().map(WindowState::repeated);
         self.head = decision.head()?;
         Ok(())
     }

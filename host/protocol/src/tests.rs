@@ -96,7 +96,7 @@ fn manifest(sinks: &[&str]) -> Manifest {
         source: "data/*".to_owned(),
         delivery: Delivery::ExactlyOnce,
         sinks,
-        after_silence: false,
+        after_silence: false, window: None,
         past: Default::default(),
     }
 }

@@ -1,5 +1,6 @@
 //! Records as they go from a source to the sinks.
 
+mod build;
 mod part;
 
 use std::sync::Arc;
@@ -7,6 +8,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::Serialize;
 use weir_protocol::SplitId;
+
+pub use build::{BatchBuilder, ColumnBuilder, Metadata};
 
 /// The timestamp of a record that has none.
 pub const UNKNOWN_TIMESTAMP: i64 = i64::MIN;

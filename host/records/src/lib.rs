@@ -1,7 +1,7 @@
 //! The types that sources and sinks share: batches of records, their origins, and the traits of
 //! both ends. The crate keeps wasmtime, files and SQL out.
 //!
-//! In reading order: [`batch`] holds records, [`source`] reads them, and [`sink`] enforces the
+//! In reading order: [`batch`] holds records, [`source`] reads them, [`step`] changes them, and [`sink`] enforces the
 //! order of a sink's calls. [`error`] and [`codes`] describe plugin failures, and [`text`]
 //! sanitizes plugin output.
 
@@ -12,9 +12,10 @@ pub mod codes;
 pub mod error;
 pub mod sink;
 pub mod source;
+pub mod step;
 pub mod text;
 
-pub use batch::{Batch, Column, Format, Framing, HeaderColumns, Input};
+pub use batch::{Batch, BatchBuilder, Column, ColumnBuilder, Format, Framing, HeaderColumns, Input};
 pub use error::{Call, InstanceState, PluginError};
 pub use sink::{
     AbortAnswer, AbortCall, CommitCall, CommitFailure, CommitProblem, Committer, Description, Guarantee, Need, OpenRequest, OpenWriter,

@@ -110,7 +110,7 @@ pub trait Source: Send + Sync {
 #[async_trait]
 pub trait SplitReader: Send {
     /// Reads the available records, within the limits. A record that is undecodable or larger than
-    /// `limits.bytes` comes alone. Cancel-safe. Do not call it after an error or [`Read::End`].
+    /// `limits.bytes` comes alone. Cancel-safe without steps. Do not call it after an error or [`Read::End`].
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError>;
 
     /// The position after the last completed read. A read without records can also change it, by
@@ -124,6 +124,26 @@ pub trait SplitReader: Send {
     fn skipped(&self) -> u64 {
         0
     }
+
+    /// Whether it holds records that [`SplitReader::position`] has passed already. Read them before
+    /// you take the position.
+    fn has_pending(&self) -> bool {
+        false
+    }
+
+    /// The event times, if the reader took them before a filter.
+    fn event_times(&self) -> Option<&EventTimes> {
+        None
+    }
+}
+
+/// Event times in milliseconds since 1970 UTC.
+#[derive(Debug, Default)]
+pub struct EventTimes {
+    /// The time of each record of the last batch, or the reason why it has none.
+    pub of_batch: Vec<Result<i64, String>>,
+    /// The newest time that the last read found, also in records that were filtered out.
+    pub newest: Option<i64>,
 }
 
 /// The result of a read.

@@ -32,7 +32,7 @@ async fn raise(ledger: &SqliteLedger, seen: u64) {
         source: "data".to_owned(),
         delivery: Delivery::ExactlyOnce,
         sinks: vec![],
-        after_silence: false,
+        after_silence: false, window: None,
         past: Default::default(),
     };
     ledger.raise_generation(&pipeline(), Generation(seen), &manifest).await.unwrap();
@@ -52,7 +52,7 @@ async fn draft(ledger: &SqliteLedger, to: u8) -> Decision {
         positions,
         handles: vec![],
         once: Vec::new(),
-        rewound_to: None,
+        rewound_to: None, state: None,
     }
 }
 

@@ -50,7 +50,7 @@ pub fn manifest() -> Manifest {
         source: "data/*.jsonl".to_owned(),
         delivery: Delivery::ExactlyOnce,
         sinks: vec![files],
-        after_silence: false,
+        after_silence: false, window: None,
         past: Default::default(),
     }
 }

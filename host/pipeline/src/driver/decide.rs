@@ -5,29 +5,30 @@ use std::collections::{BTreeMap, BTreeSet};
 use weir_ledger::Decided;
 use weir_protocol::decide::EpochDraft;
 use weir_protocol::invariants::Event;
-use weir_protocol::{Decision, Durable, Lane};
+use weir_protocol::{Decision, Durable};
 
 use crate::dead_letters::limits::Counted;
 use crate::stop::Stop;
 use crate::{ask, clock, dead_letters};
 
 use super::fill::Preparing;
+use super::window::WindowEpoch;
 use super::{Driver, out_of_time};
 
 impl Driver<'_> {
     /// The oldest epoch that is not decided, once every lane stands at its barrier.
     pub(super) fn next_prepared(&mut self) -> Option<Preparing> {
-        let lanes = self.lanes.handles.len();
+        let lanes = self.lanes.count;
         self.lanes.preparing.pop_front_if(|oldest| oldest.parts.len() == lanes)
     }
 
     /// Decides and commits the epoch, in the order that the delivery says, or finds that there is
     /// nothing to decide.
     pub(super) async fn decide(&mut self, prepared: Preparing) -> Result<(), Stop> {
-        let Preparing { epoch, touched, mut parts } = prepared;
+        let Preparing { epoch, touched, mut parts, window } = prepared;
         for (split, position) in std::mem::take(&mut self.lanes.beginnings) {
             if !self.state.positions().contains_key(&split) {
-                parts.entry(Lane(0)).or_default().positions.entry(split).or_insert(position);
+                parts.entry(self.work.manifest.first_reading_lane()).or_default().positions.entry(split).or_insert(position);
             }
         }
         let draft = EpochDraft {
@@ -41,7 +42,7 @@ impl Driver<'_> {
             true => self.work.source.read().await.forgettable(self.state.positions()),
             false => BTreeSet::new(),
         };
-        let Some(sealed) = draft.seal_without(&forgettable)? else {
+        let Some(sealed) = draft.seal_with(&forgettable, window.state)? else {
             // The next one has begun under the number after it.
             return if touched { Err(Stop::internal(format!("nothing has moved in epoch {epoch}"))) } else { Ok(()) };
         };
@@ -69,7 +70,7 @@ impl Driver<'_> {
             return Ok(());
         }
         let epoch = self.next_epoch();
-        self.decide(Preparing { epoch, touched: true, parts: BTreeMap::new() }).await
+        self.decide(Preparing { epoch, touched: true, parts: BTreeMap::new(), window: WindowEpoch::default() }).await
     }
 
     /// Exactly once: makes the epoch certain to commit.
@@ -77,6 +78,7 @@ impl Driver<'_> {
         let decided = self.write(&decision).await?;
         self.state.apply_decision(&decided)?;
         self.unwritten.confirmations.clear();
+        self.remove_old_files();
         let permits = decided.permits();
         if !permits.is_empty() {
             self.permits.insert(decision.epoch, permits);

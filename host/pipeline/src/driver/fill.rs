@@ -14,10 +14,12 @@ use crate::stop::Stop;
 
 use super::open::Opened;
 use super::phase::{Fill, Phase};
+use super::window::{WindowEpoch, WindowHandle};
 use super::{Driver, Ending, QUEUED_MESSAGES};
 
 /// A lane as the driver sees it.
 pub(super) struct LaneHandle {
+    pub(super) lane: Lane,
     pub(super) commands: mpsc::Sender<Command>,
     pub(super) task: JoinHandle<()>,
     pub(super) drained: bool,
@@ -25,8 +27,11 @@ pub(super) struct LaneHandle {
 
 /// The lanes and their undecided epochs.
 pub(super) struct Lanes {
-    /// Empty until the source and the writers are open.
+    /// The lanes that read the source. Empty until the source and the writers are open.
     pub(super) handles: Vec<LaneHandle>,
+    /// How many lanes have a part in each epoch, with those of a window's output.
+    pub(super) count: usize,
+    pub(super) window: Option<WindowHandle>,
     /// Opens the source and the writers. Empty in a generation that only settles.
     pub(super) opening: JoinSet<Result<Opened, Stop>>,
     pub(super) reports: mpsc::Receiver<lane::Report>,
@@ -51,7 +56,11 @@ impl Lanes {
 
     /// Has every lane prepared its part of the oldest epoch?
     pub(super) fn has_prepared(&self) -> bool {
-        self.preparing.front().is_some_and(|oldest| oldest.parts.len() == self.handles.len())
+        self.preparing.front().is_some_and(|oldest| oldest.parts.len() == self.count)
+    }
+
+    pub(super) fn preparing(&mut self, epoch: Epoch) -> Option<&mut Preparing> {
+        self.preparing.iter_mut().find(|preparing| preparing.epoch == epoch)
     }
 
     /// Whether the lanes are taking commands. A lane that waits for the ledger is not, and the
@@ -75,6 +84,7 @@ pub(super) struct Preparing {
     pub(super) touched: bool,
     /// The parts of the lanes that have reached the barrier.
     pub(super) parts: BTreeMap<Lane, LaneEpoch>,
+    pub(super) window: WindowEpoch,
 }
 
 impl Driver<'_> {
@@ -110,7 +120,8 @@ impl Driver<'_> {
         let epoch = self.next_epoch();
         self.ages.begun(epoch);
         self.phase = Phase::Filling(Fill { epoch, since: clock::now() });
-        self.lanes.tell(|| Command::Fill(epoch)).await;
+        let closed = self.lanes.window.as_ref().and_then(|window| window.setup.watermark.closed());
+ self.lanes.tell(|| Command::Fill(epoch, closed)).await;
         // A drained lane reports that only once.
         self.end_if_drained().await;
     }
@@ -118,32 +129,37 @@ impl Driver<'_> {
     /// Ends the epoch that is being filled, if one is. The lanes go on with the next one as soon as
     /// it may begin, while their sinks prepare this one.
     pub(super) async fn barrier(&mut self) {
-        let Some(Fill { epoch, .. }) = self.phase.filling() else { return };
+        let Some(fill @ Fill { epoch, .. }) = self.phase.filling() else { return };
         self.phase = Phase::Waiting;
         tracing::debug!(pipeline = %self.work.pipeline, %epoch, "barrier");
         let touched = self.lanes.counts.touched(epoch);
         self.ages.prepared(epoch);
-        self.lanes.preparing.push_back(Preparing { epoch, touched, parts: BTreeMap::new() });
+        self.lanes.preparing.push_back(Preparing { epoch, touched, parts: BTreeMap::new(), window: self.cut(fill) });
         self.lanes.tell(|| Command::Barrier).await;
     }
 
     /// A lane's sinks have prepared its part of an epoch.
     pub(super) fn at_barrier(&mut self, lane: Lane, epoch: Epoch, part: LaneEpoch) {
-        if let Some(preparing) = self.lanes.preparing.iter_mut().find(|preparing| preparing.epoch == epoch) {
+        if let Some(preparing) = self.lanes.preparing(epoch) {
             preparing.parts.insert(lane, part);
         }
     }
 
     pub(super) async fn drained(&mut self, lane: Lane) {
-        if let Some(handle) = self.lanes.handles.get_mut(lane.0 as usize) {
+        if let Some(handle) = self.lanes.handles.iter_mut().find(|handle| handle.lane == lane) {
             handle.drained = true;
         }
         self.end_if_drained().await;
     }
 
-    /// Ends a bounded source once every lane is drained.
+    pub(super) fn is_at_end_of_input(&self) -> bool {
+        self.work.bounded && self.lanes.are_drained()
+    }
+
+    /// Ends a bounded source once every lane is drained. A window needs an epoch to close in, so it
+    /// waits for the next one if none is being filled.
     async fn end_if_drained(&mut self) {
-        if self.work.bounded && self.lanes.are_drained() {
+        if self.is_at_end_of_input() && (self.lanes.window.is_none() || self.phase.filling().is_some()) {
             self.barrier().await;
             self.phase.end(Ending::EndOfInput, None);
         }
@@ -156,6 +172,7 @@ impl Driver<'_> {
         let mut splits = source.discover(self.state.positions()).await.map_err(Stop::from_discovery)?;
         let mut beginnings = source.beginnings();
         drop(source);
+        self.listed(&splits);
         beginnings.retain(|split, _| !self.state.positions().contains_key(split));
         splits.retain(|split| !beginnings.contains_key(split));
         self.assign(splits).await;

@@ -16,13 +16,15 @@ use crate::clock;
 use crate::codes;
 use crate::commit::Committers;
 use crate::effect::Effects;
-use crate::lane::{EpochLimits, Filling, LaneSetup, LetterSink};
+use crate::lane::{EpochLimits, Filling, LaneSetup, LetterSink, Role};
 use crate::repair::Repair;
 use crate::replay::{Attempts, Replay};
 use crate::restored;
 use crate::stop::Stop;
 use crate::sweep::Sweep;
 use crate::watch::Watch;
+use crate::window::{Files, OutputFiles, Watermark, WindowSetup};
+use weir_steps::Stepped;
 use weir_records::source::{BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_RECORD_BYTES};
 
 use super::delivery::Deliveries;
@@ -42,13 +44,17 @@ impl<'a> Driver<'a> {
             (std::mem::take(&mut opened.profiles), std::mem::take(&mut opened.manifests), opened.failed.take());
         let facts = raise(&work, known, changes::manifest(work.settings, work.source.identity(), sinks)).await?;
         let manifest = facts.get().manifest.clone();
-        work.progress.update(|progress| progress.set_sinks(&manifest));
+        work.progress.update(|progress| {
+            progress.set_sinks(&manifest);
+            progress.window.take_if(|_| manifest.window.is_none());
+        });
         let times = work.ledger.times(work.pipeline).await.unwrap_or_else(|error| {
             tracing::warn!(pipeline = %work.pipeline, %error, "ages of earlier decisions are not known");
             weir_ledger::Times::default()
         });
         let (state, permits) = facts.recover()?;
         let sighting = work.ledger.sighting(work.pipeline).await.map_err(Stop::from_ledger)?;
+        work.source = Stepped::around(work.source, &work.settings.steps, &work.inputs, state.positions());
         work.source.recall(state.positions(), sighting.as_deref());
         let deliveries = Deliveries::new(facts.rights());
         let unheard_of_repairs = facts.unheard_of_repairs()?;
@@ -60,10 +66,11 @@ impl<'a> Driver<'a> {
         let debts = facts.get().debts.iter().map(|debt| debt.generation).collect();
         tracing::info!(pipeline = %work.pipeline, %generation, decided = %state.head().epoch, unconfirmed = state.unconfirmed().count(), "generation raised");
 
+        let window = window_setup(&work, &effects);
         // An epoch ends at a batch boundary, so a batch is no larger than an epoch may become.
         let records = work.settings.checkpoint.records.map_or(MAX_BATCH_RECORDS, |most| u32::try_from(most).unwrap_or(MAX_BATCH_RECORDS));
         let records = records.min(MAX_BATCH_RECORDS);
-        let mut limits = BatchLimits { bytes: MAX_BATCH_BYTES, record_bytes: MAX_RECORD_BYTES, records, ends: false };
+        let mut limits = BatchLimits { bytes: MAX_BATCH_BYTES, record_bytes: MAX_RECORD_BYTES, records, ends: window.is_some() };
         let takes_records = |id: &SinkId| work.sinks.get(id).is_some_and(|sink| !sink.takes_dead_letters());
         for (_, profile) in profiles.iter().filter(|(id, _)| takes_records(id)) {
             limits.ends |= profile.ends;
@@ -81,7 +88,7 @@ impl<'a> Driver<'a> {
             }
         }
         let lifetimes = profiles.iter().filter_map(|(id, profile)| Some((id.clone(), profile.prepared_lifetime?))).collect();
-        let bounded = work.source.bounded();
+        let bounded = work.source.bounded() || window.as_ref().is_some_and(|window| window.step.close_only);
         let source = Arc::new(RwLock::new(work.source));
         let sinks = Arc::new(work.sinks);
         let attempts = Attempts::new(work.pipeline.clone(), labels.clone(), work.ledger.clone(), effects.clone());
@@ -96,6 +103,10 @@ impl<'a> Driver<'a> {
             ledger: work.ledger.clone(),
             attempts: attempts.clone(),
             replay: replay.clone(),
+            output: window.as_ref().map(|window| {
+                let files = OutputFiles { files: window.files.clone(), input: work.inputs.sinks.clone() };
+                Replay { source: Arc::new(RwLock::new(Box::new(files))), ..replay.clone() }
+            }),
         };
         let slices = MAX_SLICES_PER_DECISION / (sinks.len() as u64).max(1);
         let counts = Arc::new(Filling::new(EpochLimits {
@@ -108,7 +119,7 @@ impl<'a> Driver<'a> {
         if work.purpose == Purpose::Run && hopeless.is_none() {
             let setup = LaneSetup {
                 pipeline: work.pipeline.clone(),
-                lane: Lane(0),
+                lane: Lane(0), role: window.map_or(Role::Copy, Role::Add),
                 labels,
                 source: source.clone(),
                 sinks,
@@ -120,7 +131,7 @@ impl<'a> Driver<'a> {
                 replay,
                 committers: committers.clone(),
             };
-            opening.spawn(open::open(setup, work.settings.lanes, state.positions().clone(), reports));
+            opening.spawn(open::open(setup, manifest.clone(), state.clone(), reports));
         }
 
         let (to_driver, sweep_reports) = mpsc::channel(QUEUED_MESSAGES);
@@ -146,7 +157,7 @@ impl<'a> Driver<'a> {
             state,
             phase,
             lanes: Lanes {
-                handles: Vec::new(),
+                handles: Vec::new(), count: manifest.lanes as usize, window: None,
                 opening,
                 reports: lane_reports,
                 have_filled: false,
@@ -184,6 +195,13 @@ impl<'a> Driver<'a> {
             },
         })
     }
+}
+
+fn window_setup(work: &Generational<'_>, effects: &Effects) -> Option<Arc<WindowSetup>> {
+    let (step, ledger) = (work.settings.steps.window.clone()?, work.ledger.id());
+    let files = Files { store: work.endpoints.state_store(ledger), ledger, pipeline: work.pipeline.clone(), effects: effects.clone() };
+    let (input, wall_clock) = (work.inputs.window.clone(), work.endpoints.wall_clock());
+    Some(Arc::new(WindowSetup { step, input, files, wall_clock, watermark: Watermark::default() }))
 }
 
 /// Records abandoned commits as resolved. The sweep skips abandoned aborts itself.

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 
 use weir_protocol::{Epoch, Position, Positions, SplitId};
 
-use super::LaneSetup;
+use super::{LaneSetup, Role};
 use super::noted::{Noted, Reading, Start};
 use crate::dead_letters::{Letters, Value};
 use crate::stop::Stop;
@@ -35,7 +35,12 @@ impl Part {
 
     pub(super) fn note(&mut self, setup: &LaneSetup, reading: Reading<'_>) {
         let (records, bytes) = (reading.records, reading.bytes.len() as u64);
-        if self.noted.add(reading) {
+        let begins_a_slice = self.noted.add(reading);
+        // The counters belong to the source's records, which are in the next epoch by now.
+        if matches!(setup.role, Role::Output) {
+            return;
+        }
+        if begins_a_slice {
             setup.counts.slices.fetch_add(1, Ordering::Relaxed);
         }
         setup.counts.add(records, bytes);
@@ -64,8 +69,7 @@ impl Part {
         }
         self.tell_letters(setup);
         if self.letters.fill_an_epoch() {
-            setup.counts.has_too_many_letters.store(true, Ordering::Relaxed);
-            setup.counts.filled.notify_one();
+            setup.counts.end_early();
         }
         Ok(())
     }

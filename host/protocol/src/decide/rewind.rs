@@ -12,7 +12,7 @@ use crate::state::PipelineState;
 /// A decision that rewinds a pipeline, and its consequences.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rewind {
-    /// A snapshot of the older epoch's positions, without handles. It takes the next epoch number,
+    /// A snapshot of the older epoch's positions and state, without handles. It takes the next epoch number,
     /// because epoch numbers never go back.
     pub decision: Decision,
     /// How many records each sink was given since that epoch. It shows them already, and will get
@@ -83,6 +83,7 @@ pub fn rewind(history: &PipelineFacts, to: Epoch) -> Result<Rewind, CannotRewind
         positions,
         handles: Vec::new(),
         rewound_to: Some(to),
+state: history.decisions.iter().find(|decision| decision.epoch == to).and_then(|then| Some(then.state.as_ref()?.repeated())),
         once: Vec::new(),
     };
     Ok(Rewind { decision, doubled, counted })

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::window::Account;
 use super::{Violation, broken};
 use crate::contents::Holdings;
 use crate::facts::{Decision, Slice};
@@ -19,6 +20,8 @@ pub(super) struct Contents {
     /// The sinks that this generation gives records to. Empty before its first decision with
     /// records.
     sinks: BTreeSet<SinkId>,
+    /// Takes the place of both in a pipeline with a window.
+    pub(super) window: Account,
 }
 
 impl Contents {
@@ -28,16 +31,20 @@ impl Contents {
     }
 
     pub(super) fn check(&self, decision: &Decision) -> Result<(), Violation> {
+        self.window.check(decision)?;
+        if decision.state.is_some() {
+            return Ok(());
+        }
         let lanes = by_lane(decision)?;
-        check_positions(decision, &lanes)?;
-        let mut sinks = given(&lanes);
+        lanes.values().try_for_each(|holdings| check_ends(decision, holdings.read))?;
+        let mut sinks = given(lanes.values());
         sinks.extend(&self.sinks);
         for (lane, holdings) in &lanes {
             if let Err((sink, problem)) = holdings.check(&sinks) {
                 return broken("EO-6", format!("epoch {}: sink {sink}, lane {lane}: {problem}", decision.epoch));
             }
         }
-        for (split, (first, _)) in ranges(&lanes)? {
+        for (split, (first, _)) in ranges(lanes.values().flat_map(|holdings| holdings.read))? {
             let Some(next_record) = self.next_record.get(split) else { continue };
             for sink in &sinks {
                 if let Some(due) = next_record.get(*sink).filter(|due| **due != first) {
@@ -50,12 +57,16 @@ impl Contents {
 
     /// Records a decision that was made.
     pub(super) fn count(&mut self, decision: &Decision) {
+        self.window.count(decision);
+        if decision.state.is_some() {
+            return self.next_record.clear();
+        }
         // After a rewind, records are read again.
         if decision.rewound_to.is_some() {
             self.next_record.clear();
         }
         let Ok(lanes) = by_lane(decision) else { return };
-        let sinks = given(&lanes);
+        let sinks = given(lanes.values());
         for slice in lanes.values().flat_map(|holdings| holdings.read) {
             let next = slice.first.saturating_add(slice.records);
             let next_record = self.next_record.entry(slice.split.clone()).or_default();
@@ -74,7 +85,7 @@ impl Contents {
 
 /// Groups a decision's handles by lane. Each ordinary sink's handle lists the slices that the lane
 /// read. If there is no such handle, the dead-letter handle lists them.
-fn by_lane(decision: &Decision) -> Result<BTreeMap<Lane, Holdings<'_>>, Violation> {
+pub(super) fn by_lane(decision: &Decision) -> Result<BTreeMap<Lane, Holdings<'_>>, Violation> {
     let mut lanes: BTreeMap<Lane, Holdings<'_>> = BTreeMap::new();
     for handle in decision.prepared() {
         let transaction = &handle.transaction;
@@ -97,9 +108,9 @@ fn by_lane(decision: &Decision) -> Result<BTreeMap<Lane, Holdings<'_>>, Violatio
 }
 
 /// The sinks that get every record, as far as the decision's handles and refusals show.
-fn given<'a>(lanes: &BTreeMap<Lane, Holdings<'a>>) -> BTreeSet<&'a SinkId> {
+pub(super) fn given<'a: 'b, 'b>(lanes: impl IntoIterator<Item = &'b Holdings<'a>>) -> BTreeSet<&'a SinkId> {
     let mut sinks = BTreeSet::new();
-    for holdings in lanes.values() {
+    for holdings in lanes {
         sinks.extend(holdings.handles.keys());
         let letters = holdings.letters.into_iter().flat_map(|(_, handle)| &handle.dead_letters);
         sinks.extend(letters.flat_map(|letter| &letter.refusals).filter_map(|refusal| refusal.sink.as_ref()));
@@ -108,22 +119,20 @@ fn given<'a>(lanes: &BTreeMap<Lane, Holdings<'a>>) -> BTreeSet<&'a SinkId> {
 }
 
 /// Checks that each split's position is the end of its last slice (EO-3).
-fn check_positions(decision: &Decision, lanes: &BTreeMap<Lane, Holdings<'_>>) -> Result<(), Violation> {
-    for holdings in lanes.values() {
-        let ends: BTreeMap<_, _> = holdings.read.iter().map(|slice| (&slice.split, &slice.to)).collect();
-        for (split, to) in ends {
-            if decision.positions.get(split) != Some(to) {
-                return broken("EO-3", format!("epoch {} has records of split {split} without their position", decision.epoch));
-            }
+pub(super) fn check_ends(decision: &Decision, read: &[Slice]) -> Result<(), Violation> {
+    let ends: BTreeMap<_, _> = read.iter().map(|slice| (&slice.split, &slice.to)).collect();
+    for (split, to) in ends {
+        if decision.positions.get(split) != Some(to) {
+            return broken("EO-3", format!("epoch {} has records of split {split} without their position", decision.epoch));
         }
     }
     Ok(())
 }
 
 /// The record range of each split. Fails on a repeat or an undeclared gap (EO-6).
-fn ranges<'a>(lanes: &BTreeMap<Lane, Holdings<'a>>) -> Result<BTreeMap<&'a SplitId, Range>, Violation> {
+pub(super) fn ranges<'a>(read: impl IntoIterator<Item = &'a Slice>) -> Result<BTreeMap<&'a SplitId, Range>, Violation> {
     let mut ranges: BTreeMap<_, Range> = BTreeMap::new();
-    for slice in lanes.values().flat_map(|holdings| holdings.read) {
+    for slice in read {
         let Slice { split, first, records, .. } = slice;
         let range = ranges.entry(split).or_insert((slice.follows(), slice.follows()));
         if slice.follows() != range.1 {

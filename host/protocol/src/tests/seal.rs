@@ -66,7 +66,7 @@ fn a_snapshot_leaves_out_what_is_forgotten_unless_something_unconfirmed_names_it
         let draft = EpochDraft { pipeline: &facts.pipeline, generation: facts.generation, manifest: &facts.manifest, state: &state, lanes };
         // Handles of `s` wait for their confirmation.
         let forgettable = [split("old"), split("s")].into();
-        decisions.push(draft.seal_without(&forgettable).unwrap().unwrap());
+        decisions.push(draft.seal_with(&forgettable, None).unwrap().unwrap());
     }
     let snapshot = decisions.last().unwrap();
     assert!(snapshot.snapshot);

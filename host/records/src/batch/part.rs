@@ -102,7 +102,7 @@ fn start_of(ends: &[u32], index: u32) -> Option<u32> {
 }
 
 /// The bytes of some values, if they are within `length`.
-fn span(ends: &[u32], range: Range<u32>, length: usize) -> Option<Range<usize>> {
+pub(super) fn span(ends: &[u32], range: Range<u32>, length: usize) -> Option<Range<usize>> {
     let (from, to) = (start_of(ends, range.start)? as usize, *ends.get(range.end.checked_sub(1)? as usize)? as usize);
     (from <= to && to <= length).then_some(from..to)
 }

@@ -30,7 +30,7 @@ fn manifest() -> Manifest {
         source: "s".to_owned(),
         delivery: Delivery::ExactlyOnce,
         sinks: vec![sink],
-        after_silence: false,
+        after_silence: false, window: None,
         past: Default::default(),
     }
 }

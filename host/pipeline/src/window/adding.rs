@@ -1,0 +1,79 @@
+//! Adds up one lane's records during an epoch.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use weir_protocol::SplitId;
+use weir_records::source::EventTimes;
+use weir_records::{Batch, Rejection};
+use weir_steps::output::Entry;
+use weir_steps::window::{Adder, Groups};
+
+use super::{WindowSetup, files};
+use crate::stop::Stop;
+
+/// An epoch ends when one lane's sums and late records take this much memory.
+const SUMS_BYTES_PER_EPOCH: u64 = 64 * 1024 * 1024;
+
+/// One lane's result of an epoch.
+#[derive(Debug, Default)]
+pub(crate) struct Sums {
+    pub(super) groups: Groups,
+    /// Whether any record reached the window, or became a dead letter before it.
+    pub(super) has_read: bool,
+    /// The newest time of each split.
+    pub(super) newest: BTreeMap<SplitId, i64>,
+    pub(super) late: u64,
+    /// The late records as their file holds them, unless they are dropped.
+    pub(super) late_entries: Vec<u8>,
+}
+
+/// A reading lane's part of the window.
+pub(crate) struct Adding {
+    pub(crate) setup: Arc<WindowSetup>,
+    /// Records of windows that start before this time are late.
+    pub(crate) closed: Option<i64>,
+    /// Made for the first batch, which shows whether the steps read the times.
+    adder: Option<Adder>,
+    sums: Sums,
+}
+
+impl Adding {
+    pub(crate) fn new(setup: Arc<WindowSetup>) -> Self {
+        Self { setup, closed: None, adder: None, sums: Sums::default() }
+    }
+
+    /// Adds a batch, and returns the records that the window cannot read.
+    pub(crate) fn add(&mut self, batch: &Batch, times: Option<&EventTimes>) -> Result<Vec<Rejection>, Stop> {
+        let WindowSetup { step, input, .. } = self.setup.as_ref();
+        let adder = match &mut self.adder {
+            Some(adder) => adder,
+            none => none.insert(Adder::new(step.window.clone(), input, times.is_some()).map_err(Stop::from_discovery)?),
+        };
+        let added = adder.add(&mut self.sums.groups, batch, times.map(|times| times.of_batch.as_slice()), self.closed);
+        self.sums.late += added.late.len() as u64;
+        for index in added.late.into_iter().filter(|_| step.late.is_some()) {
+            let entry = Entry { value: batch.value(index), metadata: batch.metadata(index), rejected: None };
+            files::append(&mut self.sums.late_entries, &entry)?;
+        }
+        self.saw(&batch.split, added.newest);
+        Ok(added.rejected)
+    }
+
+    /// Notes a split's newest time. A time in the future counts as now, so that one device's wrong
+    /// clock does not make the other records late.
+    pub(crate) fn saw(&mut self, split: &SplitId, newest: Option<i64>) {
+        let Some(time) = newest.map(|time| time.min(self.setup.wall_clock.now_ms())) else { return };
+        self.setup.watermark.saw(split, time);
+        self.sums.newest.entry(split.clone()).and_modify(|newest| *newest = time.max(*newest)).or_insert(time);
+    }
+
+    pub(crate) fn fills_an_epoch(&self) -> bool {
+        self.sums.groups.memory() + self.sums.late_entries.len() as u64 >= SUMS_BYTES_PER_EPOCH.min(self.setup.step.memory)
+    }
+
+    /// Ends the epoch.
+    pub(crate) fn take(&mut self, has_read: bool) -> Sums {
+        Sums { has_read, ..std::mem::take(&mut self.sums) }
+    }
+}

@@ -1,0 +1,65 @@
+//! Removes the files that no start, repair or rewind needs.
+
+use weir_protocol::window::StateFile;
+use weir_protocol::{Epoch, PipelineState};
+
+use super::{FileKind, FileName, Files};
+use crate::codes;
+use crate::progress::Publisher;
+use crate::stop::Stop;
+
+/// For how many epochs a state file is kept, for `weir rewind` and for backups.
+const STATES_KEPT: u64 = 100;
+/// Fewer are kept if they would take more bytes than this together.
+const STATE_BYTES_KEPT: u64 = 2 * 1024 * 1024 * 1024;
+/// But never fewer than this.
+const FEWEST_STATES_KEPT: u64 = 2;
+
+/// What the ledger needs, right after a decision of this generation. That decision proves that the
+/// facts were current, and it carried every confirmation.
+#[derive(Debug)]
+pub(crate) struct Needed {
+    named: Vec<StateFile>,
+    /// The oldest epoch whose output may be read again.
+    output_from: Epoch,
+    /// The oldest epoch whose state is kept.
+    state_from: Epoch,
+}
+
+impl Needed {
+    pub(crate) fn by(decided: &PipelineState) -> Self {
+        let named = decided.window().map(|state| state.files.clone()).unwrap_or_default();
+        let bytes: u64 = named.iter().map(|file| file.bytes).sum();
+        let kept = (STATE_BYTES_KEPT / bytes.max(1)).clamp(FEWEST_STATES_KEPT, STATES_KEPT);
+        let next = decided.head().epoch.next();
+        let output_from = decided.oldest_unconfirmed().unwrap_or(next);
+        Self { named, output_from, state_from: Epoch(next.0.saturating_sub(kept)).min(output_from) }
+    }
+
+    fn includes(&self, file: &FileName) -> bool {
+        match file.kind {
+            FileKind::State => file.epoch >= self.state_from || self.named.iter().any(|named| named.name == file.to_string()),
+            FileKind::Rows | FileKind::Late => file.epoch >= self.output_from,
+        }
+    }
+
+    /// A file that cannot be removed costs only space, so the next decision tries again.
+    pub(super) async fn remove_others(&self, files: &Files, progress: &Publisher) -> Result<(), Stop> {
+        let removed = async {
+            // Files of a later generation belong to a host that has taken over.
+            for file in files.list().await?.iter().filter(|file| file.generation <= files.effects.generation && !self.includes(file)) {
+                files.effects.remove_file(files.store.as_ref(), file).await?;
+            }
+            Ok::<_, Stop>(())
+        };
+        match removed.await {
+            Err(stop) if stop.code == codes::STATE_FOLDER => {
+                if progress.is_news(stop.code.text) {
+                    tracing::warn!(pipeline = %files.pipeline, code = stop.code.text, "{}", stop.message);
+                }
+                Ok(())
+            }
+            removed => removed,
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! The names and the format of a window's files.
+//!
+//! A file is a line that names the format, the ledger, the pipeline and the file itself; then values
+//! in the postcard format; then the XXH3 checksum of all that, in 8 little-endian bytes.
+
+use std::fmt;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::Serialize;
+use twox_hash::XxHash3_64;
+use weir_protocol::window::StateFile;
+use weir_protocol::{Epoch, Generation, LedgerId, PipelineId, SplitId};
+
+use super::StateStore;
+use crate::effect::Effects;
+use crate::stop::Stop;
+
+const FORMAT: &str = "weir-window 1";
+/// Begins the id of a split that is an output file.
+const SPLIT_PREFIX: &str = "window:";
+
+/// What a file holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FileKind {
+    /// The open windows.
+    State,
+    /// The rows of the windows that closed in one epoch.
+    Rows,
+    /// The late records of one epoch.
+    Late,
+}
+
+impl FileKind {
+    fn extension(self) -> &'static str {
+        match self {
+            Self::State => "state",
+            Self::Rows => "rows",
+            Self::Late => "late",
+        }
+    }
+}
+
+/// A name such as `e12-g3-5f0c9a1be2d47788.state`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FileName {
+    /// The epoch that wrote the file.
+    pub epoch: Epoch,
+    /// The generation that wrote it.
+    pub generation: Generation,
+    /// What it holds.
+    pub kind: FileKind,
+    /// A restored ledger repeats epochs and generations, and must not repeat names.
+    random: u64,
+}
+
+impl FileName {
+    /// `None` for a name that Weir did not make.
+    pub fn parse(name: &str) -> Option<Self> {
+        let (stem, extension) = name.strip_prefix('e')?.split_once('.')?;
+        let (epoch, rest) = stem.split_once("-g")?;
+        let (generation, random) = rest.split_once('-')?;
+        Some(Self {
+            epoch: Epoch(epoch.parse().ok()?),
+            generation: Generation(generation.parse().ok()?),
+            kind: [FileKind::State, FileKind::Rows, FileKind::Late].into_iter().find(|kind| kind.extension() == extension)?,
+            random: u64::from_str_radix(random, 16).ok()?,
+        })
+    }
+
+    /// The file behind a split, if the split is a window's output.
+    pub fn of_split(split: &SplitId) -> Option<Self> {
+        Self::parse(split.as_str().strip_prefix(SPLIT_PREFIX)?)
+    }
+}
+
+impl fmt::Display for FileName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "e{}-g{}-{:016x}.{}", self.epoch, self.generation, self.random, self.kind.extension())
+    }
+}
+
+/// One pipeline's files.
+#[derive(Clone)]
+pub(crate) struct Files {
+    pub(crate) store: Arc<dyn StateStore>,
+    pub(crate) ledger: LedgerId,
+    pub(crate) pipeline: PipelineId,
+    pub(crate) effects: Effects,
+}
+
+impl Files {
+    fn header(&self, name: &str) -> String {
+        format!("{FORMAT} {} {} {name}\n", self.ledger, self.pipeline)
+    }
+
+    /// Writes a new file durably.
+    pub(super) async fn write(&self, kind: FileKind, epoch: Epoch, mut contents: Vec<u8>) -> Result<StateFile, Stop> {
+        let file = FileName { epoch, generation: self.effects.generation, kind, random: fastrand::u64(..) };
+        let name = file.to_string();
+        contents.splice(..0, self.header(&name).into_bytes());
+        let hash = XxHash3_64::oneshot(&contents);
+        contents.extend(hash.to_le_bytes());
+        let bytes = contents.len() as u64;
+        self.effects.write_file(self.store.as_ref(), &file, contents).await?;
+        Ok(StateFile { name, bytes, hash })
+    }
+
+    /// Writes an output file, unless it is empty, and returns it as a split.
+    pub(super) async fn write_output(&self, kind: FileKind, epoch: Epoch, entries: Vec<u8>) -> Result<Option<SplitId>, Stop> {
+        if entries.is_empty() {
+            return Ok(None);
+        }
+        Ok(Some(format!("{SPLIT_PREFIX}{}", self.write(kind, epoch, entries).await?.name).try_into()?))
+    }
+
+    /// Returns a file's values. `hash` is the checksum that a decision names.
+    pub(super) async fn read(&self, name: &str, hash: Option<u64>) -> Result<Bytes, Stop> {
+        let store = self.store.as_ref();
+        let found = store.read(name).await.map_err(|error| Stop::state_folder(store, &format!("read {name}"), &error))?;
+        let all = Bytes::from(found.ok_or_else(|| Stop::state_gone(store, name, "is missing"))?);
+        let is_whole = |(contents, end): &(&[u8], &[u8; 8])| {
+            let found = XxHash3_64::oneshot(contents);
+            found == u64::from_le_bytes(**end) && hash.is_none_or(|named| named == found)
+        };
+        let (contents, _) = all.split_last_chunk().filter(is_whole).ok_or_else(|| Stop::state_gone(store, name, "is damaged"))?;
+        match contents.strip_prefix(self.header(name).as_bytes()) {
+            Some(values) => Ok(all.slice_ref(values)),
+            None => Err(Stop::state_gone(store, name, "belongs to another pipeline or to a newer version of Weir")),
+        }
+    }
+
+    pub(super) async fn list(&self) -> Result<Vec<FileName>, Stop> {
+        let names = self.store.list().await.map_err(|error| Stop::state_folder(self.store.as_ref(), "list the files", &error))?;
+        Ok(names.iter().filter_map(|name| FileName::parse(name)).collect())
+    }
+
+    pub(super) fn undecodable(&self, name: &str, error: &postcard::Error) -> Stop {
+        Stop::state_gone(self.store.as_ref(), name, &format!("cannot be decoded ({error})"))
+    }
+}
+
+/// Appends a value to a file's contents.
+pub(super) fn append(contents: &mut Vec<u8>, value: &impl Serialize) -> Result<(), Stop> {
+    let appended = postcard::to_extend(value, std::mem::take(contents));
+    *contents = appended.map_err(|error| Stop::internal(format!("cannot encode a window's file: {error}")))?;
+    Ok(())
+}

@@ -1,0 +1,60 @@
+//! Loads the state that the newest decision names, after comparing it with the configuration.
+
+use std::sync::Arc;
+
+use weir_protocol::window::WindowState;
+use weir_protocol::{MAX_UNDECIDED_EPOCHS, PipelineId, PipelineState};
+use weir_steps::window::Groups;
+
+use super::merge::{Merger, compute};
+use super::watermark::Seen;
+use super::{FileName, WindowSetup};
+use crate::stop::Stop;
+
+/// Refuses a configuration without a window while the earlier window has work left.
+pub(crate) fn check_removed(pipeline: &PipelineId, decided: &PipelineState) -> Result<(), Stop> {
+    let owes_rows = || decided.unconfirmed().flat_map(|handle| &handle.slices).any(|slice| FileName::of_split(&slice.split).is_some());
+    match decided.window() {
+        Some(state) if state.held > 0 || owes_rows() => Err(Stop::window_changed(pipeline, state, "removed")),
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// Restores the watermark, and returns the open windows. It changes no file.
+pub(crate) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState, bounded: bool) -> Result<Merger, Stop> {
+    let WindowSetup { step, files, .. } = setup.as_ref();
+    let head = decided.head().epoch;
+    if let Some(newer) = files.list().await?.iter().find(|file| file.epoch.0 > head.0 + MAX_UNDECIDED_EPOCHS) {
+        return Err(Stop::state_is_newer(files.store.as_ref(), newer, head));
+    }
+    let state = decided.window().cloned().unwrap_or_default();
+    let abandons = state.files.iter().any(|file| Some(&file.name) == step.abandon.as_ref());
+    let (mut seen, groups) = if abandons {
+        tracing::warn!(pipeline = %files.pipeline, "{} records in open windows are given up, as `state.abandon` says", state.held);
+        Default::default()
+    } else if state.held > 0 && state.definition != step.window.to_string() {
+        return Err(Stop::window_changed(&files.pipeline, &state, "changed").or_abandon(&state));
+    } else {
+        read(&setup, &state).await.map_err(|stop| stop.or_abandon(&state))?
+    };
+    // A bounded source lists every split that has records left.
+    if bounded {
+        seen.splits.clear();
+    }
+    // A row for the rest of an abandoned window would pass for its total.
+    let closed = state.closed_ms.max(state.open_until_ms.filter(|_| abandons));
+    setup.watermark.restore(seen, state.time_ms.max(closed), closed);
+    let after = step.open_after().await.map_err(Stop::from_discovery)?;
+    Ok(Merger { setup, groups, state, abandons, after })
+}
+
+async fn read(setup: &WindowSetup, state: &WindowState) -> Result<(Seen, Groups), Stop> {
+    let (mut seen, mut groups) = (Seen::default(), Groups::default());
+    for file in &state.files {
+        let values = setup.files.read(&file.name, Some(file.hash)).await?;
+        let more;
+        (seen, more) = compute(|| postcard::from_bytes(&values)).map_err(|error| setup.files.undecodable(&file.name, &error))?;
+        groups.merge(&setup.step.window, more);
+    }
+    Ok((seen, groups))
+}

@@ -1,0 +1,61 @@
+//! The errors of a window. Each names a way on.
+
+use std::io;
+
+use weir_protocol::window::WindowState;
+use weir_protocol::{Epoch, PipelineId, Transaction};
+
+use super::{FileName, StateStore};
+use crate::codes;
+use crate::stop::{Stop, Then};
+
+impl Stop {
+    pub(crate) fn state_folder(store: &dyn StateStore, what: &str, error: &io::Error) -> Self {
+        Self::new(codes::STATE_FOLDER, Then::Restart, format!("cannot {what} in the state folder {}: {error}", store.describe()))
+    }
+
+    pub(super) fn state_gone(store: &dyn StateStore, name: &str, problem: &str) -> Self {
+        let message = format!("the file {name} in the state folder {} {problem}. Restore it, or correct `state.folder`", store.describe());
+        Self::new(codes::STATE_GONE, Then::EndPipeline, message)
+    }
+
+    /// Adds how to give up the state, if the error is permanent.
+    pub(super) fn or_abandon(mut self, state: &WindowState) -> Self {
+        if let (Some(file), Then::EndPipeline) = (state.files.first(), self.then) {
+            let (held, name) = (state.held, &file.name);
+            self.message += &format!("\n    To give up the {held} records in open windows, add `state: {{ abandon: {name} }}` to the pipeline");
+        }
+        self
+    }
+
+    pub(super) fn window_changed(pipeline: &PipelineId, state: &WindowState, how: &str) -> Self {
+        let message = format!(
+            "the window was {how} before all its rows were written. Put it back, run `weir close {pipeline}`, and then make the change. It was: {}",
+            state.definition
+        );
+        Self::new(codes::WINDOW_CHANGED, Then::EndPipeline, message)
+    }
+
+    /// The sinks now expect rows, and cannot take the source's records.
+    pub(crate) fn lost_before_window(lost: &Transaction) -> Self {
+        let Transaction { sink, label, .. } = lost;
+        let message = format!("sink {sink} lost transaction {label} from before the window. Start once without the window to repair it");
+        Self::new(codes::WINDOW_CHANGED, Then::EndPipeline, message)
+    }
+
+    pub(super) fn state_too_large(pipeline: &PipelineId, found: &str, limit: u64) -> Self {
+        let message = format!(
+            "{found}, and `state.memory` allows {limit} bytes. Raise it, or run `weir close {pipeline}` and then use shorter windows or fewer keys"
+        );
+        Self::new(codes::STATE_TOO_LARGE, Then::EndPipeline, message)
+    }
+
+    pub(super) fn state_is_newer(store: &dyn StateStore, file: &FileName, head: Epoch) -> Self {
+        let message = format!(
+            "the state folder {} has the file {file}, but this ledger ends at epoch {head}. The ledger is a restored copy, or it lost its last writes. \
+             Restore the newest ledger, or start over under another pipeline name",
+            store.describe()
+        );
+        Self::new(weir_ledger::codes::LEDGER_IS_OLDER, Then::EndPipeline, message)
+    }
+}

@@ -1,0 +1,21 @@
+//! What happens to records between a source and the sinks. The crate keeps wasmtime, I/O, clocks and
+//! the protocol's decisions out.
+//!
+//! In reading order: [`Steps`] is a pipeline's list. `chain` applies stateless steps, and `source`
+//! makes their output a source, with the positions of `position`. [`output`] cuts records into
+//! batches. [`format`] converts records, and [`window`] adds them up.
+
+#![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
+
+mod chain;
+pub mod codes;
+pub mod format;
+mod list;
+pub mod output;
+pub mod position;
+mod source;
+pub mod window;
+
+pub use chain::Chain;
+pub use list::{Inputs, Steps, WindowStep};
+pub use source::Stepped;

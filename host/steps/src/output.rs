@@ -1,0 +1,59 @@
+//! Cuts the output of steps into the reads of a split.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use weir_protocol::SplitId;
+use weir_records::BatchBuilder;
+use weir_records::batch::Metadata;
+use weir_records::source::{BatchLimits, MAX_UNDECODABLE_BYTES, Read, SourceError, Undecodable};
+
+use crate::codes;
+
+/// One numbered record of the output. A window's output files hold these, so the fields and their
+/// order are durable.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Entry<'a> {
+    /// The record; for a rejected one, the input of the steps.
+    #[serde(borrow)]
+    pub value: Option<&'a [u8]>,
+    /// Its key, timestamp and headers.
+    #[serde(borrow)]
+    pub metadata: Option<Metadata<'a>>,
+    /// Why a step rejected it, if one did.
+    pub rejected: Option<&'a str>,
+}
+
+/// Makes one read of the first entries, and returns how many it took. `first` is the number of the
+/// first entry, and `place` describes it.
+pub fn cut<'a>(
+    entries: impl Iterator<Item = Entry<'a>>,
+    (split, first): (&SplitId, u64),
+    limits: &BatchLimits,
+    place: impl FnOnce() -> String,
+) -> (Read, usize) {
+    let mut batch = BatchBuilder::default();
+    for entry in entries {
+        let value = entry.value.unwrap_or_default();
+        let is_too_long = value.len() > limits.record_bytes;
+        let is_bad = is_too_long || entry.rejected.is_some();
+        if is_bad && batch.is_empty() {
+            let too_long = || format!("the steps made a record of {} bytes, and the limit is {}", value.len(), limits.record_bytes);
+            let message = format!("{}: {}", place(), entry.rejected.map_or_else(too_long, str::to_owned));
+            let kept = value.get(..MAX_UNDECODABLE_BYTES).filter(|_| is_too_long).unwrap_or(value);
+            let (bytes, is_cut) = (Bytes::copy_from_slice(kept), kept.len() < value.len());
+            let error = SourceError::stop(codes::STEP_REJECTED, message);
+            return (Read::Undecodable(Undecodable { split: split.clone(), record: first, bytes, is_cut, error }), 1);
+        }
+        if is_bad || !batch.has_room(entry.value, limits) {
+            break;
+        }
+        batch.push(entry.value, entry.metadata.as_ref());
+    }
+    match batch.finish(split.clone(), first) {
+        batch if batch.count == 0 => (Read::End, 0),
+        batch => {
+            let count = batch.count as usize;
+            (Read::Batch(batch), count)
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! Makes the output of stateless steps a source. Opened again at a position, it gives the same
+//! records with the same numbers, so the protocol needs no change.
+
+mod reader;
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use async_trait::async_trait;
+use weir_protocol::{Position, Positions, Slice, SplitId};
+use weir_records::source::{EventTimes, Source, SourceError, SplitReader};
+use weir_records::step::Passed;
+use weir_records::{Column, Input};
+
+use crate::chain::Chain;
+use crate::list::{Inputs, Steps};
+use crate::position::{self, all_of_source, of_source};
+use reader::SteppedReader;
+
+/// A source with the steps before the window.
+pub struct Stepped {
+    inner: Box<dyn Source>,
+    chains: Arc<Chains>,
+}
+
+/// Lends a chain to each reader for one batch, so that there are about as many as lanes.
+struct Chains {
+    steps: Steps,
+    inputs: Inputs,
+    idle: Mutex<Vec<Chain>>,
+}
+
+impl Chains {
+    async fn apply(&self, records: &Column) -> Result<(Passed, Option<EventTimes>), SourceError> {
+        let idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner).pop();
+        let mut chain = match idle {
+            Some(chain) => chain,
+            None => self.steps.open_before(&self.inputs.source).await?,
+        };
+        let applied = chain.apply(records).await?;
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner).push(chain);
+        Ok(applied)
+    }
+}
+
+impl Stepped {
+    /// Puts the steps behind a prepared source. A pipeline that had steps goes on with their record
+    /// numbers, because a number must never be used twice. Any other gets its source back.
+    pub fn around(inner: Box<dyn Source>, steps: &Steps, inputs: &Inputs, decided: &Positions) -> Box<dyn Source> {
+        if steps.before.is_empty() && !decided.values().any(position::is_behind_steps) {
+            return inner;
+        }
+        Box::new(Self { inner, chains: Arc::new(Chains { steps: steps.clone(), inputs: inputs.clone(), idle: Mutex::default() }) })
+    }
+}
+
+#[async_trait]
+impl Source for Stepped {
+    async fn prepare(&mut self) -> Result<Input, SourceError> {
+        Ok(self.chains.inputs.window.clone())
+    }
+
+    async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
+        let inner = self.inner.open(split, from.map(of_source).as_ref()).await?;
+        Ok(Box::new(SteppedReader::new(self, split, inner, from.and_then(position::numbers), None)))
+    }
+
+    async fn replay(&self, slice: &Slice) -> Result<Box<dyn SplitReader>, SourceError> {
+        let (Some(from), Some(to)) = (slice.from.as_ref().and_then(position::numbers), position::numbers(&slice.to)) else {
+            // The slice is older than the steps. If sinks now expect another format, the comparison
+            // of the replay stops the pipeline.
+            let Inputs { source, sinks, .. } = &self.chains.inputs;
+            return if source == sinks { self.inner.replay(slice).await } else { self.open(&slice.split, slice.from.as_ref()).await };
+        };
+        let (first, records) = (from.input, to.input.saturating_sub(from.input));
+        let input = Slice { from: slice.from.as_ref().map(of_source), to: of_source(&slice.to), first, records, ..slice.clone() };
+        let inner = self.inner.replay(&input).await?;
+        Ok(Box::new(SteppedReader::new(self, &slice.split, inner, Some(from), Some(to.input))))
+    }
+
+    fn recall(&mut self, decided: &Positions, sighting: Option<&[u8]>) {
+        self.inner.recall(&all_of_source(decided), sighting);
+    }
+
+    fn forgettable(&self, decided: &Positions) -> BTreeSet<SplitId> {
+        self.inner.forgettable(&all_of_source(decided))
+    }
+
+    async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError> {
+        self.inner.discover(&all_of_source(known)).await
+    }
+
+    fn decided(&self, positions: &Positions) {
+        self.inner.decided(&all_of_source(positions));
+    }
+
+    fn describe(&self, split: &SplitId, position: Option<&Position>) -> String {
+        self.inner.describe(split, position.map(of_source).as_ref())
+    }
+
+    fn identity(&self) -> String {
+        self.inner.identity()
+    }
+
+    fn bounded(&self) -> bool {
+        self.inner.bounded()
+    }
+
+    fn sighting(&self) -> Option<Vec<u8>> {
+        self.inner.sighting()
+    }
+
+    fn beginnings(&self) -> Positions {
+        self.inner.beginnings()
+    }
+
+    fn lag(&self) -> Option<u64> {
+        self.inner.lag()
+    }
+
+    fn unread_bytes(&self) -> Option<u64> {
+        self.inner.unread_bytes()
+    }
+
+    async fn close(&self) {
+        self.inner.close().await;
+    }
+
+    async fn changed(&self) -> Result<(), SourceError> {
+        self.inner.changed().await
+    }
+}

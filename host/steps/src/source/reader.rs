@@ -1,0 +1,118 @@
+//! Reads a split through the steps, and numbers their output.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use weir_protocol::{Position, SplitId};
+use weir_records::source::{BatchLimits, EventTimes, MAX_BATCH_RECORDS, Read, SourceError, SplitReader, Undecodable};
+use weir_records::{Batch, Column};
+
+use super::{Chains, Stepped};
+use crate::output::{self, Entry};
+use crate::position::{self, Numbers};
+
+pub(super) struct SteppedReader {
+    inner: Box<dyn SplitReader>,
+    chains: Arc<Chains>,
+    /// The split, for messages.
+    place: String,
+    next: u64,
+    /// In a replay: the source's number of the record after the slice.
+    end: Option<u64>,
+    pending: Option<Pending>,
+    times: Option<EventTimes>,
+}
+
+/// What one input batch became, as far as it is not handed out.
+struct Pending {
+    input: Batch,
+    values: Column,
+    /// In input order: the input's index, and the index in `values` or the reason of a rejection.
+    left: VecDeque<(u32, Result<u32, String>)>,
+    /// The times of the values that are left.
+    times: std::vec::IntoIter<Result<i64, String>>,
+}
+
+impl SteppedReader {
+    pub(super) fn new(source: &Stepped, split: &SplitId, inner: Box<dyn SplitReader>, from: Option<Numbers>, end: Option<u64>) -> Self {
+        let next = from.map_or_else(|| inner.next_record().saturating_sub(inner.skipped()), |from| from.output);
+        Self { inner, chains: source.chains.clone(), place: source.inner.describe(split, None), next, end, pending: None, times: None }
+    }
+
+    async fn apply(&mut self, input: Batch) -> Result<(), SourceError> {
+        let (passed, times) = self.chains.apply(&input.values().collect()).await?;
+        self.times = times;
+        let times = self.times.as_mut().map(|times| std::mem::take(&mut times.of_batch)).unwrap_or_default().into_iter();
+        let rejected = passed.rejected.into_iter().map(|rejection| (rejection.index, Err(rejection.reason)));
+        let mut left: Vec<_> = passed.origins.into_iter().zip((0..).map(Ok)).chain(rejected).collect();
+        left.sort_by_key(|(origin, _)| *origin);
+        self.pending = (!left.is_empty()).then(|| Pending { input, values: passed.values, left: left.into(), times });
+        Ok(())
+    }
+
+    fn hand_out(&mut self, limits: &BatchLimits) -> Option<Read> {
+        let Pending { input, values, left, times } = self.pending.as_mut()?;
+        let entries = left.iter().map(|(origin, output)| match output {
+            Ok(index) => Entry { value: values.value(*index), metadata: input.metadata(*origin), rejected: None },
+            Err(reason) => Entry { value: input.value(*origin), metadata: None, rejected: Some(reason) },
+        });
+        let record = input.first + u64::from(left.front()?.0);
+        let (read, count) = output::cut(entries, (&input.split, self.next), limits, || format!("record {record} of {}", self.place));
+        self.next += count as u64;
+        let passed = left.drain(..count).filter(|(_, output)| output.is_ok()).count();
+        if let Some(handed) = &mut self.times {
+            handed.of_batch = times.take(passed).collect();
+        }
+        self.pending.take_if(|pending| pending.left.is_empty());
+        Some(read)
+    }
+}
+
+#[async_trait]
+impl SplitReader for SteppedReader {
+    async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
+        if let Some(times) = &mut self.times {
+            times.newest = None;
+        }
+        loop {
+            if let Some(read) = self.hand_out(limits) {
+                return Ok(read);
+            }
+            let records = match self.end.map(|end| end.saturating_sub(self.inner.next_record())) {
+                Some(0) => return Ok(Read::End),
+                Some(left) => left.min(MAX_BATCH_RECORDS.into()) as u32,
+                None => limits.records,
+            };
+            match self.inner.read(&BatchLimits { records, ends: true, ..*limits }).await? {
+                Read::Batch(batch) => self.apply(batch).await?,
+                Read::Undecodable(bad) => {
+                    self.next += 1;
+                    return Ok(Read::Undecodable(Undecodable { record: self.next - 1, ..bad }));
+                }
+                Read::Skipped => {}
+                nothing @ (Read::Idle | Read::End) => return Ok(nothing),
+            }
+            // A lane must reach its barrier, also if a filter drops everything. A replay has none.
+            if self.pending.is_none() && self.end.is_none() {
+                return Ok(Read::Skipped);
+            }
+        }
+    }
+
+    fn position(&self) -> Position {
+        position::join(Numbers { input: self.inner.next_record(), output: self.next }, &self.inner.position())
+    }
+
+    fn next_record(&self) -> u64 {
+        self.next
+    }
+
+    fn has_pending(&self) -> bool {
+        self.pending.is_some()
+    }
+
+    fn event_times(&self) -> Option<&EventTimes> {
+        self.times.as_ref()
+    }
+}
