@@ -25,6 +25,11 @@ pub fn plugins() -> PathBuf {
     built("plugins", "make plugins")
 }
 
+/// The folder of the shipped steps' components.
+pub fn steps() -> PathBuf {
+    built("steps", "make steps")
+}
+
 /// The folder of the example guests' components.
 pub fn guests() -> PathBuf {
     built("guests", "make guests")
