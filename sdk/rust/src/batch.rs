@@ -1,0 +1,131 @@
+//! Reads records from the contract's columns, without copies.
+
+use std::ops::Range;
+
+use crate::error::broken;
+use crate::{Column, Error, Framing, HeaderColumns, RecordBatch};
+
+/// Records of one split. The profile says which optional columns are filled.
+#[derive(Debug, Clone, Copy)]
+pub struct Batch<'a> {
+    /// `(split, first + index)` names a record for ever.
+    pub split: &'a str,
+    /// The number of the first record in its split.
+    pub first: u64,
+    /// The number of records.
+    pub count: u32,
+    /// Whether each value ends in a line feed.
+    pub framing: Framing,
+    /// The values back to back.
+    pub bytes: &'a [u8],
+    /// The end of each value. Optional with line-feed framing.
+    pub ends: &'a [u32],
+    /// Rising indexes of null values.
+    pub absent: &'a [u32],
+    /// Optional; see [`Batch::timestamp_ms`].
+    pub timestamps: &'a [i64],
+    /// See [`Batch::key`].
+    pub keys: Option<&'a Column>,
+    /// See [`Batch::headers`].
+    pub headers: Option<&'a HeaderColumns>,
+}
+
+impl<'a> Batch<'a> {
+    /// A base for the batches of tests.
+    pub const EMPTY: Self = Self {
+        split: "",
+        first: 0,
+        count: 0,
+        framing: Framing::LineFeed,
+        bytes: &[],
+        ends: &[],
+        absent: &[],
+        timestamps: &[],
+        keys: None,
+        headers: None,
+    };
+
+    /// Each record's index and [value](Batch::value). Fails unless the batch has its ends.
+    pub fn values(self) -> Result<impl ExactSizeIterator<Item = (u32, Option<&'a [u8]>)>, Error> {
+        self.check_ends()?;
+        Ok((0..self.count).map(move |index| (index, self.value(index))))
+    }
+
+    /// Fails unless each value has its end. Set `ends` in the profile to get them.
+    pub fn check_ends(&self) -> Result<(), Error> {
+        let Self { bytes, ends, count, .. } = *self;
+        let fit = ends.len() == count as usize && ends.is_sorted() && ends.last().is_none_or(|end| *end as usize == bytes.len());
+        if fit { Ok(()) } else { Err(broken("a batch's ends do not fit its bytes")) }
+    }
+
+    /// A value without the framing's line feed. `None` is null. Call [`Batch::check_ends`] first.
+    #[inline]
+    pub fn value(&self, index: u32) -> Option<&'a [u8]> {
+        let value = cell(self.bytes, self.ends, self.absent, index as usize)?;
+        Some(value.strip_suffix(b"\n").filter(|_| self.framing == Framing::LineFeed).unwrap_or(value))
+    }
+
+    /// `None` is null.
+    #[inline]
+    pub fn key(&self, index: u32) -> Option<&'a [u8]> {
+        self.keys?.get(index as usize)
+    }
+
+    /// Milliseconds since 1970, if the source gave a time.
+    #[inline]
+    pub fn timestamp_ms(&self, index: u32) -> Option<i64> {
+        self.timestamps.get(index as usize).copied().filter(|&time| time != i64::MIN)
+    }
+
+    /// The names and values of a record's headers.
+    #[inline]
+    pub fn headers(&self, index: u32) -> impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)> + Clone + use<'a> {
+        let all = self.headers;
+        let entries = all.map_or(0..0, |all| range(&all.ends, index as usize));
+        entries.filter_map(move |entry| all.map(|all| (all.names.get(entry).unwrap_or_default(), all.values.get(entry))))
+    }
+}
+
+impl<'a> From<&'a RecordBatch> for Batch<'a> {
+    fn from(batch: &'a RecordBatch) -> Self {
+        let RecordBatch { split, first, count, framing, values: Column { bytes, ends, absent }, .. } = batch;
+        let (keys, headers, timestamps) = (batch.keys.as_ref(), batch.headers.as_ref(), batch.timestamps.as_deref().unwrap_or_default());
+        Self { split, first: *first, count: *count, framing: *framing, bytes, ends, absent, timestamps, keys, headers }
+    }
+}
+
+impl Column {
+    #[inline(always)]
+    fn get(&self, index: usize) -> Option<&[u8]> {
+        cell(&self.bytes, &self.ends, &self.absent, index)
+    }
+}
+
+#[inline(always)]
+fn range(ends: &[u32], index: usize) -> Range<usize> {
+    let end = |index: usize| ends.get(index).map_or(0, |end| *end as usize);
+    end(index.wrapping_sub(1))..end(index)
+}
+
+#[inline(always)]
+fn cell<'a>(bytes: &'a [u8], ends: &[u32], absent: &[u32], index: usize) -> Option<&'a [u8]> {
+    let bytes = bytes.get(range(ends, index))?;
+    let is_null = bytes.len() <= 1 && (absent.len() == ends.len() || absent.binary_search(&(index as u32)).is_ok());
+    (!is_null).then_some(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_tell_null_from_empty_and_need_their_ends() {
+        let values = |batch: Batch<'static>| batch.values().map(|all| all.map(|(_, value)| value).collect::<Vec<_>>());
+        let batch = Batch { count: 3, bytes: b"a\n\n\n", ends: &[2, 3, 4], absent: &[1], ..Batch::EMPTY };
+        assert_eq!(values(batch), Ok(vec![Some(&b"a"[..]), None, Some(b"")]));
+        assert_eq!(Batch { framing: Framing::Bare, ..batch }.value(0), Some(&b"a\n"[..]));
+        for ends in [&[][..], &[3, 2, 4], &[2, 3, 5]] {
+            assert!(values(Batch { ends, ..batch }).is_err(), "{ends:?}");
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! The component's exports. Only the macro uses the public items of this module.
+
+use crate::error::broken;
+use crate::{Error, Instance, Plugin, Profile, Setup, Sink, config};
+pub use sink::weir::sink::types::{Description, Need};
+
+#[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated")]
+pub mod sink {
+    wit_bindgen::generate!({ path: "../../wit/since-v0.2.0", world: "plugin", pub_export_macro: true, additional_derives: [PartialEq, Eq] });
+}
+
+#[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated")]
+pub mod timer {
+    wit_bindgen::generate!({ path: "../../wit/timer/since-v0.1.0", world: "exports", pub_export_macro: true });
+}
+
+/// Makes a [`Plugin`] the component's sink: `export!(MySink)`. `export!(MySink, timer)` also
+/// exports its [`Timer`](crate::Timer).
+#[macro_export]
+macro_rules! export {
+    ($sink:ty) => { $crate::export!(@with $sink, WeirExports, INSTANCE,); };
+    ($sink:ty, timer) => {
+        $crate::export!(@with $sink, WeirExports, INSTANCE,
+            impl $crate::export::timer::exports::weir::timer::timer::Guest for WeirExports {
+                fn tick(last: bool) -> Result<Option<u32>, String> {
+                    $crate::export::call(&INSTANCE, |sink| sink.tick(last)).map_err(|error| error.message)
+                }
+            }
+            $crate::export::timer::export!(WeirExports with_types_in $crate::export::timer);
+        );
+    };
+    (@with $sink:ty, $exports:ident, $slot:ident, $($more:tt)*) => {
+        const _: () = {
+            use ::std::{cell::RefCell, result::Result};
+
+            struct $exports;
+            ::std::thread_local!(static $slot: RefCell<Option<$crate::Instance<$sink>>> = const { RefCell::new(None) });
+
+            impl $crate::export::sink::exports::weir::sink::sink::Guest for $exports {
+                fn describe() -> $crate::export::Description {
+                    $crate::export::describe::<$sink>(env!("CARGO_PKG_VERSION"))
+                }
+                fn open(setup: $crate::Setup) -> Result<$crate::Profile, $crate::Error> {
+                    $crate::export::open(&$slot, &setup)
+                }
+                fn begin(transaction: $crate::Transaction) -> Result<(), $crate::Error> {
+                    $crate::export::call(&$slot, |sink| sink.begin(transaction))
+                }
+                fn invoke(label: String, batch: $crate::RecordBatch) -> Result<Vec<$crate::Rejection>, $crate::Error> {
+                    $crate::export::call(&$slot, |sink| sink.invoke(&label, &batch))
+                }
+                fn precommit(label: String) -> Result<$crate::Prepared, $crate::Error> {
+                    $crate::export::call(&$slot, |sink| sink.precommit(&label))
+                }
+                fn commit(transaction: $crate::Transaction, handle: Vec<u8>) -> Result<$crate::Verdict, $crate::Error> {
+                    $crate::export::call(&$slot, |sink| sink.commit(transaction, &handle))
+                }
+                fn abort(transaction: $crate::Transaction) -> Result<(), $crate::Error> {
+                    $crate::export::call(&$slot, |sink| sink.abort(transaction))
+                }
+            }
+            $crate::export::sink::export!($exports with_types_in $crate::export::sink);
+            $($more)*
+        };
+    };
+}
+
+/// The contract's functions have no receiver. An instance has one thread and one call at a time.
+type Slot<S> = std::thread::LocalKey<std::cell::RefCell<Option<Instance<S>>>>;
+
+pub fn describe<P: Plugin>(version: &str) -> Description {
+    Description {
+        name: P::ABOUT.name.into(),
+        version: version.into(),
+        summary: P::ABOUT.summary.into(),
+        documentation: P::ABOUT.documentation.into(),
+        config_schema: config::schema::<P::Config>(),
+        guarantee: P::ABOUT.guarantee,
+        handle_formats: P::ABOUT.handle_formats.iter().map(|&format| format.into()).collect(),
+        needs: P::ABOUT.needs.iter().map(|&(name, why)| Need { name: name.into(), why: why.into() }).collect(),
+    }
+}
+
+pub fn open<P: Plugin>(slot: &'static Slot<P>, setup: &Setup) -> Result<Profile, Error> {
+    if slot.with_borrow(Option::is_some) {
+        return Err(broken("open was called twice"));
+    }
+    let (instance, profile) = Instance::<P>::open(setup).map_err(Into::into)?;
+    slot.set(Some(instance));
+    Ok(profile)
+}
+
+pub fn call<S: Sink, T>(slot: &'static Slot<S>, function: impl FnOnce(&mut Instance<S>) -> Result<T, S::Error>) -> Result<T, Error> {
+    slot.with_borrow_mut(|instance| function(instance.as_mut().ok_or_else(|| broken("open was not called"))?).map_err(Into::into))
+}

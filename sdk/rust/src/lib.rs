@@ -1,0 +1,22 @@
+#![doc = include_str!("../README.md")]
+
+mod batch;
+pub mod config;
+pub mod error;
+#[doc(hidden)]
+pub mod export;
+#[cfg(feature = "http")]
+pub mod http;
+mod instance;
+mod log;
+mod sink;
+#[cfg(feature = "tcp")]
+pub mod tcp;
+
+pub use batch::Batch;
+pub use export::sink::weir::sink::types::{
+    Column, Error, ErrorKind, Format, Framing, Guarantee, HeaderColumns, Input, Prepared, Profile, RecordBatch, Rejection, Role, Setup,
+    Transaction, Verdict,
+};
+pub use instance::Instance;
+pub use sink::{About, Plugin, Sink, Timer};
