@@ -24,7 +24,8 @@ fn build() -> Result<()> {
     // Relative paths, because all checkouts share one target folder.
     let root = Path::new("../..");
     let sources = SINKS.map(|name| format!("plugins/{name}"));
-    for input in sources.iter().map(String::as_str).chain(["plugins/Cargo.toml", "plugins/Cargo.lock", "wire", "wit", "docs/errors"]) {
+    for input in sources.iter().map(String::as_str).chain(["plugins/Cargo.toml", "plugins/Cargo.lock", "sdk", "wire", "wit", "docs/errors"])
+    {
         println!("cargo::rerun-if-changed={}", root.join(input).display());
     }
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo did not set OUT_DIR")?);

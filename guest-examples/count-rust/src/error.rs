@@ -1,23 +1,8 @@
-//! Constructors for the contract's error. The kind says who has to act.
+//! Turns file errors into the contract's errors. The kind says who has to act.
 
 use std::io;
 
-use crate::bindings::weir::sink::types::{Error, ErrorKind};
-
-/// The operator has to change the configuration, a grant or a permission.
-pub(crate) fn refused(message: impl Into<String>) -> Error {
-    error(ErrorKind::Refused, message)
-}
-
-/// The label is not in the state that the host expects.
-pub(crate) fn conflict(message: impl Into<String>) -> Error {
-    error(ErrorKind::Conflict, message)
-}
-
-/// A bug in this plugin, or calls in an order that the contract forbids.
-pub(crate) fn broken(message: impl Into<String>) -> Error {
-    error(ErrorKind::Broken, message)
-}
+use weir_sdk::{Error, ErrorKind};
 
 /// Classifies a file error. Only the operator can fix permissions, but a full disk may be
 /// temporary.
@@ -27,9 +12,5 @@ pub(crate) fn from_io(action: &str, error: &io::Error) -> Error {
         io::ErrorKind::AlreadyExists => ErrorKind::Conflict,
         _ => ErrorKind::Unavailable,
     };
-    Error { kind, message: format!("cannot {action}: {error}"), code: error.kind().to_string(), retry_after_ms: 0 }
-}
-
-fn error(kind: ErrorKind, message: impl Into<String>) -> Error {
-    Error { kind, message: message.into(), code: String::new(), retry_after_ms: 0 }
+    Error::new(kind, format!("cannot {action}: {error}")).with_code(error.kind())
 }

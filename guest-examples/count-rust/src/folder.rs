@@ -14,8 +14,9 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 
-use crate::bindings::weir::sink::types::{Error, Verdict};
-use crate::error;
+use weir_sdk::{Error, Verdict, error};
+
+use crate::error::from_io;
 
 pub(crate) struct Folder {
     path: PathBuf,
@@ -30,7 +31,7 @@ impl Folder {
             Err(found) if found.kind() == io::ErrorKind::NotFound => Err(error::refused(format!(
                 "no folder {path} was granted; a grant looks like `grant: {{ folders: {{ {path}: ./counts }} }}`"
             ))),
-            Err(found) => Err(error::from_io(&format!("open {path}"), &found)),
+            Err(found) => Err(from_io(&format!("open {path}"), &found)),
         }
     }
 
@@ -47,7 +48,7 @@ impl Folder {
             file.write_all(content.as_bytes())?;
             file.sync_all()
         };
-        write().map_err(|found| error::from_io(&format!("write the count of {label}"), &found))?;
+        write().map_err(|found| from_io(&format!("write the count of {label}"), &found))?;
         self.sync()
     }
 
@@ -58,7 +59,7 @@ impl Folder {
             Ok(found) if found != content.as_bytes() => return Err(error::broken(format!("the handle is not the one of {label}"))),
             Ok(_) => {}
             Err(found) if found.kind() == io::ErrorKind::NotFound => {}
-            Err(found) => return Err(error::from_io(&format!("read what is prepared of {label}"), &found)),
+            Err(found) => return Err(from_io(&format!("read what is prepared of {label}"), &found)),
         }
         let verdict = match fs::rename(self.prepared(label), self.committed(label)) {
             Ok(()) => Verdict::Committed,
@@ -66,9 +67,9 @@ impl Folder {
                 Ok(found) if found == content.as_bytes() => Verdict::AlreadyCommitted,
                 Ok(_) => return Err(error::conflict(format!("{label} was committed with another content"))),
                 Err(found) if found.kind() == io::ErrorKind::NotFound => return Ok(Verdict::Unknown),
-                Err(found) => return Err(error::from_io(&format!("read the count of {label}"), &found)),
+                Err(found) => return Err(from_io(&format!("read the count of {label}"), &found)),
             },
-            Err(found) => return Err(error::from_io(&format!("commit {label}"), &found)),
+            Err(found) => return Err(from_io(&format!("commit {label}"), &found)),
         };
         // Sync even if already committed: the process that renamed it may have died before syncing.
         self.sync()?;
@@ -83,7 +84,7 @@ impl Folder {
         match fs::remove_file(self.prepared(label)) {
             Ok(()) => self.sync(),
             Err(found) if found.kind() == io::ErrorKind::NotFound => Ok(()),
-            Err(found) => Err(error::from_io(&format!("abort {label}"), &found)),
+            Err(found) => Err(from_io(&format!("abort {label}"), &found)),
         }
     }
 
@@ -96,10 +97,10 @@ impl Folder {
     }
 
     fn sync(&self) -> Result<(), Error> {
-        File::open(&self.path).and_then(|folder| folder.sync_all()).map_err(|found| error::from_io("sync the folder", &found))
+        File::open(&self.path).and_then(|folder| folder.sync_all()).map_err(|found| from_io("sync the folder", &found))
     }
 }
 
 fn exists(path: PathBuf) -> Result<bool, Error> {
-    path.try_exists().map_err(|found| error::from_io(&format!("look for {}", path.display()), &found))
+    path.try_exists().map_err(|found| from_io(&format!("look for {}", path.display()), &found))
 }

@@ -2,80 +2,34 @@
 //! promise of the contract.
 //!
 //! Committed counts are files `<label>.count` in the configured folder. In reading order: this file
-//! exports the calls to the host, `sink.rs` implements them, `folder.rs` stores the counts, and
-//! `config.rs` parses the settings.
+//! describes and opens the sink, `sink.rs` has its transactions, `folder.rs` stores the counts, and
+//! `config.rs` has the settings.
 
-mod bindings;
 mod config;
 mod error;
 mod folder;
 mod sink;
 
-use std::cell::RefCell;
+use weir_sdk::{About, Error, Guarantee, Plugin, Profile, Setup};
 
-use bindings::exports::weir::sink::sink::Guest;
-use bindings::weir::sink::types::{
-    Description, Error, Guarantee, Need, Prepared, Profile, RecordBatch, Rejection, Setup, Transaction, Verdict,
-};
+weir_sdk::export!(sink::Sink);
 
-use crate::sink::Sink;
+impl Plugin for sink::Sink {
+    const ABOUT: About = About {
+        name: "count-rust",
+        summary: "Counts the records of each transaction (example in Rust).",
+        documentation: include_str!("../README.md"),
+        guarantee: Guarantee::ExactlyOnce,
+        handle_formats: &[sink::HANDLE_FORMAT],
+        needs: &[("wasi:filesystem/preopens", "The counts are files in the folder that `directory` names.")],
+    };
+    type Config = config::Config;
 
-/// The type that the bindings export to the host.
-struct Component;
-
-thread_local! {
-    // The contract's functions have no receiver, so `open` stores the sink here. An instance has
-    // one thread.
-    static SINK: RefCell<Option<Sink>> = const { RefCell::new(None) };
-}
-
-impl Guest for Component {
-    fn describe() -> Description {
-        Description {
-            name: "count-rust".to_owned(),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            summary: "Counts the records of each transaction (example in Rust).".to_owned(),
-            documentation: include_str!("../README.md").to_owned(),
-            config_schema: config::SCHEMA.to_owned(),
-            guarantee: Guarantee::ExactlyOnce,
-            handle_formats: vec![sink::HANDLE_FORMAT.to_owned()],
-            needs: vec![Need {
-                name: "wasi:filesystem/preopens".to_owned(),
-                why: "The counts are files in the folder that `directory` names.".to_owned(),
-            }],
-        }
+    /// Writers, committers and probes all need only an existing folder.
+    fn open(config: Self::Config, _: &Setup) -> Result<(Self, Profile), Error> {
+        let folder = folder::Folder::open(&config.directory)?;
+        // The plain profile fits: counting reads no column, files never expire, and no write can
+        // arrive after its process has ended.
+        Ok((Self { folder }, Profile::new(format!("folder {}", config.directory))))
     }
-
-    fn open(setup: Setup) -> Result<Profile, Error> {
-        let (sink, profile) = Sink::open(&setup)?;
-        SINK.replace(Some(sink));
-        Ok(profile)
-    }
-
-    fn begin(transaction: Transaction) -> Result<(), Error> {
-        with_sink(|sink| sink.begin(&transaction.label))
-    }
-
-    fn invoke(label: String, batch: RecordBatch) -> Result<Vec<Rejection>, Error> {
-        with_sink(|sink| sink.invoke(&label, &batch))
-    }
-
-    fn precommit(label: String) -> Result<Prepared, Error> {
-        with_sink(|sink| sink.precommit(&label))
-    }
-
-    fn commit(transaction: Transaction, handle: Vec<u8>) -> Result<Verdict, Error> {
-        with_sink(|sink| sink.commit(&transaction.label, &handle))
-    }
-
-    fn abort(transaction: Transaction) -> Result<(), Error> {
-        with_sink(|sink| sink.abort(&transaction.label))
-    }
-}
-
-fn with_sink<T>(call: impl FnOnce(&mut Sink) -> Result<T, Error>) -> Result<T, Error> {
-    SINK.with_borrow_mut(|sink| match sink {
-        Some(sink) => call(sink),
-        None => Err(error::broken("called before open")),
-    })
 }

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use crate::bindings::weir::sink::types::{Error, ErrorKind};
+use weir_sdk::error::{refused, unavailable};
+use weir_sdk::http::{Endpoint, Limits, Method, Request, Response, Transport, TransportError};
+use weir_sdk::{Error, ErrorKind};
+
 use crate::config::Config;
-use crate::endpoint::{Endpoint, EndpointError, encode};
-use crate::error::{ErrorExt, refused, unavailable};
+use crate::endpoint::{self, EndpointError, encode};
 use crate::reply::{LabelState, Reply};
-use crate::transport::{Limits, Method, Request, Response, Transport, TransportError};
 use crate::verdict::refusal;
 
 /// Redirects followed for one request: a follower to its master, the master to a back end, and one
@@ -173,7 +174,7 @@ impl<T: Transport> Client<T> {
     /// Contacts only the load's server or a configured back end, because an address without a grant
     /// would cause a second error that hides the first.
     pub(crate) fn error_log(&self, url: &str, loaded: &Endpoint, deadline: Deadline) -> Option<String> {
-        let (server, path) = Endpoint::of_error_log(url, &self.config.addresses)?;
+        let (server, path) = endpoint::of_error_log(url, &self.config.addresses)?;
         if server != *loaded && !self.config.be.contains(&server) {
             return None;
         }
@@ -261,14 +262,14 @@ impl<T: Transport> Client<T> {
             // master under another address.
             Method::Get => Failed::Here(redirect_error(&error)),
             // The redirect goes to a back end, and all front ends know the same back ends.
-            Method::Put => Failed::Everywhere(redirect_error(&error)),
+            Method::Post | Method::Put => Failed::Everywhere(redirect_error(&error)),
         })
     }
 
     /// Where `location` leads for `request`, by the rules of the config.
     pub(crate) fn redirect_of(&self, request: &Request, location: Option<&str>) -> Result<Endpoint, EndpointError> {
         let path = request.path.split('?').next().unwrap_or_default();
-        request.server.redirect(location, path, &self.config.addresses)
+        endpoint::redirect(&request.server, location, path, &self.config.addresses)
     }
 }
 

@@ -1,18 +1,19 @@
 //! The sink's configuration: read once at `open`, checked as a whole, never changed afterwards.
 //!
-//! The host has already validated the JSON against [`SCHEMA`]. This module checks the rules that a
+//! The host has already validated the JSON against the schema. This module checks the rules that a
 //! schema cannot express.
 
 use std::collections::BTreeMap;
 
 use http::{HeaderName, HeaderValue};
+use schemars::JsonSchema;
 use serde::Deserialize;
+use weir_sdk::http::Endpoint;
 
-use crate::endpoint::{self, Endpoint};
+use crate::endpoint;
 use crate::prepared::MayDrop;
 
-/// JSON Schema (draft 2020-12) of [`Raw`], as `describe` shows it.
-pub(crate) const SCHEMA: &str = include_str!("config.schema.json");
+const URL_START: &str = "^https?://";
 
 /// Load headers that the user may not set, in lower case, each with the reason or the alternative.
 const OWNED_HEADERS: &[(&str, &str)] = &[
@@ -54,39 +55,97 @@ const LONGEST_PREPARED_LIFETIME: u32 = 2_147_483;
 /// names, and the host accepts 64.
 const FRONT_ENDS_IN_ANY_CHOICE: usize = 6;
 
-/// The JSON object as it is written. Every key is documented in `config.schema.json`.
-#[derive(Debug, Deserialize)]
+/// The JSON object as it is written. Users read the doc comments of its keys in the schema.
+#[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct Raw {
+#[schemars(title = "Apache Doris sink")]
+pub(crate) struct Raw {
+    /// The base URLs of the front ends, http or https, for example http://fe1:8030. If one fails,
+    /// the sink tries the next. Put the credentials in `user` and `password`, not in the URL.
+    #[schemars(length(min = 1), inner(pattern(URL_START)))]
     fe: Vec<String>,
+    /// The database that contains the table.
+    #[schemars(length(min = 1))]
     database: String,
+    /// The table to load into. It must exist.
+    #[schemars(length(min = 1))]
     table: String,
+    /// Doris user. It needs the LOAD privilege on the table, and SELECT for `weir check --connect`
+    /// to compare columns.
+    #[schemars(length(min = 1), pattern("^[^:]+$"))]
     user: String,
+    /// The user's password.
     #[serde(default)]
     password: String,
+    /// Doris's `columns` header: column names and expressions, in the order of the fields. By
+    /// default, CSV uses the names in the header, and each JSON field goes to the column with the
+    /// same name.
+    #[schemars(length(min = 1))]
     columns: Option<String>,
+    /// Additional Stream Load headers, sent unchanged, such as where, jsonpaths, partial_columns or
+    /// timezone. If you set column_separator, enclose or escape, the sink sends CSV rows unchanged
+    /// and Doris parses them. The sink refuses headers that affect exactly-once delivery, framing
+    /// or authentication.
     #[serde(default)]
     load_headers: BTreeMap<String, String>,
+    /// Doris's strict mode. A value that cannot be converted to its column's type fails the
+    /// transaction instead of becoming NULL.
     #[serde(default = "yes")]
     strict: bool,
+    /// The fraction of a transaction's rows that Doris may drop because they do not fit the table.
+    /// Dropped rows are lost, and only the log shows their number.
     #[serde(default)]
+    #[schemars(range(min = 0, max = 1), extend("default" = 0))]
     max_filter_ratio: f64,
+    /// The base URLs of back ends to use directly, in round-robin order, for example
+    /// http://be1:8040. By default, the front ends choose the back end.
     #[serde(default)]
+    #[schemars(length(min = 1), inner(pattern(URL_START)), extend("default" = null))]
     be: Vec<String>,
+    /// Maps a Doris server's registered `host:port` to the base URL to use instead. Set this if
+    /// Weir cannot reach the cluster's internal addresses. The sink then follows redirects only to
+    /// listed addresses, so map each reachable address to itself.
     #[serde(default)]
+    #[schemars(extend("default" = null, "minProperties" = 1, "additionalProperties" = { "type": "string", "pattern": URL_START }))]
     addresses: BTreeMap<String, String>,
+    /// A name that identifies the Doris cluster in the host's records of unfinished transactions.
+    /// By default, the list of front ends identifies it. You need a name only to replace all of
+    /// `fe` at once; set it before that change.
+    #[schemars(length(min = 1), pattern(r"^[^\s@/]+$"))]
     cluster: Option<String>,
-    // Times are whole seconds.
+    /// The maximum time in seconds from the first record of an epoch to its end. Doris aborts a
+    /// load that takes longer. This also limits how long a load that lost its sender can block
+    /// schema changes. Default: prepared_lifetime, but at least 600 and at most 259200.
+    #[schemars(range(min = 1, max = LONGEST_LOAD_TIMEOUT))]
     load_timeout: Option<u32>,
+    /// The timeout in seconds for connecting to one server.
     #[serde(default = "default_connect_timeout")]
+    #[schemars(range(min = 1, max = 60))]
     connect_timeout: u32,
+    /// The timeout in seconds for one short request: a redirect, commit, abort or state query. The
+    /// sink uses at most half of the host's limit for a call.
     #[serde(default = "default_request_timeout")]
+    #[schemars(range(min = 1, max = 600))]
     request_timeout: u32,
+    /// The time in seconds during which a sent request can still take effect in Doris after its
+    /// sender is gone. Allow for a load to write the data that it received and to call the front
+    /// end.
     #[serde(default = "default_settle")]
+    #[schemars(range(min = 1, max = 3600))]
     settle: u32,
+    /// The time in seconds that Doris keeps a prepared, uncommitted transaction. It must equal
+    /// stream_load_default_precommit_timeout_second on all front ends. The maximum is about 24
+    /// days. A larger value overflows Doris's 32-bit count of milliseconds, and Doris then aborts
+    /// every prepared transaction.
     #[serde(default = "default_prepared_lifetime")]
+    #[schemars(range(min = 1, max = LONGEST_PREPARED_LIFETIME))]
     prepared_lifetime: u32,
+    /// The minimum time in seconds that Doris remembers a used label. Use the front ends'
+    /// streaming_label_keep_max_second, or less if the database finishes more than
+    /// label_num_threshold (2000) transactions in that time. Labels cannot reveal a ledger that was
+    /// restored from a backup older than this.
     #[serde(default = "default_labels_kept")]
+    #[schemars(range(min = 1))]
     labels_kept: u32,
 }
 
@@ -177,9 +236,12 @@ pub(crate) enum ConfigError {
 }
 
 impl Config {
-    /// Reads and checks the JSON object of `setup.config`.
+    #[cfg(test)]
     pub(crate) fn parse(json: &str) -> Result<Self, ConfigError> {
-        let raw: Raw = serde_json::from_str(json)?;
+        Self::check(serde_json::from_str(json)?)
+    }
+
+    pub(crate) fn check(raw: Raw) -> Result<Self, ConfigError> {
         if raw.fe.is_empty() {
             return Err(ConfigError::NoFrontEnd);
         }
@@ -279,12 +341,12 @@ pub(crate) fn check_value(name: &str, value: &str) -> Result<(), ConfigError> {
 }
 
 fn endpoints(key: &'static str, urls: &[String]) -> Result<Vec<Endpoint>, ConfigError> {
-    urls.iter().map(|url| Endpoint::parse(url).map_err(|source| ConfigError::Address { key, source })).collect()
+    urls.iter().map(|url| endpoint::parse(url).map_err(|source| ConfigError::Address { key, source })).collect()
 }
 
 fn addresses(raw: &BTreeMap<String, String>) -> Result<BTreeMap<String, Endpoint>, ConfigError> {
     let wrong = |source| ConfigError::Address { key: "addresses", source };
-    raw.iter().map(|(from, to)| Ok((endpoint::authority(from).map_err(wrong)?, Endpoint::parse(to).map_err(wrong)?))).collect()
+    raw.iter().map(|(from, to)| Ok((endpoint::authority(from).map_err(wrong)?, endpoint::parse(to).map_err(wrong)?))).collect()
 }
 
 fn load_headers(raw: BTreeMap<String, String>) -> Result<Vec<(String, String)>, ConfigError> {
@@ -321,7 +383,7 @@ mod tests {
 
     #[test]
     fn the_schema_and_the_type_know_the_same_keys() {
-        let schema: Value = serde_json::from_str(SCHEMA).unwrap();
+        let schema: Value = serde_json::from_str(&weir_sdk::config::schema::<Raw>()).unwrap();
         assert_eq!(schema["additionalProperties"], json!(false));
         for (key, property) in schema["properties"].as_object().unwrap() {
             assert!(property["description"].as_str().is_some_and(|text| !text.is_empty()), "{key} is not documented");
@@ -344,7 +406,7 @@ mod tests {
 
     #[test]
     fn defaults_in_the_schema_are_the_ones_used() {
-        let schema: Value = serde_json::from_str(SCHEMA).unwrap();
+        let schema: Value = serde_json::from_str(&weir_sdk::config::schema::<Raw>()).unwrap();
         let config = Config::parse(&minimal().to_string()).unwrap();
         let default = |key: &str| schema["properties"][key]["default"].clone();
         assert_eq!(default("connect_timeout"), json!(config.connect_timeout_ms / 1_000));

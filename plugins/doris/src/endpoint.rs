@@ -5,34 +5,16 @@
 //! `fe/.../httpv2/rest/RestBaseController.java`, `redirectTo`).
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use http::Uri;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use weir_sdk::http::Endpoint;
 
 /// Percent-encodes everything except RFC 3986's unreserved characters.
 const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
 /// Where a back end serves the rows that a load could not take.
 const ERROR_LOG_PATH: &str = "/api/_load_error_log";
-
-/// One server. Equal when scheme, host, port and path prefix are equal.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Endpoint {
-    pub(crate) https: bool,
-    /// Lower-case host and explicit port.
-    pub(crate) authority: String,
-    /// The path before `/api`, for servers behind a reverse proxy. Usually empty, and never ends in
-    /// a slash.
-    pub(crate) prefix: String,
-}
-
-impl fmt::Display for Endpoint {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let scheme = if self.https { "https" } else { "http" };
-        write!(f, "{scheme}://{}{}", self.authority, self.prefix)
-    }
-}
 
 /// Why an address cannot be used. Messages never contain credentials.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -53,63 +35,61 @@ pub(crate) enum EndpointError {
     OtherPath { authority: String, path: String },
 }
 
-impl Endpoint {
-    /// Reads a base URL of the config, for example `http://fe1:8030`.
-    pub(crate) fn parse(text: &str) -> Result<Self, EndpointError> {
-        let (plain, credentials) = strip_user_info(text).ok_or_else(|| EndpointError::NotAUrl(hide(text)))?;
-        let (endpoint, path, query) = split(&plain)?;
-        if credentials {
-            return Err(EndpointError::Credentials(endpoint.authority));
-        }
-        if query.is_some() {
-            return Err(EndpointError::Query(endpoint.authority));
-        }
-        Ok(Self { prefix: path.trim_end_matches('/').to_owned(), ..endpoint })
+/// Reads a base URL of the config, for example `http://fe1:8030`.
+pub(crate) fn parse(text: &str) -> Result<Endpoint, EndpointError> {
+    let (plain, credentials) = strip_user_info(text).ok_or_else(|| EndpointError::NotAUrl(hide(text)))?;
+    let (endpoint, path, query) = split(&plain)?;
+    if credentials {
+        return Err(EndpointError::Credentials(endpoint.authority));
     }
+    if query.is_some() {
+        return Err(EndpointError::Query(endpoint.authority));
+    }
+    Ok(Endpoint { prefix: path.trim_end_matches('/').to_owned(), ..endpoint })
+}
 
-    /// Where a redirect of `self` leads for a request of `path` (without query and prefix).
-    /// `addresses` maps registered addresses (`host:port`) to the ones to use instead; when it has
-    /// entries, others are refused.
-    ///
-    /// User info is dropped, and so is the query: the caller adds its own again.
-    pub(crate) fn redirect(
-        &self,
-        location: Option<&str>,
-        path: &str,
-        addresses: &BTreeMap<String, Endpoint>,
-    ) -> Result<Self, EndpointError> {
-        let location = location.ok_or(EndpointError::NoLocation)?;
-        let (plain, _) = strip_user_info(location).ok_or_else(|| EndpointError::NotAUrl(hide(location)))?;
-        let (registered, found, _) = split(&plain)?;
-        if !same_path(&found, path) {
-            return Err(EndpointError::OtherPath { authority: registered.authority, path: found });
-        }
-        let target = match addresses.get(&registered.authority) {
-            Some(instead) => instead.clone(),
-            None if addresses.is_empty() => registered,
-            None => return Err(EndpointError::NotListed { authority: registered.authority }),
-        };
-        if self.https && !target.https {
-            return Err(EndpointError::Downgrade { from: self.authority.clone(), to: target.authority });
-        }
-        Ok(target)
+/// Where a redirect of `from` leads for a request of `path` (without query and prefix).
+/// `addresses` maps registered addresses (`host:port`) to the ones to use instead; when it has
+/// entries, others are refused.
+///
+/// User info is dropped, and so is the query: the caller adds its own again.
+pub(crate) fn redirect(
+    from: &Endpoint,
+    location: Option<&str>,
+    path: &str,
+    addresses: &BTreeMap<String, Endpoint>,
+) -> Result<Endpoint, EndpointError> {
+    let location = location.ok_or(EndpointError::NoLocation)?;
+    let (plain, _) = strip_user_info(location).ok_or_else(|| EndpointError::NotAUrl(hide(location)))?;
+    let (registered, found, _) = split(&plain)?;
+    if !same_path(&found, path) {
+        return Err(EndpointError::OtherPath { authority: registered.authority, path: found });
     }
+    let target = match addresses.get(&registered.authority) {
+        Some(instead) => instead.clone(),
+        None if addresses.is_empty() => registered,
+        None => return Err(EndpointError::NotListed { authority: registered.authority }),
+    };
+    if from.https && !target.https {
+        return Err(EndpointError::Downgrade { from: from.authority.clone(), to: target.authority });
+    }
+    Ok(target)
+}
 
-    /// Splits an error log URL into server and path with query. `None`: the URL is not an error
-    /// log, or is not allowed.
-    pub(crate) fn of_error_log(url: &str, addresses: &BTreeMap<String, Endpoint>) -> Option<(Self, String)> {
-        let (plain, _) = strip_user_info(url)?;
-        let (registered, path, query) = split(&plain).ok()?;
-        if path != ERROR_LOG_PATH {
-            return None;
-        }
-        let server = match addresses.get(&registered.authority) {
-            Some(instead) => instead.clone(),
-            None if addresses.is_empty() => registered,
-            None => return None,
-        };
-        Some((server, format!("{path}?{}", query?)))
+/// Splits an error log URL into server and path with query. `None`: the URL is not an error
+/// log, or is not allowed.
+pub(crate) fn of_error_log(url: &str, addresses: &BTreeMap<String, Endpoint>) -> Option<(Endpoint, String)> {
+    let (plain, _) = strip_user_info(url)?;
+    let (registered, path, query) = split(&plain).ok()?;
+    if path != ERROR_LOG_PATH {
+        return None;
     }
+    let server = match addresses.get(&registered.authority) {
+        Some(instead) => instead.clone(),
+        None if addresses.is_empty() => registered,
+        None => return None,
+    };
+    Some((server, format!("{path}?{}", query?)))
 }
 
 /// A database, table or label as part of a URL.
@@ -119,7 +99,7 @@ pub(crate) fn encode(segment: &str) -> String {
 
 /// Lower-case `host:port` of a key of `addresses`.
 pub(crate) fn authority(text: &str) -> Result<String, EndpointError> {
-    let endpoint = Endpoint::parse(&format!("http://{text}"))?;
+    let endpoint = parse(&format!("http://{text}"))?;
     if endpoint.prefix.is_empty() { Ok(endpoint.authority) } else { Err(EndpointError::NotAUrl(hide(text))) }
 }
 
@@ -171,7 +151,7 @@ mod tests {
     const PATH: &str = "/api/scm/sku/_stream_load";
 
     fn fe(url: &str) -> Endpoint {
-        Endpoint::parse(url).unwrap()
+        parse(url).unwrap()
     }
 
     #[test]
@@ -190,11 +170,11 @@ mod tests {
 
     #[test]
     fn base_urls_that_are_refused() {
-        assert!(matches!(Endpoint::parse("fe1:8030"), Err(EndpointError::NotAUrl(_))));
-        assert!(matches!(Endpoint::parse("ftp://fe1"), Err(EndpointError::NotAUrl(_))));
-        assert!(matches!(Endpoint::parse("http://"), Err(EndpointError::NotAUrl(_))));
-        assert!(matches!(Endpoint::parse("http://fe1?x=1"), Err(EndpointError::Query(_))));
-        let error = Endpoint::parse("http://root:hunter2@fe1:8030").unwrap_err();
+        assert!(matches!(parse("fe1:8030"), Err(EndpointError::NotAUrl(_))));
+        assert!(matches!(parse("ftp://fe1"), Err(EndpointError::NotAUrl(_))));
+        assert!(matches!(parse("http://"), Err(EndpointError::NotAUrl(_))));
+        assert!(matches!(parse("http://fe1?x=1"), Err(EndpointError::Query(_))));
+        let error = parse("http://root:hunter2@fe1:8030").unwrap_err();
         assert!(matches!(error, EndpointError::Credentials(_)));
         assert!(!error.to_string().contains("hunter2"));
     }
@@ -209,7 +189,7 @@ mod tests {
             "http://127.0.0.1:8040/api/scm/sku/_stream_load",
             "http://127.0.0.1:8040/api/s%63m/sku/_stream_load",
         ] {
-            let to = fe("http://fe:8030").redirect(Some(location), PATH, &BTreeMap::new()).unwrap();
+            let to = redirect(&fe("http://fe:8030"), Some(location), PATH, &BTreeMap::new()).unwrap();
             assert_eq!(to.to_string(), "http://127.0.0.1:8040", "{location}");
         }
     }
@@ -217,12 +197,12 @@ mod tests {
     #[test]
     fn a_redirect_never_lowers_tls() {
         let error =
-            fe("https://fe").redirect(Some("http://root:pw@be:8040/api/scm/sku/_stream_load?"), PATH, &BTreeMap::new()).unwrap_err();
+            redirect(&fe("https://fe"), Some("http://root:pw@be:8040/api/scm/sku/_stream_load?"), PATH, &BTreeMap::new()).unwrap_err();
         assert_eq!(error, EndpointError::Downgrade { from: "fe:443".into(), to: "be:8040".into() });
-        let up = fe("http://fe").redirect(Some("https://be/api/scm/sku/_stream_load"), PATH, &BTreeMap::new()).unwrap();
+        let up = redirect(&fe("http://fe"), Some("https://be/api/scm/sku/_stream_load"), PATH, &BTreeMap::new()).unwrap();
         assert!(up.https);
         let addresses = BTreeMap::from([("be:8040".to_owned(), fe("http://be.public:80"))]);
-        let mapped = fe("https://fe").redirect(Some("https://be:8040/api/scm/sku/_stream_load"), PATH, &addresses);
+        let mapped = redirect(&fe("https://fe"), Some("https://be:8040/api/scm/sku/_stream_load"), PATH, &addresses);
         assert!(matches!(mapped, Err(EndpointError::Downgrade { .. })));
     }
 
@@ -232,7 +212,7 @@ mod tests {
             ("10.0.0.7:8040".to_owned(), fe("http://be7.example:18040/be7")),
             ("10.0.0.8:8040".to_owned(), fe("http://10.0.0.8:8040")),
         ]);
-        let go = |to: &str| fe("http://fe").redirect(Some(&format!("http://u:p@{to}{PATH}?")), PATH, &addresses);
+        let go = |to: &str| redirect(&fe("http://fe"), Some(&format!("http://u:p@{to}{PATH}?")), PATH, &addresses);
         assert_eq!(go("10.0.0.7:8040").unwrap().to_string(), "http://be7.example:18040/be7");
         assert_eq!(go("10.0.0.8:8040").unwrap().to_string(), "http://10.0.0.8:8040");
         assert_eq!(go("10.0.0.9:8040").unwrap_err(), EndpointError::NotListed { authority: "10.0.0.9:8040".into() });
@@ -240,7 +220,7 @@ mod tests {
 
     #[test]
     fn a_redirect_elsewhere_is_refused_without_showing_credentials() {
-        let go = |to: Option<&str>| fe("http://fe").redirect(to, PATH, &BTreeMap::new()).unwrap_err();
+        let go = |to: Option<&str>| redirect(&fe("http://fe"), to, PATH, &BTreeMap::new()).unwrap_err();
         assert_eq!(go(None), EndpointError::NoLocation);
         assert!(matches!(go(Some("http://be:8040/login")), EndpointError::OtherPath { .. }));
         assert!(matches!(go(Some("/api/scm/sku/_stream_load")), EndpointError::NotAUrl(_)));
@@ -251,14 +231,14 @@ mod tests {
     #[test]
     fn error_logs_are_fetched_from_their_own_path_only() {
         let none = BTreeMap::new();
-        let (server, path) = Endpoint::of_error_log("http://be:8040/api/_load_error_log?file=__shard_0/error_log_x", &none).unwrap();
+        let (server, path) = of_error_log("http://be:8040/api/_load_error_log?file=__shard_0/error_log_x", &none).unwrap();
         assert_eq!((server.authority.as_str(), path.as_str()), ("be:8040", "/api/_load_error_log?file=__shard_0/error_log_x"));
-        assert_eq!(Endpoint::of_error_log("http://be:8040/api/other?file=x", &none), None);
-        assert_eq!(Endpoint::of_error_log("http://be:8040/api/_load_error_log", &none), None);
-        assert_eq!(Endpoint::of_error_log("", &none), None);
+        assert_eq!(of_error_log("http://be:8040/api/other?file=x", &none), None);
+        assert_eq!(of_error_log("http://be:8040/api/_load_error_log", &none), None);
+        assert_eq!(of_error_log("", &none), None);
         let listed = BTreeMap::from([("be:8040".to_owned(), fe("http://public:1"))]);
-        assert_eq!(Endpoint::of_error_log("http://be:8040/api/_load_error_log?file=x", &listed).unwrap().0.authority, "public:1");
-        assert_eq!(Endpoint::of_error_log("http://be9:8040/api/_load_error_log?file=x", &listed), None);
+        assert_eq!(of_error_log("http://be:8040/api/_load_error_log?file=x", &listed).unwrap().0.authority, "public:1");
+        assert_eq!(of_error_log("http://be9:8040/api/_load_error_log?file=x", &listed), None);
     }
 
     #[test]

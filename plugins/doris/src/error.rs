@@ -1,62 +1,9 @@
-//! The sink's errors. Each says who is at fault and whether to retry, and quotes the target.
-//!
-//! Only these functions create the contract's `error` record, so that every kind has one meaning.
+//! Quotes the target in errors.
 
 use std::borrow::Cow;
 
-use crate::bindings::weir::sink::types::{Error, ErrorKind};
-
 /// Maximum bytes of the target's text in a message. Doris 2.0 returns very long stack traces.
 const WORDS_LIMIT: usize = 2_000;
-
-/// The target is unreachable or temporarily failing. The host retries.
-pub(crate) fn unavailable(message: impl Into<String>) -> Error {
-    error(ErrorKind::Unavailable, message)
-}
-
-/// Config, credentials, grants or schema: a person must change something.
-pub(crate) fn refused(message: impl Into<String>) -> Error {
-    error(ErrorKind::Refused, message)
-}
-
-/// Some of the transaction's records are invalid, and Doris does not say which.
-pub(crate) fn bad_data(message: impl Into<String>) -> Error {
-    error(ErrorKind::BadData, message)
-}
-
-/// The host's records and the target disagree.
-pub(crate) fn conflict(message: impl Into<String>) -> Error {
-    error(ErrorKind::Conflict, message)
-}
-
-/// The contract was broken, by this plugin or by its caller.
-pub(crate) fn broken(message: impl Into<String>) -> Error {
-    error(ErrorKind::Broken, message)
-}
-
-fn error(kind: ErrorKind, message: impl Into<String>) -> Error {
-    Error { kind, message: message.into(), code: String::new(), retry_after_ms: 0 }
-}
-
-/// Adds context to an error.
-pub(crate) trait ErrorExt {
-    /// Adds the target's own code (its `Status`, or an HTTP status).
-    fn with_code(self, code: impl Into<String>) -> Self;
-    /// Prefixes the message with the failed operation.
-    fn while_doing(self, what: &str) -> Self;
-}
-
-impl ErrorExt for Error {
-    fn with_code(mut self, code: impl Into<String>) -> Self {
-        self.code = code.into();
-        self
-    }
-
-    fn while_doing(mut self, what: &str) -> Self {
-        self.message = format!("{what}: {}", self.message);
-        self
-    }
-}
 
 /// Shortens the target's text to one bounded line, and removes credentials from URLs. A front end
 /// includes them when it reports an unreachable master (FE `RestBaseController.java`,

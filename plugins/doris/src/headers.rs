@@ -4,10 +4,11 @@
 //! if a header requests it, and since Doris 4.1 unless the header is `off_mode` (BE
 //! `stream_load.cpp`, `_handle_group_commit`; apache/doris#61242). So every load sends `off_mode`.
 
-use crate::bindings::weir::sink::types::{Error, Format, Input};
+use weir_sdk::error::refused;
+use weir_sdk::{Error, Format, Input};
+
 use crate::config::{Config, check_value};
 use crate::csv::{self, Fields};
-use crate::error::refused;
 use crate::probe::Column;
 
 /// The encoding of a record in the body.
@@ -163,7 +164,7 @@ pub(crate) fn abort_headers(label: &str) -> Vec<(String, String)> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
     use super::*;
-    use crate::bindings::weir::sink::types::ErrorKind;
+    use weir_sdk::ErrorKind;
 
     fn config(more: &str) -> Config {
         Config::parse(&format!(r#"{{"fe":["http://fe:8030"],"database":"d","table":"t","user":"root"{more}}}"#)).unwrap()

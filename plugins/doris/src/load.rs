@@ -3,13 +3,15 @@
 
 use std::time::Duration;
 
-use crate::bindings::weir::sink::types::{Error, ErrorKind, Prepared};
+use weir_sdk::error::{conflict, unavailable};
+use weir_sdk::http::{Endpoint, Method, Request, Response, Transport, TransportError, Upload, Written};
+use weir_sdk::{Error, ErrorKind, Prepared};
+
 use crate::client::{Client, Deadline, TRY_LIMIT, redirect_error, transport_error};
-use crate::endpoint::{Endpoint, encode};
-use crate::error::{ErrorExt, conflict, unavailable, words};
+use crate::endpoint::encode;
+use crate::error::words;
 use crate::prepared::prepared;
 use crate::reply::{LabelState, LoadReply, Reply};
-use crate::transport::{Method, Request, Response, Transport, TransportError, Upload, Written};
 use crate::verdict::{load_failure, refusal};
 
 /// How long a response may take when the connection has already ended.
@@ -48,7 +50,7 @@ impl<T: Transport> Client<T> {
             if error.kind == ErrorKind::Refused || attempt + 1 >= TRY_LIMIT || !self.wait_for_another_try(attempt, deadline) {
                 return Err(error.while_doing("the load cannot start"));
             }
-            eprintln!("the load {label} cannot start, trying again: {}", error.message);
+            weir_sdk::info!("the load {label} cannot start, trying again: {}", error.message);
         }
         Err(unavailable("the load cannot start"))
     }
@@ -110,7 +112,7 @@ impl<T: Transport> Client<T> {
         let prepared = prepared(&reply, &self.config.database, &label, rows, self.config.may_drop());
         if prepared.is_ok() && reply.number_filtered_rows > 0 {
             let (lost, total) = (reply.number_filtered_rows, reply.number_total_rows);
-            eprintln!("Doris dropped {lost} of {total} rows of {label}, as max_filter_ratio allows: {}", reply.error_url);
+            weir_sdk::info!("Doris dropped {lost} of {total} rows of {label}, as max_filter_ratio allows: {}", reply.error_url);
         }
         prepared.map_err(|error| {
             self.with_bad_rows(error, &reply, &server, deadline).while_doing(&format!("load {label} at {}", server.authority))

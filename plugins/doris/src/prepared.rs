@@ -1,9 +1,10 @@
 //! Checks that Doris received exactly the rows sent, and creates the handle for the commit.
 
 use serde::{Deserialize, Serialize};
+use weir_sdk::error::{bad_data, broken, conflict, refused};
+use weir_sdk::{Error, Prepared};
 
-use crate::bindings::weir::sink::types::{Error, Prepared};
-use crate::error::{ErrorExt, bad_data, broken, conflict, refused, words};
+use crate::error::words;
 use crate::reply::LoadReply;
 use crate::verdict::load_failure;
 
@@ -91,7 +92,7 @@ fn first(load: &LoadReply) -> String {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
     use super::*;
-    use crate::bindings::weir::sink::types::ErrorKind;
+    use weir_sdk::ErrorKind;
 
     fn good() -> LoadReply {
         LoadReply {

@@ -1,14 +1,14 @@
 //! Checks that the target would accept this sink's loads, without writing anything.
 
 use serde_json::Value;
+use weir_sdk::error::refused;
+use weir_sdk::http::Transport;
+use weir_sdk::{Error, ErrorKind, Input};
 
-use crate::bindings::weir::sink::types::{Error, ErrorKind, Input};
 use crate::client::{Client, Deadline};
 use crate::endpoint::encode;
-use crate::error::{ErrorExt, refused};
 use crate::headers::{RowFormat, abort_headers, named};
 use crate::reply::Reply;
-use crate::transport::Transport;
 use crate::verdict::{AbortAnswer, abort_answer, is_success, refusal};
 
 /// The host never creates this label, because its labels end in generation, epoch, lane and
@@ -33,7 +33,7 @@ impl<T: Transport> Client<T> {
             }
             Some(_) => {}
             None if lacks_select(&reply) => {
-                eprintln!(
+                weir_sdk::info!(
                     "the user may not read the table {} (SELECT), so the sink cannot compare its columns with the input",
                     self.config.table
                 );
@@ -78,7 +78,7 @@ impl<T: Transport> Client<T> {
             match self.get_from(&server, &path, deadline) {
                 Ok(reply) => good = Some(reply),
                 Err(error) if error.kind == ErrorKind::Unavailable => {
-                    eprintln!("front end {} cannot be used now: {}", server.authority, error.message);
+                    weir_sdk::info!("front end {} cannot be used now: {}", server.authority, error.message);
                     last = Some(error);
                 }
                 Err(error) => return Err(error),
@@ -96,7 +96,7 @@ impl<T: Transport> Client<T> {
             match self.label_state_from(&server, &self.config.database, PROBE_LABEL, deadline) {
                 Ok(_) => told = true,
                 Err(error) => {
-                    eprintln!("front end {} does not report label states: {}", server.authority, error.message);
+                    weir_sdk::info!("front end {} does not report label states: {}", server.authority, error.message);
                     last = Some(error);
                 }
             }
@@ -211,11 +211,11 @@ pub(crate) fn compare(format: RowFormat, given: &[String], known: &[Column], tab
             )));
         }
         (false, false) => {
-            eprintln!("warning: the table {table} has no column {names}, and Doris drops the values of these keys; it has {has}")
+            weir_sdk::warn!("the table {table} has no column {names}, and Doris drops the values of these keys; it has {has}")
         }
     }
     for column in known.iter().filter(|column| column.takes_null == Some(false) && !is_filled(column)) {
-        eprintln!(
+        weir_sdk::info!(
             "nothing in the input fills the column {} of the table {table}, which is NOT NULL: loads fail unless it has a default",
             column.name
         );

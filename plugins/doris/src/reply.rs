@@ -11,9 +11,9 @@
 
 use serde::Deserialize;
 use serde_json::Value;
+use weir_sdk::http::Response;
 
 use crate::error::words;
-use crate::transport::Response;
 
 /// A parsed reply, successful or not.
 #[derive(Debug, Clone, PartialEq)]

@@ -4,15 +4,18 @@
 //! blank line may pass this way. It is detected at the end, because Doris skips it and the row
 //! counts differ.
 
-use crate::bindings::weir::sink::types::{Column, Error, Framing, RecordBatch, Rejection};
+use std::borrow::Cow;
+
+use weir_sdk::error::broken;
+use weir_sdk::{Batch, Error, Framing, Rejection};
+
 use crate::csv::{self, Fields};
-use crate::error::broken;
 use crate::headers::RowFormat;
 
 /// A batch's part of the body.
 #[derive(Debug)]
-pub(crate) struct Rows {
-    pub(crate) bytes: Vec<u8>,
+pub(crate) struct Rows<'a> {
+    pub(crate) bytes: Cow<'a, [u8]>,
     /// Rows in `bytes`: the batch's records less the rejections.
     pub(crate) count: u32,
     pub(crate) rejections: Vec<Rejection>,
@@ -23,25 +26,24 @@ const NO_VALUE: &str = "the record has no value (null), and a row needs one";
 const EMPTY: &str = "the record is empty, and Doris skips empty lines";
 
 /// Makes rows of a batch.
-pub(crate) fn rows(format: RowFormat, fields: &Fields, batch: RecordBatch) -> Result<Rows, Error> {
-    let RecordBatch { count, framing, values, .. } = batch;
+pub(crate) fn rows<'a>(format: RowFormat, fields: &Fields, batch: Batch<'a>) -> Result<Rows<'a>, Error> {
+    let Batch { count, framing, bytes: records, ends, absent, .. } = batch;
     let lines = framing == Framing::LineFeed;
-    if lines && format != RowFormat::Csv && values.absent.is_empty() && !has_blank_line(&values)? {
-        if count > 0 && values.bytes.last() != Some(&b'\n') {
+    if lines && format != RowFormat::Csv && absent.is_empty() && !has_blank_line(records, ends)? {
+        if count > 0 && records.last() != Some(&b'\n') {
             return Err(broken("a batch framed by line feeds does not end in one"));
         }
-        return Ok(Rows { bytes: values.bytes, count, rejections: vec![] });
+        return Ok(Rows { bytes: records.into(), count, rejections: vec![] });
     }
-    let Column { bytes: records, ends, absent } = values;
-    let ends = if lines && ends.is_empty() { line_ends(&records) } else { ends };
+    let ends = if lines && ends.is_empty() { Cow::Owned(line_ends(records)) } else { Cow::Borrowed(ends) };
     if ends.len() != count as usize {
         return Err(broken(format!("a batch of {count} records has {} ends", ends.len())));
     }
-    let mut rows = Rows { bytes: Vec::with_capacity(records.len() + ends.len()), count: 0, rejections: vec![] };
+    let (mut bytes, mut rejections) = (Vec::with_capacity(records.len() + ends.len()), Vec::new());
     let mut absent = absent.iter().copied().peekable();
     let mut start = 0;
-    for (index, end) in (0..count).zip(ends) {
-        let record = slice(&records, start, end)?;
+    for (index, &end) in (0..count).zip(ends.iter()) {
+        let record = slice(records, start, end)?;
         start = end;
         let record = if lines { record.strip_suffix(b"\n").unwrap_or(record) } else { record };
         let pushed = if absent.next_if_eq(&index).is_some() {
@@ -49,14 +51,13 @@ pub(crate) fn rows(format: RowFormat, fields: &Fields, batch: RecordBatch) -> Re
         } else if is_blank(record) {
             Err(EMPTY)
         } else {
-            push_row(&mut rows.bytes, format, fields, record)
+            push_row(&mut bytes, format, fields, record)
         };
-        match pushed {
-            Ok(()) => rows.count += 1,
-            Err(reason) => rows.rejections.push(Rejection { index, reason: reason.into() }),
+        if let Err(reason) = pushed {
+            rejections.push(Rejection { index, reason: reason.into() });
         }
     }
-    Ok(rows)
+    Ok(Rows { bytes: bytes.into(), count: count - rejections.len() as u32, rejections })
 }
 
 /// Appends one record as one row, or returns the reason for rejecting it.
@@ -73,11 +74,11 @@ fn push_row(bytes: &mut Vec<u8>, format: RowFormat, fields: &Fields, record: &[u
 }
 
 /// Whether the batch has an empty record. A batch without ends is not checked.
-fn has_blank_line(values: &Column) -> Result<bool, Error> {
+fn has_blank_line(bytes: &[u8], ends: &[u32]) -> Result<bool, Error> {
     let mut start = 0;
-    for end in values.ends.iter().copied() {
+    for end in ends.iter().copied() {
         // A blank record longer than a line break contains white space, which Doris refuses itself.
-        if end.saturating_sub(start) <= 2 && is_blank(slice(&values.bytes, start, end)?) {
+        if end.saturating_sub(start) <= 2 && is_blank(slice(bytes, start, end)?) {
             return Ok(true);
         }
         start = end;
@@ -101,7 +102,7 @@ fn slice(bytes: &[u8], start: u32, end: u32) -> Result<&[u8], Error> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
     use super::*;
-    use crate::bindings::weir::sink::types::ErrorKind;
+    use weir_sdk::{Column, ErrorKind, RecordBatch};
 
     fn batch(framing: Framing, records: &[&str], with_ends: bool, absent: &[u32]) -> RecordBatch {
         let mut bytes = Vec::new();
@@ -123,7 +124,11 @@ mod tests {
         }
     }
 
-    fn text(rows: &Rows) -> &str {
+    fn rows(format: RowFormat, fields: &Fields, batch: RecordBatch) -> Result<Rows<'static>, Error> {
+        super::rows(format, fields, Batch::from(&*Box::leak(Box::new(batch))))
+    }
+
+    fn text<'a>(rows: &'a Rows<'_>) -> &'a str {
         std::str::from_utf8(&rows.bytes).unwrap()
     }
 
@@ -151,7 +156,7 @@ mod tests {
         assert_eq!((text(&rows), rows.count), ("{  \"a\": 1 }\n2\n", 2));
         assert_eq!(rows.rejections.iter().map(|rejection| rejection.index).collect::<Vec<_>>(), [1]);
         let rows =
-            super::rows(RowFormat::CsvAsGiven, &Fields::default(), batch(Framing::Bare, &["1,\"two\nlines\"", "2,x"], true, &[])).unwrap();
+            self::rows(RowFormat::CsvAsGiven, &Fields::default(), batch(Framing::Bare, &["1,\"two\nlines\"", "2,x"], true, &[])).unwrap();
         assert_eq!((text(&rows), rows.count), ("1,\"two\nlines\"\n2,x\n", 2));
     }
 

@@ -1,12 +1,13 @@
 //! Commit and abort. Both may run in any process, at any later time, and any number of times.
 
-use crate::bindings::weir::sink::types::{Error, ErrorKind, Verdict};
+use weir_sdk::error::{conflict, refused, unavailable};
+use weir_sdk::http::Transport;
+use weir_sdk::{Error, ErrorKind, Verdict};
+
 use crate::client::{Client, Deadline};
-use crate::error::{ErrorExt, conflict, refused, unavailable};
 use crate::headers::{abort_headers, commit_by_label_headers, commit_headers};
 use crate::prepared::Handle;
 use crate::reply::LabelState;
-use crate::transport::Transport;
 use crate::verdict::{AbortAnswer, CommitAnswer, abort_answer, commit_answer};
 
 impl<T: Transport> Client<T> {
@@ -58,7 +59,7 @@ impl<T: Transport> Client<T> {
             if !self.wait_for_another_try(attempt, deadline) {
                 break error;
             }
-            eprintln!("commit of {} is tried again: {}", handle.label, error.message);
+            weir_sdk::info!("commit of {} is tried again: {}", handle.label, error.message);
             attempt += 1;
         };
         match self.label_state(&handle.db, &handle.label, deadline) {
@@ -103,7 +104,7 @@ impl<T: Transport> Client<T> {
             if !self.wait_for_another_try(attempt, deadline) {
                 return Err(error.while_doing(&format!("abort of {label}")));
             }
-            eprintln!("abort of {label} is tried again: {}", error.message);
+            weir_sdk::info!("abort of {label} is tried again: {}", error.message);
             attempt += 1;
         }
     }
@@ -118,15 +119,16 @@ impl<T: Transport> Client<T> {
 /// The verdict on an aborted transaction. Logs the reason, such as a Doris timeout or a manual
 /// abort.
 fn lost(handle: &Handle, reason: &str) -> Verdict {
-    eprintln!("Doris has aborted transaction {} of {}; its reason: {reason}", handle.txn, handle.label);
+    weir_sdk::info!("Doris has aborted transaction {} of {}; its reason: {reason}", handle.txn, handle.label);
     Verdict::Lost
 }
 
 /// The verdict on a transaction that Doris does not know.
 fn forgotten(handle: &Handle) -> Verdict {
-    eprintln!(
+    weir_sdk::info!(
         "Doris does not know transaction {} of {}: it has ended and forgotten it, or the cluster was recreated or restored from a backup",
-        handle.txn, handle.label
+        handle.txn,
+        handle.label
     );
     Verdict::Unknown
 }

@@ -1,20 +1,20 @@
-//! The lifecycle of an instance: the contract's calls and their allowed order.
+//! The lifecycle of an instance: the contract's calls.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::de::IgnoredAny;
+use weir_sdk::error::{broken, refused};
+use weir_sdk::http::Transport;
+use weir_sdk::{Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict};
 
-use crate::bindings::weir::sink::types::{Error, Input, Prepared, Profile, RecordBatch, Rejection, Role, Setup, Transaction, Verdict};
 use crate::client::{Client, Deadline};
-use crate::config::Config;
+use crate::config::{Config, Raw};
 use crate::csv::Fields;
-use crate::error::{broken, refused};
 use crate::headers::{RowFormat, fields, load_headers, named};
 use crate::load::Load;
 use crate::prepared::Handle;
 use crate::probe::{Column, Storage, compare, decoupled};
 use crate::rows::{Rows, rows};
-use crate::transport::Transport;
 
 /// The preferred batch size. It fits one wasi:http write, and is close to Doris's read size.
 const BATCH_BYTES: u32 = 1024 * 1024;
@@ -25,9 +25,7 @@ const SAMPLED_RECORDS: usize = 100;
 /// An opened sink.
 pub(crate) struct Sink<T: Transport> {
     client: Client<T>,
-    role: Role,
     writer: Option<Writer>,
-    state: State<T::Upload>,
 }
 
 /// State that a committer does not need.
@@ -70,22 +68,11 @@ fn first_keys(records: &[u8]) -> Vec<String> {
     objects.take(SAMPLED_RECORDS).map_while(Result::ok).flat_map(BTreeMap::into_keys).collect::<BTreeSet<_>>().into_iter().collect()
 }
 
-/// The transaction of this instance.
-enum State<U> {
-    None,
-    Writing(Load<U>),
-    /// This state lasts until the host aborts the transaction or drops the instance.
-    Failed {
-        label: String,
-        error: Error,
-    },
-}
-
 impl<T: Transport> Sink<T> {
     /// `open` of the contract. A probe runs all checks, a writer checks that it can use the target,
     /// and a committer sends no request.
-    pub(crate) fn open(setup: &Setup, transport: T) -> Result<(Self, Profile), Error> {
-        let config = Config::parse(&setup.config).map_err(|error| refused(error.to_string()))?;
+    pub(crate) fn new(config: Raw, setup: &Setup, transport: T) -> Result<(Self, Profile), Error> {
+        let config = Config::check(config).map_err(refused)?;
         // Files with a space after each comma have those spaces in the header too.
         let input = Input { format: setup.input.format, columns: setup.input.columns.iter().map(|name| name.trim().to_owned()).collect() };
         let format = RowFormat::of(setup.input.format, &config);
@@ -118,98 +105,48 @@ impl<T: Transport> Sink<T> {
                 }
             }
         }
-        Ok((Self { client, role: setup.role, writer, state: State::None }, profile))
+        Ok((Self { client, writer }, profile))
     }
+}
 
-    /// `begin` of the contract.
-    pub(crate) fn begin(&mut self, transaction: &Transaction) -> Result<(), Error> {
+impl<T: Transport> weir_sdk::Sink for Sink<T> {
+    /// Dropping a load cuts it off.
+    type Open = Load<T::Upload>;
+    type Error = Error;
+
+    fn begin(&mut self, transaction: &Transaction) -> Result<Self::Open, Error> {
         let deadline = self.client.start_call();
-        let (Role::Writer, Some(writer)) = (self.role, &mut self.writer) else {
-            return Err(broken("begin in an instance that is not a writer"));
-        };
-        if !matches!(self.state, State::None) {
-            return Err(broken(format!("begin of {} while another transaction is open", transaction.label)));
-        }
+        let Some(writer) = &mut self.writer else { return Err(broken("begin in an instance that is not a writer")) };
         writer.check_storage(&mut self.client, deadline)?;
-        match self.client.begin_load(&transaction.label, &writer.headers, deadline) {
-            Ok(load) => {
-                self.state = State::Writing(load);
-                Ok(())
-            }
-            Err(error) => {
-                self.state = State::Failed { label: transaction.label.clone(), error: error.clone() };
-                Err(error)
-            }
-        }
+        self.client.begin_load(&transaction.label, &writer.headers, deadline)
     }
 
-    /// `invoke` of the contract.
-    pub(crate) fn invoke(&mut self, label: &str, batch: RecordBatch) -> Result<Vec<Rejection>, Error> {
+    fn invoke(&mut self, load: Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
         let deadline = self.client.start_call();
-        let load = self.take_load(label)?;
         let Some(writer) = &mut self.writer else { return Err(broken("invoke in an instance that is not a writer")) };
-        let keys =
-            if writer.columns.is_empty() || self.client.config.columns.is_some() { Vec::new() } else { first_keys(&batch.values.bytes) };
-        let checked = writer.check_names(&keys, &self.client.config.table);
-        let written = checked.and_then(|()| rows(writer.format, &writer.fields, batch)).and_then(|Rows { bytes, count, rejections }| {
-            self.client.write_rows(load, &bytes, count, deadline).map(|load| (load, rejections))
-        });
-        match written {
-            Ok((load, rejections)) => {
-                self.state = State::Writing(load);
-                Ok(rejections)
-            }
-            Err(error) => {
-                self.state = State::Failed { label: label.to_owned(), error: error.clone() };
-                Err(error)
-            }
-        }
+        let keys = if writer.columns.is_empty() || self.client.config.columns.is_some() { Vec::new() } else { first_keys(batch.bytes) };
+        writer.check_names(&keys, &self.client.config.table)?;
+        let Rows { bytes, count, rejections } = rows(writer.format, &writer.fields, batch)?;
+        Ok((self.client.write_rows(load, &bytes, count, deadline)?, rejections))
     }
 
-    /// `precommit` of the contract.
-    pub(crate) fn precommit(&mut self, label: &str) -> Result<Prepared, Error> {
+    fn precommit(&mut self, load: Self::Open) -> Result<Prepared, Error> {
         let deadline = self.client.start_call();
-        let load = self.take_load(label)?;
         self.client.finish_load(load, deadline)
     }
 
-    /// `commit` of the contract.
-    pub(crate) fn commit(&mut self, transaction: &Transaction, handle: &[u8]) -> Result<Verdict, Error> {
+    fn commit(&mut self, Transaction { label, .. }: &Transaction, handle: &[u8]) -> Result<Verdict, Error> {
         let deadline = self.client.start_call();
         let handle = Handle::decode(handle)?;
-        if handle.label != transaction.label {
-            return Err(broken(format!("the handle belongs to {}, not to {}", handle.label, transaction.label)));
+        if handle.label != *label {
+            return Err(broken(format!("the handle belongs to {}, not to {label}", handle.label)));
         }
         self.client.commit(&handle, deadline)
     }
 
-    /// `abort` of the contract. A load of this instance is cut off first.
-    pub(crate) fn abort(&mut self, transaction: &Transaction) -> Result<(), Error> {
+    fn abort(&mut self, Transaction { label, .. }: &Transaction) -> Result<(), Error> {
         let deadline = self.client.start_call();
-        let ours = match &self.state {
-            State::None => false,
-            State::Writing(load) => load.label == transaction.label,
-            State::Failed { label, .. } => *label == transaction.label,
-        };
-        if ours {
-            self.state = State::None;
-        }
-        self.client.abort(&transaction.label, deadline)
-    }
-
-    /// Takes the label's open load out of the instance. Repeats the error of a failed load.
-    fn take_load(&mut self, label: &str) -> Result<Load<T::Upload>, Error> {
-        match std::mem::replace(&mut self.state, State::None) {
-            State::Writing(load) if load.label == label => Ok(load),
-            State::Failed { label: failed, error } if failed == label => {
-                self.state = State::Failed { label: failed, error: error.clone() };
-                Err(error)
-            }
-            other => {
-                self.state = other;
-                Err(broken(format!("no transaction {label} is open")))
-            }
-        }
+        self.client.abort(label, deadline)
     }
 }
 
@@ -217,17 +154,13 @@ impl<T: Transport> Sink<T> {
 /// line feeds.
 fn profile(config: &Config, ends: bool) -> Profile {
     Profile {
-        target: config.target(),
         ends,
-        keys: false,
-        timestamps: false,
-        headers: false,
         max_batch_bytes: BATCH_BYTES,
-        max_batch_records: 0,
         prepared_lifetime_s: Some(config.prepared_lifetime_s),
         settle_ms: config.settle_ms,
         also_known_as: config.other_names(),
         labels_kept_s: Some(config.labels_kept_s),
+        ..Profile::new(config.target())
     }
 }
 

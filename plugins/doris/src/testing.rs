@@ -7,7 +7,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::rc::Rc;
 
-use crate::transport::{Limits, Request, Response, Transport, TransportError, Upload, Written};
+use weir_sdk::http::{Limits, Request, Response, Transport, TransportError, Upload, Written};
 
 /// The outcome of the next request.
 pub(crate) enum Step {

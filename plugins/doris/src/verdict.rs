@@ -7,8 +7,10 @@
 //! `CloudGlobalTransactionMgr.java`; BE `stream_load_2pc.cpp`, `thrift_rpc_helper.cpp`; cloud
 //! `meta_service_txn.cpp`.
 
-use crate::bindings::weir::sink::types::Error;
-use crate::error::{ErrorExt, bad_data, conflict, refused, unavailable, words};
+use weir_sdk::Error;
+use weir_sdk::error::{bad_data, conflict, refused, unavailable};
+
+use crate::error::words;
 use crate::reply::{LoadReply, Reply};
 
 /// Answer to "commit this transaction", by label or by id.

@@ -2,8 +2,9 @@
 
 #![allow(clippy::panic, reason = "a panic is a failed test")]
 
+use weir_sdk::ErrorKind;
+
 use super::*;
-use crate::bindings::weir::sink::types::ErrorKind;
 
 fn short(status: &str, msg: &str) -> Reply {
     Reply::Short { status: status.into(), msg: msg.into() }

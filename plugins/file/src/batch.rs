@@ -1,76 +1,9 @@
 //! Turns a batch of records into the bytes of a file, and rejects records that a file cannot hold.
 
-use std::borrow::Cow;
+use weir_sdk::{Batch, Format, Framing, Rejection};
 
 use crate::config::Separator;
 use crate::error::Error;
-
-/// The contract's `format`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Format {
-    /// Bytes.
-    Opaque,
-    /// Text without structure.
-    Lines,
-    /// One JSON value a record.
-    Json,
-    /// One row a record.
-    Csv,
-}
-
-impl Format {
-    /// The default extension.
-    pub fn extension(self) -> &'static str {
-        match self {
-            Self::Opaque => "bin",
-            Self::Lines => "txt",
-            Self::Json => "jsonl",
-            Self::Csv => "csv",
-        }
-    }
-}
-
-/// The contract's `framing`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Framing {
-    /// The records' bytes and nothing else.
-    Bare,
-    /// Every record ends in its one line feed.
-    LineFeed,
-}
-
-/// The parts of the contract's `record-batch` that this sink reads.
-#[derive(Debug, Clone, Copy)]
-pub struct Batch<'a> {
-    /// How the records end.
-    pub framing: Framing,
-    /// The number of records.
-    pub count: u32,
-    /// Their bytes back to back.
-    pub bytes: &'a [u8],
-    /// The end of each record. With line-feed framing, it is empty unless the sink asked for it.
-    pub ends: &'a [u32],
-    /// Rising indexes of null values.
-    pub absent: &'a [u32],
-    /// Milliseconds since 1970, or `i64::MIN` if unknown. Empty unless the sink asked for them.
-    pub timestamps: &'a [i64],
-}
-
-impl Batch<'_> {
-    /// The timestamp of a record, if its source gave one.
-    pub fn timestamp_ms(&self, index: u32) -> Option<i64> {
-        self.timestamps.get(index as usize).copied().filter(|&time| time != i64::MIN)
-    }
-}
-
-/// A record that no file can hold.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Rejection {
-    /// Its index in the batch.
-    pub index: u32,
-    /// Shown to the user, and kept with the dead letter.
-    pub reason: Cow<'static, str>,
-}
 
 /// The reason for a null value.
 pub const NULL_VALUE: &str = "a file cannot hold a null value";
@@ -133,7 +66,7 @@ pub fn each_record(
             // A CSV row may have line feeds, inside quotes.
             rejections.push(Rejection { index, reason: LINE_FEED_INSIDE.into() });
         } else if let Some(reason) = take(index, record, ending)? {
-            rejections.push(Rejection { index, reason: reason.into() });
+            rejections.push(Rejection { index, reason });
         }
     }
     match absent.next() {
@@ -186,13 +119,13 @@ mod tests {
     }
 
     fn bare<'a>(bytes: &'a str, ends: &'a [u32], absent: &'a [u32]) -> Batch<'a> {
-        Batch { framing: Framing::Bare, count: ends.len() as u32, bytes: bytes.as_bytes(), ends, absent, timestamps: &[] }
+        Batch { framing: Framing::Bare, count: ends.len() as u32, bytes: bytes.as_bytes(), ends, absent, ..Batch::EMPTY }
     }
 
     #[test]
     fn lines_are_forwarded_in_one_piece() {
         let bytes = "a\n\nc\n";
-        let batch = Batch { framing: Framing::LineFeed, count: 3, bytes: bytes.as_bytes(), ends: &[], absent: &[], timestamps: &[] };
+        let batch = Batch { framing: Framing::LineFeed, count: 3, bytes: bytes.as_bytes(), ..Batch::EMPTY };
         let mut pieces = Vec::new();
         for separator in [Separator::LineFeed, Separator::None] {
             write(batch, Format::Lines, separator, |piece| {
@@ -216,7 +149,7 @@ mod tests {
         let rejected = |index| vec![Rejection { index, reason: NULL_VALUE.into() }];
         let batch = bare("ab", &[1, 1, 1, 2], &[2]);
         assert_eq!(text(batch, Format::Json, Separator::LineFeed).unwrap(), ("a\n\nb\n".to_owned(), rejected(2)));
-        let framed = Batch { framing: Framing::LineFeed, count: 3, bytes: b"a\n\nb\n", ends: &[2, 3, 5], absent: &[1], timestamps: &[] };
+        let framed = Batch { framing: Framing::LineFeed, count: 3, bytes: b"a\n\nb\n", ends: &[2, 3, 5], absent: &[1], ..Batch::EMPTY };
         assert_eq!(text(framed, Format::Json, Separator::LineFeed).unwrap(), ("a\nb\n".to_owned(), rejected(1)));
         let blind = Batch { ends: &[], ..framed };
         assert!(matches!(text(blind, Format::Json, Separator::LineFeed), Err(Error::Nulls)));
@@ -248,7 +181,7 @@ mod tests {
             let batch = if batch.framing == Framing::LineFeed { Batch { count: 2, ..batch } } else { batch };
             assert!(matches!(text(batch, Format::Json, Separator::LineFeed), Err(Error::Contract(_))), "{batch:?}");
         }
-        let nothing = Batch { framing: Framing::LineFeed, count: 0, bytes: b"", ends: &[], absent: &[], timestamps: &[] };
+        let nothing = Batch { framing: Framing::LineFeed, count: 0, bytes: b"", ..Batch::EMPTY };
         assert_eq!(text(nothing, Format::Json, Separator::LineFeed).unwrap(), (String::new(), Vec::new()));
     }
 

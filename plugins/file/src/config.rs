@@ -2,16 +2,15 @@
 
 use std::fmt;
 
-use serde::Deserialize;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use weir_sdk::Format;
 
-use crate::batch::{self, Format};
+use crate::batch;
 use crate::compression::Compression;
 use crate::error::Error;
 use crate::name::{Extension, Prefix};
 use crate::route::template::Template;
-
-/// The JSON Schema of the config, as `describe` gives it.
-pub const SCHEMA: &str = include_str!("../config.schema.json");
 
 /// An idle sink looks at its queue once in each interval.
 const MIN_ROLL_INTERVAL_MS: u32 = 100;
@@ -72,7 +71,7 @@ impl Naming {
 }
 
 /// The ending for a record that arrives without a line feed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Separator {
     /// One line feed; a record that has one inside is rejected.
@@ -82,31 +81,67 @@ pub enum Separator {
     None,
 }
 
-#[derive(Deserialize)]
+/// The config as it is written. Users read the doc comments of its keys in the schema.
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct Raw {
+#[schemars(title = "Config of the file sink")]
+pub struct Raw {
+    /// The folder to write into, as the plugin sees it: a folder from `grant: { folders: … }`, or
+    /// one inside it. It must exist, because a missing folder often means a missing mount.
+    #[schemars(length(max = 1024), pattern(r"^/+(([^/.]|\.[^/.]|\.\.[^/])[^/]*(/+|$))*$"), extend("examples" = ["/out", "/out/orders"]))]
     directory: String,
+    /// The start of each file's name: `<prefix>-<label>.<extension>`. With date parts such as `%Y`
+    /// (in UTC) or fields such as `{country}`, it is a template and may have folders. Give each
+    /// sink in a folder its own prefix.
+    #[schemars(pattern("^[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}$|[%{]"), extend("examples" = ["orders", "dt=%Y-%m-%d/country={country}/orders"]))]
     prefix: String,
-    time_field: Option<String>,
-    #[serde(default)]
-    compression: Compression,
-    roll_interval: Option<String>,
+    /// The end of each file's name, without the first dot. The default is `jsonl` for JSON, `csv`
+    /// for CSV, `txt` for lines and `bin` for other input. Compression adds `.gz` or `.zst`.
+    #[schemars(pattern(r"^[A-Za-z0-9_-]{1,16}(\.[A-Za-z0-9_-]{1,16})?$"), extend("examples" = ["jsonl", "csv"]))]
     extension: Option<String>,
+    /// Start a new file when a file has reached this many bytes, after compression. The files are
+    /// then numbered: `<prefix>-<label>.<number>.<extension>`.
+    #[schemars(range(min = 1, max = (1_u64 << 53) - 1), extend("examples" = [268435456]))]
     roll_bytes: Option<u64>,
+    /// For CSV input: start each file with the names of the columns.
     #[serde(default = "yes")]
     header: bool,
+    /// For records that arrive without line feeds. `line-feed` adds one to each record, and rejects
+    /// a record that contains one (except in CSV). `none` writes the records back to back.
     #[serde(default)]
     separator: Separator,
+    /// The field that gives the date in `prefix`. A record without a readable time in it is
+    /// rejected. The default is the record's timestamp, or the clock if the source has no
+    /// timestamps.
+    #[schemars(extend("examples" = ["created_at"]))]
+    time_field: Option<String>,
+    /// How to compress the files.
+    #[serde(default)]
+    compression: Compression,
+    /// Keep committed records hidden for this long, then publish the records of all epochs and
+    /// lanes together, in fewer and larger files. From 100ms to 24h. By default, each commit
+    /// publishes its own files.
+    #[schemars(extend("examples" = ["10m"]))]
+    roll_interval: Option<String>,
 }
 
 fn yes() -> bool {
     true
 }
 
+impl Raw {
+    pub(crate) fn parse(json: &str) -> Result<Self, Error> {
+        serde_json::from_slice(json.as_bytes()).map_err(|error| Error::Config(error.to_string()))
+    }
+}
+
 impl Config {
     /// Reads the JSON object that `open` receives.
     pub fn parse(json: &str) -> Result<Self, Error> {
-        let raw: Raw = serde_json::from_slice(json.as_bytes()).map_err(|error| Error::Config(error.to_string()))?;
+        Self::check(Raw::parse(json)?)
+    }
+
+    pub(crate) fn check(raw: Raw) -> Result<Self, Error> {
         let extension = raw.extension.as_deref().map(|text| checked("extension", text, Extension::parse(text)));
         if raw.roll_bytes == Some(0) {
             return Err(Error::Config("roll_bytes must be more than 0".to_owned()));
@@ -201,7 +236,7 @@ mod tests {
 
     #[test]
     fn the_schema_and_the_code_agree_on_every_config() {
-        let schema: Value = serde_json::from_str(SCHEMA).unwrap();
+        let schema: Value = serde_json::from_str(&weir_sdk::config::schema::<Raw>()).unwrap();
         let validator = jsonschema::draft202012::new(&schema).unwrap();
         let base = json!({ "directory": "/out", "prefix": "orders" });
         let with = |key: &str, value: Value| {
@@ -256,7 +291,7 @@ mod tests {
 
     #[test]
     fn the_schemas_defaults_are_the_codes() {
-        let schema: Value = serde_json::from_str(SCHEMA).unwrap();
+        let schema: Value = serde_json::from_str(&weir_sdk::config::schema::<Raw>()).unwrap();
         let config = Config::parse(r#"{"directory":"/out","prefix":"orders"}"#).unwrap();
         assert_eq!(schema["properties"]["header"]["default"], json!(config.header));
         assert_eq!(schema["properties"]["separator"]["default"], json!("line-feed"));

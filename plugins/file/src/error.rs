@@ -1,26 +1,13 @@
 //! The sink's errors. Each has a kind, which says who must act and whether a retry helps.
 
+use weir_sdk::ErrorKind;
+
 use crate::config::Directory;
 use crate::folder::{Cause, Fault};
 use crate::name::Label;
 
-/// The contract's `error-kind`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
-    /// Try again.
-    Unavailable,
-    /// The operator must fix the config, the grant, the permissions or the mount.
-    Refused,
-    /// The transaction has records that cannot be written.
-    BadData,
-    /// The host's records and the folder disagree.
-    Conflict,
-    /// A bug, of this plugin or of its host.
-    Broken,
-}
-
 /// Why a call failed.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, Clone, thiserror::Error)]
 pub enum Error {
     /// The config breaks a rule. The host has checked the schema, so this is a rule that the schema
     /// cannot express, or no schema was used.
@@ -188,7 +175,7 @@ pub enum Error {
 
 impl Error {
     /// Who must act.
-    pub fn kind(&self) -> Kind {
+    pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Config(_)
             | Self::NotGranted { .. }
@@ -201,15 +188,15 @@ impl Error {
             | Self::Resized { .. }
             | Self::Damaged { .. }
             | Self::QueueGone(_)
-            | Self::TooManyFiles { .. } => Kind::Refused,
+            | Self::TooManyFiles { .. } => ErrorKind::Refused,
             Self::Step { fault, .. } => match fault.cause {
-                Cause::Denied | Cause::WrongKind | Cause::Unsupported => Kind::Refused,
-                Cause::Missing | Cause::Exists | Cause::Full | Cause::Failed => Kind::Unavailable,
+                Cause::Denied | Cause::WrongKind | Cause::Unsupported => ErrorKind::Refused,
+                Cause::Missing | Cause::Exists | Cause::Full | Cause::Failed => ErrorKind::Unavailable,
             },
-            Self::Disturbed { .. } => Kind::Unavailable,
-            Self::Taken { .. } | Self::Committed { .. } => Kind::Conflict,
-            Self::Nulls => Kind::BadData,
-            Self::Encode(_) | Self::Handle(_) | Self::Contract(_) => Kind::Broken,
+            Self::Disturbed { .. } => ErrorKind::Unavailable,
+            Self::Taken { .. } | Self::Committed { .. } => ErrorKind::Conflict,
+            Self::Nulls => ErrorKind::BadData,
+            Self::Encode(_) | Self::Handle(_) | Self::Contract(_) => ErrorKind::Broken,
         }
     }
 
@@ -219,6 +206,19 @@ impl Error {
             Self::Step { fault, .. } | Self::NoFolder { fault, .. } | Self::NotWritable { fault, .. } => &fault.code,
             _ => "",
         }
+    }
+}
+
+impl From<Error> for weir_sdk::Error {
+    fn from(error: Error) -> Self {
+        Self::new(error.kind(), &error).with_code(error.code())
+    }
+}
+
+/// This sink gets errors from the SDK only for calls out of order.
+impl From<weir_sdk::Error> for Error {
+    fn from(error: weir_sdk::Error) -> Self {
+        Self::Contract(error.message)
     }
 }
 

@@ -22,7 +22,55 @@ pub mod staged;
 pub mod transaction;
 
 #[cfg(target_family = "wasm")]
-mod guest;
+mod plugin {
+    use weir_sdk::{About, Guarantee, Plugin, Profile, Setup};
+
+    use crate::config::{Config, Raw};
+    use crate::error::Error;
+    use crate::folder::wasi::WasiFolder;
+    use crate::sink::{Instance, Sink};
+    use crate::{handle, transaction};
+
+    weir_sdk::export!(Sink<WasiFolder>, timer);
+
+    impl Plugin for Sink<WasiFolder> {
+        const ABOUT: About = About {
+            name: "file",
+            summary: "Writes records into files of a folder, each exactly once.",
+            documentation: include_str!("../README.md"),
+            guarantee: Guarantee::ExactlyOnce,
+            handle_formats: &handle::FORMATS,
+            needs: &[
+                ("wasi:filesystem/preopens", "to find the folder that was granted"),
+                ("wasi:filesystem/types", "to write, sync and rename files in it"),
+            ],
+        };
+        type Config = Raw;
+
+        fn open(config: Self::Config, setup: &Setup) -> Result<(Self, Profile), Error> {
+            let config = Config::check(config)?;
+            let folder = WasiFolder::open(&config.directory)?;
+            let profile = Profile {
+                ends: config.wants_ends(),
+                timestamps: config.wants_timestamps(),
+                max_batch_bytes: transaction::BUFFER_BYTES as u32,
+                ..Profile::new(config.directory.target())
+            };
+            let instance = Instance::new(&setup.pipeline, &setup.sink, setup.call_limit_ms, random);
+            Ok((Self::new(config, setup.input.format, &setup.input.columns, setup.role, folder, instance)?, profile))
+        }
+
+        fn read_config(json: &str) -> Result<Self::Config, Error> {
+            Raw::parse(json)
+        }
+    }
+
+    /// 16 random bytes from the host.
+    fn random() -> [u8; 16] {
+        let (high, low) = (wasip2::random::random::get_random_u64(), wasip2::random::random::get_random_u64());
+        (u128::from(high) << 64 | u128::from(low)).to_be_bytes()
+    }
+}
 
 #[cfg(test)]
 mod tests;

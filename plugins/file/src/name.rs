@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use crate::batch::Format;
+use weir_sdk::Format;
 
 /// The most bytes in a label, by the contract.
 const LABEL_BYTES: usize = 64;
@@ -99,7 +99,12 @@ pub struct Extension(String);
 impl Extension {
     /// The default for a format.
     pub fn of(format: Format) -> Self {
-        Self(format.extension().to_owned())
+        Self(String::from(match format {
+            Format::Opaque => "bin",
+            Format::Lines => "txt",
+            Format::Json => "jsonl",
+            Format::Csv => "csv",
+        }))
     }
 
     /// Accepts one short word, or two with a dot between them.

@@ -70,7 +70,7 @@ impl<F: Folder> Roller<F> {
                         break None;
                     }
                     Err(error) => {
-                        eprintln!("cannot publish the records of another sink in {}: {error}", queue.path());
+                        weir_sdk::info!("cannot publish the records of another sink in {}: {error}", queue.path());
                         break Some(ADOPT_AFTER_MS);
                     }
                 }

@@ -6,10 +6,10 @@ mod time;
 
 use chrono::DateTime;
 
-use crate::batch::Format;
 use crate::error::Error;
 use fields::Fields;
 use template::Template;
+use weir_sdk::Format;
 
 /// A template that is bound to the input's format and columns.
 pub struct Router {

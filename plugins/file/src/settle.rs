@@ -6,6 +6,8 @@
 //!
 //! If all prepared files are present, the marker does not matter. Otherwise see [`Missing`].
 
+use weir_sdk::Verdict;
+
 use crate::config::Directory;
 use crate::error::{During, Error};
 use crate::folder::steps::size;
@@ -14,17 +16,6 @@ use crate::handle::Handle;
 use crate::name::{Label, Prefix};
 use crate::staged::{self, history};
 use crate::{marker, record};
-
-/// The verdicts that this sink can give. It can never be sure enough for `lost`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
-    /// This call did the commit, or the rest of it.
-    Committed,
-    /// There was nothing left to do.
-    AlreadyCommitted,
-    /// Files are gone, and nothing says that they were published before.
-    Unknown,
-}
 
 /// The reason why temporary files are missing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,6 +27,7 @@ enum Missing {
 }
 
 /// Publishes the files of a prepared transaction that are not published yet.
+/// It can never be sure enough to answer `lost`.
 pub fn commit(folder: &impl Folder, directory: &Directory, label: &Label, handle: &Handle) -> Result<Verdict, Error> {
     let prepared = prepared(folder, label, handle)?;
     if prepared.len() < handle.files as usize && missing(folder, directory, label, handle, &prepared)? == Missing::Unaccounted {
@@ -85,7 +77,7 @@ fn missing(folder: &impl Folder, directory: &Directory, label: &Label, handle: &
 
 /// Logs the likely cause of the verdict `unknown`.
 pub(crate) fn report_gone(directory: &Directory, label: &Label, notes: &str) {
-    eprintln!(
+    weir_sdk::info!(
         "files of {label} are gone, and {notes} does not say that they were published: does a job delete old or hidden files in {directory}?"
     );
 }

@@ -13,7 +13,7 @@ pub(crate) mod settle;
 
 use std::collections::BTreeMap;
 
-use crate::batch::{self, Batch, Format, Rejection};
+use crate::batch;
 use crate::config::{Config, Naming, Separator};
 use crate::error::{During, Error};
 use crate::folder::{Cause, Folder, steps};
@@ -22,6 +22,7 @@ use crate::name::{Label, Prefix};
 use crate::route::Router;
 use files::{Files, Layout};
 use handle::StagedHandle;
+use weir_sdk::{Batch, Format, Rejection};
 
 /// The most files of a transaction.
 pub const FILES: u32 = 50_000;
@@ -81,10 +82,6 @@ impl<F: Folder> Staged<F> {
             None => Output::Files(Files::new(manifest::of_stage(&stage))),
         };
         Ok(Self { label, folder_id, stems, layout, buffers: BTreeMap::new(), output, records: 0 })
-    }
-
-    pub(crate) fn label(&self) -> &Label {
-        &self.label
     }
 
     /// Takes a batch. `now_ms` is the time of records that have none.

@@ -56,11 +56,6 @@ impl<F: Folder> Transaction<F> {
         Ok(transaction)
     }
 
-    /// The label.
-    pub fn label(&self) -> &Label {
-        &self.label
-    }
-
     /// Takes bytes; they are in a file or in the buffer.
     pub fn append(&mut self, folder: &F, bytes: &[u8]) -> Result<(), Error> {
         let output = match &mut self.current {

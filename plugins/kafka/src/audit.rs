@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use weir_kafka::batch::{Batch, Marker};
 use weir_kafka::{Error, Fetch, Fetched, Isolation, Moment, Partition};
+use weir_sdk::Verdict;
 
 use crate::Client;
 use crate::handle::{Handle, Span};
-use crate::types::Verdict;
 
 /// Bytes of the first and of the largest fetch in the search for a marker.
 const FIRST_SEARCH_BYTES: i32 = 8 * 1024;

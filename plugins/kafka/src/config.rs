@@ -1,41 +1,62 @@
-//! The sink's keys. `config.schema.json` describes each.
+//! The sink's keys. Users read their doc comments in the schema.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use serde::{Deserialize, Deserializer};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::{Deserialize, Deserializer, Serialize};
 use weir_kafka::Login;
 use weir_kafka::batch::Codec;
+use weir_sdk::Error;
+use weir_sdk::error::refused;
 
-use crate::error::refused;
-use crate::types::Error;
-
-pub(crate) const SCHEMA: &str = include_str!("config.schema.json");
-
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(title = "Apache Kafka sink")]
 pub(crate) struct Config {
+    /// The bootstrap brokers, each as host:port.
+    #[schemars(length(min = 1))]
     pub(crate) brokers: Vec<String>,
+    /// The topic to write to. It must exist.
+    #[schemars(pattern("^[A-Za-z0-9._-]{1,249}$"))]
     pub(crate) topic: Option<String>,
+    /// The JSON field or CSV column that names each record's topic, instead of `topic`.
     pub(crate) topic_field: Option<String>,
+    /// The JSON field or CSV column to use as the record key. By default, a record keeps its key
+    /// from the source, if it has one.
     pub(crate) key_field: Option<String>,
+    /// How to choose the partition. key: hash the key, as Kafka's Java client does. source: use the
+    /// record's partition in the Kafka source.
     #[serde(default)]
     pub(crate) partition_by: PartitionBy,
+    /// The JSON field or CSV column to hash instead of the key when choosing the partition.
     pub(crate) partition_field: Option<String>,
+    /// The record timestamp. source: the timestamp from the source, or the time of writing if there
+    /// is none. now: the time of writing.
     #[serde(default)]
     pub(crate) timestamp: Timestamp,
+    /// Headers to add to each record, after its headers from the source.
     #[serde(default)]
+    #[schemars(extend("default" = null))]
     pub(crate) headers: BTreeMap<String, String>,
+    /// The compression codec for record batches.
     #[serde(default)]
+    #[schemars(with = "String", extend("enum" = ["none", "gzip", "snappy", "lz4", "zstd"], "default" = "none"))]
     pub(crate) compression: Codec,
+    /// The time from a transaction's first record until the broker aborts it. It must not exceed
+    /// the brokers' transaction.max.timeout.ms.
     #[serde(rename = "transaction_timeout", default = "default_timeout_ms", deserialize_with = "timeout_ms")]
+    #[schemars(with = "String", extend("default" = "15m"))]
     pub(crate) timeout_ms: i32,
+    /// Encrypt the connections with TLS. Set certificate files under the sink's `grant`.
     #[serde(default)]
     pub(crate) tls: bool,
+    /// The credentials for SASL authentication.
+    #[schemars(default, schema_with = "login_schema")]
     pub(crate) sasl: Option<Login>,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum PartitionBy {
     #[default]
@@ -43,12 +64,26 @@ pub(crate) enum PartitionBy {
     Source,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Timestamp {
     #[default]
     Source,
     Now,
+}
+
+/// [`Login`] belongs to the protocol's crate, which has no schemas.
+fn login_schema(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({
+        "type": "object",
+        "additionalProperties": false,
+        "required": ["mechanism", "user", "password"],
+        "properties": {
+            "mechanism": { "type": "string", "enum": ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"] },
+            "user": { "type": "string" },
+            "password": { "type": "string", "writeOnly": true }
+        }
+    })
 }
 
 /// The brokers' default maximum.
@@ -63,16 +98,13 @@ fn timeout_ms<'de, D: Deserializer<'de>>(from: D) -> Result<i32, D::Error> {
 }
 
 impl Config {
-    pub(crate) fn parse(json: &str) -> Result<Self, Error> {
-        // Parse through a value, so that errors do not cite lines of JSON that the user never
-        // wrote.
-        let config: Self = serde_json::from_str(json).and_then(serde_json::from_value).map_err(refused)?;
-        if config.topic.is_some() == config.topic_field.is_some() {
+    pub(crate) fn check(&self) -> Result<(), Error> {
+        if self.topic.is_some() == self.topic_field.is_some() {
             return Err(refused("the sink needs either `topic` or `topic_field`"));
         }
-        if config.partition_field.is_some() && config.partition_by == PartitionBy::Source {
+        if self.partition_field.is_some() && self.partition_by == PartitionBy::Source {
             return Err(refused("`partition_field` contradicts `partition_by: source`; remove one of them"));
         }
-        Ok(config)
+        Ok(())
     }
 }

@@ -89,11 +89,7 @@ impl<'a> Coordinator<'a> {
     /// Writes the markers again, using an empty transaction. A marker ends any transaction that its
     /// producer id has open in the partition.
     pub(crate) fn mark_again(&self, client: &mut Client, producer: Producer, end: End, partitions: &[Partition]) -> Result<(), Error> {
-        eprintln!(
-            "warning: Kafka has ended {} without a marker in {} partitions; requesting the marker again",
-            self.label,
-            partitions.len()
-        );
+        weir_sdk::warn!("Kafka has ended {} without a marker in {} partitions; requesting the marker again", self.label, partitions.len());
         let producer = if end == End::Abort { self.fence(client)? } else { producer };
         self.add(client, producer, &partitions.iter().collect::<Vec<_>>())?;
         self.end(client, producer, end, false).map(drop)

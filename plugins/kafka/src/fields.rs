@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use csv_core::{ReadFieldResult, Reader, ReaderBuilder, Terminator};
 use serde_json::value::RawValue;
+use weir_sdk::error::refused;
+use weir_sdk::{Error, Format, Input};
 
 use crate::config::Config;
-use crate::error::refused;
-use crate::types::{Error, Format, Input};
 
 /// One for the topic, one for the key, one for the partition.
 type Three<T> = [Option<T>; 3];
@@ -92,7 +92,7 @@ mod tests {
 
     #[test]
     fn a_key_is_the_text_of_its_field() {
-        let config = Config::parse(r#"{"brokers":["b:1"],"topic":"t","key_field":"id"}"#).unwrap();
+        let config = weir_sdk::config::parse(r#"{"brokers":["b:1"],"topic":"t","key_field":"id"}"#).unwrap();
         let fields = |format| Fields::new(&config, &Input { format, columns: vec!["name".into(), " id".into()] });
         for (format, record, key) in [
             (Format::Json, r#"{"id":"a\u00e4\""}"#, Ok(Some("aä\""))),

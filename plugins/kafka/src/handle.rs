@@ -6,9 +6,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use weir_kafka::batch::Producer;
 use weir_kafka::{Partition, TopicId};
-
-use crate::error::broken;
-use crate::types::Error;
+use weir_sdk::Error;
+use weir_sdk::error::broken;
 
 pub(crate) const FORMAT: &str = "kafka-1";
 

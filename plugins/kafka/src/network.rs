@@ -1,56 +1,32 @@
-//! Blocking connections over wasi:sockets, which the host encrypts on request.
+//! Lends the SDK's sockets to the Kafka protocol.
 
 use std::io::{self, Read, Write};
 use std::time::Duration;
 
-use wasip2::clocks::monotonic_clock;
-use wasip2::io::poll::{Pollable, poll};
-use wasip2::io::streams::{InputStream, OutputStream, StreamError};
-use wasip2::sockets::instance_network::instance_network;
-use wasip2::sockets::ip_name_lookup::resolve_addresses;
-use wasip2::sockets::network::{ErrorCode, IpAddress, IpAddressFamily, IpSocketAddress, Ipv4SocketAddress, Ipv6SocketAddress};
-use wasip2::sockets::tcp::TcpSocket;
-use wasip2::sockets::tcp_create_socket::create_tcp_socket;
 use weir_kafka::{Address, Error, Network, Stream};
-
-use bindings::weir::net::tls::{Failure, handshake};
-
-#[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated from the interface")]
-mod bindings {
-    wit_bindgen::generate!({
-        path: "../../wit/net/since-v0.1.0",
-        world: "imports",
-        with: { "wasi:io/streams@0.2.1": wasip2::io::streams, "wasi:sockets/tcp@0.2.1": wasip2::sockets::tcp },
-    });
-}
+use weir_sdk::tcp::{self, ErrorCode, TlsError};
 
 pub(crate) struct Sockets {
     pub(crate) tls: bool,
 }
 
-/// The streams come first, because they must be dropped before their socket.
-pub(crate) struct Socket {
-    input: InputStream,
-    output: OutputStream,
-    tcp: TcpSocket,
-    limit: Duration,
-}
+pub(crate) struct Socket(tcp::Socket);
 
 impl Network for Sockets {
     type Stream = Socket;
 
     fn connect(&self, address: &Address, limit: Duration) -> Result<Socket, Error> {
-        let socket = connect(address, limit).map_err(|code| match code {
+        let socket = tcp::Socket::connect(&address.host, address.port, limit).map_err(|code| match code {
             ErrorCode::AccessDenied => Error::refused(format!("the sink may not connect to broker {address}; add it to `grant.tcp`")),
             _ => Error::unavailable(format!("cannot connect to {address}: {}", code.name().replace('-', " "))),
         })?;
         if !self.tls {
-            return Ok(socket);
+            return Ok(Socket(socket));
         }
-        match handshake(&socket.tcp, socket.input, socket.output, &address.host, limit.as_millis() as u32) {
-            Ok((input, output)) => Ok(Socket { input, output, ..socket }),
-            Err(Failure::Refused(why)) => Err(Error::tls_refused(address, why)),
-            Err(Failure::Unavailable(why)) => Err(Error::tls_cut_off(address, why)),
+        match socket.start_tls(&address.host, limit) {
+            Ok(socket) => Ok(Socket(socket)),
+            Err(TlsError::Refused(why)) => Err(Error::tls_refused(address, why)),
+            Err(TlsError::Unavailable(why)) => Err(Error::tls_cut_off(address, why)),
         }
     }
 
@@ -59,76 +35,25 @@ impl Network for Sockets {
     }
 }
 
-/// Each of the name's addresses gets a share of the time.
-fn connect(address: &Address, limit: Duration) -> Result<Socket, ErrorCode> {
-    let lookup = resolve_addresses(&instance_network(), &address.host)?;
-    wait(&lookup.subscribe(), limit).map_err(|_| ErrorCode::Timeout)?;
-    let ips = std::iter::from_fn(|| lookup.resolve_next_address().transpose()).collect::<Result<Vec<_>, _>>()?;
-    let mut socket = Err(ErrorCode::NameUnresolvable);
-    for ip in &ips {
-        socket = socket.or_else(|_| connect_to(*ip, address.port, limit / ips.len() as u32));
-    }
-    socket
-}
-
-fn connect_to(ip: IpAddress, port: u16, limit: Duration) -> Result<Socket, ErrorCode> {
-    let (family, remote) = match ip {
-        IpAddress::Ipv4(address) => (IpAddressFamily::Ipv4, IpSocketAddress::Ipv4(Ipv4SocketAddress { port, address })),
-        IpAddress::Ipv6(address) => {
-            (IpAddressFamily::Ipv6, IpSocketAddress::Ipv6(Ipv6SocketAddress { port, address, flow_info: 0, scope_id: 0 }))
-        }
-    };
-    let tcp = create_tcp_socket(family)?;
-    tcp.start_connect(&instance_network(), remote)?;
-    wait(&tcp.subscribe(), limit).map_err(|_| ErrorCode::Timeout)?;
-    let (input, output) = tcp.finish_connect()?;
-    Ok(Socket { input, output, tcp, limit })
-}
-
-fn wait(pollable: &Pollable, limit: Duration) -> io::Result<()> {
-    let timer = monotonic_clock::subscribe_duration(limit.as_nanos() as u64);
-    if poll(&[pollable, &timer]).contains(&0) { Ok(()) } else { Err(io::ErrorKind::TimedOut.into()) }
-}
-
-fn failed(error: StreamError) -> io::Error {
-    let StreamError::LastOperationFailed(error) = error else { return io::ErrorKind::UnexpectedEof.into() };
-    let words = error.to_debug_string().lines().next().unwrap_or_default().to_owned();
-    io::Error::new(if words.contains("fatal alert") { io::ErrorKind::InvalidData } else { io::ErrorKind::Other }, words)
-}
-
 impl Stream for Socket {
     fn set_timeout(&mut self, limit: Duration) -> io::Result<()> {
-        self.limit = limit;
+        self.0.set_timeout(limit);
         Ok(())
     }
 }
 
 impl Read for Socket {
-    fn read(&mut self, mut into: &mut [u8]) -> io::Result<usize> {
-        loop {
-            let bytes = self.input.read(into.len() as u64).map_err(failed)?;
-            if !bytes.is_empty() || into.is_empty() {
-                return into.write(&bytes);
-            }
-            wait(&self.input.subscribe(), self.limit)?;
-        }
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        self.0.read(into)
     }
 }
 
 impl Write for Socket {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        loop {
-            if let room @ 1.. = self.output.check_write().map_err(failed)? {
-                // The short piece goes first. WASI cannot turn off Nagle's algorithm, which would
-                // hold it back for 40 ms at a request's end.
-                let piece = bytes.rchunks(room as usize).next_back().unwrap_or_default();
-                return self.output.write(piece).map(|()| piece.len()).map_err(failed);
-            }
-            wait(&self.output.subscribe(), self.limit)?;
-        }
+        self.0.write(bytes)
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.output.flush().map_err(failed)
+        self.0.flush()
     }
 }

@@ -2,12 +2,13 @@
 
 use weir_kafka::batch::Producer;
 use weir_kafka::{Resource, Topic};
+use weir_sdk::Error;
+use weir_sdk::error::refused;
 
 use crate::Client;
 use crate::config::Config;
 use crate::coordinator::{Coordinator, End};
-use crate::error::refused;
-use crate::types::Error;
+use crate::error::classify;
 
 /// Labels shorten the pipeline's name as their numbers grow. This many characters remain for up to
 /// a billion epochs and 99,999 restarts.
@@ -23,7 +24,7 @@ pub(crate) fn usable_topic(client: &mut Client, name: &str) -> Result<Result<Top
         Ok(Some(_)) => lacks_rights(),
         Ok(None) => Err(format!("topic {name} does not exist; create it")),
         Err(error) if error.is_denial() => lacks_rights(),
-        Err(error) => return Err(error.into()),
+        Err(error) => return Err(classify(error)),
     })
 }
 
@@ -35,12 +36,14 @@ pub(crate) fn check_all(client: &mut Client, config: &Config, pipeline: &str) ->
     check_topic(client, config)?;
     // Any broker may become a leader or a coordinator, so each must be granted.
     for broker in client.brokers() {
-        client.transaction_version(&broker)?;
+        client.transaction_version(&broker).map_err(classify)?;
     }
     let prefix: String = pipeline.chars().filter(|letter| *letter != '_').take(STABLE_PREFIX).collect();
     let label = format!("{prefix}-probe");
     // Ending a nonexistent transaction changes nothing, but requires the Write permission.
-    client.retry(|client| Coordinator::find(client, &label)?.end(client, Producer { id: -1, epoch: 0 }, End::Abort, false))?;
+    client
+        .retry(|client| Coordinator::find(client, &label)?.end(client, Producer { id: -1, epoch: 0 }, End::Abort, false))
+        .map_err(classify)?;
     let timeout_ms = i64::from(config.timeout_ms);
     if let Some(most) = setting(client, Resource::Broker, "transaction.max.timeout.ms")?.filter(|most| *most < timeout_ms) {
         return Err(refused(format!(
@@ -49,17 +52,15 @@ pub(crate) fn check_all(client: &mut Client, config: &Config, pipeline: &str) ->
     }
     if let Some(topic) = &config.topic {
         if setting(client, Resource::Topic(topic), "retention.ms")?.is_some_and(|kept| (0..=timeout_ms).contains(&kept)) {
-            eprintln!(
-                "warning: topic {topic} may delete records before their commit; raise its `retention.ms` above `transaction_timeout`"
-            );
+            weir_sdk::warn!("topic {topic} may delete records before their commit; raise its `retention.ms` above `transaction_timeout`");
         }
         if setting(client, Resource::Topic(topic), "min.insync.replicas")? == Some(1) {
-            eprintln!("warning: topic {topic} may lose committed records if one broker fails; set its `min.insync.replicas` to 2 or more");
+            weir_sdk::warn!("topic {topic} may lose committed records if one broker fails; set its `min.insync.replicas` to 2 or more");
         }
     }
     Ok(())
 }
 
 fn setting(client: &mut Client, resource: Resource<'_>, key: &str) -> Result<Option<i64>, Error> {
-    Ok(client.retry(|client| client.settings(resource))?.get(key).and_then(|value| value.parse().ok()))
+    Ok(client.retry(|client| client.settings(resource)).map_err(classify)?.get(key).and_then(|value| value.parse().ok()))
 }

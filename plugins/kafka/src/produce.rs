@@ -10,14 +10,15 @@ use weir_kafka::batch::Producer;
 use weir_kafka::messages::ProduceRequest;
 use weir_kafka::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use weir_kafka::{Address, ErrorKind, Partition, text};
+use weir_sdk::Error;
+use weir_sdk::error::{conflict, unavailable};
 
 use crate::Client;
 use crate::coordinator::{Coordinator, State};
-use crate::error::{conflict, unavailable};
+use crate::error::classify;
 use crate::handle::Handle;
 use crate::records::Records;
 use crate::route::Routes;
-use crate::types::Error;
 use queue::{Log, Queue};
 
 /// All replicas in sync must have a batch before it is acknowledged.
@@ -30,7 +31,7 @@ type Tried<T> = Result<Result<T, Error>, weir_kafka::Error>;
 
 /// An open transaction.
 pub(crate) struct Open {
-    pub(crate) label: String,
+    label: String,
     producer: Producer,
     v2: bool,
     logs: BTreeMap<Partition, Log>,
@@ -39,7 +40,7 @@ pub(crate) struct Open {
 impl Open {
     pub(crate) fn begin(client: &mut Client, label: String, timeout_ms: i32) -> Result<Self, Error> {
         let mut has_asked = false;
-        let (producer, v2) = client.retry(|client| {
+        let begun = client.retry(|client| {
             let coordinator = Coordinator::find(client, &label)?;
             match coordinator.describe(client)? {
                 State::NotFound => {}
@@ -55,10 +56,11 @@ impl Open {
                 Ok(_) => Ok(Err(unavailable(format!("the transactional id {label} was initialised twice")))),
                 // An unanswered request may still arrive after the commit and erase its outcome.
                 // The next label is safe.
-                Err(error) if error.kind == ErrorKind::Unavailable => Ok(Err(error.into())),
+                Err(error) if error.kind == ErrorKind::Unavailable => Ok(Err(classify(error))),
                 Err(error) => Err(error),
             }
-        })??;
+        });
+        let (producer, v2) = begun.map_err(classify)??;
         Ok(Self { label, producer, v2, logs: BTreeMap::new() })
     }
 
@@ -73,12 +75,12 @@ impl Open {
         let new: Vec<&Partition> =
             routes.iter().map(|(partition, _)| partition).filter(|partition| !self.logs.contains_key(partition)).collect();
         if !self.v2 && !new.is_empty() {
-            client.retry(|client| Coordinator::find(client, &self.label)?.add(client, self.producer, &new))?;
+            client.retry(|client| Coordinator::find(client, &self.label)?.add(client, self.producer, &new)).map_err(classify)?;
         }
         let queue = |(partition, indexes)| Queue::new(self.logs.remove(&partition).unwrap_or_default(), partition, indexes);
         let mut queues: Vec<Queue> = routes.into_iter().map(queue).collect();
         while queues.iter().any(Queue::has_more) {
-            client.retry(|client| self.round(client, records, &mut queues))??;
+            client.retry(|client| self.round(client, records, &mut queues)).map_err(classify)??;
         }
         self.logs.extend(queues.into_iter().map(|queue| (queue.partition, queue.log)));
         Ok(())

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use weir_kafka::{Partition, Topic, is_topic_name};
+use weir_sdk::Error;
+use weir_sdk::error::refused;
 
 use crate::Client;
 use crate::config::{Config, PartitionBy};
-use crate::error::refused;
 use crate::fields::Fields;
 use crate::probe::usable_topic;
 use crate::records::Records;
-use crate::types::Error;
 
 /// The indexes of each partition's records, in their order.
 pub(crate) type Routes = Vec<(Partition, Vec<u32>)>;
@@ -38,7 +38,7 @@ impl Router {
         records: &mut Records<'_>,
     ) -> Result<Routes, Error> {
         self.turn = self.turn.wrapping_add(1);
-        let own = (config.partition_by == PartitionBy::Source).then(|| Partition::index_in(&records.batch.split));
+        let own = (config.partition_by == PartitionBy::Source).then(|| Partition::index_in(records.batch.split));
         let own = own.map(|own| own.ok_or_else(|| refused("`partition_by: source` needs a Kafka source"))).transpose()?;
         let turn = self.turn;
         let number = |hashed: Option<&[u8]>| own.unwrap_or_else(|| hashed.map_or(turn, |bytes| murmur2(bytes) & 0x7fff_ffff));
@@ -80,7 +80,7 @@ fn by_topic(
     }
     let mut topics: BTreeMap<String, Vec<_>> = BTreeMap::new();
     for index in indexes {
-        let mut values = fields.read(records.value(index));
+        let mut values = fields.read(records.batch.value(index));
         if config.key_field.is_some() {
             records.field_keys.push(values.as_mut().ok().and_then(|[_, key, _]| key.take()));
         }

@@ -8,12 +8,13 @@
 use std::collections::BTreeMap;
 
 use weir_kafka::batch::{Marker, Producer};
+use weir_sdk::error::conflict;
+use weir_sdk::{Error, Verdict};
 
 use crate::audit::{self, Ending};
 use crate::coordinator::{Coordinator, End, State};
-use crate::error::conflict;
+use crate::error::classify;
 use crate::handle::{Handle, foreign};
-use crate::types::{Error, Verdict};
 use crate::{Client, hanging};
 
 pub(crate) fn commit(client: &mut Client, handle: &Handle) -> Result<Verdict, Error> {
@@ -23,13 +24,13 @@ pub(crate) fn commit(client: &mut Client, handle: &Handle) -> Result<Verdict, Er
     }
     let is_ours = |producer: Producer| producer.id == ours.id && producer.epoch >= ours.epoch;
     let (mut success, mut seen) = (Verdict::AlreadyCommitted, BTreeMap::new());
-    client.retry(|client| {
+    let ended = client.retry(|client| {
         let coordinator = Coordinator::find(client, label)?;
         match coordinator.describe(client)? {
             State::Ongoing(producer) if producer == *ours => {
                 // Kafka would report a successful commit of records that it no longer has.
                 let damage = audit::damage(client, handle, &mut seen)?;
-                damage.iter().for_each(|damage| eprintln!("warning: aborting {label}, so that the host writes it again: {damage}"));
+                damage.iter().for_each(|damage| weir_sdk::warn!("aborting {label}, so that the host writes it again: {damage}"));
                 let end = if damage.is_some() { End::Abort } else { End::Commit };
                 let v2 = handle.v2 && coordinator.has_v2(client)?;
                 if coordinator.end(client, producer, end, v2)? && end == End::Commit {
@@ -56,13 +57,14 @@ pub(crate) fn commit(client: &mut Client, handle: &Handle) -> Result<Verdict, Er
             State::NotFound | State::Empty(_) => return audit::verdict(client, handle, false).map(Ok),
         }
         Err(coordinator.pending("open"))
-    })?
+    });
+    ended.map_err(classify)?
 }
 
 /// Aborts with `EndTxn`, which fails if a late commit wins. `InitProducerId` would report success
 /// and erase the outcome of that commit. `topic` is set if the sink has only one topic.
 pub(crate) fn abort(client: &mut Client, label: &str, topic: Option<&String>) -> Result<(), Error> {
-    client.retry(|client| {
+    let ended = client.retry(|client| {
         let coordinator = Coordinator::find(client, label)?;
         let (producer, end) = match (coordinator.describe(client)?, coordinator.has_v2(client)?) {
             (State::NotFound, _) => return Ok(Ok(())),
@@ -80,5 +82,6 @@ pub(crate) fn abort(client: &mut Client, label: &str, topic: Option<&String>) ->
             ([], End::Commit) => Ok(Err(conflict(format!("Kafka has committed transaction {label}")))),
             (open, _) => coordinator.mark_again(client, producer, end, open).and(Err(coordinator.pending("open"))),
         }
-    })?
+    });
+    ended.map_err(classify)?
 }

@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
+use weir_sdk::{Batch, Error, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict};
+
 use crate::config::{Config, Timestamp};
-use crate::error::broken;
+use crate::error::classify;
 use crate::fields::Fields;
 use crate::handle::Handle;
 use crate::network::Sockets;
 use crate::produce::Open;
 use crate::records::Records;
 use crate::route::Router;
-use crate::types::{Error, Prepared, Profile, RecordBatch, Rejection, Role, Setup, Transaction, Verdict};
 use crate::{Client, probe, settle};
 
 /// How long `open` retries. After that, the host reports the error and reopens the sink after a
@@ -30,22 +31,19 @@ pub(crate) struct Sink {
     client: Client,
     /// How long a call may retry.
     patience: Duration,
-    role: Role,
     fields: Fields,
-    open: Option<(Open, Router)>,
 }
 
 impl Sink {
-    pub(crate) fn open(setup: &Setup) -> Result<(Self, Profile), Error> {
-        let config = Config::parse(&setup.config)?;
+    pub(crate) fn new(config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         // A committer settles debts regardless of the pipeline's current input and the state of the
         // topic.
         let fields = if setup.role == Role::Committer { Fields::None } else { Fields::new(&config, &setup.input)? };
-        let brokers = config.brokers.iter().map(|broker| broker.parse()).collect::<Result<_, weir_kafka::Error>>()?;
+        let brokers = config.brokers.iter().map(|broker| broker.parse()).collect::<Result<_, _>>().map_err(classify)?;
         let mut client = Client::new(Sockets { tls: config.tls }, brokers, config.sasl.clone());
         let patience = Duration::from_millis(u64::from(setup.call_limit_ms) / 2);
         client.allow(patience.min(OPEN_LIMIT));
-        let cluster = client.retry(Client::identify)?;
+        let cluster = client.retry(Client::identify).map_err(classify)?;
         match setup.role {
             Role::Committer => {}
             Role::Writer => probe::check_topic(&mut client, &config)?,
@@ -67,57 +65,49 @@ impl Sink {
             also_known_as: Vec::new(),
             labels_kept_s: Some(LABELS_KEPT_S),
         };
-        Ok((Self { config, client, patience, role: setup.role, fields, open: None }, profile))
+        Ok((Self { config, client, patience, fields }, profile))
     }
+}
 
-    pub(crate) fn start_call(&mut self) -> &mut Self {
+impl weir_sdk::Sink for Sink {
+    type Open = (Open, Router);
+    type Error = Error;
+
+    fn begin(&mut self, transaction: &Transaction) -> Result<Self::Open, Error> {
         self.client.allow(self.patience);
-        self
-    }
-
-    pub(crate) fn begin(&mut self, transaction: Transaction) -> Result<(), Error> {
-        if self.role != Role::Writer || self.open.is_some() {
-            return Err(broken("begin needs a writer without a transaction"));
-        }
         // Each transaction sees the topics as they are now, with new partitions.
         self.client.forget_topics();
         let router = Router::new(&transaction.label);
-        self.open = Some((Open::begin(&mut self.client, transaction.label, self.config.timeout_ms)?, router));
-        Ok(())
+        Ok((Open::begin(&mut self.client, transaction.label.clone(), self.config.timeout_ms)?, router))
     }
 
-    pub(crate) fn invoke(&mut self, label: &str, batch: &RecordBatch) -> Result<Vec<Rejection>, Error> {
-        let (mut open, mut router) = self.take(label)?;
+    fn invoke(&mut self, (mut open, mut router): Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
+        self.client.allow(self.patience);
         let mut records = Records::new(batch, &self.config)?;
         let routes = router.route(&mut self.client, &self.config, &mut self.fields, &mut records)?;
         open.produce(&mut self.client, &mut records, routes)?;
-        self.open = Some((open, router));
-        Ok(records.rejections)
+        Ok(((open, router), records.rejections))
     }
 
     /// Every record is acknowledged by now, so there is nothing left to send.
-    pub(crate) fn precommit(&mut self, label: &str) -> Result<Prepared, Error> {
-        let (handle, records) = self.take(label)?.0.finish();
+    fn precommit(&mut self, (open, _): Self::Open) -> Result<Prepared, Error> {
+        self.client.allow(self.patience);
+        let (handle, records) = open.finish();
         if records == 0 {
             // A refused batch may have opened the transaction, and its commit will not ask the
             // broker.
-            settle::abort(&mut self.client, label, self.config.topic.as_ref())?;
+            settle::abort(&mut self.client, &handle.label, self.config.topic.as_ref())?;
         }
         Ok(Prepared { handle: handle.encode()?, records: u32::try_from(records).ok() })
     }
 
-    pub(crate) fn commit(&mut self, label: &str, handle: &[u8]) -> Result<Verdict, Error> {
+    fn commit(&mut self, Transaction { label, .. }: &Transaction, handle: &[u8]) -> Result<Verdict, Error> {
+        self.client.allow(self.patience);
         settle::commit(&mut self.client, &Handle::decode(handle, label)?)
     }
 
-    pub(crate) fn abort(&mut self, label: &str) -> Result<(), Error> {
-        drop(self.take(label));
+    fn abort(&mut self, Transaction { label, .. }: &Transaction) -> Result<(), Error> {
+        self.client.allow(self.patience);
         settle::abort(&mut self.client, label, self.config.topic.as_ref())
-    }
-
-    /// Takes the open transaction out of the sink, so that it cannot be prepared after a failed
-    /// call.
-    fn take(&mut self, label: &str) -> Result<(Open, Router), Error> {
-        self.open.take_if(|(open, _)| open.label == label).ok_or_else(|| broken(format!("no transaction {label} is open")))
     }
 }

@@ -41,9 +41,12 @@ fn simplify(schema: &mut Schema) {
         schema.remove("oneOf");
         schema.insert("enum".into(), words);
     }
+    // Formats such as `uint32` are not part of JSON Schema.
+    let is_number = schema.get("type").map(|all| all.get(0).unwrap_or(all)).is_some_and(|one| one == "integer" || one == "number");
     schema.retain(|keyword, value| {
         match (keyword.as_str(), &mut *value) {
-            ("default", Value::Null) | ("format", _) => return false,
+            ("default", Value::Null) => return false,
+            ("format", _) => return !is_number,
             ("type", Value::Array(types)) if types.len() == 2 && types.ends_with(&["null".into()]) => *value = types.remove(0),
             ("enum", Value::Array(words)) => words.retain(|word| !word.is_null()),
             ("description", Value::String(text)) => *text = text.split_whitespace().collect::<Vec<_>>().join(" "),

@@ -88,6 +88,12 @@ fn only_one_crate_knows_sql_and_only_one_knows_wasmtime() {
     }
 }
 
+#[test]
+fn only_the_benchmark_uses_the_sdk() {
+    let users: Vec<String> = dependencies().into_iter().filter(|(_, all)| all.contains("weir-sdk")).map(|(name, _)| name).collect();
+    assert_eq!(users, ["weir-bench", "weir-native-file"]);
+}
+
 /// Nothing below the pipelines, however deep, may bring in what they keep out: a simulation runs
 /// them as they ship.
 #[test]

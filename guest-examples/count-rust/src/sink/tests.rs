@@ -3,17 +3,17 @@
 use std::fs;
 
 use tempfile::TempDir;
+use weir_sdk::{ErrorKind, Format, Input, Instance, Role, Setup};
 
 use super::*;
-use crate::bindings::weir::sink::types::{Column, ErrorKind, Format, Framing, Input, Role};
 
 #[test]
 fn a_count_is_invisible_until_commit() {
     let target = Target::new();
     let mut sink = target.open();
     sink.begin("a-1").unwrap();
-    sink.invoke("a-1", &batch(3)).unwrap();
-    sink.invoke("a-1", &batch(4)).unwrap();
+    sink.invoke("a-1", batch(3)).unwrap();
+    sink.invoke("a-1", batch(4)).unwrap();
     assert_eq!(target.files(), [""; 0]);
     let prepared = sink.precommit("a-1").unwrap();
     assert_eq!((prepared.handle.as_slice(), prepared.records), (b"7".as_slice(), Some(7)));
@@ -78,7 +78,7 @@ fn a_writer_can_go_on_after_an_abort() {
     let target = Target::new();
     let mut sink = target.open();
     sink.begin("a-1").unwrap();
-    sink.invoke("a-1", &batch(3)).unwrap();
+    sink.invoke("a-1", batch(3)).unwrap();
     sink.abort("a-1").unwrap();
     sink.begin("a-2").unwrap();
     assert_eq!(sink.precommit("a-2").unwrap().records, Some(0));
@@ -88,7 +88,7 @@ fn a_writer_can_go_on_after_an_abort() {
 fn calls_out_of_order_are_the_callers_mistake() {
     let target = Target::new();
     let mut sink = target.open();
-    assert_eq!(sink.invoke("a-1", &batch(1)).unwrap_err().kind, ErrorKind::Broken);
+    assert_eq!(sink.invoke("a-1", batch(1)).unwrap_err().kind, ErrorKind::Broken);
     assert_eq!(sink.precommit("a-1").unwrap_err().kind, ErrorKind::Broken);
     sink.begin("a-1").unwrap();
     assert_eq!(sink.begin("a-2").unwrap_err().kind, ErrorKind::Broken);
@@ -97,10 +97,10 @@ fn calls_out_of_order_are_the_callers_mistake() {
 
 #[test]
 fn a_folder_that_is_not_granted_is_refused_with_the_line_to_add() {
-    let Err(error) = Sink::open(&setup(r#"{"directory":"/nowhere/at/all"}"#)) else { panic!("it opened") };
+    let Err(error) = Instance::<Sink>::open(&setup(r#"{"directory":"/nowhere/at/all"}"#)) else { panic!("it opened") };
     assert_eq!(error.kind, ErrorKind::Refused);
     assert!(error.message.contains("folders: { /nowhere/at/all: ./counts }"), "{}", error.message);
-    let Err(error) = Sink::open(&setup(r#"{"folder":"/out"}"#)) else { panic!("it opened") };
+    let Err(error) = Instance::<Sink>::open(&setup(r#"{"folder":"/out"}"#)) else { panic!("it opened") };
     assert_eq!(error.kind, ErrorKind::Refused);
 }
 
@@ -115,14 +115,14 @@ impl Target {
         let target = Self::new();
         let mut sink = target.open();
         sink.begin(label).unwrap();
-        sink.invoke(label, &batch(records)).unwrap();
+        sink.invoke(label, batch(records)).unwrap();
         sink.precommit(label).unwrap();
         target
     }
 
-    fn open(&self) -> Sink {
+    fn open(&self) -> Instance<Sink> {
         let config = serde_json::json!({ "directory": self.0.path() }).to_string();
-        Sink::open(&setup(&config)).map(|(sink, _)| sink).unwrap()
+        Instance::<Sink>::open(&setup(&config)).map(|(sink, _)| sink).unwrap()
     }
 
     fn files(&self) -> Vec<String> {
@@ -146,15 +146,6 @@ fn setup(config: &str) -> Setup {
     }
 }
 
-fn batch(count: u32) -> RecordBatch {
-    RecordBatch {
-        split: "a.txt".to_owned(),
-        first: 0,
-        count,
-        framing: Framing::LineFeed,
-        values: Column { bytes: b"x\n".repeat(count as usize), ends: Vec::new(), absent: Vec::new() },
-        keys: None,
-        timestamps: None,
-        headers: None,
-    }
+fn batch(count: u32) -> Batch<'static> {
+    Batch { count, ..Batch::EMPTY }
 }

@@ -6,12 +6,13 @@ mod probe;
 mod settle;
 mod write;
 
+use weir_sdk::http::TransportError;
+use weir_sdk::{Column, ErrorKind, Format, Framing, Input, Instance, RecordBatch};
+
 use super::*;
-use crate::bindings::weir::sink::types::{Column, ErrorKind, Format, Framing, Input};
 use crate::testing::{
     Script, Step, UploadScript, answer, connection_broke, load, load_ended, not_granted, ok, redirect, timed_out, unreachable,
 };
-use crate::transport::TransportError;
 
 const LOAD: &str = "/api/shop/orders/_stream_load";
 const TWO_PHASE: &str = "/api/shop/_stream_load_2pc";
@@ -27,9 +28,14 @@ fn setup(role: Role, format: Format, more: &str) -> Setup {
     Setup { pipeline: "p".into(), sink: "s".into(), lane: 0, lanes: 1, role, input, config, call_limit_ms: CALL_MS }
 }
 
-fn open(role: Role, more: &str, steps: Vec<Step>) -> (Sink<Script>, Script) {
+fn instance(setup: &Setup, script: Script) -> Result<(Instance<Sink<Script>>, Profile), Error> {
+    let (sink, profile) = Sink::new(weir_sdk::config::parse(&setup.config)?, setup, script)?;
+    Ok((Instance::new(sink, setup.role), profile))
+}
+
+fn open(role: Role, more: &str, steps: Vec<Step>) -> (Instance<Sink<Script>>, Script) {
     let script = Script::new(if matches!(role, Role::Writer) { vec![integrated(), table_without_columns()] } else { vec![] });
-    let (sink, _) = Sink::open(&setup(role, Format::Json, more), script.clone()).unwrap();
+    let (sink, _) = instance(&setup(role, Format::Json, more), script.clone()).unwrap();
     script.assert_used_up();
     script.forget();
     script.then(steps);
@@ -88,16 +94,16 @@ fn handle() -> Vec<u8> {
     br#"{"v":1,"db":"shop","label":"weir-l","txn":18036}"#.to_vec()
 }
 
-fn begun(more: &str, mut steps: Vec<Step>) -> (Sink<Script>, Script) {
+fn begun(more: &str, mut steps: Vec<Step>) -> (Instance<Sink<Script>>, Script) {
     steps.insert(0, to_be());
     let (mut sink, script) = open(Role::Writer, more, steps);
-    sink.begin(&transaction()).unwrap();
+    sink.begin(transaction()).unwrap();
     (sink, script)
 }
 
 #[test]
 fn a_committer_opens_without_the_target() {
-    let profile = Sink::open(&setup(Role::Committer, Format::Csv, r#","settle":5"#), Script::default()).unwrap().1;
+    let profile = instance(&setup(Role::Committer, Format::Csv, r#","settle":5"#), Script::default()).unwrap().1;
     assert_eq!((profile.target.as_str(), profile.settle_ms), ("doris://shop.orders@fe1:8030,fe2:8030", 5_000));
     assert_eq!(profile.also_known_as, ["doris://shop.orders@fe1:8030", "doris://shop.orders@fe2:8030"]);
     assert_eq!((profile.prepared_lifetime_s, profile.labels_kept_s, profile.max_batch_bytes), (Some(3_600), Some(43_200), 1 << 20));
@@ -107,19 +113,19 @@ fn a_committer_opens_without_the_target() {
 fn storage_that_is_a_service_of_its_own_is_refused_as_soon_as_somebody_tells() {
     let decoupled = || two_phase("Success", "label [weir-probe] abort successfully.");
     let script = Script::new([to_be_2pc(), decoupled()]);
-    let error = Sink::open(&setup(Role::Writer, Format::Json, ""), script.clone()).err().unwrap();
+    let error = instance(&setup(Role::Writer, Format::Json, ""), script.clone()).err().unwrap();
     assert!(error.kind == ErrorKind::Refused && error.message.contains("decoupled"), "{}", error.message);
     assert_eq!((script.header(1, "label").as_deref(), script.header(1, "txn_operation").as_deref()), (Some("weir-probe"), Some("abort")));
 
     // A target that is down opens, and is asked again before the first load.
     let down = || [Step::Fail(unreachable("fe1:8030")), Step::Fail(unreachable("fe2:8030"))];
     let script = Script::new(down());
-    let (mut sink, _) = Sink::open(&setup(Role::Writer, Format::Json, ""), script.clone()).unwrap();
+    let (mut sink, _) = instance(&setup(Role::Writer, Format::Json, ""), script.clone()).unwrap();
     script.then([decoupled()]);
-    assert_eq!(sink.begin(&transaction()).unwrap_err().kind, ErrorKind::Refused);
+    assert_eq!(sink.begin(transaction()).unwrap_err().kind, ErrorKind::Refused);
     script.then([integrated(), to_be(), load(&success(0)), to_be(), load(&success(0))]);
     for _ in 0..2 {
-        sink.begin(&transaction()).unwrap();
+        sink.begin(transaction()).unwrap();
         sink.precommit(LABEL).unwrap();
     }
     script.assert_used_up();
@@ -132,7 +138,7 @@ fn ends_are_asked_for_only_where_rows_are_taken_apart() {
     {
         for role in [Role::Writer, Role::Committer] {
             assert_eq!(
-                Sink::open(&setup(role, format, more), Script::new([integrated(), table_without_columns()])).unwrap().1.ends,
+                instance(&setup(role, format, more), Script::new([integrated(), table_without_columns()])).unwrap().1.ends,
                 ends,
                 "{format:?} {more}"
             );
@@ -143,23 +149,23 @@ fn ends_are_asked_for_only_where_rows_are_taken_apart() {
 #[test]
 fn records_without_fields_are_refused_at_open_but_old_debts_are_settled() {
     for role in [Role::Writer, Role::Probe] {
-        let error = Sink::open(&setup(role, Format::Lines, ""), Script::default()).err().unwrap();
+        let error = instance(&setup(role, Format::Lines, ""), Script::default()).err().unwrap();
         assert_eq!(error.kind, ErrorKind::Refused);
     }
-    assert!(Sink::open(&setup(Role::Committer, Format::Lines, ""), Script::default()).is_ok());
-    let error = Sink::open(&setup(Role::Writer, Format::Json, r#","load_headers":{"Label":"x"}"#), Script::default()).err().unwrap();
+    assert!(instance(&setup(Role::Committer, Format::Lines, ""), Script::default()).is_ok());
+    let error = instance(&setup(Role::Writer, Format::Json, r#","load_headers":{"Label":"x"}"#), Script::default()).err().unwrap();
     assert!(error.message.contains("Label"), "{}", error.message);
 }
 
 #[test]
 fn calls_out_of_order_are_the_callers_bug() {
     let (mut sink, _) = open(Role::Writer, "", vec![to_be(), load(&success(0))]);
-    assert_eq!(sink.invoke(LABEL, lines(&["1"])).unwrap_err().kind, ErrorKind::Broken);
+    assert_eq!(sink.invoke(LABEL, &lines(&["1"])).unwrap_err().kind, ErrorKind::Broken);
     assert_eq!(sink.precommit(LABEL).unwrap_err().kind, ErrorKind::Broken);
-    sink.begin(&transaction()).unwrap();
-    assert_eq!(sink.begin(&transaction()).unwrap_err().kind, ErrorKind::Broken);
-    assert_eq!(sink.invoke("other", lines(&["1"])).unwrap_err().kind, ErrorKind::Broken);
+    sink.begin(transaction()).unwrap();
+    assert_eq!(sink.begin(transaction()).unwrap_err().kind, ErrorKind::Broken);
+    assert_eq!(sink.invoke("other", &lines(&["1"])).unwrap_err().kind, ErrorKind::Broken);
     sink.precommit(LABEL).unwrap();
     let (mut sink, _) = open(Role::Committer, "", vec![]);
-    assert_eq!(sink.begin(&transaction()).unwrap_err().kind, ErrorKind::Broken);
+    assert_eq!(sink.begin(transaction()).unwrap_err().kind, ErrorKind::Broken);
 }

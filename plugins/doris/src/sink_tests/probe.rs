@@ -8,7 +8,7 @@ fn probe(columns: &[&str], more: &str, steps: Vec<Step>) -> (Option<Error>, Scri
     let script = Script::new(steps);
     let input = Input { format: Format::Csv, columns: columns.iter().map(|name| (*name).to_owned()).collect() };
     let setup = Setup { input, ..setup(Role::Probe, Format::Csv, more) };
-    let error = Sink::open(&setup, script.clone()).err();
+    let error = instance(&setup, script.clone()).err();
     script.assert_used_up();
     (error, script)
 }
@@ -90,7 +90,7 @@ fn keys_of_json_are_compared_by_exact_case_where_they_are_known() {
     let probe = |keys: &[&str], more: &str, steps: Vec<Step>| {
         let script = Script::new([answer(SCHEMA), answer(SCHEMA)].into_iter().chain(steps));
         let input = Input { format: Format::Json, columns: keys.iter().map(|name| (*name).to_owned()).collect() };
-        let error = Sink::open(&Setup { input, ..setup(Role::Probe, Format::Json, more) }, script.clone()).err();
+        let error = instance(&Setup { input, ..setup(Role::Probe, Format::Json, more) }, script.clone()).err();
         script.assert_used_up();
         error
     };

@@ -5,7 +5,7 @@ use super::*;
 fn committer(steps: Vec<Step>) -> (Result<Verdict, Error>, Script) {
     let (mut sink, script) = open(Role::Committer, "", steps);
     let start = script.now_ms();
-    let verdict = sink.commit(&transaction(), &handle());
+    let verdict = sink.commit(transaction(), &handle());
     assert!(script.now_ms() - start < u64::from(CALL_MS), "the call is over its limit");
     script.assert_used_up();
     (verdict, script)
@@ -100,7 +100,7 @@ fn commit_that_stays_unclear_is_resolved_by_label_or_unavailable() {
     ] {
         let steps = unclear().into_iter().chain([state(word)]).collect();
         let (mut sink, script) = open(Role::Committer, r#","request_timeout":600"#, steps);
-        let answer = sink.commit(&transaction(), &handle());
+        let answer = sink.commit(transaction(), &handle());
         assert!(script.now_ms() < u64::from(CALL_MS), "the call is over its limit");
         match expected {
             Some(verdict) => assert_eq!(answer.unwrap(), verdict, "{word}"),
@@ -124,14 +124,14 @@ fn commit_that_only_a_person_can_help_is_refused() {
 fn a_handle_that_cannot_be_meant_is_never_sent() {
     for handle in [&br#"{"v":1,"db":"shop","label":"weir-l","txn":-1}"#[..], br#"{"v":1,"db":"shop","label":"other","txn":5}"#, b"x"] {
         let (mut sink, script) = open(Role::Committer, "", vec![]);
-        assert_eq!(sink.commit(&transaction(), handle).unwrap_err().kind, ErrorKind::Broken);
+        assert_eq!(sink.commit(transaction(), handle).unwrap_err().kind, ErrorKind::Broken);
         assert_eq!(script.lines().len(), 0);
     }
 }
 
 fn aborter(steps: Vec<Step>) -> Result<(), Error> {
     let (mut sink, script) = open(Role::Committer, "", steps);
-    let answer = sink.abort(&transaction());
+    let answer = sink.abort(transaction());
     assert!(script.now_ms() < u64::from(CALL_MS), "the call is over its limit");
     script.assert_used_up();
     assert_eq!(script.header(0, "label").as_deref(), Some(LABEL));
@@ -210,7 +210,7 @@ fn abort_asks_the_next_front_end_what_one_cannot_tell() {
         ("a page of something in between", "", vec![answer("<html>")]),
     ] {
         let (mut sink, script) = open(Role::Committer, more, said().into_iter().chain(steps).chain([state("ABORTED")]).collect());
-        sink.abort(&transaction()).unwrap_or_else(|error| panic!("{case}: {error:?}"));
+        sink.abort(transaction()).unwrap_or_else(|error| panic!("{case}: {error:?}"));
         script.assert_used_up();
         assert!(script.lines().last().unwrap().starts_with("Get http://fe2:8030/"), "{case}: {:?}", script.lines());
     }
@@ -219,13 +219,13 @@ fn abort_asks_the_next_front_end_what_one_cannot_tell() {
     let follower = [redirect("http://10.0.0.1:8030", STATE), Step::Fail(not_granted("10.0.0.1:8030"))];
     let script = Script::new(said().into_iter().chain(follower).chain(said()).chain([state("ABORTED")]));
     let setup = Setup { config, ..setup(Role::Committer, Format::Json, "") };
-    Sink::open(&setup, script.clone()).unwrap().0.abort(&transaction()).unwrap();
+    instance(&setup, script.clone()).unwrap().0.abort(transaction()).unwrap();
     script.assert_used_up();
 
     let everywhere = || answer(&format!(r#"{{"msg":"Error","code":1,"data":"{cannot}","count":0}}"#));
     let tries = (0..8).flat_map(|_| said().into_iter().chain([everywhere(), everywhere()])).collect();
     let (mut sink, _) = open(Role::Committer, "", tries);
-    let error = sink.abort(&transaction()).unwrap_err();
+    let error = sink.abort(transaction()).unwrap_err();
     assert_eq!(error.kind, ErrorKind::Unavailable);
     assert!(error.message.contains("Connection refused") && !error.message.contains("s3cret"), "{}", error.message);
 }
@@ -233,21 +233,21 @@ fn abort_asks_the_next_front_end_what_one_cannot_tell() {
 #[test]
 fn abort_cuts_off_a_load_of_its_own_first() {
     let (mut sink, script) = begun("", vec![load(&success(1))]);
-    sink.invoke(LABEL, lines(&["1"])).unwrap();
+    sink.invoke(LABEL, &lines(&["1"])).unwrap();
     script.then([to_be_2pc(), two_phase("Success", "label [weir-l] abort successfully."), state("ABORTED")]);
-    sink.abort(&transaction()).unwrap();
+    sink.abort(transaction()).unwrap();
     assert_eq!(script.bodies(), (0, 1));
     assert_eq!(sink.precommit(LABEL).unwrap_err().kind, ErrorKind::Broken);
     script.then([to_be(), load(&success(0))]);
-    sink.begin(&Transaction { label: LABEL.into(), epoch: 8 }).unwrap();
+    sink.begin(Transaction { label: LABEL.into(), epoch: 8 }).unwrap();
 }
 
 #[test]
 fn abort_of_another_label_leaves_the_open_load_alone() {
     let (mut sink, script) = begun("", vec![load(&success(1))]);
     script.then([to_be_2pc(), two_phase("ANALYSIS_ERROR", "transaction not found, label=other")]);
-    sink.abort(&Transaction { label: "other".into(), epoch: 6 }).unwrap();
-    sink.invoke(LABEL, lines(&["1"])).unwrap();
+    sink.abort(Transaction { label: "other".into(), epoch: 6 }).unwrap();
+    sink.invoke(LABEL, &lines(&["1"])).unwrap();
     sink.precommit(LABEL).unwrap();
     assert_eq!(script.bodies(), (1, 0));
 }

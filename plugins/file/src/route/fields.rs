@@ -6,8 +6,8 @@ use std::fmt;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
+use weir_sdk::Format;
 
-use crate::batch::Format;
 use crate::error::Error;
 
 pub(super) enum Fields {

@@ -1,5 +1,7 @@
 //! Commits and aborts a staged transaction: from any process, repeatedly, and two at once.
 
+use weir_sdk::Verdict;
+
 use super::handle::StagedHandle;
 use super::manifest::{self, Manifest};
 use super::{history, segment};
@@ -8,7 +10,7 @@ use crate::error::Error;
 use crate::folder::{Folder, steps};
 use crate::name::Label;
 use crate::roll::queue::{Queue, Segment};
-use crate::settle::{self, Verdict};
+use crate::settle;
 
 /// Publishes the transaction's files, or moves its segment into the queue.
 pub(crate) fn commit(

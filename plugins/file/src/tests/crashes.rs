@@ -1,10 +1,10 @@
 //! A crash or an error at every step, with and without a power loss and a reader.
 
+use weir_sdk::{ErrorKind, Verdict};
+
 use super::memory::{Memory, Plan};
 use super::*;
-use crate::error::Kind;
 use crate::folder::Cause;
-use crate::settle::Verdict;
 
 const BATCHES: [&str; 3] = ["{\"order\":1}\n", "{\"order\":2}\n{\"order\":3}\n", "{\"order\":4}\n"];
 
@@ -154,7 +154,7 @@ fn an_abort_that_ends_at_any_step_is_finished_by_the_next() {
 
 /// Runs a call with a fault at every step in turn, done and not done, until it no longer meets one.
 /// Returns how many it got over by itself.
-fn fail_everywhere(cause: Cause, call: impl Fn(&Memory) -> Option<Kind>, start: &Memory, check: impl Fn(&Memory, u32)) -> u32 {
+fn fail_everywhere(cause: Cause, call: impl Fn(&Memory) -> Option<ErrorKind>, start: &Memory, check: impl Fn(&Memory, u32)) -> u32 {
     let mut got_over = 0;
     for done in [false, true] {
         for step in 0.. {
@@ -165,7 +165,7 @@ fn fail_everywhere(cause: Cause, call: impl Fn(&Memory) -> Option<Kind>, start: 
                 assert_eq!(kind, None);
                 break;
             }
-            let expected = if cause == Cause::Denied { Kind::Refused } else { Kind::Unavailable };
+            let expected = if cause == Cause::Denied { ErrorKind::Refused } else { ErrorKind::Unavailable };
             match kind {
                 Some(kind) => assert_eq!(kind, expected, "step {step}"),
                 None => got_over += 1,
@@ -237,11 +237,11 @@ fn a_full_disk_at_any_byte_is_an_error_that_waits_for_space() {
     let total = BATCHES.concat().len();
     for fits in 0..total {
         let folder = Memory::new();
-        open(PLAIN, Role::Writer, folder.clone()).begin("makes-the-marker", [1; 16]).unwrap();
+        open(PLAIN, Role::Writer, folder.clone()).begin("makes-the-marker").unwrap();
         folder.limit_space(Some(fits));
         let mut writer = open(PLAIN, Role::Writer, folder.clone());
         let error = prepare(&mut writer, "l", &BATCHES).unwrap_err();
-        assert_eq!((error.kind(), error.code()), (Kind::Unavailable, "insufficient-space"));
+        assert_eq!((error.kind(), error.code()), (ErrorKind::Unavailable, "insufficient-space"));
         assert!(error.to_string().contains("no space left"), "{error}");
         writer.abort("l").unwrap();
         folder.limit_space(None);

@@ -2,10 +2,10 @@
 
 use std::fs;
 
+use weir_sdk::{ErrorKind, Verdict};
+
 use super::*;
-use crate::error::Kind;
 use crate::folder::native::NativeFolder;
-use crate::settle::Verdict;
 use crate::transaction::{BUFFER_BYTES, FILES};
 
 fn folder() -> (tempfile::TempDir, NativeFolder) {
@@ -66,12 +66,12 @@ fn a_handle_has_the_same_size_for_a_thousand_files() {
 fn a_transaction_with_too_many_files_is_refused_and_can_be_aborted() {
     let memory = super::memory::Memory::new();
     let mut writer = open(ROLLING, Role::Writer, memory.clone());
-    writer.begin("l", [1; 16]).unwrap();
+    writer.begin("l").unwrap();
     for _ in 0..FILES {
         writer.invoke("l", lines("1\n")).unwrap();
     }
     let error = writer.invoke("l", lines("1\n")).unwrap_err();
-    assert_eq!(error.kind(), Kind::Refused);
+    assert_eq!(error.kind(), ErrorKind::Refused);
     writer.abort("l").unwrap();
     assert!(hidden(&memory).is_empty());
 }
@@ -80,7 +80,7 @@ fn a_transaction_with_too_many_files_is_refused_and_can_be_aborted() {
 fn batches_larger_and_smaller_than_the_buffer_arrive_whole_and_in_order() {
     let (_directory, folder) = folder();
     let mut writer = open(PLAIN, Role::Writer, folder.clone());
-    writer.begin("l", [1; 16]).unwrap();
+    writer.begin("l").unwrap();
     let mut expected = String::new();
     for (index, size) in
         [1, 10, BUFFER_BYTES / 4, 5, BUFFER_BYTES / 4 - 3, BUFFER_BYTES - 20, 5, 3 * BUFFER_BYTES + 7, 2, BUFFER_BYTES].iter().enumerate()
@@ -102,7 +102,7 @@ fn every_csv_file_begins_with_the_header() {
         ("on", r#"{"directory":"/out","prefix":"p","roll_bytes":1}"#, ["id,a name\n1,x\n", "id,a name\n2,y\n"]),
         ("off", r#"{"directory":"/out","prefix":"q","roll_bytes":1,"header":false}"#, ["1,x\n", "2,y\n"]),
     ] {
-        let sink = |role| Sink::open(Config::parse(config).unwrap(), Format::Csv, &columns, role, folder.clone(), instance()).unwrap();
+        let sink = |role| open_with(Config::parse(config).unwrap(), Format::Csv, &columns, role, folder.clone(), instance()).unwrap();
         let prepared = prepare(&mut sink(Role::Writer), label, &["1,x\n", "2,y\n"]).unwrap();
         sink(Role::Committer).commit(label, &prepared.handle).unwrap();
         let files = visible(&folder);
@@ -116,15 +116,15 @@ fn a_label_that_the_folder_knows_is_a_conflict() {
     let (_directory, folder) = folder();
     let mut writer = open(PLAIN, Role::Writer, folder.clone());
     let prepared = prepare(&mut writer, "l", &["1\n"]).unwrap();
-    assert_eq!(writer.begin("l", [1; 16]).unwrap_err().kind(), Kind::Conflict);
+    assert_eq!(writer.begin("l").unwrap_err().kind(), ErrorKind::Conflict);
     let mut committer = open(PLAIN, Role::Committer, folder.clone());
     committer.commit("l", &prepared.handle).unwrap();
     for config in [PLAIN, ROLLING] {
-        assert_eq!(open(config, Role::Writer, folder.clone()).begin("l", [1; 16]).unwrap_err().kind(), Kind::Conflict);
-        assert_eq!(open(config, Role::Committer, folder.clone()).abort("l").unwrap_err().kind(), Kind::Conflict);
+        assert_eq!(open(config, Role::Writer, folder.clone()).begin("l").unwrap_err().kind(), ErrorKind::Conflict);
+        assert_eq!(open(config, Role::Committer, folder.clone()).abort("l").unwrap_err().kind(), ErrorKind::Conflict);
     }
     assert_eq!(contents(&visible(&folder)), ["1\n"]);
-    writer.begin("another", [1; 16]).unwrap();
+    writer.begin("another").unwrap();
 }
 
 #[test]
@@ -132,7 +132,7 @@ fn abort_removes_what_is_under_way_and_what_is_prepared_and_knows_no_more() {
     let (_directory, folder) = folder();
     let mut writer = open(ROLLING, Role::Writer, folder.clone());
     prepare(&mut writer, "prepared", &["1\n", "2\n"]).unwrap();
-    writer.begin("under-way", [1; 16]).unwrap();
+    writer.begin("under-way").unwrap();
     writer.invoke("under-way", lines("1\n")).unwrap();
     // Another label, and one that this one is the beginning of, are left alone.
     prepare(&mut open(PLAIN, Role::Writer, folder.clone()), "prepared-2", &["1\n"]).unwrap();
@@ -164,13 +164,13 @@ fn another_folder_or_an_empty_one_is_refused_and_never_called_committed() {
 
     let (_unmounted, empty) = self::folder();
     let error = open(PLAIN, Role::Committer, empty.clone()).commit("l", &prepared.handle).unwrap_err();
-    assert_eq!(error.kind(), Kind::Refused);
+    assert_eq!(error.kind(), ErrorKind::Refused);
     assert!(error.to_string().contains("is missing") && error.to_string().contains("010101"), "{error}");
     assert!(fs::read_dir(&empty.0).unwrap().next().is_none(), "commit makes no marker");
 
-    open(PLAIN, Role::Writer, empty.clone()).begin("other", [2; 16]).unwrap();
+    begin_with_id(&mut open(PLAIN, Role::Writer, empty.clone()), "other", 2).unwrap();
     let error = open(PLAIN, Role::Committer, empty).commit("l", &prepared.handle).unwrap_err();
-    assert_eq!(error.kind(), Kind::Refused);
+    assert_eq!(error.kind(), ErrorKind::Refused);
     assert!(error.to_string().contains("says 020202"), "{error}");
 
     assert_eq!(open(PLAIN, Role::Committer, folder).commit("l", &prepared.handle).unwrap(), Verdict::Committed);
@@ -201,9 +201,9 @@ fn a_folder_that_was_set_aside_and_made_anew_takes_the_prepared_files_back() {
     let (_directory, aside) = folder();
     let prepared = prepare(&mut open(PLAIN, Role::Writer, aside.clone()), "l", &["1\n"]).unwrap();
     let (_directory, anew) = folder();
-    open(PLAIN, Role::Writer, anew.clone()).begin("m", [2; 16]).unwrap();
+    begin_with_id(&mut open(PLAIN, Role::Writer, anew.clone()), "m", 2).unwrap();
     let mut committer = open(PLAIN, Role::Committer, anew.clone());
-    assert_eq!(committer.commit("l", &prepared.handle).unwrap_err().kind(), Kind::Refused);
+    assert_eq!(committer.commit("l", &prepared.handle).unwrap_err().kind(), ErrorKind::Refused);
     fs::rename(aside.0.join(".l.0.open"), anew.0.join(".l.0.open")).unwrap();
     assert_eq!(committer.commit("l", &prepared.handle).unwrap(), Verdict::Committed);
     assert_eq!(contents(&visible(&anew)), ["1\n"]);
@@ -227,7 +227,7 @@ fn prepared_files_that_were_deleted_are_never_called_committed() {
             folder.remove(&name).unwrap();
         }
         let error = committer.commit("l", &prepared.handle).unwrap_err();
-        assert!(error.kind() == Kind::Refused && error.to_string().contains("weir resolve"), "{error}");
+        assert!(error.kind() == ErrorKind::Refused && error.to_string().contains("weir resolve"), "{error}");
     }
 }
 
@@ -248,9 +248,9 @@ fn a_ledger_older_than_the_folder_is_a_conflict_also_when_readers_took_the_files
     let prepared = prepare(&mut writer, "l", &["1\n"]).unwrap();
     open(PLAIN, Role::Committer, folder.clone()).commit("l", &prepared.handle).unwrap();
     folder.remove("orders-l.jsonl").unwrap();
-    assert_eq!(writer.begin("l", [1; 16]).unwrap_err().kind(), Kind::Conflict);
-    assert_eq!(writer.abort("l").unwrap_err().kind(), Kind::Conflict);
-    writer.begin("m", [1; 16]).unwrap();
+    assert_eq!(writer.begin("l").unwrap_err().kind(), ErrorKind::Conflict);
+    assert_eq!(writer.abort("l").unwrap_err().kind(), ErrorKind::Conflict);
+    writer.begin("m").unwrap();
 }
 
 #[test]
@@ -301,7 +301,7 @@ fn commit_overwrites_no_file_and_says_which_two_there_are() {
     fs::write(folder.0.join("orders-l.jsonl"), "somebody's").unwrap();
     let mut committer = open(PLAIN, Role::Committer, folder.clone());
     let error = committer.commit("l", &prepared.handle).unwrap_err();
-    assert_eq!(error.kind(), Kind::Refused);
+    assert_eq!(error.kind(), ErrorKind::Refused);
     assert!(error.to_string().contains(".l.0.open") && error.to_string().contains("orders-l.jsonl"), "{error}");
     assert_eq!(contents(&visible(&folder)), ["somebody's"]);
     fs::remove_file(folder.0.join("orders-l.jsonl")).unwrap();
@@ -314,7 +314,7 @@ fn prepared_files_that_somebody_changed_are_not_published() {
     let prepared = prepare(&mut open(PLAIN, Role::Writer, folder.clone()), "l", &["1\n"]).unwrap();
     fs::write(folder.0.join(".l.0.open"), "").unwrap();
     let error = open(PLAIN, Role::Committer, folder.clone()).commit("l", &prepared.handle).unwrap_err();
-    assert_eq!(error.kind(), Kind::Refused);
+    assert_eq!(error.kind(), ErrorKind::Refused);
     assert!(visible(&folder).is_empty());
 }
 
@@ -322,11 +322,11 @@ fn prepared_files_that_somebody_changed_are_not_published() {
 fn a_file_removed_while_it_is_written_is_noticed_before_anything_is_decided() {
     let (_directory, folder) = folder();
     let mut writer = open(ROLLING, Role::Writer, folder.clone());
-    writer.begin("l", [1; 16]).unwrap();
+    writer.begin("l").unwrap();
     writer.invoke("l", lines("1\n")).unwrap();
     writer.invoke("l", lines("2\n")).unwrap();
     fs::remove_file(folder.0.join(".l.0.open")).unwrap();
-    assert_eq!(writer.precommit("l").unwrap_err().kind(), Kind::Unavailable);
+    assert_eq!(writer.precommit("l").unwrap_err().kind(), ErrorKind::Unavailable);
     writer.abort("l").unwrap();
     assert!(hidden(&folder).is_empty());
 }
@@ -335,8 +335,8 @@ fn a_file_removed_while_it_is_written_is_noticed_before_anything_is_decided() {
 fn a_transaction_of_which_every_record_was_rejected_is_an_empty_file() {
     let (_directory, folder) = folder();
     let mut writer = open(PLAIN, Role::Writer, folder.clone());
-    writer.begin("l", [1; 16]).unwrap();
-    let batch = Batch { framing: Framing::Bare, count: 1, bytes: b"a\nb", ends: &[3], absent: &[], timestamps: &[] };
+    writer.begin("l").unwrap();
+    let batch = Batch { framing: Framing::Bare, count: 1, bytes: b"a\nb", ends: &[3], ..Batch::EMPTY };
     assert_eq!(writer.invoke("l", batch).unwrap().len(), 1);
     let prepared = writer.precommit("l").unwrap();
     assert_eq!(prepared.records, Some(0));
@@ -349,7 +349,7 @@ fn two_writers_share_one_marker() {
     let (_directory, folder) = folder();
     let one = prepare(&mut open(PLAIN, Role::Writer, folder.clone()), "one", &["1\n"]).unwrap();
     let mut writer = open(PLAIN, Role::Writer, folder.clone());
-    writer.begin("two", [2; 16]).unwrap();
+    begin_with_id(&mut writer, "two", 2).unwrap();
     let two = writer.precommit("two").unwrap();
     let mut committer = open(PLAIN, Role::Committer, folder.clone());
     for (label, prepared) in [("one", one), ("two", two)] {
@@ -361,18 +361,18 @@ fn two_writers_share_one_marker() {
 fn calls_out_of_order_are_the_hosts_fault_and_change_nothing() {
     let (_directory, folder) = folder();
     let mut writer = open(PLAIN, Role::Writer, folder.clone());
-    let broken = |outcome: Result<(), Error>| assert_eq!(outcome.unwrap_err().kind(), Kind::Broken);
+    let broken = |outcome: Result<(), Error>| assert_eq!(outcome.unwrap_err().kind(), ErrorKind::Broken);
     broken(writer.invoke("l", lines("1\n")).map(drop));
     broken(writer.precommit("l").map(drop));
     broken(writer.commit("l", b"{}").map(drop));
-    broken(writer.begin("../l", [1; 16]));
+    broken(writer.begin("../l"));
     broken(writer.abort("../l"));
-    writer.begin("l", [1; 16]).unwrap();
-    broken(writer.begin("m", [1; 16]));
+    writer.begin("l").unwrap();
+    broken(writer.begin("m"));
     broken(writer.invoke("m", lines("1\n")).map(drop));
     writer.invoke("l", lines("1\n")).unwrap();
     let mut committer = open(PLAIN, Role::Committer, folder.clone());
-    broken(committer.begin("m", [1; 16]));
+    broken(committer.begin("m"));
     broken(committer.commit("l", b"not a handle").map(drop));
     assert_eq!(writer.precommit("l").unwrap().records, Some(1));
 }
@@ -382,11 +382,11 @@ fn a_probe_finds_a_folder_that_is_there_and_changes_nothing() {
     let (_directory, folder) = folder();
     open(PLAIN, Role::Probe, folder.clone());
     assert!(fs::read_dir(&folder.0).unwrap().next().is_none());
-    open(PLAIN, Role::Writer, folder.clone()).begin("l", [1; 16]).unwrap();
+    open(PLAIN, Role::Writer, folder.clone()).begin("l").unwrap();
     let before = fs::read(folder.0.join(marker::NAME)).unwrap();
     let mut probe = open(PLAIN, Role::Probe, folder.clone());
     assert_eq!(fs::read(folder.0.join(marker::NAME)).unwrap(), before);
-    assert_eq!(probe.abort("l").unwrap_err().kind(), Kind::Broken);
+    assert_eq!(probe.abort("l").unwrap_err().kind(), ErrorKind::Broken);
 }
 
 #[test]

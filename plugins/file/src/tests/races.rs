@@ -2,9 +2,10 @@
 
 use std::thread;
 
+use weir_sdk::Verdict;
+
 use super::memory::{Memory, Turns};
 use super::*;
-use crate::settle::Verdict;
 
 const FIRST: usize = 0;
 const SECOND: usize = 1;
@@ -97,7 +98,7 @@ proptest::proptest! {
         let begin = |actor: usize| {
             let label = format!("l-{actor}");
             let mut writer = open(PLAIN, Role::Writer, folder.in_turns(&turns, actor));
-            let prepared = writer.begin(&label, [actor as u8; 16]).and_then(|()| writer.precommit(&label));
+            let prepared = begin_with_id(&mut writer, &label, actor as u8).and_then(|()| writer.precommit(&label));
             turns.end(actor);
             (label, prepared.unwrap())
         };

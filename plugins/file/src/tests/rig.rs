@@ -1,11 +1,11 @@
 //! Helpers for the tests of templates, compression and rolls.
 
 use serde_json::{Value, json};
+use weir_sdk::Verdict;
 
 use super::memory::Memory;
 use super::*;
 use crate::name::is_visible;
-use crate::settle::Verdict;
 
 pub(super) const MINUTE_MS: u32 = 60_000;
 
@@ -36,7 +36,7 @@ pub(super) fn ends(records: &[&str]) -> Vec<u32> {
 
 /// Prepares one batch of bare records. Returns the handle.
 pub(super) fn write<F: Folder>(mut writer: Sink<F>, label: &str, records: &[&str]) -> Result<Vec<u8>, Error> {
-    writer.begin(label, [1; 16])?;
+    writer.begin(label)?;
     let (text, ends) = (records.concat(), ends(records));
     assert_eq!(writer.invoke(label, Batch { framing: Framing::Bare, count: ends.len() as u32, ends: &ends, ..lines(&text) })?, []);
     Ok(writer.precommit(label)?.handle)

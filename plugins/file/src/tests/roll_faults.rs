@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use proptest::collection::vec;
 use proptest::prelude::*;
+use weir_sdk::Verdict;
 
 use super::crashes::crash_everywhere;
 use super::memory::{Memory, Plan, Turns};
@@ -11,7 +12,6 @@ use super::rig::*;
 use super::schedules::lose;
 use super::*;
 use crate::folder::Cause;
-use crate::settle::Verdict;
 
 const CONFIG: &str = r#"{"directory":"/out","prefix":"{k}/o","roll_interval":"10m"}"#;
 const RECORDS: [&str; 4] = [r#"{"k":1}"#, r#"{"k":2}"#, r#"{"k":1,"n":2}"#, r#"{"k":2,"n":2}"#];

@@ -35,7 +35,7 @@ fn a_csv_file_has_one_header_and_other_columns_get_another_file() {
     for (compression, suffix) in [("none", ""), ("gzip", ".gz"), ("zstd", ".zst")] {
         let (folder, config) = (Memory::new(), config(json!({ "prefix": "{k}/o", "compression": compression, "roll_interval": "1m" })));
         for (label, column, row) in [("a", "v", "x,1"), ("b", "v", "y,2"), ("c", "v", "x,3"), ("d", "w", "x,4")] {
-            let writer = Sink::open(
+            let writer = open_with(
                 Config::parse(&config).unwrap(),
                 Format::Csv,
                 &["k".into(), column.into()],
@@ -82,7 +82,7 @@ fn the_tick_of_a_plain_sink_takes_one_step_and_ends_the_timer() {
 }
 
 fn committer_as(instance: Instance, folder: &Memory) -> Sink<Memory> {
-    Sink::open(Config::parse(PLAIN).unwrap(), Format::Json, &[], Role::Committer, folder.clone(), instance).unwrap()
+    open_with(Config::parse(PLAIN).unwrap(), Format::Json, &[], Role::Committer, folder.clone(), instance).unwrap()
 }
 
 #[test]

@@ -1,10 +1,10 @@
 //! Random histories of epochs, with crashes, power losses and readers.
 
 use proptest::prelude::*;
+use weir_sdk::Verdict;
 
 use super::memory::{Memory, Plan};
 use super::*;
-use crate::settle::Verdict;
 
 /// The faults of one epoch.
 #[derive(Debug, Clone)]
@@ -149,7 +149,7 @@ proptest! {
                     folder.sync().unwrap();
                     if others_marker {
                         // Another pipeline goes on in the folder.
-                        open(PLAIN, Role::Writer, folder.clone()).begin("other", [7; 16]).ok();
+                        begin_with_id(&mut open(PLAIN, Role::Writer, folder.clone()), "other", 7).ok();
                         folder.remove(".other.0.open").ok();
                     }
                 }

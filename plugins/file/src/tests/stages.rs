@@ -1,14 +1,13 @@
 //! Transactions with templates, compression or `roll_interval`, up to their commit.
 
 use serde_json::json;
+use weir_sdk::{ErrorKind, Verdict};
 
 use super::crashes::crash_everywhere;
 use super::memory::{Memory, Plan};
 use super::rig::*;
 use super::*;
 use crate::compression::Compression;
-use crate::error::Kind;
-use crate::settle::Verdict;
 
 const RECORDS: [&str; 3] = [r#"{"k":1}"#, r#"{"k":2}"#, r#"{"k":1,"n":2}"#];
 
@@ -27,7 +26,7 @@ fn prepared(config: &str) -> (Memory, Vec<u8>) {
 fn the_date_is_the_timestamp_or_else_the_clock_and_a_bad_one_rejects_only_its_record() {
     let (folder, config) = (Memory::new(), config(json!({ "prefix": "dt=%F/o", "compression": "gzip", "extension": "log.gz" })));
     let mut writer = open(&config, Role::Writer, folder.clone());
-    writer.begin("l", [1; 16]).unwrap();
+    writer.begin("l").unwrap();
     let rejected = writer.invoke("l", Batch { ends: &[2, 4, 6], timestamps: &[-1, i64::MAX, i64::MIN], ..lines("1\n2\n3\n") }).unwrap();
     let prepared = writer.precommit("l").unwrap();
     assert_eq!((rejected[0].index, prepared.records, shown(&folder).len()), (1, Some(2), 0));
@@ -83,7 +82,7 @@ fn a_commit_that_crashes_at_any_step_can_be_repeated_and_an_abort_tells_the_trut
                         assert_eq!(committer(PLAIN, &aborted).commit("l", &handle).unwrap(), Verdict::Unknown, "{case}");
                         assert_once(&aborted, Vec::new(), &[], &case);
                     }
-                    Err(error) => assert_eq!(error.kind(), Kind::Conflict, "{case}"),
+                    Err(error) => assert_eq!(error.kind(), ErrorKind::Conflict, "{case}"),
                 }
                 committer(PLAIN, &read).tick(true).unwrap();
                 for (folder, taken) in [(after, Vec::new()), (&read, read.take_visible())] {
@@ -122,7 +121,7 @@ fn a_deleted_file_a_wrong_folder_or_a_wrong_handle_is_never_a_success() {
             folder.remove(&path).unwrap();
             assert_eq!(committer(&config, &folder).commit("l", &handle).unwrap(), Verdict::Unknown, "{path}");
             folder.create(&path).unwrap();
-            assert_eq!(committer(&config, &folder).commit("l", &handle).unwrap_err().kind(), Kind::Refused, "{path}");
+            assert_eq!(committer(&config, &folder).commit("l", &handle).unwrap_err().kind(), ErrorKind::Refused, "{path}");
             assert_eq!(shown(&folder), [""; 0]);
         }
         assert!(matches!(committer(&config, &Memory::new()).commit("l", &handle), Err(Error::OtherFolder { .. })));
@@ -139,8 +138,8 @@ fn an_older_ledger_is_a_conflict_with_any_config_after_readers_took_the_files() 
         assert_once(&folder, Vec::new(), &RECORDS.repeat(3), &config);
         for config in [&config, PLAIN] {
             for label in used {
-                assert_eq!(stage(config, &folder, label, &RECORDS).unwrap_err().kind(), Kind::Conflict);
-                assert_eq!(committer(config, &folder).abort(label).unwrap_err().kind(), Kind::Conflict);
+                assert_eq!(stage(config, &folder, label, &RECORDS).unwrap_err().kind(), ErrorKind::Conflict);
+                assert_eq!(committer(config, &folder).abort(label).unwrap_err().kind(), ErrorKind::Conflict);
             }
         }
         for label in ["g1-e6-l0", "g1-e8-l0", "g1-e07-l0", "g1-e7-l1", "g2-e7-l0"] {

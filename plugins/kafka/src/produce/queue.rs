@@ -6,9 +6,9 @@ use weir_kafka::ResponseError::{InvalidRecord, InvalidTimestamp, MessageTooLarge
 use weir_kafka::batch::Builder;
 use weir_kafka::messages::produce_response::PartitionProduceResponse as Answer;
 use weir_kafka::{Error, Partition, check};
+use weir_sdk::error::unavailable;
 
 use super::Tried;
-use crate::error::unavailable;
 use crate::handle::Span;
 use crate::records::Records;
 

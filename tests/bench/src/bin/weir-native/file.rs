@@ -1,15 +1,16 @@
 //! The file sink, natively: the plugin's own code over `std::fs`.
 
-use file_sink::batch::{Batch as Piece, Format as PieceFormat, Framing as PieceFraming};
-use file_sink::config::{Config, SCHEMA};
-use file_sink::error::{Error, Kind};
+use std::hash::{BuildHasher, RandomState};
+
+use file_sink::config::{Config, Raw};
+use file_sink::error::Error;
 use file_sink::folder::native::NativeFolder;
-use file_sink::settle::Verdict as Settled;
-use file_sink::sink::{Instance, Role as SinkRole, Sink};
+use file_sink::sink::{Instance, Sink};
 use file_sink::{handle, transaction};
 use weir_engine::{ErrorKind, Folder, Grants, NativeSink, RawError};
 use weir_protocol::{Label, Transaction, Verdict};
 use weir_records::{Batch, Description, Format, Framing, Guarantee, OpenRequest, Prepared, Profile, Rejection, Role};
+use weir_sdk::{Batch as Piece, ErrorKind as Kind, Format as PieceFormat, Framing as PieceFraming, Role as SinkRole, Verdict as Settled};
 
 pub(crate) fn make(grants: &Grants) -> Box<dyn NativeSink> {
     Box::new(File { folders: grants.folders.clone(), opened: None })
@@ -17,7 +18,7 @@ pub(crate) fn make(grants: &Grants) -> Box<dyn NativeSink> {
 
 struct File {
     folders: Vec<Folder>,
-    opened: Option<Sink<NativeFolder>>,
+    opened: Option<weir_sdk::Instance<Sink<NativeFolder>>>,
 }
 
 impl NativeSink for File {
@@ -27,7 +28,7 @@ impl NativeSink for File {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             summary: "Writes records into files of a folder, each exactly once.".to_owned(),
             documentation: String::new(),
-            config_schema: serde_json::from_str(SCHEMA).unwrap_or_default(),
+            config_schema: serde_json::from_str(&weir_sdk::config::schema::<Raw>()).unwrap_or_default(),
             guarantee: Guarantee::ExactlyOnce,
             handle_formats: handle::FORMATS.map(str::to_owned).to_vec(),
             needs: Vec::new(),
@@ -46,8 +47,9 @@ impl NativeSink for File {
             return Err(raw(Error::Config("roll_interval needs a timer, which a native sink does not have".to_owned())));
         }
         let (ends, timestamps) = (config.wants_ends(), config.wants_timestamps());
-        let instance = Instance::new(request.pipeline.as_str(), request.sink.as_str(), u32::MAX, random()?);
-        self.opened = Some(Sink::open(config, format, columns, sink_role(role), folder, instance).map_err(raw)?);
+        let instance = Instance::new(request.pipeline.as_str(), request.sink.as_str(), u32::MAX, random);
+        let sink = Sink::new(config, format, columns, sink_role(role), folder, instance).map_err(raw)?;
+        self.opened = Some(weir_sdk::Instance::new(sink, sink_role(role)));
         Ok(Profile {
             target,
             ends,
@@ -66,8 +68,7 @@ impl NativeSink for File {
     }
 
     fn begin(&mut self, transaction: &Transaction) -> Result<(), RawError> {
-        let random = random()?;
-        self.opened()?.begin(transaction.label.as_str(), random).map_err(raw)
+        self.opened()?.begin(transaction.label.as_str()).map_err(raw)
     }
 
     fn invoke(&mut self, label: &Label, batch: &Batch, profile: &Profile) -> Result<Vec<Rejection>, RawError> {
@@ -79,9 +80,9 @@ impl NativeSink for File {
         let ends = batch.ends.as_deref().filter(|_| profile.wants_ends(batch.framing)).unwrap_or_default();
         let absent = batch.absent.as_deref().unwrap_or_default();
         let timestamps = batch.timestamps.as_deref().filter(|_| profile.timestamps).unwrap_or_default();
-        let piece = Piece { framing, count: batch.count, bytes: &batch.bytes, ends, absent, timestamps };
+        let piece = Piece { framing, count: batch.count, bytes: &batch.bytes, ends, absent, timestamps, ..Piece::EMPTY };
         let rejections = self.opened()?.invoke(label.as_str(), piece).map_err(raw)?;
-        Ok(rejections.into_iter().map(|one| Rejection { index: one.index, reason: one.reason.into_owned() }).collect())
+        Ok(rejections.into_iter().map(|one| Rejection { index: one.index, reason: one.reason }).collect())
     }
 
     fn precommit(&mut self, label: &Label) -> Result<Prepared, RawError> {
@@ -93,6 +94,7 @@ impl NativeSink for File {
         Ok(match self.opened()?.commit(transaction.label.as_str(), handle).map_err(raw)? {
             Settled::Committed => Verdict::Committed,
             Settled::AlreadyCommitted => Verdict::AlreadyCommitted,
+            Settled::Lost => Verdict::Lost,
             Settled::Unknown => Verdict::Unknown,
         })
     }
@@ -103,20 +105,14 @@ impl NativeSink for File {
 }
 
 impl File {
-    fn opened(&mut self) -> Result<&mut Sink<NativeFolder>, RawError> {
+    fn opened(&mut self) -> Result<&mut weir_sdk::Instance<Sink<NativeFolder>>, RawError> {
         self.opened.as_mut().ok_or_else(|| raw(Error::Contract("the instance was not opened".to_owned())))
     }
 }
 
-fn random() -> Result<[u8; 16], RawError> {
-    let mut bytes = [0; 16];
-    getrandom::fill(&mut bytes).map_err(|error| RawError {
-        kind: ErrorKind::Unavailable,
-        message: format!("no random numbers: {error}"),
-        code: String::new(),
-        retry_after_ms: 0,
-    })?;
-    Ok(bytes)
+/// Each new hasher has other random keys.
+fn random() -> [u8; 16] {
+    std::array::from_fn(|index| RandomState::new().hash_one(index) as u8)
 }
 
 fn raw(error: Error) -> RawError {
