@@ -1,0 +1,121 @@
+//! Messages and simple queries on one socket.
+
+use std::io::{self, Read, Write};
+
+use bytes::BytesMut;
+use fallible_iterator::FallibleIterator;
+use postgres_protocol::message::backend::Message;
+use postgres_protocol::message::frontend;
+use serde::de::DeserializeOwned;
+use weir_sdk::Error;
+use weir_sdk::error::{broken, refused, unavailable};
+use weir_sdk::tcp::Socket;
+
+use crate::error::ServerError;
+
+/// Dropping it rolls back its open transaction.
+pub(crate) struct Connection {
+    socket: Socket,
+    received: BytesMut,
+    queued: BytesMut,
+}
+
+/// The answer to one or more statements.
+#[derive(Default)]
+pub(crate) struct Reply {
+    /// The first column of all rows, without NULLs.
+    pub(crate) values: Vec<String>,
+    /// The last statement's command tag.
+    pub(crate) tag: String,
+    pub(crate) warned: bool,
+}
+
+impl Reply {
+    /// The number of rows that the last statement wrote.
+    pub(crate) fn count(&self) -> Result<u64, Error> {
+        self.tag.rsplit(' ').next().and_then(|count| count.parse().ok()).ok_or_else(|| broken(format!("{:?} has no count", self.tag)))
+    }
+}
+
+impl Connection {
+    pub(crate) fn new(socket: Socket) -> Self {
+        Self { socket, received: BytesMut::new(), queued: BytesMut::new() }
+    }
+
+    /// Takes one round trip. Outside a transaction block, the statements form one transaction.
+    pub(crate) fn run(&mut self, sql: &str) -> Result<Reply, Error> {
+        self.queue(|out| frontend::query(sql, out))?;
+        Ok(self.reply()??)
+    }
+
+    pub(crate) fn rows<T: DeserializeOwned>(&mut self, query: &str) -> Result<Vec<T>, Error> {
+        let reply = self.run(&format!("select to_json(answer) from ({query}) answer"))?;
+        reply.values.iter().map(|row| serde_json::from_str(row).map_err(broken)).collect()
+    }
+
+    pub(crate) fn value<T: DeserializeOwned>(&mut self, expression: &str) -> Result<T, Error> {
+        let reply = self.run(&format!("select to_json(({expression}))"))?;
+        serde_json::from_str(reply.values.first().map_or("null", String::as_str)).map_err(broken)
+    }
+
+    /// Queued messages leave in one write, because WASI cannot turn off Nagle's algorithm.
+    pub(crate) fn queue(&mut self, encode: impl FnOnce(&mut BytesMut) -> io::Result<()>) -> Result<(), Error> {
+        encode(&mut self.queued).map_err(refused)
+    }
+
+    pub(crate) fn flush(&mut self) -> Result<(), Error> {
+        if !self.queued.is_empty() {
+            self.socket.write_all(&self.queued).and_then(|()| self.socket.flush()).map_err(cut_off)?;
+            self.queued.clear();
+        }
+        Ok(())
+    }
+
+    /// Reads until the server is ready again. The connection survives the inner error.
+    pub(crate) fn reply(&mut self) -> Result<Result<Reply, ServerError>, Error> {
+        let (mut reply, mut failure) = (Reply::default(), None);
+        loop {
+            match self.receive()? {
+                Message::DataRow(row) => {
+                    let value = row.ranges().next().map_err(cut_off)?.flatten().and_then(|range| row.buffer().get(range));
+                    reply.values.extend(value.map(|value| String::from_utf8_lossy(value).into_owned()));
+                }
+                Message::CommandComplete(done) => reply.tag = done.tag().map_err(cut_off)?.to_owned(),
+                Message::NoticeResponse(notice) => reply.warned |= ServerError::new(notice.fields()).code.starts_with("01"),
+                Message::ErrorResponse(body) => match ServerError::new(body.fields()) {
+                    error if error.fatal => return Err(error.into()),
+                    error => failure = Some(error),
+                },
+                Message::ReadyForQuery(_) => return Ok(failure.map_or(Ok(reply), Err)),
+                _ => {}
+            }
+        }
+    }
+
+    /// Sends the queued messages first.
+    pub(crate) fn receive(&mut self) -> Result<Message, Error> {
+        self.flush()?;
+        loop {
+            // Every type of message is a letter or digit, and no answer here nears 128 MiB. The
+            // parser would reserve memory for any length.
+            if matches!(*self.received, [kind, length, ..] if !kind.is_ascii_alphanumeric() || length >= 8) {
+                return Err(refused("the server does not speak PostgreSQL's protocol; check `host` and `port`"));
+            }
+            if let Some(message) = Message::parse(&mut self.received).map_err(cut_off)? {
+                return Ok(message);
+            }
+            let mut buffer = [0; 4096];
+            let length = self.socket.read(&mut buffer).map_err(cut_off)?;
+            self.received.extend_from_slice(buffer.split_at(length).0);
+        }
+    }
+}
+
+pub(crate) fn cut_off(error: io::Error) -> Error {
+    match error.kind() {
+        io::ErrorKind::TimedOut => unavailable("the server did not answer in time; if it is only slow, raise `limits.call`"),
+        io::ErrorKind::UnexpectedEof => unavailable("the server closed the connection"),
+        io::ErrorKind::InvalidData => refused(format!("the server ended TLS: {error}; check `grant.cert_file`")),
+        _ => unavailable(format!("the connection to the server failed: {error}")),
+    }
+}

@@ -1,0 +1,159 @@
+//! The table `weir.labels`. Its primary key orders all writers, commits and aborts of one label.
+
+use weir_sdk::Error;
+use weir_sdk::error::{broken, conflict, refused, unavailable};
+
+use crate::config::{Config, Mode};
+use crate::connection::Connection;
+use crate::error::{NO_PRIVILEGE, UNIQUE_VIOLATION};
+use crate::sql::{hash, text};
+use crate::stage;
+
+/// The row that says since when no label was deleted. It is in the same table, so that `TRUNCATE`
+/// and `DROP` remove it with the labels.
+const HORIZON: &str = "'(complete since)'";
+/// Keeps one cleaning short.
+const MAX_CLEANED_ROWS: u32 = 50_000;
+/// "weir" in ASCII. `if not exists` alone fails when two sessions create at once.
+const CREATION_LOCK: u32 = 0x7765_6972;
+const CREATE_SCHEMA: &str = "CREATE SCHEMA IF NOT EXISTS weir;";
+const CREATE_TABLE: &str = "CREATE TABLE weir.labels (label text PRIMARY KEY, state text NOT NULL, began_at timestamptz NOT NULL, \
+                            expires_at timestamptz NOT NULL); CREATE INDEX ON weir.labels (expires_at);";
+/// Unlike `to_regclass`, this needs no right and uses no cache.
+const OID: &str =
+    "(select c.oid from pg_class c join pg_namespace n on n.oid = relnamespace where nspname = 'weir' and relname = 'labels')";
+
+/// The final state of a label.
+pub(crate) enum Outcome {
+    Committed,
+    /// Also for a label whose row was missing.
+    Aborted,
+}
+
+pub(crate) fn exists(db: &mut Connection) -> Result<bool, Error> {
+    db.value(&format!("{OID} is not null"))
+}
+
+/// Refuses a role that can neither use nor create the table, and gives the SQL that helps.
+pub(crate) fn check_rights(db: &mut Connection, config: &Config) -> Result<(), Error> {
+    let (exists, stages) = (exists(db)?, config.mode != Mode::Prepared);
+    let allowed = db.value(&format!(
+        "coalesce((select has_schema_privilege(oid, 'usage') and (has_schema_privilege(oid, 'create') or ({exists} and not {stages}))
+                   from pg_namespace where nspname = 'weir'), has_database_privilege(current_database(), 'create'))
+         and (select bool_and(has_table_privilege({OID}, p)) from unnest(array['select', 'insert', 'update', 'delete']) p) is not false"
+    ))?;
+    if allowed {
+        return Ok(());
+    }
+    let role: String = db.value("quote_ident(current_user)")?;
+    let create = if exists { String::new() } else { format!("{CREATE_SCHEMA} {CREATE_TABLE} ") };
+    let rights = if stages { "USAGE, CREATE" } else { "USAGE" };
+    let grant = format!("GRANT {rights} ON SCHEMA weir TO {role}; GRANT SELECT, INSERT, UPDATE, DELETE ON weir.labels TO {role};");
+    Err(refused(format!("{role} lacks rights for weir.labels; have an administrator run: {create}{grant}")).with_code(NO_PRIVILEGE))
+}
+
+/// Uses its own transactions: inside a writer's, it would block the other lanes until the decision.
+pub(crate) fn create_if_missing(db: &mut Connection, config: &Config) -> Result<(), Error> {
+    if !exists(db)? {
+        check_rights(db, config)?;
+        // `create schema if not exists` needs the right to create, even if the schema exists.
+        db.run(&format!(
+            "select pg_advisory_xact_lock({CREATION_LOCK}); do $$ begin
+               if not exists (select from pg_namespace where nspname = 'weir') then {CREATE_SCHEMA} end if;
+               if {OID} is null then {CREATE_TABLE} end if;
+             end $$"
+        ))?;
+    }
+    db.run(&format!("insert into weir.labels values ({HORIZON}, '', clock_timestamp(), 'infinity') on conflict do nothing")).map(drop)
+}
+
+/// Deletes expired rows, and moves the horizon past them in the same statement.
+pub(crate) fn clean(db: &mut Connection) -> Result<(), Error> {
+    db.run(&format!(
+        "with gone as (
+           delete from weir.labels where label = any(array(
+             select label from weir.labels where expires_at < now() and state in ('committed', 'aborted')
+             limit {MAX_CLEANED_ROWS} for update skip locked))
+           returning began_at)
+         update weir.labels set began_at = greatest(began_at, (select max(began_at) from gone) + interval '1 microsecond')
+         where label = {HORIZON} and exists (select from gone)"
+    ))
+    .map(drop)
+}
+
+/// Begins a writer's transaction with its label's row. Returns the server's time.
+pub(crate) fn begin(db: &mut Connection, config: &Config, label: &str) -> Result<String, Error> {
+    let (writer, taken) = (writer_name(label), || conflict(format!("the server already knows the label {label}")));
+    // The insert would only wait for these.
+    let prepared = format!("select from pg_prepared_xacts where gid = {}", text(label));
+    if db.value(&format!("exists ({prepared}) or exists (select from pg_stat_activity where application_name = {writer})"))? {
+        return Err(taken());
+    }
+    // The row of a prepared transaction becomes visible only with its commit.
+    let insert = insert(config, label, if config.mode == Mode::Prepared { "committed" } else { "prepared" });
+    // Nothing is read during a COPY, so many warnings from triggers would block the connection.
+    match db
+        .run(&format!("begin; set local application_name = {writer}; set local client_min_messages = error; {insert} returning began_at"))
+    {
+        Err(error) if error.code == UNIQUE_VIOLATION => Err(taken()),
+        reply => reply?.values.pop().ok_or_else(|| broken("weir.labels did not take the label")),
+    }
+}
+
+/// The `application_name` of the session that writes a label, quoted for SQL.
+pub(crate) fn writer_name(label: &str) -> String {
+    format!("'weir {}'", hash(label))
+}
+
+/// Makes a label final: unless it is committed, it becomes aborted. Fails with a lock time-out
+/// while another transaction holds the row.
+///
+/// It always writes. So it waits until synchronous standbys have this outcome, even if the commit
+/// itself stopped waiting for them. The server reports a cancelled wait only by a warning.
+pub(crate) fn close(db: &mut Connection, config: &Config, label: &str) -> Result<Outcome, Error> {
+    let reply = db.run(&format!(
+        "set local lock_timeout = '200ms'; {} on conflict (label) do update
+         set state = case labels.state when 'prepared' then 'aborted' else labels.state end, expires_at = excluded.expires_at
+         returning state; drop table if exists weir.{}",
+        insert(config, label, "aborted"),
+        stage::table(label),
+    ))?;
+    match reply.values.first().map(String::as_str) {
+        _ if reply.warned => Err(unavailable("the wait for a synchronous standby was cancelled")),
+        Some("committed") => Ok(Outcome::Committed),
+        Some("aborted") => Ok(Outcome::Aborted),
+        _ => Err(refused(format!("the state of {label} in weir.labels was changed; set it to `committed` or `aborted`"))),
+    }
+}
+
+/// Whether every label since that time still has its row. Call it after [`close`], so that it sees
+/// each cleaning that `close` saw.
+pub(crate) fn is_complete_since(db: &mut Connection, time: &str) -> Result<bool, Error> {
+    db.value(&format!("exists (select from weir.labels where label = {HORIZON} and began_at <= {})", text(time)))
+}
+
+/// Whether the label has no row, and may have had one.
+pub(crate) fn has_forgotten(db: &mut Connection, label: &str, began_at: &str) -> Result<bool, Error> {
+    Ok(db.value(&format!("not exists (select from weir.labels where label = {})", text(label)))? && !is_complete_since(db, began_at)?)
+}
+
+/// Begins a transaction that marks a staged label as committed. If the label is not waiting for its
+/// commit, the transaction stays empty and the answer is false.
+pub(crate) fn begin_commit(db: &mut Connection, config: &Config, label: &str) -> Result<bool, Error> {
+    // The time-out frees the row if this host freezes.
+    let reply = db.run(&format!(
+        "begin; set local idle_in_transaction_session_timeout = '10s';
+         update weir.labels set state = 'committed', expires_at = {} where label = {} and state = 'prepared'",
+        expiry(config),
+        text(label),
+    ))?;
+    Ok(reply.count()? == 1)
+}
+
+fn insert(config: &Config, label: &str, state: &str) -> String {
+    format!("insert into weir.labels values ({}, '{state}', now(), {})", text(label), expiry(config))
+}
+
+fn expiry(config: &Config) -> String {
+    format!("now() + make_interval(secs => {})", config.labels_kept_s)
+}

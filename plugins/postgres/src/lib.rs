@@ -1,0 +1,47 @@
+//! Weir's sink for PostgreSQL. Each transaction writes its label into `weir.labels`, so any process
+//! can find out how it ended.
+//!
+//! Modules in reading order: `sink` is the lifecycle of an instance, and `probe` has its checks.
+//! `table` reads the catalogue, and `mapping` matches fields with columns. `rows` and `value`
+//! convert records, `copy` sends them, and `search` finds the bad ones. `settle` commits and
+//! aborts, using `labels` and `stage`. `session`, `login` and `connection` talk to the server.
+
+mod config;
+mod connection;
+mod copy;
+mod error;
+mod handle;
+mod labels;
+mod login;
+mod mapping;
+mod probe;
+mod rows;
+mod search;
+mod session;
+mod settle;
+mod sink;
+mod sql;
+mod stage;
+mod table;
+mod value;
+
+use weir_sdk::{About, Error, Guarantee, Plugin, Profile, Setup};
+
+weir_sdk::export!(sink::Sink);
+
+impl Plugin for sink::Sink {
+    const ABOUT: About = About {
+        name: "postgres",
+        summary: "Exactly-once writes to a PostgreSQL table, by COPY in prepared or staged transactions",
+        documentation: include_str!("../README.md"),
+        guarantee: Guarantee::ExactlyOnce,
+        handle_formats: &[handle::FORMAT],
+        needs: &[("wasi:sockets/tcp", "grant host:port of the server")],
+    };
+    type Config = config::Config;
+
+    fn open(config: Self::Config, setup: &Setup) -> Result<(Self, Profile), Error> {
+        config.check()?;
+        Self::new(config, setup)
+    }
+}

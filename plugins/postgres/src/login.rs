@@ -1,0 +1,92 @@
+//! Connects, encrypts and authenticates.
+
+use std::io::{Read, Write};
+use std::time::Duration;
+
+use bytes::BytesMut;
+use postgres_protocol::authentication::md5_hash;
+use postgres_protocol::authentication::sasl::{ChannelBinding, SCRAM_SHA_256, ScramSha256};
+use postgres_protocol::message::backend::Message;
+use postgres_protocol::message::frontend;
+use weir_sdk::Error;
+use weir_sdk::error::{refused, unavailable};
+use weir_sdk::tcp::{ErrorCode, Socket, TlsError};
+
+use crate::config::Config;
+use crate::connection::{Connection, cut_off};
+use crate::error::ServerError;
+
+const CONNECT_LIMIT: Duration = Duration::from_secs(8);
+
+/// Also returns the process id that the server announced.
+pub(crate) fn log_in(config: &Config, call_limit: Duration) -> Result<(Connection, i32), Error> {
+    let mut socket = connect(config, CONNECT_LIMIT.min(call_limit / 4))?;
+    socket.set_timeout(call_limit * 9 / 10);
+    let mut db = Connection::new(socket);
+    let start = [("user", &*config.user), ("database", &config.database), ("client_encoding", "UTF8"), ("application_name", "weir")];
+    db.queue(|out| frontend::startup_message(start, out))?;
+    let password =
+        || config.password.as_deref().map(str::as_bytes).ok_or_else(|| refused("the server asks for a password; set `password`"));
+    let mut pid = 0;
+    loop {
+        match next(&mut db)? {
+            Message::AuthenticationSasl(_) => scram(&mut db, password()?)?,
+            Message::AuthenticationMd5Password(body) => {
+                let hash = md5_hash(config.user.as_bytes(), password()?, body.salt());
+                db.queue(|out| frontend::password_message(hash.as_bytes(), out))?;
+            }
+            Message::AuthenticationCleartextPassword if config.tls => {
+                let password = password()?;
+                db.queue(|out| frontend::password_message(password, out))?;
+            }
+            Message::AuthenticationCleartextPassword => return Err(refused("the server asks for a plain-text password; set `tls: true`")),
+            Message::BackendKeyData(key) => pid = key.process_id(),
+            Message::AuthenticationOk | Message::ParameterStatus(_) | Message::NoticeResponse(_) => {}
+            Message::ReadyForQuery(_) => return Ok((db, pid)),
+            _ => return Err(unsupported()),
+        }
+    }
+}
+
+fn connect(Config { host, port, tls, .. }: &Config, limit: Duration) -> Result<Socket, Error> {
+    let mut socket = Socket::connect(host, *port, limit).map_err(|code| match code {
+        ErrorCode::AccessDenied => refused(format!("the sink may not connect to {host}:{port}; add it to `grant.tcp`")),
+        _ => unavailable(format!("cannot connect to {host}:{port}: {}", code.name().replace('-', " "))),
+    })?;
+    if !tls {
+        return Ok(socket);
+    }
+    // Read one byte only, so that no plain text can pass for an encrypted message.
+    let (mut request, mut answer) = (BytesMut::new(), [0]);
+    frontend::ssl_request(&mut request);
+    socket.write_all(&request).and_then(|()| socket.flush()).and_then(|()| socket.read_exact(&mut answer)).map_err(cut_off)?;
+    if answer != *b"S" {
+        return Err(refused(format!("{host}:{port} does not offer TLS; turn on its `ssl` setting, or remove `tls`")));
+    }
+    socket.start_tls(host, limit).map_err(|error| match error {
+        TlsError::Refused(why) => refused(format!("TLS with {host}:{port} failed: {why}; check `host` and `grant.ca_file`")),
+        TlsError::Unavailable(why) => unavailable(format!("TLS with {host}:{port} failed: {why}")),
+    })
+}
+
+/// Channel binding needs the server's certificate, which only the host sees.
+fn scram(db: &mut Connection, password: &[u8]) -> Result<(), Error> {
+    let mut scram = ScramSha256::new(password, ChannelBinding::unsupported());
+    db.queue(|out| frontend::sasl_initial_response(SCRAM_SHA_256, scram.message(), out))?;
+    let Message::AuthenticationSaslContinue(challenge) = next(db)? else { return Err(unsupported()) };
+    scram.update(challenge.data()).map_err(refused)?;
+    db.queue(|out| frontend::sasl_response(scram.message(), out))?;
+    let Message::AuthenticationSaslFinal(proof) = next(db)? else { return Err(unsupported()) };
+    scram.finish(proof.data()).map_err(refused)
+}
+
+fn next(db: &mut Connection) -> Result<Message, Error> {
+    match db.receive()? {
+        Message::ErrorResponse(body) => Err(ServerError::new(body.fields()).into()),
+        message => Ok(message),
+    }
+}
+
+fn unsupported() -> Error {
+    refused("the server asks for an unsupported kind of login; use scram-sha-256 or cert in pg_hba.conf")
+}

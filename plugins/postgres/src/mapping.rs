@@ -1,0 +1,118 @@
+//! Decides which columns are written, and from which fields. Only the table, the config and the CSV
+//! header count, so a record gives the same row in any batch.
+
+use std::collections::BTreeMap;
+
+use weir_sdk::error::refused;
+use weir_sdk::{Error, Format, Input};
+
+use crate::config::{Config, Missing, Unknown};
+use crate::table::{Column, Fill};
+use crate::value::Type;
+
+pub(crate) struct Mapping {
+    /// In the order of the COPY. For CSV, that is the order of the header.
+    pub(crate) written: Vec<Written>,
+    /// Each field's index in `written`.
+    pub(crate) places: BTreeMap<String, usize>,
+    /// Columns that are neither written nor generated.
+    pub(crate) defaulted: Vec<String>,
+    /// For CSV only.
+    pub(crate) header: Option<Vec<Use>>,
+    pub(crate) missing: Missing,
+    pub(crate) unknown: Unknown,
+}
+
+pub(crate) struct Written {
+    pub(crate) column: String,
+    pub(crate) field: String,
+    pub(crate) kind: Type,
+}
+
+/// What happens to a field of a CSV row.
+pub(crate) enum Use {
+    Write,
+    Ignore,
+    /// Spreadsheets leave columns without a name. They may be dropped while they are empty.
+    ExpectEmpty,
+}
+
+impl Mapping {
+    pub(crate) fn new(columns: Vec<Column>, config: &Config, input: &Input) -> Result<Self, Error> {
+        let header = match input.format {
+            Format::Json => None,
+            Format::Csv => Some(&input.columns),
+            Format::Lines | Format::Opaque => return Err(refused("the sink needs fields; set the source's `format` to `json` or `csv`")),
+        };
+        let mut named = config.columns.keys().chain(&config.key).chain(&config.omit);
+        if let Some(name) = named.find(|name| columns.iter().all(|column| column.name != **name)) {
+            return Err(refused(format!("{} has no column {name:?}; correct `columns`, `key` or `omit`", config.relation())));
+        }
+        let (mut written, mut defaulted) = (Vec::new(), Vec::new());
+        for column in columns {
+            let field = config.columns.get(&column.name).unwrap_or(&column.name).clone();
+            if is_written(&column, config, header.is_none_or(|header| header.contains(&field)))? {
+                written.push(Written { kind: Type::of(&column)?, column: column.name, field });
+            } else if column.fill != Fill::Generated {
+                defaulted.push(column.name);
+            }
+        }
+        written.sort_by_cached_key(|one| header.and_then(|all| all.iter().position(|field| *field == one.field)).unwrap_or(usize::MAX));
+        let mut places = BTreeMap::new();
+        for (place, Written { field, .. }) in written.iter().enumerate() {
+            if places.insert(field.clone(), place).is_some() {
+                return Err(refused(format!("the field {field:?} would fill two columns; put one of them in `omit`")));
+            }
+        }
+        if written.is_empty() {
+            return Err(refused(format!("no column of {} would be written; name one in `columns`", config.relation())));
+        }
+        let mut mapping = Self { written, places, defaulted, header: None, missing: config.missing_fields, unknown: config.unknown_fields };
+        mapping.header = header.map(|header| mapping.uses(header)).transpose().map_err(refused)?;
+        Ok(mapping)
+    }
+
+    pub(crate) fn columns(&self) -> impl Iterator<Item = &String> {
+        self.written.iter().map(|one| &one.column)
+    }
+
+    /// Fails if a record with these fields does not fit.
+    pub(crate) fn uses(&self, fields: &[String]) -> Result<Vec<Use>, String> {
+        let uses = fields.iter().map(|field| match field {
+            _ if self.places.contains_key(field) => Ok(Use::Write),
+            _ if field.is_empty() && self.unknown == Unknown::Reject => Ok(Use::ExpectEmpty),
+            _ => self.allow_unknown(field).map(|()| Use::Ignore),
+        });
+        let uses = uses.collect::<Result<_, _>>()?;
+        // An empty source has no header, and no records either.
+        self.written.iter().filter(|one| !fields.is_empty() && !fields.contains(&one.field)).try_for_each(|one| self.allow_missing(one))?;
+        Ok(uses)
+    }
+
+    pub(crate) fn allow_unknown(&self, field: &str) -> Result<(), String> {
+        match self.unknown {
+            Unknown::Ignore => Ok(()),
+            Unknown::Reject => {
+                Err(format!("the field {field:?} has no written column; map it in `columns`, or set `unknown_fields: ignore`"))
+            }
+        }
+    }
+
+    pub(crate) fn allow_missing(&self, Written { field, .. }: &Written) -> Result<(), String> {
+        match self.missing {
+            Missing::SetNull => Ok(()),
+            Missing::Reject => Err(format!("the field {field:?} is missing; put its column in `omit`, or set `missing_fields: set_null`")),
+        }
+    }
+}
+
+fn is_written(Column { name, fill, not_null, .. }: &Column, config: &Config, may_have_field: bool) -> Result<bool, Error> {
+    let (asked, omitted) = (config.asks_for(name), config.omit.contains(name));
+    match fill {
+        Fill::Generated if asked => Err(refused(format!("column {name:?} is generated; remove it from `columns` and `key`"))),
+        Fill::Null if omitted && *not_null => Err(refused(format!("column {name:?} is NOT NULL without a default; remove it from `omit`"))),
+        Fill::Generated | Fill::Sequence => Ok(asked),
+        Fill::Default => Ok(asked || (may_have_field && !omitted)),
+        Fill::Null => Ok(!omitted),
+    }
+}

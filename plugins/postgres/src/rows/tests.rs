@@ -1,0 +1,55 @@
+use weir_sdk::{Format, Input};
+
+use super::*;
+use crate::config::tests::config;
+use crate::table::{Column, Fill};
+
+/// An empty header means JSON.
+fn convert(keys: &str, header: &str, record: &str) -> Result<String, String> {
+    let columns = [("id", "int8", Fill::Sequence), ("a", "text", Fill::Null), ("j", "json", Fill::Default), ("g", "int4", Fill::Generated)];
+    let columns = columns.map(|(name, base, fill)| Column { name: name.into(), base: base.into(), fill, ..Column::default() });
+    let format = if header.is_empty() { Format::Json } else { Format::Csv };
+    let input = Input { format, columns: header.split(',').map(String::from).collect() };
+    let mapping = config(keys).and_then(|config| Mapping::new(columns.into(), &config, &input)).map_err(|error| error.message)?;
+    let mut out = Vec::new();
+    Converter::new(&mapping).append(Some(record.as_bytes()), &mut out).inspect_err(|_| assert_eq!(out, b""))?;
+    Ok(String::from_utf8_lossy(&out).replace('\t', "|"))
+}
+
+#[test]
+fn values_arrive_unchanged() {
+    for (keys, header, record, row) in [
+        ("", "", r#"{"j":{"x":"\n"},"\u0061":"\t\r\n\\."}"#, r#"\t\r\n\\.|{"x":"\\n"}"#),
+        ("", "", r#"{"a":12345678901234567890123.10,"j":"1"}"#, r#"12345678901234567890123.10|"1""#),
+        ("", "", r#"{"a":"","j":null}"#, r"|\N"),
+        (r#""columns":{"id":"n"},"omit":["j"],"#, "", r#"{"a":true,"n":7}"#, "7|true"),
+        (r#""missing_fields":"set_null","unknown_fields":"ignore","#, "", r#"{"j":1,"x":2}"#, r"\N|1"),
+        ("", "j,a", r#"\N,"\N""#, r"\N|\\N"),
+        ("", "a,", "\"x,\"\"\n\",", r#"x,"\n"#),
+        (r#""missing_fields":"set_null","unknown_fields":"ignore","#, "x,j", "1,2", r"2|\N"),
+    ] {
+        assert_eq!(convert(keys, header, record), Ok(format!("{row}\n")));
+    }
+}
+
+#[test]
+fn nothing_is_dropped_silently() {
+    for (header, record, reason) in [
+        ("", r#"{"a":1}"#, "\"j\" is missing"),
+        ("", r#"{"a":1,"j":1,"id":1}"#, "no written column"),
+        ("", r#"{"a":1,"j":1,"a":2}"#, "twice"),
+        ("", r#"{"a":"x\u0000","j":1}"#, "NUL"),
+        ("", r#"{"a":"\ud800","j":1}"#, "Unicode"),
+        ("", r#"{"a":[],"j":1}"#, "nested"),
+        ("", r#"{"a":1,"j":1}{}"#, "not a JSON object"),
+        ("a,g", "1,2", "no written column"),
+        ("j", "1", "\"a\" is missing"),
+        ("a", "1,", "more fields"),
+        ("a,j", "1", "fewer fields"),
+        ("a,", "1,2", "without a name"),
+        ("a", "\"1", "not closed"),
+        ("a", "\"1\"2", "closing quote"),
+    ] {
+        assert!(convert("", header, record).is_err_and(|why| why.contains(reason)), "{record}");
+    }
+}

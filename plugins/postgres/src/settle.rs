@@ -1,0 +1,96 @@
+//! Commits and aborts, from any process and any number of times.
+
+use std::time::{Duration, Instant};
+
+use weir_sdk::error::conflict;
+use weir_sdk::{Error, Verdict};
+
+use crate::config::{Config, Mode};
+use crate::connection::{Connection, Reply};
+use crate::error::{BUSY, LOCK_TIMEOUT, NO_PRIVILEGE, UNDEFINED_OBJECT, advise};
+use crate::handle::Handle;
+use crate::labels::{self, Outcome};
+use crate::sql::text;
+use crate::stage;
+
+const RETRY_PAUSE: Duration = Duration::from_millis(10);
+
+pub(crate) fn commit(db: &mut Connection, config: &Config, handle: &Handle, patience: Duration) -> Result<Verdict, Error> {
+    let (label, deadline) = (&handle.label, Instant::now() + patience);
+    let committed = match handle.mode {
+        Mode::Prepared => retry(deadline, || end_prepared(db, "commit", label))?,
+        Mode::Staged | Mode::Upsert => commit_staged(db, config, handle)?,
+    };
+    if committed.as_ref().is_some_and(|reply| !reply.warned) {
+        return Ok(Verdict::Committed);
+    }
+    // Without the table, or after it was made again, a staging table may be the only copy of the
+    // records. It stays for the operator.
+    if !labels::exists(db)? || labels::has_forgotten(db, label, &handle.began_at)? {
+        return Ok(Verdict::Unknown);
+    }
+    Ok(match retry(deadline, || labels::close(db, config, label))? {
+        Outcome::Committed if committed.is_some() => Verdict::Committed,
+        Outcome::Committed => Verdict::AlreadyCommitted,
+        // An `aborted` row alone proves nothing: it may have replaced a deleted `committed` row.
+        Outcome::Aborted if labels::is_complete_since(db, &handle.began_at)? => Verdict::Lost,
+        Outcome::Aborted => Verdict::Unknown,
+    })
+}
+
+/// Covers all modes, because the label may come from an earlier config.
+pub(crate) fn abort(db: &mut Connection, config: &Config, label: &str, patience: Duration) -> Result<(), Error> {
+    labels::create_if_missing(db, config)?;
+    // A writer may prepare just after the rollback. It then still holds the row, and `close` fails.
+    let outcome = retry(Instant::now() + patience, || {
+        end_prepared(db, "rollback", label)?;
+        let outcome = labels::close(db, config, label);
+        if outcome.as_ref().is_err_and(|error| error.code == LOCK_TIMEOUT) {
+            end_writer(db, label)?;
+        }
+        outcome
+    })?;
+    match outcome {
+        Outcome::Aborted => Ok(()),
+        Outcome::Committed => Err(conflict(format!("{label} is committed"))),
+    }
+}
+
+/// `None` if the server has no such prepared transaction.
+fn end_prepared(db: &mut Connection, verb: &str, label: &str) -> Result<Option<Reply>, Error> {
+    match db.run(&format!("{verb} prepared {}", text(label))) {
+        Err(error) if error.code == UNDEFINED_OBJECT => Ok(None),
+        Err(error) if error.code == NO_PRIVILEGE => Err(advise(error, "set `role` to the owner that pg_prepared_xacts shows")),
+        reply => reply.map(Some),
+    }
+}
+
+/// `None` if there is nothing to move.
+fn commit_staged(db: &mut Connection, config: &Config, handle: &Handle) -> Result<Option<Reply>, Error> {
+    if !labels::exists(db)? {
+        return Ok(None);
+    }
+    if labels::begin_commit(db, config, &handle.label)? && stage::is_whole(db, handle)? {
+        return stage::move_and_commit(db, config, handle).map(Some);
+    }
+    db.run("rollback").map(|_| None)
+}
+
+/// No time-out ends a COPY that waits for a frozen client. A session belongs to its login, so this
+/// acts as the login and not as `role`.
+fn end_writer(db: &mut Connection, label: &str) -> Result<(), Error> {
+    let writer = labels::writer_name(label);
+    db.run(&format!("set local role none; select pg_terminate_backend(pid) from pg_stat_activity where application_name = {writer}"))
+        .map(drop)
+        .map_err(|error| advise(error, &format!("end the session whose application_name is {writer}")))
+}
+
+/// Repeats while another session is working on the label.
+fn retry<T>(deadline: Instant, mut attempt: impl FnMut() -> Result<T, Error>) -> Result<T, Error> {
+    loop {
+        match attempt() {
+            Err(error) if [BUSY, LOCK_TIMEOUT].contains(&&*error.code) && Instant::now() < deadline => std::thread::sleep(RETRY_PAUSE),
+            result => return result,
+        }
+    }
+}

@@ -1,0 +1,61 @@
+-- One sentence for each way in which the table could refuse a row that the staging table took.
+, columns as (
+  select a.*, d.oid as default_oid, attname <> all(written) and attgenerated = '' as omitted,
+    attidentity <> '' or pg_get_expr(adbin, adrelid) ~ '^(nextval|gen_random_uuid|uuid_generate_v4|uuidv[47])[(][^()]*[)]$' as never_repeats
+  from sink, pg_attribute a left join pg_attrdef d on adrelid = attrelid and adnum = attnum
+  where attrelid = any(array(select oid from tree)) and attnum > 0 and not attisdropped
+), own as (
+  select * from columns where attrelid = (select oid from root)
+), uniques as (
+  select indexrelid, indrelid, names,
+    names @> key and names <@ key and indimmediate and indisvalid and indpred is null and indexprs is null as is_key
+  from sink, tree join pg_index on indrelid = tree.oid, lateral (
+    select array(select attname from columns where attrelid = indrelid and attnum = any(indkey[0:indnkeyatts - 1])) as names) keys
+  where indisunique
+)
+select format('it has the %s %I', case contype when 'f' then 'foreign key' else 'exclusion constraint' end, conname)
+from tree join pg_constraint on conrelid = tree.oid where contype in ('f', 'x')
+union
+-- In tgtype, 4 is INSERT and 16 is UPDATE.
+select format('the trigger %I may raise an error or skip a row (if it never does, set `trust_triggers: true`)', tgname)
+from sink, tree join pg_trigger on tgrelid = tree.oid
+where not trusts_triggers and not tgisinternal and tgenabled in ('O', 'A') and tgtype & case key when '{}' then 4 else 20 end <> 0
+union
+-- In ev_type, 2 is UPDATE and 3 is INSERT.
+select format('it has the rule %I', rulename) from root join pg_rewrite on ev_class = root.oid where ev_type in ('2', '3')
+union
+select format('the unique index %s may refuse a row (`mode: upsert` allows one, as its `key`)', indexrelid::regclass)
+from uniques where not is_key and not exists (select from own where attname = any(names) and omitted and never_repeats)
+union
+select 'it has no plain unique index on exactly the columns of `key`'
+from sink, root where key <> '{}' and not exists (select from uniques where is_key and indrelid = root.oid)
+union
+select format('an upsert cannot update the identity column %I', attname)
+from sink, own where key <> '{}' and attidentity = 'a' and not omitted and attname <> all(key)
+union
+select 'it is a partition, and takes only some values' from root where relispartition
+union
+-- Hash partitions have no default. They are complete if their shares add up to one.
+select format('a partition may be missing, because %I has no default partition', relname)
+from tree join pg_partitioned_table on partrelid = tree.oid
+where partdefid = 0 and case partstrat when 'h' then 1 is distinct from (
+  select round(sum(1.0 / substring(pg_get_expr(part.relpartbound, part.oid) from 'modulus ([0-9]+)')::int), 12)
+  from pg_inherits join tree part on part.oid = inhrelid where inhparent = partrelid) else true end
+union
+select format('the partition %I has its own constraint %I', relname, conname)
+from tree join pg_constraint on conrelid = tree.oid where relispartition and contype = 'c' and coninhcount = 0
+union
+select format('the partition %s has its own NOT NULL on %I', part.attrelid::regclass, attname)
+from columns part join own using (attname) where part.attnotnull and not own.attnotnull
+union
+select format('the check %I combines written and omitted columns', conname)
+from pg_constraint join own on conrelid = attrelid and attnum = any(conkey)
+where contype = 'c' group by conname having count(distinct omitted) = 2
+union
+-- Since version 15 the expression has the dependency; before, the column had it.
+select format('the generated column %I combines written and omitted columns', made.attname)
+from own made, own used
+join pg_depend on refclassid = 'pg_class'::regclass and refobjid = used.attrelid and refobjsubid = used.attnum
+where made.attgenerated <> '' and used.attgenerated = ''
+  and (classid, objid, objsubid) in (('pg_attrdef'::regclass, made.default_oid, 0), ('pg_class'::regclass, made.attrelid, made.attnum))
+group by made.attname having count(distinct used.omitted) = 2
