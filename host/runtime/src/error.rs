@@ -99,6 +99,7 @@ pub mod code {
         CONFIG_BAD_NAME = "config-bad-name", User, Never, "A pipeline or a sink has an invalid name.";
         CONFIG_MISSING_VARIABLE = "config-missing-variable", User, Never, "An environment variable that the configuration uses is not set.";
         CONFIG_BAD_VARIABLE = "config-bad-variable", User, Never, "The text between `${` and `}` is not a variable name.";
+        CONFIG_SECRET_FILE = "config-secret-file", User, Never, "Weir cannot read a secret from the file that the configuration names.";
         CONFIG_PATH_MISSING = "config-path-missing", User, Never, "A folder or a file that the configuration names does not exist.";
         CONFIG_PLUGIN_MISSING = "config-plugin-missing", User, Never, "The plugin is neither built in nor in the plugin folder.";
         CONFIG_PLUGIN_BROKEN = "config-plugin-broken", Plugin, Never, "A plugin's config schema is not a valid JSON Schema.";

@@ -34,6 +34,7 @@ mod owed_first;
 mod reload;
 mod repair;
 mod running_host;
+mod secret_files;
 mod shutdown;
 mod sigkill;
 mod standby;

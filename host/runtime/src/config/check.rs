@@ -55,7 +55,7 @@ impl Draft {
     ) -> Result<Self, Report> {
         let mut errors = Vec::new();
         let Some(mut root) = yaml::parse(&text, &mut errors) else { return Err(Report::new(file, &text, errors)) };
-        resolve(&mut root, variables, &mut Vec::new(), &mut errors);
+        resolve(&mut root, variables, &folder, &mut Vec::new(), &mut errors);
         match Schema::new(schema) {
             Ok(schema) => errors.extend(schema.check(Owner::File, &text, &root, &[])),
             Err(error) => errors.push(ConfigError {

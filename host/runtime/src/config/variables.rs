@@ -1,10 +1,16 @@
-//! `${NAME}` in strings. A string that holds one stays a string whatever the variable's value looks
-//! like, and its value is never shown.
+//! `${NAME}` and `${file:PATH}` in strings. A string that holds one stays a string whatever the
+//! variable's value looks like, and its value is never shown.
+
+mod secret;
+
+use std::path::{Path, PathBuf};
 
 use super::node::{Node, Origin, Step, Value, path_text};
 use super::report::ConfigError;
 use super::spelling::nearest;
 use crate::error::code;
+
+const FILE_PREFIX: &str = "file:";
 
 /// Where variables come from.
 pub trait Variables {
@@ -28,11 +34,12 @@ impl Variables for ProcessVariables {
     }
 }
 
-/// Replaces the variables in every string value. Keys are left alone.
-pub(crate) fn resolve(node: &mut Node, variables: &dyn Variables, path: &mut Vec<Step>, errors: &mut Vec<ConfigError>) {
+/// Replaces the variables in every string value. Keys are left alone. Relative paths of files start
+/// at `folder`.
+pub(crate) fn resolve(node: &mut Node, variables: &dyn Variables, folder: &Path, path: &mut Vec<Step>, errors: &mut Vec<ConfigError>) {
     match &mut node.value {
         Value::Text(text) if text.text.contains("${") => {
-            let found = expand(&text.text, variables);
+            let found = expand(&text.text, variables, folder);
             for problem in &found.problems {
                 errors.push(problem.at(node, path));
             }
@@ -48,14 +55,14 @@ pub(crate) fn resolve(node: &mut Node, variables: &dyn Variables, path: &mut Vec
         Value::List(items) => {
             for (index, item) in items.iter_mut().enumerate() {
                 path.push(Step::Item(index));
-                resolve(item, variables, path, errors);
+                resolve(item, variables, folder, path, errors);
                 path.pop();
             }
         }
         Value::Map(entries) => {
             for entry in entries {
                 path.push(Step::Key(entry.key.clone()));
-                resolve(&mut entry.node, variables, path, errors);
+                resolve(&mut entry.node, variables, folder, path, errors);
                 path.pop();
             }
         }
@@ -72,6 +79,7 @@ struct Expanded {
 enum Problem {
     Missing { name: String, near: Option<String> },
     Malformed { written: String },
+    Secret { file: PathBuf, why: secret::Unusable },
 }
 
 impl Problem {
@@ -85,6 +93,12 @@ impl Problem {
                     None => format!("start with `{name}=… weir …`, or write the value here; write `$${{` for a literal `${{`"),
                 },
             ),
+            Self::Secret { file, why } => (code::CONFIG_SECRET_FILE, format!("{} {why}", file.display()), why.help().to_owned()),
+            Self::Malformed { written } if written.contains(FILE_PREFIX) => (
+                code::CONFIG_BAD_VARIABLE,
+                format!("`{written}` does not name a file"),
+                "write `${file:PATH}`, without variables in the path".to_owned(),
+            ),
             Self::Malformed { written } => (
                 code::CONFIG_BAD_VARIABLE,
                 format!("`{written}` is not a variable"),
@@ -95,7 +109,7 @@ impl Problem {
     }
 }
 
-fn expand(text: &str, variables: &dyn Variables) -> Expanded {
+fn expand(text: &str, variables: &dyn Variables, folder: &Path) -> Expanded {
     let mut out = Expanded { text: String::with_capacity(text.len()), replaced: false, problems: Vec::new() };
     let mut rest = text;
     while let Some(at) = rest.find("${") {
@@ -108,28 +122,40 @@ fn expand(text: &str, variables: &dyn Variables) -> Expanded {
         }
         out.text.push_str(before);
         let inside = tail.get(2..).unwrap_or_default();
-        let Some((name, after)) = inside.split_once('}').filter(|(name, _)| is_name(name)) else {
+        let Some((name, after)) = inside.split_once('}').filter(|(name, _)| is_name(name) || file_path(name).is_some()) else {
             let end = inside.find('}').map_or(tail.len(), |end| end + 3);
             let written = tail.get(..end).unwrap_or(tail);
             out.problems.push(Problem::Malformed { written: written.to_owned() });
             rest = tail.get(end..).unwrap_or_default();
             continue;
         };
-        match variables.get(name) {
-            Some(value) => {
+        match look_up(name, variables, folder) {
+            Ok(value) => {
                 out.text.push_str(&value);
                 out.replaced = true;
             }
-            None => {
-                let names = variables.names();
-                let near = nearest(name, names.iter().map(String::as_str)).map(str::to_owned);
-                out.problems.push(Problem::Missing { name: name.to_owned(), near });
-            }
+            Err(problem) => out.problems.push(problem),
         }
         rest = after;
     }
     out.text.push_str(rest);
     out
+}
+
+fn look_up(name: &str, variables: &dyn Variables, folder: &Path) -> Result<String, Problem> {
+    if let Some(path) = file_path(name) {
+        let file = folder.join(path);
+        return secret::read(&file).map_err(|why| Problem::Secret { file, why });
+    }
+    variables.get(name).ok_or_else(|| {
+        let names = variables.names();
+        let near = nearest(name, names.iter().map(String::as_str)).map(str::to_owned);
+        Problem::Missing { name: name.to_owned(), near }
+    })
+}
+
+fn file_path(name: &str) -> Option<&str> {
+    name.strip_prefix(FILE_PREFIX).filter(|path| !path.is_empty() && !path.contains("${"))
 }
 
 fn is_name(name: &str) -> bool {
@@ -153,8 +179,10 @@ mod tests {
 
     fn check(text: &str, expected: &str, problems: usize) {
         let variables: BTreeMap<String, String> =
-            [("A", "1"), ("NESTED", "${A}"), ("EMPTY", "")].map(|(k, v)| (k.to_owned(), v.to_owned())).into();
-        let found = expand(text, &variables);
+            [("A", "1"), ("NESTED", "${A}"), ("EMPTY", ""), ("file", "${file:a}")].map(|(k, v)| (k.to_owned(), v.to_owned())).into();
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join("a"), "<${A}>").unwrap();
+        let found = expand(text, &variables, folder.path());
         assert_eq!((found.text.as_str(), found.problems.len()), (expected, problems), "{text}");
     }
 
@@ -170,5 +198,14 @@ mod tests {
         check("${A:-x} ${A}", " 1", 1);
         check("${A", "", 1);
         check("${}", "", 1);
+    }
+
+    #[test]
+    fn a_file_is_read_only_where_the_configuration_itself_names_it() {
+        check("x${file:a}${A}", "x<${A}>1", 0);
+        check("${file}", "${file:a}", 0);
+        check("$${file:a}", "${file:a}", 0);
+        check("file:a {file:a} $file:a", "file:a {file:a} $file:a", 0);
+        check("${file:b}${file:}${file:a", "", 3);
     }
 }
