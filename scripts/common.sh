@@ -58,3 +58,16 @@ debian_packages() { # PACKAGE...
   say "installing ${absent[*]}"
   { apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "${absent[@]}"; } >&2
 }
+
+# Makes a private authority, and signs certificates for the server `localhost` and the user `client`:
+# FOLDER/{ca,server,client}.{pem,key}.
+certificates() { # FOLDER
+  local signed=(-CA "$1/ca.pem" -CAkey "$1/ca.key" -addext basicConstraints=CA:FALSE)
+  certificate "$1" ca
+  certificate "$1" server "${signed[@]}" -addext subjectAltName=DNS:localhost
+  certificate "$1" client "${signed[@]}"
+}
+
+certificate() { # FOLDER NAME [ARG...]
+  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj "/CN=$2" -keyout "$1/$2.key" -out "$1/$2.pem" "${@:3}" 2>/dev/null
+}

@@ -51,16 +51,10 @@ tool() {
   exec "${jvm[@]}" "${quick[@]}" -Dorg.slf4j.simpleLogger.defaultLogLevel=error "org.apache.kafka.tools.$1" "${@:2}"
 }
 
-certificate() { # NAME [ARG...]
-  openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj "/CN=$1" -keyout "$data/$1.key" -out "$data/$1.pem" "${@:2}" 2>/dev/null
-}
-
 secure() {
-  local password signed=(-CA "$data/ca.pem" -CAkey "$data/ca.key" -addext basicConstraints=CA:FALSE) modules=org.apache.kafka.common.security
-  certificate ca
-  certificate broker "${signed[@]}" -addext subjectAltName=DNS:localhost
-  certificate client "${signed[@]}"
-  cat "$data/broker.key" >> "$data/broker.pem"
+  local password modules=org.apache.kafka.common.security
+  certificates "$data"
+  cat "$data/server.pem" "$data/server.key" > "$data/broker.pem"
   password=$(openssl rand -hex 16)
   printf %s "$password" > "$data/password"
   secure_ports=("$(free_port)" "$(free_port)")

@@ -2,11 +2,19 @@
 # Runs a private PostgreSQL server for tests, on a free port of 127.0.0.1. Deletes its temporary
 # data folder on exit.
 #
-#   scripts/postgres.sh install   installs PostgreSQL if it is missing
-#   scripts/postgres.sh serve     also starts a server and prints its URL. Then reads `stop` and
-#                                 `start` from stdin, and answers each with a line. Exits when
-#                                 stdin closes
-#   scripts/postgres.sh sql URL   runs SQL from stdin on a server, and prints unformatted rows
+#   scripts/postgres.sh install            installs PostgreSQL and PgBouncer if they are missing
+#   scripts/postgres.sh serve [OPTION...]  starts a server and prints its URL. Then reads orders from
+#                                          stdin, and answers each with a line. Exits when stdin closes
+#   scripts/postgres.sh sql URL [ARG...]   runs psql on a server, and prints unformatted rows
+#
+# Options of serve:
+#   --secure    offers TLS for the name `localhost`. The user `client` logs in by certificate. The
+#               data directory holds ca.pem, client.pem and client.key
+#   KEY=VALUE   a server setting
+#
+# Orders:
+#   stop, start  stops the server as a crash would, and starts it again
+#   pool MODE    starts a PgBouncer with that pool_mode in front of it, and answers with its port
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
@@ -21,6 +29,18 @@ programs() {
 }
 
 install() {
+  install_server
+  pooler >/dev/null
+}
+
+# Prints the path of PgBouncer, and installs it if necessary.
+pooler() (
+  PATH=$PATH:/usr/sbin
+  command -v pgbouncer || { lock postgres && debian_packages pgbouncer && command -v pgbouncer; }
+)
+
+# Runs in a subshell, so that no server inherits the lock.
+install_server() (
   [ -z "$(programs)" ] || return 0
   lock postgres
   [ -z "$(programs)" ] || return 0
@@ -35,7 +55,7 @@ install() {
     DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends postgresql
   } >&2 || die "that failed: $remedy"
   [ -n "$(programs)" ] || die "the package has no initdb: $remedy"
-}
+)
 
 # The server refuses to run as root, so root runs it as an unprivileged user.
 as_server() {
@@ -49,13 +69,50 @@ as_server() {
 stop() { as_server "$bin/pg_ctl" stop -s -w -m immediate -D "$data/cluster" >&2; }
 start() { as_server "$bin/pg_ctl" start -s -w -t 60 -D "$data/cluster" -l "$data/log" >&2 || { cat "$data/log" >&2; die "the server does not start"; }; }
 
+secure() {
+  certificates "$data/cluster"
+  chown "$server_user" "$data/cluster/"*.{pem,key}
+  printf '%s\n' "ssl = on" "ssl_cert_file = 'server.pem'" "ssl_ca_file = 'ca.pem'" >> "$data/cluster/postgresql.conf"
+  printf '%s\n' "hostssl all client samehost cert" "host all all samehost scram-sha-256" > "$data/cluster/pg_hba.conf"
+}
+
+pool() { # MODE
+  local program listen_port files limit
+  program=$(pooler)
+  listen_port=$(free_port)
+  files=$data/pool-$listen_port
+  as_server tee "$files.users" >/dev/null <<< "\"weir\" \"$password\""
+  as_server tee "$files.ini" >/dev/null <<CONF
+[databases]
+* = host=127.0.0.1 port=$port auth_user=weir
+[pgbouncer]
+listen_addr = 127.0.0.1
+listen_port = $listen_port
+unix_socket_dir =
+pool_mode = $1
+auth_type = scram-sha-256
+auth_file = $files.users
+logfile = $files.log
+pidfile = $files.pid
+CONF
+  as_server "$program" --daemon --quiet "$files.ini" >&2
+  limit=$((SECONDS + 60))
+  until grep -qs 'process up' "$files.log"; do
+    [ $SECONDS -lt $limit ] || { cat "$files.log" >&2; die "PgBouncer does not start"; }
+    sleep 0.1
+  done
+  poolers+=("$(cat "$files.pid")")
+  echo "$listen_port"
+}
+
 serve() {
-  install
+  install_server
+  poolers=()
   bin=$(programs)
   server_user=$(id -un)
   if [ "$server_user" = root ]; then server_user=$(id -un postgres 2>/dev/null || echo nobody); fi
   data=$(mktemp -d "${TMPDIR:-/tmp}/weir-postgres.XXXXXX")
-  trap 'stop 2>/dev/null || true; rm -rf "$data"' EXIT
+  trap 'kill -9 "${poolers[@]}" 2>/dev/null || true; stop 2>/dev/null || true; rm -rf "$data"' EXIT
   # Only this test run, and users who can read this process's memory, know the password.
   password=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
   (umask 077 && echo "$password" > "$data/password")
@@ -70,12 +127,20 @@ unix_socket_directories = '$data'
 max_connections = 200
 shared_buffers = 32MB
 CONF
+  for option; do
+    case $option in
+      --secure) secure ;;
+      *=*) echo "$option" >> "$data/cluster/postgresql.conf" ;;
+      *) die "no such option: $option" ;;
+    esac
+  done
   start
   echo "postgres://weir:$password@127.0.0.1:$port/postgres?sslmode=disable"
-  while read -r order; do
+  while read -r order mode; do
     case $order in
       stop) stop && echo stopped ;;
       start) start && echo started ;;
+      pool) pool "$mode" ;;
       *) die "no such order: $order" ;;
     esac
   done
@@ -83,8 +148,9 @@ CONF
 
 sql() {
   local program
-  program=$(command -v psql) || { install; program=$(programs)/psql; }
-  exec "$program" --no-psqlrc --quiet --no-align --tuples-only --set=ON_ERROR_STOP=1 "$1"
+  # Debian's psql in PATH is a wrapper that is slow to start.
+  program=$(command -v "$(programs)/psql" || command -v psql) || { install_server; program=$(programs)/psql; }
+  exec "$program" --no-psqlrc --quiet --no-align --tuples-only --set=ON_ERROR_STOP=1 "${@:2}" "$1"
 }
 
 case ${1:-} in

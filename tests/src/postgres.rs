@@ -20,7 +20,12 @@ pub struct Server {
 impl Server {
     /// Starts one, and installs PostgreSQL before where that is possible.
     pub fn start() -> Self {
-        let mut script = script().arg("serve").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        Self::start_with(&[])
+    }
+
+    /// The same with options of `scripts/postgres.sh serve`.
+    pub fn start_with(options: &[&str]) -> Self {
+        let mut script = script().arg("serve").args(options).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let (orders, answers) = (script.stdin.take(), BufReader::new(script.stdout.take().unwrap()));
         let mut server = Self { script, orders, answers, url: String::new() };
         server.url = server.answer();
@@ -34,17 +39,22 @@ impl Server {
 
     /// Ends the server as a crash would, and returns when it is gone.
     pub fn crash(&mut self) {
-        self.order("stop", "stopped");
+        assert_eq!(self.order("stop"), "stopped");
     }
 
     /// Starts it again after [`Server::crash`], at the same port, and returns when it answers.
     pub fn recover(&mut self) {
-        self.order("start", "started");
+        assert_eq!(self.order("start"), "started");
     }
 
-    fn order(&mut self, order: &str, answer: &str) {
+    /// Starts a PgBouncer with this `pool_mode` in front of it, and returns the pooler's port.
+    pub fn pool(&mut self, mode: &str) -> u16 {
+        self.order(&format!("pool {mode}")).parse().unwrap()
+    }
+
+    fn order(&mut self, order: &str) -> String {
         writeln!(self.orders.as_mut().unwrap(), "{order}").unwrap();
-        assert_eq!(self.answer(), answer);
+        self.answer()
     }
 
     fn answer(&mut self) -> String {
@@ -63,7 +73,7 @@ impl Drop for Server {
     }
 }
 
-/// Another program's session in the schema of a ledger.
+/// Another program's session.
 #[derive(Debug)]
 pub struct Session {
     psql: Child,
@@ -72,16 +82,20 @@ pub struct Session {
 }
 
 impl Session {
-    /// Opens one, for a URL from [`with_schema`].
+    /// Opens one in the schema of a ledger, for a URL from [`with_schema`].
     pub fn new(url: &str) -> Self {
         // Only Weir understands the `schema` parameter.
         let (server, schema) = url.rsplit_once("schema=").unwrap();
-        let server = server.trim_end_matches(['?', '&']);
-        let mut psql = script().arg("sql").arg(server).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let (orders, answers) = (psql.stdin.take().unwrap(), BufReader::new(psql.stdout.take().unwrap()));
-        let mut session = Self { psql, orders, answers };
+        let mut session = Self::connect(server.trim_end_matches(['?', '&']));
         session.run(&format!("SET search_path TO {schema}"));
         session
+    }
+
+    /// Opens one, for a plain URL.
+    pub fn connect(url: &str) -> Self {
+        let mut psql = psql(url).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let (orders, answers) = (psql.stdin.take().unwrap(), BufReader::new(psql.stdout.take().unwrap()));
+        Self { psql, orders, answers }
     }
 
     /// Runs a statement, and returns the rows of its answer.
@@ -106,6 +120,13 @@ impl Drop for Session {
         let _ = self.psql.kill();
         let _ = self.psql.wait();
     }
+}
+
+/// The command `psql` for a database. It takes more arguments.
+pub fn psql(url: &str) -> Command {
+    let mut command = script();
+    command.args(["sql", url]);
+    command
 }
 
 fn script() -> Command {
