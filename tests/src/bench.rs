@@ -1,6 +1,8 @@
 //! One plugin in the engine, as its own tests use it: a ledger in memory gives the rights to commit
 //! and to abort what it prepares.
 
+mod single;
+
 use std::sync::Arc;
 
 use serde_json::Value;

@@ -100,6 +100,15 @@ impl Host {
         eventually(&format!("the host says {text:?}"), async || self.read_log().contains(text)).await;
     }
 
+    /// Waits until something holds. Panics with the log if the host ends first.
+    pub async fn runs_until(&mut self, what: &str, mut holds: impl AsyncFnMut() -> bool) {
+        eventually(what, async || {
+            assert!(!self.has_ended(), "{}", self.read_log());
+            holds().await
+        })
+        .await;
+    }
+
     /// Has it ended?
     pub fn has_ended(&mut self) -> bool {
         self.child.try_wait().unwrap().is_some()
@@ -195,4 +204,10 @@ pub async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> bool) {
         assert!(since.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
+}
+
+/// Asserts that a log or a message has all these parts.
+#[track_caller]
+pub fn says(text: &str, parts: &[&str]) {
+    assert!(parts.iter().all(|part| text.contains(part)), "expected {parts:?} in:\n{text}");
 }

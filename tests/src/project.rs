@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
+use crate::host::Host;
+
 /// A project folder. Removed when dropped.
 #[derive(Debug)]
 pub struct Project {
@@ -65,5 +67,28 @@ impl Project {
         let indented: String = pipelines.lines().map(|line| format!("  {line}\n")).collect();
         let text = format!("{head}\nplugins: {}\npipelines:\n{indented}", plugins.display());
         self.write("weir.yaml", text)
+    }
+
+    /// Writes `weir.yaml` with the pipeline `orders`, which has short epochs and quick restarts. Its
+    /// source, its sink and its other keys are the contents of YAML flow mappings.
+    pub fn quick_config(&self, source: &str, sink: &str, keys: &str) -> PathBuf {
+        let quick = "checkpoint: { interval: 100ms, records: 1000 }, restart: { backoff: 100ms, max_backoff: 1s }";
+        self.config(
+            &crate::paths::plugins(),
+            &format!("orders: {{ source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }}, {quick}, {keys} }}"),
+        )
+    }
+
+    /// Runs `weir.yaml` to its end. Asserts the exit code, and returns the log of all runs.
+    pub async fn run(&self, code: i32) -> String {
+        let end = Host::start(&self.join("weir.yaml"), &[]).wait().await;
+        assert_eq!(end.code, Some(code), "{}", end.log);
+        end.log
+    }
+
+    /// Runs it until the host ends itself at a fault point.
+    pub async fn crash_at(&self, point: &str) {
+        let end = Host::start_to_crash(&self.join("weir.yaml"), point).wait().await;
+        assert_eq!(end.code, None, "it did not get to {point}: {}", end.log);
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::{Kafka, Record};
 use crate::compare::{Comparison, Records, temporary_files};
 use crate::emulator::{Emulator, ORDERS_COLUMNS};
-use crate::host::{Host, eventually};
+use crate::host::Host;
 use crate::moments::Moments;
 use crate::pipeline::{Orders, PIPELINE, set_lanes};
 use crate::project::Project;
@@ -58,7 +58,7 @@ impl Job {
             let label = run.feed(&lines[lines.len() * kill / kills..lines.len() * (kill + 1) / kills]);
             let loads = run.emulator.loads_begun().await;
             run.kafka.end(&label, true);
-            watch(&mut host, "the host writes", async || run.emulator.loads_begun().await > loads).await;
+            host.runs_until("the host writes", async || run.emulator.loads_begun().await > loads).await;
             tokio::time::sleep(moments.within(KILL_WITHIN)).await;
             if (2 * kill + 1) * self.broker_kills >= (2 * broker_kills + 1) * kills {
                 run.outage(1 + broker_kills % self.brokers, &mut host).await;
@@ -79,14 +79,6 @@ impl Job {
             self.brokers
         )
     }
-}
-
-async fn watch(host: &mut Host, what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    eventually(what, async || {
-        assert!(!host.has_ended(), "{}", host.read_log());
-        holds().await
-    })
-    .await;
 }
 
 impl Run {
@@ -127,7 +119,7 @@ impl Run {
     }
 
     async fn await_all(&self, host: &mut Host) {
-        watch(host, "the host catches up", async || self.emulator.visible_rows("shop", PIPELINE).await >= self.written.len()).await;
+        host.runs_until("the host catches up", async || self.emulator.visible_rows("shop", PIPELINE).await >= self.written.len()).await;
     }
 
     /// A last run that does not follow reads the rest, and ends once everything is settled.

@@ -3,8 +3,7 @@
 use std::path::PathBuf;
 
 use super::Kafka;
-use crate::host::{Host, eventually};
-use crate::paths;
+use crate::host::eventually;
 use crate::project::Project;
 
 /// The pipeline `orders`, and its two topics of one partition each.
@@ -43,9 +42,7 @@ impl<'a> Pipe<'a> {
 
     /// Writes the configuration with any source and sink, and more keys of the pipeline.
     pub fn config_of(&self, source: &str, sink: &str, keys: &str) -> PathBuf {
-        let quick = "checkpoint: { interval: 100ms, records: 1000 }, restart: { backoff: 100ms, max_backoff: 1s }";
-        self.project
-            .config(&paths::plugins(), &format!("orders: {{ source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }}, {quick}, {keys} }}"))
+        self.project.quick_config(source, sink, keys)
     }
 
     /// Runs it to the end of its input, with more keys of the source. Asserts the exit code, and
@@ -57,15 +54,12 @@ impl<'a> Pipe<'a> {
 
     /// The same with the configuration that was written last.
     pub async fn run_as_configured(&self, code: i32) -> String {
-        let end = Host::start(&self.project.join("weir.yaml"), &[]).wait().await;
-        assert_eq!(end.code, Some(code), "{}", end.log);
-        end.log
+        self.project.run(code).await
     }
 
     /// Runs that configuration until the host ends itself at a fault point.
     pub async fn crash_at(&self, point: &str) {
-        let end = Host::start_to_crash(&self.project.join("weir.yaml"), point).wait().await;
-        assert_eq!(end.code, None, "it did not get to {point}: {}", end.log);
+        self.project.crash_at(point).await;
     }
 
     /// The committed values of the output, which are numbers.

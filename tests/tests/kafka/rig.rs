@@ -3,9 +3,8 @@
 use serde_json::json;
 use tokio::sync::OnceCell;
 use weir_engine::{Engine, Grants, Limits, Plugin};
-use weir_ledger::MemoryLedger;
-use weir_protocol::{CommitPermit, LedgerId, Transaction, Verdict};
-use weir_records::{AbortAnswer, CommitProblem, OpenWriter, PluginError, Prepared};
+use weir_protocol::{CommitPermit, Transaction, Verdict};
+use weir_records::{OpenWriter, PluginError, Prepared};
 use weir_tests::bench::{self, Bench};
 use weir_tests::kafka::Kafka;
 
@@ -29,9 +28,7 @@ impl<'a> Rig<'a> {
         static PLUGIN: OnceCell<(Engine, Plugin)> = OnceCell::const_new();
         let plugin = PLUGIN.get_or_init(|| bench::load("kafka")).await.1.clone();
         let mut bench = Bench::new(plugin, json!({ "topic": topic }), Grants::default(), Limits::default()).await;
-        bench.ledger = MemoryLedger::new(LedgerId::from_random(fastrand::u64(..).to_le_bytes()));
-        bench.forget_decisions().await;
-        let (transaction, prepared) = (bench.transaction(1), Prepared { handle: Vec::new(), records: None });
+        let (transaction, prepared) = (bench.single_transaction().await, Prepared { handle: Vec::new(), records: None });
         let mut rig = Self { kafka, bench, topic, label: transaction.label.to_string(), prepared, transaction };
         rig.connect_to(&kafka.brokers);
         rig
@@ -63,15 +60,11 @@ impl<'a> Rig<'a> {
     }
 
     pub(crate) async fn permit(&mut self) -> CommitPermit {
-        self.bench.forget_decisions().await;
-        self.bench.decide(&self.prepared).await.permits().pop().unwrap()
+        self.bench.single_permit(&self.prepared).await
     }
 
     pub(crate) async fn commit_by(&self, permit: CommitPermit) -> Result<Verdict, PluginError> {
-        self.bench.committer().await.commit(permit).await.or_else(|failure| match failure.problem {
-            CommitProblem::Unknown => Ok(Verdict::Unknown),
-            CommitProblem::Failed(error) => Err(error),
-        })
+        self.bench.verdict(permit).await
     }
 
     pub(crate) async fn commit(&mut self) -> Verdict {
@@ -81,8 +74,7 @@ impl<'a> Rig<'a> {
 
     /// False: the transaction was committed.
     pub(crate) async fn abort(&mut self) -> bool {
-        self.bench.forget_decisions().await;
-        self.bench.abort(&self.transaction).await.unwrap() == AbortAnswer::Done
+        self.bench.single_abort().await.unwrap()
     }
 
     pub(crate) fn state(&self) -> String {
