@@ -63,9 +63,10 @@ all: build
 	@cargo build $(CARGO_FLAGS)
 
 .PHONY: soak
-soak: all plugins ## Verify the output's content after a thousand kills, then after kills of hosts and Kafka brokers; takes half an hour
+soak: all plugins ## Verify the output's content after a thousand kills, then after kills of hosts, Kafka brokers and PostgreSQL; takes half an hour
 	@"$(CARGO_TARGET_DIR)/release/soak"
 	@"$(CARGO_TARGET_DIR)/release/kafka" soak
+	@"$(CARGO_TARGET_DIR)/release/postgres_soak"
 
 .PHONY: bench
 bench: all plugins test-guests ## Run the side-by-side benchmarks of docs/performance.md; for example BENCH="--quick" or BENCH="--case file --runs 5"
@@ -83,7 +84,7 @@ faults: objects
 
 .PHONY: servers
 servers:
-	@[ -n "$(WEIR_TEST_POSTGRES_URL)" ] || scripts/postgres.sh install
+	@scripts/postgres.sh install
 	@scripts/kafka.sh install >/dev/null
 
 .PHONY: crash
@@ -135,11 +136,11 @@ test-guests: setup
 GUEST_WORKSPACES := plugins guest-examples tests/guests
 
 .PHONY: test-plugins
-test-plugins: ## Run the plugins' and the examples' own tests, natively and without a host
+test-plugins: ## Run the tests of the SDK, the plugins and the examples, natively and without a host
 	@for each in plugins guest-examples; do (cd $$each && CARGO_TARGET_DIR=$(WEIR_CACHE)/guest-target cargo test --release) || exit; done
 
 .PHONY: lint-plugins
-lint-plugins: ## Check formatting and lint all plugins
+lint-plugins: ## Check formatting and lint the SDK and all plugins
 	@for each in $(GUEST_WORKSPACES); do (cd $$each && cargo fmt --check && \
 	  CARGO_TARGET_DIR=$(WEIR_CACHE)/guest-target cargo clippy --release --all-targets -- -D warnings) || exit; done
 

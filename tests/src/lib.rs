@@ -5,6 +5,7 @@
 
 pub mod bench;
 pub mod compare;
+pub mod database;
 pub mod disk;
 pub mod emulator;
 pub mod host;

@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use doris_emulator::ColumnType;
+use weir_tests::database::{Database, ORDERS};
 use weir_tests::emulator::{Emulator, ORDERS_COLUMNS};
 use weir_tests::kafka::Kafka;
 use weir_tests::paths;
@@ -12,7 +13,7 @@ use weir_tests::project::Project;
 use crate::verification::{all_cases, components, verify};
 
 /// What this file tests. A component that is missing here fails a test below.
-const PLUGINS: &[&str] = &["doris", "file", "kafka"];
+const PLUGINS: &[&str] = &["doris", "file", "kafka", "postgres"];
 const EXAMPLES: &[&str] = &["count-js", "count-python", "count-rust"];
 
 /// Counts the lines of the files that readers may look at.
@@ -141,4 +142,48 @@ async fn the_kafka_sink() {
         format!("config: {{ brokers: {brokers:?}, topic: {topic}, timestamp: now }}\ngrant: {{ tcp: {brokers:?} }}\ncount: {count:?}\n");
     passes(&paths::plugins().join("kafka.wasm"), &Project::default(), &config, &[]).await;
     assert_eq!(kafka.open_labels(&topic), [""; 0], "the suite leaves transactions behind");
+}
+
+/// The suite repeats keys, so the rows of an upsert say little. This counts the staged rows of each
+/// commit, in the commit's own transaction.
+const COUNT_MOVES: &str = "
+    create table moves (rows bigint);
+    create function count_move() returns trigger language plpgsql as $$ begin
+        execute 'insert into moves select count(*) from weir.' || (
+            select distinct relname from pg_locks join pg_class on oid = relation
+            where pid = pg_backend_pid() and relname ~ '^stage_' and relkind = 'r');
+        return null;
+    end $$;
+    create trigger count_move after insert on orders execute function count_move()";
+
+async fn postgres(mode: &str, format: &str) {
+    let db = Database::default();
+    let mut keys = db.table("orders", ORDERS, mode);
+    let query = if mode == "upsert" {
+        db.sql(COUNT_MOVES);
+        keys["trust_triggers"] = true.into();
+        "select coalesce(sum(rows), 0) from moves"
+    } else {
+        "select count(*) from orders"
+    };
+    let ((config, address), script) = (db.config(&keys), paths::root().join("scripts/postgres.sh"));
+    let count = [script.to_str().unwrap(), "sql", &db.url, "-c", query];
+    let config = format!("config: {config}\ngrant: {{ tcp: ['{address}'] }}\ninput: {{ format: {format} }}\ncount: {count:?}\n");
+    passes(&paths::plugins().join("postgres.wasm"), &Project::default(), &config, &[]).await;
+    assert_eq!(db.unfinished(), 0, "the suite leaves transactions behind");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_postgres_sink_with_prepared_transactions() {
+    postgres("prepared", "json").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_postgres_sink_with_staging_tables_and_csv() {
+    postgres("staged", "csv").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_postgres_sink_with_upserts() {
+    postgres("upsert", "json").await;
 }

@@ -10,7 +10,7 @@ use crate::table::Row;
 
 /// What has happened before the run that is ended.
 #[derive(Clone, Copy, Debug)]
-enum Before {
+pub(crate) enum Before {
     Nothing,
     /// A host died with a prepared transaction.
     Leftover,
@@ -21,9 +21,9 @@ enum Before {
 /// A crash to try.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Case {
-    before: Before,
-    point: &'static str,
-    pass: u64,
+    pub(crate) before: Before,
+    pub(crate) point: &'static str,
+    pub(crate) pass: u64,
 }
 
 impl Case {

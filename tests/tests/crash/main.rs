@@ -19,6 +19,7 @@ mod expect;
 mod found;
 mod kafka;
 mod point;
+mod postgres;
 mod rig;
 mod scenario;
 mod sources;
@@ -59,7 +60,8 @@ fn main() {
             Ok(())
         })
     });
-    let conclusion = libtest_mimic::run(&arguments, cases.chain(on_kafka).chain(sources::trials()).collect());
+    let on_postgres = postgres::trials(&runtime, &rows);
+    let conclusion = libtest_mimic::run(&arguments, cases.chain(on_kafka).chain(on_postgres).chain(sources::trials()).collect());
     let mut rows = std::mem::take(&mut *rows.lock().unwrap());
     rows.sort_by_key(|row: &Row| row.order);
     print!("{}", table::render(&rows));

@@ -1,0 +1,100 @@
+//! A value is stored as it is, or rejected.
+
+use serde_json::{Value, json};
+use weir_tests::database::Database;
+
+use crate::rig::Rig;
+
+/// A column's type, a JSON value, and the stored text or a part of the reason for its rejection.
+const CASES: &[(&str, &str, Result<&str, &str>)] = &[
+    ("text", r#"" a\tb\r\n\\.\n\\ ü\ud83d\ude00\u0001 ""#, Ok(" a\tb\r\n\\.\n\\ ü😀\u{1} ")),
+    ("text", r#""a\u0000b""#, Err("NUL")),
+    ("text", r#""\ud83d""#, Err("Unicode")),
+    ("text", r#"{"a":1}"#, Err("nested")),
+    ("varchar(3)", r#""äöü""#, Ok("äöü")),
+    ("varchar(3)", r#""abcd""#, Err("too long")),
+    ("varchar(3)", r#""abc ""#, Err("too long")),
+    ("bigint", "9223372036854775807", Ok("9223372036854775807")),
+    ("bigint", "9223372036854775808", Err("out of range")),
+    ("int", "1.5", Err("invalid input syntax")),
+    ("int", r#""""#, Err("invalid input syntax")),
+    ("numeric", "123456789012345678901234567890.10", Ok("123456789012345678901234567890.10")),
+    ("numeric(4,2)", "1.230", Ok("1.23")),
+    ("numeric(4,2)", "1.235", Err("rounded")),
+    ("numeric(4,2)", "1e-3", Err("rounded")),
+    ("numeric(4,2)", "100", Err("overflow")),
+    ("cents", "1.235", Err("rounded")),
+    ("cents[]", r#""{1.23,1.235}""#, Err("rounded")),
+    ("money", r#""1,5""#, Err("plain number")),
+    ("real", "16777217", Err("rounded")),
+    ("float8", "0.30000000000000004", Ok("0.30000000000000004")),
+    ("float8", "1e999", Err("")),
+    ("boolean", "false", Ok("false")),
+    ("date", r#""2024-02-03""#, Ok("2024-02-03")),
+    ("date", r#""01/02/03""#, Err("not spelled like")),
+    ("date", r#""03.02.2024""#, Err("not spelled like")),
+    ("date", r#""today""#, Err("not spelled like")),
+    ("date", r#""2024-02-30""#, Err("out of range")),
+    ("date", r#""2024-02-03 12:00""#, Err("only the date")),
+    ("daterange", r#""[01/02/03,)""#, Err("not spelled like")),
+    ("timestamp", r#""2024-02-03T12:00:00+01:00""#, Err("time zone")),
+    ("timestamp(0)", r#""2024-02-03 12:00:00.5""#, Err("rounded")),
+    ("timestamptz", r#""2024-02-03T12:00:00.5+01:00""#, Ok("2024-02-03 11:00:00.5+00")),
+    ("timestamptz", r#""2024-02-03 12:00""#, Ok("2024-02-03 12:00:00+00")),
+    ("interval", r#""-1 2:00:00""#, Ok("-1 days +02:00:00")),
+    ("text[]", r#""{a,NULL}""#, Ok("{a,NULL}")),
+    ("bytea", r#""\\x00ff""#, Ok(r"\x00ff")),
+    ("json", r#"{"b": [1.10, "\n"], "a":null}"#, Ok(r#"{"b": [1.10, "\n"], "a":null}"#)),
+    ("jsonb", r#""1""#, Ok(r#""1""#)),
+    ("jsonb", r#"["\u0000"]"#, Err("22P05")),
+];
+
+/// Each would change a value above, or break a transaction.
+const DEFAULTS: [&str; 7] = [
+    "DateStyle = 'SQL, DMY'",
+    "TimeZone = 'Asia/Tokyo'",
+    "IntervalStyle = sql_standard",
+    "array_nulls = off",
+    "client_encoding = LATIN1",
+    "default_transaction_isolation = serializable",
+    "standard_conforming_strings = off",
+];
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_value_is_changed_whatever_the_defaults_of_the_login() {
+    let db = Database::default();
+    db.sql(&DEFAULTS.map(|setting| format!("alter role current_user set {setting};")).concat());
+    db.sql("create domain cents as numeric(4,2); set TimeZone = UTC");
+    // Each case has its own column and its own record.
+    let cases = || (0_u32..).zip(CASES);
+    let columns: String = cases().map(|(id, (kind, ..))| format!(", c{id} {kind}")).collect();
+    let records: Vec<_> = cases().map(|(id, (_, value, _))| format!(r#"{{"id":{id},"c{id}":{value}}}"#)).collect();
+    let rejected: Vec<_> = cases().filter_map(|(id, (.., outcome))| Some((id, outcome.err()?))).collect();
+    for mode in ["prepared", "staged"] {
+        let mut keys = db.table(mode, &format!("id int{columns}"), mode);
+        keys["missing_fields"] = json!("set_null");
+        Rig::new(&db, &keys).await.write(&records, &rejected).await;
+        for (id, (kind, value, outcome)) in cases() {
+            let stored = db.sql(&format!("select to_json(c{id}::text) from {mode} where id = {id}"));
+            let stored: Vec<Value> = stored.iter().map(|text| serde_json::from_str(text).unwrap()).collect();
+            assert_eq!(stored, outcome.ok().as_slice(), "{value} in {kind}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_sets_its_own_isolation_durability_and_time_outs() {
+    let db = Database::default();
+    for (setting, default, expected) in [
+        ("default_transaction_isolation", "serializable", "read committed"),
+        ("synchronous_commit", "off", "on"),
+        ("statement_timeout", "1min", "0"),
+        ("idle_in_transaction_session_timeout", "1min", "0"),
+    ] {
+        db.sql(&format!("alter role current_user set {setting} = '{default}'"));
+        let mut keys = db.table(setting, &format!("id int, found text default current_setting('{setting}')"), "prepared");
+        keys["omit"] = json!(["found"]);
+        Rig::new(&db, &keys).await.write(&[r#"{"id":1}"#], &[]).await;
+        assert_eq!(db.sql(&format!("select found from {setting}")), [expected]);
+    }
+}
