@@ -11,6 +11,7 @@ mod kafka;
 mod lanes;
 mod null;
 mod pipelines;
+mod postgres;
 mod start;
 
 use std::cell::OnceCell;
@@ -42,6 +43,8 @@ pub(crate) enum Case {
     Doris,
     /// Kafka into the null sink, and Kafka to Kafka beside a loop over the Java client
     Kafka,
+    /// CSV and JSON into PostgreSQL, beside psql
+    Postgres,
     /// A target that takes half a second for every answer, beside one that answers at once
     Distance,
     /// What the end of an epoch takes, beside a sync of the disk
@@ -72,6 +75,7 @@ impl Case {
             Self::Generated => generated::measure(bench),
             Self::Doris => doris::measure(bench),
             Self::Kafka => kafka::measure(bench),
+            Self::Postgres => postgres::measure(bench),
             Self::Distance => distance::measure(bench),
             Self::Checkpoint => checkpoint::measure(bench),
             Self::Lanes => lanes::measure(bench),

@@ -118,11 +118,37 @@ pub(crate) fn peak_memory(pid: u32) -> Option<u64> {
 
 /// The CPU time that a running process has used, user and system, in seconds.
 pub(crate) fn cpu_seconds(pid: u32) -> anyhow::Result<f64> {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).context("a process is gone")?;
-    // After the name, which may hold anything, come state and ten numbers, then the two.
-    let fields = stat.rsplit_once(')').map(|(_, rest)| rest.split_whitespace().skip(11).take(2)).context("/proc is not as expected")?;
-    let ticks = fields.map(str::parse::<u64>).sum::<Result<u64, _>>()?;
-    Ok(ticks as f64 / TICKS_PER_SECOND)
+    Ok(Stat::of(pid).context("a process is gone")?.own_ticks as f64 / TICKS_PER_SECOND)
+}
+
+/// The same with its children, running or ended.
+pub(crate) fn family_cpu_seconds(pid: u32) -> anyhow::Result<f64> {
+    let parent = || Stat::of(pid).context("a process is gone");
+    loop {
+        let before = parent()?;
+        let all = std::fs::read_dir("/proc")?.filter_map(|entry| Stat::of(entry.ok()?.file_name().to_str()?.parse().ok()?));
+        let children: u64 = all.filter(|stat| stat.parent == u64::from(pid)).map(|child| child.own_ticks).sum();
+        // A child that ended during the scan may have been missed.
+        if parent()?.ended_ticks == before.ended_ticks {
+            return Ok((before.own_ticks + before.ended_ticks + children) as f64 / TICKS_PER_SECOND);
+        }
+    }
+}
+
+struct Stat {
+    parent: u64,
+    own_ticks: u64,
+    /// Of the children that it has waited for.
+    ended_ticks: u64,
+}
+
+impl Stat {
+    fn of(pid: u32) -> Option<Self> {
+        let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+        // Fields are numbered as in proc(5). The second is the name, which may hold anything.
+        let field = |number: usize| stat.rsplit_once(')')?.1.split_whitespace().nth(number - 3)?.parse::<u64>().ok();
+        Some(Self { parent: field(4)?, own_ticks: field(14)? + field(15)?, ended_ticks: field(16)? + field(17)? })
+    }
 }
 
 /// The memory that it has resident now, in bytes.
