@@ -17,7 +17,7 @@ const SAVEPOINT_BYTES: usize = 4 << 20;
 /// The first piece is small, so that the server starts early. Each further one is twice as large.
 const FIRST_PIECE_BYTES: usize = 8 << 10;
 /// The last piece should fill a TCP segment, or Nagle's algorithm may hold it back for 40 ms.
-const PIECE_BYTES: usize = 72 << 10;
+const PIECE_BYTES: usize = 66 << 10;
 
 // Each COPY begins with one of these, or with nothing. Deferred constraints would otherwise fail at
 // precommit, where no record can be rejected.

@@ -2,6 +2,7 @@
 //! line, so the server's line number names the record.
 
 mod csv;
+mod flat;
 mod json;
 #[cfg(test)]
 mod tests;
@@ -27,7 +28,11 @@ impl<'a> Converter<'a> {
         let (record, start) = (record.ok_or("the record is null")?, out.len());
         match &self.mapping.header {
             Some(header) => csv::append(self.mapping, header, record, &mut self.unquoted, out),
-            None => json::append(self.mapping, record, &mut self.fields, out),
+            None if flat::append(self.mapping, record, out).is_some() => Ok(()),
+            None => {
+                out.truncate(start);
+                json::append(self.mapping, record, &mut self.fields, out)
+            }
         }
         .inspect_err(|_| out.truncate(start))?;
         out.pop();

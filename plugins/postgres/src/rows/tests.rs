@@ -53,3 +53,19 @@ fn nothing_is_dropped_silently() {
         assert!(convert("", header, record).is_err_and(|why| why.contains(reason)), "{record}");
     }
 }
+
+#[test]
+fn the_fast_path_agrees_with_the_full_parser() {
+    let convert = |record: &str| convert(r#""columns":{"id":"n"},"omit":["j"],"#, "", record).ok();
+    for record in [r#"{"n":-10.5,"a":"xn"}"#, r#"{"n": null, "a": true}"#, r#"{"n":0,"a":false}"#] {
+        assert!(convert(record).is_some());
+        for (at, length) in (0..record.len()).flat_map(|at| [(at, 0), (at, 1)]) {
+            for typo in ["", "0", "-", ".", "e", "\"", "\\", "\t", "\0", " ", ",", ":", "}", "é"] {
+                let mut record = record.to_owned();
+                record.replace_range(at..at + length, typo);
+                // Only the full parser takes a leading space.
+                assert_eq!(convert(&record), convert(&format!(" {record}")), "{record}");
+            }
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! A fast path for the usual JSON record: a flat object with exactly the written fields, in their
+//! order, and without escapes. With serde alone, the sink takes as much CPU as the server.
+
+use super::NULL;
+use crate::mapping::Mapping;
+
+/// `None` leaves the record to the full parser, and the caller removes what was appended. The server
+/// checks UTF-8.
+pub(super) fn append(mapping: &Mapping, record: &[u8], out: &mut Vec<u8>) -> Option<()> {
+    let (mut rest, mut before) = (record, b'{');
+    for column in &mapping.written {
+        let (key, behind) = string(skip(rest, before)?)?;
+        if key != column.field.as_bytes() || column.kind.is_json() {
+            return None;
+        }
+        before = b',';
+        let value;
+        (value, rest) = match skip(behind, b':')? {
+            [b'n', b'u', b'l', b'l', behind @ ..] => {
+                out.extend_from_slice(NULL);
+                rest = behind;
+                continue;
+            }
+            text @ [b'"', ..] => string(text)?,
+            text @ [b't', b'r', b'u', b'e', ..] => text.split_at(4),
+            text @ [b'f', b'a', b'l', b's', b'e', ..] => text.split_at(5),
+            text => number(text)?,
+        };
+        column.kind.check(value).ok()?;
+        out.extend_from_slice(value);
+        out.push(b'\t');
+    }
+    matches!(rest, b"}").then_some(())
+}
+
+/// Skips a mark, and one optional space.
+#[inline(always)]
+fn skip(text: &[u8], mark: u8) -> Option<&[u8]> {
+    match text {
+        [first, b' ', rest @ ..] | [first, rest @ ..] if *first == mark => Some(rest),
+        _ => None,
+    }
+}
+
+/// A string without escapes in JSON needs none in COPY.
+#[inline(always)]
+fn string(text: &[u8]) -> Option<(&[u8], &[u8])> {
+    let [b'"', text @ ..] = text else { return None };
+    match text.split_at(text.iter().position(|byte| matches!(byte, ..b' ' | b'"' | b'\\'))?) {
+        (inside, [b'"', rest @ ..]) => Some((inside, rest)),
+        _ => None,
+    }
+}
+
+#[inline(always)]
+fn number(text: &[u8]) -> Option<(&[u8], &[u8])> {
+    let rest = match text {
+        [b'-', b'0', rest @ ..] | [b'0', rest @ ..] => rest,
+        [b'-', whole @ ..] | whole => digits(whole)?,
+    };
+    let rest = if let [b'.', fraction @ ..] = rest { digits(fraction)? } else { rest };
+    Some(text.split_at(text.len() - rest.len()))
+}
+
+/// Skips one or more digits.
+#[inline(always)]
+fn digits(text: &[u8]) -> Option<&[u8]> {
+    text.get(text.iter().position(|byte| !byte.is_ascii_digit()).filter(|count| *count > 0)?..)
+}
