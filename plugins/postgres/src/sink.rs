@@ -12,8 +12,9 @@ use crate::session::Sessions;
 use crate::sql::text;
 use crate::{labels, probe, settle, stage, table};
 
-/// A bad record costs a round trip or more, and a batch of them must fit into one call.
-const BATCH_RECORDS: u32 = 8192;
+/// A bad record costs a round trip or more, and a batch of them must fit into one call. Within
+/// that limit, large batches are best: each COPY has a fixed cost in the server.
+const MS_PER_BAD_RECORD: u32 = 2;
 /// The longest time between two cleanings of the labels by a busy writer.
 const CLEAN_EVERY_S: u32 = 60;
 
@@ -29,8 +30,12 @@ impl Sink {
         let sessions = Sessions::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
         let target = format!("postgres://{}/{}/{}.{}", sessions.cluster, config.database, config.schema, config.table);
         // `settle_ms` stays 0, because an abort leaves a row that stops every late request.
-        let profile =
-            Profile { ends: true, max_batch_records: BATCH_RECORDS, labels_kept_s: Some(config.labels_kept_s), ..Profile::new(target) };
+        let profile = Profile {
+            ends: true,
+            max_batch_records: setup.call_limit_ms.div_ceil(MS_PER_BAD_RECORD),
+            labels_kept_s: Some(config.labels_kept_s),
+            ..Profile::new(target)
+        };
         let mut sink = Self { config, input: setup.input.clone(), sessions, next_cleaning: Instant::now() };
         // A committer settles debts regardless of the input and the state of the table.
         if setup.role != Role::Committer {
