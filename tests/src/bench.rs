@@ -92,7 +92,8 @@ impl Bench {
             positions: [(split(), Position(epoch.0.to_le_bytes().to_vec()))].into(),
             handles: vec![handle],
             once: Vec::new(),
-            rewound_to: None, state: None,
+            rewound_to: None,
+            state: None,
         };
         match self.ledger.decide(&decision, &[]).await.unwrap() {
             Decided::Made(durable) => {
@@ -139,7 +140,15 @@ impl Bench {
             labels_kept_s: None,
             dead_letters: false,
         }];
-        Manifest { lanes: 1, source: "test".into(), delivery: Delivery::ExactlyOnce, sinks, after_silence: false, window: None, past: Default::default() }
+        Manifest {
+            lanes: 1,
+            source: "test".into(),
+            delivery: Delivery::ExactlyOnce,
+            sinks,
+            after_silence: false,
+            window: None,
+            past: Default::default(),
+        }
     }
 }
 

@@ -30,7 +30,7 @@ impl Case {
         let mut cases = Vec::new();
         for step in Step::all() {
             let databases: &[Database] = match step {
-                Step::Sink(_) => &[Database::Sqlite],
+                Step::Effect(_) => &[Database::Sqlite],
                 Step::Ledger(_) => &[Database::Sqlite, Database::Postgres],
             };
             for (database, point) in databases.iter().flat_map(|database| step.points().map(|point| (*database, point))) {

@@ -3,6 +3,7 @@
 
 use weir_ledger::Step as LedgerStep;
 use weir_pipeline::effect::Effect;
+use weir_pipeline::window::FileKind;
 
 use crate::found::Found;
 use crate::point::{Point, Side, Step};
@@ -16,7 +17,7 @@ impl Point {
     /// with `order`. Says nothing of points that leave no trace.
     pub(crate) fn check(&self, scenario: Scenario, pass: u64, order: &[String], found: &Found) -> Result<(), String> {
         let right = match (scenario, self.step) {
-            (Scenario::Run, Step::Sink(step)) => self.check_sink(step, pass, found),
+            (Scenario::Run, Step::Effect(step)) => self.check_sink(step, pass, found),
             (Scenario::Rewind, Step::Ledger(LedgerStep::Decide)) => {
                 found.ledger.as_ref().is_some_and(|ledger| ledger.rewound == (self.side == Side::After))
             }
@@ -29,23 +30,25 @@ impl Point {
             (Scenario::Rewind | Scenario::Resolve, _) => found.ledger.is_some(),
             // The first load was refused as a whole. The third try was taken, and is there until it
             // is taken back.
-            (Scenario::Narrow, Step::Sink(Effect::Abort)) => {
+            (Scenario::Narrow, Step::Effect(Effect::Abort)) => {
                 found.decided() == 0 && found.shown.unfinished == u64::from(pass == 3 && self.side == Side::Before)
             }
             // One decision holds everything, and the search comes before it.
             (Scenario::Narrow, step) => {
-                found.decided() == u64::from(step == Step::Sink(Effect::Commit) || (step == DECIDE && self.side == Side::After))
+                found.decided() == u64::from(step == Step::Effect(Effect::Commit) || (step == DECIDE && self.side == Side::After))
             }
-            // Both handles are of one epoch, so their repairs go on beside each other.
-            (Scenario::LostLetters, Step::Ledger(LedgerStep::Replace)) => {
+            // The repairs of one epoch go on beside each other.
+            (Scenario::LostLetters | Scenario::LostWindow, Step::Ledger(LedgerStep::Replace)) => {
                 let replaced = found.ledger.as_ref().map_or(0, |ledger| ledger.replaced as u64);
                 if self.side == Side::After { replaced >= pass } else { replaced < pass }
             }
             (Scenario::LostLetters, _) => found.decided() == 1,
+            (Scenario::LostWindow, _) => found.decided() == 2 && found.ledger.as_ref().is_some_and(|ledger| ledger.replaced < 3),
+            (Scenario::Window, Step::Effect(step)) => self.check_window(step, pass, found),
             (_, Step::Ledger(step)) => self.check_ledger(step, pass, found),
-            (Scenario::Leftovers | Scenario::Lost | Scenario::Slow | Scenario::Roll, Step::Sink(_)) => true,
+            (Scenario::Leftovers | Scenario::Lost | Scenario::Slow | Scenario::Roll, Step::Effect(_)) => true,
         };
-        if right { Ok(()) } else { Err(format!("that is not what {} leaves at pass {pass}: {found}, {:?}", self.name, found.shown)) }
+        if right { Ok(()) } else { Err(format!("that is not what {} leaves at pass {pass}: {found:?}", self.name)) }
     }
 
     /// In a run, each step is passed once for each of two sinks and each epoch.
@@ -63,6 +66,25 @@ impl Point {
             (Effect::Commit, Side::After) if pass == 1 => decided == 1 && found.shown.doris.found.max(found.shown.files.found) > 0,
             (Effect::Commit, _) => decided >= epoch,
             (Effect::RefillBegin | Effect::RefillInvoke | Effect::RefillPrecommit | Effect::Abort | Effect::Tick, _) => false,
+            (Effect::WriteOutput | Effect::WriteState | Effect::RemoveFile, _) => false,
+        }
+    }
+
+    /// Each epoch writes its rows, its late records (from the second epoch on), and then its state.
+    /// The run is too short for a state file to be removed.
+    fn check_window(&self, step: Effect, pass: u64, found: &Found) -> bool {
+        let made = pass - u64::from(self.side == Side::Before);
+        let states = found.state_files.iter().filter(|file| file.kind == FileKind::State).count() as u64;
+        let outputs = found.state_files.len() as u64 - states;
+        let decided = found.decided();
+        match step {
+            Effect::WriteOutput => outputs == made && decided <= states,
+            Effect::WriteState => states == made && decided < pass,
+            Effect::RemoveFile => outputs + made + 1 == 2 * states,
+            Effect::Precommit => decided <= pass / 3 && decided < states,
+            Effect::Commit => decided > pass / 3 && (made == 0 || found.shown.doris.found + found.shown.files.found > 0),
+            Effect::Begin | Effect::Invoke | Effect::Abort | Effect::Tick => false,
+            Effect::RefillBegin | Effect::RefillInvoke | Effect::RefillPrecommit => false,
         }
     }
 

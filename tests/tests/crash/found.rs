@@ -1,11 +1,14 @@
 //! The state of the ledger and the targets after a crash.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde_json::Value;
+use weir_pipeline::window::FileName;
 
 use crate::rig::{Ended, PIPELINE, Rig, Shown};
 use crate::scenario::words;
+use crate::window::LATE;
 
 /// What is there before the restart.
 #[derive(Debug)]
@@ -13,6 +16,7 @@ pub(crate) struct Found {
     /// What the ledger knows; nothing if the crash came before the pipeline was in it.
     pub(crate) ledger: Option<Ledger>,
     pub(crate) shown: Shown,
+    pub(crate) state_files: Vec<FileName>,
     /// Records that there are to show, and dead letters among them.
     pub(crate) records: u64,
     pub(crate) letters: usize,
@@ -28,6 +32,8 @@ pub(crate) struct Ledger {
     pub(crate) records: u64,
     /// Dead letters among them.
     pub(crate) letters: usize,
+    /// The decided records or rows of each sink.
+    by_sink: BTreeMap<String, u64>,
     /// Whether a person has set the pipeline back.
     pub(crate) rewound: bool,
     /// Sink and label of each decided transaction that is not known to be visible.
@@ -40,7 +46,13 @@ pub(crate) struct Ledger {
 impl Found {
     /// Looks, without changing anything.
     pub(crate) async fn look(rig: &Rig) -> Result<Self, String> {
-        Ok(Self { ledger: Ledger::look(rig).await?, shown: rig.shown().await, records: rig.records(), letters: rig.letters() })
+        Ok(Self {
+            ledger: Ledger::look(rig).await?,
+            shown: rig.shown().await,
+            state_files: rig.state_files(),
+            records: rig.records(),
+            letters: rig.letters(),
+        })
     }
 
     /// The newest epoch that is decided; 0 if none is.
@@ -51,8 +63,8 @@ impl Found {
     /// Checks that the targets show only decided records, each at most once. A record that is both
     /// in a target and in that target's dead letters counts as a duplicate.
     pub(crate) fn check(&self) -> Result<(), String> {
-        let decided = self.ledger.as_ref().map_or(0, |ledger| ledger.records);
-        for (sink, comparison) in [("doris", self.shown.doris), ("files", self.shown.files)] {
+        for (sink, comparison) in [("doris", self.shown.doris), ("archive", self.shown.files), (LATE, self.shown.late)] {
+            let decided = self.ledger.as_ref().and_then(|ledger| ledger.by_sink.get(sink)).copied().unwrap_or_default();
             if comparison.duplicated > 0 {
                 return Err(format!("{sink} shows records twice, or others than were read: {comparison:?}"));
             }
@@ -73,7 +85,7 @@ impl Found {
     pub(crate) fn check_complete(&self) -> Result<(), String> {
         self.check()?;
         let complete = |comparison: weir_tests::compare::Comparison| comparison.found == self.records && comparison.missing == 0;
-        if !complete(self.shown.doris) || !complete(self.shown.files) {
+        if !complete(self.shown.doris) || !complete(self.shown.files) || self.shown.late.missing > 0 {
             return Err(format!("not every record is shown: {:?}", self.shown));
         }
         if self.shown.letters.len() != self.letters {
@@ -98,11 +110,17 @@ impl Ledger {
         let decisions = list(&epochs, "decisions")?;
         let handles = decisions.iter().flat_map(|decision| decision["handles"].as_array().into_iter().flatten());
         let open = list(&owed, "transactions")?.iter().map(|open| Some((text(open, "sink")?, text(open, "label")?)));
+        let mut by_sink = BTreeMap::new();
+        for handle in handles.clone() {
+            let records: u64 = list(handle, "slices")?.iter().filter_map(|slice| slice["records"].as_u64()).sum();
+            *by_sink.entry(text(handle, "sink").ok_or("a handle without a sink")?).or_default() += records;
+        }
         Ok(Some(Self {
             generation: epochs["generation"].as_u64().ok_or("no generation")?,
             decided: epochs["head"]["epoch"].as_u64().ok_or("no head")?,
             records: decisions.iter().filter_map(|decision| decision["records"].as_u64()).sum(),
             letters: decisions.iter().filter_map(|decision| usize::try_from(decision["dead_letters"].as_u64()?).ok()).sum(),
+            by_sink,
             rewound: decisions.iter().any(|decision| !decision["rewound_to"].is_null()),
             open: open.collect::<Option<_>>().ok_or("an open transaction without sink or label")?,
             replaced: handles.filter(|handle| !handle["replaced_by"].is_null()).count(),

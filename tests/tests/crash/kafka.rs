@@ -33,12 +33,14 @@ impl Case {
             let (before, passes): (_, &[u64]) = match step {
                 // The first decision holds the beginnings.
                 Step::Ledger(LedgerStep::Decide) => (Before::Nothing, &[1, 3]),
-                Step::Sink(Effect::Begin | Effect::Invoke | Effect::Precommit | Effect::Commit) => (Before::Nothing, &[2]),
-                Step::Sink(Effect::Abort) => (Before::Leftover, &[1]),
-                Step::Sink(Effect::RefillBegin | Effect::RefillInvoke | Effect::RefillPrecommit)
+                Step::Effect(Effect::Begin | Effect::Invoke | Effect::Precommit | Effect::Commit) => (Before::Nothing, &[2]),
+                Step::Effect(Effect::Abort) => (Before::Leftover, &[1]),
+                Step::Effect(Effect::RefillBegin | Effect::RefillInvoke | Effect::RefillPrecommit)
                 | Step::Ledger(LedgerStep::RecordAttempt | LedgerStep::Replace) => (Before::Loss, &[1]),
+                // This pipeline has no window.
+                Step::Effect(Effect::WriteOutput | Effect::WriteState | Effect::RemoveFile) => continue,
                 // The Kafka sink has no timer.
-                Step::Sink(Effect::Tick) | Step::Ledger(_) => continue,
+                Step::Effect(Effect::Tick) | Step::Ledger(_) => continue,
             };
             cases.extend(passes.iter().flat_map(|&pass| step.points().map(|point| Self { before, point: point.name, pass })));
         }

@@ -9,8 +9,8 @@ use crate::scenario::Scenario;
 /// A step of the host that is durable, or that changes a target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// A call to a plugin.
-    Sink(Effect),
+    /// A call to a plugin, or a change in the state folder.
+    Effect(Effect),
     /// A write to the ledger.
     Ledger(LedgerStep),
 }
@@ -36,13 +36,13 @@ pub(crate) type Passed = (Scenario, &'static [u64]);
 impl Step {
     /// Every step of the host.
     pub(crate) fn all() -> impl Iterator<Item = Step> {
-        Effect::ALL.iter().copied().map(Step::Sink).chain(LedgerStep::ALL.iter().copied().map(Step::Ledger))
+        Effect::ALL.iter().copied().map(Step::Effect).chain(LedgerStep::ALL.iter().copied().map(Step::Ledger))
     }
 
     /// Its two points.
     pub(crate) fn points(self) -> [Point; 2] {
         let [before, after] = match self {
-            Step::Sink(step) => step.points(),
+            Step::Effect(step) => step.points(),
             Step::Ledger(step) => [step.before(), step.after()],
         };
         [Point { step: self, side: Side::Before, name: before }, Point { step: self, side: Side::After, name: after }]
@@ -51,7 +51,7 @@ impl Step {
     /// Where it is passed.
     pub(crate) fn passed(self) -> &'static [Passed] {
         match self {
-            Step::Sink(step) => sink(step),
+            Step::Effect(step) => effect(step),
             Step::Ledger(step) => ledger(step),
         }
     }
@@ -61,26 +61,41 @@ impl Step {
 /// [`Scenario::Narrow`] the third begin and precommit, and the seventh invoke, are of the dead
 /// letters; of four tries that find one record the first and the third are refused, the second is
 /// taken and taken back, and the last holds all that is left, in four batches.
-fn sink(step: Effect) -> &'static [Passed] {
+///
+/// [`Scenario::Window`] has two transactions in its first epoch, and three in each of the other
+/// five. [`Scenario::LostWindow`] repairs three.
+fn effect(step: Effect) -> &'static [Passed] {
     match step {
-        Effect::Begin | Effect::Precommit => &[(Scenario::Run, &[1, 7]), (Scenario::Narrow, &[3])],
+        Effect::Begin => &[(Scenario::Run, &[1, 7]), (Scenario::Narrow, &[3])],
+        Effect::Precommit => &[(Scenario::Run, &[1, 7]), (Scenario::Narrow, &[3]), (Scenario::Window, &[5])],
         Effect::Invoke => &[(Scenario::Run, &[1, 7]), (Scenario::Narrow, &[7])],
         // In the last one of a run, another sink's handle of the same epoch is visible already. Of
         // lost handles each is asked for twice.
-        Effect::Commit => {
-            &[(Scenario::Run, &[1, 2, 7]), (Scenario::Lost, &[1, 4]), (Scenario::Narrow, &[1, 3]), (Scenario::LostLetters, &[2, 5])]
-        }
+        Effect::Commit => &[
+            (Scenario::Run, &[1, 2, 7]),
+            (Scenario::Lost, &[1, 4]),
+            (Scenario::Narrow, &[1, 3]),
+            (Scenario::LostLetters, &[2, 5]),
+            (Scenario::Window, &[1, 5]),
+        ],
         // Two handles were lost: of two epochs of one sink, where the first is of an epoch that the
         // other sink has seen confirmed; or of one epoch, one of them of the dead letters.
         Effect::RefillBegin | Effect::RefillPrecommit => {
-            &[(Scenario::Lost, &[1, 2]), (Scenario::Narrow, &[1, 2, 4]), (Scenario::LostLetters, &[1, 2])]
+            &[(Scenario::Lost, &[1, 2]), (Scenario::Narrow, &[1, 2, 4]), (Scenario::LostLetters, &[1, 2]), (Scenario::LostWindow, &[3])]
         }
-        Effect::RefillInvoke => &[(Scenario::Lost, &[1, 2]), (Scenario::Narrow, &[1, 7]), (Scenario::LostLetters, &[1, 2])],
+        Effect::RefillInvoke => {
+            &[(Scenario::Lost, &[1, 2]), (Scenario::Narrow, &[1, 7]), (Scenario::LostLetters, &[1, 2]), (Scenario::LostWindow, &[1, 3])]
+        }
         // Four labels are aborted in the first pass of a sweep, and again in the second. While a
         // host narrows: what was refused at first, and after the tries.
         Effect::Abort => &[(Scenario::Leftovers, &[1, 2, 7]), (Scenario::Narrow, &[1, 3])],
         // The first tick finds nothing to join.
         Effect::Tick => &[(Scenario::Roll, &[1, 2, 3])],
+        // The first rows, and the first late records.
+        Effect::WriteOutput => &[(Scenario::Window, &[1, 3])],
+        // The last epoch closes all windows.
+        Effect::WriteState => &[(Scenario::Window, &[1, 3, 6])],
+        Effect::RemoveFile => &[(Scenario::Window, &[1, 3])],
     }
 }
 
@@ -90,10 +105,10 @@ fn ledger(step: LedgerStep) -> &'static [Passed] {
         LedgerStep::TakeLease => &[(Scenario::Run, &[1]), (Scenario::Rewind, &[1])],
         LedgerStep::RaiseGeneration => &[(Scenario::Run, &[1]), (Scenario::Leftovers, &[1]), (Scenario::Rewind, &[1])],
         LedgerStep::Heartbeat | LedgerStep::Tell => &[(Scenario::Slow, &[1])],
-        LedgerStep::Decide => &[(Scenario::Run, &[1, 4]), (Scenario::Rewind, &[1]), (Scenario::Narrow, &[1])],
+        LedgerStep::Decide => &[(Scenario::Run, &[1, 4]), (Scenario::Rewind, &[1]), (Scenario::Narrow, &[1]), (Scenario::Window, &[2, 6])],
         // Once because no decision carries them within a second, and once at the end.
         LedgerStep::Confirm => &[(Scenario::Slow, &[1]), (Scenario::Run, &[1])],
-        LedgerStep::Replace => &[(Scenario::Lost, &[1, 2]), (Scenario::LostLetters, &[1, 2])],
+        LedgerStep::Replace => &[(Scenario::Lost, &[1, 2]), (Scenario::LostLetters, &[1, 2]), (Scenario::LostWindow, &[3])],
         LedgerStep::RecordAttempt => &[(Scenario::Lost, &[1, 2]), (Scenario::Narrow, &[1, 4]), (Scenario::LostLetters, &[1, 2])],
         // Of a source of files, at the end of its generation at the latest.
         LedgerStep::Sight => &[(Scenario::Leftovers, &[1])],

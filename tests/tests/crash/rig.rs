@@ -6,12 +6,15 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use tokio::process::Command;
+use weir_pipeline::window::FileName;
 use weir_tests::compare::{Comparison, Records, temporary_files};
 use weir_tests::emulator::{Emulator, ORDERS_COLUMNS};
 use weir_tests::letters::{self, Letter, cut_off, poisoned};
 use weir_tests::pipeline::{self, Orders};
 use weir_tests::project::Project;
 use weir_tests::{orders, paths};
+
+use crate::window::{self, LATE};
 
 pub(crate) use weir_tests::pipeline::PIPELINE;
 
@@ -39,6 +42,8 @@ pub(crate) struct Input {
     /// Where the dead letters go. If set, the first file has an order that Doris refuses, and the
     /// second has an undecodable line.
     pub(crate) dead_letters: Option<Buried>,
+    /// Whether the orders are those of [`window`], and the sinks get rows.
+    pub(crate) window: bool,
 }
 
 /// The target of the dead letters.
@@ -79,7 +84,9 @@ pub(crate) struct Rig {
     project: Project,
     pub(crate) emulator: Emulator,
     config: PathBuf,
+    /// The records or rows that both sinks must get.
     read: Records,
+    late: Records,
     dead_letters: Option<Buried>,
 }
 
@@ -127,6 +134,8 @@ pub(crate) struct Shown {
     pub(crate) doris: Comparison,
     /// The same for the files.
     pub(crate) files: Comparison,
+    /// The late records of a window.
+    pub(crate) late: Comparison,
     pub(crate) letters: Vec<Letter>,
     /// Transactions of Doris that are neither visible nor aborted.
     pub(crate) unfinished: u64,
@@ -140,19 +149,17 @@ impl Rig {
     pub(crate) async fn new(database: Database, input: Input, copies: u64) -> Self {
         let project = Project::default();
         let emulator = Emulator::start(&project.folder("doris")).await;
-        emulator.create_strict_table("shop", PIPELINE, ORDERS_COLUMNS).await;
+        emulator.create_strict_table("shop", PIPELINE, if input.window { &[] } else { ORDERS_COLUMNS }).await;
+        emulator.create_table("shop", LATE, &[]).await;
         letters::create_table(&emulator, "shop", "letters").await;
         for folder in ["in", "out", "dead"] {
             project.folder(folder);
         }
-        let others = input.dead_letters.map_or_else(BTreeMap::new, |_| others(input.records));
-        let mut lines = Vec::new();
-        orders::each_with(input.records, &others, |line| lines.push([line, b"\n"].concat())).await;
-        let mut read = Records::default();
-        (0..copies).for_each(|_| lines.iter().for_each(|line| read.add(&line[..line.len() - 1])));
-        let (first, second) = lines.split_at(lines.len() / 2);
-        project.write("in/1.jsonl", first.concat());
-        project.write("in/2.jsonl", second.concat());
+        let (read, late) = if input.window {
+            window::write_input(&project, input.records)
+        } else {
+            (write_input(&project, input, copies).await, Records::default())
+        };
         let dead_letter = input.dead_letters.map(|target| match target {
             Buried::InFiles => pipeline::letters_into_files(),
             Buried::InDoris => pipeline::letters_into_doris(&emulator, "shop", "letters"),
@@ -162,8 +169,9 @@ impl Rig {
             dead_letter: dead_letter.as_deref(),
             ..Orders::new(input.source, input.checkpoint)
         };
-        let config = project.config_with(&format!("ledger: {}", database.url()), &paths::plugins(), &orders.yaml(&emulator));
-        Self { project, emulator, config, read, dead_letters: input.dead_letters }
+        let window = if input.window { window::yaml(&emulator) } else { String::new() };
+        let config = project.config_with(&format!("ledger: {}", database.url()), &paths::plugins(), &(orders.yaml(&emulator) + &window));
+        Self { project, emulator, config, read, late, dead_letters: input.dead_letters }
     }
 
     /// Gives the file sink a `roll_interval`.
@@ -220,19 +228,40 @@ impl Rig {
         self.emulator.add_visible("shop", PIPELINE, &mut doris).await;
         let mut files = self.read.same_hashes();
         files.add_folder(&self.project.join("out"), None);
+        let mut late = self.late.same_hashes();
+        self.emulator.add_visible("shop", LATE, &mut late).await;
         Shown {
             doris: with_letters(doris, "doris"),
             files: with_letters(files, "archive"),
+            late: self.late.compare(&late),
             letters,
             unfinished: self.emulator.unfinished().await,
             temporary: ["out", "dead"].map(|folder| temporary_files(&self.project.join(folder)).len()).iter().sum(),
         }
     }
 
+    /// The files in the state folder.
+    pub(crate) fn state_files(&self) -> Vec<FileName> {
+        window::files(&self.project.join(window::STATE_FOLDER))
+    }
+
     /// How many dead letters there are to show.
     pub(crate) fn letters(&self) -> usize {
         if self.dead_letters.is_some() { 2 } else { 0 }
     }
+}
+
+/// Writes two files of orders, and returns what the targets must show.
+async fn write_input(project: &Project, input: Input, copies: u64) -> Records {
+    let others = input.dead_letters.map_or_else(BTreeMap::new, |_| others(input.records));
+    let mut lines = Vec::new();
+    orders::each_with(input.records, &others, |line| lines.push([line, b"\n"].concat())).await;
+    let mut read = Records::default();
+    (0..copies).for_each(|_| lines.iter().for_each(|line| read.add(&line[..line.len() - 1])));
+    let (first, second) = lines.split_at(lines.len() / 2);
+    project.write("in/1.jsonl", first.concat());
+    project.write("in/2.jsonl", second.concat());
+    read
 }
 
 /// What becomes dead letters, each in front of the order of that number.

@@ -42,6 +42,11 @@ pub(crate) enum Scenario {
     /// its transactions, the next host stops because it cannot find out, and a person says what has
     /// become of them.
     Resolve,
+    /// Six epochs through a window. Both sinks get its rows, and a third gets the late records.
+    Window,
+    /// Two of those epochs are decided, and Doris forgets their rows and late records. The next
+    /// start fills them again from the window's files.
+    LostWindow,
 }
 
 impl Scenario {
@@ -57,13 +62,16 @@ impl Scenario {
             Scenario::LostLetters => "lost-letters",
             Scenario::Rewind => "rewind",
             Scenario::Resolve => "resolve",
+            Scenario::Window => "window",
+            Scenario::LostWindow => "lost-window",
         }
     }
 
     /// What is read. An epoch ends soon after its limit, at a batch; a source that paces itself
     /// leaves the host the time to end it before the next one.
     pub(crate) fn input(self) -> Input {
-        let input = |records, source| Input { records, source, checkpoint: "interval: 1h, records: 100", dead_letters: None };
+        let input =
+            |records, source| Input { records, source, checkpoint: "interval: 1h, records: 100", dead_letters: None, window: false };
         match self {
             Scenario::Run => input(2_000, "generate: { records: 2000, rate: 8000 }"),
             Scenario::Slow => input(200, "generate: { records: 200, rate: 60 }"),
@@ -71,6 +79,7 @@ impl Scenario {
             Scenario::Leftovers | Scenario::Lost | Scenario::Rewind | Scenario::Resolve => input(3_000, FILES),
             Scenario::Narrow => Input { dead_letters: Some(Buried::InFiles), ..input(6, FILES) },
             Scenario::LostLetters => Input { dead_letters: Some(Buried::InDoris), ..input(6, FILES) },
+            Scenario::Window | Scenario::LostWindow => Input { window: true, ..input(550, FILES) },
         }
     }
 
@@ -79,20 +88,20 @@ impl Scenario {
         match self {
             Scenario::Rewind => 2,
             Scenario::Run | Scenario::Slow | Scenario::Leftovers | Scenario::Lost | Scenario::Resolve => 1,
-            Scenario::Narrow | Scenario::LostLetters | Scenario::Roll => 1,
+            Scenario::Narrow | Scenario::LostLetters | Scenario::Roll | Scenario::Window | Scenario::LostWindow => 1,
         }
     }
 
     /// Brings the pipeline to the start that is to crash.
     pub(crate) async fn lead_up(self, rig: &Rig) -> Result<bool, String> {
         match self {
-            Scenario::Run | Scenario::Slow | Scenario::Narrow => Ok(true),
+            Scenario::Run | Scenario::Slow | Scenario::Narrow | Scenario::Window => Ok(true),
             Scenario::Roll => {
                 rig.roll_files_every("1s");
                 Ok(true)
             }
             Scenario::Leftovers => crash(rig, "sink.precommit.after:5", &words(RUN)).await,
-            Scenario::Lost => lose(rig, "ledger.decide.after:2").await,
+            Scenario::Lost | Scenario::LostWindow => lose(rig, "ledger.decide.after:2").await,
             Scenario::LostLetters => lose(rig, "ledger.decide.after:1").await,
             Scenario::Rewind => run_to_exit(rig, 0).await,
             Scenario::Resolve => {
@@ -113,7 +122,7 @@ impl Scenario {
         let known = || async { Ledger::look(rig).await?.ok_or_else(|| "the pipeline is not in the ledger".to_owned()) };
         match self {
             Scenario::Run | Scenario::Slow | Scenario::Leftovers | Scenario::Lost => Ok(words(RUN)),
-            Scenario::Narrow | Scenario::LostLetters | Scenario::Roll => Ok(words(RUN)),
+            Scenario::Narrow | Scenario::LostLetters | Scenario::Roll | Scenario::Window | Scenario::LostWindow => Ok(words(RUN)),
             Scenario::Rewind if known().await?.rewound => Ok(words(RUN)),
             Scenario::Rewind => Ok(words(&["rewind", PIPELINE, "--to", "0", "--yes"])),
             Scenario::Resolve => match known().await?.open.iter().find(|(sink, _)| sink == "doris") {
