@@ -85,6 +85,6 @@ fn pick<T: Clone>(from: &[T], indexes: &[u32]) -> Vec<T> {
     indexes.iter().filter_map(|index| from.get(*index as usize).cloned()).collect()
 }
 
-fn in_step(name: &str, error: SourceError) -> SourceError {
+pub(crate) fn in_step(name: &str, error: SourceError) -> SourceError {
     SourceError { message: format!("{name}: {}", error.message), ..error }
 }

@@ -3,12 +3,13 @@
 //!
 //! In reading order: [`Steps`] is a pipeline's list. `chain` applies stateless steps, and `source`
 //! makes their output a source, with the positions of `position`. [`output`] cuts records into
-//! batches. [`format`] converts records, and [`window`] adds them up.
+//! batches. `fields` finds values in records, [`mod@format`] converts records, and [`window`] adds them up.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
 mod chain;
 pub mod codes;
+mod fields;
 pub mod format;
 mod list;
 pub mod output;

@@ -1,0 +1,108 @@
+//! The arithmetic of a tumbling window. A row depends only on which records are in it, and never on
+//! their order, on lanes or on epochs.
+//!
+//! In reading order: [`Window`] is the definition. [`Adder`] reads each record's `time`, its key and
+//! the values of each `aggregate`, and adds them to [`Groups`]. `number` reads numbers, `total` adds
+//! them exactly, and `rows` writes the results.
+
+mod adder;
+mod aggregate;
+mod groups;
+mod number;
+mod rows;
+mod time;
+mod total;
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::time::Duration;
+
+pub use crate::fields::Field;
+pub use adder::{Added, Adder, TimeReader};
+pub use aggregate::Aggregate;
+pub use groups::{Closed, Groups};
+pub use time::{EventTime, Unit, Zone, format_time};
+
+/// The longest window, in days.
+pub const MAX_DAYS: u64 = 366;
+/// The most entries of `by` and `rows` together.
+pub const MAX_COLUMNS: usize = 256;
+/// The most bytes, as JSON, of one value in `by`, `first` or `last`. A longer one rejects its record.
+pub const MAX_VALUE_BYTES: usize = 64 * 1024;
+
+/// The names that begin every row.
+const BOUNDS: [&str; 2] = ["window_start", "window_end"];
+const DAY_MS: i64 = 86_400_000;
+
+/// What a window computes. A row is a JSON object with `window_start`, `window_end`, the fields of
+/// `by` and the names of `rows`, in this order. A window without records has no row.
+///
+/// A window rejects a null record, invalid JSON, JSON that is not an object or is nested more than
+/// 128 levels deep, and a CSV row that does not match the header.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Window {
+    /// Where a record has its time.
+    pub time: EventTime,
+    /// The length: whole milliseconds, up to [`MAX_DAYS`]. A window includes its start and excludes
+    /// its end. Windows are counted from 1970-01-01T00:00:00Z in every zone, so a day is a UTC day,
+    /// and a week starts on a Thursday.
+    pub every: Duration,
+    /// The fields of the key. In a row, `customer.country` has the name `"customer.country"`.
+    ///
+    /// * Numbers are compared by value and never rounded: `1`, `1.0` and `1e0` are the key `1`.
+    /// * Text is compared exactly, after its escapes are decoded. `"1"` differs from `1`.
+    /// * A CSV field is text, also an empty one. Only an unquoted `\N` is null.
+    /// * A missing field and null are the same key, `null`.
+    /// * An object or a list rejects the record.
+    pub by: Vec<Field>,
+    /// The results, with their names.
+    pub rows: Vec<(String, Aggregate)>,
+}
+
+impl Window {
+    /// Checks the limits, and that every name in a row is unique.
+    pub fn check(&self) -> Result<(), String> {
+        let is_whole = self.every.subsec_nanos().is_multiple_of(1_000_000);
+        if self.every.is_zero() || !is_whole || self.every_ms() > MAX_DAYS as i64 * DAY_MS {
+            return Err(format!("`every` must be whole milliseconds, from 1ms to {MAX_DAYS}d"));
+        }
+        match self.names().count() {
+            0 => return Err("the window computes nothing. Add for example `rows: { orders: count }`".to_owned()),
+            1..=MAX_COLUMNS => {}
+            count => return Err(format!("`by` and `rows` have {count} entries together, and the limit is {MAX_COLUMNS}")),
+        }
+        let mut seen = BTreeSet::new();
+        self.names().try_for_each(|name| match name.as_str() {
+            "" => Err("a name in `by` or `rows` is empty".to_owned()),
+            name if BOUNDS.contains(&name) => Err(format!("every row has `{name}` already. Choose another name")),
+            name if !seen.insert(name.to_owned()) => Err(format!("a row would have `{name}` twice. Use each name once in `by` and `rows`")),
+            _ => Ok(()),
+        })
+    }
+
+    /// The length in milliseconds, at least 1.
+    pub fn every_ms(&self) -> i64 {
+        i64::try_from(self.every.as_millis()).unwrap_or(i64::MAX).max(1)
+    }
+
+    /// The start of the window that holds a time. Both are milliseconds since 1970 UTC.
+    pub fn start_of(&self, time: i64) -> i64 {
+        time.saturating_sub(time.rem_euclid(self.every_ms()))
+    }
+
+    /// The names in a row after its bounds.
+    fn names(&self) -> impl Iterator<Item = String> {
+        self.by.iter().map(Field::name).chain(self.rows.iter().map(|(name, _)| name.clone()))
+    }
+}
+
+/// The definition on one line. Decisions hold this text, and a start compares it, so it is durable.
+impl fmt::Display for Window {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let units = [(DAY_MS, "d"), (3_600_000, "h"), (60_000, "m"), (1000, "s")];
+        let (size, unit) = units.into_iter().find(|(size, _)| self.every_ms() % size == 0).unwrap_or((1, "ms"));
+        let by = self.by.iter().map(Field::to_string).collect::<Vec<_>>().join(", ");
+        let rows = self.rows.iter().map(|(name, aggregate)| format!("{}: {aggregate}", Field::named(name))).collect::<Vec<_>>().join(", ");
+        write!(f, "time: {}, every: {}{unit}, by: [{by}], rows: {{ {rows} }}", self.time, self.every_ms() / size)
+    }
+}
