@@ -1,17 +1,21 @@
 //! Calls a sink instance of any contract version, or a native sink. Each version has a file with
 //! its generated bindings and conversions. This file dispatches on the component's version.
+//! `step` has the bindings of steps.
 
 mod guest;
 mod since_v0_1_0;
 mod since_v0_2_0;
+pub(crate) mod step;
 mod timer;
 
+use async_trait::async_trait;
 use wasmtime::Store;
 use wasmtime::component::InstancePre;
 use weir_protocol::{Label, Transaction, Verdict};
 use weir_records::{Batch, OpenRequest, Prepared, Profile, Rejection, Role};
 
 use crate::capabilities::Grants;
+use crate::kind::Kind;
 use crate::native::{self, NativeFactory, NativeSink};
 use crate::store::State;
 
@@ -69,17 +73,7 @@ pub(crate) enum Maker {
     Native(wasmtime::Engine, NativeFactory),
 }
 
-impl Maker {
-    /// The engine that its stores belong to.
-    pub(crate) fn engine(&self) -> &wasmtime::Engine {
-        match self {
-            Self::Wasm(pre, _) => pre.engine(),
-            Self::Native(engine, _) => engine,
-        }
-    }
-}
-
-/// The functions of one instance.
+/// The functions of one sink instance.
 pub(crate) enum Guest {
     V0_1_0(since_v0_1_0::Guest),
     V0_2_0(since_v0_2_0::Guest),
@@ -94,9 +88,33 @@ pub(crate) enum StartError {
     Shape(wasmtime::Error),
 }
 
-impl Guest {
+/// The functions of an instance of either kind.
+#[async_trait]
+pub(crate) trait Exports: Sized {
+    const KIND: Kind;
+    /// Creates instances.
+    type Maker;
+
+    /// The engine that the maker's stores belong to.
+    fn engine(maker: &Self::Maker) -> &wasmtime::Engine;
+
     /// Makes an instance in a store.
-    pub(crate) async fn start(store: &mut Store<State>, maker: &Maker, grants: &Grants) -> Result<(Self, Option<Timer>), StartError> {
+    async fn start(store: &mut Store<State>, maker: &Self::Maker, grants: &Grants) -> Result<(Self, Option<Timer>), StartError>;
+}
+
+#[async_trait]
+impl Exports for Guest {
+    const KIND: Kind = Kind::Sink;
+    type Maker = Maker;
+
+    fn engine(maker: &Maker) -> &wasmtime::Engine {
+        match maker {
+            Maker::Wasm(pre, _) => pre.engine(),
+            Maker::Native(engine, _) => engine,
+        }
+    }
+
+    async fn start(store: &mut Store<State>, maker: &Maker, grants: &Grants) -> Result<(Self, Option<Timer>), StartError> {
         let (pre, contract) = match maker {
             Maker::Wasm(pre, contract) => (pre, *contract),
             Maker::Native(_, factory) => return Ok((Self::Native(factory(grants)), None)),
@@ -108,7 +126,9 @@ impl Guest {
         };
         guest.and_then(|guest| Ok((guest, Timer::find(store, &instance)?))).map_err(StartError::Shape)
     }
+}
 
+impl Guest {
     pub(crate) async fn describe(&mut self, store: &mut Store<State>) -> Answer<RawDescription> {
         match self {
             Self::V0_1_0(guest) => guest.describe(store).await,

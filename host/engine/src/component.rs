@@ -13,6 +13,7 @@ use weir_protocol::Hash;
 
 use crate::capabilities;
 use crate::error::EngineError;
+use crate::kind::Kind;
 use crate::limits::MAX_COMPONENT_BYTES;
 use crate::names::stem_of;
 use crate::version;
@@ -38,14 +39,16 @@ pub struct Inspection {
     pub bytes: u64,
     /// The SHA-256 of the file.
     pub digest: Hash,
+    /// Whether it is a sink or a step.
+    pub kind: Kind,
     /// The version of the contract that it was built against.
     pub contract: &'static str,
     /// The interfaces that it imports, with their versions, as the component names them.
     pub imports: Vec<String>,
 }
 
-/// Reads and checks a file. Returns the inspection and the bytes.
-pub(crate) fn read(Location { path, built_in }: &Location) -> Result<(Inspection, Cow<'static, [u8]>), EngineError> {
+/// Reads and checks a file, which must be of the `wanted` kind. Returns the inspection and the bytes.
+pub(crate) fn read(Location { path, built_in }: &Location, wanted: Option<Kind>) -> Result<(Inspection, Cow<'static, [u8]>), EngineError> {
     let subject = path.display();
     let name = stem_of(path).filter(|_| path.extension().is_some_and(|ext| ext == "wasm")).ok_or_else(|| {
         let message = "a plugin's file is named `NAME.wasm`, where NAME is lower-case letters, digits, `-` and `_`";
@@ -56,7 +59,11 @@ pub(crate) fn read(Location { path, built_in }: &Location) -> Result<(Inspection
         None => Cow::Owned(read_bounded(path)?),
     };
     let outline = outline(&bytes).map_err(|(code, message)| EngineError::load(code, subject.to_string(), message))?;
-    let contract = version::contract(outline.exports.iter().map(String::as_str))
+    let kind = version::kind(&outline.exports, wanted.unwrap_or(Kind::Sink));
+    if wanted.is_some_and(|wanted| wanted != kind) {
+        return Err(kind.misplaced(path));
+    }
+    let contract = version::contract(kind, outline.exports.iter().map(String::as_str))
         .map_err(|(code, message)| EngineError::load(code, subject.to_string(), message))?;
     let unknown: Vec<&str> =
         outline.imports.iter().map(String::as_str).filter(|import| !capabilities::is_served(import, contract)).collect();
@@ -73,6 +80,7 @@ pub(crate) fn read(Location { path, built_in }: &Location) -> Result<(Inspection
         name,
         bytes: bytes.len() as u64,
         digest: Hash::of(&bytes),
+        kind,
         contract,
         imports: outline.imports,
     };

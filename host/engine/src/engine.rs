@@ -12,10 +12,12 @@ use crate::cache::Cache;
 use crate::component::{self, Inspection, Location};
 use crate::error::EngineError;
 use crate::imports::{file, http, tcp, tls};
+use crate::kind::{AnyPlugin, Kind};
 use crate::limits::EPOCH_TICK;
 use crate::names::stem_of;
 use crate::native::Natives;
 use crate::plugin::Plugin;
+use crate::step::StepPlugin;
 use crate::store::State;
 
 /// Loads plugins. Cheap to clone; every clone is the same engine.
@@ -54,26 +56,38 @@ impl Engine {
         Ok(Self { shared: Arc::new(Shared { wasm, linker, cache, natives: options.natives }) })
     }
 
-    /// Checks a plugin's file, compiles it or takes it from the cache, and calls `describe` without
+    /// Checks a sink's file, compiles it or takes it from the cache, and calls `describe` without
     /// grants.
     pub async fn load(&self, path: &Path) -> Result<Plugin, EngineError> {
-        self.load_from(Location { path: path.to_owned(), built_in: None }).await
+        self.load_from(Location { path: path.to_owned(), built_in: None }, Some(Kind::Sink)).await?.into_sink()
+    }
+
+    /// Like [`Engine::load`], for a step.
+    pub async fn load_step(&self, path: &Path) -> Result<StepPlugin, EngineError> {
+        self.load_from(Location { path: path.to_owned(), built_in: None }, Some(Kind::Step)).await?.into_step()
+    }
+
+    /// Like [`Engine::load`], for a sink or a step.
+    pub async fn load_any(&self, path: &Path) -> Result<AnyPlugin, EngineError> {
+        self.load_from(Location { path: path.to_owned(), built_in: None }, None).await
     }
 
     /// Loads a plugin that is inside the host's binary. It passes the same checks as a file, and
     /// runs in the same sandbox.
     pub async fn load_built_in(&self, name: &str, component: &'static [u8]) -> Result<Plugin, EngineError> {
-        self.load_from(Location { path: format!("{name}.wasm").into(), built_in: Some(component) }).await
+        self.load_from(Location { path: format!("{name}.wasm").into(), built_in: Some(component) }, Some(Kind::Sink)).await?.into_sink()
     }
 
-    async fn load_from(&self, location: Location) -> Result<Plugin, EngineError> {
+    async fn load_from(&self, location: Location, wanted: Option<Kind>) -> Result<AnyPlugin, EngineError> {
         let path = &location.path;
         let name = stem_of(path);
         if let Some(factory) = name.and_then(|name| self.shared.natives.get(&name)) {
-            return Plugin::describe(component::read(&location)?.0, Maker::Native(self.shared.wasm.clone(), factory)).await;
+            return Plugin::describe(component::read(&location, wanted)?.0, Maker::Native(self.shared.wasm.clone(), factory))
+                .await
+                .map(AnyPlugin::Sink);
         }
         let (engine, file) = (self.clone(), location.clone());
-        let compiled = tokio::task::spawn_blocking(move || engine.compile(&file));
+        let compiled = tokio::task::spawn_blocking(move || engine.compile(&file, wanted));
         let (inspection, component) = compiled
             .await
             .map_err(|error| EngineError::load(codes::PLUGIN_COMPILE, path.display(), format!("the compiler failed: {error}")))??;
@@ -84,13 +98,16 @@ impl Engine {
             .instantiate_pre(&component)
             .map_err(|error| EngineError::load(codes::PLUGIN_IMPORT, subject, format!("an import cannot be satisfied: {error:#}")))?;
         let contract = inspection.contract;
-        Plugin::describe(inspection, Maker::Wasm(pre, contract)).await
+        match inspection.kind {
+            Kind::Sink => Plugin::describe(inspection, Maker::Wasm(pre, contract)).await.map(AnyPlugin::Sink),
+            Kind::Step => StepPlugin::describe(inspection, pre).await.map(AnyPlugin::Step),
+        }
     }
 
     /// Loads every `.wasm` file of a folder, in the order of their names. A file that is no plugin
     /// is an entry with its error; the others can be used. Fails only if the folder itself cannot
     /// be read.
-    pub async fn discover(&self, folder: &Path) -> Result<Vec<(String, Result<Plugin, EngineError>)>, EngineError> {
+    pub async fn discover(&self, folder: &Path) -> Result<Vec<(String, Result<AnyPlugin, EngineError>)>, EngineError> {
         let fail = |error: std::io::Error| EngineError::load(codes::PLUGIN_FOLDER, folder.display(), format!("it cannot be read: {error}"));
         let mut paths = Vec::new();
         for entry in fs::read_dir(folder).map_err(fail)? {
@@ -103,13 +120,13 @@ impl Engine {
         let mut found = Vec::with_capacity(paths.len());
         for path in paths {
             let stem = path.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
-            found.push((stem, self.load(&path).await));
+            found.push((stem, self.load_any(&path).await));
         }
         Ok(found)
     }
 
-    fn compile(&self, location: &Location) -> Result<(Inspection, Component), EngineError> {
-        let (inspection, bytes) = component::read(location)?;
+    fn compile(&self, location: &Location, wanted: Option<Kind>) -> Result<(Inspection, Component), EngineError> {
+        let (inspection, bytes) = component::read(location, wanted)?;
         if let Some(component) = self.shared.cache.as_ref().and_then(|cache| cache.load(&self.shared.wasm, &inspection.digest)) {
             return Ok((inspection, component));
         }

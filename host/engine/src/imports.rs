@@ -1,6 +1,7 @@
 //! The host's replacements for some of wasmtime's imports.
 
 pub(crate) mod file;
+pub(crate) mod frozen;
 pub(crate) mod http;
 pub(crate) mod log;
 pub(crate) mod tcp;

@@ -3,7 +3,7 @@
 //! Every call has a time-out. If a call times out, traps or is cancelled, the instance is dead and
 //! is never called again.
 //!
-//! Each instance has a separate runtime for the plugin's connections, timers and file operations.
+//! Each sink instance has a separate runtime for its connections, timers and file operations.
 //! The caller polls the calls, so they need no thread switch. Ending the runtime closes every
 //! connection and waits for every file operation. After that, only requests already in the network
 //! can change the target, and the profile's settle time covers those.
@@ -15,7 +15,10 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 use weir_protocol::Code;
-use weir_records::{AbortCall, Batch, Call, CommitCall, OpenRequest, PluginError, Prepared, Profile, Rejection, Role, SinkInstance, codes};
+use weir_records::step::Passed;
+use weir_records::{
+    AbortCall, Batch, Call, Column, CommitCall, Input, OpenRequest, PluginError, Prepared, Profile, Rejection, Role, SinkInstance, codes,
+};
 
 use async_trait::async_trait;
 use tokio::runtime::{Handle, Runtime};
@@ -23,21 +26,23 @@ use tokio::task::JoinHandle;
 use wasmtime::Store;
 use weir_protocol::{Label, Transaction, Verdict};
 
-use crate::bindings::{Answer, ErrorKind, Guest, Maker, RawDescription, RawError, StartError, Timer};
+use crate::bindings::step::{self, StepGuest};
+use crate::bindings::{Answer, ErrorKind, Exports, Guest, RawDescription, RawError, StartError, Timer};
 use crate::capabilities::{Grants, not_granted};
 use crate::imports::http::{Client, Gate};
 use crate::imports::log::{Log, Origin};
 use crate::imports::tcp::Sockets;
+use crate::kind::Kind;
 use crate::limits::{CLOSE_LIMIT, Limits, MAX_BLOCKING_THREADS, MAX_MESSAGE_BYTES, MAX_RETRY_AFTER, MAX_TARGET_CODE_BYTES};
 use crate::store::{Opened, State, new_store};
 use crate::trap;
 use weir_records::text::clean;
 
 /// An instance, alive or dead.
-pub(crate) struct Instance {
+pub(crate) struct Instance<G = Guest> {
     // Fields are dropped in this order: the store before its runtime.
     /// Boxed, because each call moves it out and back.
-    live: Option<Box<Live>>,
+    live: Option<Box<Live<G>>>,
     timer: Option<Timer>,
     client: Arc<Client>,
     sockets: Arc<Sockets>,
@@ -48,31 +53,37 @@ pub(crate) struct Instance {
 }
 
 /// The parts that are dropped when an instance dies.
-struct Live {
+struct Live<G> {
     store: Store<State>,
-    guest: Guest,
+    guest: G,
     gate: Gate,
 }
 
-impl Drop for Live {
+impl<G> Drop for Live<G> {
     fn drop(&mut self) {
         // Before the store: a body whose writer goes away with the store must not look finished.
         self.gate.close();
     }
 }
 
-impl Instance {
+impl<G: Exports> Instance<G> {
     /// Makes an instance. Nothing of the contract is called yet.
-    pub(crate) async fn start(maker: &Maker, origin: Origin, grants: &Grants, limits: &Limits) -> Result<Self, PluginError> {
+    pub(crate) async fn start(maker: &G::Maker, origin: Origin, grants: &Grants, limits: &Limits) -> Result<Self, PluginError> {
         let plugin = origin.plugin.clone();
         let refuse = |code: Code, message: String| PluginError::new(&plugin, Call::Start, code, message);
         let (log, granted) = (Log::new(origin), Arc::new(grants.clone()));
+        let kind = G::KIND;
         let open = {
             let (log, granted) = (log.clone(), granted.clone());
-            move || Opened::open(&granted, &log)
+            move || Opened::open(kind, &granted, &log)
         };
-        let (runtime, opening) =
-            InstanceRuntime::new(open).map_err(|error| refuse(codes::PLUGIN_START, format!("cannot start its threads: {error}")))?;
+        let (runtime, opening) = match kind {
+            Kind::Sink => {
+                InstanceRuntime::new(open).map_err(|error| refuse(codes::PLUGIN_START, format!("cannot start its threads: {error}")))?
+            }
+            // A step has no grants and so no I/O. It needs no threads of its own.
+            Kind::Step => (InstanceRuntime { handle: Handle::current(), runtime: None }, tokio::task::spawn_blocking(open)),
+        };
         let opened = match tokio::time::timeout(limits.call, opening).await {
             Ok(Ok(opened)) => opened.map_err(|(code, message)| refuse(code, message))?,
             Ok(Err(error)) => return Err(refuse(codes::PLUGIN_START, format!("opening the granted files and folders failed: {error}"))),
@@ -87,9 +98,9 @@ impl Instance {
         let gate = Gate::default();
         let client = Client::new(granted, opened.tls.clone(), gate.clone(), log.clone());
         let sockets = opened.sockets.clone();
-        let mut store = new_store(maker.engine(), opened, limits.memory_bytes, &client);
+        let mut store = new_store(G::engine(maker), kind, opened, limits.memory_bytes, &client);
         let started = {
-            let starting = pin!(Guest::start(&mut store, maker, grants));
+            let starting = pin!(G::start(&mut store, maker, grants));
             tokio::time::timeout(limits.call, runtime.run(starting)).await
         };
         let (guest, timer) = match started {
@@ -98,26 +109,19 @@ impl Instance {
                 return Err(refuse(codes::CONTRACT_SHAPE, format!("its functions differ from the contract's: {error:#}")));
             }
             Ok(Err(StartError::Instantiate(error))) => {
-                let (code, message) = trap::explain(&error, Call::Start);
+                let (code, message) = trap::explain(&error, Call::Start, kind);
                 return Err(refuse(code, message).with_log(log.tail()));
             }
-            Err(_) => return Err(refuse(codes::PLUGIN_TIMEOUT, out_of_time(limits.call)).with_log(log.tail())),
+            Err(_) => return Err(refuse(codes::PLUGIN_TIMEOUT, out_of_time(limits.call, kind)).with_log(log.tail())),
         };
         let live = Some(Box::new(Live { store, guest, gate }));
         Ok(Self { live, timer, client, sockets, log, plugin, limit: limits.call, runtime })
     }
 
-    pub(crate) async fn describe(&mut self) -> Result<RawDescription, PluginError> {
-        let mut live = self.take(Call::Describe)?;
-        let outcome = self.run(&live.gate.clone(), live.guest.describe(&mut live.store)).await;
-        self.conclude(Call::Describe, live, outcome)
-    }
-
-    pub(crate) async fn open(&mut self, request: &OpenRequest, role: Role) -> Result<Profile, PluginError> {
-        let limit_ms = u32::try_from(self.limit.as_millis()).unwrap_or(u32::MAX);
-        let mut live = self.take(Call::Open)?;
-        let outcome = self.run(&live.gate.clone(), live.guest.open(&mut live.store, request, role, limit_ms)).await;
-        self.conclude(Call::Open, live, outcome)
+    /// Ends an instance that broke the contract.
+    pub(crate) fn end(&mut self, call: Call, code: Code, message: String) -> PluginError {
+        self.live = None;
+        PluginError::new(&self.plugin, call, code, message).with_log(self.log.tail())
     }
 
     /// How much memory it has, in bytes. 0 once it is dead.
@@ -131,7 +135,7 @@ impl Instance {
     }
 
     /// Moves the live parts out during a call, so that a cancelled call leaves the instance dead.
-    fn take(&mut self, call: Call) -> Result<Box<Live>, PluginError> {
+    fn take(&mut self, call: Call) -> Result<Box<Live<G>>, PluginError> {
         self.client.take_asked();
         self.sockets.take_asked();
         self.live.take().ok_or_else(|| PluginError::new(&self.plugin, call, codes::PLUGIN_DEAD, "an earlier call ended the instance"))
@@ -149,7 +153,7 @@ impl Instance {
     }
 
     /// Converts the outcome for the caller, and keeps the instance if it is usable.
-    fn conclude<T>(&mut self, call: Call, live: Box<Live>, outcome: Option<Answer<T>>) -> Result<T, PluginError> {
+    fn conclude<T>(&mut self, call: Call, live: Box<Live<G>>, outcome: Option<Answer<T>>) -> Result<T, PluginError> {
         let (code, message) = match outcome {
             Some(Ok(Ok(value))) => {
                 self.live = Some(live);
@@ -159,8 +163,8 @@ impl Instance {
                 self.live = Some(live);
                 return Err(self.answered(call, raw));
             }
-            Some(Err(error)) => trap::explain(&error, call),
-            None => (codes::PLUGIN_TIMEOUT, out_of_time(self.limit)),
+            Some(Err(error)) => trap::explain(&error, call, G::KIND),
+            None => (codes::PLUGIN_TIMEOUT, out_of_time(self.limit, G::KIND)),
         };
         drop(live);
         let (code, message) = self.blame_denial(code, message);
@@ -197,12 +201,51 @@ impl Instance {
             _ => ("http", codes::HTTP_NOT_GRANTED, self.client.take_asked()),
         };
         let Some(address) = asked.denied else { return (code, message) };
+        if G::KIND == Kind::Step {
+            return (code, format!("{message}; it tried to reach {address}, but a step cannot use the network"));
+        }
         let grant = not_granted(key, &address);
         if asked.admitted && code != codes::PLUGIN_REFUSED {
             (code, format!("{message}; besides, {grant} if it should go there"))
         } else {
             (denial, format!("{grant}. The plugin: {message}"))
         }
+    }
+}
+
+impl Instance<StepGuest> {
+    pub(crate) async fn describe(&mut self) -> Result<step::Description, PluginError> {
+        let mut live = self.take(Call::Describe)?;
+        let outcome = self.run(&live.gate.clone(), live.guest.describe(&mut live.store)).await;
+        self.conclude(Call::Describe, live, outcome)
+    }
+
+    /// Sets `span` if the plugin's error has one.
+    pub(crate) async fn open(&mut self, input: &Input, config: &str, span: &mut Option<step::Span>) -> Result<Input, PluginError> {
+        let mut live = self.take(Call::Open)?;
+        let outcome = self.run(&live.gate.clone(), live.guest.open(&mut live.store, input, config, span)).await;
+        self.conclude(Call::Open, live, outcome)
+    }
+
+    pub(crate) async fn apply(&mut self, records: &Column) -> Result<Passed, PluginError> {
+        let mut live = self.take(Call::Apply)?;
+        let outcome = self.run(&live.gate.clone(), live.guest.apply(&mut live.store, records)).await;
+        self.conclude(Call::Apply, live, outcome)
+    }
+}
+
+impl Instance {
+    pub(crate) async fn describe(&mut self) -> Result<RawDescription, PluginError> {
+        let mut live = self.take(Call::Describe)?;
+        let outcome = self.run(&live.gate.clone(), live.guest.describe(&mut live.store)).await;
+        self.conclude(Call::Describe, live, outcome)
+    }
+
+    pub(crate) async fn open(&mut self, request: &OpenRequest, role: Role) -> Result<Profile, PluginError> {
+        let limit_ms = u32::try_from(self.limit.as_millis()).unwrap_or(u32::MAX);
+        let mut live = self.take(Call::Open)?;
+        let outcome = self.run(&live.gate.clone(), live.guest.open(&mut live.store, request, role, limit_ms)).await;
+        self.conclude(Call::Open, live, outcome)
     }
 }
 
@@ -254,8 +297,7 @@ impl SinkInstance for Instance {
     }
 
     fn broke(&mut self, call: Call, code: Code, message: String) -> PluginError {
-        self.live = None;
-        PluginError::new(&self.plugin, call, code, message).with_log(self.log.tail())
+        self.end(call, code, message)
     }
 
     fn misuse(&self, call: Call, code: Code, message: String) -> PluginError {
@@ -276,14 +318,14 @@ impl SinkInstance for Instance {
     }
 }
 
-impl Drop for Instance {
+impl<G> Drop for Instance<G> {
     fn drop(&mut self) {
         self.log.finish();
     }
 }
 
-fn out_of_time(limit: Duration) -> String {
-    format!("the call did not return within {} s (`limits: {{ call: ... }}` of the sink)", limit.as_secs_f32())
+fn out_of_time(limit: Duration, kind: Kind) -> String {
+    format!("the call did not return within {} s (`limits: {{ call: ... }}` of the {kind})", limit.as_secs_f32())
 }
 
 /// Closes the gate unless the call returned.

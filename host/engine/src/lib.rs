@@ -1,9 +1,10 @@
-//! The sandbox: load, check, limit, instantiate and call sink plugins. The only crate that knows
+//! The sandbox: load, check, limit, instantiate and call plugins. The only crate that knows
 //! wasmtime.
 //!
 //! In reading order: [`Engine`] finds, inspects and compiles plugins. A [`Plugin`] opens the sink
 //! instances of `weir-records` under [`Grants`] and [`Limits`]. [`Unordered`] is an instance for
-//! conformance suites, and a [`NativeSink`] runs without a sandbox, for measurements. A failure is
+//! conformance suites, and a [`NativeSink`] runs without a sandbox, for measurements. A
+//! [`StepPlugin`] opens steps in the same sandbox. A failure is
 //! a `PluginError` or an [`EngineError`], with a code for `weir explain <code>`.
 //!
 //! A plugin cannot end the host. Each call is bounded in time, memory and transferred bytes, and a
@@ -12,6 +13,7 @@
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
 mod error;
+mod kind;
 pub mod limits;
 mod names;
 mod version;
@@ -23,6 +25,7 @@ mod engine;
 
 mod capabilities;
 mod plugin;
+mod step;
 mod unordered;
 
 mod bindings;
@@ -37,8 +40,10 @@ pub use capabilities::{Folder, Grants, HostPort, MissingGrant, Remedy, TcpGrant}
 pub use component::Inspection;
 pub use engine::{Engine, EngineOptions};
 pub use error::EngineError;
+pub use kind::{AnyPlugin, Kind};
 pub use limits::Limits;
 pub use native::{NativeFactory, NativeSink, Natives};
 pub use plugin::Plugin;
+pub use step::{ConfigSpan, OpenStep, StepDescription, StepError, StepPlugin, StepSetup};
 pub use unordered::Unordered;
 pub use version::SUPPORTED as SUPPORTED_CONTRACTS;

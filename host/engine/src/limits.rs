@@ -45,6 +45,10 @@ pub const MAX_RESOURCES: usize = 10_000;
 /// The most bytes that one call may carry from the plugin to the host, as results or as arguments
 /// of imports. The largest legitimate transfer is a 1 MiB write to a request body.
 pub const MAX_TRANSFER_BYTES: usize = 8 * 1024 * 1024;
+/// The same for a step, which returns the output of a whole batch. One record may have 32 MiB.
+pub const MAX_STEP_TRANSFER_BYTES: usize = 128 * 1024 * 1024;
+/// Longest CSV header that a step may declare, in bytes.
+pub const MAX_HEADER_BYTES: usize = 1024 * 1024;
 /// Random bytes in one call.
 pub const MAX_RANDOM_BYTES: u64 = 64 * 1024;
 /// Threads that one instance's file operations may use at one time.
@@ -92,7 +96,7 @@ pub const HTTP_IDLE_LIMIT: Duration = Duration::from_secs(4);
 /// made.
 pub const HTTP_REUSE_LIMIT: Duration = Duration::from_millis(50);
 
-/// The limits that an operator can set for each sink.
+/// The limits that an operator can set for each sink and step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// Memory of one instance, in bytes, all its memories together. YAML: `limits.memory`. Default

@@ -1,4 +1,4 @@
-//! A loaded plugin, which opens instances.
+//! A loaded sink plugin, which opens instances.
 
 use std::fmt;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use weir_records::{Call, Committer, Description, Need, OpenRequest, PluginError,
 
 use weir_protocol::Hash;
 
-use crate::bindings::{Maker, RawDescription};
+use crate::bindings::{Exports, Maker, RawDescription};
 use crate::capabilities::{self, Grants, MissingGrant};
 use crate::component::Inspection;
 use crate::error::EngineError;
@@ -20,7 +20,7 @@ use crate::limits::{
 use crate::names::is_name;
 use crate::unordered::Unordered;
 
-/// A loaded plugin with its description. Cheap to clone.
+/// A loaded sink plugin with its description. Cheap to clone.
 #[derive(Clone)]
 pub struct Plugin {
     shared: Arc<Shared>,
@@ -42,9 +42,7 @@ impl fmt::Debug for Plugin {
 impl Plugin {
     /// Calls `describe` in a temporary instance without grants.
     pub(crate) async fn describe(inspection: Inspection, maker: Maker) -> Result<Self, EngineError> {
-        let origin = Origin { plugin: inspection.name.clone(), pipeline: String::new(), sink: String::new(), lane: 0, role: "describe" };
-        let limits = Limits { call: DESCRIBE_LIMIT, ..Limits::default() };
-        let mut instance = Instance::start(&maker, origin, &Grants::default(), &limits).await?;
+        let mut instance = start_to_describe(&maker, &inspection.name).await?;
         let description = described(&mut instance).await?;
         let exports_timer = instance.has_timer();
         drop(instance); // It was granted nothing, so it has nothing under way.
@@ -54,10 +52,7 @@ impl Plugin {
     /// Calls `describe` twice in a new instance without grants. The contract requires both results
     /// to equal [`Plugin::description`].
     pub async fn describe_again(&self) -> Result<[Description; 2], PluginError> {
-        let name = self.name().to_owned();
-        let origin = Origin { plugin: name, pipeline: String::new(), sink: String::new(), lane: 0, role: "describe" };
-        let limits = Limits { call: DESCRIBE_LIMIT, ..Limits::default() };
-        let mut instance = Instance::start(&self.shared.maker, origin, &Grants::default(), &limits).await?;
+        let mut instance = start_to_describe(&self.shared.maker, self.name()).await?;
         Ok([described(&mut instance).await?, described(&mut instance).await?])
     }
 
@@ -130,7 +125,7 @@ impl Plugin {
             lane: if role == Role::Writer { request.lane.0 } else { 0 },
             role: role.as_str(),
         };
-        let mut instance = Instance::start(&self.shared.maker, origin, grants, limits).await?;
+        let mut instance: Instance = Instance::start(&self.shared.maker, origin, grants, limits).await?;
         let opened = instance.open(request, role).await;
         let checked = opened.and_then(|profile| {
             check_profile(&profile).map_err(|what| instance.broke(Call::Open, codes::PLUGIN_PROFILE, what))?;
@@ -143,30 +138,19 @@ impl Plugin {
     }
 }
 
+/// Starts an instance without grants.
+pub(crate) async fn start_to_describe<G: Exports>(maker: &G::Maker, plugin: &str) -> Result<Instance<G>, PluginError> {
+    let limits = Limits { call: DESCRIBE_LIMIT, ..Limits::default() };
+    Instance::start(maker, Origin::describing(plugin), &Grants::default(), &limits).await
+}
+
 async fn described(instance: &mut Instance) -> Result<Description, PluginError> {
     let raw = instance.describe().await?;
     check_description(raw).map_err(|what| instance.broke(Call::Describe, codes::PLUGIN_DESCRIPTION, what))
 }
 
 fn check_description(raw: RawDescription) -> Result<Description, String> {
-    bounded("name", &raw.name, MAX_NAME_BYTES)?;
-    if !is_name(&raw.name, MAX_NAME_BYTES) {
-        return Err("its name is not `[a-z0-9][a-z0-9_-]*`".to_owned());
-    }
-    bounded("version", &raw.version, MAX_NAME_BYTES)?;
-    bounded("summary", &raw.summary, MAX_SUMMARY_BYTES)?;
-    bounded("documentation", &raw.documentation, MAX_DOCUMENTATION_BYTES)?;
-    bounded("config-schema", &raw.config_schema, MAX_SCHEMA_BYTES)?;
-    for (what, text) in [("version", &raw.version), ("summary", &raw.summary)] {
-        if text.trim().is_empty() || text.chars().any(char::is_control) {
-            return Err(format!("its {what} is not one line of text"));
-        }
-    }
-    let config_schema: serde_json::Value =
-        serde_json::from_str(&raw.config_schema).map_err(|error| format!("its config-schema is not JSON: {error}"))?;
-    if !config_schema.is_object() {
-        return Err("its config-schema is not a JSON object".to_owned());
-    }
+    let config_schema = check_texts(&raw.name, &raw.version, &raw.summary, &raw.documentation, &raw.config_schema)?;
     if raw.handle_formats.is_empty() {
         return Err("it lists no handle format, so nothing that it prepares could be committed".to_owned());
     }
@@ -196,6 +180,35 @@ fn check_description(raw: RawDescription) -> Result<Description, String> {
         handle_formats: raw.handle_formats,
         needs: raw.needs.into_iter().map(|(name, why)| Need { name, why }).collect(),
     })
+}
+
+/// Checks the part of a description that sinks and steps share. Returns the parsed schema.
+pub(crate) fn check_texts(
+    name: &str,
+    version: &str,
+    summary: &str,
+    documentation: &str,
+    config_schema: &str,
+) -> Result<serde_json::Value, String> {
+    bounded("name", name, MAX_NAME_BYTES)?;
+    if !is_name(name, MAX_NAME_BYTES) {
+        return Err("its name is not `[a-z0-9][a-z0-9_-]*`".to_owned());
+    }
+    bounded("version", version, MAX_NAME_BYTES)?;
+    bounded("summary", summary, MAX_SUMMARY_BYTES)?;
+    bounded("documentation", documentation, MAX_DOCUMENTATION_BYTES)?;
+    bounded("config-schema", config_schema, MAX_SCHEMA_BYTES)?;
+    for (what, text) in [("version", version), ("summary", summary)] {
+        if text.trim().is_empty() || text.chars().any(char::is_control) {
+            return Err(format!("its {what} is not one line of text"));
+        }
+    }
+    let config_schema: serde_json::Value =
+        serde_json::from_str(config_schema).map_err(|error| format!("its config-schema is not JSON: {error}"))?;
+    if !config_schema.is_object() {
+        return Err("its config-schema is not a JSON object".to_owned());
+    }
+    Ok(config_schema)
 }
 
 fn check_profile(profile: &Profile) -> Result<(), String> {

@@ -14,10 +14,12 @@ use std::sync::Arc;
 
 use crate::capabilities::Grants;
 use crate::imports::file::is_local;
+use crate::imports::frozen;
 use crate::imports::http::{Client, Hooks};
 use crate::imports::log::Log;
 use crate::imports::tcp::Sockets;
-use crate::limits::{MAX_CORE_ITEMS, MAX_RANDOM_BYTES, MAX_RESOURCES, MAX_TABLE_ELEMENTS, MAX_TRANSFER_BYTES};
+use crate::kind::Kind;
+use crate::limits::{MAX_CORE_ITEMS, MAX_RANDOM_BYTES, MAX_RESOURCES, MAX_TABLE_ELEMENTS};
 
 /// The data of a store.
 pub(crate) struct State {
@@ -63,21 +65,21 @@ pub(crate) struct Opened {
 impl Opened {
     /// Runs on a thread for file operations of the instance, since a network mount may not answer.
     /// The error is a message with its code.
-    pub(crate) fn open(grants: &Grants, log: &Arc<Log>) -> Result<Self, (Code, String)> {
+    pub(crate) fn open(kind: Kind, grants: &Grants, log: &Arc<Log>) -> Result<Self, (Code, String)> {
         let tls = weir_tls::client(grants.ca_file.as_deref(), grants.cert_file.as_deref(), grants.key_file.as_deref());
         let tls = tls.map(TlsConnector::from).map_err(|error| match error {
             TlsError::Authorities(_) => (codes::GRANT_CA, error.to_string()),
             TlsError::Identity(_) => (codes::GRANT_CERTIFICATE, error.to_string()),
         })?;
         let sockets = Sockets::new(grants.tcp.clone(), log.clone());
-        let wasi = wasi(grants, log, &sockets)?;
+        let wasi = wasi(kind, grants, log, &sockets)?;
         let all_local = grants.folders.iter().all(|folder| is_local(&folder.host));
         Ok(Self { tls, sockets, wasi, mount_threads: (!all_local).then(Handle::current) })
     }
 }
 
 /// Creates an instance's store, with its grants and limits.
-pub(crate) fn new_store(engine: &wasmtime::Engine, opened: Opened, memory_bytes: usize, client: &Arc<Client>) -> Store<State> {
+pub(crate) fn new_store(engine: &wasmtime::Engine, kind: Kind, opened: Opened, memory_bytes: usize, client: &Arc<Client>) -> Store<State> {
     let mut table = ResourceTable::new();
     table.set_max_capacity(MAX_RESOURCES);
     let state = State {
@@ -96,7 +98,7 @@ pub(crate) fn new_store(engine: &wasmtime::Engine, opened: Opened, memory_bytes:
     };
     let mut store = Store::new(engine, state);
     store.limiter(|state| &mut state.limiter);
-    store.set_hostcall_fuel(MAX_TRANSFER_BYTES);
+    store.set_hostcall_fuel(kind.transfer_bytes());
     store.set_max_component_handles(MAX_RESOURCES);
     // Yield at every tick and continue. The time-out ends a call, and also covers waits in the
     // host.
@@ -105,11 +107,14 @@ pub(crate) fn new_store(engine: &wasmtime::Engine, opened: Opened, memory_bytes:
     store
 }
 
-fn wasi(grants: &Grants, log: &Arc<Log>, sockets: &Arc<Sockets>) -> Result<WasiCtx, (Code, String)> {
+fn wasi(kind: Kind, grants: &Grants, log: &Arc<Log>, sockets: &Arc<Sockets>) -> Result<WasiCtx, (Code, String)> {
     let mut wasi = WasiCtx::builder();
     wasi.stdout(log.stdout()).stderr(log.stderr());
     wasi.max_random_size(MAX_RANDOM_BYTES);
     sockets.lend(&mut wasi);
+    if kind == Kind::Step {
+        frozen::lend(&mut wasi);
+    }
     for (name, value) in &grants.env {
         wasi.env(name, value);
     }
@@ -147,9 +152,7 @@ struct Limiter {
 /// Growth that was refused. It is the cause of the trap.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 pub(crate) enum GrowthRefused {
-    #[error(
-        "it asked for {wanted_mib} MiB of memory and may have {limit_mib} MiB; raise `limits: {{ memory: ... }}` of the sink if it needs more"
-    )]
+    #[error("it asked for {wanted_mib} MiB of memory and may have {limit_mib} MiB")]
     Memory { wanted_mib: usize, limit_mib: usize },
     #[error("it asked for tables of {wanted} elements and may have {MAX_TABLE_ELEMENTS}")]
     Table { wanted: usize },

@@ -5,7 +5,8 @@ use wasmtime_wasi::I32Exit;
 use weir_protocol::Code;
 use weir_records::{Call, codes};
 
-use crate::limits::{MAX_MESSAGE_BYTES, MAX_TRANSFER_BYTES};
+use crate::kind::Kind;
+use crate::limits::MAX_MESSAGE_BYTES;
 use crate::store::GrowthRefused;
 use weir_records::text::clean_line;
 
@@ -16,19 +17,20 @@ const FRAMES: usize = 4;
 const TRANSFER_TEXT: &str = "fuel allocated for hostcalls has been exhausted";
 
 /// The kind of a failure that is not the plugin's own answer, and a message.
-pub(crate) fn explain(error: &wasmtime::Error, call: Call) -> (Code, String) {
+pub(crate) fn explain(error: &wasmtime::Error, call: Call, kind: Kind) -> (Code, String) {
     if let Some(refused) = error.downcast_ref::<GrowthRefused>() {
-        let code = match refused {
-            GrowthRefused::Memory { .. } => codes::PLUGIN_MEMORY,
-            GrowthRefused::Table { .. } => codes::PLUGIN_TABLE,
+        return match refused {
+            GrowthRefused::Memory { .. } => {
+                (codes::PLUGIN_MEMORY, format!("{refused}; raise `limits: {{ memory: ... }}` of the {kind} if it needs more"))
+            }
+            GrowthRefused::Table { .. } => (codes::PLUGIN_TABLE, refused.to_string()),
         };
-        return (code, refused.to_string());
     }
     // There are frames if the plugin was running, and none if reading its result failed.
     let backtrace = error.downcast_ref::<WasmBacktrace>().filter(|backtrace| !backtrace.frames().is_empty());
     let cause = clean_line(&error.root_cause().to_string(), MAX_MESSAGE_BYTES / 2);
     if cause.contains(TRANSFER_TEXT) {
-        let limit_mib = MAX_TRANSFER_BYTES >> 20;
+        let limit_mib = kind.transfer_bytes() >> 20;
         return match (call, backtrace) {
             (Call::Precommit, None) => {
                 let limit_kib = weir_protocol::MAX_HANDLE_BYTES >> 10;

@@ -2,42 +2,58 @@
 
 use weir_protocol::Code;
 use weir_records::codes;
-/// The interface that a plugin exports, without its version.
-pub(crate) const INTERFACE: &str = "weir:sink/sink";
 
-/// The versions served, oldest first. Component types match exactly, so each is an entry of its
-/// own.
+use crate::kind::Kind;
+
+/// The versions of the sink contract, oldest first. Component types match exactly, so each is an
+/// entry of its own.
 pub const SUPPORTED: &[&str] = &["0.1.0", "0.2.0"];
 
+/// The interface that a plugin exports, and the versions served.
+fn interface(kind: Kind) -> (&'static str, &'static [&'static str]) {
+    match kind {
+        Kind::Sink => ("weir:sink/sink", SUPPORTED),
+        Kind::Step => ("weir:step/each", &["0.1.0"]),
+    }
+}
+
+/// The kind of a component with these exports. It is `preferred` if it exports both interfaces, or
+/// neither.
+pub(crate) fn kind(exports: &[String], preferred: Kind) -> Kind {
+    let is_exported = |kind: &Kind| exports.iter().any(|export| export.starts_with(interface(*kind).0));
+    [preferred, Kind::Sink, Kind::Step].into_iter().find(is_exported).unwrap_or(preferred)
+}
+
 /// Finds the contract's version among the names that a component exports.
-pub(crate) fn contract<'a>(exports: impl Iterator<Item = &'a str>) -> Result<&'static str, (Code, String)> {
+pub(crate) fn contract<'a>(kind: Kind, exports: impl Iterator<Item = &'a str>) -> Result<&'static str, (Code, String)> {
+    let (interface, versions) = interface(kind);
     let mut foreign = Vec::new();
     for export in exports {
-        let Some(rest) = export.strip_prefix(INTERFACE) else { continue };
+        let Some(rest) = export.strip_prefix(interface) else { continue };
         let version = rest.strip_prefix('@').unwrap_or(rest);
-        match SUPPORTED.iter().find(|served| **served == version) {
+        match versions.iter().find(|served| **served == version) {
             Some(served) => return Ok(served),
             None => foreign.push(version),
         }
     }
-    let supported = SUPPORTED.join(", ");
+    let supported = versions.join(", ");
     match foreign.first() {
         None => Err((
             codes::CONTRACT_MISSING,
             format!(
-                "it does not export `{INTERFACE}`, so it is not a sink plugin; this host serves versions {supported} of that interface"
+                "it does not export `{interface}`, so it is not a {kind} plugin; this host serves versions {supported} of that interface"
             ),
         )),
         Some(found) => {
             let found = weir_records::text::clean_line(found, 40);
-            let order = match (parts(&found), SUPPORTED.last().and_then(|newest| parts(newest))) {
+            let order = match (parts(&found), versions.last().and_then(|newest| parts(newest))) {
                 (Some(found), Some(newest)) if found > newest => "newer than",
                 (Some(_), Some(_)) => "older than",
                 _ => "none of",
             };
             Err((
                 codes::CONTRACT_VERSION,
-                format!("it was built against version `{found}` of `{INTERFACE}`, which is {order} what this host serves: {supported}"),
+                format!("it was built against version `{found}` of `{interface}`, which is {order} what this host serves: {supported}"),
             ))
         }
     }
@@ -52,12 +68,12 @@ fn parts(version: &str) -> Option<(u32, u32, u32)> {
 mod tests {
     use weir_records::codes;
 
-    use super::contract;
+    use super::{Kind, contract};
 
     #[test]
     fn versions_outside_the_range_are_named() {
         for served in ["0.1.0", "0.2.0"] {
-            assert_eq!(contract(["wasi:cli/run@0.2.0", &format!("weir:sink/sink@{served}")].into_iter()).ok(), Some(served));
+            assert_eq!(contract(Kind::Sink, ["wasi:cli/run@0.2.0", &format!("weir:sink/sink@{served}")].into_iter()).ok(), Some(served));
         }
         for (export, code, words) in [
             ("weir:sink/sink@0.3.0", codes::CONTRACT_VERSION, "newer than"),
@@ -65,7 +81,7 @@ mod tests {
             ("weir:sink/sink", codes::CONTRACT_VERSION, "none of"),
             ("wasi:cli/run@0.2.0", codes::CONTRACT_MISSING, "does not export"),
         ] {
-            let (found, message) = contract([export].into_iter()).err().unwrap_or((codes::ENGINE_START, String::new()));
+            let (found, message) = contract(Kind::Sink, [export].into_iter()).err().unwrap_or((codes::ENGINE_START, String::new()));
             assert_eq!(found, code);
             assert!(message.contains(words) && message.contains("0.1.0"), "{message}");
         }

@@ -10,10 +10,11 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("weir-tls", &[]),
     ("weir-kafka", &[]),
     ("weir-sources", &["weir-protocol", "weir-records", "weir-tls", "weir-kafka"]),
+    ("weir-steps", &["weir-protocol", "weir-records"]),
     ("weir-ledger", &["weir-protocol"]),
     ("weir-engine", &["weir-protocol", "weir-records", "weir-tls"]),
-    ("weir-pipeline", &["weir-protocol", "weir-records", "weir-ledger"]),
-    ("weir", &["weir-protocol", "weir-records", "weir-sources", "weir-ledger", "weir-engine", "weir-pipeline"]),
+    ("weir-pipeline", &["weir-protocol", "weir-records", "weir-steps", "weir-ledger"]),
+    ("weir", &["weir-protocol", "weir-records", "weir-sources", "weir-steps", "weir-ledger", "weir-engine", "weir-pipeline"]),
     ("doris-emulator", &[]),
     ("weir-native-file", &[]),
     (
@@ -30,7 +31,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weir-tests",
         ],
     ),
-    ("weir-simulation", &["weir-protocol", "weir-records", "weir-ledger", "weir-pipeline"]),
+    ("weir-simulation", &["weir-protocol", "weir-records", "weir-steps", "weir-ledger", "weir-pipeline"]),
     (
         "weir-tests",
         &[
@@ -76,6 +77,17 @@ fn crates_depend_on_each_other_only_as_the_picture_says() {
         let edges: BTreeSet<&str> = found[*name].iter().map(String::as_str).filter(|edge| ours.contains(edge)).collect();
         let unlisted: Vec<&&str> = edges.iter().filter(|edge| !allowed.contains(*edge)).collect();
         assert!(unlisted.is_empty(), "{name} depends on {unlisted:?}; a new arrow is a design note first");
+    }
+}
+
+/// A lock file lists every dependency, however deep.
+#[test]
+fn no_workspace_of_plugins_depends_on_the_host() {
+    for workspace in ["plugins", "steps", "guest-examples", "tests/guests"] {
+        let lock = std::fs::read_to_string(weir_tests::paths::root().join(workspace).join("Cargo.lock")).unwrap();
+        for (name, _) in ALLOWED.iter().filter(|(name, _)| *name != "weir-kafka") {
+            assert!(!lock.contains(&format!("name = \"{name}\"")), "{workspace} depends on {name}; it may share only wit/ and wire/");
+        }
     }
 }
 

@@ -9,6 +9,7 @@ fn every_version_of_the_contract_is_the_one_that_was_written_down() {
         check(&format!("since-v{version}"));
     }
     check("net/since-v0.1.0");
+    check("step/since-v0.1.0");
     check("timer/since-v0.1.0");
 }
 

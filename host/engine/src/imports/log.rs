@@ -29,9 +29,28 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) struct Origin {
     pub(crate) plugin: String,
     pub(crate) pipeline: String,
+    /// The name of the sink, or of the step.
     pub(crate) sink: String,
     pub(crate) lane: u32,
     pub(crate) role: &'static str,
+}
+
+impl Origin {
+    const STEP: &str = "step";
+
+    /// For an instance that only answers `describe`.
+    pub(crate) fn describing(plugin: &str) -> Self {
+        Self { plugin: plugin.to_owned(), pipeline: String::new(), sink: String::new(), lane: 0, role: "describe" }
+    }
+
+    pub(crate) fn step(plugin: &str, pipeline: &str, step: &str) -> Self {
+        Self { plugin: plugin.to_owned(), pipeline: pipeline.to_owned(), sink: step.to_owned(), lane: 0, role: Self::STEP }
+    }
+
+    /// The log fields `step`, `sink` and `lane`.
+    fn place(&self) -> (Option<&str>, Option<&str>, Option<u32>) {
+        if self.role == Self::STEP { (Some(&self.sink), None, None) } else { (None, Some(&self.sink), Some(self.lane)) }
+    }
 }
 
 /// The log of one instance.
@@ -152,10 +171,11 @@ impl Log {
             if now.duration_since(state.reported) >= REPORT_INTERVAL {
                 self.report_dropped(state);
             }
-            let Origin { plugin, pipeline, sink, lane, role } = &self.origin;
+            let Origin { plugin, pipeline, role, .. } = &self.origin;
+            let (step, sink, lane) = self.origin.place();
             match text.strip_prefix("warning: ") {
-                Some(text) => tracing::warn!(target: "weir::plugin", plugin, pipeline, sink, lane, role, stream, "{text}"),
-                None => tracing::info!(target: "weir::plugin", plugin, pipeline, sink, lane, role, stream, "{text}"),
+                Some(text) => tracing::warn!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}"),
+                None => tracing::info!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}"),
             }
         } else {
             state.dropped += 1;
@@ -166,8 +186,9 @@ impl Log {
         let dropped = std::mem::take(&mut state.dropped);
         if dropped > 0 {
             state.reported = Instant::now();
-            let Origin { plugin, pipeline, sink, lane, role } = &self.origin;
-            tracing::warn!(target: "weir::plugin", plugin, pipeline, sink, lane, role, dropped, "{dropped} log lines dropped: the plugin writes too many");
+            let Origin { plugin, pipeline, role, .. } = &self.origin;
+            let (step, sink, lane) = self.origin.place();
+            tracing::warn!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, dropped, "{dropped} log lines dropped: the plugin writes too many");
         }
     }
 

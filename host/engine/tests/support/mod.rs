@@ -106,7 +106,8 @@ pub(crate) fn commit_permit(transaction: &Transaction, format: &str, handle: Vec
         positions: [(SplitId::try_from("orders.txt".to_owned()).unwrap(), Position(vec![1]))].into(),
         handles: vec![handle],
         once: Vec::new(),
-        rewound_to: None, state: None,
+        rewound_to: None,
+        state: None,
     };
     durable(decision).permits().pop().unwrap()
 }
@@ -139,7 +140,8 @@ pub(crate) fn abort_permit(epoch: u64) -> weir_protocol::AbortPermit {
             labels_kept_s: None,
             dead_letters: false,
         }],
-        after_silence: false, window: None,
+        after_silence: false,
+        window: None,
         past: Default::default(),
     };
     let debt = SweepDebt { generation: Generation(1), base: Epoch(epoch - 1), manifest: manifest.clone(), attempts: Vec::new() };
