@@ -51,7 +51,7 @@ impl EventTime {
 
 impl fmt::Display for EventTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let zone = (self.zone != Zone::default()).then(|| format!(", zone: \"{}\"", self.zone)).unwrap_or_default();
+        let zone = if self.zone == Zone::default() { String::new() } else { format!(", zone: \"{}\"", self.zone) };
         let unit = self.unit.map(|unit| format!(", unit: {}", unit.name())).unwrap_or_default();
         if zone.is_empty() && unit.is_empty() { self.field.fmt(f) } else { write!(f, "{{ field: {}{zone}{unit} }}", self.field) }
     }
