@@ -38,6 +38,8 @@ pub enum Call {
     Abort,
     /// `tick` of `weir:timer`
     Tick,
+    /// `apply` of `weir:step`.
+    Apply,
     /// Ending the instance, after any call.
     Close,
 }
@@ -55,6 +57,7 @@ impl Call {
             Call::Commit => "commit",
             Call::Abort => "abort",
             Call::Tick => "tick",
+            Call::Apply => "apply",
             Call::Close => "close",
         }
     }

@@ -338,7 +338,7 @@ fn missing_column(batch: &Batch, profile: &Profile) -> Option<&'static str> {
 }
 
 /// Each record of the batch at most once, reasons bounded.
-fn checked_rejections(mut rejections: Vec<Rejection>, count: u32) -> Result<Vec<Rejection>, String> {
+pub fn checked_rejections(mut rejections: Vec<Rejection>, count: u32) -> Result<Vec<Rejection>, String> {
     let mut seen = BTreeSet::new();
     for rejection in &mut rejections {
         let index = rejection.index;

@@ -161,8 +161,11 @@ impl BatchBuilder {
         if !self.timestamps.is_empty() {
             batch.keys = Some(self.keys.finish());
             batch.timestamps = Some(self.timestamps.into());
-            batch.headers =
-                Some(HeaderColumns { ends: self.header_ends.into(), names: self.header_names.finish(), values: self.header_values.finish() });
+            batch.headers = Some(HeaderColumns {
+                ends: self.header_ends.into(),
+                names: self.header_names.finish(),
+                values: self.header_values.finish(),
+            });
         }
         batch
     }
