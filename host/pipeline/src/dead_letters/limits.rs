@@ -68,7 +68,12 @@ impl Counted {
             lane.records = lane.records.max(handle.records_read());
             lane.letters += handle.dead_letters.len() as u64;
         }
-        lanes.into_values().fold(Self::default(), Self::and)
+        let mut counted = lanes.into_values().fold(Self::default(), Self::and);
+        // No handle holds the records that a window takes in.
+        if let Some(change) = decision.state.as_ref().and_then(|state| state.change.as_ref()) {
+            counted.records = change.read.iter().map(|slice| slice.records).fold(change.rows, u64::saturating_add);
+        }
+        counted
     }
 
     fn and(self, other: Self) -> Self {
