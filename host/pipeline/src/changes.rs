@@ -47,7 +47,8 @@ pub struct Warning {
 pub fn manifest(settings: &Settings, source: String, sinks: Vec<SinkManifest>) -> Manifest {
     let past = Past { config: Some(settings.file.clone()), ..Past::default() };
     let window = settings.steps.window.as_ref().map(|window| WindowManifest { late: window.late.clone() });
-    let mut manifest = Manifest { lanes: settings.all_lanes(), source, delivery: settings.delivery, sinks, after_silence: false, window, past };
+    let mut manifest =
+        Manifest { lanes: settings.all_lanes(), source, delivery: settings.delivery, sinks, after_silence: false, window, past };
     manifest.rename_targets(&settings.same_target);
     manifest
 }

@@ -54,7 +54,11 @@ impl Effect {
         Effect::RefillPrecommit,
         Effect::Commit,
         Effect::Abort,
-        Effect::Tick, Effect::WriteOutput, Effect::WriteState, Effect::RemoveFile];
+        Effect::Tick,
+        Effect::WriteOutput,
+        Effect::WriteState,
+        Effect::RemoveFile,
+    ];
 
     /// Its two fault points: immediately before the call, and before its answer is handled.
     pub fn points(self) -> [&'static str; 2] {
@@ -68,9 +72,9 @@ impl Effect {
             Effect::Commit => ["sink.commit.before", "sink.commit.after"],
             Effect::Abort => ["sink.abort.before", "sink.abort.after"],
             Effect::Tick => ["sink.tick.before", "sink.tick.after"],
-Effect::WriteOutput => ["state.write-output.before", "state.write-output.after"],
-Effect::WriteState => ["state.write-state.before", "state.write-state.after"],
-Effect::RemoveFile => ["state.remove.before", "state.remove.after"],
+            Effect::WriteOutput => ["state.write-output.before", "state.write-output.after"],
+            Effect::WriteState => ["state.write-state.before", "state.write-state.after"],
+            Effect::RemoveFile => ["state.remove.before", "state.remove.after"],
         }
     }
 }

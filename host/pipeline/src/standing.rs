@@ -77,7 +77,13 @@ impl Told {
             state @ (Stopping | Done) => (state, None),
             state @ (Stalled | BackingOff | Stopped) => (state, progress.note.clone()),
         };
-        Self { state, note, lag: progress.lag, window: progress.window.clone(), oldest_open_s: progress.oldest_open(clock::now()).map(|age| age.as_secs()) }
+        Self {
+            state,
+            note,
+            lag: progress.lag,
+            window: progress.window.clone(),
+            oldest_open_s: progress.oldest_open(clock::now()).map(|age| age.as_secs()),
+        }
     }
 }
 

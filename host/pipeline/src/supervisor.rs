@@ -173,7 +173,7 @@ impl Supervisor {
     /// Whether a sink may hold back committed records until the last call of its timer.
     fn owes_tick(&self) -> bool {
         let endpoints = &self.pipeline.endpoints;
-        !self.timers_done && endpoints.sinks(&endpoints.input()).values().any(|sink| sink.exports_timer())
+        !self.timers_done && endpoints.sinks(&without_steps(endpoints.input())).values().any(|sink| sink.exports_timer())
     }
 
     /// `None`: the ledger does not know the pipeline.
@@ -214,14 +214,16 @@ impl Supervisor {
         let inputs = match self.pipeline.settings.steps.inputs(&input).await {
             Ok(inputs) => inputs,
             // A broken step must not keep decided transactions from their commit.
-            Err(_) if purpose == Purpose::SettleOnly => Inputs { source: input.clone(), window: input.clone(), sinks: input },
+            Err(_) if purpose == Purpose::SettleOnly => without_steps(input),
             Err(error) => return Err(Stop::from_discovery(error)),
         };
         let Ended { result, generation, cut_off, timers_done } = driver::run(Generational {
             pipeline: &self.id,
             settings: &self.pipeline.settings,
             source,
-            sinks: endpoints.sinks(&inputs), inputs, endpoints: endpoints.as_ref(),
+            sinks: endpoints.sinks(&inputs),
+            inputs,
+            endpoints: endpoints.as_ref(),
             ledger: self.ledger.clone(),
             lease: self.lease.clone(),
             shutdown: self.shutdown.clone(),
@@ -241,4 +243,9 @@ impl Supervisor {
         }
         result
     }
+}
+
+/// The formats for sinks that get no records.
+fn without_steps(input: Input) -> Inputs {
+    Inputs { source: input.clone(), window: input.clone(), sinks: input }
 }

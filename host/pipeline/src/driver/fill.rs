@@ -121,7 +121,7 @@ impl Driver<'_> {
         self.ages.begun(epoch);
         self.phase = Phase::Filling(Fill { epoch, since: clock::now() });
         let closed = self.lanes.window.as_ref().and_then(|window| window.setup.watermark.closed());
- self.lanes.tell(|| Command::Fill(epoch, closed)).await;
+        self.lanes.tell(|| Command::Fill(epoch, closed)).await;
         // A drained lane reports that only once.
         self.end_if_drained().await;
     }

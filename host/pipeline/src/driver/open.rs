@@ -9,8 +9,8 @@ use weir_protocol::{Lane, Manifest, PipelineState, Positions, SinkId, SplitId};
 use weir_records::Writer;
 
 use crate::lane::{self, LaneSetup, Report, Role};
-use crate::window::{self, Merger};
 use crate::stop::Stop;
+use crate::window::{self, Merger};
 
 use super::fill::LaneHandle;
 use super::window::WindowHandle;
@@ -32,7 +32,12 @@ pub(super) struct Opened {
 
 /// Loads a window's state, discovers the splits and opens every lane's writers. `setup` is that of a
 /// reading lane.
-pub(super) async fn open(setup: LaneSetup, manifest: Manifest, decided: PipelineState, reports: mpsc::Sender<Report>) -> Result<Opened, Stop> {
+pub(super) async fn open(
+    setup: LaneSetup,
+    manifest: Manifest,
+    decided: PipelineState,
+    reports: mpsc::Sender<Report>,
+) -> Result<Opened, Stop> {
     let bounded = setup.source.read().await.bounded();
     let merger = match &setup.role {
         Role::Add(window) => Some(window::load(window.clone(), &decided, bounded).await?),

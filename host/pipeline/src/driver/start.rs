@@ -24,8 +24,8 @@ use crate::stop::Stop;
 use crate::sweep::Sweep;
 use crate::watch::Watch;
 use crate::window::{Files, OutputFiles, Watermark, WindowSetup};
-use weir_steps::Stepped;
 use weir_records::source::{BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_RECORD_BYTES};
+use weir_steps::Stepped;
 
 use super::delivery::Deliveries;
 use super::fill::Lanes;
@@ -119,7 +119,8 @@ impl<'a> Driver<'a> {
         if work.purpose == Purpose::Run && hopeless.is_none() {
             let setup = LaneSetup {
                 pipeline: work.pipeline.clone(),
-                lane: Lane(0), role: window.map_or(Role::Copy, Role::Add),
+                lane: Lane(0),
+                role: window.map_or(Role::Copy, Role::Add),
                 labels,
                 source: source.clone(),
                 sinks,
@@ -157,7 +158,9 @@ impl<'a> Driver<'a> {
             state,
             phase,
             lanes: Lanes {
-                handles: Vec::new(), count: manifest.lanes as usize, window: None,
+                handles: Vec::new(),
+                count: manifest.lanes as usize,
+                window: None,
                 opening,
                 reports: lane_reports,
                 have_filled: false,

@@ -4,8 +4,8 @@ use std::sync::atomic::Ordering;
 
 use weir_protocol::{Epoch, Position, Positions, SplitId};
 
-use super::{LaneSetup, Role};
 use super::noted::{Noted, Reading, Start};
+use super::{LaneSetup, Role};
 use crate::dead_letters::{Letters, Value};
 use crate::stop::Stop;
 use weir_records::source::Undecodable;

@@ -118,6 +118,7 @@ impl Files {
     pub(super) async fn read(&self, name: &str, hash: Option<u64>) -> Result<Bytes, Stop> {
         let store = self.store.as_ref();
         let found = store.read(name).await.map_err(|error| Stop::state_folder(store, &format!("read {name}"), &error))?;
+        self.check_lease().await?;
         let all = Bytes::from(found.ok_or_else(|| Stop::state_gone(store, name, "is missing"))?);
         let is_whole = |(contents, end): &(&[u8], &[u8; 8])| {
             let found = XxHash3_64::oneshot(contents);
@@ -132,7 +133,14 @@ impl Files {
 
     pub(super) async fn list(&self) -> Result<Vec<FileName>, Stop> {
         let names = self.store.list().await.map_err(|error| Stop::state_folder(self.store.as_ref(), "list the files", &error))?;
+        self.check_lease().await?;
         Ok(names.iter().filter_map(|name| FileName::parse(name)).collect())
+    }
+
+    /// Call this after each look at the folder. A host that has taken over adds and removes files,
+    /// which would look like a restored ledger or a lost state.
+    async fn check_lease(&self) -> Result<(), Stop> {
+        self.effects.lease.ready().await.map_err(Stop::from_lease)
     }
 
     pub(super) fn undecodable(&self, name: &str, error: &postcard::Error) -> Stop {

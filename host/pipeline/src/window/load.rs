@@ -15,6 +15,10 @@ use crate::stop::Stop;
 pub(crate) fn check_removed(pipeline: &PipelineId, decided: &PipelineState) -> Result<(), Stop> {
     let owes_rows = || decided.unconfirmed().flat_map(|handle| &handle.slices).any(|slice| FileName::of_split(&slice.split).is_some());
     match decided.window() {
+        // `weir close` leaves windows open that are in the future.
+        Some(state) if state.held > 0 && state.open_until_ms.is_none() => {
+            Err(Stop::window_changed(pipeline, state, "removed").or_abandon(state))
+        }
         Some(state) if state.held > 0 || owes_rows() => Err(Stop::window_changed(pipeline, state, "removed")),
         Some(_) | None => Ok(()),
     }

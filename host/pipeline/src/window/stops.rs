@@ -23,7 +23,8 @@ impl Stop {
     pub(super) fn or_abandon(mut self, state: &WindowState) -> Self {
         if let (Some(file), Then::EndPipeline) = (state.files.first(), self.then) {
             let (held, name) = (state.held, &file.name);
-            self.message += &format!("\n    To give up the {held} records in open windows, add `state: {{ abandon: {name} }}` to the pipeline");
+            self.message +=
+                &format!("\n    To give up the {held} records in open windows, add `state: {{ abandon: {name} }}` to the pipeline");
         }
         self
     }
