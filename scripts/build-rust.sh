@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the sink plugins of a Cargo workspace: FOLDER/<crate's folder>.wasm for each library that is a cdylib.
+# Builds the plugins of a Cargo workspace: FOLDER/<crate's folder>.wasm for each library that is a cdylib.
 #
 #   build-rust.sh WORKSPACE FOLDER
 #

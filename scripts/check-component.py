@@ -12,7 +12,8 @@ import sys
 
 # Each contract version has its own folder.
 WIT = pathlib.Path(__file__).resolve().parent.parent / "wit"
-CONTRACTS = {f"weir:sink/sink@{folder.name.removeprefix('since-v')}" for folder in WIT.glob("since-v*")}
+INTERFACES = {"weir:sink/sink": WIT, "weir:step/each": WIT / "step"}
+CONTRACTS = {f"{name}@{folder.name.removeprefix('since-v')}" for name, wit in INTERFACES.items() for folder in wit.glob("since-v*")}
 # A component's first 8 bytes: the magic number, version 13, layer 1 (a core module has version 1, layer 0).
 COMPONENT = b"\0asm\x0d\0\x01\0"
 EXPORTS = 11  # a section id of the component binary format
@@ -50,7 +51,7 @@ def complaint(data):
         return "is not a component"
     exports = [first_name(section) for kind, section in sections(data) if kind == EXPORTS]
     if CONTRACTS.isdisjoint(exports):
-        return f"exports no version of weir:sink/sink that Weir serves, but {', '.join(exports) or 'nothing'}"
+        return f"exports no version of {' or '.join(INTERFACES)} that Weir serves, but {', '.join(exports) or 'nothing'}"
     return None
 
 

@@ -8,6 +8,6 @@ set -euo pipefail
 owner=$CARGO_TARGET_DIR/checkout
 if [ "$(cat "$owner" 2>/dev/null || true)" != "$root" ]; then
   mkdir -p "$CARGO_TARGET_DIR"
-  find "$root"/{host,wire,plugins,guest-examples,tests} -name '*.rs' -not -path '*/target/*' -exec touch {} +
+  find "$root"/{host,wire,plugins,steps,guest-examples,tests} -name '*.rs' -not -path '*/target/*' -exec touch {} +
   printf '%s\n' "$root" > "$owner"
 fi

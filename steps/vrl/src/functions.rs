@@ -1,0 +1,70 @@
+//! The functions that a program may call. `vrl::stdlib::all` would link the others too.
+
+use vrl::compiler::Function;
+use vrl::stdlib;
+
+use crate::guard::{self, Guarded};
+
+macro_rules! boxed {
+    ($($name:ident),*) => { vec![$(Box::new(stdlib::$name)),*] };
+}
+
+pub(crate) fn all() -> Vec<Box<dyn Function>> {
+    let mut all: Vec<Box<dyn Function>> = boxed! {
+        Abs, Append, Array, Assert, AssertEq, BaseName, Boolean, Camelcase, Ceil, Chunks, CommunityID, Compact, Contains,
+        ContainsAll, Crc, DecodeBase16, DecodeBase64, DecodeCharset, DecodeGzip, DecodeLz4, DecodeMimeQ, DecodePercent,
+        DecodePunycode, DecodeSnappy, DecodeZlib, Del, DirName, Downcase, EncodeBase16, EncodeBase64, EncodeCharset, EncodeCsv,
+        EncodeGzip, EncodeJson, EncodeKeyValue, EncodeLogfmt, EncodeLz4, EncodePercent, EncodePunycode, EncodeSnappy, EncodeZlib,
+        EndsWith, Exists, Filter, Find, Flatten, Float, Floor, ForEach, FormatInt, FormatNumber, FormatTimestamp, FromEntries,
+        FromUnixTimestamp, Get, Haversine, Hmac, Includes, Integer, IpAton, IpCidrContains, IpNtoa, IpNtop, IpPton, IpSubnet,
+        IpToIpv6, Ipv6ToIpV4, IsArray, IsBoolean, IsEmpty, IsFloat, IsInteger, IsIpv4, IsIpv6, IsJson, IsNull, IsNullish,
+        IsObject, IsRegex, IsString, IsTimestamp, Join, Kebabcase, Keys, Length, Log10, MapKeys, MapValues, Match, MatchAny,
+        MatchArray, Md5, Merge, Mod, Object, ObjectFromArray, ParseApacheLog, ParseAwsAlbLog,
+        ParseAwsCloudWatchLogSubscriptionMessage, ParseAwsVpcFlowLog, ParseBytes, ParseCef, ParseCommonLog, ParseCsv,
+        ParseDuration, ParseFloat, ParseGlog, ParseInfluxDB, ParseInt, ParseKeyValue, ParseLogFmt, ParseNginxLog,
+        ParseQueryString, ParseRegex, ParseRegexAll, ParseTimestamp, ParseTokens, ParseUrl, Pascalcase, Pop, Pow, Push, Range,
+        Redact, Remove, Replace, ReplaceWith, Round, ScreamingSnakecase, Seahash, Sha1, Sha2, Sha3, Sieve, Slice, Snakecase,
+        Split, SplitPath, StartsWith, String, StripAnsiEscapeCodes, StripWhitespace, Strlen, TagTypesExternally, Tally,
+        TallyValue, Timestamp, ToBool, ToEntries, ToFloat, ToInt, ToRegex, ToString, ToSyslogFacility, ToSyslogFacilityCode,
+        ToSyslogLevel, ToSyslogSeverity, ToUnixTimestamp, Truncate, TypeDef, Unique, Unnest, Upcase, UuidFromFriendlyId, Values,
+        Xxhash, Zip
+    };
+    all.push(Box::new(Guarded(stdlib::ParseJson, guard::exact_json)));
+    all.push(Box::new(Guarded(stdlib::ParseSyslog, guard::has_year)));
+    all.push(Box::new(Guarded(stdlib::Set, guard::short_path)));
+    all.push(Box::new(Guarded(stdlib::Unflatten, guard::short_keys)));
+    all
+}
+
+pub(crate) fn why_left_out(name: &str) -> Option<&'static str> {
+    Some(match name {
+        "now"
+        | "random_bool"
+        | "random_bytes"
+        | "random_float"
+        | "random_int"
+        | "uuid_v4"
+        | "uuid_v7"
+        | "parse_klog"
+        | "parse_linux_authorization"
+        | "shannon_entropy" => "its result can change, and a replayed record must give the same output",
+        "dns_lookup"
+        | "reverse_dns"
+        | "http_request"
+        | "get_env_var"
+        | "get_hostname"
+        | "get_timezone_name"
+        | "encode_proto"
+        | "parse_proto"
+        | "parse_etld"
+        | "validate_json_schema" => "a step has no access to the network, files or the environment",
+        "parse_grok" | "parse_groks" => "it needs a C library; use `parse_regex`",
+        "encode_zstd" | "decode_zstd" => "it needs a C library",
+        "log" => "VRL does not support it in WebAssembly; try the program with `weir run --dry`",
+        "parse_xml" | "parse_ruby_hash" | "parse_yaml" | "parse_cbor" | "match_datadog_query" => {
+            "Weir cannot check its input for deep nesting and long numbers"
+        }
+        "parse_user_agent" | "encrypt" | "decrypt" | "encrypt_ip" | "decrypt_ip" => "its size would slow the start of every program",
+        _ => return None,
+    })
+}
