@@ -42,7 +42,7 @@ build: objects ## Build the host and the Doris emulator: the binary `weir` in bu
 	@mkdir -p build && ln -f "$(CARGO_TARGET_DIR)/release/weir" build/weir 2>/dev/null || cp "$(CARGO_TARGET_DIR)/release/weir" build/weir
 
 .PHONY: package
-package: build ## Make a tarball and a Debian package: build/package
+package: build steps ## Make a tarball and a Debian package: build/package
 	@scripts/package.sh
 
 .PHONY: test-install
@@ -91,7 +91,7 @@ crash: servers build faults plugins ## Crash and restart the host at every fault
 	@cargo test $(CARGO_FLAGS) --test crash
 
 .PHONY: test
-test: servers build faults plugins guests test-plugins ## Run every test
+test: servers build faults plugins steps guests test-plugins ## Run every test
 	@cargo test $(CARGO_FLAGS) --no-fail-fast
 
 .PHONY: sim
@@ -101,7 +101,7 @@ sim: objects ## Simulate runs with all kinds of faults: SEEDS=10000 runs, starti
 	@cargo build $(CARGO_FLAGS) --bin sim && "$(CARGO_TARGET_DIR)/release/sim" --seeds $(SEEDS) --from $(FROM)
 
 .PHONY: lint
-lint: objects lint-plugins lint-scripts ## Check formatting and lint all code
+lint: objects lint-plugins lint-steps lint-scripts ## Check formatting and lint all code
 	@cargo fmt --check
 	@cargo clippy $(CARGO_FLAGS) --all-targets -- -D warnings
 
@@ -122,11 +122,16 @@ bless-instructions: all ## Regenerate the committed instruction counts
 plugins: setup-plugins objects ## Build the shipped sinks: build/plugins/*.wasm
 	@scripts/build-rust.sh plugins build/plugins
 
+.PHONY: steps
+steps: setup-plugins objects ## Build the plugin for `filter` and `map`: build/steps/vrl.wasm
+	@scripts/build-rust.sh steps build/steps
+
 .PHONY: guests example-guests test-guests
-guests: example-guests test-guests ## Build the example sinks and the misbehaving test sinks: build/guests, build/test-guests
+guests: example-guests test-guests ## Build the example plugins and the misbehaving test plugins: build/guests, build/test-guests
 example-guests: setup
 	@scripts/build-rust.sh guest-examples build/guests
-	@scripts/build-python.sh guest-examples/count-python build/guests/count-python.wasm
+	@scripts/build-python.sh guest-examples/count-python wit/since-v0.2.0 plugin build/guests/count-python.wasm
+	@scripts/build-python.sh guest-examples/words-python wit/step/since-v0.1.0 step build/guests/words-python.wasm
 	@scripts/build-js.sh guest-examples/count-js count build/guests/count-js.wasm
 test-guests: setup
 	@scripts/build-rust.sh tests/guests build/test-guests
@@ -142,6 +147,10 @@ test-plugins: ## Run the plugins' and the examples' own tests, natively and with
 lint-plugins: ## Check formatting and lint all plugins
 	@for each in $(GUEST_WORKSPACES); do (cd $$each && cargo fmt --check && \
 	  CARGO_TARGET_DIR=$(WEIR_CACHE)/guest-target cargo clippy --release --all-targets -- -D warnings) || exit; done
+
+.PHONY: lint-steps
+lint-steps: setup-plugins objects
+	@scripts/lint-steps.sh
 
 .PHONY: lint-scripts
 lint-scripts: ## Check the scripts with shellcheck

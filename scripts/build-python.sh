@@ -1,17 +1,18 @@
 #!/usr/bin/env bash
-# Builds a Python sink plugin with componentize-py, unless COMPONENT is newer than its inputs.
+# Builds a Python plugin with componentize-py, unless COMPONENT is newer than its inputs.
 #
-#   build-python.sh EXAMPLE COMPONENT
+#   build-python.sh EXAMPLE WIT WORLD COMPONENT
 #
 # EXAMPLE holds the modules (app.py is the entry point) and requirements.txt with the builder's
 # version. The script installs the builder in a virtual environment in the cache folder.
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
-[ $# = 2 ] || die "usage: build-python.sh EXAMPLE COMPONENT"
+[ $# = 4 ] || die "usage: build-python.sh EXAMPLE WIT WORLD COMPONENT"
 example=$root/$1
-component=$root/$2
-contract=$root/wit/since-v0.2.0
+contract=$root/$2
+world=$3
+component=$root/$4
 stale "$component" "$example"/*.py "$example/requirements.txt" "$contract" "$root/scripts/build-python.sh" || exit 0
 
 builder=$cache/python-builder
@@ -31,7 +32,7 @@ trap 'rm -rf "$work"' EXIT
 mkdir "$work/modules"
 cp "$example"/*.py "$work/modules/"
 mkdir -p "$(dirname "$component")"
-"$builder/bin/componentize-py" --quiet --wit-path "$contract" --world plugin \
+"$builder/bin/componentize-py" --quiet --wit-path "$contract" --world "$world" \
   componentize --python-path "$work/modules" --output "$work/component.wasm" app >&2
 python3 "$root/scripts/check-component.py" "$work/component.wasm" 2> "$work/check" || { cat "$work/check" >&2; exit 1; }
 cp "$work/component.wasm" "$component.partial"
