@@ -4,6 +4,7 @@ FROM debian:12-slim
 RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates && rm -rf /var/lib/apt/lists/*
 RUN install -d -o 65532 -g 65532 /var/lib/weir /var/lib/weir/in /var/lib/weir/out
 COPY bin/weir /usr/bin/weir
+COPY lib/weir /usr/lib/weir
 COPY share/doc/weir /usr/share/doc/weir
 COPY etc/weir /etc/weir
 ENV XDG_CACHE_HOME=/var/lib/weir/cache

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Packs build/weir into a tarball and a Debian package, with checksums, in build/package.
+# Packs build/weir and the VRL plugin into a tarball and a Debian package, with checksums, in build/package.
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
@@ -10,8 +10,8 @@ tool() { # CRATE@VERSION FLAGS...
   PATH=$folder/bin:$PATH
 }
 
-licenses() { # FLAGS...
-  cargo-about generate --frozen --fail --config packaging/about.toml "$@" packaging/licenses.hbs
+licenses() { # CONFIG FLAGS...
+  cargo-about generate --frozen --fail --config "$@" packaging/licenses.hbs
 }
 
 cd "$root"
@@ -26,6 +26,7 @@ tree=$out/tree
 doc=$tree/share/doc/weir
 rm -rf "$out"
 install -D --strip build/weir "$tree/bin/weir"
+install -Dm 644 -t "$tree/lib/weir/plugins" build/steps/vrl.wasm
 install -Dm 644 -t "$tree/etc/weir" packaging/weir.yaml
 install -Dm 644 -t "$tree/lib/systemd/system" packaging/weir.service
 install -Dm 644 packaging/licenses.txt "$doc/licenses/README"
@@ -36,13 +37,17 @@ gzip -9n "$tree"/share/man/man1/*
 build/weir completions bash > "$tree/share/bash-completion/completions/weir"
 build/weir completions zsh > "$tree/share/zsh/vendor-completions/_weir"
 build/weir completions fish > "$tree/share/fish/vendor_completions.d/weir.fish"
-cp -r --parents ./*.md LICENSE docs wit {plugins,plugins/*,examples,guest-examples,guest-examples/*,tests,tests/*}/README.md examples/*/weir.yaml "$doc"
+cp -r --parents ./*.md LICENSE docs wit {plugins,plugins/*,steps/*,examples,guest-examples,guest-examples/*,tests,tests/*}/README.md examples/*/weir.yaml "$doc"
 
 # cargo-about reads the manifests of crates for other systems, too.
 cargo fetch --locked --quiet
 cargo fetch --locked --quiet --manifest-path plugins/Cargo.toml
-licenses --manifest-path host/runtime/Cargo.toml --target "$(rustc --print host-tuple)" > "$doc/licenses/host.txt"
-licenses --manifest-path plugins/Cargo.toml --workspace --target wasm32-wasip2 > "$doc/licenses/sinks.txt"
+cargo fetch --locked --quiet --manifest-path steps/Cargo.toml
+licenses packaging/about.toml --manifest-path host/runtime/Cargo.toml --target "$(rustc --print host-tuple)" > "$doc/licenses/host.txt"
+licenses packaging/about.toml --manifest-path plugins/Cargo.toml --workspace --target wasm32-wasip2 > "$doc/licenses/sinks.txt"
+# vrl.wasm links no crate's C library, so read only each crate's top folder. That saves a minute.
+{ echo 'max-depth = 1'; cat packaging/about.toml; } > build/steps/about.toml
+licenses build/steps/about.toml --manifest-path steps/Cargo.toml --workspace --target wasm32-wasip2 > "$doc/licenses/vrl.txt"
 cp "$(rustc --print sysroot)/share/doc/rust/COPYRIGHT-library.html" "$doc/licenses/rust-std.html"
 
 name=$(build/weir --version | tr ' ' -)-$(uname -m)-linux

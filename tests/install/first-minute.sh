@@ -6,7 +6,7 @@ test_contents() {
   as_root 'sha256sum --check SHA256SUMS'
   for listing in "$(tar -tf build/package/*.tar.gz)" "$(dpkg-deb -c build/package/*.deb)"; do
     for file in bin/weir man1/weir{,-run}.1.gz completions/{weir,_weir} weir.fish etc/weir/weir.yaml system/weir.service \
-      docs/errors/README.md LICENSE licenses/{host.txt,sinks.txt,rust-std.html}; do
+      lib/weir/plugins/vrl.wasm docs/errors/README.md LICENSE licenses/{host.txt,sinks.txt,vrl.txt,rust-std.html}; do
       grep -q "$file$" <<< "$listing" || die "a package lacks $file"
     done
   done
@@ -14,6 +14,7 @@ test_contents() {
   [[ $(readelf -S build/package/tree/bin/weir) != *.symtab* ]]
   credits host.txt -p weir
   credits sinks.txt --manifest-path plugins/Cargo.toml --target wasm32-wasip2
+  credits vrl.txt --manifest-path steps/Cargo.toml --target wasm32-wasip2
 }
 
 # Fails unless a file of licences names every linked crate.
@@ -47,16 +48,28 @@ first_minute() { # NAME
   holds "$out" 99999
 }
 
+# Runs a filter without a plugin folder, so the host must find the installed vrl.wasm.
+filters() { # NAME
+  local folder=/srv/$1-filter
+  as_root "install -d -o nobody $folder $folder/in $folder/out"
+  install -m 644 tests/install/filter.yaml "$system$folder"
+  feed "$system$folder" 0 99
+  as_nobody "$folder" 'XDG_CACHE_HOME=/tmp/filter-cache weir run filter.yaml'
+  holds "$system$folder/out" 9
+}
+
 test_package() {
   as_root "$(commands README.md 'apt install')"
   first_minute package
+  filters package
   as_root 'dpkg --purge weir'
 }
 
 test_tarball() {
   as_root "$(commands docs/installing.md 'tar -')"
   first_minute tarball
-  rm "$system/usr/local/bin/weir"
+  filters tarball
+  rm -r "$system"/usr/local/{bin,lib}/weir
 }
 
 # Installs with cargo alone. The shared target folder spares it the dependencies.
