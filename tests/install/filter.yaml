@@ -8,5 +8,5 @@ pipelines:
     sinks:
       files:
         plugin: file
-        config: { directory: /out }
+        config: { directory: /out, prefix: first }
         grant: { folders: { /out: ./out } }
