@@ -36,8 +36,10 @@ impl Repair {
     pub(crate) async fn replace(&self, lost: &PreparedHandle) -> Result<Durable<Replacement>, Stop> {
         let (sink_id, lane, epoch) = (&lost.transaction.sink, lost.transaction.lane, lost.transaction.epoch);
         let sink = self.sinks.get(sink_id).ok_or_else(|| Stop::internal(format!("sink {sink_id} is gone and has a handle to repair")))?;
+        let is_output = lost.slices.iter().any(|slice| FileName::of_split(&slice.split).is_some());
         let replay = match &self.output {
-            Some(output) if lost.slices.iter().any(|slice| FileName::of_split(&slice.split).is_some()) => output,
+            Some(output) if is_output => output,
+            None if is_output => return Err(Stop::lost_without_window(&lost.transaction)),
             Some(_) if lost.dead_letters.is_empty() => return Err(Stop::lost_before_window(&lost.transaction)),
             Some(_) | None => &self.replay,
         };

@@ -44,6 +44,13 @@ impl Stop {
         Self::new(codes::WINDOW_CHANGED, Then::EndPipeline, message)
     }
 
+    /// The source cannot read a window's output.
+    pub(crate) fn lost_without_window(lost: &Transaction) -> Self {
+        let Transaction { sink, label, .. } = lost;
+        let message = format!("sink {sink} lost transaction {label} of the removed window. Start once with the window to repair it");
+        Self::new(codes::WINDOW_CHANGED, Then::EndPipeline, message)
+    }
+
     pub(super) fn state_too_large(pipeline: &PipelineId, found: &str, limit: u64) -> Self {
         let message = format!(
             "{found}, and `state.memory` allows {limit} bytes. Raise it, or run `weir close {pipeline}` and then use shorter windows or fewer keys"
