@@ -1,4 +1,4 @@
-//! The conformance suite. It tests any plugin against the contract, with a writable target.
+//! The conformance suite. It tests any sink against the contract, with a writable target.
 //!
 //! A [`Suite`] is a plugin with one config. Each [`Case`] tests one rule and gives a
 //! [`CaseReport`]. The suite does not know the target, so it infers visibility from the plugin's
@@ -7,7 +7,8 @@
 //!
 //! Modules in reading order: `cases` holds the tests, and `trial` runs one. `rights` supplies
 //! labels and permits, and `samples` supplies records. `target` inspects the target, `answer`
-//! judges the plugin's answers, and `bench` holds the state that all cases share.
+//! judges the plugin's answers, and `bench` holds the state that all cases share. [`steps`] is
+//! the suite for step plugins.
 
 mod cases;
 
@@ -22,6 +23,8 @@ mod target;
 mod answer;
 
 mod bench;
+
+pub mod steps;
 
 #[cfg(test)]
 mod tests;

@@ -9,11 +9,11 @@ use weir_tests::kafka::Kafka;
 use weir_tests::paths;
 use weir_tests::project::Project;
 
-use crate::verification::{all_cases, components, verify};
+use crate::verification::{components, sink_cases, verify};
 
-/// What this file tests. A component that is missing here fails a test below.
+/// What this file and `steps.rs` test. A component that is missing here fails a test below.
 const PLUGINS: &[&str] = &["doris", "file", "kafka"];
-const EXAMPLES: &[&str] = &["count-js", "count-python", "count-rust"];
+const EXAMPLES: &[&str] = &["count-js", "count-python", "count-rust", "words-python", "words-rust"];
 
 /// Counts the lines of the files that readers may look at.
 const COUNT_LINES: &str = r#"count: ["sh", "-c", "cat out/orders-* 2>/dev/null | wc -l"]"#;
@@ -33,7 +33,7 @@ async fn passes(plugin: &Path, project: &Project, config: &str, not_applicable: 
     let skipped = run.cases("not-applicable");
     assert_eq!(run.cases("failed"), [""; 0], "{run:#?}");
     assert_eq!(skipped, not_applicable, "{run:#?}");
-    let all = all_cases().await;
+    let all = sink_cases().await;
     assert_eq!(run.cases("passed").len() + skipped.len(), all.len(), "{run:#?}");
     assert_eq!((run.code, run.report()["counted"].as_bool()), (Some(0), Some(true)), "{run:#?}");
 }

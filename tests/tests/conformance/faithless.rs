@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use weir_tests::paths;
 use weir_tests::project::Project;
 
-use crate::verification::{Verification, all_cases, verify};
+use crate::verification::{Verification, sink_cases, verify};
 
 /// What is broken, as `tests/guests/README.md` names it, and the cases that must notice. Every case
 /// of the suite is in here.
@@ -125,7 +125,7 @@ fn rows() -> Vec<(&'static str, Option<&'static str>, Vec<&'static str>)> {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_case_is_shown_to_catch_something() {
     let caught: BTreeSet<&str> = rows().into_iter().flat_map(|(_, _, cases)| cases).collect();
-    let all = all_cases().await;
+    let all = sink_cases().await;
     let all: BTreeSet<&str> = all.iter().map(String::as_str).collect();
     assert_eq!(caught, all);
 }

@@ -5,5 +5,6 @@
 
 mod faithful;
 mod faithless;
+mod steps;
 mod using;
 mod verification;

@@ -46,11 +46,19 @@ impl Verification {
     }
 }
 
-/// Every case's name.
-pub(crate) async fn all_cases() -> Vec<String> {
+pub(crate) async fn sink_cases() -> Vec<String> {
+    all_cases().await.1
+}
+
+pub(crate) async fn step_cases() -> Vec<String> {
+    all_cases().await.0
+}
+
+/// The names of the cases for steps, and of those for sinks.
+async fn all_cases() -> (Vec<String>, Vec<String>) {
     let listed = verify(&["--list"]).await;
     assert_eq!(listed.code, Some(0), "{listed:?}");
-    listed.stdout.lines().map(str::to_owned).collect()
+    listed.stdout.lines().map(str::to_owned).partition(|name| name.starts_with("a-step-"))
 }
 
 /// The components of a folder, by name.

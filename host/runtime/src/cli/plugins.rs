@@ -1,18 +1,19 @@
 //! `weir plugins` and `weir plugins inspect PLUGIN`.
 
 use serde_json::{Value, json};
-use weir_engine::Plugin;
+use weir_engine::{AnyPlugin, StepDescription};
+use weir_records::Description;
 
 use super::Failure;
 use super::args::{InspectArgs, PluginsArgs, PluginsCommand};
 use super::check::class;
-use super::load::{load_plugin, plugin_folder, refused, start};
+use super::load::{load_plugin, packaged_folder, plugin_folder, refused, start};
 use super::output::{Output, table};
 use crate::built_in;
 use crate::error::Exit;
 use crate::units::size;
 
-/// Lists the built-in plugins and those of the folder, or inspects one.
+/// Lists the built-in and packaged plugins and those of the folder, or inspects one.
 pub(super) async fn plugins(args: PluginsArgs, output: Output) -> Result<Exit, Failure> {
     if let Some(PluginsCommand::Inspect(args)) = args.command {
         return inspect(args, output).await;
@@ -26,10 +27,15 @@ pub(super) async fn plugins(args: PluginsArgs, output: Output) -> Result<Exit, F
         if must_exist || folder.is_dir() { engine.discover(&folder).await.map_err(|error| refused(&error))? } else { Vec::new() };
     for name in built_in::names() {
         if found.iter().all(|(file, _)| file != name) {
-            found.extend(built_in::load(&engine, name).await.map(|plugin| (name.to_owned(), plugin)));
+            found.extend(built_in::load(&engine, name).await.map(|plugin| (name.to_owned(), plugin.map(AnyPlugin::Sink))));
         }
     }
+    if let Some(packaged) = packaged_folder().filter(|packaged| packaged.is_dir()) {
+        found.extend(engine.discover(&packaged).await.map_err(|error| refused(&error))?);
+    }
+    // The sort is stable, so the first plugin of each name stays.
     found.sort_by(|(one, _), (other, _)| one.cmp(other));
+    found.dedup_by(|(one, _), (other, _)| one == other);
     let bad = found.iter().filter(|(_, plugin)| plugin.is_err()).count();
     if output.json {
         let all: Vec<Value> = found
@@ -45,15 +51,14 @@ pub(super) async fn plugins(args: PluginsArgs, output: Output) -> Result<Exit, F
         for (name, plugin) in &found {
             match plugin {
                 Ok(plugin) => {
-                    let description = plugin.description();
-                    let class = class(description.guarantee).to_owned();
+                    let about = About::of(plugin);
                     rows.push(vec![
                         name.clone(),
-                        description.version.clone(),
-                        class,
-                        format!("{:.12}", plugin.digest().to_string()),
+                        about.version.to_owned(),
+                        about.class.to_owned(),
+                        format!("{:.12}", plugin.inspection().digest.to_string()),
                         origin(plugin),
-                        description.summary.clone(),
+                        about.summary.to_owned(),
                     ]);
                 }
                 Err(error) => output.tell(&format!("error[{}]: {error}\n  help: {}", error.code(), error.code().remedy)),
@@ -70,28 +75,57 @@ async fn inspect(args: InspectArgs, output: Output) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-fn origin(plugin: &Plugin) -> String {
+/// The part of a description that sinks and steps share.
+struct About<'a> {
+    name: &'a str,
+    version: &'a str,
+    summary: &'a str,
+    documentation: &'a str,
+    config_schema: &'a Value,
+    class: &'a str,
+}
+
+impl<'a> About<'a> {
+    fn of(plugin: &'a AnyPlugin) -> Self {
+        match plugin {
+            AnyPlugin::Sink(sink) => {
+                let Description { name, version, summary, documentation, config_schema, guarantee, .. } = sink.description();
+                Self { name, version, summary, documentation, config_schema, class: class(*guarantee) }
+            }
+            AnyPlugin::Step(step) => {
+                let StepDescription { name, version, summary, documentation, config_schema } = step.description();
+                Self { name, version, summary, documentation, config_schema, class: "step" }
+            }
+        }
+    }
+}
+
+fn origin(plugin: &AnyPlugin) -> String {
     let file = plugin.inspection();
     if file.built_in { "built-in".to_owned() } else { file.path.display().to_string() }
 }
 
-fn as_json(plugin: &Plugin) -> Value {
-    json!({ "name": plugin.name(), "file": plugin.inspection(), "description": plugin.description() })
+fn as_json(plugin: &AnyPlugin) -> Value {
+    let description = match plugin {
+        AnyPlugin::Sink(sink) => json!(sink.description()),
+        AnyPlugin::Step(step) => json!(step.description()),
+    };
+    json!({ "name": plugin.inspection().name, "file": plugin.inspection(), "description": description })
 }
 
-fn as_text(plugin: &Plugin) -> String {
-    let (file, about) = (plugin.inspection(), plugin.description());
+fn as_text(plugin: &AnyPlugin) -> String {
+    let (file, about) = (plugin.inspection(), About::of(plugin));
     let mut lines = vec![
         format!("{} {}: {}", about.name, about.version, about.summary),
         String::new(),
         format!("file       {} ({})", origin(plugin), size(file.bytes)),
         format!("sha-256    {}", file.digest),
         format!("contract   {}", file.contract),
-        format!("class      {}", class(about.guarantee)),
-        format!("handles    {}", about.handle_formats.join(", ")),
+        format!("class      {}", about.class),
     ];
-    for need in &about.needs {
-        lines.push(format!("needs      {}: {}", need.name, need.why));
+    if let AnyPlugin::Sink(sink) = plugin {
+        lines.push(format!("handles    {}", sink.description().handle_formats.join(", ")));
+        lines.extend(sink.description().needs.iter().map(|need| format!("needs      {}: {}", need.name, need.why)));
     }
     lines.push(format!("imports    {}", file.imports.join("\n           ")));
     lines.push(format!("\nConfig, as a JSON Schema:\n{:#}", about.config_schema));

@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use serde_json::json;
-use weir_engine::Plugin;
+use weir_engine::{AnyPlugin, Plugin, StepPlugin};
+use weir_protocol::Hash;
 
 use super::Failure;
 use super::args::VerifyArgs;
@@ -11,41 +12,79 @@ use super::load::load_plugin;
 use super::output::Output;
 use crate::config::{ProcessVariables, list, nearest, verify};
 use crate::error::{Exit, code};
-use crate::verify::{Case, CaseReport, Outcome, Suite, Trouble, all};
+use crate::verify::{CaseReport, Outcome, Suite, Trouble, all, steps};
 
 /// Runs the conformance suite, and reports each case as it ends.
 pub(super) async fn verify(args: VerifyArgs, output: Output) -> Result<Exit, Failure> {
     if args.list {
         return Ok(list_all(output));
     }
-    let cases = chosen(&args.only)?;
-    let file = args.file.as_deref().unwrap_or(Path::new(""));
-    let plugin = load_plugin(file, &args.engine).await?;
-    let config = verify::read(&args.config, &ProcessVariables, plugin.name(), &plugin)?;
+    refuse_unknown(&args.only)?;
+    match load_plugin(args.file.as_deref().unwrap_or(Path::new("")), &args.engine).await? {
+        AnyPlugin::Sink(plugin) => sink(&plugin, &args, output).await,
+        AnyPlugin::Step(plugin) => step(&plugin, &args, output).await,
+    }
+}
+
+async fn sink(plugin: &Plugin, args: &VerifyArgs, output: Output) -> Result<Exit, Failure> {
+    let cases = chosen(all(), |case| &case.name, &args.only, "sink")?;
+    let config = verify::read(&args.config, &ProcessVariables, plugin.name(), plugin)?;
     let suite = Suite::new(plugin.clone(), config).await.map_err(failure)?;
     let mut reports = Vec::new();
     for case in &cases {
-        let report = suite.run(case).await.map_err(failure)?;
-        if !output.json {
-            output.data(&text(&report));
-        }
-        reports.push(report);
+        reports.push(shown(suite.run(case).await, output)?);
     }
-    Ok(tell(&plugin, &suite, &reports, output))
+    let about = plugin.description();
+    Ok(tell(&about.name, &about.version, plugin.digest(), Some(suite.counts()), &reports, output))
+}
+
+async fn step(plugin: &StepPlugin, args: &VerifyArgs, output: Output) -> Result<Exit, Failure> {
+    let cases = chosen(steps::all(), |case| &case.name, &args.only, "step")?;
+    let config = verify::read_step(&args.config, &ProcessVariables, plugin)?;
+    let suite = steps::Suite::new(plugin.clone(), config).await.map_err(failure)?;
+    let mut reports = Vec::new();
+    for case in &cases {
+        reports.push(shown(suite.run(case).await, output)?);
+    }
+    let about = plugin.description();
+    Ok(tell(&about.name, &about.version, plugin.digest(), None, &reports, output))
+}
+
+fn shown(ended: Result<CaseReport, Trouble>, output: Output) -> Result<CaseReport, Failure> {
+    let report = ended.map_err(failure)?;
+    if !output.json {
+        output.data(&text(&report));
+    }
+    Ok(report)
+}
+
+/// The cases for sinks, then those for steps.
+fn all_names() -> Vec<String> {
+    all().into_iter().map(|case| case.name).chain(steps::all().into_iter().map(|case| case.name)).collect()
 }
 
 fn list_all(output: Output) -> Exit {
-    let names: Vec<String> = all().into_iter().map(|case| case.name).collect();
+    let names = all_names();
     output.data(&if output.json { json!({ "cases": names }).to_string() } else { names.join("\n") });
     Exit::Done
 }
 
 /// The cases that were asked for, in the suite's order.
-fn chosen(only: &[String]) -> Result<Vec<Case>, Failure> {
-    let mut cases = all();
+fn chosen<C>(mut cases: Vec<C>, name: fn(&C) -> &String, only: &[String], kind: &str) -> Result<Vec<C>, Failure> {
+    if let Some(other) = only.iter().find(|wanted| cases.iter().all(|case| name(case) != *wanted)) {
+        let message =
+            format!("there is no case `{other}` for a {kind}\n  help: the cases for steps begin with `a-step-`; the others are for sinks");
+        return Err(Failure::Coded { code: code::USAGE_UNKNOWN_CASE, message, exit: Exit::Usage });
+    }
+    cases.retain(|case| only.is_empty() || only.contains(name(case)));
+    Ok(cases)
+}
+
+fn refuse_unknown(only: &[String]) -> Result<(), Failure> {
+    let cases = all_names();
     for name in only {
-        if !cases.iter().any(|case| case.name == *name) {
-            let names = || cases.iter().map(|case| case.name.as_str());
+        if !cases.contains(name) {
+            let names = || cases.iter().map(String::as_str);
             let mut near: Vec<&str> = names().filter(|known| known.contains(name.as_str())).collect();
             if near.is_empty() {
                 near.extend(nearest(name, names()));
@@ -58,8 +97,7 @@ fn chosen(only: &[String]) -> Result<Vec<Case>, Failure> {
             return Err(Failure::Coded { code: code::USAGE_UNKNOWN_CASE, message, exit: Exit::Usage });
         }
     }
-    cases.retain(|case| only.is_empty() || only.contains(&case.name));
-    Ok(cases)
+    Ok(())
 }
 
 fn failure(trouble: Trouble) -> Failure {
@@ -85,22 +123,22 @@ fn text(report: &CaseReport) -> String {
     }
 }
 
-/// Prints the summary and returns the exit code.
-fn tell(plugin: &Plugin, suite: &Suite, reports: &[CaseReport], output: Output) -> Exit {
+/// Prints the summary and returns the exit code. `counted` is `None` for a step, which has no target.
+fn tell(name: &str, version: &str, digest: Hash, counted: Option<bool>, reports: &[CaseReport], output: Output) -> Exit {
     let number = |is: fn(&Outcome) -> bool| reports.iter().filter(|report| is(&report.outcome)).count();
     let passed = number(|outcome| matches!(outcome, Outcome::Passed { .. }));
     let failed = number(|outcome| matches!(outcome, Outcome::Failed(_)));
     let skipped = number(|outcome| matches!(outcome, Outcome::NotApplicable { .. }));
-    let about = plugin.description();
     if output.json {
         let all = json!({
-            "plugin": about.name, "version": about.version, "sha256": plugin.digest(), "counted": suite.counts(),
+            "plugin": name, "version": version, "sha256": digest, "counted": counted,
             "passed": passed, "failed": failed, "not_applicable": skipped, "cases": reports,
         });
         output.data(&all.to_string());
     } else {
-        let counted = if suite.counts() { "" } else { "; the target's records were not counted, because the config has no `count`" };
-        output.tell(&format!("{} {}: {passed} passed, {failed} failed, {skipped} not applicable{counted}", about.name, about.version));
+        let counted =
+            if counted.unwrap_or(true) { "" } else { "; the target's records were not counted, because the config has no `count`" };
+        output.tell(&format!("{name} {version}: {passed} passed, {failed} failed, {skipped} not applicable{counted}"));
     }
     if failed == 0 { Exit::Done } else { Exit::NotConformant }
 }

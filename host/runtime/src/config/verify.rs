@@ -1,4 +1,4 @@
-//! The file of `weir verify`: a sink's settings, the records to write, and a command that counts
+//! The file of `weir verify`: a plugin's settings, the records to write, and a command that counts
 //! the target's records. It is checked like `weir.yaml`.
 
 use std::collections::BTreeMap;
@@ -8,7 +8,8 @@ use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
-use weir_records::Format;
+use weir_engine::{Limits, StepPlugin};
+use weir_records::{Format, Input};
 
 use super::catalog::PluginFacts;
 use super::check::{Draft, read_at_most, read_text, under};
@@ -37,6 +38,35 @@ pub struct VerifyConfig {
     pub count: Vec<String>,
     /// The file's folder, absolute. Relative paths start here, and the command runs here.
     pub folder: PathBuf,
+}
+
+/// The checked configuration of `weir verify` for a step.
+#[derive(Debug)]
+pub struct VerifyStepConfig {
+    /// The plugin's own config.
+    pub config_json: String,
+    /// The limits of each instance.
+    pub limits: Limits,
+    /// The format of the samples.
+    pub input: Input,
+    /// The records to apply the step to. If empty, the suite generates records.
+    pub samples: Vec<Bytes>,
+}
+
+/// The step and the records for `weir verify`.
+#[derive(JsonSchema)]
+#[schemars(deny_unknown_fields, title = "a file for `weir verify` of a step")]
+#[expect(dead_code, reason = "read key by key; the type is its schema")]
+struct StepFile {
+    /// The plugin's own config, as in a step's entry.
+    #[serde(default)]
+    config: BTreeMap<String, Json>,
+    /// The plugin's memory and time limits, as in a step's entry.
+    #[serde(default)]
+    limits: raw::SinkLimits,
+    /// The records to apply the step to.
+    #[serde(default)]
+    input: InputKeys,
 }
 
 /// The sink and the records for `weir verify`.
@@ -111,19 +141,42 @@ impl From<FormatName> for Format {
 
 /// Reads the file for one plugin. Opens nothing but the file of sample records.
 pub fn read(file: &Path, variables: &dyn Variables, plugin: &str, facts: &dyn PluginFacts) -> Result<VerifyConfig, Report> {
-    let (folder, text) = read_text(file, "docs/verify.md has")?;
-    let schema = schemars::schema_for!(File).to_value();
-    let mut draft = Draft::by_schema(file, folder.clone(), text, variables, &schema)?;
+    let (folder, mut draft) = draft::<File>(file, variables)?;
     let sink = sinks::read_entry(&mut draft, &[], Some((plugin, facts)));
-    let input: Option<InputKeys> = draft.field(&[], "input", InputKeys::default());
-    let samples = input.as_ref().and_then(|input| read_samples(&mut draft, input));
+    let input = read_input(&mut draft);
     let count: Option<Vec<String>> = draft.field(&[], "count", Vec::new());
-    match (sink, input, samples, count) {
-        (Some(sink), Some(input), Some(samples), Some(count)) if draft.errors.is_empty() => {
-            Ok(VerifyConfig { sink, format: input.format.into(), columns: input.columns, samples, count, folder })
+    match (sink, input, count) {
+        (Some(sink), Some((Input { format, columns }, samples)), Some(count)) if draft.errors.is_empty() => {
+            Ok(VerifyConfig { sink, format, columns, samples, count, folder })
         }
         _ => Err(draft.report()),
     }
+}
+
+/// Like [`read`], for a step.
+pub fn read_step(file: &Path, variables: &dyn Variables, plugin: &StepPlugin) -> Result<VerifyStepConfig, Report> {
+    let (_, mut draft) = draft::<StepFile>(file, variables)?;
+    let config_json = sinks::read_config(&mut draft, &under(&[], "config"), plugin.name(), &plugin.description().config_schema);
+    let limits = sinks::read_limits(&mut draft, &under(&[], "limits"));
+    match (config_json, limits, read_input(&mut draft)) {
+        (Some(config_json), Some(limits), Some((input, samples))) if draft.errors.is_empty() => {
+            Ok(VerifyStepConfig { config_json, limits, input, samples })
+        }
+        _ => Err(draft.report()),
+    }
+}
+
+/// The file's folder, and its contents checked against the schema of `F`.
+fn draft<F: JsonSchema>(file: &Path, variables: &dyn Variables) -> Result<(PathBuf, Draft), Report> {
+    let (folder, text) = read_text(file, "docs/verify.md has")?;
+    let schema = schemars::schema_for!(F).to_value();
+    Ok((folder.clone(), Draft::by_schema(file, folder, text, variables, &schema)?))
+}
+
+fn read_input(draft: &mut Draft) -> Option<(Input, Vec<Bytes>)> {
+    let input: InputKeys = draft.field(&[], "input", InputKeys::default())?;
+    let samples = read_samples(draft, &input)?;
+    Some((Input { format: input.format.into(), columns: input.columns }, samples))
 }
 
 /// The sample records. Empty if the suite should generate them.

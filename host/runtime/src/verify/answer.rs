@@ -53,6 +53,11 @@ impl Halt {
         Self::Breach(Box::new(breach))
     }
 
+    /// A call that had to succeed.
+    pub(crate) fn failed(called: String, expected: &str, error: &PluginError) -> Self {
+        breach(called, expected, error_text(error), error.log().to_vec())
+    }
+
     pub(crate) fn not_applicable<T>(reason: impl Into<String>) -> Checked<T> {
         Err(Self::NotApplicable(reason.into()))
     }

@@ -75,7 +75,8 @@ impl Bench {
             source: "verify".to_owned(),
             delivery: Delivery::ExactlyOnce,
             sinks: vec![endpoints::manifest(&self.id, &self.plugin, &self.sink, &self.profile)],
-            after_silence: false, window: None,
+            after_silence: false,
+            window: None,
             past: Default::default(),
         }
     }

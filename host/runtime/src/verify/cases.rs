@@ -2,7 +2,7 @@
 //! contract.
 
 mod crashing;
-mod describing;
+pub(super) mod describing;
 mod handles;
 mod limits;
 mod order;
@@ -17,7 +17,7 @@ use super::trial::Trial;
 #[cfg(test)]
 pub(super) use writing::LONGEST_NAME;
 
-type Running<'t> = Pin<Box<dyn Future<Output = Checked> + Send + 't>>;
+pub(super) type Running<'t> = Pin<Box<dyn Future<Output = Checked> + Send + 't>>;
 
 /// A test of one rule of the contract.
 #[derive(Clone)]

@@ -118,7 +118,8 @@ impl History {
             positions: [(self.split.clone(), Position(epoch.0.to_be_bytes().to_vec()))].into(),
             handles,
             once: Vec::new(),
-            rewound_to: None, state: None,
+            rewound_to: None,
+            state: None,
         }
     }
 }

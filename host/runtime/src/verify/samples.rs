@@ -46,12 +46,8 @@ impl Room {
 impl Samples {
     /// Uses the config's records, or generates some.
     pub(crate) async fn new(config: &VerifyConfig) -> Result<Self, Trouble> {
-        let (input, records) = match (config.samples.is_empty(), config.format) {
-            (false, format) => (Input { format, columns: config.columns.clone() }, config.samples.clone()),
-            (true, Format::Json) => orders(GenerateFormat::Json).await?,
-            (true, Format::Csv) => orders(GenerateFormat::Csv).await?,
-            (true, format @ (Format::Lines | Format::Opaque)) => (Input { format, columns: Vec::new() }, numbered(format)),
-        };
+        let (input, records) =
+            or_generated(Input { format: config.format, columns: config.columns.clone() }, config.samples.clone()).await?;
         let split = SplitId::try_from("verify".to_owned()).map_err(|error| internal(error.to_string()))?;
         Ok(Self { input, records, split })
     }
@@ -95,6 +91,16 @@ impl Samples {
     pub(crate) fn record(&self, number: u64) -> Bytes {
         let index = usize::try_from(number % self.records.len().max(1) as u64).unwrap_or_default();
         self.records.get(index).cloned().unwrap_or_default()
+    }
+}
+
+/// The given records, or generated ones if there are none.
+pub(super) async fn or_generated(input: Input, given: Vec<Bytes>) -> Result<(Input, Vec<Bytes>), Trouble> {
+    match input.format {
+        _ if !given.is_empty() => Ok((input, given)),
+        Format::Json => orders(GenerateFormat::Json).await,
+        Format::Csv => orders(GenerateFormat::Csv).await,
+        format @ (Format::Lines | Format::Opaque) => Ok((input, numbered(format))),
     }
 }
 

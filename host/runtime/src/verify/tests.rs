@@ -30,7 +30,8 @@ fn manifest() -> Manifest {
         source: "s".to_owned(),
         delivery: Delivery::ExactlyOnce,
         sinks: vec![sink],
-        after_silence: false, window: None,
+        after_silence: false,
+        window: None,
         past: Default::default(),
     }
 }

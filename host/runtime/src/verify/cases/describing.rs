@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use serde::Serialize;
 use weir_protocol::Lane;
-use weir_records::{Call, Profile, Role};
+use weir_records::{Call, PluginError, Profile, Role};
 
 use crate::verify::answer::{Checked, Halt};
 use crate::verify::target::{Snapshot, writable};
@@ -11,14 +12,7 @@ use crate::verify::trial::Trial;
 
 pub(super) async fn the_description_is_sound(trial: &mut Trial) -> Checked {
     let description = trial.bench.plugin.description();
-    let broken = |what: &str, found: String| Err(Halt::found("the answer to describe", what, found));
-    if let Err(error) = jsonschema::meta::validate(&description.config_schema) {
-        return broken("a config-schema that is a JSON Schema", format!("at `{}`: {error}", error.instance_path()));
-    }
-    let kind = description.config_schema.get("type").and_then(serde_json::Value::as_str);
-    if kind.is_some_and(|kind| kind != "object") {
-        return broken("a config-schema of an object", format!("one of type {}", kind.unwrap_or_default()));
-    }
+    sound_schema(&description.config_schema)?;
     let formats: BTreeSet<_> = description.handle_formats.iter().collect();
     if formats.len() != description.handle_formats.len() {
         return broken("handle-formats, each once", description.handle_formats.join(", "));
@@ -34,12 +28,30 @@ pub(super) async fn the_description_is_sound(trial: &mut Trial) -> Checked {
     }
 }
 
+pub(crate) fn sound_schema(schema: &serde_json::Value) -> Checked {
+    if let Err(error) = jsonschema::meta::validate(schema) {
+        return broken("a config-schema that is a JSON Schema", format!("at `{}`: {error}", error.instance_path()));
+    }
+    let kind = schema.get("type").and_then(serde_json::Value::as_str);
+    if kind.is_some_and(|kind| kind != "object") {
+        return broken("a config-schema of an object", format!("one of type {}", kind.unwrap_or_default()));
+    }
+    Ok(())
+}
+
+fn broken(expected: &str, found: String) -> Checked {
+    Err(Halt::found("the answer to describe", expected, found))
+}
+
 pub(super) async fn a_repeated_describe_gives_the_same_answer(trial: &mut Trial) -> Checked {
     let bench = trial.bench.clone();
     let again = bench.timed(Call::Describe, "describe", bench.plugin.describe_again()).await;
+    same_descriptions(bench.plugin.description(), again)
+}
+
+pub(crate) fn same_descriptions<D: PartialEq + Serialize>(first: &D, again: Result<[D; 2], PluginError>) -> Checked {
     let again =
         again.map_err(|error| Halt::found("describe, twice in another instance", "the same answer each time", error.to_string()))?;
-    let first = bench.plugin.description();
     for (which, description) in ["describe in another instance", "describe again in the same instance"].into_iter().zip(&again) {
         if description != first {
             let found = serde_json::to_string(description).unwrap_or_default();
