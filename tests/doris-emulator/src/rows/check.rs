@@ -176,8 +176,10 @@ fn converts(text: &str, kind: ColumnType) -> bool {
     }
 }
 
-/// `YYYY-MM-DD`, then optionally a blank or `T`, `HH:MM:SS` and a fraction.
+/// `YYYY-MM-DD`, then optionally a blank or `T`, `HH:MM:SS`, a fraction and `Z`. Doris also takes
+/// other zones (its regression test `test_tz_streamload`).
 fn is_datetime(text: &[u8]) -> bool {
+    let text = text.strip_suffix(b"Z").unwrap_or(text);
     let number = |from: usize, to: usize| -> Option<u32> {
         let digits = text.get(from..to).filter(|digits| digits.iter().all(u8::is_ascii_digit))?;
         std::str::from_utf8(digits).ok()?.parse().ok()
