@@ -38,6 +38,7 @@ mod shutdown;
 mod sigkill;
 mod standby;
 mod status_page;
+mod steps;
 mod target_down;
 mod timers;
 mod zombie;

@@ -1,0 +1,9 @@
+//! Steps and windows, as docs/steps.md and docs/windows.md describe them.
+
+mod commands;
+mod fixture;
+mod manuals;
+mod state;
+mod stateless;
+mod vrl;
+mod windows;
