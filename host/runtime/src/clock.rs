@@ -1,9 +1,9 @@
 //! The clocks of this machine.
 
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use rustix::time::{ClockId, clock_gettime};
-use weir_pipeline::clock::BootClock;
+use weir_pipeline::clock::{BootClock, WallClock};
 
 pub(crate) use weir_pipeline::clock::{now, sleep};
 
@@ -20,6 +20,15 @@ impl BootClock for MachineClock {
         let clock = ClockId::Monotonic;
         let now = clock_gettime(clock);
         Duration::new(now.tv_sec.try_into().unwrap_or(0), now.tv_nsec.try_into().unwrap_or(0))
+    }
+}
+
+/// The system's time of day.
+pub(crate) struct SystemClock;
+
+impl WallClock for SystemClock {
+    fn now_ms(&self) -> i64 {
+        UNIX_EPOCH.elapsed().unwrap_or_default().as_millis().try_into().unwrap_or(i64::MAX)
     }
 }
 

@@ -10,9 +10,9 @@
 //!
 //! Modules in reading order: [`report`] formats errors. `yaml` parses the file into a `node` tree,
 //! and `variables` expands it. `raw` defines the keys. `schema` validates a tree, and `explain`
-//! words the errors with `example` and `spelling`. [`catalog`] describes the plugins. `check` and
-//! `sinks` hold the rules that a schema cannot express. [`verify`] reads the file of `weir verify`,
-//! and [`mod@reference`] generates the documentation.
+//! words the errors with `example` and `spelling`. [`catalog`] describes the plugins. `check`,
+//! `sinks`, `steps` and `state` hold the rules that a schema cannot express. [`verify`] reads the
+//! file of `weir verify`, and [`mod@reference`] generates the documentation.
 
 mod check;
 mod example;
@@ -22,6 +22,8 @@ mod raw;
 mod schema;
 mod sinks;
 mod spelling;
+mod state;
+mod steps;
 mod variables;
 mod yaml;
 
@@ -50,6 +52,8 @@ pub use raw::DEFAULT_PLUGINS;
 pub use report::{ConfigError, Report};
 pub use schema::file_schema;
 pub(crate) use spelling::{list, nearest};
+pub(crate) use state::state_folder_beside;
+pub use steps::raw::Test;
 pub use variables::{ProcessVariables, Variables};
 pub use weir_pipeline::settings::DEAD_LETTER_SINK;
 pub use weir_sources::SourceConfig;
@@ -119,7 +123,11 @@ pub struct PipelineConfig {
     pub sinks: BTreeMap<SinkId, SinkConfig>,
     /// The sink for undecodable or rejected records. Without it, such a record stops the pipeline.
     pub dead_letter: Option<SinkConfig>,
-    /// The hash of all its values in the file. A reload compares it.
+    /// The folder for the files of its window, absolute; `None` without a window.
+    pub state_folder: Option<PathBuf>,
+    /// The cases of `weir test`.
+    pub tests: Vec<Test>,
+    /// The hash of its step plugins, and of its values other than `tests`. A reload compares it.
     pub digest: Hash,
     /// The same for the source alone.
     pub source_digest: Hash,

@@ -1,10 +1,9 @@
 //! The checks of `weir check` that call the sinks. With `--connect`, they also probe every target
 //! and look for unsettled transactions in the ledger. They write nothing.
 
-mod sample;
+mod keys;
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use futures_util::future::join_all;
 use weir_ledger::Times;
@@ -13,16 +12,13 @@ use weir_pipeline::stop::Stop;
 use weir_pipeline::{Endpoints as _, Settings, Sink as _, budget, missing};
 use weir_protocol::{Code, PipelineFacts, PipelineId, SinkId, SinkManifest};
 use weir_records::source::Source;
-use weir_records::{Format, Input, PluginError, Profile};
+use weir_records::{PluginError, Profile};
+use weir_steps::Inputs;
 
 use crate::config::{Config, PipelineConfig, SinkConfig};
 use crate::endpoints::{Configured, PluginSink, Plugins, pipelines};
 use crate::error::code;
-use crate::ledger;
-
-/// How long a source may take to report its format. A followed CSV source would otherwise wait for
-/// its first file.
-const PREPARE_TIMEOUT: Duration = Duration::from_secs(10);
+use crate::{ledger, sample};
 
 /// The results of the checks.
 #[derive(Debug, Default)]
@@ -62,8 +58,15 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
         found.problems.extend(source.too_much().map(problem));
         found.notes.extend(source.doubts().into_iter().map(|doubt| format!("pipeline {id}: {doubt}")));
         let ends = configured(id, pipeline, config, plugins);
+        let inputs = match pipeline.settings.steps.inputs(&source.input()).await {
+            Ok(inputs) => inputs,
+            Err(error) => {
+                found.problems.push(Problem::of(Some(id), Stop::from_discovery(error)));
+                continue;
+            }
+        };
         for (sink, sink_config) in pipeline.all_sinks() {
-            let Some(asked) = ends.sink(sink.clone(), sink_config, &source.input()) else { continue };
+            let Some(asked) = ends.sink(sink.clone(), sink_config, &inputs) else { continue };
             match asked.profile_offline().await {
                 Ok(profile) => found.problems.extend(check_budget(id, &pipeline.settings, (&sink, sink_config), &profile)),
                 Err(error) => {
@@ -88,6 +91,7 @@ pub async fn connect(config: &Config, plugins: &Plugins) -> Findings {
     for (id, pipeline) in &config.pipelines {
         check_pipeline(&configured(id, pipeline, config, plugins), facts.get(id), &mut found).await;
     }
+    found.problems.dedup();
     found
 }
 
@@ -128,10 +132,10 @@ async fn read_ledger(
 
 async fn check_pipeline(ends: &Configured, facts: Option<&(PipelineFacts, Times)>, found: &mut Findings) {
     let Configured { id, config, .. } = ends;
-    let (source, input) = match ask_source(ends).await {
-        Ok((source, Some(input))) => (source, input),
+    let (source, inputs) = match ask_source(ends).await {
+        Ok((source, Some(inputs))) => (source, inputs),
         Ok((_, None)) => {
-            let waited = humantime::format_duration(PREPARE_TIMEOUT);
+            let waited = humantime::format_duration(sample::TIME_LIMIT);
             found
                 .notes
                 .push(format!("pipeline {id}: the source did not report its record format within {waited}, so the sinks were not checked"));
@@ -139,7 +143,7 @@ async fn check_pipeline(ends: &Configured, facts: Option<&(PipelineFacts, Times)
         }
         Err(stop) => return found.problems.push(Problem::of(Some(id), stop)),
     };
-    let asked = config.all_sinks().filter_map(|(sink, sink_config)| Some(probe(ends.sink(sink, sink_config, &input)?, sink_config)));
+    let asked = config.all_sinks().filter_map(|(sink, sink_config)| Some(probe(ends.sink(sink, sink_config, &inputs)?, sink_config)));
     let mut sinks = Vec::new();
     for (sink, sink_config, answer) in join_all(asked).await {
         match answer {
@@ -176,15 +180,14 @@ async fn check_pipeline(ends: &Configured, facts: Option<&(PipelineFacts, Times)
     }
 }
 
-/// The source, and its record format if it reports one in time.
-async fn ask_source(ends: &Configured) -> Result<(Box<dyn Source>, Option<Input>), Stop> {
+/// The source, and the formats of the records if it reports its own in time.
+async fn ask_source(ends: &Configured) -> Result<(Box<dyn Source>, Option<Inputs>), Stop> {
     let mut source = ends.source().map_err(Stop::from_discovery)?;
-    let prepared = tokio::time::timeout(PREPARE_TIMEOUT, source.prepare()).await;
-    let mut input = prepared.ok().transpose().map_err(Stop::from_discovery)?;
-    if let Some(input) = input.as_mut().filter(|input| input.format == Format::Json) {
-        input.columns = sample::json_keys(source.as_mut()).await;
-    }
-    Ok((source, input))
+    let Some(input) = sample::prepare(source.as_mut()).await.map_err(Stop::from_discovery)? else { return Ok((source, None)) };
+    let steps = &ends.config.settings.steps;
+    let mut inputs = steps.inputs(&input).await.map_err(Stop::from_discovery)?;
+    keys::add(&mut inputs, source.as_mut(), steps).await;
+    Ok((source, Some(inputs)))
 }
 
 /// A sink that was asked, and its answer: the profile, and its entry in a manifest.

@@ -6,16 +6,21 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use weir_engine::{Grants, Plugin};
+use weir_pipeline::clock::WallClock;
 use weir_pipeline::host::Pipeline;
 use weir_pipeline::settings::DEAD_LETTER_SINK;
+use weir_pipeline::window::StateStore;
 use weir_pipeline::{Endpoints, Sink, dead_letters};
-use weir_protocol::{Lane, PipelineId, SinkId, SinkManifest};
+use weir_protocol::{Lane, LedgerId, PipelineId, SinkId, SinkManifest};
 use weir_records::source::{Source, SourceError};
 use weir_records::{Committer, Format, Guarantee, Input, OpenRequest, PluginError, Profile, Writer};
+use weir_steps::Inputs;
 
+use crate::clock::SystemClock;
 use crate::config::{Config, PipelineConfig, SinkConfig};
+use crate::state_folder::StateFolder;
 
-/// The plugins that the config names, loaded, by the stem of their file.
+/// The sink plugins that the config names, loaded, by the stem of their file.
 pub(crate) type Plugins = BTreeMap<String, Plugin>;
 
 /// Every pipeline of a configuration. Nothing is opened.
@@ -38,15 +43,17 @@ pub(crate) struct Configured {
 
 impl Configured {
     /// `None` if the plugin is missing, which a checked configuration rules out.
-    pub(crate) fn sink(&self, id: SinkId, config: &SinkConfig, input: &Input) -> Option<PluginSink> {
+    pub(crate) fn sink(&self, id: SinkId, config: &SinkConfig, inputs: &Inputs) -> Option<PluginSink> {
         let takes_dead_letters = id.as_str() == DEAD_LETTER_SINK;
+        let takes_late = self.config.settings.steps.window.as_ref().is_some_and(|window| window.late.as_ref() == Some(&id));
+        let input = if takes_late { &inputs.window } else { &inputs.sinks };
         Some(PluginSink {
             pipeline: self.id.clone(),
             id,
             plugin: self.plugins.get(&config.plugin)?.clone(),
             config: config.clone(),
             input: if takes_dead_letters { dead_letters::input() } else { input.clone() },
-            lanes: self.config.settings.lanes,
+            lanes: self.config.settings.all_lanes(),
             takes_dead_letters,
         })
     }
@@ -61,9 +68,18 @@ impl Endpoints for Configured {
         self.config.source.kind().input()
     }
 
-    fn sinks(&self, input: &Input) -> BTreeMap<SinkId, Arc<dyn Sink>> {
-        let sinks = self.config.all_sinks().filter_map(|(id, config)| self.sink(id, config, input));
+    fn sinks(&self, inputs: &Inputs) -> BTreeMap<SinkId, Arc<dyn Sink>> {
+        let sinks = self.config.all_sinks().filter_map(|(id, config)| self.sink(id, config, inputs));
         sinks.map(|sink| (sink.id.clone(), Arc::new(sink) as Arc<dyn Sink>)).collect()
+    }
+
+    fn state_store(&self, ledger: LedgerId) -> Arc<dyn StateStore> {
+        // Only a pipeline with a window uses the store, and it always has a folder.
+        Arc::new(StateFolder::new(self.config.state_folder.as_ref().unwrap_or(&self.folder), ledger, &self.id))
+    }
+
+    fn wall_clock(&self) -> Arc<dyn WallClock> {
+        Arc::new(SystemClock)
     }
 }
 

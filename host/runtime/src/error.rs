@@ -24,7 +24,7 @@ pub enum Exit {
     PipelineStopped = 5,
     /// The host stopped on request with commits outstanding. The next run commits them first.
     CommitsOutstanding = 6,
-    /// A plugin breaks the contract, or could not be tested.
+    /// A plugin breaks the contract, a pipeline fails a test, or nothing could be tested.
     NotConformant = 7,
     /// The state of a target, a host or the ledger does not allow the request.
     NotPossible = 8,
@@ -59,7 +59,7 @@ impl Exit {
             Self::LedgerRefused => "the ledger cannot be used, or another host holds it",
             Self::PipelineStopped => "a pipeline stopped with an error; its decided epochs are safe",
             Self::CommitsOutstanding => "stopped on request with commits outstanding; the next run commits them first",
-            Self::NotConformant => "`verify`: the plugin failed a case, or could not be tested",
+            Self::NotConformant => "`verify` and `test`: a case failed, or nothing could be tested",
             Self::NotPossible => "the state of a target, a host or the ledger does not allow the request",
         }
     }
@@ -80,6 +80,7 @@ pub fn all_codes() -> Vec<Code> {
         weir_sources::codes::ALL,
         weir_sources::kafka::codes::ALL,
         weir_records::codes::ALL,
+        weir_steps::codes::ALL,
     ]
     .concat()
 }
@@ -107,6 +108,8 @@ pub mod code {
         CONFIG_GRANT_MISSING = "config-grant-missing", User, Never, "A plugin needs a grant that its sink lacks.";
         CONFIG_BAD_GRANT = "config-bad-grant", User, Never, "A grant is invalid.";
         CONFIG_SAME_SINK = "config-same-sink", User, Never, "Two sinks of a pipeline write the same records to the same place.";
+        CONFIG_STEP = "config-step", User, Never, "A step's program or config has a mistake.";
+        USAGE_NO_WINDOW = "usage-no-window", User, Never, "The pipeline has no window to close.";
         USAGE_UNKNOWN_PIPELINE = "usage-unknown-pipeline", User, Never, "The configuration or the ledger has no such pipeline.";
         USAGE_BAD_LOG = "usage-bad-log", User, Never, "The log filter is not a level or a list of directives.";
         USAGE_UNKNOWN_CASE = "usage-unknown-case", User, Never, "The conformance suite has no such case.";

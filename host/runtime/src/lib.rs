@@ -6,7 +6,8 @@
 //! plugins. [`supervisor`] runs the pipelines until `signals` stops it. [`admin`] serves HTTP,
 //! [`connect`] checks the targets, and [`verify`] is the conformance suite. [`error`] and
 //! [`telemetry`] hold error codes and logging. `clock`, `faults`, `tunables` and `units` are
-//! helpers.
+//! helpers. For steps, `sample` reads a source's first records, `evaluate` tries the steps on them,
+//! `state_folder` keeps a window's files, and `window_status` explains its progress.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
@@ -16,11 +17,15 @@ pub mod config;
 mod built_in;
 mod endpoints;
 pub mod ledger;
+mod state_folder;
 pub mod supervisor;
 
 pub mod admin;
 pub mod connect;
+mod evaluate;
+mod sample;
 pub mod verify;
+mod window_status;
 
 mod clock;
 pub mod error;

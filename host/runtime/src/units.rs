@@ -15,6 +15,11 @@ pub(crate) fn grouped(number: u64) -> String {
     out
 }
 
+/// A number with its noun, such as `1 key` or `2 keys`.
+pub(crate) fn counted(number: u64, noun: &str) -> String {
+    format!("{} {noun}{}", grouped(number), if number == 1 { "" } else { "s" })
+}
+
 /// A time in whole seconds.
 pub(crate) fn time(time: Duration) -> String {
     humantime::format_duration(Duration::from_secs(time.as_secs())).to_string()

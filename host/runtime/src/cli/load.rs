@@ -1,17 +1,19 @@
 //! A configuration with the plugins that it names, ready to run.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use weir_engine::{Engine, EngineError, EngineOptions, Plugin};
+use weir_engine::{AnyPlugin, Engine, EngineError, EngineOptions, Plugin};
+use weir_protocol::PipelineId;
 use weir_records::codes;
 
 use super::Failure;
 use super::args::{DEFAULT_CONFIG, EngineArgs};
+use super::ledger::unknown_pipeline;
 use crate::built_in;
 use crate::config::catalog::LoadedPlugins;
-use crate::config::{Config, DEFAULT_PLUGINS, Draft, ProcessVariables};
+use crate::config::{Config, DEFAULT_PLUGINS, Draft, PipelineConfig, ProcessVariables};
 use crate::error::Exit;
 
 /// Reads and checks a configuration, and loads the plugins that it names. Opens nothing else.
@@ -19,27 +21,51 @@ pub(super) async fn load(file: &Path, engine: &EngineArgs) -> Result<(Config, BT
     let draft = Draft::read(file, &ProcessVariables)?;
     let folder = draft.plugins_folder();
     let files = folder.as_deref().map(names).unwrap_or_default();
-    let known: BTreeSet<String> = built_in::names().map(str::to_owned).chain(files).collect();
-    let used = &draft.plugins_used() & &known;
-    let mut loaded = BTreeMap::new();
-    if !used.is_empty() {
+    let mut catalog = LoadedPlugins::default();
+    catalog.sinks.names = built_in::names().map(str::to_owned).chain(files.clone()).collect();
+    catalog.steps.names = packaged_folder().iter().flat_map(|folder| names(folder)).chain(files).collect();
+    let known = &catalog.sinks.names | &catalog.steps.names;
+    let (sinks, steps) = (&draft.plugins_used() & &known, &draft.step_plugins_used() & &known);
+    if !sinks.is_empty() || !steps.is_empty() {
         let engine = start(engine)?;
-        for name in used {
+        for name in sinks {
             let plugin = by_name(&engine, folder.as_deref(), &name).await;
-            loaded.extend(plugin.map(|plugin| (name, plugin)));
+            catalog.sinks.used.extend(plugin.map(|plugin| (name, plugin.and_then(AnyPlugin::into_sink))));
+        }
+        for name in steps {
+            let plugin = by_name(&engine, folder.as_deref(), &name).await;
+            catalog.steps.used.extend(plugin.map(|plugin| (name, plugin.and_then(AnyPlugin::into_step))));
         }
     }
-    let catalog = LoadedPlugins::new(known.into_iter().collect(), loaded);
-    let config = draft.check(&catalog)?;
+    let config = draft.check(&catalog).await?;
     Ok((config, catalog.into_plugins()))
 }
 
-/// Loads the folder's plugin of that name, or else the built-in one.
-async fn by_name(engine: &Engine, folder: Option<&Path>, name: &str) -> Option<Result<Plugin, EngineError>> {
-    match folder.map(|folder| folder.join(format!("{name}.wasm"))).filter(|file| may_exist(file)) {
-        Some(file) => Some(engine.load(&file).await),
-        None => built_in::load(engine, name).await,
+/// The pipelines that the command line names, or all if it names none.
+pub(super) fn selected<'a>(config: &'a Config, names: &[PipelineId]) -> Result<BTreeMap<&'a PipelineId, &'a PipelineConfig>, Failure> {
+    match names.iter().find(|name| !config.pipelines.contains_key(name)) {
+        Some(unknown) => {
+            Err(unknown_pipeline(unknown, &config.file.display().to_string(), config.pipelines.keys().map(PipelineId::as_str)))
+        }
+        None => Ok(config.pipelines.iter().filter(|(id, _)| names.is_empty() || names.contains(id)).collect()),
     }
+}
+
+/// Loads the folder's plugin of that name, or else the built-in one, or else the packaged one.
+async fn by_name(engine: &Engine, folder: Option<&Path>, name: &str) -> Option<Result<AnyPlugin, EngineError>> {
+    let file_in = |folder: &Path| Some(folder.join(format!("{name}.wasm"))).filter(|file| may_exist(file));
+    if let Some(file) = folder.and_then(file_in) {
+        return Some(engine.load_any(&file).await);
+    }
+    match built_in::load(engine, name).await {
+        Some(sink) => Some(sink.map(AnyPlugin::Sink)),
+        None => Some(engine.load_any(&file_in(&packaged_folder()?)?).await),
+    }
+}
+
+/// Where a package keeps the plugins that are not built in.
+pub(super) fn packaged_folder() -> Option<PathBuf> {
+    Some(std::env::current_exe().ok()?.parent()?.parent()?.join("lib/weir/plugins"))
 }
 
 /// A dangling link or an unreadable folder counts, so that a built-in sink never runs in the place
@@ -49,7 +75,7 @@ fn may_exist(file: &Path) -> bool {
 }
 
 /// Loads the plugin that an argument names: a `.wasm` file, or a name that `weir plugins` lists.
-pub(super) async fn load_plugin(argument: &Path, engine: &EngineArgs) -> Result<Plugin, Failure> {
+pub(super) async fn load_plugin(argument: &Path, engine: &EngineArgs) -> Result<AnyPlugin, Failure> {
     let engine = start(engine)?;
     let named = match argument.to_str().filter(|name| !name.contains(['.', '/'])) {
         Some(name) => by_name(&engine, Some(&plugin_folder(Path::new(DEFAULT_CONFIG))?.0), name).await,
@@ -57,7 +83,7 @@ pub(super) async fn load_plugin(argument: &Path, engine: &EngineArgs) -> Result<
     };
     let plugin = match named {
         Some(plugin) => plugin,
-        None => engine.load(argument).await,
+        None => engine.load_any(argument).await,
     };
     plugin.map_err(|error| refused(&error))
 }

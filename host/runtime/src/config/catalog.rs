@@ -1,10 +1,10 @@
 //! Plugin descriptions. They are behind a trait, so that tests can check a configuration without
 //! compiling plugins.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
-use weir_engine::{EngineError, Grants, MissingGrant, Plugin};
+use weir_engine::{EngineError, Grants, MissingGrant, Plugin, StepPlugin};
 use weir_protocol::Code;
 use weir_records::Guarantee;
 
@@ -16,6 +16,12 @@ pub trait Catalog {
     /// A plugin's description, or `None` if it does not exist. Called only for plugins that the
     /// file names.
     fn facts(&self, plugin: &str) -> Option<Result<&dyn PluginFacts, Unusable>>;
+
+    /// The names of the plugins that may be steps, sorted.
+    fn step_names(&self) -> Vec<String>;
+
+    /// Like [`Catalog::facts`], for a plugin that a step names.
+    fn step(&self, plugin: &str) -> Option<Result<&StepPlugin, Unusable>>;
 }
 
 /// The parts of a plugin's description that a configuration depends on.
@@ -41,36 +47,58 @@ pub struct Unusable {
     pub remedy: String,
 }
 
+impl From<&EngineError> for Unusable {
+    fn from(error: &EngineError) -> Self {
+        Self { code: error.code(), message: error.to_string(), remedy: error.code().remedy.to_owned() }
+    }
+}
+
 /// Plugins that the engine has loaded, by name, and the names of the files that it was not asked to
 /// load.
 #[derive(Default)]
 pub struct LoadedPlugins {
-    names: Vec<String>,
-    loaded: BTreeMap<String, Result<Plugin, EngineError>>,
+    /// Those for sinks.
+    pub sinks: Loaded<Plugin>,
+    /// Those for steps.
+    pub steps: Loaded<StepPlugin>,
+}
+
+/// The plugins for one purpose.
+pub struct Loaded<P> {
+    /// The names of all that may serve it.
+    pub names: BTreeSet<String>,
+    /// The results of loading the used ones.
+    pub used: BTreeMap<String, Result<P, EngineError>>,
+}
+
+impl<P> Default for Loaded<P> {
+    fn default() -> Self {
+        Self { names: BTreeSet::new(), used: BTreeMap::new() }
+    }
 }
 
 impl LoadedPlugins {
-    /// Takes the names of all plugins, and the results of loading the used ones.
-    pub fn new(names: Vec<String>, loaded: BTreeMap<String, Result<Plugin, EngineError>>) -> Self {
-        Self { names, loaded }
-    }
-
-    /// The plugins that could be loaded.
+    /// The sink plugins that could be loaded.
     pub fn into_plugins(self) -> BTreeMap<String, Plugin> {
-        self.loaded.into_iter().filter_map(|(name, plugin)| plugin.ok().map(|plugin| (name, plugin))).collect()
+        self.sinks.used.into_iter().filter_map(|(name, plugin)| plugin.ok().map(|plugin| (name, plugin))).collect()
     }
 }
 
 impl Catalog for LoadedPlugins {
     fn names(&self) -> Vec<String> {
-        self.names.clone()
+        self.sinks.names.iter().cloned().collect()
     }
 
     fn facts(&self, plugin: &str) -> Option<Result<&dyn PluginFacts, Unusable>> {
-        Some(match self.loaded.get(plugin)? {
-            Ok(plugin) => Ok(plugin),
-            Err(error) => Err(Unusable { code: error.code(), message: error.to_string(), remedy: error.code().remedy.to_owned() }),
-        })
+        Some(self.sinks.used.get(plugin)?.as_ref().map(|plugin| plugin as &dyn PluginFacts).map_err(Unusable::from))
+    }
+
+    fn step_names(&self) -> Vec<String> {
+        self.steps.names.iter().cloned().collect()
+    }
+
+    fn step(&self, plugin: &str) -> Option<Result<&StepPlugin, Unusable>> {
+        Some(self.steps.used.get(plugin)?.as_ref().map_err(Unusable::from))
     }
 }
 

@@ -18,12 +18,13 @@ use super::node::{Node, Place, Step, descend, path_text};
 use super::raw;
 use super::report::{ConfigError, Report};
 use super::schema::{Owner, Schema, file_schema};
+use super::steps::{self, StepsReader};
 use super::variables::{Variables, resolve};
 use super::{Config, LeaseConfig, LedgerConfig, MAX_FILE_BYTES, PipelineConfig, SourceConfig, sinks, yaml};
 use crate::error::code;
 
 /// A parsed file, with the errors found so far.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Draft {
     file: PathBuf,
     pub(super) folder: PathBuf,
@@ -91,6 +92,13 @@ impl Draft {
         sinks.chain(letters).filter_map(|sink| sink.get("plugin")).filter_map(|node| node.text()).map(|text| text.text.clone()).collect()
     }
 
+    /// The plugins that the steps need.
+    pub fn step_plugins_used(&self) -> BTreeSet<String> {
+        let pipelines = self.root.get("pipelines").map(Node::entries).unwrap_or_default();
+        let all = pipelines.iter().filter_map(|pipeline| pipeline.node.get("steps")).flat_map(Node::list);
+        all.filter_map(steps::plugin_name).map(str::to_owned).collect()
+    }
+
     /// The ledger alone, for commands that need nothing else.
     pub fn ledger(mut self) -> Result<LedgerConfig, Report> {
         let ledger = self.read_ledger();
@@ -114,13 +122,13 @@ impl Draft {
         Report::new(&self.file, &self.text, self.errors)
     }
 
-    /// Checks the file against the plugins. Opens nothing.
-    pub fn check(mut self, catalog: &dyn Catalog) -> Result<Config, Report> {
+    /// Checks the file against the plugins. Opens only the steps, which have no grants.
+    pub async fn check(mut self, catalog: &dyn Catalog) -> Result<Config, Report> {
         let ledger = self.read_ledger();
         let lease = self.read_lease();
         let plugins = self.read_plugins_folder();
         let admin = self.read_admin();
-        let pipelines = self.read_pipelines(catalog);
+        let pipelines = self.read_pipelines(ledger.as_ref(), catalog).await;
         match (ledger, lease, plugins) {
             (Some(ledger), Some(lease), Some(plugins)) if self.errors.is_empty() => {
                 Ok(Config { file: self.file, folder: self.folder, ledger, lease, plugins, admin, pipelines })
@@ -204,11 +212,10 @@ impl Draft {
         Some(address)
     }
 
-    fn read_pipelines(&mut self, catalog: &dyn Catalog) -> BTreeMap<PipelineId, PipelineConfig> {
+    async fn read_pipelines(&mut self, ledger: Option<&LedgerConfig>, catalog: &dyn Catalog) -> BTreeMap<PipelineId, PipelineConfig> {
         let mut pipelines = BTreeMap::new();
         for name in keys(self.root.get("pipelines")) {
-            let at = [Step::Key("pipelines".to_owned()), Step::Key(name.clone())];
-            let pipeline = self.read_pipeline(&at, catalog);
+            let pipeline = self.read_pipeline(&name, ledger, catalog).await;
             // A name that is not allowed was reported by the schema.
             if let (Some(pipeline), Ok(id)) = (pipeline, PipelineId::try_from(name)) {
                 pipelines.insert(id, pipeline);
@@ -217,12 +224,18 @@ impl Draft {
         pipelines
     }
 
-    fn read_pipeline(&mut self, at: &[Step; 2], catalog: &dyn Catalog) -> Option<PipelineConfig> {
+    async fn read_pipeline(&mut self, name: &str, ledger: Option<&LedgerConfig>, catalog: &dyn Catalog) -> Option<PipelineConfig> {
+        let at = &[Step::Key("pipelines".to_owned()), Step::Key(name.to_owned())];
         let source = self.read_source(&under(at, "source"));
         let lanes = self.field(at, "lanes", 1);
         let checkpoint = self.read_checkpoint(&under(at, "checkpoint"));
         let restart = self.read_restart(&under(at, "restart"));
         let delivery = self.field(at, "delivery", raw::DeliveryName::default()).map(Delivery::from);
+        let input = source.as_ref().map(|source| source.kind().input());
+        // Before the sinks, whose advice on `delivery` would be wrong for a window.
+        let (steps, step_plugins) = StepsReader { draft: self, catalog, pipeline: name, at, input }.read().await;
+        let state_folder = ledger.filter(|_| steps.window.is_some()).and_then(|ledger| self.read_state_folder(at, ledger));
+        let tests = self.field(at, "tests", Vec::new());
         let at_sinks = under(at, "sinks");
         let mut sinks = BTreeMap::new();
         for name in keys(self.node(&at_sinks)) {
@@ -240,6 +253,7 @@ impl Draft {
             source: source?,
             settings: Settings {
                 lanes: lanes?,
+                steps,
                 checkpoint: checkpoint?,
                 delivery: delivery?,
                 restart: restart?,
@@ -250,13 +264,17 @@ impl Draft {
             },
             sinks,
             dead_letter,
-            digest: self.digest(at)?,
-            source_digest: self.digest(&under(at, "source"))?,
+            state_folder,
+            tests: tests?,
+            digest: self.digest(at, &step_plugins)?,
+            source_digest: self.digest(&under(at, "source"), &[])?,
         })
     }
 
-    fn digest(&self, at: &[Step]) -> Option<Hash> {
-        Some(Hash::of(self.node(at)?.to_json().to_string().as_bytes()))
+    fn digest(&self, at: &[Step], plugins: &[Hash]) -> Option<Hash> {
+        let mut values = self.node(at)?.to_json();
+        values.as_object_mut()?.shift_remove("tests");
+        Some(Hash::of(serde_json::json!([values, plugins]).to_string().as_bytes()))
     }
 
     fn read_source(&mut self, at: &[Step]) -> Option<SourceConfig> {
@@ -314,19 +332,22 @@ impl Draft {
         descend(&self.root, at).map(|(node, _)| node)
     }
 
+    /// The path of each item of a list.
+    pub(super) fn items(&self, at: &[Step]) -> Vec<Vec<Step>> {
+        (0..self.node(at).map_or(0, Node::items)).map(|index| [at, &[Step::Item(index)]].concat()).collect()
+    }
+
     /// The value at a path. `None` if it is absent or has an error.
     pub(super) fn section<T: DeserializeOwned>(&mut self, at: &[Step]) -> Option<T> {
         let node = self.node(at)?;
         if !self.clean(at) {
             return None;
         }
-        let secret = node.holds_variables();
         match serde_json::from_value(node.to_json()) {
             Ok(value) => Some(value),
-            // The type has a rule that the schema cannot express. Its error may quote the value.
+            // The type has a rule that the schema cannot express.
             Err(error) => {
-                let message = if secret { "this value is not allowed here".to_owned() } else { error.to_string() };
-                self.refuse(at, code::CONFIG_BAD_VALUE, message, "see docs/configuration.md for the allowed values")
+                self.refuse_quoting(at, code::CONFIG_BAD_VALUE, error.to_string(), "see docs/configuration.md for the allowed values")
             }
         }
     }
@@ -363,7 +384,23 @@ impl Draft {
         None
     }
 
-    fn place(&self, at: &[Step]) -> Option<Place> {
+    /// Like [`Self::refuse`], for a message that may quote the value. It hides the values of variables.
+    pub(super) fn refuse_quoting<T>(&mut self, at: &[Step], code: Code, message: String, help: &str) -> Option<T> {
+        let secret = self.node(at).is_some_and(Node::holds_variables);
+        self.refuse(at, code, if secret { "this value is not allowed here".to_owned() } else { message }, help)
+    }
+
+    pub(super) fn refuse_missing_folder<T>(&mut self, at: &[Step], folder: &Path) -> Option<T> {
+        let message = format!("the folder {} does not exist", self.shown_path(at, folder));
+        self.refuse(
+            at,
+            code::CONFIG_PATH_MISSING,
+            message,
+            "create the folder; Weir does not, because a missing folder often means a missing mount",
+        )
+    }
+
+    pub(super) fn place(&self, at: &[Step]) -> Option<Place> {
         (0..=at.len()).rev().find_map(|length| {
             let (node, entry) = descend(&self.root, at.get(..length)?)?;
             let scalar = node.entries().is_empty() && length == at.len();

@@ -1,6 +1,7 @@
 //! A YAML document as a tree, with the location of every key and value.
 
 use std::fmt::Write as _;
+use std::ops::Range;
 
 use serde::Serialize;
 use serde_json::{Map, Number, Value as Json};
@@ -40,6 +41,24 @@ pub(crate) enum Value {
 pub(crate) struct Text {
     pub(crate) text: String,
     pub(crate) origin: Origin,
+    /// The parts that differ from the file, in order.
+    pub(crate) replaced: Vec<Replaced>,
+}
+
+/// A variable, or the escape for a literal `${`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Replaced {
+    /// As the file has it.
+    pub(crate) written: String,
+    /// The bytes that it became.
+    pub(crate) value: Range<usize>,
+}
+
+impl Text {
+    /// The bytes that came from variables.
+    pub(crate) fn variables(&self) -> impl Iterator<Item = Range<usize>> {
+        self.replaced.iter().filter(|replaced| replaced.written.starts_with("${")).map(|replaced| replaced.value.clone())
+    }
 }
 
 /// Where a string comes from.
@@ -81,12 +100,24 @@ impl Node {
         matches!(self.value, Value::Map(_))
     }
 
+    /// The items, if it is a list.
+    pub(crate) fn list(&self) -> &[Node] {
+        match &self.value {
+            Value::List(items) => items,
+            _ => &[],
+        }
+    }
+
     /// How many items, if it is a list.
     pub(crate) fn items(&self) -> usize {
-        match &self.value {
-            Value::List(items) => items.len(),
-            _ => 0,
-        }
+        self.list().len()
+    }
+
+    /// Follows a JSON Pointer.
+    pub(crate) fn pointer(&self, pointer: &str) -> Option<&Node> {
+        pointer.split('/').skip(1).try_fold(self, |node, part| {
+            node.get(&part.replace("~1", "/").replace("~0", "~")).or_else(|| node.list().get(part.parse::<usize>().ok()?))
+        })
     }
 
     /// The entry of a key.
@@ -124,6 +155,16 @@ impl Node {
             Value::List(items) => items.iter().any(Node::holds_variables),
             Value::Map(entries) => entries.iter().any(|entry| entry.node.holds_variables()),
             Value::Null | Value::Bool(_) | Value::Number(_) => false,
+        }
+    }
+
+    /// Whether a message contains the value of one of its variables.
+    pub(crate) fn is_revealed_by(&self, message: &str) -> bool {
+        match self.text() {
+            Some(text) => {
+                text.variables().filter_map(|range| text.text.get(range)).any(|value| !value.is_empty() && message.contains(value))
+            }
+            None => self.list().iter().chain(self.entries().iter().map(|entry| &entry.node)).any(|node| node.is_revealed_by(message)),
         }
     }
 

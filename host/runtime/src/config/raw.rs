@@ -12,6 +12,8 @@ use weir_pipeline::lease::LEASE_PERIOD;
 use weir_sources::SourceConfig;
 use weir_sources::values::{Attempts, Count, Share, Size, Time};
 
+use super::steps::raw::{EventTime, State, Step, Test};
+
 /// The pipelines, and the settings that they share.
 #[derive(JsonSchema)]
 #[schemars(deny_unknown_fields, title = "a Weir configuration")]
@@ -94,6 +96,22 @@ pub(crate) struct AdminAccess {
 pub(crate) struct Pipeline {
     /// The source of the records.
     source: SourceConfig,
+    /// Steps that filter, change or add up the records, in order; at most 64. The sinks get the
+    /// output of the last step. See docs/steps.md.
+    #[serde(default, skip_serializing)]
+    #[schemars(length(max = 64))]
+    steps: Vec<Step>,
+    /// The field that holds a record's time. A window needs it. In a mapping, `zone` is the offset
+    /// of times that have none (default: UTC), and `unit` is the unit of times that are numbers.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "EventTime", extend("examples" = ["created", { "field": "created", "zone": "+01:00", "unit": "s" }]))]
+    time: Option<EventTime>,
+    /// The folder and the memory limit of a window.
+    #[serde(default)]
+    state: State,
+    /// Tests of the steps, for `weir test`.
+    #[serde(default, skip_serializing)]
+    tests: Vec<Test>,
     /// The number of parallel workers. Each lane reads some of the source's splits and has one
     /// writer per sink. A file larger than about 16 MiB is divided among the lanes. You can change
     /// the number at any start.

@@ -55,7 +55,7 @@ impl Report {
                 None => write!(out, "{}: ", self.file.display()),
             };
             let _ = writeln!(out, "error[{}]: {}", error.code, error.message);
-            let _ = writeln!(out, "  help: {}", error.help);
+            let _ = writeln!(out, "  help: {}", error.help.replace('\n', "\n        "));
         }
         let _ = writeln!(out, "{}", self.summary());
         out

@@ -10,7 +10,7 @@ use weir_protocol::Delivery;
 use weir_records::Guarantee;
 use weir_sources::values::{Share, Size, Time};
 
-use super::catalog::{Catalog, PluginFacts};
+use super::catalog::{Catalog, PluginFacts, Unusable};
 use super::check::{Draft, keys, under};
 use super::node::{Node, Step};
 use super::raw;
@@ -28,7 +28,7 @@ const MAX_CALL_MS: u128 = u32::MAX as u128;
 pub(super) fn read(draft: &mut Draft, at: &[Step], delivery: Option<Delivery>, catalog: &dyn Catalog) -> Option<SinkConfig> {
     let at_plugin = under(at, "plugin");
     let plugin: Option<String> = draft.section(&at_plugin);
-    let facts = plugin.as_ref().and_then(|plugin| find(draft, &at_plugin, plugin, catalog));
+    let facts = plugin.as_ref().and_then(|plugin| usable(draft, &at_plugin, plugin, catalog.facts(plugin), &catalog.names()));
     if let (Some(plugin), Some(facts)) = (&plugin, facts) {
         refuse_guarantee(draft, &at_plugin, plugin, facts, delivery);
     }
@@ -44,7 +44,7 @@ pub(super) fn read_entry(draft: &mut Draft, at: &[Step], plugin: Option<(&str, &
     if let Some(grants) = &grants {
         refuse_missing_grants(draft, at, plugin, facts, grants);
     }
-    let config_json = read_config(draft, &under(at, "config"), plugin, facts);
+    let config_json = read_config(draft, &under(at, "config"), plugin, facts.config_schema());
     Some(SinkConfig { plugin: plugin.to_owned(), config_json: config_json?, grants: grants?, limits: limits? })
 }
 
@@ -84,17 +84,18 @@ pub(super) fn read_dead_letter(
     Some(Some((sink?, limits)))
 }
 
-fn find<'c>(draft: &mut Draft, at: &[Step], plugin: &str, catalog: &'c dyn Catalog) -> Option<&'c dyn PluginFacts> {
-    match catalog.facts(plugin) {
+/// Reports a plugin that the catalog lacks or could not load. `names` are the alternatives.
+pub(super) fn usable<P>(draft: &mut Draft, at: &[Step], plugin: &str, found: Option<Result<P, Unusable>>, names: &[String]) -> Option<P> {
+    match found {
         Some(Ok(facts)) => Some(facts),
         Some(Err(unusable)) => {
             draft.refuse(at, unusable.code, format!("plugin {plugin} cannot be used: {}", unusable.message), &unusable.remedy)
         }
         None => {
-            let names = catalog.names();
             let shown = draft.node(at).map(|node| node.shown(&draft.text)).unwrap_or_default();
             let help = match nearest(plugin, names.iter().map(String::as_str)) {
                 Some(near) => format!("write `{near}`"),
+                None if names.is_empty() => "put its `.wasm` file into the plugin folder".to_owned(),
                 None => format!("put its `.wasm` file into the plugin folder, or use {}", list(names.iter().map(String::as_str))),
             };
             draft.refuse(at, code::CONFIG_PLUGIN_MISSING, format!("there is no plugin {shown}, built in or in the plugin folder"), &help)
@@ -103,11 +104,11 @@ fn find<'c>(draft: &mut Draft, at: &[Step], plugin: &str, catalog: &'c dyn Catal
 }
 
 /// The plugin's config as JSON, if its schema accepts it.
-fn read_config(draft: &mut Draft, at: &[Step], plugin: &str, facts: &dyn PluginFacts) -> Option<String> {
+pub(super) fn read_config(draft: &mut Draft, at: &[Step], plugin: &str, schema: &serde_json::Value) -> Option<String> {
     if !draft.node(at).is_none_or(Node::is_map) {
         return None; // reported by the file's own schema
     }
-    let schema = match Schema::new(facts.config_schema()) {
+    let schema = match Schema::new(schema) {
         Ok(schema) => schema,
         Err(error) => {
             let message = format!("the config schema of plugin {plugin} is not a JSON Schema: {error}");
@@ -126,7 +127,7 @@ fn read_config(draft: &mut Draft, at: &[Step], plugin: &str, facts: &dyn PluginF
     }
 }
 
-fn read_limits(draft: &mut Draft, at: &[Step]) -> Option<Limits> {
+pub(super) fn read_limits(draft: &mut Draft, at: &[Step]) -> Option<Limits> {
     let mut limits = Limits::default();
     let memory: Option<Option<Size>> = draft.field(at, "memory", None);
     let call: Option<Option<Time>> = draft.field(at, "call", None);
@@ -165,9 +166,7 @@ fn read_grants(draft: &mut Draft, at: &[Step]) -> Option<Grants> {
 
 fn read_hosts<T: FromStr>(draft: &mut Draft, at: &[Step], examples: &str) -> Vec<T> {
     let mut hosts = Vec::new();
-    for index in 0..draft.node(at).map_or(0, Node::items) {
-        let mut at = at.to_vec();
-        at.push(Step::Item(index));
+    for at in draft.items(at) {
         let Some(text) = draft.section::<String>(&at) else { continue };
         match text.parse() {
             Ok(host) => hosts.push(host),
@@ -234,13 +233,7 @@ fn read_folder(draft: &mut Draft, at: &[Step], guest: String, folder: raw::Folde
     }
     let host = draft.absolute(&path);
     if !host.is_dir() {
-        let message = format!("the folder {} does not exist", draft.shown_path(&at_path, &host));
-        return draft.refuse(
-            &at_path,
-            code::CONFIG_PATH_MISSING,
-            message,
-            "create the folder; Weir does not, because a missing folder often means a missing mount",
-        );
+        return draft.refuse_missing_folder(&at_path, &host);
     }
     Some(Folder { guest, host, write })
 }

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use futures_util::FutureExt as _;
 use proptest::prelude::*;
 use proptest::sample::Index;
 
@@ -48,6 +49,8 @@ const PIECES: &[&str] = &[
     "sinks",
     "config",
     "grant",
+    "filter: !",
+    "window",
     "folders",
     "999999999999999999999999",
 ];
@@ -68,7 +71,7 @@ fn edited(edits: &[Edit]) -> String {
 fn check(text: &str) -> Result<(), Report> {
     let variables = BTreeMap::from([("A".to_owned(), "secret-value".to_owned())]);
     let draft = Draft::from_text(Path::new("weir.yaml"), PathBuf::from("/"), text.to_owned(), &variables)?;
-    draft.check(&LoadedPlugins::default()).map(|_| ())
+    draft.check(&LoadedPlugins::default()).now_or_never().unwrap().map(|_| ())
 }
 
 proptest! {

@@ -1,7 +1,7 @@
 //! `${NAME}` in strings. A string that holds one stays a string whatever the variable's value looks
 //! like, and its value is never shown.
 
-use super::node::{Node, Origin, Step, Value, path_text};
+use super::node::{Node, Origin, Replaced, Step, Value, path_text};
 use super::report::ConfigError;
 use super::spelling::nearest;
 use crate::error::code;
@@ -37,12 +37,13 @@ pub(crate) fn resolve(node: &mut Node, variables: &dyn Variables, path: &mut Vec
                 errors.push(problem.at(node, path));
             }
             if let Value::Text(text) = &mut node.value {
-                text.origin = match (found.problems.is_empty(), found.replaced) {
+                (text.text, text.replaced) = (found.text, found.replaced);
+                let has_variables = text.variables().next().is_some();
+                text.origin = match (found.problems.is_empty(), has_variables) {
                     (false, _) => Origin::Unresolved,
                     (true, true) => Origin::Variables,
                     (true, false) => Origin::File,
                 };
-                text.text = found.text;
             }
         }
         Value::List(items) => {
@@ -65,8 +66,15 @@ pub(crate) fn resolve(node: &mut Node, variables: &dyn Variables, path: &mut Vec
 
 struct Expanded {
     text: String,
-    replaced: bool,
+    replaced: Vec<Replaced>,
     problems: Vec<Problem>,
+}
+
+impl Expanded {
+    fn replace(&mut self, written: String, value: &str) {
+        self.replaced.push(Replaced { written, value: self.text.len()..self.text.len() + value.len() });
+        self.text.push_str(value);
+    }
 }
 
 enum Problem {
@@ -96,13 +104,13 @@ impl Problem {
 }
 
 fn expand(text: &str, variables: &dyn Variables) -> Expanded {
-    let mut out = Expanded { text: String::with_capacity(text.len()), replaced: false, problems: Vec::new() };
+    let mut out = Expanded { text: String::with_capacity(text.len()), replaced: Vec::new(), problems: Vec::new() };
     let mut rest = text;
     while let Some(at) = rest.find("${") {
         let (before, tail) = rest.split_at(at);
         if let Some(before) = before.strip_suffix('$') {
             out.text.push_str(before);
-            out.text.push_str("${");
+            out.replace("$${".to_owned(), "${");
             rest = tail.get(2..).unwrap_or_default();
             continue;
         }
@@ -116,10 +124,7 @@ fn expand(text: &str, variables: &dyn Variables) -> Expanded {
             continue;
         };
         match variables.get(name) {
-            Some(value) => {
-                out.text.push_str(&value);
-                out.replaced = true;
-            }
+            Some(value) => out.replace(format!("${{{name}}}"), &value),
             None => {
                 let names = variables.names();
                 let near = nearest(name, names.iter().map(String::as_str)).map(str::to_owned);

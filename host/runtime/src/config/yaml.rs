@@ -9,12 +9,15 @@ use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle, ScanError, Span, T
 
 use super::node::{Entry, Node, Origin, Place, Step, Text, Value, path_text};
 use super::report::ConfigError;
+use super::steps::PROGRAMS;
 use crate::error::code;
 
 /// The maximum number of values in a file, with aliases expanded.
 pub(crate) const MAX_VALUES: usize = 100_000;
 /// Deepest nesting of mappings and lists.
 pub(crate) const MAX_DEPTH: usize = 64;
+
+const QUOTE_PROGRAM: &str = "put the program in single quotes, or write `|` here and the program on the next lines";
 
 /// Reads one document. `None` where the text is not YAML, or empty; then `errors` says why.
 pub(crate) fn parse(text: &str, errors: &mut Vec<ConfigError>) -> Option<Node> {
@@ -160,8 +163,19 @@ impl<'t> Reader<'t, '_> {
     }
 
     fn scalar(&mut self, text: &str, style: ScalarStyle, tag: Option<&Tag>, span: &Span, path: &[Step]) -> Value {
-        let string = || Value::Text(Text { text: text.to_owned(), origin: Origin::File });
+        let string = || Value::Text(Text { text: text.to_owned(), origin: Origin::File, replaced: Vec::new() });
         if tag.is_some_and(|tag| tag.core_suffix() == Some("str")) {
+            return string();
+        }
+        if tag.is_some() && matches!(path.last(), Some(Step::Key(key)) if PROGRAMS.contains(&key.as_str())) {
+            let start = span.tag_start.unwrap_or(span.start);
+            self.errors.push(ConfigError {
+                code: code::CONFIG_SYNTAX,
+                message: "in YAML, a value without quotes cannot begin with `!`".to_owned(),
+                help: QUOTE_PROGRAM.to_owned(),
+                place: Some(place(&Span::empty(start))),
+                path: path_text(path),
+            });
             return string();
         }
         self.refuse_tag(tag, span, path);
@@ -184,11 +198,15 @@ impl<'t> Reader<'t, '_> {
         let mark = error.marker();
         let offset = mark.byte_offset().unwrap_or(self.text.len()).min(self.text.len());
         let place = Place { line: mark.line(), column: mark.col() + 1, offset, length: 0 };
-        stop(
-            place,
-            format!("this is not YAML: {}", error.info()),
-            "check the indentation, quotes and brackets of this line and of the one before it",
-        )
+        let line = self.text.lines().nth(mark.line().saturating_sub(1)).unwrap_or_default();
+        let entry = line.trim_start_matches([' ', '-', '{']).split_once(": ");
+        // YAML takes `!`, `: ` and a leading quote in a program for its own syntax.
+        let confuses = |program: &str| program.starts_with(['!', '"']) || program.contains(": ");
+        let help = match entry.is_some_and(|(key, value)| PROGRAMS.contains(&key) && confuses(value)) {
+            true => QUOTE_PROGRAM,
+            false => "check the indentation, quotes and brackets of this line and of the one before it",
+        };
+        stop(place, format!("this is not YAML: {}", error.info()), help)
     }
 }
 

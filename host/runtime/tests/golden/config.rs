@@ -8,11 +8,12 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 
+use futures_util::FutureExt as _;
 use serde::Deserialize;
 use serde_json::Value;
 use weir::config::catalog::{PluginFacts, Unusable};
 use weir::config::{Catalog, Config, Draft, Report, Variables};
-use weir_engine::{Grants, MissingGrant, Remedy};
+use weir_engine::{Grants, MissingGrant, Remedy, StepPlugin};
 use weir_protocol::Code;
 use weir_records::Guarantee;
 
@@ -36,6 +37,15 @@ struct Facts {
 impl Catalog for Described {
     fn names(&self) -> Vec<String> {
         self.0.keys().cloned().collect()
+    }
+
+    fn step_names(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// The transcripts in `tests/golden/steps` have the cases that need a step plugin.
+    fn step(&self, _plugin: &str) -> Option<Result<&StepPlugin, Unusable>> {
+        None
     }
 
     fn facts(&self, plugin: &str) -> Option<Result<&dyn PluginFacts, Unusable>> {
@@ -136,7 +146,7 @@ fn run(case: &Path, catalog: &Described) -> String {
 }
 
 fn check(file: &Path, variables: &CaseVariables, catalog: &Described) -> Result<Config, Report> {
-    Draft::read(file, variables)?.check(catalog)
+    Draft::read(file, variables)?.check(catalog).now_or_never().unwrap()
 }
 
 /// Prints a checked config, including the fields that `Debug` hides. The source's keys are left
@@ -151,6 +161,11 @@ fn accepted(config: &Config) -> String {
         writeln!(text, "{:?}\n{:?}", settings.checkpoint, settings.restart).unwrap();
         for (name, sink) in pipeline.all_sinks() {
             writeln!(text, "sink {name}: plugin {}, {:?}\n  {}\n  {:?}", sink.plugin, sink.limits, sink.config_json, sink.grants).unwrap();
+        }
+        if let Some(step) = &settings.steps.window {
+            writeln!(text, "{:?}\nwindow {}\n{:?}", settings.steps.before, step.window, step.after).unwrap();
+            writeln!(text, "wait {:?}, silence {:?}, late {:?}", step.wait, step.silence, step.late).unwrap();
+            writeln!(text, "state in {:?}, {} bytes, abandon {:?}", pipeline.state_folder, step.memory, step.abandon).unwrap();
         }
         if let Some(config) = &settings.dead_letters {
             let (after, share, window, most) = (config.stop_after, config.stop_at_share, config.window, config.narrow_at_most);

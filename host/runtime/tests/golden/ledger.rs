@@ -27,7 +27,8 @@ pub(super) fn manifest() -> Manifest {
         source: "test".to_owned(),
         delivery: Delivery::ExactlyOnce,
         sinks: vec![sink("archive"), sink("doris")],
-        after_silence: false, window: None,
+        after_silence: false,
+        window: None,
         past: Default::default(),
     }
 }
@@ -72,7 +73,8 @@ pub(super) fn decision(ledger: &SqliteLedger, pipeline: &PipelineId, base: Head,
         positions: [(split, to)].into(),
         handles: handles.to_vec(),
         once: Vec::new(),
-        rewound_to: None, state: None,
+        rewound_to: None,
+        state: None,
     }
 }
 

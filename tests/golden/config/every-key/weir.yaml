@@ -32,3 +32,15 @@ pipelines:
   made-up:
     source: { generate: { records: 1_000, rate: 10, seed: 7, splits: 2, format: csv } }
     sinks: { n: { plugin: count } }
+  per-minute:
+    source: { generate: {} }
+    time: { field: created, zone: "+01:00", unit: s }
+    steps:
+      - format: json
+      - window: { every: 1m, by: [product], rows: { orders: count, items: sum quantity }, wait: 5s, silence: 2m, late: too_late }
+      - format: { to: csv, columns: [window_start, product, orders] }
+    state: { folder: ./out, memory: 64MiB, abandon: e12-g3-5f0c9a1be2d47788.state }
+    tests: [{ name: no time, input: { product: drill }, output: [], rejected: 1 }]
+    sinks:
+      rows: { plugin: file, config: { directory: /out, prefix: rows }, grant: { folders: { /out: ./out } } }
+      too_late: { plugin: file, config: { directory: /out, prefix: late }, grant: { folders: { /out: ./out } } }

@@ -1,0 +1,32 @@
+//! The keys of the first JSON records that sinks would get, so that a probe can compare them with its
+//! target.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::de::IgnoredAny;
+use weir_records::Format;
+use weir_records::source::Source;
+use weir_steps::{Inputs, Steps};
+
+use crate::evaluate::{Record, evaluate};
+use crate::sample::{Sample, Wanted};
+
+/// Sets them as the columns of JSON inputs. Invalid records are left for `weir run` to report.
+pub(super) async fn add(inputs: &mut Inputs, source: &mut dyn Source, steps: &Steps) {
+    if inputs.window.format != Format::Json && inputs.sinks.format != Format::Json {
+        return;
+    }
+    let sample = Sample::read(source, &Wanted { records: 1..=100, waits: false }).await.unwrap_or_default();
+    let Ok(evaluation) = evaluate(steps, &inputs.source, &sample.decoded()).await else { return };
+    if inputs.window.format == Format::Json {
+        inputs.window.columns = keys(evaluation.records.iter().flat_map(|trace| &trace.output));
+    }
+    if inputs.sinks.format == Format::Json {
+        inputs.sinks.columns = keys(evaluation.output());
+    }
+}
+
+fn keys<'a>(records: impl Iterator<Item = &'a Record>) -> Vec<String> {
+    let objects = records.flatten().filter_map(|record| serde_json::from_slice::<BTreeMap<String, IgnoredAny>>(record).ok());
+    objects.flat_map(BTreeMap::into_keys).collect::<BTreeSet<_>>().into_iter().collect()
+}

@@ -1,0 +1,98 @@
+//! Passes a few records through a pipeline's steps in memory, for `weir test`, `weir run --dry` and
+//! `weir check --connect`. The records form one epoch, so none is late, and then every window closes.
+
+use weir_protocol::SplitId;
+use weir_records::source::{EventTimes, SourceError};
+use weir_records::step::Passed;
+use weir_records::{BatchBuilder, Column, Input, Rejection};
+use weir_steps::window::{Adder, Groups};
+use weir_steps::{Steps, WindowStep};
+
+use crate::error::code;
+
+/// A record's value; `None` is a null record.
+pub(crate) type Record = Option<Vec<u8>>;
+
+/// The result of the steps.
+pub(crate) struct Evaluation {
+    /// Each input record, through the steps before the window.
+    pub(crate) records: Vec<Trace>,
+    /// Each row, through the steps after the window; `None` without a window.
+    pub(crate) rows: Option<Vec<Trace>>,
+    /// The format that the sinks get.
+    pub(crate) format: Input,
+}
+
+/// One record, and the records that it became.
+pub(crate) struct Trace {
+    pub(crate) input: Record,
+    pub(crate) output: Vec<Record>,
+    /// The reason for each dead letter that it would cause.
+    pub(crate) rejected: Vec<String>,
+}
+
+impl Evaluation {
+    /// The records that the sinks get.
+    pub(crate) fn output(&self) -> impl Iterator<Item = &Record> {
+        self.rows.as_ref().unwrap_or(&self.records).iter().flat_map(|trace| &trace.output)
+    }
+
+    /// Each rejected record or row, with the reason.
+    pub(crate) fn rejected(&self) -> impl Iterator<Item = (&Record, &String)> {
+        let all = self.records.iter().chain(self.rows.iter().flatten());
+        all.flat_map(|trace| trace.rejected.iter().map(|reason| (&trace.input, reason)))
+    }
+}
+
+pub(crate) async fn evaluate(steps: &Steps, input: &Input, records: &Column) -> Result<Evaluation, SourceError> {
+    let mut before = steps.open_before(input).await?;
+    let (passed, times) = if records.count() == 0 { Default::default() } else { before.apply(records).await? };
+    let Some(step) = &steps.window else {
+        return Ok(Evaluation { records: traces(records, &passed, &[]), rows: None, format: before.output().clone() });
+    };
+    let adder = Adder::new(step.window.clone(), before.output(), before.reads_times())?;
+    let (closed, rejected) = add_and_close(step, adder, &passed.values, times.as_ref())?;
+    let (mut after, mut rows) = (step.open_after().await?, Vec::new());
+    for closed in closed {
+        rows.extend(traces(&closed, &after.apply(&closed).await?.0, &[]));
+    }
+    Ok(Evaluation { records: traces(records, &passed, &rejected), rows: Some(rows), format: after.output().clone() })
+}
+
+/// Returns the rows, and the records that the window cannot read.
+fn add_and_close(
+    step: &WindowStep,
+    mut adder: Adder,
+    records: &Column,
+    times: Option<&EventTimes>,
+) -> Result<(Vec<Column>, Vec<Rejection>), SourceError> {
+    let split = SplitId::try_from("sample".to_owned()).map_err(|error| SourceError::stop(code::INTERNAL, error.to_string()))?;
+    let (mut batch, mut groups) = (BatchBuilder::default(), Groups::default());
+    records.values().for_each(|value| batch.push(value, None));
+    let added = adder.add(&mut groups, &batch.finish(split, 0), times.map(|times| times.of_batch.as_slice()), None);
+    Ok((groups.close(&step.window, i64::MAX).rows, added.rejected))
+}
+
+/// `by_window` counts in the output of `passed`.
+fn traces(input: &Column, passed: &Passed, by_window: &[Rejection]) -> Vec<Trace> {
+    let mut traces: Vec<_> =
+        input.values().map(|value| Trace { input: value.map(Vec::from), output: Vec::new(), rejected: Vec::new() }).collect();
+    for (index, origin) in (0..).zip(&passed.origins) {
+        let Some(trace) = traces.get_mut(*origin as usize) else { continue };
+        match by_window.iter().find(|rejection| rejection.index == index) {
+            Some(rejection) => trace.rejected.push(rejection.reason.clone()),
+            None => trace.output.push(passed.values.value(index).map(Vec::from)),
+        }
+    }
+    for Rejection { index, reason } in &passed.rejected {
+        if let Some(trace) = traces.get_mut(*index as usize) {
+            trace.rejected.push(reason.clone());
+        }
+    }
+    traces
+}
+
+/// A record as text; `None` if it is null.
+pub(crate) fn text(record: &Record) -> Option<String> {
+    record.as_deref().map(|bytes| String::from_utf8_lossy(bytes).into_owned())
+}

@@ -1,0 +1,84 @@
+//! Reads the first records of a source, without a ledger.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use weir_protocol::Positions;
+use weir_records::source::{BatchLimits, MAX_BATCH_BYTES, MAX_RECORD_BYTES, Read, Source, SourceError, SplitReader, Undecodable};
+use weir_records::{Column, Input};
+
+use crate::clock;
+use crate::evaluate::Record;
+
+/// How long a source may take to report its format, and again to give its records.
+pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(10);
+/// The pause before splits that had no records are read again.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// The source's format, if it reports one in time. A followed CSV source waits for its first file.
+pub(crate) async fn prepare(source: &mut dyn Source) -> Result<Option<Input>, SourceError> {
+    tokio::time::timeout(TIME_LIMIT, source.prepare()).await.ok().transpose()
+}
+
+/// How much to read.
+pub(crate) struct Wanted {
+    /// From the number that is enough to the most.
+    pub(crate) records: RangeInclusive<usize>,
+    /// Whether to wait for splits that have no records yet.
+    pub(crate) waits: bool,
+}
+
+/// Records in reading order.
+#[derive(Default)]
+pub(crate) struct Sample(pub(crate) Vec<Result<Record, Undecodable>>);
+
+impl Sample {
+    /// Reads a prepared source from its beginning, for at most [`TIME_LIMIT`].
+    pub(crate) async fn read(source: &mut dyn Source, wanted: &Wanted) -> Result<Self, SourceError> {
+        let mut sample = Self::default();
+        tokio::time::timeout(TIME_LIMIT, sample.read_splits(source, wanted)).await.unwrap_or(Ok(()))?;
+        Ok(sample)
+    }
+
+    /// The records that the source could decode.
+    pub(crate) fn decoded(&self) -> Column {
+        self.0.iter().flatten().map(Option::as_deref).collect()
+    }
+
+    async fn read_splits(&mut self, source: &mut dyn Source, wanted: &Wanted) -> Result<(), SourceError> {
+        let mut idle = Vec::new();
+        for split in source.discover(&Positions::new()).await? {
+            let reader = source.open(&split, source.beginnings().get(&split)).await?;
+            idle.extend(self.read_split(reader, wanted).await?.filter(|_| wanted.waits));
+            if self.0.len() >= *wanted.records.start() {
+                return Ok(());
+            }
+        }
+        while !idle.is_empty() {
+            clock::sleep(PAUSE).await;
+            let before = self.0.len();
+            for reader in std::mem::take(&mut idle) {
+                idle.extend(self.read_split(reader, wanted).await?);
+            }
+            if before > 0 && self.0.len() == before {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives the reader back if it may have wanted records later.
+    async fn read_split(&mut self, mut reader: Box<dyn SplitReader>, wanted: &Wanted) -> Result<Option<Box<dyn SplitReader>>, SourceError> {
+        while self.0.len() < *wanted.records.start() {
+            let records = (wanted.records.end() - self.0.len()) as u32;
+            match reader.read(&BatchLimits { bytes: MAX_BATCH_BYTES, record_bytes: MAX_RECORD_BYTES, records, ends: true }).await? {
+                Read::Batch(batch) => self.0.extend(batch.values().map(|value| Ok(value.map(Vec::from)))),
+                Read::Undecodable(record) => self.0.push(Err(record)),
+                Read::Skipped => {}
+                Read::Idle => return Ok(Some(reader)),
+                Read::End => break,
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,4 @@
+pipelines:
+  orders:
+    steps:
+      - map: . = { "id": .id }

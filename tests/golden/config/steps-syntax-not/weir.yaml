@@ -1,0 +1,4 @@
+pipelines:
+  orders:
+    steps:
+      - filter: !includes(["DE"], .country)

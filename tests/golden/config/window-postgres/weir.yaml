@@ -1,0 +1,7 @@
+ledger: postgres://weir@db.example/weir
+pipelines:
+  orders:
+    source: { generate: {} }
+    time: created
+    steps: [{ window: { every: 1m, rows: { n: count }, late: drop } }]
+    sinks: { rows: { plugin: file, config: { directory: /out, prefix: rows }, grant: { folders: { /out: ./out } } } }
