@@ -5,8 +5,10 @@ mod args;
 mod backup;
 mod check;
 mod checkpoint;
+mod close;
 mod confirm;
 mod display;
+mod dry;
 mod epochs;
 mod explain;
 mod init;
@@ -20,6 +22,7 @@ mod resolve;
 mod rewind;
 mod run;
 mod status;
+mod test;
 mod transactions;
 mod verify;
 
@@ -70,7 +73,7 @@ pub fn start_with(natives: Natives) -> ExitCode {
 async fn main(cli: Cli) -> Exit {
     let output = Output { json: cli.json };
     let display = MultiProgress::new();
-    let logs = cli.logs.options(matches!(cli.command, Command::Run(_)));
+    let logs = cli.logs.options(matches!(&cli.command, Command::Run(args) if !args.dry));
     let result = match telemetry::start(&logs, &display) {
         Ok(()) => command(cli.command, output, display).await,
         Err(message) => Err(Failure::Coded { code: code::USAGE_BAD_LOG, message, exit: Exit::Usage }),
@@ -82,8 +85,10 @@ async fn command(command: Command, output: Output, display: MultiProgress) -> Re
     match command {
         Command::Init(args) => init::init(args.path(), output),
         Command::Explain { code } => explain::explain(code.as_deref(), output),
+        Command::Run(args) if args.dry => dry::dry_run(args, output).await,
         Command::Run(args) => run::run(args, output, display).await,
         Command::Check(args) => check::check(args, output).await,
+        Command::Test(args) => test::test(args, output).await,
         Command::Plugins(args) => plugins::plugins(args, output).await,
         Command::Epochs(args) => epochs::epochs(args, output).await,
         Command::Verify(args) => verify::verify(args, output).await,
@@ -91,6 +96,7 @@ async fn command(command: Command, output: Output, display: MultiProgress) -> Re
         Command::Transactions(args) => transactions::transactions(args, output).await,
         Command::Checkpoint(args) => checkpoint::checkpoint(args, output).await,
         Command::Resolve(args) => resolve::resolve(args, output).await,
+        Command::Close(args) => close::close(args, output).await,
         Command::Rewind(args) => rewind::set_pipeline_back(args, output).await,
         Command::Backup(args) => backup::backup(args, output).await,
         Command::Schema => {

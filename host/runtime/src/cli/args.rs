@@ -44,6 +44,9 @@ pub(super) enum Command {
     /// Report every mistake in a configuration, without writing anything
     #[command(after_help = "Example: weir check weir.yaml --connect")]
     Check(CheckArgs),
+    /// Run the tests of the pipelines' steps, without opening a source, sink or ledger
+    #[command(after_help = "Example: weir test weir.yaml")]
+    Test(TestArgs),
     /// Explain an error code and how to fix the error
     #[command(after_help = "Example: weir explain ledger-is-older")]
     Explain {
@@ -56,7 +59,7 @@ pub(super) enum Command {
     /// List a pipeline's decided epochs, and whether they are committed
     #[command(after_help = "Example: weir epochs orders --last 5")]
     Epochs(EpochsArgs),
-    /// Test a sink plugin against the contract, by writing to a dedicated target
+    /// Test a sink or step plugin against its contract; a sink needs a dedicated target
     #[command(after_help = "Example: weir verify my-sink.wasm --config verify.yaml")]
     Verify(VerifyArgs),
     /// Show the state of each pipeline, and the host that runs it
@@ -71,10 +74,13 @@ pub(super) enum Command {
     /// Record the outcome of a transaction that its target has forgotten, for the next start
     #[command(after_help = "Example: weir resolve orders LABEL --as committed")]
     Resolve(ResolveArgs),
+    /// Close the open windows of a stopped pipeline, and write their rows
+    #[command(after_help = "Example: weir close orders")]
+    Close(CloseArgs),
     /// Rewind a stopped pipeline to an older epoch, so that it writes the later records again
     #[command(after_help = "Example: weir rewind orders --to 41")]
     Rewind(RewindArgs),
-    /// Copy a SQLite ledger into a new file, even while a host runs
+    /// Copy a SQLite ledger and the state of its windows, even while a host runs
     #[command(after_help = "Example: weir backup copy.db")]
     Backup(BackupArgs),
     /// Print the JSON Schema of the configuration, for editors
@@ -143,6 +149,30 @@ pub(super) struct RunArgs {
     /// Show no progress, even on a terminal
     #[arg(long)]
     pub(super) no_progress: bool,
+    /// Show what the first ten records of each source become; write nothing, and ignore the ledger
+    #[arg(long)]
+    pub(super) dry: bool,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct TestArgs {
+    #[command(flatten)]
+    pub(super) config: FileArgs,
+    /// Test only this pipeline; may be given several times
+    #[arg(long, short, value_name = "NAME")]
+    pub(super) pipeline: Vec<PipelineId>,
+    #[command(flatten)]
+    pub(super) engine: EngineArgs,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct CloseArgs {
+    /// The pipeline
+    pub(super) pipeline: PipelineId,
+    #[command(flatten)]
+    pub(super) config: ConfigArgs,
+    #[command(flatten)]
+    pub(super) engine: EngineArgs,
 }
 
 #[derive(Debug, Args)]
@@ -293,7 +323,7 @@ pub(super) struct RewindArgs {
 
 #[derive(Debug, Args)]
 pub(super) struct BackupArgs {
-    /// The file to create; it must not exist yet
+    /// The file to create; it must not exist yet. The state of windows goes into FILE.state
     pub(super) file: PathBuf,
     #[command(flatten)]
     pub(super) config: ConfigArgs,

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use weir_ledger::Times;
+use weir_protocol::window::StateChange;
 use weir_protocol::{Answer, Decision, Label, PipelineFacts, PreparedHandle, Verdict};
 
 use super::Failure;
@@ -35,8 +36,10 @@ pub(super) async fn epochs(args: EpochsArgs, output: Output) -> Result<Exit, Fai
         );
         return Ok(Exit::Done);
     }
-    let rows: Vec<Vec<String>> = decisions.iter().map(|decision| row(decision, &confirmed)).collect();
-    output.data(&table(&["EPOCH", "GENERATION", "RECORDS", "BYTES", "DEAD LETTERS", "HANDLES", "STATE"], &rows));
+    let has_window = decisions.iter().any(|decision| decision.state.is_some());
+    let rows: Vec<Vec<String>> = decisions.iter().map(|decision| row(decision, &confirmed, has_window)).collect();
+    let of_window: &[&str] = if has_window { &["ROWS", "LATE"] } else { &[] };
+    output.data(&table(&[&["EPOCH", "GENERATION", "RECORDS", "BYTES"], of_window, &["DEAD LETTERS", "HANDLES", "STATE"]].concat(), &rows));
     if decisions.is_empty() {
         output.tell(&format!("{}: nothing decided yet", facts.pipeline));
     }
@@ -82,7 +85,7 @@ impl<'a> Confirmed<'a> {
     }
 }
 
-fn row<'a>(decision: &'a Decision, confirmed: &Confirmed<'a>) -> Vec<String> {
+fn row<'a>(decision: &'a Decision, confirmed: &Confirmed<'a>, has_window: bool) -> Vec<String> {
     let done = decision.handles.iter().filter(|handle| confirmed.verdict(handle).is_some()).count();
     let told = decision.handles.iter().filter(|handle| confirmed.told.contains(confirmed.label(handle))).count();
     let all = decision.prepared().count();
@@ -96,8 +99,16 @@ fn row<'a>(decision: &'a Decision, confirmed: &Confirmed<'a>) -> Vec<String> {
         (None, done, all) => format!("{done} of {all} committed"),
     };
     let (records, bytes) = read_in(decision);
-    let letters = grouped(dead_letters(decision));
-    vec![decision.epoch.to_string(), decision.generation.to_string(), grouped(records), size(bytes), letters, all.to_string(), state]
+    let mut cells = vec![decision.epoch.to_string(), decision.generation.to_string(), grouped(records), size(bytes)];
+    if has_window {
+        cells.extend(change(decision).map_or([0, 0], |change| [change.rows, change.late]).map(grouped));
+    }
+    cells.extend([grouped(dead_letters(decision)), all.to_string(), state]);
+    cells
+}
+
+fn change(decision: &Decision) -> Option<&StateChange> {
+    decision.state.as_ref()?.change.as_ref()
 }
 
 /// How many of an epoch's records are dead letters.
@@ -105,8 +116,12 @@ fn dead_letters(decision: &Decision) -> u64 {
     decision.prepared().map(|handle| handle.dead_letters.len() as u64).sum()
 }
 
-/// Records and bytes read in an epoch. Every sink gets all of them, so they are those of one sink.
+/// Records and bytes read in an epoch. Without a window, every sink gets all of them, so they are
+/// those of one sink.
 fn read_in(decision: &Decision) -> (u64, u64) {
+    if let Some(StateChange { read, .. }) = change(decision) {
+        return (read.iter().map(|slice| slice.records).sum(), read.iter().map(|slice| slice.bytes).sum());
+    }
     let mut by_sink = BTreeMap::new();
     for handle in decision.prepared() {
         let sums: &mut (u64, u64) = by_sink.entry(&handle.transaction.sink).or_default();
@@ -126,7 +141,7 @@ fn decision_json(decision: &Decision, times: &Times, confirmed: &Confirmed<'_>) 
         "base": decision.base, "base_hash": decision.base_hash, "snapshot": decision.snapshot,
         "rewound_to": decision.rewound_to, "decided": times.decided.get(&decision.epoch),
         "records": records, "bytes": bytes, "dead_letters": dead_letters(decision), "positions": decision.positions, "handles": handles,
-        "once": once,
+        "once": once, "state": decision.state,
     }))
 }
 

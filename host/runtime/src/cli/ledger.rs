@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use weir_ledger::{Ledger, LedgerError, LedgerReader};
-use weir_protocol::{PipelineFacts, PipelineId};
+use weir_protocol::window::WindowState;
+use weir_protocol::{PipelineFacts, PipelineId, PipelineState};
 
 use super::Failure;
 use crate::config::LedgerConfig;
@@ -33,6 +34,11 @@ pub(super) async fn history(reader: &dyn LedgerReader, pipeline: &PipelineId) ->
     }
     let known = reader.pipelines().await.map_err(refused)?;
     Err(unknown_pipeline(pipeline, "the ledger", known.iter().map(|summary| summary.pipeline.as_str())))
+}
+
+/// The state that the newest decision names, or an empty one.
+pub(super) fn window_state(facts: &PipelineFacts) -> Result<WindowState, Failure> {
+    Ok(PipelineState::from_facts(facts).map_err(refused)?.window().cloned().unwrap_or_default())
 }
 
 /// The error suggests a similar name, or lists the known ones.

@@ -68,6 +68,16 @@ impl Output {
     }
 }
 
+/// An indented line with a label and a record's text. Control characters are escaped, so that a record
+/// cannot change the terminal.
+pub(super) fn labelled(label: &str, width: usize, text: Option<&str>) -> String {
+    let mut line = format!("  {label:<width$}  ");
+    for letter in text.unwrap_or("(null record)").chars() {
+        if letter.is_control() { line.extend(letter.escape_default()) } else { line.push(letter) }
+    }
+    line
+}
+
 /// Lays out rows in columns under a header. Numbers are right-aligned.
 pub(super) fn table(header: &[&str], rows: &[Vec<String>]) -> String {
     let width = |column: usize| {

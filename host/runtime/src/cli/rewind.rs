@@ -15,6 +15,7 @@ use super::ledger::{history, look, open};
 use super::output::Output;
 use crate::config::{Draft, ProcessVariables};
 use crate::error::{Exit, code};
+use crate::state_folder::StateFolder;
 use crate::supervisor;
 use crate::units::grouped;
 use weir_pipeline::lease::Lease;
@@ -23,13 +24,13 @@ use weir_pipeline::stop::Stop;
 
 pub(super) async fn set_pipeline_back(args: RewindArgs, output: Output) -> Result<Exit, Failure> {
     let draft = Draft::read(&args.config.config, &ProcessVariables)?;
-    let config = draft.ledger()?;
+    let config = draft.clone().ledger()?;
     let reader = look(&config).await?;
     history(reader.as_ref(), &args.pipeline).await?;
     let ledger = open(&config).await?;
     // Hold the lease during the prompt, so that the plan cannot change before the user confirms it.
     let (lease, holder) = supervisor::take_lease_alone(&ledger, &config).await?;
-    let done = plan_and_set_back(&args, reader.as_ref(), &ledger, &lease).await;
+    let done = plan_and_set_back(&args, draft, reader.as_ref(), &ledger, &lease).await;
     drop(lease);
     if let Err(error) = ledger.release_lease(&holder).await {
         tracing::warn!(%error, "cannot release the lease; the next start sees that this process is gone");
@@ -47,6 +48,7 @@ pub(super) async fn set_pipeline_back(args: RewindArgs, output: Output) -> Resul
 
 async fn plan_and_set_back(
     args: &RewindArgs,
+    draft: Draft,
     reader: &dyn LedgerReader,
     ledger: &Arc<dyn Ledger>,
     lease: &Lease,
@@ -54,11 +56,34 @@ async fn plan_and_set_back(
     let to = Epoch(args.to);
     let facts = history(reader, &args.pipeline).await?;
     let planned = rewind(&facts, to).map_err(|why| cannot(&facts, &why))?;
+    require_state(draft, &facts, to)?;
     confirm(&consequences(&facts, to, &planned), args.yes)?;
     set_back(ledger, lease, &facts, to).await.map_err(|why| match why {
         NotRewound::Cannot(why) => cannot(&facts, &why),
         NotRewound::Stop(stop) => stopped(stop),
     })
+}
+
+/// Refuses an epoch whose open windows are gone. Weir keeps fewer state files than decisions.
+fn require_state(draft: Draft, facts: &PipelineFacts, to: Epoch) -> Result<(), Failure> {
+    let files = |epoch: Epoch| {
+        let decision = facts.decisions.iter().find(|decision| decision.epoch == epoch);
+        decision.and_then(|decision| decision.state.as_ref()).map(|state| state.files.as_slice()).unwrap_or_default()
+    };
+    if files(to).is_empty() {
+        return Ok(());
+    }
+    let ledger = draft.clone().ledger()?;
+    let folder = StateFolder::new(&draft.state_folder(&facts.pipeline, &ledger)?, facts.ledger, &facts.pipeline);
+    let gone = |epoch| files(epoch).iter().find(|file| !folder.file(&file.name).metadata().is_ok_and(|found| found.len() == file.bytes));
+    let Some(file) = gone(to) else { return Ok(()) };
+    let message = format!(
+        "pipeline {} cannot be set back: the state file of epoch {to}, {}, is gone or incomplete; the possible epochs are {}",
+        facts.pipeline,
+        folder.file(&file.name).display(),
+        ranges(&rewindable(facts).into_iter().filter(|epoch| gone(*epoch).is_none()).collect())
+    );
+    Err(Failure::Coded { code: code::REWIND_NOT_POSSIBLE, message, exit: Exit::NotPossible })
 }
 
 fn stopped(stop: Stop) -> Failure {

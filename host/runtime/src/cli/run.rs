@@ -9,8 +9,7 @@ use tokio::sync::{Notify, watch};
 use super::Failure;
 use super::args::RunArgs;
 use super::display;
-use super::ledger::unknown_pipeline;
-use super::load::load;
+use super::load::{load, selected};
 use super::output::Output;
 use super::reload::Reloader;
 use crate::admin;
@@ -27,19 +26,12 @@ use weir_pipeline::shutdown;
 pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -> Result<Exit, Failure> {
     let hangups = Hangups::listen().map_err(no_signals)?;
     let (config, plugins) = load(args.config.path(), &args.engine).await?;
-    for pipeline in &args.pipeline {
-        if !config.pipelines.contains_key(pipeline) {
-            let known = config.pipelines.keys().map(|id| id.as_str());
-            return Err(unknown_pipeline(pipeline, &config.file.display().to_string(), known));
-        }
-    }
+    let checkpoints = Checkpoints::new(selected(&config, &args.pipeline)?.into_keys());
     let listener = match config.admin {
         Some(address) => Some(admin::listen(address).await?),
         None => None,
     };
     let (progress, watched) = watch::channel(Progress::default());
-    let runs = config.pipelines.keys().filter(|id| args.pipeline.is_empty() || args.pipeline.contains(id));
-    let checkpoints = Checkpoints::new(runs);
     let server = listener.map(|listener| tokio::spawn(admin::serve(listener, watched.clone(), checkpoints.clone())));
     let shown = !args.no_progress && io::stderr().is_terminal();
     let display = shown.then(|| tokio::spawn(display::show(watched.clone(), display)));
@@ -69,11 +61,11 @@ pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -
     Ok(exit(&outcome))
 }
 
-fn no_signals(error: io::Error) -> Failure {
+pub(super) fn no_signals(error: io::Error) -> Failure {
     Failure::Coded { code: code::INTERNAL, message: format!("Weir cannot listen for signals: {error}"), exit: Exit::Internal }
 }
 
-fn exit(outcome: &Outcome) -> Exit {
+pub(super) fn exit(outcome: &Outcome) -> Exit {
     match outcome {
         Outcome::Done | Outcome::StoodBy => Exit::Done,
         Outcome::Outstanding { .. } => Exit::CommitsOutstanding,
@@ -82,7 +74,7 @@ fn exit(outcome: &Outcome) -> Exit {
 }
 
 /// Prints the final summary. Errors were already logged when they happened.
-fn tell(outcome: &Outcome, last: &Progress, output: Output) {
+pub(super) fn tell(outcome: &Outcome, last: &Progress, output: Output) {
     if output.json {
         let (name, stopped) = match outcome {
             Outcome::Done => ("done", json!({})),

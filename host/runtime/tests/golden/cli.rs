@@ -1,5 +1,5 @@
-//! Command-line transcripts: `tests/golden/cli/*.trycmd`, and `tests/golden/operators/*.trycmd`,
-//! which use a ledger. `TRYCMD=overwrite` updates them.
+//! Command-line transcripts in `tests/golden`: `cli`, `steps` with the VRL plugin, and `operators`
+//! with a ledger. `TRYCMD=overwrite` updates them.
 
 use std::path::Path;
 
@@ -8,15 +8,34 @@ use weir_protocol::{Generation, Head, PipelineId};
 
 use super::ledger::{confirm, decision, manifest};
 
+fn transcripts() -> trycmd::TestCases {
+    let cases = trycmd::TestCases::new();
+    cases.register_bin("weir", trycmd::schema::Bin::Path(env!("CARGO_BIN_EXE_weir").into())).env("NO_COLOR", "1").env("WEIR_LOG", "");
+    cases
+}
+
 #[test]
 fn commands_answer_as_their_transcripts_say() {
     let cases = super::root().join("tests/golden/cli");
-    trycmd::TestCases::new()
-        .register_bin("weir", trycmd::schema::Bin::Path(env!("CARGO_BIN_EXE_weir").into()))
-        .env("NO_COLOR", "1")
-        .env("WEIR_LOG", "")
-        .case(cases.join("*.trycmd"))
-        .case(cases.join("*.toml"));
+    transcripts().case(cases.join("*.trycmd")).case(cases.join("*.toml"));
+}
+
+#[test]
+fn steps_are_checked_tested_and_tried_without_writing_anything() {
+    let (scratch, plugins) = (tempfile::tempdir().unwrap(), super::root().join("build/steps"));
+    assert!(plugins.is_dir(), "{} is not there; run `make steps` first", plugins.display());
+    let text = |path: &Path| path.to_str().unwrap().to_owned();
+    transcripts()
+        // Compiling the VRL plugin takes long, so the cache outlives the test.
+        .env("XDG_CACHE_HOME", env!("CARGO_TARGET_TMPDIR"))
+        .env("PLUGINS", text(&plugins))
+        .env("SCRATCH", text(scratch.path()))
+        .env("SECRET", "hunter2")
+        .insert_var("[SCRATCH]", text(scratch.path()))
+        .unwrap()
+        .case(super::root().join("tests/golden/steps/*.trycmd"))
+        .run();
+    assert_eq!(std::fs::read_dir(scratch.path()).unwrap().count(), 0);
 }
 
 /// The transcripts' configurations find the ledgers in `LEDGERS`: one that no host runs, and one
@@ -33,11 +52,8 @@ async fn commands_on_a_ledger_answer_as_their_transcripts_say() {
     let plugins = super::root().join("build/plugins");
     assert!(plugins.is_dir(), "{} is not there; run `make plugins` first", plugins.display());
     let text = |path: &Path| path.to_str().unwrap().to_owned();
-    let cases = trycmd::TestCases::new();
+    let cases = transcripts();
     cases
-        .register_bin("weir", trycmd::schema::Bin::Path(env!("CARGO_BIN_EXE_weir").into()))
-        .env("NO_COLOR", "1")
-        .env("WEIR_LOG", "")
         .env("XDG_CACHE_HOME", text(&folder.path().join("cache")))
         .env("LEDGERS", text(folder.path()))
         .env("PLUGINS", text(&plugins))

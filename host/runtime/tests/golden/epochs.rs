@@ -9,7 +9,7 @@ use weir_protocol::{Generation, Head, PipelineId};
 
 use super::ledger::{confirm, decision, manifest};
 
-const CONFIG: &str = "\
+pub(super) const CONFIG: &str = "\
 ledger: sqlite://weir.db
 pipelines: { orders: { source: { generate: {} }, sinks: { archive: { plugin: file }, doris: { plugin: doris } } } }
 ";
@@ -67,7 +67,7 @@ async fn epochs_names_the_pipelines_that_the_ledger_has() {
 }
 
 /// stdout, stderr and the exit code of a command.
-fn weir(folder: &Path, arguments: &[&str]) -> (String, String, i32) {
+pub(super) fn weir(folder: &Path, arguments: &[&str]) -> (String, String, i32) {
     let output = Command::new(env!("CARGO_BIN_EXE_weir")).current_dir(folder).args(arguments).env("WEIR_LOG", "").output().unwrap();
     (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap(), output.status.code().unwrap())
 }

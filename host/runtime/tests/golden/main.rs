@@ -8,6 +8,7 @@ mod docs;
 mod epochs;
 mod ledger;
 mod plugins;
+mod state;
 
 use std::path::{Path, PathBuf};
 

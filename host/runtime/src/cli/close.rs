@@ -1,0 +1,97 @@
+//! `weir close PIPELINE` closes the open windows of a stopped pipeline, and writes their rows.
+
+use serde::Serialize;
+use serde_json::json;
+use tokio::sync::{Notify, watch};
+use weir_pipeline::checkpoint::Checkpoints;
+use weir_pipeline::lease::Wait;
+use weir_pipeline::progress::Progress;
+use weir_pipeline::shutdown;
+use weir_protocol::{PipelineFacts, PipelineId};
+use weir_steps::window::format_time;
+
+use super::args::CloseArgs;
+use super::ledger::{history, look, window_state};
+use super::load::{load, selected};
+use super::output::Output;
+use super::{Failure, run};
+use crate::endpoints::pipelines;
+use crate::error::{Exit, code};
+use crate::signals::{self, Hangups};
+use crate::supervisor::{self, Outcome, RunOptions};
+use crate::units::counted;
+
+pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failure> {
+    let (mut config, plugins) = load(&args.config.config, &args.engine).await?;
+    let (id, only) = (&args.pipeline, vec![args.pipeline.clone()]);
+    selected(&config, &only)?;
+    let Some(window) = config.pipelines.get_mut(id).and_then(|pipeline| pipeline.settings.steps.window.as_mut()) else {
+        let message = format!("pipeline {id} has no window; if you removed it, put it back until it is closed");
+        return Err(Failure::Coded { code: code::USAGE_NO_WINDOW, message, exit: Exit::Usage });
+    };
+    window.close_only = true;
+    let facts = async || history(look(&config.ledger).await?.as_ref(), id).await;
+    let before = facts().await?;
+
+    let ((_reloads, pipelines), (progress, watched)) = (watch::channel(pipelines(&config, &plugins)), watch::channel(Progress::default()));
+    let options = RunOptions { pipelines, checkpoints: Checkpoints::new(only.iter()), only, progress, wait: Wait::No };
+    let ((stopper, shutdown), ignored_reload) = (shutdown::channel(), Notify::new());
+    let hangups = Hangups::listen().map_err(run::no_signals)?;
+    // The signal handlers are in place before the ledger opens.
+    let outcome = tokio::select! {
+        biased;
+        error = signals::handle(hangups, stopper, &ignored_reload) => return Err(run::no_signals(error)),
+        outcome = supervisor::run(&config.ledger, config.lease.period, options, shutdown.clone()) => outcome?,
+    };
+    if !matches!(outcome, Outcome::Done) {
+        run::tell(&outcome, &watched.borrow(), output);
+        return Ok(run::exit(&outcome));
+    }
+    let closed = Closed::between(&before, &facts().await?)?;
+    if output.json {
+        output.data(&json!(closed).to_string());
+    } else {
+        closed.lines(shutdown.asked()).iter().for_each(|line| output.tell(&format!("{id}: {line}")));
+    }
+    Ok(if shutdown.asked() && closed.open_windows > 0 { Exit::NotPossible } else { Exit::Done })
+}
+
+/// The result, as the ledger has it.
+#[derive(Serialize)]
+struct Closed {
+    pipeline: PipelineId,
+    windows: u64,
+    records: u64,
+    rows: u64,
+    /// Records before this time are late.
+    closed_ms: Option<i64>,
+    open_windows: u64,
+}
+
+impl Closed {
+    fn between(before: &PipelineFacts, after: &PipelineFacts) -> Result<Self, Failure> {
+        let (was, is) = (window_state(before)?, window_state(after)?);
+        let decided = after.decisions.iter().filter(|decision| decision.epoch > before.head.epoch);
+        let changes = decided.filter_map(|decision| decision.state.as_ref()?.change.as_ref());
+        let (records, rows) = changes.fold((0, 0), |(records, rows), change| (records + change.closed, rows + change.rows));
+        // Abandoned windows are gone, but were not closed.
+        let windows = if records == 0 { 0 } else { was.windows.saturating_sub(is.windows) };
+        Ok(Self { pipeline: after.pipeline.clone(), windows, records, rows, closed_ms: is.closed_ms, open_windows: is.windows })
+    }
+
+    fn lines(&self, was_interrupted: bool) -> Vec<String> {
+        let mut lines = Vec::new();
+        if let Some(until) = self.closed_ms.filter(|_| self.windows > 0).map(format_time) {
+            let (windows, records, rows) = (counted(self.windows, "window"), counted(self.records, "record"), counted(self.rows, "row"));
+            lines.push(format!("closed {windows} with {records}, and wrote {rows}; records before {until} are now late"));
+        }
+        if self.open_windows > 0 {
+            let reason = if was_interrupted { "a signal stopped the command" } else { "a window in the future cannot be closed" };
+            lines.push(format!("left {} open, because {reason}", counted(self.open_windows, "window")));
+        }
+        if lines.is_empty() {
+            lines.push("no window is open".to_owned());
+        }
+        lines
+    }
+}

@@ -1,0 +1,93 @@
+//! `weir test` runs the `tests` of pipelines. It opens no source, sink or ledger.
+
+mod records;
+
+use serde::Serialize;
+use serde_json::json;
+use weir_records::source::SourceError;
+
+use super::Failure;
+use super::args::TestArgs;
+use super::load::{load, selected};
+use super::output::{Output, labelled};
+use crate::config::{PipelineConfig, Test};
+use crate::error::{Exit, code};
+use crate::evaluate::{evaluate, text};
+use crate::units::counted;
+
+const LABEL_WIDTH: usize = 10;
+
+pub(super) async fn test(args: TestArgs, output: Output) -> Result<Exit, Failure> {
+    let (config, _) = load(args.config.path(), &args.engine).await?;
+    let (mut reports, mut failed) = (Vec::new(), 0);
+    for (id, pipeline) in selected(&config, &args.pipeline)? {
+        for (number, test) in (1..).zip(&pipeline.tests) {
+            let differences =
+                run(pipeline, test).await.unwrap_or_else(|error| vec![Difference::new("error", format!("{}: {error}", error.code))]);
+            let passed = differences.is_empty();
+            failed += usize::from(!passed);
+            reports.push(json!({ "pipeline": id, "number": number, "name": test.name, "passed": passed, "differences": differences }));
+            if !output.json {
+                let name = if test.name.is_empty() { String::new() } else { format!(" ({})", test.name) };
+                output.data(&format!("{:<6}  {id}: test {number}{name}", if passed { "ok" } else { "FAILED" }));
+                differences.iter().for_each(|one| output.data(&labelled(one.kind, LABEL_WIDTH, one.text.as_deref())));
+            }
+        }
+    }
+    if reports.is_empty() {
+        let message = "there are no tests to run; add `tests: [{ input: …, output: … }]` to a pipeline".to_owned();
+        return Err(Failure::Coded { code: code::CONFIG_MISSING_KEY, message, exit: Exit::NotConformant });
+    }
+    let passed = reports.len() - failed;
+    output.data(&match output.json {
+        true => json!({ "passed": passed, "failed": failed, "tests": reports }).to_string(),
+        false => format!("{passed} passed, {failed} failed"),
+    });
+    Ok(if failed == 0 { Exit::Done } else { Exit::NotConformant })
+}
+
+/// One way in which a result differs from its test.
+#[derive(Serialize)]
+struct Difference {
+    kind: &'static str,
+    /// `None` is a null record.
+    text: Option<String>,
+}
+
+impl Difference {
+    fn new(kind: &'static str, text: impl Into<Option<String>>) -> Self {
+        Self { kind, text: text.into() }
+    }
+}
+
+async fn run(pipeline: &PipelineConfig, test: &Test) -> Result<Vec<Difference>, SourceError> {
+    let input = records::shape(&test.input, pipeline.source.kind().format())?;
+    let given = records::encode(&test.input, &input).await?;
+    let evaluation = evaluate(&pipeline.settings.steps, &input, &given.iter().map(Option::as_deref).collect()).await?;
+    let expected = records::encode(&test.output, &evaluation.format).await?;
+    let same = |one, other| records::same(one, other, evaluation.format.format);
+
+    let (mut differences, mut unexpected) = (Vec::new(), evaluation.output().collect::<Vec<_>>());
+    for record in &expected {
+        match unexpected.iter().position(|found| same(record, *found)) {
+            Some(index) => _ = unexpected.remove(index),
+            None => differences.push(Difference::new("missing", text(record))),
+        }
+    }
+    differences.extend(unexpected.into_iter().map(|record| Difference::new("unexpected", text(record))));
+    if differences.is_empty() && evaluation.rows.is_none() {
+        let early = expected.iter().zip(evaluation.output()).find(|(record, found)| !same(record, found));
+        differences.extend(early.map(|(_, found)| Difference::new("too early", text(found))));
+    }
+    let rejected = evaluation.rejected().count();
+    if rejected != test.rejected {
+        for (record, reason) in evaluation.rejected() {
+            differences.push(Difference::new("rejected", format!("{}: {reason}", text(record).as_deref().unwrap_or("null"))));
+        }
+        if test.rejected > 0 {
+            differences
+                .push(Difference::new("expected", format!("{}, but found {rejected}", counted(test.rejected as u64, "rejected record"))));
+        }
+    }
+    Ok(differences)
+}
