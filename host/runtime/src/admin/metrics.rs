@@ -32,6 +32,7 @@ pub(super) fn text(progress: &Progress, now: Instant) -> Result<String, fmt::Err
     gauges(&mut registry, progress);
     ages(&mut registry, progress, now);
     sinks(registry.sub_registry_with_prefix("sink"), progress, now);
+    windows(registry.sub_registry_with_prefix("window"), progress);
     let mut text = String::new();
     encode(&mut text, &registry)?;
     Ok(text)
@@ -142,4 +143,31 @@ fn sinks(registry: &mut Registry, progress: &Progress, now: Instant) {
         "Time until the target may forget an unconfirmed transaction; absent if none can expire",
         left,
     );
+}
+
+fn windows(registry: &mut Registry, progress: &Progress) {
+    let [time, next_close]: [Family<Labels, Seconds>; 2] = Default::default();
+    let [open, keys, memory, held_back]: [Family<Labels, Count>; 4] = Default::default();
+    let late: Family<Labels, Counter> = Family::default();
+    for (labels, window) in labels(progress).filter_map(|(labels, pipeline)| Some((labels, pipeline.window.as_ref()?))) {
+        for (family, time_ms) in [(&time, window.time_ms), (&next_close, window.next_close_ms)] {
+            if let Some(time_ms) = time_ms {
+                family.get_or_create(&labels).set(time_ms as f64 / 1000.0);
+            }
+        }
+        open.get_or_create(&labels).set(window.open_windows);
+        keys.get_or_create(&labels).set(window.keys);
+        memory.get_or_create(&labels).set(window.memory_bytes.unwrap_or_default());
+        late.get_or_create(&labels).inc_by(window.late_records);
+        if let Some(split) = &window.held_back_by {
+            held_back.get_or_create(&[labels, vec![("split", split.clone())]].concat()).set(1);
+        }
+    }
+    registry.register("time_seconds", "The event time reached, since 1970; absent until there is one", time);
+    registry.register("next_close_seconds", "The end of the oldest open window, since 1970; absent if none is open", next_close);
+    registry.register("held_back", "1 for the split that holds back the time", held_back);
+    registry.register("open", "Open windows", open);
+    registry.register("keys", "Keys, summed over the open windows", keys);
+    registry.register("memory_bytes", "Estimated memory of the open windows", memory);
+    registry.register("late_records", "Late records since the pipeline got its window", late);
 }

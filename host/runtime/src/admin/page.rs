@@ -12,6 +12,7 @@ use super::health::{self, Kind};
 use super::rates::Rates;
 use crate::error::pages;
 use crate::units::{ago, grouped, size, time};
+use crate::window_status;
 
 pub(super) const HEADERS: [(HeaderName, &str); 3] = [
     (header::CONTENT_TYPE, "text/html; charset=utf-8"),
@@ -139,6 +140,9 @@ impl Page {
                         }
                     }
                 }
+                @if let Some(window) = &pipeline.window {
+                    ul .window { @for line in window_status::explain(id, window) { li { (with_code(&line)) } } }
+                }
                 @for waiting in &pipeline.waiting { (self.transaction(waiting)) }
                 (self.error(pipeline))
             }
@@ -168,14 +172,20 @@ impl Page {
                     pre { (message) }
                     p {
                         b { "What to do: " }
-                        // The manual marks code with backticks.
-                        @for (index, text) in pages::remedy(code).unwrap_or_default().split('`').enumerate() {
-                            @if index % 2 == 1 { code { (text) } } @else { (text) }
-                        }
+                        (with_code(pages::remedy(code).unwrap_or_default()))
                         " More: " code { "weir explain " (code) }
                     }
                 }
             }
+        }
+    }
+}
+
+/// Shows text between backticks as code.
+fn with_code(text: &str) -> Markup {
+    html! {
+        @for (index, part) in text.split('`').enumerate() {
+            @if index % 2 == 1 { code { (part) } } @else { (part) }
         }
     }
 }

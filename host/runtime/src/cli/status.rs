@@ -9,13 +9,15 @@ use weir_protocol::{Epoch, PipelineFacts, PipelineId, SinkId};
 
 use super::Failure;
 use super::args::StatusArgs;
-use super::ledger::{look, refused, unknown_pipeline};
+use super::ledger::{look, refused, unknown_pipeline, window_state};
 use super::output::{Output, table};
 use crate::config::{Draft, ProcessVariables};
 use crate::error::{Exit, code};
 use crate::units::{ago, time};
+use crate::window_status;
 use weir_pipeline::owed::Owed;
 use weir_pipeline::standing::{Standing, Told};
+use weir_pipeline::window::WindowProgress;
 
 pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Failure> {
     let draft = Draft::read(&args.config.config, &ProcessVariables)?;
@@ -72,7 +74,9 @@ async fn pipelines(reader: &dyn LedgerReader, only: Option<&PipelineId>, configu
         let times = reader.times(&summary.pipeline).await.map_err(refused)?;
         let owed = Owed::of(&facts, &times).map_err(refused)?;
         let configured = configured.iter().any(|name| name == summary.pipeline.as_str());
-        pipelines.push(Pipeline { facts, times, owed, configured, told: None });
+        let state = window_state(&facts)?;
+        let decided_window = (facts.manifest.window.is_some() || state.windows > 0).then(|| WindowProgress::from(&state));
+        pipelines.push(Pipeline { facts, decided_window, times, owed, configured, told: None });
     }
     Ok(pipelines)
 }
@@ -83,11 +87,17 @@ struct Pipeline {
     owed: Owed,
     /// Whether the configuration has it.
     configured: bool,
+    /// Its window after the newest decision.
+    decided_window: Option<WindowProgress>,
     /// The state that a running host reports.
     told: Option<Told>,
 }
 
 impl Pipeline {
+    fn window(&self) -> Option<&WindowProgress> {
+        self.told.as_ref().and_then(|told| told.window.as_ref()).or(self.decided_window.as_ref())
+    }
+
     fn row(&self) -> Vec<String> {
         let left = match (self.owed.transactions.is_empty(), self.owed.left_ms()) {
             (true, _) => String::new(),
@@ -122,6 +132,7 @@ impl Pipeline {
             let age = told.oldest_open_s.filter(|age| *age > 0).map(|age| time(Duration::from_secs(age)));
             remarks.extend(age.map(|age| format!("{id}: the oldest open transaction is {age} old")));
         }
+        remarks.extend(self.window().into_iter().flat_map(|window| window_status::explain(id, window)).map(|line| format!("{id}: {line}")));
         let joined = self.facts.manifest.past.joined.iter();
         remarks.extend(
             joined.map(|(sink, since)| format!("{id}: sink {sink} has every record from epoch {since} on, but lacks some earlier records")),
@@ -142,13 +153,17 @@ impl Pipeline {
     }
 
     fn json(&self) -> Value {
-        json!({
+        let mut data = json!({
             "configured": self.configured, "state": self.told.as_ref().map(|told| told.state), "note": self.told.as_ref().map(|told| &told.note), "sinks": self.sinks(),
             "generation": self.facts.generation, "head": self.facts.head, "decided": self.times.decided.get(&self.facts.head.epoch),
             "unconfirmed": self.owed.transactions.len(), "sweeps": self.owed.sweeps.iter().map(|sweep| sweep.generation).collect::<Vec<_>>(),
             "undecided_may_exist": self.facts.undecided_may_exist,
             "oldest_ms": self.owed.oldest_ms(), "left_ms": self.owed.left_ms(),
             "lag": self.told.as_ref().map(|told| told.lag), "oldest_open_s": self.told.as_ref().map(|told| told.oldest_open_s),
-        })
+        });
+        if let Some((data, window)) = data.as_object_mut().zip(self.window()) {
+            data.insert("window".to_owned(), json!(window));
+        }
+        data
     }
 }
