@@ -65,7 +65,11 @@ impl EpochDraft<'_> {
 
     /// Like [`Self::seal`], but a snapshot omits `forgettable` splits, unless an unconfirmed handle
     /// names them. `state` is the window's state, if the epoch changed it.
-    pub fn seal_with(self, forgettable: &BTreeSet<SplitId>, mut state: Option<Box<WindowState>>) -> Result<Option<Decision>, ProtocolError> {
+    pub fn seal_with(
+        self,
+        forgettable: &BTreeSet<SplitId>,
+        mut state: Option<Box<WindowState>>,
+    ) -> Result<Option<Decision>, ProtocolError> {
         let epoch = self.state.head().epoch.next();
         if let Some(lane) = self.lanes.keys().copied().find(|lane| lane.0 >= self.manifest.lanes) {
             return Err(ProtocolError::NoSuchLane { epoch, lane, lanes: self.manifest.lanes });
@@ -126,7 +130,8 @@ impl EpochDraft<'_> {
             positions,
             handles,
             once: Vec::new(),
-            rewound_to: None, state: state.or_else(|| self.manifest.window.as_ref().and(self.state.window()).map(WindowState::repeated)),
+            rewound_to: None,
+            state: state.or_else(|| self.manifest.window.as_ref().and(self.state.window()).map(WindowState::repeated)),
         }))
     }
 

@@ -40,9 +40,9 @@ mod older;
 pub mod past;
 pub mod permit;
 pub mod state;
-pub mod window;
 #[cfg(test)]
 mod tests;
+pub mod window;
 
 pub use code::{Code, Fault, Retry};
 pub use delivery::{AtLeastOnce, AtMostOnce, CommittedFirst, OncePermit, Rights, UndecidedPermit, Withheld};

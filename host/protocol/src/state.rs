@@ -33,7 +33,8 @@ impl PipelineState {
     pub fn from_facts(facts: &PipelineFacts) -> Result<Self, ProtocolError> {
         let mut state = Self {
             head: Head::GENESIS,
-            positions: Positions::new(), window: None,
+            positions: Positions::new(),
+            window: None,
             unconfirmed: BTreeMap::new(),
             lost: BTreeSet::new(),
             decisions_since_snapshot: 0,

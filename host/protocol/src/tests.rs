@@ -23,6 +23,7 @@ mod rewind;
 mod seal;
 mod settle;
 mod state;
+mod window;
 
 use crate::decide::{EpochDraft, LaneEpoch};
 use crate::*;
@@ -96,7 +97,8 @@ fn manifest(sinks: &[&str]) -> Manifest {
         source: "data/*".to_owned(),
         delivery: Delivery::ExactlyOnce,
         sinks,
-        after_silence: false, window: None,
+        after_silence: false,
+        window: None,
         past: Default::default(),
     }
 }

@@ -91,7 +91,9 @@ fn check_output(decision: &Decision, change: &StateChange) -> Result<(), Violati
             return broken("EO-6", format!("epoch {epoch}: sink {sink}, lane {lane}: {problem}"));
         }
     }
-    for (lane, what, due) in [(ROWS_LANE, "rows", change.rows), (LATE_LANE, "late records", if change.keeps_late { change.late } else { 0 })] {
+    for (lane, what, due) in
+        [(ROWS_LANE, "rows", change.rows), (LATE_LANE, "late records", if change.keeps_late { change.late } else { 0 })]
+    {
         let found = lanes.get(&lane).map_or(0, |holdings| count(holdings.read));
         if found != due {
             return broken("EO-6", format!("epoch {epoch} has {due} {what}, but its handles hold {found}"));
