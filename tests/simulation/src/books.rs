@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use weir_protocol::{Decision, Delivery, Epoch, Generation, Hash, Label, Manifest, PreparedHandle, SinkId, SplitId, Transaction};
 
-use crate::records::{Record, record_at};
+use crate::plan::Plan;
+use crate::records::Record;
 
 /// A record, and a sink that it is for.
 pub(crate) type Given = (SinkId, SplitId, u64);
@@ -134,13 +135,18 @@ impl Books {
         self.named.get(label).is_some_and(|named| !named.is_once)
     }
 
+    /// The epoch of a transaction that a decision or a replacement names.
+    pub(crate) fn epoch_of(&self, label: &Label) -> Option<Epoch> {
+        self.named.get(label).map(|named| named.says.transaction.epoch)
+    }
+
     /// Is it to be committed once by the generation that runs?
     pub(crate) fn is_committed_once_now(&self, label: &Label) -> bool {
         self.named.get(label).is_some_and(|named| named.is_once) && self.begun.get(label).is_some_and(|generation| self.runs(*generation))
     }
 
     /// Records a durable decision. Returns true if it is new.
-    pub(crate) fn decided(&mut self, decision: &Decision) -> bool {
+    pub(crate) fn decided(&mut self, decision: &Decision, plan: &Plan) -> bool {
         let hash = decision.head().map(|head| head.hash).unwrap_or(Hash::GENESIS);
         if !self.made.insert(hash) {
             return false;
@@ -148,7 +154,7 @@ impl Books {
         let mut reached = self.reached.get(&decision.base).cloned().unwrap_or_default();
         match decision.rewound_to {
             Some(to) => reached = self.set_back(&reached, to),
-            None => self.go_on(&mut reached, decision),
+            None => self.go_on(&mut reached, decision, plan),
         }
         self.reached.insert(decision.epoch, reached);
         for (handle, is_once) in decision.handles.iter().map(|handle| (handle, false)).chain(decision.once.iter().map(|once| (once, true)))
@@ -160,10 +166,10 @@ impl Books {
     }
 
     /// Marks the records up to these positions as decided, except for sinks that are left out.
-    fn go_on(&mut self, reached: &mut BTreeMap<SplitId, u64>, decision: &Decision) {
+    fn go_on(&mut self, reached: &mut BTreeMap<SplitId, u64>, decision: &Decision, plan: &Plan) {
         let left_out = self.leaving_out.get(&decision.generation).cloned().unwrap_or_default();
         for (split, position) in &decision.positions {
-            let (from, to) = (reached.get(split).copied().unwrap_or_default(), record_at(position));
+            let (from, to) = (reached.get(split).copied().unwrap_or_default(), plan.output_at(split, position));
             for (sink, number) in left_out.iter().flat_map(|sink| (from..to).map(move |number| (sink, number))) {
                 *self.left_out.entry((sink.clone(), split.clone(), number)).or_default() += 1;
             }

@@ -15,6 +15,11 @@ impl Dice {
         Self(Mutex::new(fastrand::Rng::with_seed(seed)))
     }
 
+    /// Other dice, whose draws leave these as they are.
+    pub(crate) fn aside(&self) -> Self {
+        Self::new(!self.lock().get_seed())
+    }
+
     pub(crate) fn between(&self, range: RangeInclusive<u64>) -> u64 {
         self.lock().u64(range)
     }

@@ -7,18 +7,23 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use weir_pipeline::clock::WallClock;
 use weir_pipeline::dead_letters::limits::{Limits, Recent};
 use weir_pipeline::settings::{CheckpointConfig, RestartConfig};
+use weir_pipeline::window::StateStore;
 use weir_pipeline::{Endpoints, Settings, Sink};
-use weir_protocol::{Position, Positions, SinkId, SplitId};
+use weir_protocol::{LedgerId, Position, Positions, SinkId, SplitId};
 use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader, Undecodable};
-use weir_records::{Batch, Format, Framing, Input};
+use weir_records::{Batch, Framing, Input};
+use weir_steps::Inputs;
 
 use crate::Sabotage;
+use crate::folder::HostFolder;
 use crate::host::Host;
 use crate::kinds::Kind;
-use crate::records::{Reader, Reading, Record};
+use crate::records::{Reader, Reading};
 use crate::sink::HostSink;
+use crate::time::{LONG_AFTER_MS, TimeOfDay};
 
 weir_protocol::codes! {
     CHANGED = "made-up-changed", User, Never, "The records before a position are others now.";
@@ -33,7 +38,6 @@ pub(crate) struct Ends {
 impl Ends {
     pub(crate) fn settings(&self) -> Settings {
         let (world, plan) = (&self.host.world, &self.host.world.plan);
-        let has_letters = plan.sinks.values().any(|sink| sink.dead_letters);
         let most = if world.any_letters.get() { u64::MAX } else { plan.letters_allowed };
         let limits = Limits {
             stop_after: most,
@@ -44,6 +48,7 @@ impl Ends {
         };
         Settings {
             lanes: self.host.lanes,
+            steps: world.steps_of_plan(),
             checkpoint: CheckpointConfig {
                 interval: Duration::from_millis(plan.epoch_interval),
                 records: Some(plan.epoch_records),
@@ -51,7 +56,7 @@ impl Ends {
             },
             delivery: self.host.delivery,
             restart: RestartConfig { backoff: Duration::from_millis(200), max_backoff: Duration::from_secs(10), attempts: None },
-            dead_letters: has_letters.then_some(limits),
+            dead_letters: plan.has_letters().then_some(limits),
             same_target: Vec::new(),
             abandon: Vec::new(),
             file: "weir.yaml".to_owned(),
@@ -65,12 +70,20 @@ impl Endpoints for Ends {
     }
 
     fn input(&self) -> Input {
-        Input { format: Format::Lines, columns: Vec::new() }
+        self.host.world.plan.flow.input()
     }
 
-    fn sinks(&self, _input: &Input) -> BTreeMap<SinkId, Arc<dyn Sink>> {
+    fn sinks(&self, _inputs: &Inputs) -> BTreeMap<SinkId, Arc<dyn Sink>> {
         let all = self.host.world.plan.sinks.iter().filter(|(id, _)| self.host.leaves_out.as_ref() != Some(*id));
         all.map(|(id, plan)| (id.clone(), Arc::new(HostSink::new(&self.host, id, plan)) as Arc<dyn Sink>)).collect()
+    }
+
+    fn state_store(&self, _ledger: LedgerId) -> Arc<dyn StateStore> {
+        Arc::new(HostFolder { host: self.host.clone() })
+    }
+
+    fn wall_clock(&self) -> Arc<dyn WallClock> {
+        Arc::new(TimeOfDay { clock: self.host.world.clock, began_ms: LONG_AFTER_MS })
     }
 }
 
@@ -90,7 +103,7 @@ impl Source for MadeUp {
     }
 
     async fn prepare(&mut self) -> Result<Input, SourceError> {
-        Ok(Input { format: Format::Lines, columns: Vec::new() })
+        Ok(self.host.world.plan.flow.input())
     }
 
     async fn discover(&mut self, _known: &Positions) -> Result<Vec<SplitId>, SourceError> {
@@ -137,10 +150,10 @@ impl SplitReader for HostReader {
         let most = world.plan.batch_records.min(u64::from(limits.records));
         let found = self.reader.read(&world.records.borrow(), most);
         Ok(match found {
-            Reading::Batch(records) => Read::Batch(batch(&self.split, first, &records, limits.ends)),
+            Reading::Batch(records) => Read::Batch(batch(&self.split, first, records.iter().map(|record| world.line(record)), limits.ends)),
             Reading::Undecodable(record) => {
                 world.count(Kind::Undecodable);
-                let bytes = Bytes::from(record.bytes().trim_end().to_owned());
+                let bytes = Bytes::from(world.line(&record));
                 let error = SourceError::stop(UNDECODABLE, format!("record {first} of {} cannot be decoded", self.split));
                 Read::Undecodable(Undecodable { split: self.split.clone(), record: first, bytes, is_cut: false, error })
             }
@@ -157,13 +170,14 @@ impl SplitReader for HostReader {
     }
 }
 
-fn batch(split: &SplitId, first: u64, records: &[Record], with_ends: bool) -> Batch {
+pub(crate) fn batch(split: &SplitId, first: u64, lines: impl Iterator<Item = String>, with_ends: bool) -> Batch {
     let mut bytes = Vec::new();
     let mut ends = Vec::new();
-    for record in records {
-        bytes.extend_from_slice(record.bytes().as_bytes());
+    for line in lines {
+        bytes.extend_from_slice(line.as_bytes());
+        bytes.push(b'\n');
         ends.push(u32::try_from(bytes.len()).unwrap());
     }
-    let count = u32::try_from(records.len()).unwrap();
+    let count = u32::try_from(ends.len()).unwrap();
     Batch::new(split.clone(), first, count, Framing::LineFeed, bytes.into(), with_ends.then(|| ends.into()))
 }

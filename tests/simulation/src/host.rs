@@ -36,7 +36,7 @@ pub(crate) struct Host {
     pub(crate) leaves_out: Option<SinkId>,
     pub(crate) holder: Holder,
     pub(crate) stopper: Stopper,
-    shutdown: Shutdown,
+    pub(crate) shutdown: Shutdown,
     /// Sends the running process its configuration.
     pipelines: Value<Option<watch::Sender<Pipelines>>>,
     /// The ledger cannot be reached from here until then.
@@ -106,7 +106,7 @@ impl Host {
     /// Starts it. The task ends with the process, however that ends.
     pub(crate) fn start(self: &Arc<Self>, sets_back: bool) -> JoinHandle<()> {
         let host = self.clone();
-        let task = tokio::spawn(async move { if sets_back { host.set_back().await } else { host.run().await } });
+        let task = tokio::spawn(async move { if sets_back { host.set_back(None).await } else { host.run().await } });
         self.task.set(Some(task.abort_handle()));
         task
     }
@@ -201,6 +201,20 @@ impl Host {
         [(self.world.pipeline.clone(), Pipeline { settings: endpoints.settings(), endpoints: Arc::new(endpoints) })].into()
     }
 
+    pub(crate) fn process(self: &Arc<Self>, pipelines: watch::Receiver<Pipelines>, progress: watch::Sender<Progress>) -> Process {
+        Process {
+            ledger: self.ledger(),
+            ledger_name: "the ledger".to_owned(),
+            holder: self.holder.clone(),
+            boot_clock: Arc::new(self.world.clock),
+            pipelines,
+            only: Vec::new(),
+            progress,
+            wait: Wait::StandBy,
+            checkpoints: Default::default(),
+        }
+    }
+
     async fn run(self: Arc<Self>) {
         let world = &self.world;
         world.note(&self.name, || format!("starts with {} lanes, {}", self.lanes, self.delivery));
@@ -208,18 +222,7 @@ impl Host {
         tokio::spawn(listen(self.clone(), watched));
         let (reloads, pipelines) = watch::channel(self.configuration());
         self.pipelines.set(Some(reloads));
-        let process = Process {
-            ledger: self.ledger(),
-            ledger_name: "the ledger".to_owned(),
-            holder: self.holder.clone(),
-            boot_clock: Arc::new(world.clock),
-            pipelines,
-            only: Vec::new(),
-            progress,
-            wait: Wait::StandBy,
-            checkpoints: Default::default(),
-        };
-        let ended = process.run(self.shutdown.clone()).await;
+        let ended = self.process(pipelines, progress).run(self.shutdown.clone()).await;
         world.note(&self.name, || format!("ends: {ended:?}"));
         match ended {
             // A host that was asked to stop does not wait for leftovers to settle. The next host
@@ -243,7 +246,8 @@ impl Host {
     }
 
     /// Rewinds to an older epoch, if the lease is free and everything is known to be visible.
-    async fn set_back(self: Arc<Self>) {
+    /// Without `to`, the epoch is drawn.
+    pub(crate) async fn set_back(self: Arc<Self>, to: Option<Epoch>) {
         let world = &self.world;
         world.note(&self.name, || "wants to set the pipeline back".to_owned());
         let ledger = self.ledger();
@@ -251,8 +255,13 @@ impl Host {
         let progress = watch::channel(Progress::default()).0;
         let Ok(Taken::Lease { lease, .. }) = lease::take(claim, &self.shutdown, &progress).await else { return };
         if let Ok(Some(history)) = ledger.peek(&world.pipeline).await {
-            let epochs: Vec<Epoch> = rewindable(&history).into_iter().collect();
-            if let Some(to) = world.dice.pick(&epochs).copied() {
+            // `weir rewind` refuses an epoch whose state is no longer kept.
+            let has_state = |epoch: &Epoch| {
+                let states = history.decisions.iter().filter(|decision| decision.epoch == *epoch).flat_map(|decision| &decision.state);
+                states.flat_map(|state| &state.files).all(|file| world.folder.borrow().has_whole(&file.name))
+            };
+            let epochs: Vec<Epoch> = rewindable(&history).into_iter().filter(has_state).collect();
+            if let Some(to) = to.or_else(|| world.dice.pick(&epochs).copied()) {
                 let done = set_back(&ledger, &lease, &history, to).await;
                 world.note(&self.name, || format!("ends: {done:?}"));
                 match done {

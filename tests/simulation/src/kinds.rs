@@ -199,6 +199,33 @@ kinds! {
     /// A record is not there, because its sink was left out when it was read.
     NotGivenAtTheEnd = "record missing where its sink was out",
 
+    /// A decision of a pipeline with stateless steps.
+    DecidedBehindSteps = "epoch decided behind steps",
+    /// A repair applied the steps again.
+    StepsRefilled = "handle filled anew through steps",
+    /// A decision with rows.
+    WindowClosed = "windows closed",
+    /// A decision with late records for a sink.
+    LateKept = "late records kept",
+    /// A decision with late records that no sink gets.
+    LateDropped = "late records dropped",
+    /// A repair read rows or late records from their file.
+    OutputRefilled = "handle filled anew from a window's file",
+    /// A start read a state file.
+    StateLoaded = "state loaded",
+    /// A rewind named an older state.
+    StateRewound = "set back to an older state",
+    /// A host asked for the names of the files.
+    FolderListed = "state folder listed",
+    /// A call to the state folder took seconds.
+    FolderSlow = "state folder slow",
+    /// A call to the state folder failed.
+    FolderFails = "state folder failed",
+    /// A host removed a whole file.
+    FileRemoved = "window's file removed",
+    /// A host removed what a crash or a failed write had left.
+    PartialFileRemoved = "partial file removed",
+
     /// A debt was written.
     DebtOwed = "debt owed",
     /// A debt was struck.

@@ -11,7 +11,9 @@
 //! In reading order: [`plan`] (a seed's initial choices), [`time`], [`shared`], [`world`] (shared
 //! state and checks), [`books`] (decided and visible records), [`records`], [`target`], [`host`] (a
 //! process), [`endpoints`] and [`sink`] (its source and sinks), [`calls`] and [`ledger`] (faults in
-//! its requests), [`nemesis`] (external faults), [`sabotage`] (deliberate bugs in hosts).
+//! its requests), [`nemesis`] (external faults), [`sabotage`] (deliberate bugs in hosts). For steps
+//! and windows: [`flow`] and [`step`] (the steps), [`folder`] (state files), [`sums`] (the model),
+//! and `scripts` (tests that play chosen events in the same world).
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
 
@@ -19,6 +21,8 @@ mod books;
 mod calls;
 mod dice;
 mod endpoints;
+mod flow;
+mod folder;
 mod host;
 mod kinds;
 mod ledger;
@@ -27,8 +31,12 @@ mod nemesis;
 mod plan;
 mod records;
 mod sabotage;
+#[cfg(test)]
+mod scripts;
 mod shared;
 mod sink;
+mod step;
+mod sums;
 mod target;
 mod time;
 mod world;
@@ -41,6 +49,8 @@ pub use world::{By, Failure};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
+use dice::Dice;
+use plan::Plan;
 use time::Millis;
 use world::World;
 
@@ -83,13 +93,18 @@ async fn play(world: Arc<World>) {
     }
 }
 
+fn runtime(seed: u64) -> tokio::runtime::Runtime {
+    // The pauses of a host and the names of its files are drawn, too.
+    fastrand::seed(seed);
+    tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap()
+}
+
 /// Plays one seed to its end, or to its first failure.
 pub fn run(seed: u64, log: bool, sabotage: Option<Sabotage>) -> Report {
-    // The pauses of a host are drawn, too.
-    fastrand::seed(seed);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+    let runtime = runtime(seed);
     let _inside = runtime.enter();
-    let world = World::new(seed, log, sabotage);
+    let dice = Dice::new(seed);
+    let world = World::new(Plan::draw(&dice, sabotage), dice, log, sabotage);
     if let Err(panic) = catch_unwind(AssertUnwindSafe(|| runtime.block_on(play(world.clone())))) {
         world.panicked(panic.as_ref());
     }

@@ -9,6 +9,7 @@ use weir_protocol::{Delivery, SinkId, SplitId};
 
 use crate::Sabotage;
 use crate::dice::Dice;
+use crate::flow::{Flow, LATE_SINK};
 use crate::time::Millis;
 
 /// One run's circumstances.
@@ -46,10 +47,11 @@ pub(crate) struct Plan {
     /// Which of them it may choose from.
     pub(crate) acts: Vec<Act>,
     pub(crate) rates: Rates,
+    pub(crate) flow: Flow,
 }
 
 /// One sink and its target.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct SinkPlan {
     /// How long a request that was sent can take effect.
     pub(crate) settle: Millis,
@@ -134,6 +136,7 @@ impl Plan {
     /// The circumstances of a run whose hosts do nothing wrong, or always the same.
     pub(crate) fn draw(dice: &Dice, sabotage: Option<Sabotage>) -> Self {
         let mut plan = Self::draw_any(dice);
+        plan.draw_steps(&dice.aside(), sabotage);
         if let Some(sabotage) = sabotage {
             plan.deliveries = [sabotage.delivery(); 2];
             plan.left_out = None;
@@ -151,6 +154,25 @@ impl Plan {
             plan.sinks.values_mut().for_each(|sink| sink.shows_at_once = false);
         }
         plan
+    }
+
+    /// A quarter of the runs has a window, and a fifth of the others has only stateless steps.
+    fn draw_steps(&mut self, dice: &Dice, sabotage: Option<Sabotage>) {
+        let has_window = sabotage.map_or_else(|| dice.percent(25), Sabotage::needs_a_window);
+        if has_window || sabotage.is_none() && dice.percent(20) {
+            self.flow = Flow::draw(dice, has_window, self.has_letters());
+        }
+        let Some(window) = &self.flow.window else { return };
+        (self.deliveries, self.left_out) = ([Delivery::ExactlyOnce; 2], None);
+        if window.keeps_late {
+            let sink = SinkPlan::draw(dice);
+            let sink = if self.has_letters() { sink } else { SinkPlan { rejects_one_in: 0, refuses_one_in: 0, ..sink } };
+            self.sinks.insert(name(LATE_SINK), sink);
+        }
+    }
+
+    pub(crate) fn has_letters(&self) -> bool {
+        self.sinks.values().any(|sink| sink.dead_letters)
     }
 
     fn draw_any(dice: &Dice) -> Self {
@@ -191,6 +213,7 @@ impl Plan {
             act_every: dice.one_of([2_000, 6_000, 20_000]),
             acts,
             rates: Rates::draw(dice),
+            flow: Flow::default(),
         }
     }
 }

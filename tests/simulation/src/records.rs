@@ -5,6 +5,10 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use weir_protocol::{Hash, Position, SinkId, SplitId};
+use weir_records::{Batch, Framing};
+use weir_steps::position::of_source;
+
+use crate::plan::{Plan, split};
 
 /// How many records before it a position looks at.
 const LOOKS_BACK: u64 = 8;
@@ -31,37 +35,62 @@ pub(crate) struct Record {
     /// For a dead letter, the sinks that refuse it, or `None` if the source cannot decode it.
     /// Otherwise empty.
     pub(crate) refused_by: Vec<Option<SinkId>>,
+    /// Its text if it is JSON, as it is before and after a window. Otherwise empty.
+    pub(crate) json: String,
+}
+
+/// A number that looks random. The same record and reason always give the same.
+pub(crate) fn scatter(split: &SplitId, number: u64, reason: &str) -> u64 {
+    let sum = reason.bytes().chain(split.as_str().bytes()).map(u64::from).sum::<u64>() + number;
+    sum.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(17)
+}
+
+/// Selects one record in `one_in`; none if that is 0.
+pub(crate) fn is_one_in(split: &SplitId, number: u64, one_in: u64, reason: &str) -> bool {
+    one_in > 0 && scatter(split, number, reason).is_multiple_of(one_in)
 }
 
 impl Record {
-    /// Selects one record in `one_in`. The same record and reason always give the same answer.
+    pub(crate) fn new(split: &SplitId, number: u64) -> Self {
+        Self { split: split.clone(), number, changed: false, refused_by: Vec::new(), json: String::new() }
+    }
+
     pub(crate) fn is_one_in(&self, one_in: u64, reason: &str) -> bool {
-        let sum = reason.bytes().chain(self.split.as_str().bytes()).map(u64::from).sum::<u64>() + self.number;
-        one_in > 0 && sum.wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(17).is_multiple_of(one_in)
+        is_one_in(&self.split, self.number, one_in, reason)
     }
 
-    /// As it stands in the source, with its line feed.
-    pub(crate) fn bytes(&self) -> String {
-        format!("{}:{}{}\n", self.split, self.number, if self.changed { '!' } else { '.' })
+    /// As it stands in a source of lines.
+    pub(crate) fn id(&self) -> String {
+        format!("{}:{}{}", self.split, self.number, if self.changed { '!' } else { '.' })
     }
-}
 
-impl Record {
-    /// From what a sink gets: a line of the source, or a dead letter.
-    pub(crate) fn read(line: &str) -> Self {
-        match serde_json::from_str::<Letter>(line) {
-            Ok(letter) => {
-                let refused_by = letter.refusals.into_iter().map(|refusal| refusal.sink).collect();
-                Self { refused_by, ..Self::plain(&letter.value) }
+    /// The records or dead letters that a sink gets. A line names its own record, and JSON takes its
+    /// number from the batch.
+    pub(crate) fn all_in(batch: &Batch, plan: &Plan) -> Vec<Self> {
+        let text = |bytes| std::str::from_utf8(bytes).unwrap();
+        let lines: Vec<&str> = match batch.framing {
+            Framing::LineFeed => text(&batch.bytes).lines().collect(),
+            Framing::Bare => batch.values().map(|value| text(value.unwrap())).collect(),
+        };
+        let read = |(number, line): (u64, &str)| {
+            let Letter { value, refusals } =
+                serde_json::from_str(line).unwrap_or_else(|_| Letter { value: line.to_owned(), refusals: Vec::new() });
+            let refused_by: Vec<_> = refusals.into_iter().map(|refusal| refusal.sink).collect();
+            if value.starts_with('{') {
+                return Self { refused_by, changed: value.contains('!'), json: value, ..Self::new(&batch.split, number) };
             }
-            Err(_) => Self::plain(line),
-        }
+            let record = Self::plain(&value);
+            // A dead letter that no sink got holds the input of the steps.
+            let number = if refused_by == [None] { plan.first_output(&record.split, record.number) } else { record.number };
+            Self { number, refused_by, ..record }
+        };
+        (batch.first..).zip(lines).map(read).collect()
     }
 
-    fn plain(line: &str) -> Self {
-        let (split, rest) = line.trim_end().rsplit_once(':').unwrap();
-        let number = rest.trim_end_matches(['.', '!']).parse().unwrap();
-        Self { split: SplitId::try_from(split.to_owned()).unwrap(), number, changed: rest.ends_with('!'), refused_by: Vec::new() }
+    /// The inverse of [`Record::id`].
+    pub(crate) fn plain(line: &str) -> Self {
+        let (name, rest) = line.trim_end().rsplit_once(':').unwrap();
+        Self { changed: rest.ends_with('!'), ..Self::new(&split(name), rest.trim_end_matches(['.', '!']).parse().unwrap()) }
     }
 }
 
@@ -90,10 +119,6 @@ impl Records {
         self.lengths.keys().cloned().collect()
     }
 
-    pub(crate) fn lengths(&self) -> &BTreeMap<SplitId, u64> {
-        &self.lengths
-    }
-
     /// Makes a range read differently until it is restored.
     pub(crate) fn change(&mut self, split: SplitId, from: u64, to: u64) {
         self.changed = Some((split, from, to));
@@ -105,7 +130,7 @@ impl Records {
 
     fn record(&self, split: &SplitId, number: u64) -> Record {
         let changed = self.changed.as_ref().is_some_and(|(of, from, to)| of == split && (*from..*to).contains(&number));
-        Record { split: split.clone(), number, changed, refused_by: Vec::new() }
+        Record { changed, ..Record::new(split, number) }
     }
 
     fn decodes(&self, record: &Record) -> bool {
@@ -123,9 +148,9 @@ impl Records {
     }
 }
 
-/// The number of the record that a position is before.
+/// The number of the input record that a position is before.
 pub(crate) fn record_at(position: &Position) -> u64 {
-    String::from_utf8_lossy(&position.0).split(' ').next().and_then(|number| number.parse().ok()).unwrap_or_default()
+    String::from_utf8_lossy(&of_source(position).0).split(' ').next().and_then(|number| number.parse().ok()).unwrap_or_default()
 }
 
 /// Reads one split.
@@ -160,7 +185,7 @@ impl Reader {
     }
 
     pub(crate) fn position(&self) -> Position {
-        let before: String = self.before.iter().map(Record::bytes).collect();
+        let before: String = self.before.iter().map(Record::id).collect();
         let hash = Hash::of(before.as_bytes()).to_string();
         let end = if self.past_end { PAST_END } else { "" };
         Position(format!("{} {} {end}", self.next, hash.get(..8).unwrap_or_default()).into_bytes())

@@ -41,9 +41,42 @@ pub enum Sabotage {
     SettlesTooEarly,
     /// A debt is struck although the host that owes it may be in the middle of a call (EO-7).
     ForgetsWhoIsSilent,
+    /// A decision lacks the window's state (EO-3).
+    ForgetsTheState,
+    /// The decided state is removed when the next epoch writes its files (EO-3).
+    RemovesTheStateTooEarly,
+    /// Rows are removed before their sinks have confirmed them (EO-3).
+    RemovesRowsTooEarly,
+    /// A start gets the contents of a newer state file, which no decision names (EO-10).
+    LoadsAnUndecidedFile,
+    /// A decision's state builds on a file that no decision names (EO-10).
+    BuildsOnAnUndecidedFile,
+    /// A decision's state lacks the records that a lane read from a split (EO-10).
+    LeavesOutSums,
+    /// A decision's state has those records twice (EO-10).
+    MergesSumsTwice,
+    /// A record vanishes before any lane counts it (EO-10).
+    LosesARecordBeforeTheWindow,
+    /// A record is counted once, but with a wrong value (EO-10).
+    AddsAnotherAmount,
 }
 
 impl Sabotage {
+    pub(crate) fn needs_a_window(self) -> bool {
+        matches!(
+            self,
+            Self::ForgetsTheState
+                | Self::RemovesTheStateTooEarly
+                | Self::RemovesRowsTooEarly
+                | Self::LoadsAnUndecidedFile
+                | Self::BuildsOnAnUndecidedFile
+                | Self::LeavesOutSums
+                | Self::MergesSumsTwice
+                | Self::LosesARecordBeforeTheWindow
+                | Self::AddsAnotherAmount
+        )
+    }
+
     /// The delivery under which this behaviour is a bug.
     pub(crate) fn delivery(self) -> Delivery {
         match self {
@@ -67,7 +100,7 @@ impl World {
             Sabotage::ForgetsThePositions if !decision.handles.is_empty() => decision.positions.clear(),
             Sabotage::ForgetsAHandle => drop(decision.handles.pop()),
             Sabotage::DecidesTooFar => self.go_further(decision),
-            _ => {}
+            _ => tamper_with_state(sabotage, decision),
         }
     }
 
@@ -80,5 +113,18 @@ impl World {
                 *position = reader.position();
             }
         }
+    }
+}
+
+fn tamper_with_state(sabotage: Sabotage, decision: &mut Decision) {
+    let Some(state) = decision.state.as_deref_mut() else { return };
+    let Some(change) = &mut state.change else { return };
+    let Some(records) = change.read.first().map(|slice| slice.records) else { return };
+    match sabotage {
+        Sabotage::LeavesOutSums => state.held = state.held.saturating_sub(records),
+        Sabotage::MergesSumsTwice => state.held += records,
+        Sabotage::BuildsOnAnUndecidedFile => change.base.clone_from(&state.files),
+        Sabotage::ForgetsTheState if !change.base.is_empty() => decision.state = None,
+        _ => {}
     }
 }

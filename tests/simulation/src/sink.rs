@@ -173,7 +173,7 @@ impl SinkInstance for Instance {
 
     async fn invoke(&mut self, _label: &Label, batch: &Batch, _profile: &Profile) -> Result<Vec<Rejection>, PluginError> {
         let world = &self.host.world;
-        let mut records: Vec<Record> = std::str::from_utf8(&batch.bytes).unwrap().lines().map(Record::read).collect();
+        let mut records = Record::all_in(batch, &world.plan);
         let is_letter = records.iter().any(|record| !record.refused_by.is_empty());
         if is_letter && world.sabotages(Sabotage::ForgetsADeadLetter) {
             records.pop();

@@ -4,12 +4,29 @@
 use std::time::Duration;
 
 use tokio::time::Instant;
+use weir_pipeline::clock::WallClock;
 
 /// Milliseconds since the run began.
 pub(crate) type Millis = u64;
 
 /// Later than anything.
 pub(crate) const NEVER: Millis = Millis::MAX;
+
+/// A time of day that is later than every record.
+pub(crate) const LONG_AFTER_MS: i64 = 1_000_000_000_000;
+
+/// A host's time of day.
+pub(crate) struct TimeOfDay {
+    pub(crate) clock: Clock,
+    /// What it showed when the run began, in milliseconds since 1970.
+    pub(crate) began_ms: i64,
+}
+
+impl WallClock for TimeOfDay {
+    fn now_ms(&self) -> i64 {
+        self.began_ms + self.clock.now().cast_signed()
+    }
+}
 
 /// The clock.
 #[derive(Clone, Copy, Debug)]

@@ -11,18 +11,21 @@ use futures_util::FutureExt as _;
 use tokio::sync::Notify;
 use weir_ledger::{Holder, Ledger as _, MemoryLedger, codes as ledger_codes};
 use weir_pipeline::codes;
+use weir_pipeline::window::FileName;
 use weir_protocol::decide::Rewind;
 use weir_protocol::invariants::{Event, Monitor, Violation};
 use weir_protocol::{Attempt, Code, Decision, Delivery, Epoch, Generation, Label, LedgerId, Manifest, PipelineId, Replacement, SinkId};
 
 use crate::Sabotage;
-use crate::books::{Balance, Books};
+use crate::books::{Balance, Books, Problem};
 use crate::dice::Dice;
+use crate::folder::Folder;
 use crate::host::Host;
 use crate::kinds::{Kind, Tally};
 use crate::plan::Plan;
 use crate::records::{Record, Records};
 use crate::shared::{Shared, Value};
+use crate::sums::{Shown, Sums};
 use crate::target::Target;
 use crate::time::{Clock, Millis};
 
@@ -82,6 +85,8 @@ pub(crate) struct World {
     pub(crate) attempts: Shared<BTreeMap<Label, Attempt>>,
     monitor: Shared<Monitor>,
     pub(crate) books: Shared<Books>,
+    pub(crate) sums: Shared<Sums>,
+    pub(crate) folder: Shared<Folder>,
     confirmed: Shared<BTreeSet<Label>>,
     failure: Value<Option<Failure>>,
     failed: Notify,
@@ -97,9 +102,7 @@ pub(crate) struct Machine {
 }
 
 impl World {
-    pub(crate) fn new(seed: u64, log: bool, sabotage: Option<Sabotage>) -> Arc<Self> {
-        let dice = Dice::new(seed);
-        let plan = Plan::draw(&dice, sabotage);
+    pub(crate) fn new(plan: Plan, dice: Dice, log: bool, sabotage: Option<Sabotage>) -> Arc<Self> {
         let targets = plan.sinks.iter().map(|(id, sink)| (id.clone(), Shared::new(Target::new(id.clone(), sink.clone())))).collect();
         let world = Self {
             sabotage,
@@ -115,6 +118,8 @@ impl World {
             attempts: Shared::default(),
             monitor: Shared::default(),
             books: Shared::new(Books::new(plan.sinks.iter().filter(|(_, sink)| !sink.dead_letters).map(|(id, _)| id.clone()).collect())),
+            sums: Shared::default(),
+            folder: Shared::default(),
             confirmed: Shared::default(),
             failure: Value::default(),
             failed: Notify::new(),
@@ -218,7 +223,7 @@ impl World {
 
     /// Records a durable decision. Returns true if it is new.
     pub(crate) fn decision_made(&self, decision: &Decision) -> bool {
-        if !self.books.borrow_mut().decided(decision) {
+        if !self.books.borrow_mut().decided(decision, &self.plan) {
             return false;
         }
         self.count(Kind::Decided);
@@ -233,7 +238,29 @@ impl World {
             self.records.borrow_mut().restore();
         }
         self.observe(&Event::DecisionMade(decision));
+        self.steps_decided(decision);
         true
+    }
+
+    /// Checks that a new decision's files are durable, and counts what the steps did.
+    fn steps_decided(&self, decision: &Decision) {
+        self.sums.borrow_mut().decided(decision);
+        if let Some(name) = self.folder.borrow().lacks(decision) {
+            self.fail(Some("EO-3"), By::Contents, format!("epoch {} names {name}, which is not durable", decision.epoch));
+        }
+        let has_read = || decision.positions.iter().any(|(split, position)| self.plan.output_at(split, position) > 0);
+        if self.plan.flow.window.is_some() && decision.state.is_none() && has_read() {
+            self.fail(Some("EO-3"), By::Contents, format!("epoch {} has positions without a state", decision.epoch));
+        }
+        let change = decision.state.as_ref().and_then(|state| state.change.as_ref());
+        let kinds = [
+            (self.plan.flow.has_stateless_steps(), Kind::DecidedBehindSteps),
+            (change.is_some_and(|change| change.rows > 0), Kind::WindowClosed),
+            (change.is_some_and(|change| change.late > 0 && change.keeps_late), Kind::LateKept),
+            (change.is_some_and(|change| change.late > 0 && !change.keeps_late), Kind::LateDropped),
+            (decision.state.is_some() && decision.rewound_to.is_some(), Kind::StateRewound),
+        ];
+        kinds.into_iter().filter(|(is_so, _)| *is_so).for_each(|(_, kind)| self.count(kind));
     }
 
     pub(crate) fn replacement_made(&self, Replacement { lost, handle }: &Replacement) {
@@ -242,6 +269,8 @@ impl World {
         }
         let kinds = [
             (true, Kind::Replaced),
+            (handle.slices.iter().any(|slice| weir_steps::position::is_behind_steps(&slice.to)), Kind::StepsRefilled),
+            (handle.slices.iter().any(|slice| FileName::of_split(&slice.split).is_some()), Kind::OutputRefilled),
             (!handle.dead_letters.is_empty(), Kind::LettersRefilled),
             (!handle.rejected.is_empty(), Kind::RejectedRefilled),
             (self.attempts.borrow().contains_key(lost), Kind::ReplacementLost),
@@ -258,13 +287,15 @@ impl World {
     /// A generation or a host ended with that code. A correct host never comes to some of them,
     /// whatever goes wrong around it.
     pub(crate) fn stopped_with(&self, code: &str, message: &str) {
-        const BUGS: [Code; 6] = [
+        const BUGS: [Code; 8] = [
             ledger_codes::INVARIANT_VIOLATED,
             ledger_codes::LEDGER_IS_OLDER,
             ledger_codes::LEDGER_CORRUPT,
             codes::INTERNAL,
             codes::PREPARED_WRONG,
             codes::DECISION_TOO_LARGE,
+            codes::STATE_GONE,
+            codes::WINDOW_CHANGED,
         ];
         if BUGS.iter().any(|bug| bug.text == code) {
             self.fail(invariant_in(message), By::Host, message);
@@ -328,6 +359,10 @@ impl World {
         if let Err((invariant, what)) = self.books.borrow_mut().became_visible(at, label, records) {
             self.fail(Some(invariant), By::Contents, what);
         }
+        if let Some(epoch) = self.books.borrow().epoch_of(label) {
+            let json = records.iter().filter(|record| !record.json.is_empty());
+            self.sums.borrow_mut().shown.extend(json.map(|record| Shown { epoch, at: at.clone(), record: record.clone() }));
+        }
     }
 
     /// Checks the number of duplicates that a rewind reports for each sink.
@@ -344,12 +379,20 @@ impl World {
         }
     }
 
+    fn balance(&self) -> Result<Balance, Problem> {
+        let plan = &self.plan;
+        if let Some(window) = &plan.flow.window {
+            return self.sums.borrow().balance(plan, window).map(|()| Balance::default()).map_err(|what| ("EO-10", what));
+        }
+        self.books.borrow().balance(&plan.splits.iter().map(|(split, length)| (split.clone(), plan.first_output(split, *length))).collect())
+    }
+
     /// The end: nothing is under way any more. What do the targets show, and what is left in them?
     pub(crate) fn judge_the_end(&self) {
         if let Err(Violation { invariant, what }) = self.monitor.borrow().finish() {
             self.fail(Some(invariant), By::Monitor, what);
         }
-        match self.books.borrow().balance(self.records.borrow().lengths()) {
+        match self.balance() {
             Ok(Balance { missing, doubled, on_purpose, not_given }) => {
                 (0..not_given).for_each(|_| self.count(Kind::NotGivenAtTheEnd));
                 (0..on_purpose).for_each(|_| self.count(Kind::RewoundAtTheEnd));
@@ -376,5 +419,5 @@ impl World {
 
 /// The invariant that an error's words name.
 pub(crate) fn invariant_in(error: &str) -> Option<&'static str> {
-    ["EO-1", "EO-2", "EO-3", "EO-4", "EO-5", "EO-6", "EO-7", "EO-8", "EO-9"].into_iter().find(|name| error.contains(name))
+    ["EO-10", "EO-1", "EO-2", "EO-3", "EO-4", "EO-5", "EO-6", "EO-7", "EO-8", "EO-9"].into_iter().find(|name| error.contains(name))
 }

@@ -2,16 +2,19 @@
 
 use std::process::Command;
 
-use weir_simulation::run;
+use weir_simulation::{Kind, Tally, run};
 
 #[test]
 fn a_seed_played_again_gives_the_same_log() {
+    let mut tally = Tally::default();
     for seed in 0..20 {
         let (first, again) = (run(seed, true, None), run(seed, true, None));
         assert!(first.log.lines().count() > 50, "seed {seed} says nothing: {}", first.log);
         assert!(first == again, "seed {seed} gave two different runs");
         assert_eq!(run(seed, false, None).steps, first.steps, "seed {seed} depends on its log");
+        tally.add(&first.tally);
     }
+    assert!(tally.of(Kind::WindowClosed) > 0 && tally.of(Kind::DecidedBehindSteps) > 0, "these seeds have no steps or no window");
     assert!(run(1, true, None).log != run(2, true, None).log, "two seeds gave one run");
 }
 

@@ -53,6 +53,17 @@ faults! {
     /// Every label was aborted once. That something came after it shows in the target alone.
     eo_7_a_debt_that_is_struck_before_everything_has_settled: SettlesTooEarly, [("EO-7", By::Contents)];
     eo_7_a_debt_that_is_struck_while_a_silent_host_may_call: ForgetsWhoIsSilent, [("EO-7", By::Contents)];
+    eo_3_a_decision_without_its_state: ForgetsTheState, [("EO-3", By::Monitor)];
+    eo_3_a_state_file_that_is_removed_too_early: RemovesTheStateTooEarly, [("EO-3", By::Monitor)];
+    eo_3_a_file_of_rows_that_is_removed_too_early: RemovesRowsTooEarly, [("EO-3", By::Monitor)];
+    eo_10_sums_that_are_left_out: LeavesOutSums, [("EO-10", By::Monitor)];
+    eo_10_sums_that_are_merged_twice: MergesSumsTwice, [("EO-10", By::Monitor)];
+    eo_10_a_state_on_top_of_a_file_that_no_decision_names: BuildsOnAnUndecidedFile, [("EO-10", By::Monitor)];
+    /// The checksum differs from the decided one, so the host stops before it breaks the invariant.
+    eo_10_a_start_from_a_file_that_no_decision_names: LoadsAnUndecidedFile, [("none", By::Host)];
+    /// The host's account adds up in these two. Only the rows show the fault.
+    eo_10_a_record_that_never_reaches_the_window: LosesARecordBeforeTheWindow, [("EO-10", By::Contents)];
+    eo_10_a_sum_with_a_wrong_value: AddsAnotherAmount, [("EO-10", By::Contents)];
 }
 
 /// What was not decided is decided again by the host's own reckoning: the next decision does not

@@ -1,0 +1,144 @@
+//! A source that a script appends to.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use tokio::sync::{Mutex, watch};
+use weir_pipeline::clock::WallClock;
+use weir_pipeline::window::StateStore;
+use weir_pipeline::{Endpoints, Sink};
+use weir_protocol::{LedgerId, Position, Positions, SinkId, SplitId};
+use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader};
+use weir_records::{Format, Input};
+use weir_steps::Inputs;
+
+use crate::endpoints::{Ends, batch};
+use crate::time::{Clock, Millis, TimeOfDay};
+
+const JSON: Input = Input { format: Format::Json, columns: Vec::new() };
+
+pub(super) type Splits = BTreeMap<SplitId, Vec<String>>;
+
+#[derive(Clone, Copy)]
+pub(super) struct Reading {
+    pub(super) bounded: bool,
+    /// How long each read takes.
+    pub(super) pace: Millis,
+    pub(super) batch_records: u64,
+}
+
+/// The simulation's sinks and state folder, with a script's source and time of day.
+pub(super) struct ScriptedEnds {
+    pub(super) ends: Ends,
+    pub(super) splits: watch::Receiver<Splits>,
+    pub(super) reading: Reading,
+    pub(super) clock_began_ms: i64,
+}
+
+impl Endpoints for ScriptedEnds {
+    fn source(&self) -> Result<Box<dyn Source>, SourceError> {
+        let (splits, clock) = (self.splits.clone(), self.ends.host.world.clock);
+        Ok(Box::new(Scripted { news: Mutex::new(splits.clone()), splits, reading: self.reading, clock }))
+    }
+
+    fn input(&self) -> Input {
+        JSON
+    }
+
+    fn sinks(&self, inputs: &Inputs) -> BTreeMap<SinkId, Arc<dyn Sink>> {
+        self.ends.sinks(inputs)
+    }
+
+    fn state_store(&self, ledger: LedgerId) -> Arc<dyn StateStore> {
+        self.ends.state_store(ledger)
+    }
+
+    fn wall_clock(&self) -> Arc<dyn WallClock> {
+        Arc::new(TimeOfDay { clock: self.ends.host.world.clock, began_ms: self.clock_began_ms })
+    }
+}
+
+struct Scripted {
+    splits: watch::Receiver<Splits>,
+    news: Mutex<watch::Receiver<Splits>>,
+    reading: Reading,
+    clock: Clock,
+}
+
+fn number(position: Option<&Position>) -> u64 {
+    position.map_or(0, |position| String::from_utf8_lossy(&position.0).parse().expect("a position of this source"))
+}
+
+#[async_trait]
+impl Source for Scripted {
+    fn identity(&self) -> String {
+        "scripted".to_owned()
+    }
+
+    fn bounded(&self) -> bool {
+        self.reading.bounded
+    }
+
+    async fn prepare(&mut self) -> Result<Input, SourceError> {
+        Ok(JSON)
+    }
+
+    /// Like the file source, it lists only splits with more to read.
+    async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError> {
+        let splits = self.splits.borrow();
+        assert!(known.keys().all(|split| splits.contains_key(split)), "not all of {known:?} are splits of this source");
+        Ok(splits.iter().filter(|(split, lines)| number(known.get(split)) < lines.len() as u64).map(|(split, _)| split.clone()).collect())
+    }
+
+    async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
+        Ok(Box::new(Reader {
+            splits: self.splits.clone(),
+            reading: self.reading,
+            clock: self.clock,
+            split: split.clone(),
+            next: number(from),
+        }))
+    }
+
+    async fn changed(&self) -> Result<(), SourceError> {
+        self.news.lock().await.changed().await.unwrap();
+        Ok(())
+    }
+
+    fn describe(&self, split: &SplitId, _position: Option<&Position>) -> String {
+        split.to_string()
+    }
+}
+
+struct Reader {
+    splits: watch::Receiver<Splits>,
+    reading: Reading,
+    clock: Clock,
+    split: SplitId,
+    next: u64,
+}
+
+#[async_trait]
+impl SplitReader for Reader {
+    async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
+        self.clock.sleep(self.reading.pace).await;
+        let (splits, most) = (self.splits.borrow(), self.reading.batch_records.min(limits.records.into()));
+        let lines = splits[&self.split].iter().skip(self.next as usize).take(most as usize).cloned();
+        let batch = batch(&self.split, self.next, lines, limits.ends);
+        self.next += u64::from(batch.count);
+        Ok(match batch.count {
+            0 if self.reading.bounded => Read::End,
+            0 => Read::Idle,
+            _ => Read::Batch(batch),
+        })
+    }
+
+    fn position(&self) -> Position {
+        Position(self.next.to_string().into_bytes())
+    }
+
+    fn next_record(&self) -> u64 {
+        self.next
+    }
+}
