@@ -19,4 +19,4 @@ pub mod window;
 
 pub use chain::Chain;
 pub use list::{Inputs, Steps, WindowStep};
-pub use source::Stepped;
+pub use source::{Intake, Stepped};

@@ -4,11 +4,12 @@
 mod reader;
 
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
 use weir_protocol::{Position, Positions, Slice, SplitId};
-use weir_records::source::{EventTimes, Source, SourceError, SplitReader};
+use weir_records::source::{EventTimes, Read, Source, SourceError, SplitReader};
 use weir_records::step::Passed;
 use weir_records::{Column, Input};
 
@@ -21,6 +22,31 @@ use reader::SteppedReader;
 pub struct Stepped {
     inner: Box<dyn Source>,
     chains: Arc<Chains>,
+    intake: Arc<Intake>,
+}
+
+/// Counts what the source gave the steps, without replays.
+#[derive(Debug, Default)]
+pub struct Intake {
+    records: AtomicU64,
+    bytes: AtomicU64,
+}
+
+impl Intake {
+    /// The records and the bytes so far.
+    pub fn totals(&self) -> (u64, u64) {
+        (self.records.load(Ordering::Relaxed), self.bytes.load(Ordering::Relaxed))
+    }
+
+    fn add(&self, read: &Read) {
+        let (records, bytes) = match read {
+            Read::Batch(batch) => (batch.count, &batch.bytes),
+            Read::Undecodable(bad) => (1, &bad.bytes),
+            Read::Skipped | Read::Idle | Read::End => return,
+        };
+        self.records.fetch_add(records.into(), Ordering::Relaxed);
+        self.bytes.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+    }
 }
 
 /// Lends a chain to each reader for one batch, so that there are about as many as lanes.
@@ -45,12 +71,15 @@ impl Chains {
 
 impl Stepped {
     /// Puts the steps behind a prepared source. A pipeline that had steps goes on with their record
-    /// numbers, because a number must never be used twice. Any other gets its source back.
-    pub fn around(inner: Box<dyn Source>, steps: &Steps, inputs: &Inputs, decided: &Positions) -> Box<dyn Source> {
+    /// numbers, because a number must never be used twice. Any other gets its source back, and
+    /// no [`Intake`].
+    pub fn around(inner: Box<dyn Source>, steps: &Steps, inputs: &Inputs, decided: &Positions) -> (Box<dyn Source>, Option<Arc<Intake>>) {
         if steps.before.is_empty() && !decided.values().any(position::is_behind_steps) {
-            return inner;
+            return (inner, None);
         }
-        Box::new(Self { inner, chains: Arc::new(Chains { steps: steps.clone(), inputs: inputs.clone(), idle: Mutex::default() }) })
+        let chains = Arc::new(Chains { steps: steps.clone(), inputs: inputs.clone(), idle: Mutex::default() });
+        let intake = Arc::<Intake>::default();
+        (Box::new(Self { inner, chains, intake: intake.clone() }), Some(intake))
     }
 }
 

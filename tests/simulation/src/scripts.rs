@@ -6,6 +6,7 @@
 //! minutes and ten seconds into 1970.
 
 mod changes;
+mod counts;
 mod ends;
 mod output;
 mod restarts;

@@ -7,6 +7,7 @@ use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, JoinSet};
 use weir_protocol::decide::LaneEpoch;
 use weir_protocol::{Epoch, Lane, Positions, SplitId};
+use weir_steps::Intake;
 
 use crate::clock;
 use crate::lane::{self, Command, Filling};
@@ -40,6 +41,8 @@ pub(super) struct Lanes {
     /// The epochs that they have been told to end and that are not decided, oldest first.
     pub(super) preparing: VecDeque<Preparing>,
     pub(super) counts: Arc<Filling>,
+    /// Counts the source's records, if the lanes see only the output of steps.
+    pub(super) intake: Option<Arc<Intake>>,
     /// Records, bytes and dead letters already published.
     pub(super) published: (u64, u64, u64),
     /// The lane that reads each split.

@@ -17,7 +17,11 @@ const ASK_UNREAD_EVERY: Duration = Duration::from_secs(1);
 impl Driver<'_> {
     pub(super) fn publish(&mut self) {
         let all = |count: &AtomicU64| count.load(Ordering::Relaxed);
-        let read = (all(&self.lanes.counts.all_records), all(&self.lanes.counts.all_bytes), all(&self.lanes.counts.all_letters));
+        let (records, bytes) = match &self.lanes.intake {
+            Some(intake) => intake.totals(),
+            None => (all(&self.lanes.counts.all_records), all(&self.lanes.counts.all_bytes)),
+        };
+        let read = (records, bytes, all(&self.lanes.counts.all_letters));
         let before = std::mem::replace(&mut self.lanes.published, read);
         let prepared = self.ages.look(&self.state, &self.work.manifest);
         let open_since = self.ages.oldest_open().filter(|(epoch, _)| self.lanes.counts.touched(*epoch)).map(|(_, since)| since);

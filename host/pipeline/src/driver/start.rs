@@ -54,7 +54,8 @@ impl<'a> Driver<'a> {
         });
         let (state, permits) = facts.recover()?;
         let sighting = work.ledger.sighting(work.pipeline).await.map_err(Stop::from_ledger)?;
-        work.source = Stepped::around(work.source, &work.settings.steps, &work.inputs, state.positions());
+        let intake;
+        (work.source, intake) = Stepped::around(work.source, &work.settings.steps, &work.inputs, state.positions());
         work.source.recall(state.positions(), sighting.as_deref());
         let deliveries = Deliveries::new(facts.rights());
         let unheard_of_repairs = facts.unheard_of_repairs()?;
@@ -166,6 +167,7 @@ impl<'a> Driver<'a> {
                 have_filled: false,
                 preparing: VecDeque::new(),
                 counts,
+                intake,
                 published: (0, 0, 0),
                 assigned: BTreeMap::new(),
                 beginnings: Positions::new(),

@@ -8,13 +8,14 @@ use weir_protocol::{Position, SplitId};
 use weir_records::source::{BatchLimits, EventTimes, MAX_BATCH_RECORDS, Read, SourceError, SplitReader, Undecodable};
 use weir_records::{Batch, Column};
 
-use super::{Chains, Stepped};
+use super::{Chains, Intake, Stepped};
 use crate::output::{self, Entry};
 use crate::position::{self, Numbers};
 
 pub(super) struct SteppedReader {
     inner: Box<dyn SplitReader>,
     chains: Arc<Chains>,
+    intake: Arc<Intake>,
     /// The split, for messages.
     place: String,
     next: u64,
@@ -37,7 +38,8 @@ struct Pending {
 impl SteppedReader {
     pub(super) fn new(source: &Stepped, split: &SplitId, inner: Box<dyn SplitReader>, from: Option<Numbers>, end: Option<u64>) -> Self {
         let next = from.map_or_else(|| inner.next_record().saturating_sub(inner.skipped()), |from| from.output);
-        Self { inner, chains: source.chains.clone(), place: source.inner.describe(split, None), next, end, pending: None, times: None }
+        let (chains, intake) = (source.chains.clone(), source.intake.clone());
+        Self { inner, chains, intake, place: source.inner.describe(split, None), next, end, pending: None, times: None }
     }
 
     async fn apply(&mut self, input: Batch) -> Result<(), SourceError> {
@@ -84,7 +86,11 @@ impl SplitReader for SteppedReader {
                 Some(left) => left.min(MAX_BATCH_RECORDS.into()) as u32,
                 None => limits.records,
             };
-            match self.inner.read(&BatchLimits { records, ends: true, ..*limits }).await? {
+            let read = self.inner.read(&BatchLimits { records, ends: true, ..*limits }).await?;
+            if self.end.is_none() {
+                self.intake.add(&read);
+            }
+            match read {
                 Read::Batch(batch) => self.apply(batch).await?,
                 Read::Undecodable(bad) => {
                     self.next += 1;

@@ -23,7 +23,7 @@ async fn start(records: &[&'static str], before: &[Arc<dyn Step>], decided: Opti
     let window = WindowStep { window, wait, silence: wait, late: None, after: Vec::new(), memory: 0, abandon: None, close_only: false };
     let steps = Steps { before: before.to_vec(), window: Some(window) };
     let decided = decided.map(|position| (split(), position.clone())).into_iter().collect();
-    Stepped::around(Box::new(Log { records: records.to_vec(), next: 0 }), &steps, &steps.inputs(&JSON).await.unwrap(), &decided)
+    Stepped::around(Box::new(Log { records: records.to_vec(), next: 0 }), &steps, &steps.inputs(&JSON).await.unwrap(), &decided).0
 }
 
 async fn open(records: &[&'static str], before: &[Arc<dyn Step>], from: Option<&Position>) -> Box<dyn SplitReader> {

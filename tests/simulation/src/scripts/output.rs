@@ -48,17 +48,3 @@ fn scattered_late_records_keep_the_decision_small_and_can_be_repaired() {
         assert!(rig.facts().decisions.iter().all(|decision| decision.to_bytes().unwrap().len() < 3_000));
     });
 }
-
-/// The dead letters are 2 % of their epoch, and 0.5 % of all records.
-#[test]
-fn the_share_of_dead_letters_counts_every_record_that_the_window_read() {
-    play(async |rig| {
-        rig.settings.dead_letters.as_mut().unwrap().stop_at_share = Some(100);
-        rig.start().await;
-        rig.feed("A", &vec!["a 0:10"; 3_000].join(", ")).await;
-        rig.add("A", &["a never"; 20].join(", "));
-        rig.feed("A", &vec!["a 0:10"; 980].join(", ")).await;
-        rig.stop().await;
-        assert_eq!(rig.records(DEAD_LETTER_SINK), ["a never"; 20]);
-    });
-}
