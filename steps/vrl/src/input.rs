@@ -1,6 +1,6 @@
 //! Turns a record's bytes into the object that a program sees as `.`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -17,14 +17,6 @@ pub(crate) struct Record<'a> {
     pub(crate) value: Value,
     /// Fields that VRL would round, and that the program does not use. They are null in `value`.
     pub(crate) kept: RawFields<'a>,
-}
-
-pub(crate) fn check(shape: &Shape) -> Result<(), String> {
-    let mut seen = BTreeSet::new();
-    match shape.columns.iter().find(|name| !seen.insert(*name)) {
-        Some(name) => Err(format!("two CSV columns have the name `{name}`; rename one of them")),
-        None => Ok(()),
-    }
 }
 
 pub(crate) fn read<'a>(bytes: &'a [u8], shape: &Shape, program: &ProgramInfo) -> Result<Record<'a>, String> {
@@ -83,7 +75,8 @@ fn csv(row: &str, columns: &[String]) -> Result<ObjectMap, String> {
     if values.len() != columns.len() {
         return Err(format!("the row has {} fields, but the CSV input names {} columns", values.len(), columns.len()));
     }
-    Ok(columns.iter().map(|name| name.as_str().into()).zip(values).collect())
+    // Spreadsheets leave columns without a name.
+    Ok(columns.iter().zip(values).filter(|(name, _)| !name.is_empty()).map(|(name, value)| (name.as_str().into(), value)).collect())
 }
 
 /// The first field, and the rest from its comma on.

@@ -1,6 +1,7 @@
 //! The steps `filter` and `map`. This plugin keeps VRL and its dependencies out of the host.
 
 mod bindings;
+mod columns;
 mod compile;
 mod functions;
 mod guard;

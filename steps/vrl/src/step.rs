@@ -8,7 +8,7 @@ use vrl::compiler::{Program, TargetValueRef, TimeZone};
 use vrl::value::{ObjectMap, Secrets, Value};
 
 use crate::each::{Column, Error, Format, Passed, Rejection, Setup, Shape};
-use crate::{compile, error, input, output};
+use crate::{columns, compile, error, input, output};
 
 #[derive(Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -27,11 +27,11 @@ impl Step {
     /// Also returns the shape of the output.
     pub(crate) fn open(Setup { input, config }: Setup) -> Result<(Self, Shape), Error> {
         let config = serde_json::from_str(&config).map_err(|_| error("set either `filter` or `map` to a VRL program"))?;
-        input::check(&input).map_err(error)?;
         let (program, output) = match &config {
             Config::Filter(source) => (compile::filter(source)?, input.clone()),
             Config::Map(source) => (compile::map(source)?, Shape { format: Format::Json, columns: Vec::new() }),
         };
+        columns::check(&input.columns, program.info()).map_err(error)?;
         Ok((Self { config, program, input }, output))
     }
 

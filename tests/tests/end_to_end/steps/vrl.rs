@@ -19,6 +19,9 @@ const RULES: &[(&str, &str, &str, &str)] = &[
     ("equal-keys", JSON, "map: .b = del(.a)", r#"input: '{"a":1,"a":2}', output: { b: 2 }"#),
     ("no-object", JSON, "map: .a = 1", "input: ['[1]', '1', '{'], output: [], rejected: 3"),
     ("csv", CSV, "map: .", r#"input: { a: 1, b: null, c: '\N', d: 'x,"y"' }, output: { a: '1', b: null, c: '\N', d: 'x,"y"' }"#),
+    ("new-column", CSV, "map: .a = del(.A); .b = .a", "input: { A: x }, output: { a: x, b: x }"),
+    ("new-record", CSV, "map: . = parse_json!(.a); .c = .b", r#"input: { a: '{"b":1}' }, output: { b: 1, c: 1 }"#),
+    ("optional-column", CSV, r#"map: .a = get!(., ["b"])"#, "input: { a: x }, output: { a: null }"),
     ("lines", LINES, "map: .message = upcase!(.message)", "input: zoë, output: { message: ZOË }"),
     ("large-number", JSON, "map: .b = .a", r#"input: '{"a":18446744073709551615}', output: [], rejected: 1"#),
     ("parse-json", LINES, "map: . = parse_json!(del(.message))", "input: ['0.12345678901234567890', '1'], output: { message: 1 }, rejected: 1"),
@@ -60,4 +63,12 @@ async fn a_filter_keeps_the_bytes_and_a_map_keeps_numbers_that_it_does_not_use()
         pipeline.succeeds(&["run"]).await;
         assert_eq!(pipeline.lines("out"), [output]);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_map_leaves_out_the_unnamed_columns_of_a_spreadsheet() {
+    let pipeline = Pipeline::with_vrl(CSV, "steps: [map: .id = to_int!(.id)]").await;
+    pipeline.append("a", "id,,\n1,,\n");
+    pipeline.succeeds(&["run"]).await;
+    assert_eq!(pipeline.lines("out"), [r#"{"id":1}"#]);
 }
