@@ -102,7 +102,15 @@ impl Picker {
             Layout::Csv(columns) => {
                 let name = field.name();
                 columns.iter().position(|column| *column == name).ok_or_else(|| {
-                    SourceError::stop(STEP_INPUT, format!("the input has no column `{name}`. Its columns are: {}", columns.join(", ")))
+                    let hint = match columns.as_slice() {
+                        [only] if only.contains([';', '\t', '|']) => ". Set the source's `separator`",
+                        all if all.iter().any(|column| column.trim() == name) => ". The header has spaces; name the source's `columns`",
+                        _ => "",
+                    };
+                    SourceError::stop(
+                        STEP_INPUT,
+                        format!("the input has no column `{name}`. Its columns are: {}{hint}", columns.join(", ")),
+                    )
                 })?
             }
         };

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use vrl::compiler::codes::{ExprCode, ValueCode};
+use vrl::compiler::codes::{ExprCode, ValueCode, VariableCode};
 use vrl::compiler::{CompileConfig, Program, TypeState, compile_with_state};
 use vrl::diagnostic::{Diagnostic, Note};
 
@@ -57,6 +57,9 @@ impl Source<'_> {
         {
             return self.error(format!("Weir leaves out the function `{name}`, because {reason}"), place);
         }
+        if self.text.get(place.clone()) == Some("'") {
+            return self.error("VRL does not take text in single quotes; use double quotes".to_owned(), place);
+        }
         let labels = labels.iter().map(|label| label.message.clone()).filter(|label| label != message);
         let advice = notes.iter().filter(|note| matches!(note, Note::Hint(_) | Note::Example(_) | Note::CoerceValue | Note::Basic(_)));
         let mut parts = vec![format!("{message} (VRL error E{code:03})")];
@@ -65,6 +68,8 @@ impl Source<'_> {
             parts.push("for example, `to_int!(.quantity)` gives a number or rejects the record".to_owned());
         } else if *code == ValueCode::ReadOnlyMutation as usize {
             parts.push("a filter cannot change the record: compare with `==`, or use a `map`".to_owned());
+        } else if let Some(name) = self.text.get(place.clone()).filter(|_| *code == VariableCode::UndefinedVariable as usize) {
+            parts.push(format!("write `.{name}` for a field, or `\"{name}\"` for text"));
         }
         self.error(parts.join("; ").replace(":; ", ": "), place)
     }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::fixture::{JSON, Pipeline};
+use super::fixture::{COUNT, CSV, JSON, Pipeline};
 
 const FILTER: &str = "steps: [filter: 'to_int!(.n) > 1']";
 
@@ -41,11 +41,29 @@ async fn a_dry_run_shows_ten_records_and_writes_nothing() {
 async fn a_check_shows_a_mistake_in_a_program_at_its_place_in_the_yaml() {
     for (step, place, advice) in [
         ("filter: .quantity >= 3", "weir.yaml:9:17", "to_int!"),
+        ("filter: paid == true", "weir.yaml:9:17", "`.paid` for a field"),
+        ("filter: .a == 'b'", "weir.yaml:9:23", "use double quotes"),
         ("filter: .paid", "weir.yaml:9:17", "must give a boolean"),
         ("filter: .country = \"DE\"", "weir.yaml:9:17", "=="),
         ("map: |\n      .a = 1\n      .seen = now()", "weir.yaml:11:19", "leaves out the function `now`"),
         (&format!("map: .a = {}1{}", "(".repeat(200), ")".repeat(200)), "weir.yaml:9:", "nested too deeply"),
     ] {
         Pipeline::with_vrl(JSON, &format!("steps:\n  - {step}")).await.ends(&["check"], 3, &[place, advice]).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_header_without_a_column_that_the_steps_read_is_refused() {
+    let map = "steps: [map: .n = to_int!(.n)]";
+    for (keys, data, advice) in [
+        (FILTER, "id,m\n1,2\n", r#"["id", "m"]"#),
+        (map, "id, N\n1,2\n", r#"["id", " N"]"#),
+        (map, "id;n\n1;2\n", "`separator`"),
+        (COUNT, "id;created\n1;2\n", "`separator`"),
+        (COUNT, "id, created\n1,2\n", "spaces"),
+    ] {
+        let pipeline = Pipeline::with_vrl(CSV, keys).await;
+        pipeline.append("a", data);
+        pipeline.ends(&["run", "--dry"], 5, &["has no column", advice]).await;
     }
 }
