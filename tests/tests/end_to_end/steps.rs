@@ -3,6 +3,7 @@
 mod commands;
 mod fixture;
 mod manuals;
+mod operating;
 mod state;
 mod stateless;
 mod vrl;
