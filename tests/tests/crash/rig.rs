@@ -152,7 +152,7 @@ impl Rig {
         emulator.create_strict_table("shop", PIPELINE, if input.window { &[] } else { ORDERS_COLUMNS }).await;
         emulator.create_table("shop", LATE, &[]).await;
         letters::create_table(&emulator, "shop", "letters").await;
-        for folder in ["in", "out", "dead"] {
+        for folder in ["in", "out", "dead", window::STATE_FOLDER] {
             project.folder(folder);
         }
         let (read, late) = if input.window {
