@@ -76,7 +76,7 @@ impl Case {
         let found = Found::look(&rig).await?;
         row.found = found.to_string();
         found.check()?;
-        self.point.check(self.scenario, self.pass, &order, &found)?;
+        self.point.check(self.scenario, self.pass, &order, &found, &rig.notes).await?;
         if self.again {
             let ended = rig.weir_until(&format!("{}:1", self.point.name), &self.scenario.next(&rig).await?).await;
             row.again = if ended.crashed() { "crashed" } else { "not passed" };

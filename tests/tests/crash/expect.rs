@@ -6,6 +6,7 @@ use weir_pipeline::effect::Effect;
 use weir_pipeline::window::FileKind;
 
 use crate::found::Found;
+use crate::notes::Notes;
 use crate::point::{Point, Side, Step};
 use crate::scenario::Scenario;
 
@@ -15,7 +16,7 @@ const DECIDE: Step = Step::Ledger(LedgerStep::Decide);
 impl Point {
     /// Checks what was found after a crash at a pass of this point, of a process that was started
     /// with `order`. Says nothing of points that leave no trace.
-    pub(crate) fn check(&self, scenario: Scenario, pass: u64, order: &[String], found: &Found) -> Result<(), String> {
+    pub(crate) async fn check(&self, scenario: Scenario, pass: u64, order: &[String], found: &Found, notes: &Notes) -> Result<(), String> {
         let right = match (scenario, self.step) {
             (Scenario::Run, Step::Effect(step)) => self.check_sink(step, pass, found),
             (Scenario::Rewind, Step::Ledger(LedgerStep::Decide)) => {
@@ -45,7 +46,7 @@ impl Point {
             (Scenario::LostLetters, _) => found.decided() == 1,
             (Scenario::LostWindow, _) => found.decided() == 2 && found.ledger.as_ref().is_some_and(|ledger| ledger.replaced < 3),
             (Scenario::Window, Step::Effect(step)) => self.check_window(step, pass, found),
-            (_, Step::Ledger(step)) => self.check_ledger(step, pass, found),
+            (_, Step::Ledger(step)) => self.check_ledger(step, pass, found, notes).await,
             (Scenario::Leftovers | Scenario::Lost | Scenario::Slow | Scenario::Roll, Step::Effect(_)) => true,
         };
         if right { Ok(()) } else { Err(format!("that is not what {} leaves at pass {pass}: {found:?}", self.name)) }
@@ -89,17 +90,20 @@ impl Point {
     }
 
     /// What a write leaves is there after it, and not before.
-    fn check_ledger(&self, step: LedgerStep, pass: u64, found: &Found) -> bool {
+    async fn check_ledger(&self, step: LedgerStep, pass: u64, found: &Found, notes: &Notes) -> bool {
         let done = self.side == Side::After;
         match (step, &found.ledger) {
             (LedgerStep::Create | LedgerStep::TakeLease, ledger) => ledger.is_none(),
             (LedgerStep::RaiseGeneration, None) => !done,
             // The host reports a pipeline while it starts, before or after its first generation.
-            (LedgerStep::Tell, _) => true,
+            (LedgerStep::Tell, _) => notes.has_status().await.unwrap() == done,
             (_, None) => false,
             // The first generation of a scenario that another one leads up to is the second one.
             (LedgerStep::RaiseGeneration, Some(ledger)) => ledger.generation == 1 + u64::from(done && ledger.decided > 0),
-            (LedgerStep::Decide, Some(ledger)) => ledger.decided == pass - u64::from(!done),
+            // Both points come before the write of the witness.
+            (LedgerStep::Decide, Some(ledger)) => {
+                ledger.decided == pass - u64::from(!done) && found.witness.is_none_or(|witness| witness.decided == pass - 1)
+            }
             // In the middle of a run, where nothing was decided for a second: two epochs can be
             // under way, and any part of them can be confirmed.
             (LedgerStep::Confirm, Some(ledger)) if ledger.decided > 1 && ledger.records < found.records => true,
@@ -110,7 +114,8 @@ impl Point {
             (LedgerStep::Discharge, Some(ledger)) => ledger.debts == usize::from(!done),
             (LedgerStep::RecordAttempt, Some(ledger)) => !ledger.open.is_empty(),
             (LedgerStep::StepDown | LedgerStep::ReleaseLease, Some(ledger)) => ledger.open.is_empty() && ledger.debts == 0,
-            (LedgerStep::Heartbeat | LedgerStep::Sight | LedgerStep::Resolve, Some(_)) => true,
+            (LedgerStep::Sight, Some(_)) => notes.has_sighting().await.unwrap() == done,
+            (LedgerStep::Heartbeat | LedgerStep::Resolve, Some(_)) => true,
         }
     }
 }

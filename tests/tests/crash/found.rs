@@ -6,6 +6,7 @@ use std::fmt;
 use serde_json::Value;
 use weir_pipeline::window::FileName;
 
+use crate::notes::Witness;
 use crate::rig::{Ended, PIPELINE, Rig, Shown};
 use crate::scenario::words;
 use crate::window::LATE;
@@ -15,6 +16,7 @@ use crate::window::LATE;
 pub(crate) struct Found {
     /// What the ledger knows; nothing if the crash came before the pipeline was in it.
     pub(crate) ledger: Option<Ledger>,
+    pub(crate) witness: Option<Witness>,
     pub(crate) shown: Shown,
     pub(crate) state_files: Vec<FileName>,
     /// Records that there are to show, and dead letters among them.
@@ -48,6 +50,7 @@ impl Found {
     pub(crate) async fn look(rig: &Rig) -> Result<Self, String> {
         Ok(Self {
             ledger: Ledger::look(rig).await?,
+            witness: rig.notes.witness(),
             shown: rig.shown().await,
             state_files: rig.state_files(),
             records: rig.records(),
@@ -78,7 +81,16 @@ impl Found {
         if self.shown.letters.len() > dead {
             return Err(format!("there are {:?}, and {dead} dead letters are decided", self.shown.letters));
         }
-        Ok(())
+        self.check_witness()
+    }
+
+    /// The witness is written right after the ledger. If it were ahead, the restart would take the
+    /// ledger for an older copy.
+    fn check_witness(&self) -> Result<(), String> {
+        let Some(witness) = self.witness else { return Ok(()) };
+        let generation = self.ledger.as_ref().map_or(0, |ledger| ledger.generation);
+        let follows = witness.generation <= generation && matches!(self.decided().checked_sub(witness.decided), Some(0 | 1));
+        if follows { Ok(()) } else { Err(format!("{witness:?} does not follow the ledger: {self}")) }
     }
 
     /// Is everything there, once, with nothing left to do and nothing left behind?

@@ -9,7 +9,8 @@
 //! Modules in reading order: [`point`] lists the points, and the scenarios that pass each;
 //! [`scenario`] is what leads up to the crash; [`case`] is one crash with its restart; [`rig`] the
 //! pipeline and its two targets; [`found`] what a crash leaves, and [`expect`] what it must;
-//! [`kafka`] the same for Kafka; [`window`] the input and files of a window; [`table`] the results;
+//! [`kafka`] the same for Kafka; [`notes`] what a ledger holds besides its facts;
+//! [`window`] the input and files of a window; [`table`] the results;
 //! [`sources`] reads the sources, so that no step is without points and no point without a step.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
@@ -18,6 +19,7 @@ mod case;
 mod expect;
 mod found;
 mod kafka;
+mod notes;
 mod point;
 mod rig;
 mod scenario;

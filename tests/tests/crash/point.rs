@@ -110,8 +110,9 @@ fn ledger(step: LedgerStep) -> &'static [Passed] {
         LedgerStep::Confirm => &[(Scenario::Slow, &[1]), (Scenario::Run, &[1])],
         LedgerStep::Replace => &[(Scenario::Lost, &[1, 2]), (Scenario::LostLetters, &[1, 2]), (Scenario::LostWindow, &[3])],
         LedgerStep::RecordAttempt => &[(Scenario::Lost, &[1, 2]), (Scenario::Narrow, &[1, 4]), (Scenario::LostLetters, &[1, 2])],
-        // Of a source of files, at the end of its generation at the latest.
-        LedgerStep::Sight => &[(Scenario::Leftovers, &[1])],
+        // Of a source of files, at the end of its generation at the latest. The ledger must be new,
+        // so that it has no earlier sighting.
+        LedgerStep::Sight => &[(Scenario::Window, &[1])],
         LedgerStep::Discharge => &[(Scenario::Leftovers, &[1])],
         LedgerStep::StepDown | LedgerStep::ReleaseLease => &[(Scenario::Run, &[1]), (Scenario::Leftovers, &[1]), (Scenario::Rewind, &[1])],
         LedgerStep::Resolve => &[(Scenario::Resolve, &[1])],

@@ -14,6 +14,7 @@ use weir_tests::pipeline::{self, Orders};
 use weir_tests::project::Project;
 use weir_tests::{orders, paths};
 
+use crate::notes::Notes;
 use crate::window::{self, LATE};
 
 pub(crate) use weir_tests::pipeline::PIPELINE;
@@ -83,6 +84,7 @@ impl Database {
 pub(crate) struct Rig {
     project: Project,
     pub(crate) emulator: Emulator,
+    pub(crate) notes: Notes,
     config: PathBuf,
     /// The records or rows that both sinks must get.
     read: Records,
@@ -170,8 +172,10 @@ impl Rig {
             ..Orders::new(input.source, input.checkpoint)
         };
         let window = if input.window { window::yaml(&emulator) } else { String::new() };
-        let config = project.config_with(&format!("ledger: {}", database.url()), &paths::plugins(), &(orders.yaml(&emulator) + &window));
-        Self { project, emulator, config, read, late, dead_letters: input.dead_letters }
+        let url = database.url();
+        let notes = Notes::of(&url, project.path());
+        let config = project.config_with(&format!("ledger: {url}"), &paths::plugins(), &(orders.yaml(&emulator) + &window));
+        Self { project, emulator, notes, config, read, late, dead_letters: input.dead_letters }
     }
 
     /// Gives the file sink a `roll_interval`.
