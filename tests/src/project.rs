@@ -45,7 +45,7 @@ impl Project {
     /// None before there is a ledger.
     pub fn epochs(&self, pipeline: &str) -> Vec<serde_json::Value> {
         let mut command = std::process::Command::new(crate::paths::binary("weir"));
-        command.args(["epochs", pipeline, "--json", "--config"]).arg(self.join("weir.yaml"));
+        command.args(["epochs", pipeline, "--last", "1000000", "--json", "--config"]).arg(self.join("weir.yaml"));
         let output = command.output().unwrap();
         if !output.status.success() {
             return Vec::new();

@@ -8,6 +8,7 @@ mod losses;
 mod proxy;
 mod reading;
 mod rig;
+mod steps;
 mod verdicts;
 mod writing;
 
