@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value as Json;
 use weir_engine::{EngineError, Grants, MissingGrant, Plugin, StepPlugin};
 use weir_protocol::Code;
-use weir_records::Guarantee;
+use weir_records::{Guarantee, codes};
 
 /// The available plugins.
 pub trait Catalog {
@@ -49,7 +49,11 @@ pub struct Unusable {
 
 impl From<&EngineError> for Unusable {
     fn from(error: &EngineError) -> Self {
-        Self { code: error.code(), message: error.to_string(), remedy: error.code().remedy.to_owned() }
+        let remedy = match error.code() == codes::CONTRACT_MISSING {
+            true => "name a plugin that was built for this place; `weir plugins` lists the sinks and the steps",
+            false => error.code().remedy,
+        };
+        Self { code: error.code(), message: error.to_string(), remedy: remedy.to_owned() }
     }
 }
 
