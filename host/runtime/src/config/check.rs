@@ -14,7 +14,7 @@ use weir_protocol::{Abandoned, Code, Delivery, Epoch, Hash, PipelineId, SinkId};
 use weir_sources::Contradiction;
 
 use super::catalog::Catalog;
-use super::node::{Node, Place, Step, descend, path_text};
+use super::node::{Node, Place, Segment, descend, path_text};
 use super::raw;
 use super::report::{ConfigError, Report};
 use super::schema::{Owner, Schema, file_schema};
@@ -138,7 +138,7 @@ impl Draft {
     }
 
     fn read_ledger(&mut self) -> Option<LedgerConfig> {
-        let at = [Step::Key("ledger".to_owned())];
+        let at = [Segment::Key("ledger".to_owned())];
         let url: String = self.section(&at)?;
         let shown = self.node(&at).map(|node| node.shown(&self.text)).unwrap_or_default();
         if url.starts_with("postgres://") || url.starts_with("postgresql://") {
@@ -173,7 +173,7 @@ impl Draft {
     }
 
     fn read_lease(&mut self) -> Option<LeaseConfig> {
-        let at = [Step::Key("lease".to_owned())];
+        let at = [Segment::Key("lease".to_owned())];
         let period = self.field(&at, "period", raw::Lease::default().period)?.0;
         if period < SHORTEST_LEASE_PERIOD {
             let message = "`period` is too short: a busy host would seem dead".to_owned();
@@ -185,7 +185,7 @@ impl Draft {
     fn read_plugins_folder(&mut self) -> Option<PathBuf> {
         let folder = self.plugins_folder()?;
         if self.names_plugins_folder() && !folder.is_dir() {
-            let at = [Step::Key("plugins".to_owned())];
+            let at = [Segment::Key("plugins".to_owned())];
             let message = format!("the folder of plugins, {}, does not exist", self.shown_path(&at, &folder));
             let help = "create the folder or correct its path; remove the key `plugins` if you use only built-in sinks";
             return self.refuse(&at, code::CONFIG_PATH_MISSING, message, help);
@@ -194,7 +194,7 @@ impl Draft {
     }
 
     fn read_admin(&mut self) -> Option<SocketAddr> {
-        let at = [Step::Key("admin".to_owned())];
+        let at = [Segment::Key("admin".to_owned())];
         let (at, access) = match self.section(&at)? {
             raw::Admin::Address(listen) => (at.to_vec(), raw::AdminAccess { listen, remote: false }),
             raw::Admin::Full(access) => (under(&at, "listen"), access),
@@ -225,7 +225,7 @@ impl Draft {
     }
 
     async fn read_pipeline(&mut self, name: &str, ledger: Option<&LedgerConfig>, catalog: &dyn Catalog) -> Option<PipelineConfig> {
-        let at = &[Step::Key("pipelines".to_owned()), Step::Key(name.to_owned())];
+        let at = &[Segment::Key("pipelines".to_owned()), Segment::Key(name.to_owned())];
         let source = self.read_source(&under(at, "source"));
         let lanes = self.field(at, "lanes", 1);
         let checkpoint = self.read_checkpoint(&under(at, "checkpoint"));
@@ -271,13 +271,13 @@ impl Draft {
         })
     }
 
-    fn digest(&self, at: &[Step], plugins: &[Hash]) -> Option<Hash> {
+    fn digest(&self, at: &[Segment], plugins: &[Hash]) -> Option<Hash> {
         let mut values = self.node(at)?.to_json();
         values.as_object_mut()?.shift_remove("tests");
         Some(Hash::of(serde_json::json!([values, plugins]).to_string().as_bytes()))
     }
 
-    fn read_source(&mut self, at: &[Step]) -> Option<SourceConfig> {
+    fn read_source(&mut self, at: &[Segment]) -> Option<SourceConfig> {
         let source: SourceConfig = self.section(at)?;
         let Some(Contradiction { key, code, message, help, is_about_value }) = source.kind().contradiction(&self.folder) else {
             return Some(source);
@@ -287,7 +287,7 @@ impl Draft {
         self.refuse(&at, code.unwrap_or(code::CONFIG_BAD_VALUE), format!("{shown}{message}"), &help)
     }
 
-    fn read_checkpoint(&mut self, at: &[Step]) -> Option<CheckpointConfig> {
+    fn read_checkpoint(&mut self, at: &[Segment]) -> Option<CheckpointConfig> {
         let default = raw::Checkpoint::default();
         let interval = self.field(at, "interval", default.interval);
         let records = self.field(at, "records", default.records);
@@ -300,7 +300,7 @@ impl Draft {
         Some(CheckpointConfig { interval, records: records?.map(|count| count.0), bytes: bytes?.map(|size| size.0) })
     }
 
-    fn read_restart(&mut self, at: &[Step]) -> Option<RestartConfig> {
+    fn read_restart(&mut self, at: &[Segment]) -> Option<RestartConfig> {
         let default = raw::Restart::default();
         let backoff = self.field(at, "backoff", default.backoff);
         let max_backoff = self.field(at, "max_backoff", default.max_backoff);
@@ -328,17 +328,17 @@ impl Draft {
         keys(self.root.get("pipelines"))
     }
 
-    pub(super) fn node(&self, at: &[Step]) -> Option<&Node> {
+    pub(super) fn node(&self, at: &[Segment]) -> Option<&Node> {
         descend(&self.root, at).map(|(node, _)| node)
     }
 
     /// The path of each item of a list.
-    pub(super) fn items(&self, at: &[Step]) -> Vec<Vec<Step>> {
-        (0..self.node(at).map_or(0, Node::items)).map(|index| [at, &[Step::Item(index)]].concat()).collect()
+    pub(super) fn items(&self, at: &[Segment]) -> Vec<Vec<Segment>> {
+        (0..self.node(at).map_or(0, Node::items)).map(|index| [at, &[Segment::Item(index)]].concat()).collect()
     }
 
     /// The value at a path. `None` if it is absent or has an error.
-    pub(super) fn section<T: DeserializeOwned>(&mut self, at: &[Step]) -> Option<T> {
+    pub(super) fn section<T: DeserializeOwned>(&mut self, at: &[Segment]) -> Option<T> {
         let node = self.node(at)?;
         if !self.clean(at) {
             return None;
@@ -353,7 +353,7 @@ impl Draft {
     }
 
     /// The value of a key, or its default where the key is not there.
-    pub(super) fn field<T: DeserializeOwned>(&mut self, at: &[Step], key: &str, default: T) -> Option<T> {
+    pub(super) fn field<T: DeserializeOwned>(&mut self, at: &[Segment], key: &str, default: T) -> Option<T> {
         let at = under(at, key);
         if self.node(&at).is_some() { self.section(&at) } else { Some(default) }
     }
@@ -364,7 +364,7 @@ impl Draft {
     }
 
     /// A path for an error message. If it contains a variable, it is shown unexpanded.
-    pub(super) fn shown_path(&self, at: &[Step], path: &Path) -> String {
+    pub(super) fn shown_path(&self, at: &[Segment], path: &Path) -> String {
         match self.node(at).filter(|node| node.holds_variables()) {
             Some(node) => node.shown(&self.text),
             None => path.display().to_string(),
@@ -372,25 +372,25 @@ impl Draft {
     }
 
     /// Whether a path and everything below it are free of errors.
-    pub(super) fn clean(&self, at: &[Step]) -> bool {
+    pub(super) fn clean(&self, at: &[Segment]) -> bool {
         let path = path_text(at);
         !self.errors.iter().any(|error| error.path.strip_prefix(&path).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '['])))
     }
 
     /// Adds an error at a path, or at its nearest existing ancestor.
-    pub(super) fn refuse<T>(&mut self, at: &[Step], code: Code, message: String, help: &str) -> Option<T> {
+    pub(super) fn refuse<T>(&mut self, at: &[Segment], code: Code, message: String, help: &str) -> Option<T> {
         let place = self.place(at);
         self.errors.push(ConfigError { code, message, help: help.to_owned(), place, path: path_text(at) });
         None
     }
 
     /// Like [`Self::refuse`], for a message that may quote the value. It hides the values of variables.
-    pub(super) fn refuse_quoting<T>(&mut self, at: &[Step], code: Code, message: String, help: &str) -> Option<T> {
+    pub(super) fn refuse_quoting<T>(&mut self, at: &[Segment], code: Code, message: String, help: &str) -> Option<T> {
         let secret = self.node(at).is_some_and(Node::holds_variables);
         self.refuse(at, code, if secret { "this value is not allowed here".to_owned() } else { message }, help)
     }
 
-    pub(super) fn refuse_missing_folder<T>(&mut self, at: &[Step], folder: &Path) -> Option<T> {
+    pub(super) fn refuse_missing_folder<T>(&mut self, at: &[Segment], folder: &Path) -> Option<T> {
         let message = format!("the folder {} does not exist", self.shown_path(at, folder));
         self.refuse(
             at,
@@ -400,7 +400,7 @@ impl Draft {
         )
     }
 
-    pub(super) fn place(&self, at: &[Step]) -> Option<Place> {
+    pub(super) fn place(&self, at: &[Segment]) -> Option<Place> {
         (0..=at.len()).rev().find_map(|length| {
             let (node, entry) = descend(&self.root, at.get(..length)?)?;
             let scalar = node.entries().is_empty() && length == at.len();
@@ -416,9 +416,9 @@ fn abandoned(gone: raw::Abandoned) -> Option<Abandoned> {
 }
 
 /// Appends a key to a path.
-pub(super) fn under(at: &[Step], key: &str) -> Vec<Step> {
+pub(super) fn under(at: &[Segment], key: &str) -> Vec<Segment> {
     let mut path = at.to_vec();
-    path.push(Step::Key(key.to_owned()));
+    path.push(Segment::Key(key.to_owned()));
     path
 }
 

@@ -7,8 +7,8 @@ use serde_json::Value as Json;
 use weir_protocol::Code;
 
 use super::example::{example, flow};
-use super::node::{Node, Step, Value, descend};
-use super::schema::steps;
+use super::node::{Node, Segment, Value, descend};
+use super::schema::segments;
 use super::spelling::{list, nearest};
 use crate::error::code;
 
@@ -17,7 +17,7 @@ pub(crate) struct Explained {
     pub(crate) code: Code,
     pub(crate) message: String,
     pub(crate) help: String,
-    pub(crate) steps: Vec<Step>,
+    pub(crate) segments: Vec<Segment>,
     /// Whether the error points at the key instead of the value.
     pub(crate) at_key: bool,
     /// Whether the error depends on the value. If so, a missing variable in the value suppresses
@@ -27,7 +27,7 @@ pub(crate) struct Explained {
 
 /// Explains one schema error. An error that names several keys gives one message per key.
 pub(crate) fn explain(schema: &Json, error: &ValidationError<'_>, root: &Node, file: &str) -> Vec<Explained> {
-    let at = steps(error.instance_path());
+    let at = segments(error.instance_path());
     let Some((node, _)) = descend(root, &at) else { return Vec::new() };
     let place = Site { document: schema, schema: enclosing(schema, error), node, at, file };
     match error.kind() {
@@ -44,16 +44,16 @@ pub(crate) fn explain(schema: &Json, error: &ValidationError<'_>, root: &Node, f
 
 /// Follows the evaluation path to the subschema that holds the failed keyword.
 fn enclosing<'s>(schema: &'s Json, error: &ValidationError<'_>) -> &'s Json {
-    let mut path = steps(error.evaluation_path());
+    let mut path = segments(error.evaluation_path());
     path.pop();
     let mut at = schema;
-    for step in path {
-        let next = match (&step, at) {
-            (Step::Key(key), _) if key == "$ref" => {
+    for segment in path {
+        let next = match (&segment, at) {
+            (Segment::Key(key), _) if key == "$ref" => {
                 at.get("$ref").and_then(Json::as_str).and_then(|r| schema.pointer(r.trim_start_matches('#')))
             }
-            (Step::Key(key), _) => at.get(key),
-            (Step::Item(index), _) => at.get(index),
+            (Segment::Key(key), _) => at.get(key),
+            (Segment::Item(index), _) => at.get(index),
         };
         match next {
             Some(next) => at = next,
@@ -69,14 +69,14 @@ struct Site<'a> {
     document: &'a Json,
     schema: &'a Json,
     node: &'a Node,
-    at: Vec<Step>,
+    at: Vec<Segment>,
     file: &'a str,
 }
 
 impl Site<'_> {
     fn said(&self, code: Code, message: String, help: String) -> Explained {
         let at_key = matches!(self.node.value, Value::Map(_) | Value::List(_) | Value::Null);
-        Explained { code, message, help, steps: self.at.clone(), at_key, about_value: true }
+        Explained { code, message, help, segments: self.at.clone(), at_key, about_value: true }
     }
 
     fn keyword(&self, name: &str) -> Option<&str> {
@@ -95,9 +95,16 @@ impl Site<'_> {
             None if keys.is_empty() => "remove it".to_owned(),
             None => format!("remove it; the keys here are {}", list(keys)),
         };
-        let mut steps = self.at.clone();
-        steps.push(Step::Key(key.to_owned()));
-        Explained { code: code::CONFIG_UNKNOWN_KEY, message: format!("unknown key `{key}`"), help, steps, at_key: true, about_value: false }
+        let mut segments = self.at.clone();
+        segments.push(Segment::Key(key.to_owned()));
+        Explained {
+            code: code::CONFIG_UNKNOWN_KEY,
+            message: format!("unknown key `{key}`"),
+            help,
+            segments,
+            at_key: true,
+            about_value: false,
+        }
     }
 
     fn missing_key(&self, key: &str) -> Explained {
@@ -113,20 +120,20 @@ impl Site<'_> {
             code: code::CONFIG_MISSING_KEY,
             message: format!("`{key}` is missing"),
             help,
-            steps: self.at.clone(),
+            segments: self.at.clone(),
             at_key: true,
             about_value: false,
         }
     }
 
     fn bad_name(&self, name: &str) -> Explained {
-        let mut steps = self.at.clone();
-        steps.push(Step::Key(name.to_owned()));
+        let mut segments = self.at.clone();
+        segments.push(Segment::Key(name.to_owned()));
         Explained {
             code: code::CONFIG_BAD_NAME,
             message: format!("`{name}` is not a valid name"),
             help: "use at most 63 lower-case letters, digits, `-` and `_`, and begin with a letter or a digit".to_owned(),
-            steps,
+            segments,
             at_key: true,
             about_value: false,
         }
@@ -158,8 +165,8 @@ impl Site<'_> {
     /// Names the key and its type, with an example if the schema gives one.
     fn takes(&self, types: &str) -> String {
         let (advice, prefix) = match self.at.as_slice() {
-            [.., Step::Key(key)] => (format!("`{key}` takes {types}"), format!("{key}: ")),
-            [.., Step::Key(key), Step::Item(_)] => (format!("each item of `{key}` must be {types}"), String::new()),
+            [.., Segment::Key(key)] => (format!("`{key}` takes {types}"), format!("{key}: ")),
+            [.., Segment::Key(key), Segment::Item(_)] => (format!("each item of `{key}` must be {types}"), String::new()),
             _ => (format!("write {types}"), String::new()),
         };
         match example(self.document, self.schema) {
@@ -193,7 +200,7 @@ impl Site<'_> {
             return vec![self.not_an_option(&options)];
         }
         let of_another_type = |branch: &&Vec<ValidationError<'static>>| {
-            branch.iter().any(|e| matches!(e.kind(), Kind::Type { .. }) && steps(e.instance_path()) == self.at)
+            branch.iter().any(|e| matches!(e.kind(), Kind::Type { .. }) && segments(e.instance_path()) == self.at)
         };
         if let Some(best) = context.iter().filter(|branch| !of_another_type(branch)).min_by_key(|branch| branch.len()) {
             let explained: Vec<Explained> = best.iter().flat_map(|error| explain(schema, error, root, self.file)).collect();

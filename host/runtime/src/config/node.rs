@@ -80,9 +80,9 @@ pub(crate) struct Entry {
     pub(crate) node: Node,
 }
 
-/// A step down the tree.
+/// One part of a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(crate) enum Segment {
     Key(String),
     Item(usize),
 }
@@ -208,16 +208,16 @@ impl Node {
     }
 }
 
-/// Follows a path. Also returns the entry if the last step is a key.
-pub(crate) fn descend<'a>(root: &'a Node, steps: &[Step]) -> Option<(&'a Node, Option<&'a Entry>)> {
+/// Follows a path. Also returns the entry if the last segment is a key.
+pub(crate) fn descend<'a>(root: &'a Node, segments: &[Segment]) -> Option<(&'a Node, Option<&'a Entry>)> {
     let mut at = (root, None);
-    for step in steps {
-        at = match step {
-            Step::Key(key) => {
+    for segment in segments {
+        at = match segment {
+            Segment::Key(key) => {
                 let entry = at.0.entry(key)?;
                 (&entry.node, Some(entry))
             }
-            Step::Item(index) => match &at.0.value {
+            Segment::Item(index) => match &at.0.value {
                 Value::List(items) => (items.get(*index)?, None),
                 _ => return None,
             },
@@ -227,13 +227,13 @@ pub(crate) fn descend<'a>(root: &'a Node, steps: &[Step]) -> Option<(&'a Node, O
 }
 
 /// A path for people: `pipelines.orders.sinks.doris.config.fe[0]`.
-pub(crate) fn path_text(steps: &[Step]) -> String {
+pub(crate) fn path_text(segments: &[Segment]) -> String {
     let mut out = String::new();
-    for step in steps {
-        let _ = match step {
-            Step::Key(key) if out.is_empty() => write!(out, "{key}"),
-            Step::Key(key) => write!(out, ".{key}"),
-            Step::Item(index) => write!(out, "[{index}]"),
+    for segment in segments {
+        let _ = match segment {
+            Segment::Key(key) if out.is_empty() => write!(out, "{key}"),
+            Segment::Key(key) => write!(out, ".{key}"),
+            Segment::Item(index) => write!(out, "[{index}]"),
         };
     }
     out

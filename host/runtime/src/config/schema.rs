@@ -5,7 +5,7 @@ use jsonschema::paths::LocationSegment;
 use serde_json::Value as Json;
 
 use super::explain::{Explained, explain};
-use super::node::{Node, Step, descend, path_text};
+use super::node::{Node, Segment, descend, path_text};
 use super::raw;
 use super::report::ConfigError;
 use crate::error::code;
@@ -38,7 +38,7 @@ impl<'a> Schema<'a> {
     }
 
     /// Validates the node at the path `at` below `root`, the root of the file.
-    pub(crate) fn check(&self, owner: Owner<'_>, file: &str, root: &Node, at: &[Step]) -> Vec<ConfigError> {
+    pub(crate) fn check(&self, owner: Owner<'_>, file: &str, root: &Node, at: &[Segment]) -> Vec<ConfigError> {
         let Some((node, _)) = descend(root, at) else { return Vec::new() };
         let json = node.to_json();
         let mut found = Vec::new();
@@ -51,22 +51,22 @@ impl<'a> Schema<'a> {
     }
 }
 
-/// The steps of a location in a JSON document.
-pub(crate) fn steps(location: &jsonschema::paths::Location) -> Vec<Step> {
+/// The segments of a location in a JSON document.
+pub(crate) fn segments(location: &jsonschema::paths::Location) -> Vec<Segment> {
     location
         .segments()
         .map(|segment| match segment {
-            LocationSegment::Property(name) => Step::Key(name.into_owned()),
-            LocationSegment::Index(index) => Step::Item(index),
+            LocationSegment::Property(name) => Segment::Key(name.into_owned()),
+            LocationSegment::Index(index) => Segment::Item(index),
         })
         .collect()
 }
 
 /// Locates an error in the file. `None` if the value has a missing variable, which is already
 /// reported.
-fn place(explained: Explained, owner: Owner<'_>, root: &Node, at: &[Step]) -> Option<ConfigError> {
+fn place(explained: Explained, owner: Owner<'_>, root: &Node, at: &[Segment]) -> Option<ConfigError> {
     let mut path = at.to_vec();
-    path.extend(explained.steps);
+    path.extend(explained.segments);
     let (node, entry) = descend(root, &path)?;
     if explained.about_value && node.unresolved() {
         return None;

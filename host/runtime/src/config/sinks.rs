@@ -12,7 +12,7 @@ use weir_sources::values::{Share, Size, Time};
 
 use super::catalog::{Catalog, PluginFacts, Unusable};
 use super::check::{Draft, keys, under};
-use super::node::{Node, Step};
+use super::node::{Node, Segment};
 use super::raw;
 use super::schema::{Owner, Schema};
 use super::spelling::{list, nearest};
@@ -25,7 +25,7 @@ pub(crate) const MIN_MEMORY_BYTES: u64 = 1024 * 1024;
 const MAX_CALL_MS: u128 = u32::MAX as u128;
 
 /// Reads one sink. `delivery` is `None` if it was invalid.
-pub(super) fn read(draft: &mut Draft, at: &[Step], delivery: Option<Delivery>, catalog: &dyn Catalog) -> Option<SinkConfig> {
+pub(super) fn read(draft: &mut Draft, at: &[Segment], delivery: Option<Delivery>, catalog: &dyn Catalog) -> Option<SinkConfig> {
     let at_plugin = under(at, "plugin");
     let plugin: Option<String> = draft.section(&at_plugin);
     let facts = plugin.as_ref().and_then(|plugin| usable(draft, &at_plugin, plugin, catalog.facts(plugin), &catalog.names()));
@@ -37,7 +37,7 @@ pub(super) fn read(draft: &mut Draft, at: &[Step], delivery: Option<Delivery>, c
 
 /// Reads a sink's keys other than `plugin`. Checks the grants and limits even if the plugin was
 /// invalid (`None`).
-pub(super) fn read_entry(draft: &mut Draft, at: &[Step], plugin: Option<(&str, &dyn PluginFacts)>) -> Option<SinkConfig> {
+pub(super) fn read_entry(draft: &mut Draft, at: &[Segment], plugin: Option<(&str, &dyn PluginFacts)>) -> Option<SinkConfig> {
     let limits = read_limits(draft, &under(at, "limits"));
     let grants = read_grants(draft, &under(at, "grant"));
     let (plugin, facts) = plugin?;
@@ -51,7 +51,7 @@ pub(super) fn read_entry(draft: &mut Draft, at: &[Step], plugin: Option<(&str, &
 /// Reads the optional dead-letter sink and its limits. The outer `None` means an error.
 pub(super) fn read_dead_letter(
     draft: &mut Draft,
-    at_pipeline: &[Step],
+    at_pipeline: &[Segment],
     delivery: Option<Delivery>,
     catalog: &dyn Catalog,
 ) -> Option<Option<(SinkConfig, dead_letters::Limits)>> {
@@ -85,7 +85,13 @@ pub(super) fn read_dead_letter(
 }
 
 /// Reports a plugin that the catalog lacks or could not load. `names` are the alternatives.
-pub(super) fn usable<P>(draft: &mut Draft, at: &[Step], plugin: &str, found: Option<Result<P, Unusable>>, names: &[String]) -> Option<P> {
+pub(super) fn usable<P>(
+    draft: &mut Draft,
+    at: &[Segment],
+    plugin: &str,
+    found: Option<Result<P, Unusable>>,
+    names: &[String],
+) -> Option<P> {
     match found {
         Some(Ok(facts)) => Some(facts),
         Some(Err(unusable)) => {
@@ -104,7 +110,7 @@ pub(super) fn usable<P>(draft: &mut Draft, at: &[Step], plugin: &str, found: Opt
 }
 
 /// The plugin's config as JSON, if its schema accepts it.
-pub(super) fn read_config(draft: &mut Draft, at: &[Step], plugin: &str, schema: &serde_json::Value) -> Option<String> {
+pub(super) fn read_config(draft: &mut Draft, at: &[Segment], plugin: &str, schema: &serde_json::Value) -> Option<String> {
     if !draft.node(at).is_none_or(Node::is_map) {
         return None; // reported by the file's own schema
     }
@@ -127,7 +133,7 @@ pub(super) fn read_config(draft: &mut Draft, at: &[Step], plugin: &str, schema: 
     }
 }
 
-pub(super) fn read_limits(draft: &mut Draft, at: &[Step]) -> Option<Limits> {
+pub(super) fn read_limits(draft: &mut Draft, at: &[Segment]) -> Option<Limits> {
     let mut limits = Limits::default();
     let memory: Option<Option<Size>> = draft.field(at, "memory", None);
     let call: Option<Option<Time>> = draft.field(at, "call", None);
@@ -151,7 +157,7 @@ pub(super) fn read_limits(draft: &mut Draft, at: &[Step]) -> Option<Limits> {
     draft.clean(at).then_some(limits)
 }
 
-fn read_grants(draft: &mut Draft, at: &[Step]) -> Option<Grants> {
+fn read_grants(draft: &mut Draft, at: &[Segment]) -> Option<Grants> {
     let grants = Grants {
         http: read_hosts(draft, &under(at, "http"), "`127.0.0.1:8030`"),
         tcp: read_hosts(draft, &under(at, "tcp"), "`kafka1:9092`, `*.kafka.example:9092` or `10.0.3.0/24:9092`"),
@@ -164,7 +170,7 @@ fn read_grants(draft: &mut Draft, at: &[Step]) -> Option<Grants> {
     draft.clean(at).then_some(grants)
 }
 
-fn read_hosts<T: FromStr>(draft: &mut Draft, at: &[Step], examples: &str) -> Vec<T> {
+fn read_hosts<T: FromStr>(draft: &mut Draft, at: &[Segment], examples: &str) -> Vec<T> {
     let mut hosts = Vec::new();
     for at in draft.items(at) {
         let Some(text) = draft.section::<String>(&at) else { continue };
@@ -181,7 +187,7 @@ fn read_hosts<T: FromStr>(draft: &mut Draft, at: &[Step], examples: &str) -> Vec
     hosts
 }
 
-fn read_folders(draft: &mut Draft, at: &[Step]) -> Vec<Folder> {
+fn read_folders(draft: &mut Draft, at: &[Segment]) -> Vec<Folder> {
     let mut folders = Vec::new();
     for guest in keys(draft.node(at)) {
         let at = under(at, &guest);
@@ -192,7 +198,7 @@ fn read_folders(draft: &mut Draft, at: &[Step]) -> Vec<Folder> {
     folders
 }
 
-fn read_env(draft: &mut Draft, at: &[Step]) -> BTreeMap<String, String> {
+fn read_env(draft: &mut Draft, at: &[Segment]) -> BTreeMap<String, String> {
     let mut env = BTreeMap::new();
     for name in keys(draft.node(at)) {
         let at = under(at, &name);
@@ -205,7 +211,7 @@ fn read_env(draft: &mut Draft, at: &[Step]) -> BTreeMap<String, String> {
     env
 }
 
-fn read_pem_file(draft: &mut Draft, at: &[Step], key: &str, holds: &str) -> Option<PathBuf> {
+fn read_pem_file(draft: &mut Draft, at: &[Segment], key: &str, holds: &str) -> Option<PathBuf> {
     let path = draft.field::<Option<String>>(at, key, None)??;
     let path = draft.absolute(&path);
     if !path.is_file() {
@@ -217,7 +223,7 @@ fn read_pem_file(draft: &mut Draft, at: &[Step], key: &str, holds: &str) -> Opti
 }
 
 /// Checks that the folder exists and that the guest path is valid.
-fn read_folder(draft: &mut Draft, at: &[Step], guest: String, folder: raw::FolderGrant) -> Option<Folder> {
+fn read_folder(draft: &mut Draft, at: &[Segment], guest: String, folder: raw::FolderGrant) -> Option<Folder> {
     let (path, write, at_path) = match folder {
         raw::FolderGrant::Path(path) => (path, true, at.to_vec()),
         raw::FolderGrant::Full(access) => (access.path, access.write, under(at, "path")),
@@ -239,7 +245,7 @@ fn read_folder(draft: &mut Draft, at: &[Step], guest: String, folder: raw::Folde
 }
 
 /// Reports one error per missing line, even if that line grants several interfaces.
-fn refuse_missing_grants(draft: &mut Draft, at: &[Step], plugin: &str, facts: &dyn PluginFacts, grants: &Grants) {
+fn refuse_missing_grants(draft: &mut Draft, at: &[Segment], plugin: &str, facts: &dyn PluginFacts, grants: &Grants) {
     let mut by_remedy: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for missing in facts.missing_grants(grants).into_iter().filter(|missing| missing.declared) {
         let why = missing.why.filter(|why| !why.is_empty()).map(|why| format!(" ({why})")).unwrap_or_default();
@@ -258,7 +264,7 @@ fn refuse_missing_grants(draft: &mut Draft, at: &[Step], plugin: &str, facts: &d
 
 /// Refuses a delivery that the plugin does not support. A target that shows records before the
 /// commit can duplicate them, so it supports only at-least-once.
-fn refuse_guarantee(draft: &mut Draft, at: &[Step], plugin: &str, facts: &dyn PluginFacts, delivery: Option<Delivery>) {
+fn refuse_guarantee(draft: &mut Draft, at: &[Segment], plugin: &str, facts: &dyn PluginFacts, delivery: Option<Delivery>) {
     let (delivery, promise) = match (delivery, facts.guarantee()) {
         (None | Some(Delivery::AtLeastOnce), _) => return,
         (Some(_), Guarantee::ExactlyOnce | Guarantee::Idempotent) => return,
@@ -274,7 +280,7 @@ fn refuse_guarantee(draft: &mut Draft, at: &[Step], plugin: &str, facts: &dyn Pl
 
 /// Refuses two identical sinks in one pipeline. Their target would get every record twice, or dead
 /// letters mixed with records.
-pub(super) fn refuse_twins(draft: &mut Draft, at_pipeline: &[Step]) {
+pub(super) fn refuse_twins(draft: &mut Draft, at_pipeline: &[Segment]) {
     let nothing = || serde_json::json!({});
     let identity = |sink: &Node| ["plugin", "config", "grant"].map(|key| sink.get(key).map_or_else(nothing, Node::to_json));
     let at_sinks = under(at_pipeline, "sinks");

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use weir_protocol::PipelineId;
 
 use super::check::{Draft, under};
-use super::node::Step;
+use super::node::Segment;
 use super::{LedgerConfig, Report};
 use crate::error::code;
 
@@ -19,12 +19,12 @@ pub(crate) fn state_folder_beside(ledger: &Path) -> PathBuf {
 impl Draft {
     /// A pipeline's state folder alone, for commands that load no plugins.
     pub(crate) fn state_folder(mut self, pipeline: &PipelineId, ledger: &LedgerConfig) -> Result<PathBuf, Report> {
-        let at = [Step::Key("pipelines".to_owned()), Step::Key(pipeline.to_string())];
+        let at = [Segment::Key("pipelines".to_owned()), Segment::Key(pipeline.to_string())];
         self.read_state_folder(&at, ledger).ok_or_else(|| self.report())
     }
 
     /// `None` means an error.
-    pub(super) fn read_state_folder(&mut self, at_pipeline: &[Step], ledger: &LedgerConfig) -> Option<PathBuf> {
+    pub(super) fn read_state_folder(&mut self, at_pipeline: &[Segment], ledger: &LedgerConfig) -> Option<PathBuf> {
         let at_state = under(at_pipeline, "state");
         let at = under(&at_state, "folder");
         let named = self.field::<Option<String>>(&at_state, "folder", None)?.map(|path| self.absolute(&path));

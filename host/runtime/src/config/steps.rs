@@ -8,14 +8,14 @@ mod window;
 use std::sync::Arc;
 
 use weir_protocol::{Code, Hash};
-use weir_records::step::Step as Stateless;
+use weir_records::step::Step;
 use weir_records::{Format, Input};
 use weir_steps::Steps;
 use weir_steps::format::Convert;
 
 use super::catalog::Catalog;
 use super::check::{Draft, keys, under};
-use super::node::{Node, Step};
+use super::node::{Node, Segment};
 use super::spelling::list;
 use crate::error::code;
 
@@ -30,7 +30,7 @@ pub(super) struct StepsReader<'a> {
     pub(super) catalog: &'a dyn Catalog,
     pub(super) pipeline: &'a str,
     /// The path of the pipeline.
-    pub(super) at: &'a [Step],
+    pub(super) at: &'a [Segment],
     /// The input of the next step; `None` if an earlier error hides it.
     pub(super) input: Option<Input>,
 }
@@ -69,7 +69,7 @@ impl StepsReader<'_> {
         (steps, digests)
     }
 
-    fn kind(&mut self, at: &[Step]) -> Option<&'static str> {
+    fn kind(&mut self, at: &[Segment]) -> Option<&'static str> {
         let written = keys(self.draft.node(at));
         let kinds: Vec<_> = KINDS.into_iter().filter(|kind| written.iter().any(|key| key == kind)).collect();
         match *kinds.as_slice() {
@@ -93,7 +93,7 @@ impl StepsReader<'_> {
         }
     }
 
-    fn refuse_unused(&mut self, at: &[Step], key: &str, place: &str) {
+    fn refuse_unused(&mut self, at: &[Segment], key: &str, place: &str) {
         let at = under(at, key);
         if self.draft.node(&at).is_some() {
             self.draft.refuse::<()>(&at, code::CONFIG_UNKNOWN_KEY, format!("`{key}` has no effect {place}"), "remove it");
@@ -101,13 +101,13 @@ impl StepsReader<'_> {
     }
 
     /// Reports an error of `weir-steps`. Advice after its first sentence takes the place of `help`.
-    fn refuse_with_advice<T>(&mut self, at: &[Step], code: Code, text: &str, help: &str) -> Option<T> {
+    fn refuse_with_advice<T>(&mut self, at: &[Segment], code: Code, text: &str, help: &str) -> Option<T> {
         let is_secret = self.draft.node(at).is_some_and(Node::holds_variables);
         let (message, help) = text.split_once(". ").filter(|_| !is_secret).unwrap_or((text, help));
         self.draft.refuse_quoting(at, code, message.to_owned(), help)
     }
 
-    async fn format(&mut self, at: &[Step], number: usize, input: Option<Input>) -> Option<Arc<dyn Stateless>> {
+    async fn format(&mut self, at: &[Segment], number: usize, input: Option<Input>) -> Option<Arc<dyn Step>> {
         let (to, columns) = match self.draft.section(at)? {
             raw::Format::Name(to) => (to, Vec::new()),
             raw::Format::Full { to, columns } => (to, columns),

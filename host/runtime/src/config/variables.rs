@@ -1,7 +1,7 @@
 //! `${NAME}` in strings. A string that holds one stays a string whatever the variable's value looks
 //! like, and its value is never shown.
 
-use super::node::{Node, Origin, Replaced, Step, Value, path_text};
+use super::node::{Node, Origin, Replaced, Segment, Value, path_text};
 use super::report::ConfigError;
 use super::spelling::nearest;
 use crate::error::code;
@@ -29,7 +29,7 @@ impl Variables for ProcessVariables {
 }
 
 /// Replaces the variables in every string value. Keys are left alone.
-pub(crate) fn resolve(node: &mut Node, variables: &dyn Variables, path: &mut Vec<Step>, errors: &mut Vec<ConfigError>) {
+pub(crate) fn resolve(node: &mut Node, variables: &dyn Variables, path: &mut Vec<Segment>, errors: &mut Vec<ConfigError>) {
     match &mut node.value {
         Value::Text(text) if text.text.contains("${") => {
             let found = expand(&text.text, variables);
@@ -48,14 +48,14 @@ pub(crate) fn resolve(node: &mut Node, variables: &dyn Variables, path: &mut Vec
         }
         Value::List(items) => {
             for (index, item) in items.iter_mut().enumerate() {
-                path.push(Step::Item(index));
+                path.push(Segment::Item(index));
                 resolve(item, variables, path, errors);
                 path.pop();
             }
         }
         Value::Map(entries) => {
             for entry in entries {
-                path.push(Step::Key(entry.key.clone()));
+                path.push(Segment::Key(entry.key.clone()));
                 resolve(&mut entry.node, variables, path, errors);
                 path.pop();
             }
@@ -83,7 +83,7 @@ enum Problem {
 }
 
 impl Problem {
-    fn at(&self, node: &Node, path: &[Step]) -> ConfigError {
+    fn at(&self, node: &Node, path: &[Segment]) -> ConfigError {
         let (code, message, help) = match self {
             Self::Missing { name, near } => (
                 code::CONFIG_MISSING_VARIABLE,

@@ -13,7 +13,7 @@ use weir_records::{Format, Input};
 
 use super::catalog::PluginFacts;
 use super::check::{Draft, read_at_most, read_text, under};
-use super::node::Step;
+use super::node::Segment;
 use super::report::Report;
 use super::variables::Variables;
 use super::{SinkConfig, raw, sinks};
@@ -181,7 +181,7 @@ fn read_input(draft: &mut Draft) -> Option<(Input, Vec<Bytes>)> {
 
 /// The sample records. Empty if the suite should generate them.
 fn read_samples(draft: &mut Draft, input: &InputKeys) -> Option<Vec<Bytes>> {
-    let at = [Step::Key("input".to_owned())];
+    let at = [Segment::Key("input".to_owned())];
     let (samples, at_samples) = match (&input.records, &input.file) {
         (Some(_), Some(_)) => {
             let message = "both `records` and `file` are set".to_owned();
@@ -207,7 +207,7 @@ fn as_bytes(record: &Json) -> Bytes {
     }
 }
 
-fn read_file(draft: &mut Draft, at: &[Step], path: &str) -> Option<Vec<Bytes>> {
+fn read_file(draft: &mut Draft, at: &[Segment], path: &str) -> Option<Vec<Bytes>> {
     let path = draft.absolute(path);
     let shown = draft.shown_path(at, &path);
     let bytes = match read_at_most(&path, MAX_SAMPLES_BYTES) {
@@ -226,7 +226,7 @@ fn read_file(draft: &mut Draft, at: &[Step], path: &str) -> Option<Vec<Bytes>> {
     Some(lines.map(|line| text.slice_ref(line)).collect())
 }
 
-fn check_columns(draft: &mut Draft, at: &[Step], input: &InputKeys) -> Option<()> {
+fn check_columns(draft: &mut Draft, at: &[Segment], input: &InputKeys) -> Option<()> {
     match (input.format, input.columns.is_empty()) {
         (FormatName::Csv, false) | (FormatName::Opaque | FormatName::Lines | FormatName::Json, true) => Some(()),
         (FormatName::Csv, true) => {
@@ -241,7 +241,7 @@ fn check_columns(draft: &mut Draft, at: &[Step], input: &InputKeys) -> Option<()
 }
 
 /// Whether each sample is a record of its format.
-fn check_records(draft: &mut Draft, at: &[Step], format: FormatName, samples: &[Bytes]) -> Option<()> {
+fn check_records(draft: &mut Draft, at: &[Segment], format: FormatName, samples: &[Bytes]) -> Option<()> {
     for (index, sample) in samples.iter().enumerate() {
         let problem = match format {
             FormatName::Json => serde_json::from_slice::<serde::de::IgnoredAny>(sample).err().map(|_| "is not JSON"),
@@ -252,7 +252,7 @@ fn check_records(draft: &mut Draft, at: &[Step], format: FormatName, samples: &[
         if let Some(problem) = problem {
             let mut at = at.to_vec();
             if draft.node(&at).is_some_and(|node| node.items() > index) {
-                at.push(Step::Item(index));
+                at.push(Segment::Item(index));
             }
             let message = format!("record {} {problem}", index + 1);
             return draft.refuse(&at, code::CONFIG_BAD_VALUE, message, "write one record of the format, without its line feed");

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use serde_json::Number;
 use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle, ScanError, Span, Tag};
 
-use super::node::{Entry, Node, Origin, Place, Step, Text, Value, path_text};
+use super::node::{Entry, Node, Origin, Place, Segment, Text, Value, path_text};
 use super::report::ConfigError;
 use super::steps::PROGRAMS;
 use crate::error::code;
@@ -81,7 +81,7 @@ impl<'t> Reader<'t, '_> {
         }
     }
 
-    fn node(&mut self, event: Event<'t>, span: &Span, path: &mut Vec<Step>) -> Result<Node, Stop> {
+    fn node(&mut self, event: Event<'t>, span: &Span, path: &mut Vec<Segment>) -> Result<Node, Stop> {
         self.values += 1;
         if self.values > MAX_VALUES {
             return Err(stop(place(span), format!("more than {MAX_VALUES} values, aliases counted in full"), "make the file smaller"));
@@ -109,20 +109,20 @@ impl<'t> Reader<'t, '_> {
         Ok(node)
     }
 
-    fn list(&mut self, path: &mut Vec<Step>) -> Result<Value, Stop> {
+    fn list(&mut self, path: &mut Vec<Segment>) -> Result<Value, Stop> {
         let mut items = Vec::new();
         loop {
             let (event, span) = self.next()?;
             if matches!(event, Event::SequenceEnd) {
                 return Ok(Value::List(items));
             }
-            path.push(Step::Item(items.len()));
+            path.push(Segment::Item(items.len()));
             items.push(self.node(event, &span, path)?);
             path.pop();
         }
     }
 
-    fn map(&mut self, path: &mut Vec<Step>) -> Result<Value, Stop> {
+    fn map(&mut self, path: &mut Vec<Segment>) -> Result<Value, Stop> {
         let mut entries: Vec<Entry> = Vec::new();
         loop {
             let (event, span) = self.next()?;
@@ -132,7 +132,7 @@ impl<'t> Reader<'t, '_> {
                 _ => return Err(stop(place(&span), "a key must be a plain word or a quoted string", "write `key: value`")),
             };
             let key_place = trimmed(place(&span), self.text);
-            path.push(Step::Key(key.clone()));
+            path.push(Segment::Key(key.clone()));
             let (event, span) = self.next()?;
             let node = self.node(event, &span, path)?;
             let path_of_key = path_text(path);
@@ -162,12 +162,12 @@ impl<'t> Reader<'t, '_> {
         Ok(node)
     }
 
-    fn scalar(&mut self, text: &str, style: ScalarStyle, tag: Option<&Tag>, span: &Span, path: &[Step]) -> Value {
+    fn scalar(&mut self, text: &str, style: ScalarStyle, tag: Option<&Tag>, span: &Span, path: &[Segment]) -> Value {
         let string = || Value::Text(Text { text: text.to_owned(), origin: Origin::File, replaced: Vec::new() });
         if tag.is_some_and(|tag| tag.core_suffix() == Some("str")) {
             return string();
         }
-        if tag.is_some() && matches!(path.last(), Some(Step::Key(key)) if PROGRAMS.contains(&key.as_str())) {
+        if tag.is_some() && matches!(path.last(), Some(Segment::Key(key)) if PROGRAMS.contains(&key.as_str())) {
             let start = span.tag_start.unwrap_or(span.start);
             self.errors.push(ConfigError {
                 code: code::CONFIG_SYNTAX,
@@ -182,7 +182,7 @@ impl<'t> Reader<'t, '_> {
         if style == ScalarStyle::Plain { plain(text).unwrap_or_else(string) } else { string() }
     }
 
-    fn refuse_tag(&mut self, tag: Option<&Tag>, span: &Span, path: &[Step]) {
+    fn refuse_tag(&mut self, tag: Option<&Tag>, span: &Span, path: &[Segment]) {
         if let Some(tag) = tag {
             self.errors.push(ConfigError {
                 code: code::CONFIG_SYNTAX,

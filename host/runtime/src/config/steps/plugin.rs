@@ -5,12 +5,12 @@ use std::sync::Arc;
 use serde_json::json;
 use weir_engine::{StepError, StepSetup};
 use weir_protocol::Hash;
-use weir_records::step::Step as Stateless;
+use weir_records::step::Step;
 use weir_records::{Input, codes};
 
 use super::{StepsReader, json_records, span};
 use crate::config::check::under;
-use crate::config::node::{Node, Step, path_text};
+use crate::config::node::{Node, Segment, path_text};
 use crate::config::{ConfigError, sinks};
 use crate::error::code;
 
@@ -28,11 +28,11 @@ impl StepsReader<'_> {
     /// `kind` is `plugin`, or one of [`PROGRAMS`]. Also returns the plugin's digest.
     pub(super) async fn plugin(
         &mut self,
-        at: &[Step],
+        at: &[Segment],
         kind: &str,
         number: usize,
         input: Option<Input>,
-    ) -> Option<(Arc<dyn Stateless>, Hash)> {
+    ) -> Option<(Arc<dyn Step>, Hash)> {
         let limits = sinks::read_limits(self.draft, &under(at, "limits"));
         let (at_kind, is_program) = (under(at, kind), PROGRAMS.contains(&kind));
         let value: String = self.draft.section(&at_kind)?;
@@ -62,7 +62,7 @@ impl StepsReader<'_> {
     }
 
     /// Reports it once for the whole file.
-    fn refuse_missing_vrl<T>(&mut self, at: &[Step]) -> Option<T> {
+    fn refuse_missing_vrl<T>(&mut self, at: &[Segment]) -> Option<T> {
         let message = "`filter` and `map` need the plugin vrl.wasm, which is not installed";
         if self.draft.errors.iter().any(|error| error.message == message) {
             return None;
@@ -72,7 +72,7 @@ impl StepsReader<'_> {
     }
 
     /// Reports a plugin's error at the place in its config that the plugin names.
-    fn refuse_config(&mut self, at_kind: &[Step], at_config: &[Step], step: &str, StepError { error, span }: &StepError) {
+    fn refuse_config(&mut self, at_kind: &[Segment], at_config: &[Segment], step: &str, StepError { error, span }: &StepError) {
         let config = self.draft.node(at_config);
         let marked = span.as_ref().and_then(|span| Some((config?.pointer(&span.pointer)?, &span.range)));
         let place = marked.map(|(node, range)| span::locate(&self.draft.text, node, range)).or_else(|| self.draft.place(at_kind));

@@ -13,7 +13,7 @@ use weir_steps::window::{Adder, Aggregate, EventTime, Window};
 use super::{StepsReader, json_records, raw};
 use crate::config::DEAD_LETTER_SINK;
 use crate::config::check::{keys, under};
-use crate::config::node::Step;
+use crate::config::node::Segment;
 use crate::config::raw::DeliveryName;
 use crate::config::spelling::{list, nearest};
 use crate::error::code;
@@ -24,7 +24,7 @@ const AGGREGATES: [&str; 7] = ["count", "sum", "min", "max", "avg", "first", "la
 const FIELD_HELP: &str = "write a field such as `created` or `order.product`";
 
 impl StepsReader<'_> {
-    pub(super) fn window(&mut self, at: &[Step], input: Option<Input>) -> Option<WindowStep> {
+    pub(super) fn window(&mut self, at: &[Segment], input: Option<Input>) -> Option<WindowStep> {
         self.input = Some(json_records());
         let window = self.definition(at, input);
         let wait = self.draft.field(at, "wait", raw::default_wait());
@@ -46,7 +46,7 @@ impl StepsReader<'_> {
         })
     }
 
-    fn definition(&mut self, at: &[Step], input: Option<Input>) -> Option<Arc<Window>> {
+    fn definition(&mut self, at: &[Segment], input: Option<Input>) -> Option<Arc<Window>> {
         let time = self.time();
         let every: Option<Time> = self.draft.section(&under(at, "every"));
         if every.is_some_and(|every| every.0.is_zero()) {
@@ -81,7 +81,7 @@ impl StepsReader<'_> {
         Some(EventTime { field: field?, zone, unit })
     }
 
-    fn aggregate(&mut self, at: &[Step]) -> Option<Aggregate> {
+    fn aggregate(&mut self, at: &[Segment]) -> Option<Aggregate> {
         let text: String = self.draft.section(at)?;
         let word = text.split([' ', '(']).next().unwrap_or_default();
         match nearest(word, AGGREGATES).filter(|near| *near != word) {
@@ -96,13 +96,13 @@ impl StepsReader<'_> {
     }
 
     /// `None` if the value is absent or has an error.
-    fn parse<T: FromStr<Err = String>>(&mut self, at: &[Step], help: &str) -> Option<T> {
+    fn parse<T: FromStr<Err = String>>(&mut self, at: &[Segment], help: &str) -> Option<T> {
         let text: String = self.draft.section(at)?;
         text.parse().map_or_else(|message: String| self.refuse_with_advice(at, code::CONFIG_BAD_VALUE, &message, help), Some)
     }
 
     /// The outer `None` means an error.
-    fn late(&mut self, at: &[Step]) -> Option<Option<SinkId>> {
+    fn late(&mut self, at: &[Segment]) -> Option<Option<SinkId>> {
         let late: String = self.draft.section(at)?;
         let shown = self.draft.node(at)?.shown(&self.draft.text);
         let sinks = keys(self.draft.node(&under(self.at, "sinks")));
@@ -126,7 +126,7 @@ impl StepsReader<'_> {
         self.draft.refuse(at, code::CONFIG_BAD_VALUE, message, &help)
     }
 
-    fn abandon(&mut self, at: &[Step]) -> Option<String> {
+    fn abandon(&mut self, at: &[Segment]) -> Option<String> {
         let name: String = self.draft.section(at)?;
         if FileName::parse(&name).is_some_and(|file| file.kind == FileKind::State) {
             return Some(name);
