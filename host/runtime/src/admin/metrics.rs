@@ -171,3 +171,19 @@ fn windows(registry: &mut Registry, progress: &Progress) {
     registry.register("memory_bytes", "Estimated memory of the open windows", memory);
     registry.register("late_records", "Late records since the pipeline got its window", late);
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use weir_pipeline::window::WindowProgress;
+
+    use super::*;
+
+    #[test]
+    fn the_name_of_a_split_stays_inside_its_label() {
+        let window = Some(WindowProgress { held_back_by: Some("a\"b\\c\nd".to_owned()), ..WindowProgress::default() });
+        let pipelines = [("orders".parse().unwrap(), PipelineProgress { window, ..PipelineProgress::default() })].into();
+        let text = text(&Progress { standing_by: None, pipelines }, crate::clock::now()).unwrap();
+        assert!(text.lines().any(|line| line == r#"weir_window_held_back{pipeline="orders",split="a\"b\\c\nd"} 1"#), "{text}");
+    }
+}
