@@ -34,7 +34,7 @@ pub(crate) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState, bound
     let state = decided.window().cloned().unwrap_or_default();
     let abandons = state.files.iter().any(|file| Some(&file.name) == step.abandon.as_ref());
     let (mut seen, groups) = if abandons {
-        tracing::warn!(pipeline = %files.pipeline, "{} records in open windows are given up, as `state.abandon` says", state.held);
+        tracing::warn!(pipeline = %files.pipeline, "the records in open windows ({}) are given up, as `state.abandon` says", state.held);
         Default::default()
     } else if state.held > 0 && state.definition != step.window.to_string() {
         return Err(Stop::window_changed(&files.pipeline, &state, "changed").or_abandon(&state));

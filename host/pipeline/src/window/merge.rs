@@ -158,7 +158,9 @@ impl Merger {
         match self.groups.windows().max_by_key(|(_, keys)| *keys) {
             Some((start, keys)) if memory > limit => {
                 let (windows, start) = (self.groups.windows().count(), format_time(start));
-                let found = format!("{windows} open windows take {memory} bytes (the largest starts at {start} and has {keys} keys)");
+                let found = format!(
+                    "the state takes {memory} bytes (open windows: {windows}; keys in the largest, which starts at {start}: {keys})"
+                );
                 Err(Stop::state_too_large(&self.setup.files.pipeline, &found, limit))
             }
             Some(_) | None => Ok(()),
@@ -169,7 +171,7 @@ impl Merger {
         let pipeline = progress.pipeline();
         if late > 0 && progress.is_news("late records") {
             let fate = self.setup.step.late.as_ref().map_or("are dropped".to_owned(), |sink| format!("go to sink {sink}"));
-            tracing::warn!(%pipeline, "{late} records came after their windows had closed, and {fate}; `weir status` counts further ones");
+            tracing::warn!(%pipeline, "late records {fate} ({late} in this epoch); `weir status` counts further ones");
         }
         if let Some((start, _)) = self.groups.windows().next().filter(|_| is_last) {
             tracing::warn!(%pipeline, "windows from {} on stay open, because they are in the future", format_time(start));

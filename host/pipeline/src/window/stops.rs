@@ -24,7 +24,7 @@ impl Stop {
         if let (Some(file), Then::EndPipeline) = (state.files.first(), self.then) {
             let (held, name) = (state.held, &file.name);
             self.message +=
-                &format!("\n    To give up the {held} records in open windows, add `state: {{ abandon: {name} }}` to the pipeline");
+                &format!("\n    To give up the records in open windows ({held}), add `state: {{ abandon: {name} }}` to the pipeline");
         }
         self
     }
@@ -61,7 +61,8 @@ impl Stop {
     pub(super) fn state_is_newer(store: &dyn StateStore, file: &FileName, head: Epoch) -> Self {
         let message = format!(
             "the state folder {} has the file {file}, but this ledger ends at epoch {head}. The ledger is a restored copy, or it lost its last writes. \
-             Restore the newest ledger, or start over under another pipeline name",
+             Restore the newest ledger, or start over under another pipeline name. \
+             If you restored this ledger on purpose, remove the folder's files of epochs after {head}",
             store.describe()
         );
         Self::new(weir_ledger::codes::LEDGER_IS_OLDER, Then::EndPipeline, message)
