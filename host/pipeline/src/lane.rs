@@ -370,8 +370,10 @@ impl Worker {
     ) -> Result<TurnEnd, Stop> {
         for reads in 1.. {
             let read = reader.read(&self.setup.limits).await.map_err(|error| Stop::from_source(split, error))?;
-            if let Some(adding) = &mut self.adding {
-                adding.saw(split, reader.event_times().and_then(|times| times.newest));
+            if let Some(adding) = &mut self.adding
+                && let Some(times) = reader.event_times()
+            {
+                adding.saw(split, &times.of_read);
             }
             match read {
                 Read::Batch(batch) if self.adding.is_some() => Box::pin(self.add(&batch, start, reader.event_times())).await?,

@@ -142,8 +142,8 @@ pub trait SplitReader: Send {
 pub struct EventTimes {
     /// The time of each record of the last batch, or the reason why it has none.
     pub of_batch: Vec<Result<i64, String>>,
-    /// The newest time that the last read found, also in records that were filtered out.
-    pub newest: Option<i64>,
+    /// Every time that the last read found, also in records that were filtered out.
+    pub of_read: Vec<i64>,
 }
 
 /// The result of a read.

@@ -57,7 +57,7 @@ impl Chain {
         for link in &mut self.links {
             if let Some(reader) = &mut link.time {
                 let of_batch: Vec<_> = values.values().map(|value| reader.read(value)).collect();
-                times = Some(EventTimes { newest: of_batch.iter().flatten().max().copied(), of_batch });
+                times = Some(EventTimes { of_read: of_batch.iter().flatten().copied().collect(), of_batch });
             }
             let passed = link.instance.apply(&values).await.map_err(|error| in_step(&link.name, error))?;
             for Rejection { index, reason } in passed.rejected {

@@ -56,14 +56,22 @@ impl Adding {
             let entry = Entry { value: batch.value(index), metadata: batch.metadata(index), rejected: None };
             files::append(&mut self.sums.late_entries, &entry)?;
         }
-        self.saw(&batch.split, added.newest);
+        // Otherwise the lane has noted them, with those of the records that a filter dropped.
+        if times.is_none() {
+            self.saw(&batch.split, &added.times);
+        }
         Ok(added.rejected)
     }
 
-    /// Notes a split's newest time. A time in the future counts as now, so that one device's wrong
-    /// clock does not make the other records late.
-    pub(crate) fn saw(&mut self, split: &SplitId, newest: Option<i64>) {
-        let Some(time) = newest.map(|time| time.min(self.setup.wall_clock.now_ms())) else { return };
+    /// Notes the newest time of one read. Times in the future are left out, so that one device's
+    /// wrong clock does not make the other records late. If all are in the future, the host's clock
+    /// may be slow, and they count as now.
+    pub(crate) fn saw(&mut self, split: &SplitId, times: &[i64]) {
+        if times.is_empty() {
+            return;
+        }
+        let now = self.setup.wall_clock.now_ms();
+        let time = times.iter().copied().filter(|time| *time <= now).max().unwrap_or(now);
         self.setup.watermark.saw(split, time);
         self.sums.newest.entry(split.clone()).and_modify(|newest| *newest = time.max(*newest)).or_insert(time);
     }

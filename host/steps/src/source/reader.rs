@@ -75,7 +75,7 @@ impl SteppedReader {
 impl SplitReader for SteppedReader {
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
         if let Some(times) = &mut self.times {
-            times.newest = None;
+            times.of_read.clear();
         }
         loop {
             if let Some(read) = self.hand_out(limits) {

@@ -29,8 +29,8 @@ pub struct Adder {
 /// What became of a batch. The records that it does not list are in their groups.
 #[derive(Debug, Default)]
 pub struct Added {
-    /// The newest time of the records that were not rejected.
-    pub newest: Option<i64>,
+    /// The times of the records that were not rejected.
+    pub times: Vec<i64>,
     /// The rising indexes of the records whose windows have closed.
     pub late: Vec<u32>,
     /// The records that cannot be read, whether late or not. They changed nothing.
@@ -54,11 +54,11 @@ impl Adder {
 
     /// Adds a batch, which must have `ends`. A record is late if its window starts before `closed`.
     pub fn add(&mut self, groups: &mut Groups, batch: &Batch, times: Option<&[Result<i64, String>]>, closed: Option<i64>) -> Added {
-        let mut added = Added::default();
+        let mut added = Added { times: Vec::with_capacity(batch.count as usize), ..Added::default() };
         for index in 0..batch.count {
             match self.read(batch.value(index), times.and_then(|times| times.get(index as usize))) {
                 Ok(time) => {
-                    added.newest = added.newest.max(Some(time));
+                    added.times.push(time);
                     match self.window.start_of(time) {
                         start if Some(start) < closed => added.late.push(index),
                         start => groups.add(&self.window, start, &self.key, &self.cells),

@@ -138,7 +138,7 @@ async fn the_durable_position_does_not_change() {
 async fn a_filter_that_drops_everything_still_moves_position_and_time() {
     let mut reader = open(&[r#"{"t":2,"x":0}"#, r#"{"t":1,"x":0}"#, r#"{"t":3,"x":0}"#], &[filter()], None).await;
     assert!(matches!(reader.read(&limits(2)).await, Ok(Read::Skipped)));
-    assert_eq!((reader.event_times().unwrap().newest, reader.next_record()), (Some(2000), 0));
+    assert_eq!((reader.event_times().unwrap().of_read.iter().max(), reader.next_record()), (Some(&2000), 0));
     assert_eq!(position::of_source(&reader.position()).0, 2_usize.to_le_bytes());
 }
 

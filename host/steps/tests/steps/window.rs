@@ -140,12 +140,12 @@ fn a_rejected_record_changes_nothing() {
         (&format!(r#"{{"t":2,"k":"{}"}}"#, "x".repeat(MAX_VALUE_BYTES)), "the limit is 65536"),
         (&"[".repeat(100_000), "128 levels"),
     ] {
-        let (groups, Added { newest, rejected, .. }) = add(&window, &JSON, &[good, record, good]);
+        let (groups, Added { times, rejected, .. }) = add(&window, &JSON, &[good, record, good]);
         assert!(
             matches!(&rejected[..], [only] if only.index == 1 && only.reason.contains(reason) && only.reason.len() < 200),
             "{rejected:?}"
         );
-        assert_eq!((bytes(&groups), newest), (bytes(&add(&window, &JSON, &[good, good]).0), Some(1000)));
+        assert_eq!((bytes(&groups), times), (bytes(&add(&window, &JSON, &[good, good]).0), vec![1000; 2]));
     }
 }
 
@@ -155,7 +155,7 @@ fn a_record_is_late_exactly_if_its_window_closes() {
     let times = [Ok(59_999), Ok(120_000), Err("no time".to_owned()), Ok(60_000)];
     let mut adder = Adder::new(window.clone(), &JSON, true).unwrap();
     let added = adder.add(&mut groups, &batch(&["{}"; 4]), Some(&times), Some(60_000));
-    assert_eq!((added.late, added.newest, added.rejected[0].reason.as_str()), (vec![0], Some(120_000), "no time"));
+    assert_eq!((added.late, added.times.into_iter().max(), added.rejected[0].reason.as_str()), (vec![0], Some(120_000), "no time"));
     assert_eq!(groups.windows().rev().collect::<Vec<_>>(), [(120_000, 1), (60_000, 1)]);
     assert!(groups.close(&window, 60_000).rows.is_empty());
     assert_eq!((groups.close(&window, 60_001).records, groups.records()), (1, 1));

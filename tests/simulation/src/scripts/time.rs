@@ -127,6 +127,21 @@ fn a_record_from_the_future_makes_no_other_late_and_is_counted() {
     }
 }
 
+/// sql-flow #358, in a backfill. The filter passes only the future record of the first batch.
+#[test]
+fn a_record_from_the_future_makes_no_old_data_late() {
+    for has_filter in [false, true] {
+        play(async |rig| {
+            rig.clock_began_ms = 600 * MINUTE_MS;
+            rig.settings.steps.before.extend(has_filter.then(|| TextStep::filter(|line| !line.contains("a 0:10"))));
+            rig.start().await;
+            rig.feed("A", "a 0:10, b 9999:00").await;
+            rig.feed("A", "a 0:20, a 1:00").await;
+            rig.shows(&[(0, "a", if has_filter { 1 } else { 2 })], &[]);
+        });
+    }
+}
+
 #[test]
 fn a_standby_with_a_slow_clock_only_delays_rows() {
     play(async |rig| {
