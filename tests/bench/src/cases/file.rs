@@ -23,6 +23,8 @@ const MEMORY: Target = Target::AtMost(100.0);
 const FLAT: Target = Target::AtMost(1.25);
 /// An epoch, and one that does not end before the input.
 const INTERVALS: (&str, &str) = ("1s", "1h");
+/// More than any input. The default of 4 GiB would cut the one epoch of a large run.
+const EPOCH_BYTES: &str = "1000GiB";
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let input = bench.input()?;
@@ -56,7 +58,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
 
 fn configure(input: &Input, project: &Project, interval: &str) -> anyhow::Result<()> {
     let pipeline = format!(
-        "copy:\n  source: {{ file: {{ path: \"{}\" }} }}\n  checkpoint: {{ interval: {interval} }}\n  sinks:\n    files:\n      plugin: file\n      \
+        "copy:\n  source: {{ file: {{ path: \"{}\" }} }}\n  checkpoint: {{ interval: {interval}, bytes: {EPOCH_BYTES} }}\n  sinks:\n    files:\n      plugin: file\n      \
          config: {{ directory: /out, prefix: copy }}\n      grant: {{ folders: {{ /out: ./out }} }}\n",
         input.pattern()
     );
