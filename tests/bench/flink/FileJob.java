@@ -4,14 +4,9 @@ import org.apache.flink.api.common.eventtime.WatermarkStrategy;
 import org.apache.flink.api.common.serialization.BulkWriter;
 import org.apache.flink.api.common.serialization.Encoder;
 import org.apache.flink.api.common.typeinfo.PrimitiveArrayTypeInfo;
-import org.apache.flink.configuration.CheckpointingOptions;
-import org.apache.flink.configuration.Configuration;
-import org.apache.flink.configuration.RestartStrategyOptions;
-import org.apache.flink.configuration.StateBackendOptions;
 import org.apache.flink.connector.datagen.source.DataGeneratorSource;
 import org.apache.flink.connector.datagen.source.GeneratorFunction;
 import org.apache.flink.connector.file.sink.FileSink;
-import org.apache.flink.core.execution.CheckpointingMode;
 import org.apache.flink.core.fs.FSDataOutputStream;
 import org.apache.flink.core.fs.Path;
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
@@ -40,14 +35,7 @@ public final class FileJob {
         long records = Long.parseLong(arguments[1]);
         Path output = new Path("file://" + arguments[2]);
 
-        Configuration config = new Configuration();
-        config.set(StateBackendOptions.STATE_BACKEND, "hashmap");
-        config.set(CheckpointingOptions.CHECKPOINTS_DIRECTORY, "file://" + arguments[3]);
-        config.set(RestartStrategyOptions.RESTART_STRATEGY, "disable");
-        StreamExecutionEnvironment environment = StreamExecutionEnvironment.getExecutionEnvironment(config);
-        environment.setParallelism(1);
-        environment.getConfig().enableObjectReuse();
-        environment.enableCheckpointing(1000, CheckpointingMode.EXACTLY_ONCE);
+        StreamExecutionEnvironment environment = Jobs.environment(arguments[3]);
 
         FileSink<byte[]> sink;
         if (bulk) {

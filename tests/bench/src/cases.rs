@@ -12,6 +12,7 @@ mod lanes;
 mod null;
 mod pipelines;
 mod start;
+mod window;
 
 use std::cell::OnceCell;
 use std::path::PathBuf;
@@ -38,6 +39,8 @@ pub(crate) enum Case {
     File,
     /// Records made on the spot into files, beside Apache Flink
     Generated,
+    /// Orders summed up by minute and product, beside Apache Flink
+    Window,
     /// The Doris sink beside a bare HTTP client that sends the same bytes
     Doris,
     /// Kafka into the null sink, and Kafka to Kafka beside a loop over the Java client
@@ -70,6 +73,7 @@ impl Case {
             Self::Formats => formats::measure(bench),
             Self::File => file::measure(bench),
             Self::Generated => generated::measure(bench),
+            Self::Window => window::measure(bench),
             Self::Doris => doris::measure(bench),
             Self::Kafka => kafka::measure(bench),
             Self::Distance => distance::measure(bench),

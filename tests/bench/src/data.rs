@@ -1,5 +1,6 @@
 //! The input: files of numbered 100-byte records, created once and removed at the end.
 
+use std::fmt::Display;
 use std::fs::File;
 use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
@@ -72,6 +73,18 @@ impl Input {
     pub(crate) fn pattern(&self) -> String {
         self.folder.join("*.txt").display().to_string()
     }
+}
+
+/// Writes a file with a line for each number below `records`.
+pub(crate) fn write_lines<T: Display>(path: &Path, records: u64, record: fn(u64) -> T) -> anyhow::Result<()> {
+    let mut out = BufWriter::with_capacity(1 << 20, File::create(path)?);
+    (0..records).try_for_each(|number| writeln!(out, "{}", record(number)))?;
+    Ok(out.flush()?)
+}
+
+/// A number without a pattern that the processor could learn.
+pub(crate) fn scattered(number: u64) -> usize {
+    twox_hash::XxHash3_64::oneshot(&number.to_le_bytes()) as usize
 }
 
 /// Recreates a folder empty. Call it just before a run.

@@ -8,6 +8,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
 
+use crate::content::Content;
+use crate::data::empty;
 use crate::host::root;
 use crate::measure::{self, Process, Usage, cpu_seconds, peak_memory};
 
@@ -152,17 +154,21 @@ impl Cluster {
         }
     }
 
-    /// Runs the job in the running cluster: the time is what Flink says of the job, CPU time and
-    /// memory are the TaskManager's.
-    pub(crate) fn run(&self, format: &str, records: u64, output: &Path) -> anyhow::Result<Usage> {
+    /// Runs a job's class in the running cluster, and compares its output. The folders for output
+    /// and checkpoints follow its other arguments. The time is what Flink says of the job, CPU time
+    /// and memory are the TaskManager's.
+    pub(crate) fn run(&self, class: &str, arguments: &[&str], expected: &Content) -> anyhow::Result<Usage> {
+        let output = self.folder.join("out");
+        empty(&output)?;
         let worker = self.processes.last().context("the cluster has no TaskManager")?.pid();
         let mut submit = self.flink.java(&self.folder, &["-Xmx256m"], "org.apache.flink.client.cli.CliFrontend");
-        submit.args(["run", "-m", &format!("127.0.0.1:{}", self.rest)]).arg(&self.flink.job);
-        submit.arg(format).arg(records.to_string()).arg(output).arg(self.folder.join("checkpoints"));
+        submit.args(["run", "-c", class, "-m", &format!("127.0.0.1:{}", self.rest)]).arg(&self.flink.job);
+        submit.args(arguments).arg(&output).arg(self.folder.join("checkpoints"));
         let before = cpu_seconds(worker)?;
         let log = self.folder.join("job.log");
         measure::run(&mut submit, &log)?;
         let cpu = cpu_seconds(worker)? - before;
+        Content::of_folder(&output)?.expect(expected)?;
         let said = std::fs::read_to_string(&log)?;
         let runtime = said.lines().find_map(|line| line.split_once("Job Runtime: ")?.1.strip_suffix(" ms"));
         let wall =
@@ -183,8 +189,12 @@ fn free_port() -> anyhow::Result<u16> {
     Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.port())
 }
 
-/// Whether `java` can be started at all; its version for the report.
-pub(crate) fn java_version() -> Option<String> {
+/// The report's remark on Flink's figures.
+pub(crate) fn remark() -> String {
+    format!("a warm TaskManager's CPU time; {}", java_version().unwrap_or_default())
+}
+
+fn java_version() -> Option<String> {
     let output = Command::new("java").arg("-version").stdin(Stdio::null()).output().ok()?;
     String::from_utf8_lossy(&output.stderr).lines().next().map(str::to_owned)
 }

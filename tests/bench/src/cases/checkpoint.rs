@@ -1,18 +1,18 @@
 //! Checkpoint latency, compared with a sync of the same disk: from the barrier to the durable
 //! decision, and from there until every sink shows the epoch. The times come from the host's log.
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
 use rustix::process::Signal;
 
 use super::Bench;
 use super::null::committed;
+use crate::epochs::{Times, log_epochs};
 use crate::host::{Host, Project, components, root};
 use crate::measure::{self, Process};
 use crate::report::{Percentiles, Row, Target};
@@ -56,9 +56,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
 /// disk varies.
 fn of(project: &Project, url: &str, name: &str, sinks: usize, epochs: u64) -> anyhow::Result<[Row; 3]> {
     configure(project, url, sinks)?;
-    let mut command = project.command(Host::Weir)?;
-    command.env("WEIR_LOG", "info,weir::driver=debug").args(["--log-format", "json"]);
-    let mut host = Process::start(&mut command, &project.join("log"))?;
+    let mut host = Process::start(log_epochs(&mut project.command(Host::Weir)?), &project.join("log"))?;
     let syncs = Percentiles::of(sync_times(&project.join("synced"), epochs)?);
     if host.has_ended() {
         bail!("the host has ended by itself:\n{}", measure::tail(&project.log()?));
@@ -92,45 +90,6 @@ fn configure(project: &Project, url: &str, sinks: usize) -> anyhow::Result<()> {
     let pipeline =
         format!("ticks:\n  source: {{ generate: {{}} }}\n  checkpoint: {{ interval: {}ms }}\n  sinks:\n{all}", INTERVAL.as_millis());
     project.write(&format!("ledger: \"{url}\""), &components("test-guests", "make guests")?, &pipeline, &[])
-}
-
-/// When each epoch was where.
-#[derive(Debug, Default)]
-struct Times {
-    barriers: BTreeMap<u64, SystemTime>,
-    decided: BTreeMap<u64, SystemTime>,
-    /// When the last sink showed it.
-    visible: BTreeMap<u64, SystemTime>,
-}
-
-impl Times {
-    fn of(log: &str) -> anyhow::Result<Self> {
-        let mut times = Self::default();
-        for line in log.lines() {
-            let Ok(line) = serde_json::from_str::<serde_json::Value>(line) else { continue };
-            let text = |key: &str| line.get(key).and_then(serde_json::Value::as_str);
-            let of_epochs = match text("message") {
-                Some("barrier") => &mut times.barriers,
-                Some("decided") => &mut times.decided,
-                Some("visible") => &mut times.visible,
-                _ => continue,
-            };
-            let epoch = text("epoch").and_then(|epoch| epoch.parse().ok()).context("a log line names no epoch")?;
-            let at = humantime::parse_rfc3339(text("timestamp").context("a log line has no time")?)?;
-            of_epochs.insert(epoch, at);
-        }
-        Ok(times)
-    }
-
-    /// How long epochs took from one to the other.
-    fn between(&self, from: &BTreeMap<u64, SystemTime>, to: &BTreeMap<u64, SystemTime>) -> anyhow::Result<Percentiles> {
-        let took = to.iter().filter_map(|(epoch, to)| to.duration_since(*from.get(epoch)?).ok());
-        let milliseconds: Vec<f64> = took.map(|took| took.as_secs_f64() * 1e3).collect();
-        if milliseconds.is_empty() {
-            bail!("the host's log has no epochs");
-        }
-        Ok(Percentiles::of(milliseconds))
-    }
 }
 
 /// How long it takes to append a few pages to a file and to sync them, in milliseconds: as often as
@@ -176,31 +135,5 @@ impl Drop for Postgres {
         // The script stops the server at the end of its input.
         drop(self.script.stdin.take());
         let _ = self.script.wait();
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "a test that cannot go on must say so and end")]
-
-    use super::*;
-
-    #[test]
-    fn epochs_are_timed_from_the_log() {
-        let line = |second: &str, message: &str, epoch: u64| {
-            format!("{{\"timestamp\":\"2026-01-01T00:00:{second}Z\",\"message\":\"{message}\",\"epoch\":\"{epoch}\"}}\n")
-        };
-        let log = [
-            line("01.000", "barrier", 1),
-            line("01.004", "decided", 1),
-            line("01.005", "visible", 1),
-            line("01.009", "visible", 1),
-            line("02.000", "barrier", 2),
-            "a line of a plugin\n".to_owned(),
-        ];
-        let times = Times::of(&log.concat()).unwrap();
-        let near = |found: Percentiles, expected: f64| (found.p99 - expected).abs() < 1e-6 && found.count == 1;
-        assert!(near(times.between(&times.barriers, &times.decided).unwrap(), 4.0));
-        assert!(near(times.between(&times.decided, &times.visible).unwrap(), 5.0));
     }
 }

@@ -1,13 +1,12 @@
 //! What real data costs: CSV and JSON into the null sink beside the same file read as lines, and
 //! records of 128 bytes beside records of 127.
 
-use std::fs::File;
-use std::io::{BufWriter, Write as _};
 use std::path::Path;
 
 use anyhow::bail;
 
 use super::{Bench, null};
+use crate::data::{scattered, write_lines};
 use crate::host::Host;
 use crate::report::{Row, Target};
 use crate::series::{Contestant, Figure, rehearse, rounds};
@@ -49,11 +48,11 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let (file, other) = (bench.join("sample"), bench.join("other-sample"));
     let mut rows = Vec::new();
     for (name, keys, most, record) in SAMPLES {
-        write(&file, records, record)?;
+        write_lines(&file, records, record)?;
         rows.extend(compare(bench, records, [(&format!("{name} as lines"), &file, ""), (name, &file, keys)], most)?);
     }
-    write(&file, records, |number| format!("{number:0126}"))?;
-    write(&other, records, |number| format!("{number:0127}"))?;
+    write_lines(&file, records, |number| format!("{number:0126}"))?;
+    write_lines(&other, records, |number| format!("{number:0127}"))?;
     rows.extend(compare(bench, records, [("127 bytes", &file, ""), ("128 bytes", &other, "")], 1.1)?);
     [file, other].iter().try_for_each(std::fs::remove_file)?;
     Ok(rows)
@@ -72,17 +71,6 @@ fn compare(bench: &Bench, records: u64, readings: [(&str, &Path, &str); 2], most
     let [first, again, second] = series.as_slice() else { bail!("three series were expected") };
     let compare = |runs, target| Row::of(runs).against(runs, first, Figure::Cpu, target);
     Ok([Row::of(first), compare(again, None), compare(second, Some(Target::AtMost(most)))])
-}
-
-fn write(path: &Path, records: u64, record: Record) -> anyhow::Result<()> {
-    let mut out = BufWriter::with_capacity(1 << 20, File::create(path)?);
-    (0..records).try_for_each(|number| writeln!(out, "{}", record(number)))?;
-    Ok(out.flush()?)
-}
-
-/// A number without a pattern that the processor could learn.
-fn scattered(number: u64) -> usize {
-    twox_hash::XxHash3_64::oneshot(&number.to_le_bytes()) as usize
 }
 
 /// About 50 bytes.

@@ -4,9 +4,9 @@
 use anyhow::bail;
 
 use super::Bench;
-use crate::content::{Content, expect_numbers};
+use crate::content::expect_numbers;
 use crate::data::expected;
-use crate::flink::{Cluster, Flink, Found, java_version};
+use crate::flink::{self, Cluster, Flink, Found};
 use crate::host::{Host, Project, components};
 use crate::measure::Usage;
 use crate::report::{Row, Target};
@@ -38,7 +38,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let cluster = Cluster::start(flink, bench.empty("flink")?)?;
     let job = |format: &'static str, records: u64| {
         let (cluster, content) = (&cluster, expected(records));
-        move || beside(bench, cluster, format, records, &content)
+        move || cluster.run("FileJob", &[format, &records.to_string()], &content)
     };
     let mut contestants = vec![
         weir(),
@@ -48,11 +48,10 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     rehearse(&mut contestants)?;
     let series = rounds(bench.arguments.runs, contestants)?;
     let [weir, again, bulk, row] = series.as_slice() else { bail!("four series were expected") };
-    let java = java_version().unwrap_or_default();
     Ok(vec![
         Row::of(weir),
         Row::of(again).against(again, weir, Figure::Cpu, None),
-        Row::of(bulk).against(bulk, weir, Figure::Cpu, Some(TO_BULK)).noting(format!("a warm TaskManager's CPU time; {java}")),
+        Row::of(bulk).against(bulk, weir, Figure::Cpu, Some(TO_BULK)).noting(flink::remark()),
         Row::of(row).against(row, weir, Figure::Cpu, Some(TO_ROW)),
     ])
 }
@@ -69,12 +68,5 @@ fn one(project: &Project, records: u64) -> anyhow::Result<Usage> {
     configure(project, records)?;
     let usage = project.run(Host::Weir)?;
     expect_numbers(&project.join("out"), b"{\"id\":", records)?;
-    Ok(usage)
-}
-
-fn beside(bench: &Bench, cluster: &Cluster, format: &str, records: u64, content: &Content) -> anyhow::Result<Usage> {
-    let out = bench.empty("flink-out")?;
-    let usage = cluster.run(format, records, &out)?;
-    Content::of_folder(&out)?.expect(content)?;
     Ok(usage)
 }

@@ -71,7 +71,8 @@ impl World {
             source: "file orders-*.jsonl".to_owned(),
             delivery: Delivery::ExactlyOnce,
             sinks: sinks.iter().map(sink).collect(),
-            after_silence: false, window: None,
+            after_silence: false,
+            window: None,
             past: Default::default(),
         };
         Ok(Self { labels: Labels::new(id, pipeline.clone()), ledger: MemoryLedger::new(id), pipeline, sinks, manifest })
