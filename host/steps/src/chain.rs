@@ -57,7 +57,7 @@ impl Chain {
         for link in &mut self.links {
             if let Some(reader) = &mut link.time {
                 let of_batch: Vec<_> = values.values().map(|value| reader.read(value)).collect();
-                times = Some(EventTimes { newest: of_batch.iter().flatten().max().copied(), of_batch });
+                times = Some(EventTimes { of_read: of_batch.iter().flatten().copied().collect(), of_batch });
             }
             let passed = link.instance.apply(&values).await.map_err(|error| in_step(&link.name, error))?;
             for Rejection { index, reason } in passed.rejected {
@@ -85,6 +85,6 @@ fn pick<T: Clone>(from: &[T], indexes: &[u32]) -> Vec<T> {
     indexes.iter().filter_map(|index| from.get(*index as usize).cloned()).collect()
 }
 
-fn in_step(name: &str, error: SourceError) -> SourceError {
+pub(crate) fn in_step(name: &str, error: SourceError) -> SourceError {
     SourceError { message: format!("{name}: {}", error.message), ..error }
 }

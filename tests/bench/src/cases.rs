@@ -13,6 +13,7 @@ mod null;
 mod pipelines;
 mod postgres;
 mod start;
+mod window;
 
 use std::cell::OnceCell;
 use std::path::PathBuf;
@@ -39,6 +40,8 @@ pub(crate) enum Case {
     File,
     /// Records made on the spot into files, beside Apache Flink
     Generated,
+    /// Orders summed up by minute and product, beside Apache Flink
+    Window,
     /// The Doris sink beside a bare HTTP client that sends the same bytes
     Doris,
     /// Kafka into the null sink, and Kafka to Kafka beside a loop over the Java client
@@ -73,6 +76,7 @@ impl Case {
             Self::Formats => formats::measure(bench),
             Self::File => file::measure(bench),
             Self::Generated => generated::measure(bench),
+            Self::Window => window::measure(bench),
             Self::Doris => doris::measure(bench),
             Self::Kafka => kafka::measure(bench),
             Self::Postgres => postgres::measure(bench),

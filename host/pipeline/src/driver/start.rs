@@ -24,8 +24,8 @@ use crate::stop::Stop;
 use crate::sweep::Sweep;
 use crate::watch::Watch;
 use crate::window::{Files, OutputFiles, Watermark, WindowSetup};
-use weir_steps::Stepped;
 use weir_records::source::{BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_RECORD_BYTES};
+use weir_steps::Stepped;
 
 use super::delivery::Deliveries;
 use super::fill::Lanes;
@@ -54,7 +54,8 @@ impl<'a> Driver<'a> {
         });
         let (state, permits) = facts.recover()?;
         let sighting = work.ledger.sighting(work.pipeline).await.map_err(Stop::from_ledger)?;
-        work.source = Stepped::around(work.source, &work.settings.steps, &work.inputs, state.positions());
+        let intake;
+        (work.source, intake) = Stepped::around(work.source, &work.settings.steps, &work.inputs, state.positions());
         work.source.recall(state.positions(), sighting.as_deref());
         let deliveries = Deliveries::new(facts.rights());
         let unheard_of_repairs = facts.unheard_of_repairs()?;
@@ -119,7 +120,8 @@ impl<'a> Driver<'a> {
         if work.purpose == Purpose::Run && hopeless.is_none() {
             let setup = LaneSetup {
                 pipeline: work.pipeline.clone(),
-                lane: Lane(0), role: window.map_or(Role::Copy, Role::Add),
+                lane: Lane(0),
+                role: window.map_or(Role::Copy, Role::Add),
                 labels,
                 source: source.clone(),
                 sinks,
@@ -157,12 +159,15 @@ impl<'a> Driver<'a> {
             state,
             phase,
             lanes: Lanes {
-                handles: Vec::new(), count: manifest.lanes as usize, window: None,
+                handles: Vec::new(),
+                count: manifest.lanes as usize,
+                window: None,
                 opening,
                 reports: lane_reports,
                 have_filled: false,
                 preparing: VecDeque::new(),
                 counts,
+                intake,
                 published: (0, 0, 0),
                 assigned: BTreeMap::new(),
                 beginnings: Positions::new(),

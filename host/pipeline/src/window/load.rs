@@ -15,6 +15,10 @@ use crate::stop::Stop;
 pub(crate) fn check_removed(pipeline: &PipelineId, decided: &PipelineState) -> Result<(), Stop> {
     let owes_rows = || decided.unconfirmed().flat_map(|handle| &handle.slices).any(|slice| FileName::of_split(&slice.split).is_some());
     match decided.window() {
+        // `weir close` leaves windows open that are in the future.
+        Some(state) if state.held > 0 && state.open_until_ms.is_none() => {
+            Err(Stop::window_changed(pipeline, state, "removed").or_abandon(state))
+        }
         Some(state) if state.held > 0 || owes_rows() => Err(Stop::window_changed(pipeline, state, "removed")),
         Some(_) | None => Ok(()),
     }
@@ -30,7 +34,7 @@ pub(crate) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState, bound
     let state = decided.window().cloned().unwrap_or_default();
     let abandons = state.files.iter().any(|file| Some(&file.name) == step.abandon.as_ref());
     let (mut seen, groups) = if abandons {
-        tracing::warn!(pipeline = %files.pipeline, "{} records in open windows are given up, as `state.abandon` says", state.held);
+        tracing::warn!(pipeline = %files.pipeline, "the records in open windows ({}) are given up, as `state.abandon` says", state.held);
         Default::default()
     } else if state.held > 0 && state.definition != step.window.to_string() {
         return Err(Stop::window_changed(&files.pipeline, &state, "changed").or_abandon(&state));

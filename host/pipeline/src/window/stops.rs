@@ -23,7 +23,8 @@ impl Stop {
     pub(super) fn or_abandon(mut self, state: &WindowState) -> Self {
         if let (Some(file), Then::EndPipeline) = (state.files.first(), self.then) {
             let (held, name) = (state.held, &file.name);
-            self.message += &format!("\n    To give up the {held} records in open windows, add `state: {{ abandon: {name} }}` to the pipeline");
+            self.message +=
+                &format!("\n    To give up the records in open windows ({held}), add `state: {{ abandon: {name} }}` to the pipeline");
         }
         self
     }
@@ -43,6 +44,13 @@ impl Stop {
         Self::new(codes::WINDOW_CHANGED, Then::EndPipeline, message)
     }
 
+    /// The source cannot read a window's output.
+    pub(crate) fn lost_without_window(lost: &Transaction) -> Self {
+        let Transaction { sink, label, .. } = lost;
+        let message = format!("sink {sink} lost transaction {label} of the removed window. Start once with the window to repair it");
+        Self::new(codes::WINDOW_CHANGED, Then::EndPipeline, message)
+    }
+
     pub(super) fn state_too_large(pipeline: &PipelineId, found: &str, limit: u64) -> Self {
         let message = format!(
             "{found}, and `state.memory` allows {limit} bytes. Raise it, or run `weir close {pipeline}` and then use shorter windows or fewer keys"
@@ -53,7 +61,8 @@ impl Stop {
     pub(super) fn state_is_newer(store: &dyn StateStore, file: &FileName, head: Epoch) -> Self {
         let message = format!(
             "the state folder {} has the file {file}, but this ledger ends at epoch {head}. The ledger is a restored copy, or it lost its last writes. \
-             Restore the newest ledger, or start over under another pipeline name",
+             Restore the newest ledger, or start over under another pipeline name. \
+             If you restored this ledger on purpose, remove the folder's files of epochs after {head}",
             store.describe()
         );
         Self::new(weir_ledger::codes::LEDGER_IS_OLDER, Then::EndPipeline, message)

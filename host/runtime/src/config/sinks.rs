@@ -10,9 +10,9 @@ use weir_protocol::Delivery;
 use weir_records::Guarantee;
 use weir_sources::values::{Share, Size, Time};
 
-use super::catalog::{Catalog, PluginFacts};
+use super::catalog::{Catalog, PluginFacts, Unusable};
 use super::check::{Draft, keys, under};
-use super::node::{Node, Step};
+use super::node::{Node, Segment};
 use super::raw;
 use super::schema::{Owner, Schema};
 use super::spelling::{list, nearest};
@@ -25,10 +25,10 @@ pub(crate) const MIN_MEMORY_BYTES: u64 = 1024 * 1024;
 const MAX_CALL_MS: u128 = u32::MAX as u128;
 
 /// Reads one sink. `delivery` is `None` if it was invalid.
-pub(super) fn read(draft: &mut Draft, at: &[Step], delivery: Option<Delivery>, catalog: &dyn Catalog) -> Option<SinkConfig> {
+pub(super) fn read(draft: &mut Draft, at: &[Segment], delivery: Option<Delivery>, catalog: &dyn Catalog) -> Option<SinkConfig> {
     let at_plugin = under(at, "plugin");
     let plugin: Option<String> = draft.section(&at_plugin);
-    let facts = plugin.as_ref().and_then(|plugin| find(draft, &at_plugin, plugin, catalog));
+    let facts = plugin.as_ref().and_then(|plugin| usable(draft, &at_plugin, plugin, catalog.facts(plugin), &catalog.names()));
     if let (Some(plugin), Some(facts)) = (&plugin, facts) {
         refuse_guarantee(draft, &at_plugin, plugin, facts, delivery);
     }
@@ -37,21 +37,21 @@ pub(super) fn read(draft: &mut Draft, at: &[Step], delivery: Option<Delivery>, c
 
 /// Reads a sink's keys other than `plugin`. Checks the grants and limits even if the plugin was
 /// invalid (`None`).
-pub(super) fn read_entry(draft: &mut Draft, at: &[Step], plugin: Option<(&str, &dyn PluginFacts)>) -> Option<SinkConfig> {
+pub(super) fn read_entry(draft: &mut Draft, at: &[Segment], plugin: Option<(&str, &dyn PluginFacts)>) -> Option<SinkConfig> {
     let limits = read_limits(draft, &under(at, "limits"));
     let grants = read_grants(draft, &under(at, "grant"));
     let (plugin, facts) = plugin?;
     if let Some(grants) = &grants {
         refuse_missing_grants(draft, at, plugin, facts, grants);
     }
-    let config_json = read_config(draft, &under(at, "config"), plugin, facts);
+    let config_json = read_config(draft, &under(at, "config"), plugin, facts.config_schema());
     Some(SinkConfig { plugin: plugin.to_owned(), config_json: config_json?, grants: grants?, limits: limits? })
 }
 
 /// Reads the optional dead-letter sink and its limits. The outer `None` means an error.
 pub(super) fn read_dead_letter(
     draft: &mut Draft,
-    at_pipeline: &[Step],
+    at_pipeline: &[Segment],
     delivery: Option<Delivery>,
     catalog: &dyn Catalog,
 ) -> Option<Option<(SinkConfig, dead_letters::Limits)>> {
@@ -84,17 +84,24 @@ pub(super) fn read_dead_letter(
     Some(Some((sink?, limits)))
 }
 
-fn find<'c>(draft: &mut Draft, at: &[Step], plugin: &str, catalog: &'c dyn Catalog) -> Option<&'c dyn PluginFacts> {
-    match catalog.facts(plugin) {
+/// Reports a plugin that the catalog lacks or could not load. `names` are the alternatives.
+pub(super) fn usable<P>(
+    draft: &mut Draft,
+    at: &[Segment],
+    plugin: &str,
+    found: Option<Result<P, Unusable>>,
+    names: &[String],
+) -> Option<P> {
+    match found {
         Some(Ok(facts)) => Some(facts),
         Some(Err(unusable)) => {
             draft.refuse(at, unusable.code, format!("plugin {plugin} cannot be used: {}", unusable.message), &unusable.remedy)
         }
         None => {
-            let names = catalog.names();
             let shown = draft.node(at).map(|node| node.shown(&draft.text)).unwrap_or_default();
             let help = match nearest(plugin, names.iter().map(String::as_str)) {
                 Some(near) => format!("write `{near}`"),
+                None if names.is_empty() => "put its `.wasm` file into the plugin folder".to_owned(),
                 None => format!("put its `.wasm` file into the plugin folder, or use {}", list(names.iter().map(String::as_str))),
             };
             draft.refuse(at, code::CONFIG_PLUGIN_MISSING, format!("there is no plugin {shown}, built in or in the plugin folder"), &help)
@@ -103,11 +110,11 @@ fn find<'c>(draft: &mut Draft, at: &[Step], plugin: &str, catalog: &'c dyn Catal
 }
 
 /// The plugin's config as JSON, if its schema accepts it.
-fn read_config(draft: &mut Draft, at: &[Step], plugin: &str, facts: &dyn PluginFacts) -> Option<String> {
+pub(super) fn read_config(draft: &mut Draft, at: &[Segment], plugin: &str, schema: &serde_json::Value) -> Option<String> {
     if !draft.node(at).is_none_or(Node::is_map) {
         return None; // reported by the file's own schema
     }
-    let schema = match Schema::new(facts.config_schema()) {
+    let schema = match Schema::new(schema) {
         Ok(schema) => schema,
         Err(error) => {
             let message = format!("the config schema of plugin {plugin} is not a JSON Schema: {error}");
@@ -126,7 +133,7 @@ fn read_config(draft: &mut Draft, at: &[Step], plugin: &str, facts: &dyn PluginF
     }
 }
 
-fn read_limits(draft: &mut Draft, at: &[Step]) -> Option<Limits> {
+pub(super) fn read_limits(draft: &mut Draft, at: &[Segment]) -> Option<Limits> {
     let mut limits = Limits::default();
     let memory: Option<Option<Size>> = draft.field(at, "memory", None);
     let call: Option<Option<Time>> = draft.field(at, "call", None);
@@ -150,7 +157,7 @@ fn read_limits(draft: &mut Draft, at: &[Step]) -> Option<Limits> {
     draft.clean(at).then_some(limits)
 }
 
-fn read_grants(draft: &mut Draft, at: &[Step]) -> Option<Grants> {
+fn read_grants(draft: &mut Draft, at: &[Segment]) -> Option<Grants> {
     let grants = Grants {
         http: read_hosts(draft, &under(at, "http"), "`127.0.0.1:8030`"),
         tcp: read_hosts(draft, &under(at, "tcp"), "`kafka1:9092`, `*.kafka.example:9092` or `10.0.3.0/24:9092`"),
@@ -163,11 +170,9 @@ fn read_grants(draft: &mut Draft, at: &[Step]) -> Option<Grants> {
     draft.clean(at).then_some(grants)
 }
 
-fn read_hosts<T: FromStr>(draft: &mut Draft, at: &[Step], examples: &str) -> Vec<T> {
+fn read_hosts<T: FromStr>(draft: &mut Draft, at: &[Segment], examples: &str) -> Vec<T> {
     let mut hosts = Vec::new();
-    for index in 0..draft.node(at).map_or(0, Node::items) {
-        let mut at = at.to_vec();
-        at.push(Step::Item(index));
+    for at in draft.items(at) {
         let Some(text) = draft.section::<String>(&at) else { continue };
         match text.parse() {
             Ok(host) => hosts.push(host),
@@ -182,7 +187,7 @@ fn read_hosts<T: FromStr>(draft: &mut Draft, at: &[Step], examples: &str) -> Vec
     hosts
 }
 
-fn read_folders(draft: &mut Draft, at: &[Step]) -> Vec<Folder> {
+fn read_folders(draft: &mut Draft, at: &[Segment]) -> Vec<Folder> {
     let mut folders = Vec::new();
     for guest in keys(draft.node(at)) {
         let at = under(at, &guest);
@@ -193,7 +198,7 @@ fn read_folders(draft: &mut Draft, at: &[Step]) -> Vec<Folder> {
     folders
 }
 
-fn read_env(draft: &mut Draft, at: &[Step]) -> BTreeMap<String, String> {
+fn read_env(draft: &mut Draft, at: &[Segment]) -> BTreeMap<String, String> {
     let mut env = BTreeMap::new();
     for name in keys(draft.node(at)) {
         let at = under(at, &name);
@@ -206,7 +211,7 @@ fn read_env(draft: &mut Draft, at: &[Step]) -> BTreeMap<String, String> {
     env
 }
 
-fn read_pem_file(draft: &mut Draft, at: &[Step], key: &str, holds: &str) -> Option<PathBuf> {
+fn read_pem_file(draft: &mut Draft, at: &[Segment], key: &str, holds: &str) -> Option<PathBuf> {
     let path = draft.field::<Option<String>>(at, key, None)??;
     let path = draft.absolute(&path);
     if !path.is_file() {
@@ -218,7 +223,7 @@ fn read_pem_file(draft: &mut Draft, at: &[Step], key: &str, holds: &str) -> Opti
 }
 
 /// Checks that the folder exists and that the guest path is valid.
-fn read_folder(draft: &mut Draft, at: &[Step], guest: String, folder: raw::FolderGrant) -> Option<Folder> {
+fn read_folder(draft: &mut Draft, at: &[Segment], guest: String, folder: raw::FolderGrant) -> Option<Folder> {
     let (path, write, at_path) = match folder {
         raw::FolderGrant::Path(path) => (path, true, at.to_vec()),
         raw::FolderGrant::Full(access) => (access.path, access.write, under(at, "path")),
@@ -234,19 +239,13 @@ fn read_folder(draft: &mut Draft, at: &[Step], guest: String, folder: raw::Folde
     }
     let host = draft.absolute(&path);
     if !host.is_dir() {
-        let message = format!("the folder {} does not exist", draft.shown_path(&at_path, &host));
-        return draft.refuse(
-            &at_path,
-            code::CONFIG_PATH_MISSING,
-            message,
-            "create the folder; Weir does not, because a missing folder often means a missing mount",
-        );
+        return draft.refuse_missing_folder(&at_path, &host);
     }
     Some(Folder { guest, host, write })
 }
 
 /// Reports one error per missing line, even if that line grants several interfaces.
-fn refuse_missing_grants(draft: &mut Draft, at: &[Step], plugin: &str, facts: &dyn PluginFacts, grants: &Grants) {
+fn refuse_missing_grants(draft: &mut Draft, at: &[Segment], plugin: &str, facts: &dyn PluginFacts, grants: &Grants) {
     let mut by_remedy: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for missing in facts.missing_grants(grants).into_iter().filter(|missing| missing.declared) {
         let why = missing.why.filter(|why| !why.is_empty()).map(|why| format!(" ({why})")).unwrap_or_default();
@@ -265,7 +264,7 @@ fn refuse_missing_grants(draft: &mut Draft, at: &[Step], plugin: &str, facts: &d
 
 /// Refuses a delivery that the plugin does not support. A target that shows records before the
 /// commit can duplicate them, so it supports only at-least-once.
-fn refuse_guarantee(draft: &mut Draft, at: &[Step], plugin: &str, facts: &dyn PluginFacts, delivery: Option<Delivery>) {
+fn refuse_guarantee(draft: &mut Draft, at: &[Segment], plugin: &str, facts: &dyn PluginFacts, delivery: Option<Delivery>) {
     let (delivery, promise) = match (delivery, facts.guarantee()) {
         (None | Some(Delivery::AtLeastOnce), _) => return,
         (Some(_), Guarantee::ExactlyOnce | Guarantee::Idempotent) => return,
@@ -281,7 +280,7 @@ fn refuse_guarantee(draft: &mut Draft, at: &[Step], plugin: &str, facts: &dyn Pl
 
 /// Refuses two identical sinks in one pipeline. Their target would get every record twice, or dead
 /// letters mixed with records.
-pub(super) fn refuse_twins(draft: &mut Draft, at_pipeline: &[Step]) {
+pub(super) fn refuse_twins(draft: &mut Draft, at_pipeline: &[Segment]) {
     let nothing = || serde_json::json!({});
     let identity = |sink: &Node| ["plugin", "config", "grant"].map(|key| sink.get(key).map_or_else(nothing, Node::to_json));
     let at_sinks = under(at_pipeline, "sinks");

@@ -5,7 +5,7 @@ mod secret;
 
 use std::path::{Path, PathBuf};
 
-use super::node::{Node, Origin, Step, Value, path_text};
+use super::node::{Node, Origin, Replaced, Segment, Value, path_text};
 use super::report::ConfigError;
 use super::spelling::nearest;
 use crate::error::code;
@@ -36,7 +36,7 @@ impl Variables for ProcessVariables {
 
 /// Replaces the variables in every string value. Keys are left alone. Relative paths of files start
 /// at `folder`.
-pub(crate) fn resolve(node: &mut Node, variables: &dyn Variables, folder: &Path, path: &mut Vec<Step>, errors: &mut Vec<ConfigError>) {
+pub(crate) fn resolve(node: &mut Node, variables: &dyn Variables, folder: &Path, path: &mut Vec<Segment>, errors: &mut Vec<ConfigError>) {
     match &mut node.value {
         Value::Text(text) if text.text.contains("${") => {
             let found = expand(&text.text, variables, folder);
@@ -44,24 +44,25 @@ pub(crate) fn resolve(node: &mut Node, variables: &dyn Variables, folder: &Path,
                 errors.push(problem.at(node, path));
             }
             if let Value::Text(text) = &mut node.value {
-                text.origin = match (found.problems.is_empty(), found.replaced) {
+                (text.text, text.replaced) = (found.text, found.replaced);
+                let has_variables = text.variables().next().is_some();
+                text.origin = match (found.problems.is_empty(), has_variables) {
                     (false, _) => Origin::Unresolved,
                     (true, true) => Origin::Variables,
                     (true, false) => Origin::File,
                 };
-                text.text = found.text;
             }
         }
         Value::List(items) => {
             for (index, item) in items.iter_mut().enumerate() {
-                path.push(Step::Item(index));
+                path.push(Segment::Item(index));
                 resolve(item, variables, folder, path, errors);
                 path.pop();
             }
         }
         Value::Map(entries) => {
             for entry in entries {
-                path.push(Step::Key(entry.key.clone()));
+                path.push(Segment::Key(entry.key.clone()));
                 resolve(&mut entry.node, variables, folder, path, errors);
                 path.pop();
             }
@@ -72,8 +73,15 @@ pub(crate) fn resolve(node: &mut Node, variables: &dyn Variables, folder: &Path,
 
 struct Expanded {
     text: String,
-    replaced: bool,
+    replaced: Vec<Replaced>,
     problems: Vec<Problem>,
+}
+
+impl Expanded {
+    fn replace(&mut self, written: String, value: &str) {
+        self.replaced.push(Replaced { written, value: self.text.len()..self.text.len() + value.len() });
+        self.text.push_str(value);
+    }
 }
 
 enum Problem {
@@ -83,7 +91,7 @@ enum Problem {
 }
 
 impl Problem {
-    fn at(&self, node: &Node, path: &[Step]) -> ConfigError {
+    fn at(&self, node: &Node, path: &[Segment]) -> ConfigError {
         let (code, message, help) = match self {
             Self::Missing { name, near } => (
                 code::CONFIG_MISSING_VARIABLE,
@@ -110,13 +118,13 @@ impl Problem {
 }
 
 fn expand(text: &str, variables: &dyn Variables, folder: &Path) -> Expanded {
-    let mut out = Expanded { text: String::with_capacity(text.len()), replaced: false, problems: Vec::new() };
+    let mut out = Expanded { text: String::with_capacity(text.len()), replaced: Vec::new(), problems: Vec::new() };
     let mut rest = text;
     while let Some(at) = rest.find("${") {
         let (before, tail) = rest.split_at(at);
         if let Some(before) = before.strip_suffix('$') {
             out.text.push_str(before);
-            out.text.push_str("${");
+            out.replace("$${".to_owned(), "${");
             rest = tail.get(2..).unwrap_or_default();
             continue;
         }
@@ -130,10 +138,7 @@ fn expand(text: &str, variables: &dyn Variables, folder: &Path) -> Expanded {
             continue;
         };
         match look_up(name, variables, folder) {
-            Ok(value) => {
-                out.text.push_str(&value);
-                out.replaced = true;
-            }
+            Ok(value) => out.replace(format!("${{{name}}}"), &value),
             Err(problem) => out.problems.push(problem),
         }
         rest = after;

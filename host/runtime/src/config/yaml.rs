@@ -7,14 +7,17 @@ use std::collections::HashMap;
 use serde_json::Number;
 use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle, ScanError, Span, Tag};
 
-use super::node::{Entry, Node, Origin, Place, Step, Text, Value, path_text};
+use super::node::{Entry, Node, Origin, Place, Segment, Text, Value, path_text};
 use super::report::ConfigError;
+use super::steps::PROGRAMS;
 use crate::error::code;
 
 /// The maximum number of values in a file, with aliases expanded.
 pub(crate) const MAX_VALUES: usize = 100_000;
 /// Deepest nesting of mappings and lists.
 pub(crate) const MAX_DEPTH: usize = 64;
+
+const QUOTE_PROGRAM: &str = "put the program in single quotes, or write `|` here and the program on the next lines";
 
 /// Reads one document. `None` where the text is not YAML, or empty; then `errors` says why.
 pub(crate) fn parse(text: &str, errors: &mut Vec<ConfigError>) -> Option<Node> {
@@ -78,7 +81,7 @@ impl<'t> Reader<'t, '_> {
         }
     }
 
-    fn node(&mut self, event: Event<'t>, span: &Span, path: &mut Vec<Step>) -> Result<Node, Stop> {
+    fn node(&mut self, event: Event<'t>, span: &Span, path: &mut Vec<Segment>) -> Result<Node, Stop> {
         self.values += 1;
         if self.values > MAX_VALUES {
             return Err(stop(place(span), format!("more than {MAX_VALUES} values, aliases counted in full"), "make the file smaller"));
@@ -106,20 +109,20 @@ impl<'t> Reader<'t, '_> {
         Ok(node)
     }
 
-    fn list(&mut self, path: &mut Vec<Step>) -> Result<Value, Stop> {
+    fn list(&mut self, path: &mut Vec<Segment>) -> Result<Value, Stop> {
         let mut items = Vec::new();
         loop {
             let (event, span) = self.next()?;
             if matches!(event, Event::SequenceEnd) {
                 return Ok(Value::List(items));
             }
-            path.push(Step::Item(items.len()));
+            path.push(Segment::Item(items.len()));
             items.push(self.node(event, &span, path)?);
             path.pop();
         }
     }
 
-    fn map(&mut self, path: &mut Vec<Step>) -> Result<Value, Stop> {
+    fn map(&mut self, path: &mut Vec<Segment>) -> Result<Value, Stop> {
         let mut entries: Vec<Entry> = Vec::new();
         loop {
             let (event, span) = self.next()?;
@@ -129,7 +132,7 @@ impl<'t> Reader<'t, '_> {
                 _ => return Err(stop(place(&span), "a key must be a plain word or a quoted string", "write `key: value`")),
             };
             let key_place = trimmed(place(&span), self.text);
-            path.push(Step::Key(key.clone()));
+            path.push(Segment::Key(key.clone()));
             let (event, span) = self.next()?;
             let node = self.node(event, &span, path)?;
             let path_of_key = path_text(path);
@@ -159,16 +162,27 @@ impl<'t> Reader<'t, '_> {
         Ok(node)
     }
 
-    fn scalar(&mut self, text: &str, style: ScalarStyle, tag: Option<&Tag>, span: &Span, path: &[Step]) -> Value {
-        let string = || Value::Text(Text { text: text.to_owned(), origin: Origin::File });
+    fn scalar(&mut self, text: &str, style: ScalarStyle, tag: Option<&Tag>, span: &Span, path: &[Segment]) -> Value {
+        let string = || Value::Text(Text { text: text.to_owned(), origin: Origin::File, replaced: Vec::new() });
         if tag.is_some_and(|tag| tag.core_suffix() == Some("str")) {
+            return string();
+        }
+        if tag.is_some() && matches!(path.last(), Some(Segment::Key(key)) if PROGRAMS.contains(&key.as_str())) {
+            let start = span.tag_start.unwrap_or(span.start);
+            self.errors.push(ConfigError {
+                code: code::CONFIG_SYNTAX,
+                message: "in YAML, a value without quotes cannot begin with `!`".to_owned(),
+                help: QUOTE_PROGRAM.to_owned(),
+                place: Some(place(&Span::empty(start))),
+                path: path_text(path),
+            });
             return string();
         }
         self.refuse_tag(tag, span, path);
         if style == ScalarStyle::Plain { plain(text).unwrap_or_else(string) } else { string() }
     }
 
-    fn refuse_tag(&mut self, tag: Option<&Tag>, span: &Span, path: &[Step]) {
+    fn refuse_tag(&mut self, tag: Option<&Tag>, span: &Span, path: &[Segment]) {
         if let Some(tag) = tag {
             self.errors.push(ConfigError {
                 code: code::CONFIG_SYNTAX,
@@ -184,11 +198,15 @@ impl<'t> Reader<'t, '_> {
         let mark = error.marker();
         let offset = mark.byte_offset().unwrap_or(self.text.len()).min(self.text.len());
         let place = Place { line: mark.line(), column: mark.col() + 1, offset, length: 0 };
-        stop(
-            place,
-            format!("this is not YAML: {}", error.info()),
-            "check the indentation, quotes and brackets of this line and of the one before it",
-        )
+        let line = self.text.lines().nth(mark.line().saturating_sub(1)).unwrap_or_default();
+        let entry = line.trim_start_matches([' ', '-', '{']).split_once(": ");
+        // YAML takes `!`, `: ` and a leading quote in a program for its own syntax.
+        let confuses = |program: &str| program.starts_with(['!', '"']) || program.contains(": ");
+        let help = match entry.is_some_and(|(key, value)| PROGRAMS.contains(&key) && confuses(value)) {
+            true => QUOTE_PROGRAM,
+            false => "check the indentation, quotes and brackets of this line and of the one before it",
+        };
+        stop(place, format!("this is not YAML: {}", error.info()), help)
     }
 }
 

@@ -1,0 +1,10 @@
+//! Steps and windows, as docs/steps.md and docs/windows.md describe them.
+
+mod commands;
+mod fixture;
+mod manuals;
+mod operating;
+mod state;
+mod stateless;
+mod vrl;
+mod windows;
