@@ -17,6 +17,9 @@ pub const MAX_RECORD_BYTES: usize = 32 * 1024 * 1024;
 /// Largest batch of several records, in bytes.
 pub const MAX_BATCH_BYTES: usize = 1024 * 1024;
 
+/// The same, if every sink asks for more. A target may have a fixed cost for each batch.
+pub const MAX_LARGE_BATCH_BYTES: usize = 4 * 1024 * 1024;
+
 /// Most records in a batch.
 pub const MAX_BATCH_RECORDS: u32 = 65_536;
 

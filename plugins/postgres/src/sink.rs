@@ -15,6 +15,8 @@ use crate::{labels, probe, settle, stage, table};
 /// A bad record costs a round trip or more, and a batch of them must fit into one call. Within
 /// that limit, large batches are best: each COPY has a fixed cost in the server.
 const MS_PER_BAD_RECORD: u32 = 2;
+/// Each batch is one COPY, which costs the server about 2 ms besides its rows.
+const BATCH_BYTES: u32 = 4 << 20;
 /// The longest time between two cleanings of the labels by a busy writer.
 const CLEAN_EVERY_S: u32 = 60;
 
@@ -32,6 +34,7 @@ impl Sink {
         // `settle_ms` stays 0, because an abort leaves a row that stops every late request.
         let profile = Profile {
             ends: true,
+            max_batch_bytes: BATCH_BYTES,
             max_batch_records: setup.call_limit_ms.div_ceil(MS_PER_BAD_RECORD),
             labels_kept_s: Some(config.labels_kept_s),
             ..Profile::new(target)

@@ -24,7 +24,8 @@ use crate::stop::Stop;
 use crate::sweep::Sweep;
 use crate::watch::Watch;
 use crate::window::{Files, OutputFiles, Watermark, WindowSetup};
-use weir_records::source::{BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_RECORD_BYTES};
+use weir_records::Profile;
+use weir_records::source::{BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_LARGE_BATCH_BYTES, MAX_RECORD_BYTES};
 use weir_steps::Stepped;
 
 use super::delivery::Deliveries;
@@ -68,18 +69,7 @@ impl<'a> Driver<'a> {
         tracing::info!(pipeline = %work.pipeline, %generation, decided = %state.head().epoch, unconfirmed = state.unconfirmed().count(), "generation raised");
 
         let window = window_setup(&work, &effects);
-        // An epoch ends at a batch boundary, so a batch is no larger than an epoch may become.
-        let records = work.settings.checkpoint.records.map_or(MAX_BATCH_RECORDS, |most| u32::try_from(most).unwrap_or(MAX_BATCH_RECORDS));
-        let records = records.min(MAX_BATCH_RECORDS);
-        let mut limits = BatchLimits { bytes: MAX_BATCH_BYTES, record_bytes: MAX_RECORD_BYTES, records, ends: window.is_some() };
-        let takes_records = |id: &SinkId| work.sinks.get(id).is_some_and(|sink| !sink.takes_dead_letters());
-        for (_, profile) in profiles.iter().filter(|(id, _)| takes_records(id)) {
-            limits.ends |= profile.ends;
-            let bytes = profile.max_batch_bytes.map_or(MAX_BATCH_BYTES, |wish| MAX_BATCH_BYTES.min(wish as usize));
-            limits.bytes = limits.bytes.min(bytes);
-            limits.record_bytes = limits.record_bytes.min(if profile.long_records { MAX_RECORD_BYTES } else { bytes });
-            limits.records = limits.records.min(profile.max_batch_records.unwrap_or(MAX_BATCH_RECORDS));
-        }
+        let limits = batch_limits(&work, &profiles);
         for (id, lifetime) in profiles.iter().filter_map(|(id, profile)| Some((id, profile.prepared_lifetime?))) {
             // `weir check` refuses this. A run only warns, because owed transactions are more
             // likely to expire if the host does not start.
@@ -200,6 +190,23 @@ impl<'a> Driver<'a> {
             },
         })
     }
+}
+
+/// The largest batches that every sink of records takes.
+fn batch_limits(work: &Generational<'_>, profiles: &BTreeMap<SinkId, Profile>) -> BatchLimits {
+    // An epoch ends at a batch boundary, so a batch is no larger than an epoch may become.
+    let records = work.settings.checkpoint.records.map_or(MAX_BATCH_RECORDS, |most| most.min(MAX_BATCH_RECORDS.into()) as u32);
+    let ends = work.settings.steps.window.is_some();
+    let mut limits = BatchLimits { bytes: MAX_LARGE_BATCH_BYTES, record_bytes: MAX_RECORD_BYTES, records, ends };
+    for profile in work.sinks.iter().filter(|(_, sink)| !sink.takes_dead_letters()).map(|(id, _)| profiles.get(id)) {
+        let bytes = profile.map_or(MAX_BATCH_BYTES, Profile::batch_bytes);
+        limits.bytes = limits.bytes.min(bytes);
+        let Some(profile) = profile else { continue };
+        limits.ends |= profile.ends;
+        limits.record_bytes = limits.record_bytes.min(if profile.long_records { MAX_RECORD_BYTES } else { bytes });
+        limits.records = limits.records.min(profile.max_batch_records.unwrap_or(MAX_BATCH_RECORDS));
+    }
+    limits
 }
 
 fn window_setup(work: &Generational<'_>, effects: &Effects) -> Option<Arc<WindowSetup>> {

@@ -6,6 +6,7 @@ use serde::Serialize;
 use weir_protocol::{Lane, PipelineId, SinkId};
 
 use crate::batch::{Framing, Input};
+use crate::source::{MAX_BATCH_BYTES, MAX_LARGE_BATCH_BYTES};
 
 /// A plugin's validated description of itself.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -93,6 +94,12 @@ pub struct Profile {
 }
 
 impl Profile {
+    /// The most bytes in a batch of several records. Contract 0.1.0 has no large batches.
+    pub fn batch_bytes(&self) -> usize {
+        let most = if self.long_records { MAX_LARGE_BATCH_BYTES } else { MAX_BATCH_BYTES };
+        self.max_batch_bytes.map_or(MAX_BATCH_BYTES, |wish| most.min(wish as usize))
+    }
+
     /// Whether a batch with that framing has to say where each record ends.
     pub fn wants_ends(&self, framing: Framing) -> bool {
         self.ends || framing == Framing::Bare

@@ -37,7 +37,7 @@ impl Room {
     /// The smaller of the host's limit and the plugin's.
     pub(crate) fn of(profile: &Profile) -> Self {
         Self {
-            bytes: profile.max_batch_bytes.map_or(MAX_BATCH_BYTES, |wish| MAX_BATCH_BYTES.min(wish as usize)),
+            bytes: profile.batch_bytes(),
             records: profile.max_batch_records.map_or(MAX_BATCH_RECORDS, |wish| MAX_BATCH_RECORDS.min(wish)),
         }
     }

@@ -50,6 +50,8 @@ pub(super) struct Blocks {
     input: Input,
     pub(super) path: PathBuf,
     pub(super) buffer: Buffer,
+    /// The size of one read.
+    pub(super) block_bytes: usize,
     /// The first byte that has not been read.
     next: u64,
     /// The offset at which reading stops. `None`: the end of the file.
@@ -80,7 +82,7 @@ impl Blocks {
             Compression::Gzip => Input::Gzip(Box::new(MultiGzDecoder::new(BufReader::with_capacity(128 * 1024, file)))),
             Compression::Zstd => Input::Zstd(Box::new(zstd::stream::read::Decoder::new(file)?)),
         };
-        Ok(Self { input, path, buffer: Buffer::default(), next: 0, end, recent: Vec::new() })
+        Ok(Self { input, path, buffer: Buffer::default(), block_bytes: BLOCK_BYTES, next: 0, end, recent: Vec::new() })
     }
 
     /// Seeks to an offset that was reached before. Returns false if the bytes before it have
@@ -151,7 +153,7 @@ impl Blocks {
 
     fn room(&self) -> usize {
         let held = self.buffer.window().len();
-        if held < BLOCK_BYTES { BLOCK_BYTES - held } else { held }
+        if held < self.block_bytes { self.block_bytes - held } else { held }
     }
 
     fn fetch_plain(&mut self, room: usize, read_at: ReadAt) -> io::Result<Fetched> {

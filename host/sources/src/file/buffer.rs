@@ -2,12 +2,19 @@
 //! next block.
 
 use bytes::{Bytes, BytesMut};
+use weir_records::source::MAX_BATCH_BYTES;
 
-/// The size of one read, and the maximum of unconsumed bytes unless one record is longer.
+/// The usual size of one read, and the maximum of unconsumed bytes unless one record is longer.
 ///
 /// A block of this size stays in the core's cache while it is read, searched for line feeds and
 /// copied into a plugin's memory. With blocks of 1 MiB, each of these steps misses that cache.
 pub(super) const BLOCK_BYTES: usize = 256 * 1024;
+
+/// Sinks that ask for large batches gain more from them than the cache saves. A file with few
+/// unread bytes needs no large block.
+pub(super) fn block_bytes(batch_bytes: usize, unread: u64) -> usize {
+    if batch_bytes > MAX_BATCH_BYTES && unread > BLOCK_BYTES as u64 { batch_bytes } else { BLOCK_BYTES }
+}
 
 const CACHE_LINE_BYTES: usize = 64;
 

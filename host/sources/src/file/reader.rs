@@ -9,7 +9,7 @@ use weir_protocol::{Position, SplitId};
 use weir_records::{Batch, Framing};
 
 use super::blocks::{Blocks, Fetched, is_broken, remember};
-use super::buffer::BLOCK_BYTES;
+use super::buffer::block_bytes;
 use super::config::FileFormat;
 use super::cut::{Bad, Cut, CutLimits, Cutter, Encoding, Ending, HeaderFound, LateEnd, Problem, ProblemKind, Records, Window, find_header};
 use super::discover::split_name;
@@ -119,8 +119,12 @@ impl FileReader {
             if self.crosses_bound() {
                 limits.records = 1;
             }
-            let held = self.blocks().await?.buffer.window().len();
-            if self.dry.is_none() && (starved || held < limits.bytes.min(BLOCK_BYTES)) && !self.at_bound() {
+            let block_bytes =
+                block_bytes(limits.bytes, if self.place.compressed { u64::MAX } else { self.place.seen.saturating_sub(self.place.offset) });
+            let blocks = self.blocks().await?;
+            blocks.block_bytes = block_bytes;
+            let held = blocks.buffer.window().len();
+            if self.dry.is_none() && (starved || held < limits.bytes.min(block_bytes)) && !self.at_bound() {
                 self.fetch().await?;
             }
             if !self.go_past_late_line_feed()? {

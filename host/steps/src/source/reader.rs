@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use weir_protocol::{Position, SplitId};
-use weir_records::source::{BatchLimits, EventTimes, MAX_BATCH_RECORDS, Read, SourceError, SplitReader, Undecodable};
+use weir_records::source::{BatchLimits, EventTimes, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, Read, SourceError, SplitReader, Undecodable};
 use weir_records::{Batch, Column};
 
 use super::{Chains, Intake, Stepped};
@@ -86,7 +86,7 @@ impl SplitReader for SteppedReader {
                 Some(left) => left.min(MAX_BATCH_RECORDS.into()) as u32,
                 None => limits.records,
             };
-            let read = self.inner.read(&BatchLimits { records, ends: true, ..*limits }).await?;
+            let read = self.inner.read(&BatchLimits { bytes: limits.bytes.min(MAX_BATCH_BYTES), records, ends: true, ..*limits }).await?;
             if self.end.is_none() {
                 self.intake.add(&read);
             }

@@ -163,6 +163,25 @@ async fn a_read_that_was_dropped_loses_nothing() {
     assert!(texts(&records) == lines);
 }
 
+#[tokio::test]
+async fn batches_are_large_only_if_the_sinks_ask_for_it() {
+    let lines: Vec<String> = (0..9000).map(|number| format!("{number:01023}")).collect();
+    for (bytes, expected) in [(1 << 20, 256 << 10), (4 << 20, 4 << 20)] {
+        let folder = Folder::new(FileFormat::Lines);
+        folder.write("in", lines.join("\n") + "\n");
+        let mut run = folder.start().await.unwrap();
+        let splits = run.source.discover(&folder.known).await.unwrap();
+        let mut reader = run.source.open(&splits[0], None).await.unwrap();
+        let (mut records, mut largest) = (Records::new(), 0);
+        while let Read::Batch(batch) = reader.read(&BatchLimits { bytes, records: 10_000, ..folder.limits }).await.unwrap() {
+            largest = largest.max(batch.bytes.len());
+            collect(&batch, &mut records);
+        }
+        assert_eq!(largest, expected);
+        assert!(texts(&records) == lines);
+    }
+}
+
 /// Re-reads a file from every position of a first read, and compares the records.
 async fn replay_from_everywhere(folder: &Folder) {
     let mut run = folder.start().await.unwrap();
