@@ -30,7 +30,7 @@ pub(crate) struct Wanted {
 
 /// Records in reading order.
 #[derive(Default)]
-pub(crate) struct Sample(pub(crate) Vec<Result<Record, Undecodable>>);
+pub(crate) struct Sample(pub(crate) Vec<Result<Record, Box<Undecodable>>>);
 
 impl Sample {
     /// Reads a prepared source from its beginning, for at most [`TIME_LIMIT`].
@@ -73,7 +73,7 @@ impl Sample {
             let records = (wanted.records.end() - self.0.len()) as u32;
             match reader.read(&BatchLimits { bytes: MAX_BATCH_BYTES, record_bytes: MAX_RECORD_BYTES, records, ends: true }).await? {
                 Read::Batch(batch) => self.0.extend(batch.values().map(|value| Ok(value.map(Vec::from)))),
-                Read::Undecodable(record) => self.0.push(Err(record)),
+                Read::Undecodable(record) => self.0.push(Err(Box::new(record))),
                 Read::Skipped => {}
                 Read::Idle => return Ok(Some(reader)),
                 Read::End => break,

@@ -49,6 +49,8 @@ pub(super) fn read(file: &Path) -> Result<String, Unusable> {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
     use super::*;
 
     fn read_back(contents: impl AsRef<[u8]>) -> Result<String, Unusable> {
