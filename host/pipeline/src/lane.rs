@@ -395,10 +395,11 @@ impl Worker {
 
     fn queue_again(&mut self, split: SplitId, reader: Box<dyn SplitReader>) {
         self.queue.push_front(split.clone());
-        self.readers.insert(split, reader);
+        self.readers.insert(split.clone(), reader);
         if self.queue.len() > 1 && self.readers.len() < MAX_OPEN_READERS {
             self.queue.rotate_left(1);
         }
+        self.prefer_slowest(&split);
     }
 
     /// Yields regularly, so that a busy lane does not starve other work. The driver and the

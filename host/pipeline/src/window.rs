@@ -59,6 +59,8 @@ pub(crate) struct WindowSetup {
     pub(crate) step: WindowStep,
     /// The format of the records that reach the window.
     pub(crate) input: Input,
+    /// Whether the source comes to an end.
+    pub(crate) bounded: bool,
     pub(crate) files: Files,
     pub(crate) wall_clock: Arc<dyn WallClock>,
     pub(crate) watermark: Watermark,

@@ -103,6 +103,10 @@ impl Source for KafkaSource {
                 self.tasks.spawn(survey::keep_looking(self.shared.clone()));
             }
             self.tasks.spawn(group::keep_reporting(self.shared.clone()));
+            // A window must know the empty partitions too, because they hold its time back.
+            if self.shared.config.follow {
+                return Ok(self.shared.survey().splits().map(|(split, ..)| split.clone()).collect());
+            }
         }
         Ok(self.shared.survey().unread())
     }

@@ -25,7 +25,8 @@ const START: &str = "set constraints all immediate; savepoint weir;";
 const KEEP: &str = "release weir; savepoint weir;";
 const UNDO: &str = "rollback to weir;";
 
-const LOCKED: &str = "another transaction holds a lock; if two lanes or epochs have the same unique key, use one lane or `mode: upsert`";
+const LOCKED: &str = "another transaction holds a lock; if two lanes or epochs have the same unique key, use one lane or `mode: upsert`. \
+    If a later epoch blocks a repair, end it with ROLLBACK PREPARED";
 
 /// Writes the rows of one transaction.
 pub(crate) struct Loader {

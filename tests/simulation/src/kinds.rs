@@ -168,9 +168,9 @@ kinds! {
     /// A replacement became durable.
     Replaced = "handle replaced",
     /// A handle of dead letters was filled again.
-    LettersRefilled = "dead letters filled anew",
+    LettersRefilled = "dead letters filled again",
     /// A handle with rejected records was filled again.
-    RejectedRefilled = "handle filled anew without what was rejected",
+    RejectedRefilled = "handle filled again without what was rejected",
     /// A sink rejected in a replay what it had taken before.
     RejectedAgain = "replay rejected what was taken",
     /// The replacement was lost, too.
@@ -202,7 +202,7 @@ kinds! {
     /// A decision of a pipeline with stateless steps.
     DecidedBehindSteps = "epoch decided behind steps",
     /// A repair applied the steps again.
-    StepsRefilled = "handle filled anew through steps",
+    StepsRefilled = "handle filled again through steps",
     /// A decision with rows.
     WindowClosed = "windows closed",
     /// A decision with late records for a sink.
@@ -210,7 +210,7 @@ kinds! {
     /// A decision with late records that no sink gets.
     LateDropped = "late records dropped",
     /// A repair read rows or late records from their file.
-    OutputRefilled = "handle filled anew from a window's file",
+    OutputRefilled = "handle filled again from a window's file",
     /// A start read a state file.
     StateLoaded = "state loaded",
     /// A rewind named an older state.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use weir_tests::host::Host;
+use weir_tests::host::{Host, weir};
 use weir_tests::kafka::{Kafka, Pipe, Record};
 use weir_tests::moments::Moments;
 use weir_tests::window::{self, Order};
@@ -129,4 +129,22 @@ async fn a_step_keeps_keys_headers_and_tombstones_when_a_lost_transaction_is_rep
     assert!(repaired(&pipe, &aborted)["held"].as_u64() >= Some(1000));
     assert_eq!(sorted_by_id(kafka.read(&pipe.output)), (0..1500).map(|id| or_tombstone(id, format!("DE,{id}"))).collect::<Vec<_>>());
     assert_eq!(kafka.open_labels(&pipe.output), [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_partition_that_is_empty_at_the_start_holds_the_time_back() {
+    let (kafka, pipe) = (Kafka::shared(), Pipe::new(Kafka::shared()));
+    kafka.grow(&pipe.input, 2);
+    let (source, sink, steps) = (pipe.source("format: json, follow: true"), pipe.sink(""), window::yaml("drop"));
+    let yaml =
+        format!("orders:\n  source: {{ {source} }}\n  checkpoint: {{ interval: 200ms }}\n  sinks: {{ rows: {{ {sink} }} }}\n{steps}");
+    let at = |second| Order { id: second, second, product: 0 };
+    let write = |partition| kafka.write(&pipe.input, [1, 300].map(|second| Record { partition, ..Record::of(at(second)) }));
+    write(0);
+    let config = pipe.project.config(&paths::plugins(), &yaml);
+    let mut host = Host::start(&config, &[]);
+    host.runs_until("both windows are open", async || weir(&config, &["status"]).await.stderr.contains("2 open windows")).await;
+    write(1);
+    pipe.shows(1).await;
+    assert_eq!(kafka.values(&pipe.output), window::rows([at(1), at(1)]));
 }

@@ -38,9 +38,8 @@ pub(super) async fn open(
     decided: PipelineState,
     reports: mpsc::Sender<Report>,
 ) -> Result<Opened, Stop> {
-    let bounded = setup.source.read().await.bounded();
     let merger = match &setup.role {
-        Role::Add(window) => Some(window::load(window.clone(), &decided, bounded).await?),
+        Role::Add(window) => Some(window::load(window.clone(), &decided).await?),
         Role::Copy | Role::Output => window::check_removed(&setup.pipeline, &decided).map(|()| None)?,
     };
     let (splits, beginnings) = if matches!(&setup.role, Role::Add(window) if window.step.close_only) {

@@ -213,7 +213,7 @@ fn window_setup(work: &Generational<'_>, effects: &Effects) -> Option<Arc<Window
     let (step, ledger) = (work.settings.steps.window.clone()?, work.ledger.id());
     let files = Files { store: work.endpoints.state_store(ledger), ledger, pipeline: work.pipeline.clone(), effects: effects.clone() };
     let (input, wall_clock) = (work.inputs.window.clone(), work.endpoints.wall_clock());
-    Some(Arc::new(WindowSetup { step, input, files, wall_clock, watermark: Watermark::default() }))
+    Some(Arc::new(WindowSetup { step, input, bounded: work.source.bounded(), files, wall_clock, watermark: Watermark::default() }))
 }
 
 /// Records abandoned commits as resolved. The sweep skips abandoned aborts itself.

@@ -7,7 +7,7 @@ use weir_records::{Batch, Rejection};
 use weir_steps::codes::STEP_REJECTED;
 
 use super::noted::{Reading, Start};
-use super::{Command, Part, Report, TurnEnd, Worker, outside_an_epoch};
+use super::{Command, MAX_OPEN_READERS, Part, Report, TurnEnd, Worker, outside_an_epoch};
 use crate::dead_letters::Value;
 use crate::stop::Stop;
 
@@ -34,12 +34,30 @@ impl Worker {
         part.count_letters(&self.setup)
     }
 
-    pub(super) fn tell_watermark(&self, split: &SplitId, end: &TurnEnd) {
-        match (&self.adding, end) {
-            (Some(adding), TurnEnd::Idle) => adding.setup.watermark.idle(split),
-            (Some(adding), TurnEnd::SplitEnded) => adding.setup.watermark.ended(split),
+    pub(super) fn tell_watermark(&mut self, split: &SplitId, end: &TurnEnd) {
+        match (&mut self.adding, end) {
+            (Some(adding), TurnEnd::Idle) => adding.caught_up(split),
+            (Some(adding), TurnEnd::SplitEnded) if adding.setup.bounded => adding.setup.watermark.ended(split),
+            // The records of a rotated log go on in another file, which may not be listed yet.
+            (Some(adding), TurnEnd::SplitEnded) => adding.setup.watermark.idle(split),
             (None, _) | (_, TurnEnd::More) => {}
         }
+    }
+
+    /// Gives the next turn to the split that holds the time back, so that reading old files keeps
+    /// few windows open. `last` had the last turn.
+    pub(super) fn prefer_slowest(&mut self, last: &SplitId) {
+        let Some((index, newest)) = self.adding.as_ref().and_then(|adding| adding.setup.watermark.slowest(self.queue.iter())) else {
+            return;
+        };
+        if self.readers.len() >= MAX_OPEN_READERS && self.queue.get(index).is_some_and(|slowest| !self.readers.contains_key(slowest)) {
+            // Opening a compressed file again is costly, so a reader makes room only for a first read.
+            if newest.is_some() {
+                return;
+            }
+            self.readers.remove(last);
+        }
+        self.queue.rotate_left(index);
     }
 
     /// Writes a whole output file as one epoch, whatever the limits of an epoch are.

@@ -1,6 +1,6 @@
 //! Adds up one lane's records during an epoch.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use weir_protocol::SplitId;
@@ -36,11 +36,13 @@ pub(crate) struct Adding {
     /// Made for the first batch, which shows whether the steps read the times.
     adder: Option<Adder>,
     sums: Sums,
+    /// The splits whose last read had only times in the future.
+    ahead: BTreeSet<SplitId>,
 }
 
 impl Adding {
     pub(crate) fn new(setup: Arc<WindowSetup>) -> Self {
-        Self { setup, closed: None, adder: None, sums: Sums::default() }
+        Self { setup, closed: None, adder: None, sums: Sums::default(), ahead: BTreeSet::new() }
     }
 
     /// Adds a batch, and returns the records that the window cannot read.
@@ -64,14 +66,27 @@ impl Adding {
     }
 
     /// Notes the newest time of one read. Times in the future are left out, so that one device's
-    /// wrong clock does not make the other records late. If all are in the future, the host's clock
-    /// may be slow, and they count as now.
+    /// wrong clock does not make the other records late.
     pub(crate) fn saw(&mut self, split: &SplitId, times: &[i64]) {
-        if times.is_empty() {
-            return;
-        }
         let now = self.setup.wall_clock.now_ms();
-        let time = times.iter().copied().filter(|time| *time <= now).max().unwrap_or(now);
+        if let Some(time) = times.iter().copied().filter(|time| *time <= now).max() {
+            self.ahead.remove(split);
+            self.move_time(split, time);
+        } else if !times.is_empty() {
+            self.ahead.insert(split.clone());
+        }
+    }
+
+    /// A split has no more records for now. If its last ones were in the future, the host's clock may
+    /// be slow, so they count as now. No backlog of this split can become late by that.
+    pub(crate) fn caught_up(&mut self, split: &SplitId) {
+        if self.ahead.remove(split) {
+            self.move_time(split, self.setup.wall_clock.now_ms());
+        }
+        self.setup.watermark.idle(split);
+    }
+
+    fn move_time(&mut self, split: &SplitId, time: i64) {
         self.setup.watermark.saw(split, time);
         self.sums.newest.entry(split.clone()).and_modify(|newest| *newest = time.max(*newest)).or_insert(time);
     }

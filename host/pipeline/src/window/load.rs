@@ -25,7 +25,7 @@ pub(crate) fn check_removed(pipeline: &PipelineId, decided: &PipelineState) -> R
 }
 
 /// Restores the watermark, and returns the open windows. It changes no file.
-pub(crate) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState, bounded: bool) -> Result<Merger, Stop> {
+pub(crate) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState) -> Result<Merger, Stop> {
     let WindowSetup { step, files, .. } = setup.as_ref();
     let head = decided.head().epoch;
     if let Some(newer) = files.list().await?.iter().find(|file| file.epoch.0 > head.0 + MAX_UNDECIDED_EPOCHS) {
@@ -42,7 +42,7 @@ pub(crate) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState, bound
         read(&setup, &state).await.map_err(|stop| stop.or_abandon(&state))?
     };
     // A bounded source lists every split that has records left.
-    if bounded {
+    if setup.bounded {
         seen.splits.clear();
     }
     // A row for the rest of an abandoned window would pass for its total.

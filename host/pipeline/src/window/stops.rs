@@ -53,7 +53,8 @@ impl Stop {
 
     pub(super) fn state_too_large(pipeline: &PipelineId, found: &str, limit: u64) -> Self {
         let message = format!(
-            "{found}, and `state.memory` allows {limit} bytes. Raise it, or run `weir close {pipeline}` and then use shorter windows or fewer keys"
+            "{found}, and `state.memory` allows {limit} bytes. Raise it, or run `weir close {pipeline}` and then use shorter windows or fewer keys. \
+             Closing makes the unread records of those windows late"
         );
         Self::new(codes::STATE_TOO_LARGE, Then::EndPipeline, message)
     }

@@ -95,6 +95,12 @@ impl Watermark {
         self.lock().seen.splits.remove(split);
     }
 
+    /// The index and the newest time of the split that is furthest behind.
+    pub(crate) fn slowest<'a>(&self, splits: impl Iterator<Item = &'a SplitId>) -> Option<(usize, Option<i64>)> {
+        let times = self.lock();
+        splits.map(|split| times.seen.splits.get(split)?.newest).enumerate().min_by_key(|(_, newest)| *newest)
+    }
+
     /// Records of windows that start before this time are late in the next epoch.
     pub(crate) fn closed(&self) -> Option<i64> {
         self.lock().closed

@@ -62,7 +62,7 @@ impl Survey {
     }
 
     /// The splits being read, each with its position and end offset.
-    fn splits(&self) -> impl Iterator<Item = (&SplitId, &Place, i64)> {
+    pub(super) fn splits(&self) -> impl Iterator<Item = (&SplitId, &Place, i64)> {
         self.places.iter().filter_map(|(split, place)| Some((split, place, *self.ends.get(&place.partition)?)))
     }
 

@@ -170,3 +170,30 @@ fn times_before_1970_fall_into_their_own_windows() {
         rig.shows(&[(-2, "a", 1), (-1, "a", 3)], &["a 0:-62"]);
     });
 }
+
+/// Kafka ends a batch at each transaction marker, so a record is often alone in its batch.
+#[test]
+fn a_lone_record_from_the_future_makes_no_backlog_late() {
+    play(async |rig| {
+        rig.clock_began_ms = 600 * MINUTE_MS;
+        rig.settings.checkpoint.records = Some(1);
+        rig.add("A", "a 0:10, b 9999:00, a 0:20, a 0:30, a 1:00");
+        rig.start().await;
+        rig.wait(10).await;
+        rig.shows(&[(0, "a", 3)], &[]);
+    });
+}
+
+#[test]
+fn a_lane_reads_the_oldest_split_first_and_keeps_few_windows_open() {
+    play(async |rig| {
+        (rig.settings.lanes, rig.settings.checkpoint.records, rig.reading.bounded) = (1, Some(1), true);
+        for (split, first) in [("A", 20), ("B", 0), ("C", 10)] {
+            (first..first + 10).for_each(|minute| rig.add(split, &format!("a {minute}:00")));
+        }
+        rig.run().await;
+        rig.shows(&(0..30).map(|minute| (minute, "a", 1)).collect::<Vec<_>>(), &[]);
+        let most_open = rig.facts().decisions.iter().filter_map(|decision| Some(decision.state.as_ref()?.windows)).max().unwrap();
+        assert!((3..=5).contains(&most_open), "{most_open}");
+    });
+}
