@@ -68,6 +68,7 @@ impl Job {
         for table in MODES {
             db.assert_exactly_once(table, orders).await;
         }
+        // This binds only the soak: fewer than ten kills may all miss by chance.
         assert!(interrupted >= host_kills / 10, "only {interrupted} kills came between a precommit and its commit");
         format!(
             "{orders} orders once in each of the modes {}; {host_kills} kills of the host ({interrupted} left a prepared or staged \

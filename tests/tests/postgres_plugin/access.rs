@@ -1,4 +1,4 @@
-//! Logins, TLS and poolers. The test servers ask for SCRAM.
+//! Logins, TLS and poolers. By default, the test servers ask for SCRAM.
 
 use serde_json::json;
 use weir_protocol::Verdict::Committed;
@@ -7,7 +7,7 @@ use weir_tests::host::says;
 use weir_tests::postgres::Server;
 use weir_tests::project::Project;
 
-use crate::rig::{NOTES, ROWS, Rig, check, login};
+use crate::rig::{NOTES, RECORDS, ROWS, Rig, check, login};
 
 const SOURCE: &str = "generate: { records: 3000 }";
 
@@ -38,6 +38,22 @@ async fn a_password_and_a_client_certificate_work_over_tls_and_each_mistake_is_n
     ] {
         says(&check(&sink(keys, files), false).await, &["plugin-refused", why]);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn md5_works_and_a_plain_password_is_sent_only_over_tls() {
+    let mut server = Server::start_with(&[PREPARED_SLOTS, "--secure", "password_encryption=md5"]);
+    let db = Database::on(&server);
+    let keys = db.table("orders", NOTES, "prepared");
+    let plain = login(&db, "plain", &format!("in role {}", db.name));
+    std::fs::write(db.folder().join("pg_hba.conf"), format!("host all {plain} samehost password\nhost all all samehost md5\n")).unwrap();
+    server.crash();
+    db.recover(&mut server);
+    assert_eq!(Rig::prepared(&db, &keys).await.commit().await, Committed);
+    says(&check(&db.sink(&json!({ "user": plain })), false).await, &["plain-text password", "`tls: true`"]);
+    let mut rig = Rig::new(&db, &json!({ "user": plain, "host": "localhost", "tls": true })).await;
+    rig.bench.grants.ca_file = Some(db.folder().join("ca.pem"));
+    rig.write(&RECORDS, &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

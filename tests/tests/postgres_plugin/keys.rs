@@ -2,25 +2,42 @@
 
 use std::time::Duration;
 
-use serde_json::json;
+use serde_json::{Value, json};
 use weir_protocol::Verdict::{AlreadyCommitted, Committed, Lost};
 use weir_records::codes;
 use weir_tests::bench::bare;
 use weir_tests::database::Database;
 use weir_tests::host::{eventually, says};
 
-use crate::rig::{NOTES, RECORDS, ROWS, Rig};
+use crate::rig::{NOTES, RECORDS, Rig};
+
+const LATER: [&str; 2] = [r#"{"id":2,"note":"later"}"#, r#"{"id":3,"note":"later"}"#];
+
+/// Loses a transaction of [`RECORDS`], and returns the next one, which has prepared [`LATER`].
+async fn after_a_loss<'a>(db: &'a Database, keys: &Value) -> Rig<'a> {
+    let (mut lost, mut next) = (Rig::prepared(db, keys).await, Rig::new(db, keys).await);
+    db.roll_back_by_hand().await;
+    assert_eq!((next.prepare(&LATER).await, lost.commit().await), (Vec::new(), Lost));
+    next
+}
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_insert_that_waits_for_a_prepared_key_fails_before_the_call_limit_and_names_the_cause() {
+async fn a_repair_that_waits_for_a_key_of_the_next_epoch_fails_in_time_and_its_advice_works() {
     let (db, keys) = (Database::default(), json!({}));
     db.sql("create table orders (id int primary key, note text)");
-    let (mut holder, mut waiter) = (Rig::prepared(&db, &keys).await, Rig::new(&db, &keys).await);
+    let (mut next, mut waiter) = (after_a_loss(&db, &keys).await, Rig::new(&db, &keys).await);
     waiter.bench.limits.call = Duration::from_secs(8);
     let error = waiter.begin().await.unwrap().invoke(&bare(&RECORDS)).await.unwrap_err();
     assert_eq!((error.code(), error.target_code()), (codes::PLUGIN_UNAVAILABLE, Some("55P03")));
-    says(error.message(), &["same unique key", "`mode: upsert`"]);
-    assert_eq!(holder.commit().await, Committed);
+    says(error.message(), &["same unique key", "`mode: upsert`", "ROLLBACK PREPARED"]);
+
+    db.sql(&format!("rollback prepared '{}'", next.label));
+    Rig::new(&db, &keys).await.write(&RECORDS, &[]).await;
+    assert_eq!(next.commit().await, Lost);
+    // A host stops here until the key is free: see `pipelines.rs`.
+    db.sql("delete from orders where id = 2");
+    Rig::new(&db, &keys).await.write(&LATER, &[]).await;
+    assert_eq!(next.rows(), ["(1,one)", "(2,later)", "(3,later)"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -40,13 +57,10 @@ async fn the_last_record_of_a_key_wins_and_a_repeated_commit_does_not_undo_it() 
 async fn a_lost_upsert_is_written_again_while_the_next_epoch_has_the_same_keys() {
     let db = Database::default();
     let keys = db.table("orders", NOTES, "upsert");
-    let mut lost = Rig::prepared(&db, &keys).await;
-    db.roll_back_by_hand().await;
-    let mut next = Rig::prepared(&db, &keys).await;
-    assert_eq!(lost.commit().await, Lost);
+    let mut next = after_a_loss(&db, &keys).await;
     Rig::new(&db, &keys).await.write(&RECORDS, &[]).await;
     assert_eq!(next.commit().await, Committed);
-    assert_eq!(next.rows(), ROWS);
+    assert_eq!(next.rows(), ["(1,one)", "(2,later)", "(3,later)"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

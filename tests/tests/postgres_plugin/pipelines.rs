@@ -5,7 +5,7 @@ use weir_tests::compare::{Comparison, Records, temporary_files};
 use weir_tests::database::job::Job;
 use weir_tests::database::{Database, ORDERS, PREPARED_SLOTS};
 use weir_tests::emulator::{Emulator, ORDERS_COLUMNS};
-use weir_tests::host::Host;
+use weir_tests::host::{Host, says};
 use weir_tests::kafka::{Kafka, Record};
 use weir_tests::pipeline::{Orders, PIPELINE, edit};
 use weir_tests::postgres::Server;
@@ -38,6 +38,17 @@ async fn a_transaction_that_was_rolled_back_by_hand_is_written_again_and_one_com
         db.assert_exactly_once("orders", RECORDS).await;
         assert_eq!(db.sql(&format!("select state from weir.labels where label = '{label}'")), [state]);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repair_stops_at_a_key_that_is_taken_until_that_row_is_deleted() {
+    let (db, project) = decided("prepared").await;
+    db.roll_back_by_hand().await;
+    db.sql("alter table orders add unique (id); insert into orders (id) values (0)");
+    says(&project.run(5).await, &["Key (id)=(0) already exists"]);
+    db.sql("delete from orders where id = 0");
+    project.run(0).await;
+    db.assert_exactly_once("orders", RECORDS).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -28,7 +28,7 @@ const CASES: &[(&str, &str, Result<&str, &str>)] = &[
     ("money", r#""1,5""#, Err("plain number")),
     ("real", "16777217", Err("rounded")),
     ("float8", "0.30000000000000004", Ok("0.30000000000000004")),
-    ("float8", "1e999", Err("")),
+    ("float8", "1e999", Err("rounded")),
     ("boolean", "false", Ok("false")),
     ("date", r#""2024-02-03""#, Ok("2024-02-03")),
     ("date", r#""01/02/03""#, Err("not spelled like")),
