@@ -8,7 +8,7 @@ const SECRET: &str = "correct horse";
 
 async fn check(project: &Project, records: &str) -> CommandEnd {
     project.folder("out");
-    let sink = "{ plugin: file, config: { directory: /out }, grant: { folders: { /out: ./out } } }";
+    let sink = "{ plugin: file, config: { directory: /out, prefix: orders }, grant: { folders: { /out: ./out } } }";
     let pipeline = format!("orders: {{ source: {{ generate: {{ records: '{records}' }} }}, sinks: {{ out: {sink} }} }}");
     weir(&project.config(&paths::plugins(), &pipeline), &["check"]).await
 }
