@@ -29,7 +29,6 @@ fn every_plugin_and_every_example_is_put_to_the_test() {
 
 /// The plugin passes, and only these cases have nothing to say.
 async fn passes(plugin: &Path, project: &Project, config: &str, not_applicable: &[&str]) {
-    let counted = config.contains("count:");
     let config = project.write("verify.yaml", config);
     let run = verify(&[plugin.to_str().unwrap(), "--config", config.to_str().unwrap(), "--json"]).await;
     let skipped = run.cases("not-applicable");
@@ -37,7 +36,7 @@ async fn passes(plugin: &Path, project: &Project, config: &str, not_applicable: 
     assert_eq!(skipped, not_applicable, "{run:#?}");
     let all = sink_cases().await;
     assert_eq!(run.cases("passed").len() + skipped.len(), all.len(), "{run:#?}");
-    assert_eq!((run.code, run.report()["counted"].as_bool()), (Some(0), Some(counted)), "{run:#?}");
+    assert_eq!((run.code, run.report()["counted"].as_bool()), (Some(0), Some(true)), "{run:#?}");
 }
 
 async fn file(input: &str, more: &str, count: &str, not_applicable: &[&str]) {
@@ -145,16 +144,32 @@ async fn the_kafka_sink() {
     assert_eq!(kafka.open_labels(&topic), [""; 0], "the suite leaves transactions behind");
 }
 
+/// The suite repeats keys, so the rows of an upsert say little. This counts the staged rows of each
+/// commit, in the commit's own transaction.
+const COUNT_MOVES: &str = "
+    create table moves (rows bigint);
+    create function count_move() returns trigger language plpgsql as $$ begin
+        execute 'insert into moves select count(*) from weir.' || (
+            select distinct relname from pg_locks join pg_class on oid = relation
+            where pid = pg_backend_pid() and relname ~ '^stage_' and relkind = 'r');
+        return null;
+    end $$;
+    create trigger count_move after insert on orders execute function count_move()";
+
 async fn postgres(mode: &str, format: &str) {
     let db = Database::default();
-    let keys = db.table("orders", ORDERS, mode);
+    let mut keys = db.table("orders", ORDERS, mode);
+    let query = if mode == "upsert" {
+        db.sql(COUNT_MOVES);
+        keys["trust_triggers"] = true.into();
+        "select coalesce(sum(rows), 0) from moves"
+    } else {
+        "select count(*) from orders"
+    };
     let ((config, address), script) = (db.config(&keys), paths::root().join("scripts/postgres.sh"));
-    let count = [script.to_str().unwrap(), "sql", &db.url, "-c", "select count(*) from orders"];
-    // The suite repeats keys, so an upsert has fewer rows than records.
-    let (count, skipped) =
-        if mode == "upsert" { (String::new(), Some("a-probe-writes-nothing")) } else { (format!("count: {count:?}"), None) };
-    let config = format!("config: {config}\ngrant: {{ tcp: ['{address}'] }}\ninput: {{ format: {format} }}\n{count}\n");
-    passes(&paths::plugins().join("postgres.wasm"), &Project::default(), &config, skipped.as_slice()).await;
+    let count = [script.to_str().unwrap(), "sql", &db.url, "-c", query];
+    let config = format!("config: {config}\ngrant: {{ tcp: ['{address}'] }}\ninput: {{ format: {format} }}\ncount: {count:?}\n");
+    passes(&paths::plugins().join("postgres.wasm"), &Project::default(), &config, &[]).await;
     assert_eq!(db.unfinished(), 0, "the suite leaves transactions behind");
 }
 
