@@ -172,7 +172,8 @@ async fn an_instance_for_conformance_suites_takes_calls_in_any_order() {
     let format = plugin.description().written_format();
     let mut probe = open(Role::Probe).await;
     assert_eq!(writer.commit(commit_permit(&first, format, prepared.handle)).await.unwrap(), Verdict::Committed);
-    assert_eq!(probe.abort(&abort_permit(1)).await.unwrap_err().code(), codes::PLUGIN_CONFLICT);
+    assert_eq!(probe.abort(&abort_permit(1)).await.unwrap_err().code(), codes::PLUGIN_BROKEN);
+    assert_eq!(writer.abort(&abort_permit(1)).await.unwrap_err().code(), codes::PLUGIN_CONFLICT);
     writer.abort(&abort_permit(2)).await.unwrap();
     writer.close().await.unwrap();
     probe.close().await.unwrap();

@@ -111,8 +111,8 @@ async fn a_batch_has_what_fits_and_says_where_each_record_ends() {
 }
 
 #[test]
-fn a_profiles_wishes_make_a_batch_smaller_and_never_larger() {
-    let wishes = |bytes, records| {
+fn a_profiles_wishes_set_the_size_of_a_batch_within_the_hosts_limits() {
+    let room = |long_records, bytes, records| {
         Room::of(&Profile {
             target: "t".to_owned(),
             ends: false,
@@ -124,12 +124,15 @@ fn a_profiles_wishes_make_a_batch_smaller_and_never_larger() {
             prepared_lifetime: None,
             settle_ms: 0,
             also_known_as: vec![],
-            long_records: true,
+            long_records,
             null_columns: true,
             labels_kept: None,
         })
     };
+    let wishes = |bytes, records| room(true, bytes, records);
     assert_eq!(wishes(None, None), Room { bytes: 1 << 20, records: 65_536 });
     assert_eq!(wishes(Some(1), Some(7)), Room { bytes: 1, records: 7 });
-    assert_eq!(wishes(Some(u32::MAX), Some(u32::MAX)), Room { bytes: 1 << 20, records: 65_536 });
+    assert_eq!(wishes(Some(u32::MAX), Some(u32::MAX)), Room { bytes: 4 << 20, records: 65_536 });
+    // Contract 0.1.0 has neither long records nor large batches.
+    assert_eq!(room(false, Some(u32::MAX), Some(u32::MAX)), Room { bytes: 1 << 20, records: 65_536 });
 }
