@@ -79,7 +79,7 @@ pub(crate) struct Picker {
 
 #[derive(Debug)]
 enum Layout {
-    Json(json::Wanted),
+    Json(json::Wanted, json::Template),
     Csv(Vec<String>),
 }
 
@@ -87,7 +87,7 @@ impl Picker {
     /// `None` for a format without fields.
     pub(crate) fn new(input: &Input) -> Option<Self> {
         let layout = match input.format {
-            Format::Json => Layout::Json(json::Wanted::default()),
+            Format::Json => Layout::Json(json::Wanted::default(), json::Template::default()),
             Format::Csv => Layout::Csv(input.columns.clone()),
             Format::Lines | Format::Opaque => return None,
         };
@@ -97,7 +97,7 @@ impl Picker {
     /// Adds a field. CSV without column names takes any field, because `weir check` reads no header.
     pub(crate) fn want(&mut self, field: &Field) -> Result<Slot, SourceError> {
         let index = match &mut self.layout {
-            Layout::Json(wanted) => wanted.add(field.segments(), &mut self.spans),
+            Layout::Json(wanted, _) => wanted.add(field.segments(), &mut self.spans),
             Layout::Csv(columns) if columns.is_empty() => 0,
             Layout::Csv(columns) => {
                 let name = field.name();
@@ -120,8 +120,8 @@ impl Picker {
     /// Checks a whole record, and finds its fields. The error is the reason for rejecting it.
     pub(crate) fn pick<'a>(&'a mut self, record: Option<&'a [u8]>) -> Result<Picked<'a>, String> {
         let record = record.ok_or("the record is null (a tombstone)")?;
-        let record = match &self.layout {
-            Layout::Json(wanted) => Record::Json(json::scan_object(record, wanted, &mut self.spans)?),
+        let record = match &mut self.layout {
+            Layout::Json(wanted, template) => Record::Json(json::scan_object(record, wanted, template, &mut self.spans)?),
             Layout::Csv(columns) => csv::split(record, columns.len(), &mut self.spans).map(|()| Record::Csv(record))?,
         };
         Ok(Picked { record, spans: &self.spans })
@@ -141,7 +141,7 @@ enum Record<'a> {
 
 impl<'a> Picked<'a> {
     /// Allocates only for text with escapes.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn get(&self, slot: &Slot) -> Result<Value<'a>, String> {
         let span = self.spans.get(slot.index).cloned().unwrap_or_default();
         let value = match self.record {

@@ -1,9 +1,12 @@
 //! Checks a JSON record (RFC 8259), and finds fields in the same pass. With `serde_json`, a value
 //! can be kept as written or searched for fields, but not both. A test compares the two parsers.
 
+mod template;
+
 use std::ops::Range;
 
 use super::Value;
+pub(super) use template::Template;
 
 /// How deep objects and lists may be nested.
 pub(super) const MAX_DEPTH: usize = 128;
@@ -37,24 +40,41 @@ impl Wanted {
 }
 
 /// Checks that a record is one JSON object, and sets the spans. A missing field gets an empty span.
-pub(super) fn scan_object<'a>(record: &'a [u8], wanted: &Wanted, spans: &mut [Range<usize>]) -> Result<&'a str, String> {
+pub(super) fn scan_object<'a>(
+    record: &'a [u8],
+    wanted: &Wanted,
+    template: &mut Template,
+    spans: &mut [Range<usize>],
+) -> Result<&'a str, String> {
     spans.fill(0..0);
-    let text = scan(record, &wanted.0, spans)?;
-    if record.trim_ascii_start().starts_with(b"{") { Ok(text) } else { Err("the record is not a JSON object".to_owned()) }
+    if template.apply(record, spans).is_some() {
+        return Ok(utf8(record)?);
+    }
+    spans.fill(0..0);
+    template.values.clear();
+    let text = scan(record, &wanted.0, spans, &mut template.values)?;
+    if !record.trim_ascii_start().starts_with(b"{") {
+        return Err("the record is not a JSON object".to_owned());
+    }
+    // A template finds no nested fields.
+    if wanted.0.iter().all(|member| member.inside.0.is_empty()) {
+        template.learn(record);
+    }
+    Ok(text)
 }
 
 /// Checks that a record is one JSON value.
 pub(crate) fn check(record: &[u8]) -> Result<(), String> {
-    scan(record, &[], &mut []).map(|_| ())
+    scan(record, &[], &mut [], &mut Vec::new()).map(|_| ())
 }
 
 pub(crate) fn utf8(record: &[u8]) -> Result<&str, &'static str> {
     simdutf8::basic::from_utf8(record).map_err(|_| "the record is not valid UTF-8")
 }
 
-fn scan<'a>(bytes: &'a [u8], wanted: &[Member], spans: &mut [Range<usize>]) -> Result<&'a str, String> {
+fn scan<'a>(bytes: &'a [u8], wanted: &[Member], spans: &mut [Range<usize>], top: &mut Vec<TopValue>) -> Result<&'a str, String> {
     let text = utf8(bytes)?;
-    let mut scanner = Scanner { spans, depth: 0 };
+    let mut scanner = Scanner { spans, depth: 0, top };
     match scanner.value(bytes, space(bytes, 0), wanted).map(|end| space(bytes, end)) {
         Ok(end) if end == bytes.len() => Ok(text),
         _ if scanner.depth > MAX_DEPTH => Err(format!("the record is nested more than {MAX_DEPTH} levels deep")),
@@ -66,7 +86,11 @@ fn scan<'a>(bytes: &'a [u8], wanted: &[Member], spans: &mut [Range<usize>]) -> R
 /// The offset after a piece of JSON, or the offset of a mistake in it.
 type Scanned = Result<usize, usize>;
 
+/// Where a value of the outermost object lies, and the index of its span if it is wanted.
+type TopValue = (Range<usize>, Option<usize>);
+
 struct Scanner<'a> {
+    top: &'a mut Vec<TopValue>,
     spans: &'a mut [Range<usize>],
     depth: usize,
 }
@@ -112,12 +136,17 @@ impl Scanner<'_> {
             false => bytes.get(at + 1..after_name - 1).and_then(find),
         };
         let start = space(bytes, word(bytes, space(bytes, after_name), b":")?);
-        let Some(Member { index, inside: Wanted(inside), .. }) = member else { return self.value(bytes, start, &[]) };
+        let (index, inside) = member.map_or((None, &[][..]), |member| (Some(member.index), &member.inside.0));
         if !inside.is_empty() {
             self.forget(inside);
         }
         let end = self.value(bytes, start, inside)?;
-        self.set(*index, start..end);
+        if let Some(index) = index {
+            self.set(index, start..end);
+        }
+        if self.depth == 1 {
+            self.top.push((start..end, index));
+        }
         Ok(end)
     }
 
@@ -219,7 +248,7 @@ pub(crate) fn unescape(quoted: &[u8]) -> Option<String> {
 }
 
 /// Decodes a span that the scan found; `None` for text that is not Unicode.
-#[inline]
+#[inline(always)]
 pub(super) fn value(written: &str) -> Option<Value<'_>> {
     let bytes = written.as_bytes();
     Some(match bytes.first() {
@@ -234,6 +263,11 @@ pub(super) fn value(written: &str) -> Option<Value<'_>> {
 
 /// Appends a JSON string with the fewest escapes.
 pub(crate) fn write_text(text: &str, out: &mut Vec<u8>) {
+    if plain_text(text.as_bytes(), 0) == text.len() {
+        out.push(b'"');
+        out.extend_from_slice(text.as_bytes());
+        return out.push(b'"');
+    }
     // Writing text to memory cannot fail.
     let _ = serde_json::to_writer(out, text);
 }

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use super::MAX_VALUE_BYTES;
-use super::number::Number;
+use super::number::{Number, small_billionths};
 use super::total::Total;
 use crate::fields::{Field, Value};
 
@@ -158,8 +158,13 @@ impl Cell {
     }
 }
 
-#[inline]
+#[inline(always)]
 fn billionths(value: &Value<'_>) -> Result<i128, &'static str> {
+    if let Value::Number(written) = value
+        && let Some(billionths) = small_billionths(written.as_bytes())
+    {
+        return Ok(billionths.into());
+    }
     let number = match value {
         Value::Number(written) => Number::parse(written.as_bytes()),
         Value::Text(text) => Number::parse(text.as_bytes().trim_ascii()),

@@ -94,3 +94,22 @@ impl<'a> Number<'a> {
 pub(super) fn split_digits(text: &[u8]) -> (&[u8], &[u8]) {
     text.split_at(text.iter().take_while(|byte| byte.is_ascii_digit()).count())
 }
+
+/// Reads most prices and quantities in one pass: a valid JSON number of up to nine bytes, without a
+/// sign or an exponent.
+#[inline(always)]
+pub(super) fn small_billionths(json: &[u8]) -> Option<u64> {
+    const UNITS: [u64; 9] = [1_000_000_000, 100_000_000, 10_000_000, 1_000_000, 100_000, 10_000, 1000, 100, 10];
+    if json.len() > UNITS.len() {
+        return None;
+    }
+    let (mut digits, mut places) = (0, 0);
+    for (index, byte) in json.iter().enumerate() {
+        match byte {
+            b'0'..=b'9' => digits = digits * 10 + u64::from(byte - b'0'),
+            b'.' => places = json.len() - 1 - index,
+            _ => return None,
+        }
+    }
+    Some(digits * UNITS.get(places)?)
+}

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use fastrand::Rng;
 use serde::de::IgnoredAny;
 use serde_json::Value;
-use weir_steps::window::{Groups, format_time};
+use weir_steps::window::{Groups, TimeReader, format_time};
 
 use crate::window::{ALL, add, bytes, results, window};
 use crate::{JSON, texts};
@@ -75,17 +75,34 @@ fn any_order_and_any_cut_into_lanes_epochs_and_restarts_give_the_same_state_and_
     }
 }
 
+fn damaged(sample: &str, seed: u64) -> Vec<u8> {
+    let (mut random, mut bytes) = (Rng::with_seed(seed), sample.as_bytes().to_vec());
+    for _ in 0..random.u8(1..3) {
+        let (at, byte) = (random.usize(..bytes.len()), random.choice(*b"{}[]\",:\\ \t\n\x0c\x00\x1f\x7f\xff01-+.eEuab/"));
+        bytes.splice(at..at + random.usize(..2), byte.filter(|_| random.u8(..4) > 0));
+    }
+    bytes
+}
+
+#[test]
+fn a_record_reads_the_same_after_a_similar_one() {
+    let sample = r#"{"t":1,"a name of more than sixteen bytes":[{"t":2}], "t" : 345,"exactly-16-b":"ü\n","z":null}"#;
+    let new_reader = || TimeReader::new(&window(&[], &["count"]).time, &JSON).unwrap();
+    let mut reader = new_reader();
+    for seed in 0..10_000 {
+        for record in [sample.into(), damaged(sample, seed), Vec::new()] {
+            assert_eq!(reader.read(Some(&record)), new_reader().read(Some(&record)), "seed {seed}");
+        }
+    }
+    assert!(reader.read(Some(sample.as_bytes())).is_ok());
+}
+
 #[test]
 fn damaged_json_is_read_as_serde_json_reads_it() {
     let sample = r#""x":[0,-1.5e+3,true,false,null,{},[ ]], "a":{"b":"old"},"a" : {"c":{"b":1},"b":"long text, ü \"\\\u00e9\n"},"z":"" }"#;
     let (window, mut valid) = (window(&[], &["last a.b"]), 0);
     for seed in 0..10_000 {
-        let (mut random, mut rest) = (Rng::with_seed(seed), sample.as_bytes().to_vec());
-        for _ in 0..random.u8(1..3) {
-            let (at, byte) = (random.usize(..rest.len()), random.choice(*b"{}[]\",:\\ \t\n\x0c\x00\x1f\x7f\xff01-+.eEuab/"));
-            rest.splice(at..at + random.usize(..2), byte.filter(|_| random.u8(..4) > 0));
-        }
-        let record = [br#"{"t":0,"#.as_slice(), &rest].concat();
+        let record = [br#"{"t":0,"#.as_slice(), &damaged(sample, seed)].concat();
         let found = results(&window, &JSON, &[&record]).concat();
         let is_valid = str::from_utf8(&record).is_ok_and(|text| serde_json::from_str::<IgnoredAny>(text).is_ok());
         assert_eq!(!found.starts_with("the record is not valid"), is_valid, "seed {seed}: {found}");
