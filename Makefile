@@ -63,7 +63,7 @@ all: build
 	@cargo build $(CARGO_FLAGS)
 
 .PHONY: soak
-soak: all plugins ## Verify the output's content after a thousand kills, then after kills of hosts, Kafka brokers and PostgreSQL; takes half an hour
+soak: all plugins ## Verify the output's content after a thousand kills, then after kills of hosts, Kafka brokers and PostgreSQL; takes over half an hour
 	@"$(CARGO_TARGET_DIR)/release/soak"
 	@"$(CARGO_TARGET_DIR)/release/kafka" soak
 	@"$(CARGO_TARGET_DIR)/release/postgres_soak"

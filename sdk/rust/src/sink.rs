@@ -71,7 +71,7 @@ pub struct About {
 impl Profile {
     /// Asks for no optional column and no batch size. Promises that the target keeps prepared
     /// transactions and labels for ever, and that no request outlives its sender. A sink that uses
-    /// a network must set `settle_ms`.
+    /// a network must set `settle_ms`, unless its abort stops every late request.
     pub fn new(target: String) -> Self {
         Self {
             target,

@@ -1,4 +1,4 @@
-//! The keys of `steps`, `time`, `state` and `tests`. The rules of the file's other keys apply.
+//! The keys of `steps`, `time`, `state` and `tests`. They follow the rules in `config/raw.rs`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
