@@ -62,7 +62,7 @@ impl Opened {
     }
 }
 
-/// The outcome of committing a decided handle.
+/// The outcome of committing a handle.
 #[derive(Debug)]
 pub(crate) enum Outcome {
     /// It is visible.

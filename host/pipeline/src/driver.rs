@@ -53,7 +53,7 @@ use sight::Sight;
 pub(crate) const COMMIT_GRACE: Duration = Duration::from_secs(30);
 /// How long a confirmation waits for a decision to carry it.
 const CONFIRMATION_WAIT: Duration = Duration::from_secs(1);
-/// How often one generation repairs the same records before it stops the pipeline.
+/// How often one generation repairs the same records before it gives up.
 const MAX_REPAIRS: u32 = 3;
 /// The longest interval between progress updates of a busy pipeline.
 const SHOW_EVERY: Duration = Duration::from_millis(200);

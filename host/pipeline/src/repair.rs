@@ -1,4 +1,4 @@
-//! Repairs a decided transaction that its target lost. Replays its slices, without the rejected
+//! Repairs a transaction that its target lost. Replays its slices, without the rejected
 //! records, into a new transaction of the same sink and lane. Other handles and sinks are
 //! unaffected.
 
@@ -34,6 +34,15 @@ impl Repair {
     /// undecided transaction for the sweep, and the next attempt first asks for the lost one's
     /// verdict again.
     pub(crate) async fn replace(&self, lost: &PreparedHandle) -> Result<Durable<Replacement>, Stop> {
+        let replacement = self.prepare(lost).await?;
+        let durable = self.write(&replacement).await?;
+        let label = &replacement.handle.transaction.label;
+        self.replay.effects.watch.observe(&Event::Replaced { lost: &replacement.lost, replacement: label })?;
+        Ok(durable)
+    }
+
+    /// Prepares a new transaction with the records of a lost one.
+    pub(crate) async fn prepare(&self, lost: &PreparedHandle) -> Result<Replacement, Stop> {
         let (sink_id, lane, epoch) = (&lost.transaction.sink, lost.transaction.lane, lost.transaction.epoch);
         let sink = self.sinks.get(sink_id).ok_or_else(|| Stop::internal(format!("sink {sink_id} is gone and has a handle to repair")))?;
         let is_output = lost.slices.iter().any(|slice| FileName::of_split(&slice.split).is_some());
@@ -70,11 +79,7 @@ impl Repair {
             dead_letters: lost.dead_letters.clone(),
         };
         check_replacement(lost, &handle)?;
-        let replacement = Replacement { lost: lost.transaction.label.clone(), handle };
-        let durable = self.write(&replacement).await?;
-        let label = &replacement.handle.transaction.label;
-        self.replay.effects.watch.observe(&Event::Replaced { lost: &replacement.lost, replacement: label })?;
-        Ok(durable)
+        Ok(Replacement { lost: lost.transaction.label.clone(), handle })
     }
 
     /// Sends the replacement until it is known to be durable.

@@ -85,6 +85,11 @@ impl Stop {
         [plugin_codes::PLUGIN_MEMORY, plugin_codes::PLUGIN_TABLE].contains(&self.code)
     }
 
+    /// Whether a repair failed because the source or the sink treats a record differently now.
+    pub(crate) fn is_change_of_records(&self) -> bool {
+        [codes::RANGE_GONE, codes::RANGE_CHANGED, codes::RECORD_REJECTED, plugin_codes::PLUGIN_BAD_DATA].contains(&self.code)
+    }
+
     /// The pipeline waits out a ledger outage, whatever the restart policy says.
     pub(crate) fn is_ledger_outage(&self) -> bool {
         self.code == ledger_codes::LEDGER_UNAVAILABLE && self.then == Then::Restart

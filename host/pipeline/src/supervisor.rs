@@ -214,7 +214,10 @@ impl Supervisor {
         let inputs = match self.pipeline.settings.steps.inputs(&input).await {
             Ok(inputs) => inputs,
             // A broken step must not keep decided transactions from their commit.
-            Err(_) if purpose == Purpose::SettleOnly => without_steps(input),
+            Err(error) if purpose == Purpose::SettleOnly => {
+                tracing::debug!(pipeline = %self.id, code = error.code.text, "settling without the steps: {}", error.message);
+                without_steps(input)
+            }
             Err(error) => return Err(Stop::from_discovery(error)),
         };
         let Ended { result, generation, cut_off, timers_done } = driver::run(Generational {

@@ -12,8 +12,9 @@
 
 use std::collections::BTreeSet;
 
+use crate::decide::check_replacement;
 use crate::error::ProtocolError;
-use crate::facts::{Confirmation, Decision, Delivery, Manifest, PipelineFacts, PreparedHandle, SweepDebt};
+use crate::facts::{Confirmation, Decision, Delivery, Manifest, PipelineFacts, PreparedHandle, Replacement, SweepDebt};
 use crate::ids::{Epoch, Generation, Label, PipelineId, SinkId, Transaction};
 use crate::permit::{AbortPermit, Durable, RightToCommit};
 
@@ -141,6 +142,30 @@ impl CommittedFirst {
         }
         self.confirmations.push(confirmation);
         Ok(())
+    }
+
+    /// Returns a handle that its target lost or forgot, and the right to abort it. The decision
+    /// waits for its replacement.
+    pub fn give_up(&mut self, lost: &Label) -> Result<(PreparedHandle, AbortPermit), ProtocolError> {
+        let handle = self.outstanding_handle(lost)?;
+        Ok((handle.clone(), AbortPermit::for_perhaps_committed(handle.transaction.clone())))
+    }
+
+    /// Puts a transaction with the same records in the place of a lost one, and returns the right to
+    /// commit it.
+    pub fn replace(&mut self, Replacement { lost, handle }: Replacement) -> Result<UndecidedPermit, ProtocolError> {
+        let place = self.outstanding_handle(&lost)?;
+        check_replacement(place, &handle)?;
+        let permit = UndecidedPermit(Prepared::of(&handle));
+        *place = handle;
+        self.outstanding.remove(&lost);
+        self.outstanding.insert(permit.transaction().label.clone());
+        Ok(permit)
+    }
+
+    fn outstanding_handle(&mut self, label: &Label) -> Result<&mut PreparedHandle, ProtocolError> {
+        let handle = self.decision.handles.iter_mut().find(|handle| handle.transaction.label == *label);
+        handle.filter(|_| self.outstanding.contains(label)).ok_or_else(|| ProtocolError::Unnamed { label: label.clone() })
     }
 
     /// Returns the decision, and the confirmations to write with it. Returns `self` as the error

@@ -157,12 +157,39 @@ mod at_least_once {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn what_a_target_loses_before_the_decision_is_read_again() {
-        let project = one_sink("unruly", "abuse: verdict, in: commit, verdict: lost, times: 1", "at-least-once");
-        let end = Host::start(&project.config, &[]).wait().await;
-        assert_eq!(end.code, Some(0), "{}", end.log);
-        assert!(end.log.contains("transaction-read-again"), "{}", end.log);
         let read = expected(ONE_SINK_RECORDS, &(0..0), |_, _| 1).await;
-        assert_eq!(project.shown(&read, "data"), exact(&read));
+        // A restart would repeat the epoch at other sinks, so three repairs come first.
+        for (losses, restarts) in [(1, 0), (3, 0), (4, 1)] {
+            let project = one_sink("unruly", &format!("abuse: verdict, in: commit, verdict: lost, times: {losses}"), "at-least-once");
+            let end = Host::start(&project.config, &[]).wait().await;
+            assert_eq!(end.code, Some(0), "{}", end.log);
+            assert!(end.log.contains("transaction-read-again"), "{}", end.log);
+            assert_eq!(end.log.matches("reading again from the last decision").count(), restarts, "{}", end.log);
+            assert_eq!(project.shown(&read, "data"), exact(&read));
+        }
+    }
+
+    /// The epoch must not be decided before its replacement is visible, and the next sweep must accept
+    /// a committed replacement.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_crash_at_any_step_of_a_repair_loses_nothing() {
+        let read = expected(ONE_SINK_RECORDS, &(0..0), |_, _| 1).await;
+        for (point, is_doubled) in [
+            ("ledger.record-attempt.before:1", false),
+            ("ledger.record-attempt.after:1", false),
+            ("sink.refill-invoke.after:1", false),
+            ("sink.refill-precommit.after:1", false),
+            ("sink.commit.after:2", true),
+            ("ledger.decide.after:1", false),
+        ] {
+            let project = one_sink("unruly", "abuse: verdict, in: commit, verdict: lost, times: 1", "at-least-once");
+            let end = Host::start_to_crash(&project.config, point).wait().await;
+            assert_eq!(end.code, None, "{point}: {}", end.log);
+            let end = Host::start(&project.config, &[]).wait().await;
+            assert_eq!(end.code, Some(0), "{point}: {}", end.log);
+            let shown = project.shown(&read, "data");
+            assert_eq!((shown.missing, shown.duplicated > 0), (0, is_doubled), "{point}: {shown:?}");
+        }
     }
 
     #[tokio::test(flavor = "multi_thread")]

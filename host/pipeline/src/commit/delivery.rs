@@ -1,10 +1,10 @@
 //! Commits of the deliveries that promise less than exactly once.
 
 use weir_protocol::decide::{AfterCommit, after_commit};
-use weir_protocol::{Confirmation, OncePermit, RightToCommit as _, UndecidedPermit, Verdict};
+use weir_protocol::{OncePermit, RightToCommit as _, UndecidedPermit, Verdict};
 use weir_records::{CommitProblem, Committer};
 
-use super::{Aborted, Committers, FIRST_PAUSE, LONGEST_PAUSE, SinkCommitters};
+use super::{Aborted, Committers, FIRST_PAUSE, LONGEST_PAUSE, Outcome, SinkCommitters};
 use crate::clock::{self, Backoff};
 use crate::stop::Stop;
 
@@ -22,9 +22,8 @@ pub(crate) enum Fate {
 
 impl Committers {
     /// Commits an undecided transaction, retrying without limit. Its epoch is decided only when
-    /// fully visible. If the target has lost or forgotten it, a new generation re-reads its
-    /// records.
-    pub(crate) async fn commit_undecided(&self, mut permit: UndecidedPermit) -> Result<Confirmation, Stop> {
+    /// fully visible.
+    pub(crate) async fn commit_undecided(&self, mut permit: UndecidedPermit) -> Result<Outcome, Stop> {
         let transaction = permit.transaction().clone();
         let committers = self.sink(&transaction.sink)?;
         let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
@@ -33,9 +32,9 @@ impl Committers {
             self.may_call().await?;
             let (verdict, unused) = committers.try_commit(&self.effects, permit).await?;
             match verdict.map(|verdict| after_commit(&transaction, verdict, unknown_answers)) {
-                Ok(AfterCommit::Confirm(confirmation)) => return Ok(confirmation),
-                Ok(AfterCommit::Repair) => return Err(Stop::read_again(&transaction, "has lost")),
-                Ok(AfterCommit::AskOperator) => return Err(Stop::read_again(&transaction, "no longer remembers")),
+                Ok(AfterCommit::Confirm(confirmation)) => return Ok(Outcome::Visible(confirmation)),
+                Ok(AfterCommit::Repair) => return Ok(Outcome::Lost(transaction)),
+                Ok(AfterCommit::AskOperator) => return Ok(Outcome::Unknown(transaction)),
                 Ok(AfterCommit::AskAgain) => unknown_answers += 1,
                 Err(error) => {
                     let (sink, label) = (&transaction.sink, &transaction.label);

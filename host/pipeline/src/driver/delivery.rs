@@ -11,12 +11,12 @@ use std::time::Duration;
 use tokio::task::{JoinError, JoinSet};
 use weir_protocol::invariants::Event;
 use weir_protocol::{
-    CommittedFirst, Confirmation, Decision, Epoch, Label, Manifest, PipelineFacts, PipelineId, PipelineState, PreparedHandle,
-    RightToCommit as _, Rights, UndecidedPermit, Verdict, Withheld,
+    CommittedFirst, Confirmation, Decision, Epoch, Label, Manifest, PipelineFacts, PipelineId, PipelineState, PreparedHandle, Replacement,
+    RightToCommit as _, Rights, Transaction, UndecidedPermit, Verdict, Withheld,
 };
 
 use super::{CLOSE_WAIT, Driver};
-use crate::commit::Fate;
+use crate::commit::{Committers, Fate, Outcome};
 use crate::progress::records_in;
 use crate::stop::Stop;
 use crate::sweep;
@@ -24,8 +24,10 @@ use weir_records::source;
 
 /// The result of a task of [`Deliveries`].
 enum Delivered {
-    /// Under at-least-once: it is visible.
-    Visible(Confirmation),
+    /// Under at-least-once: its commit was answered.
+    Answered(Outcome),
+    /// Under at-least-once: it was lost, and its replacement is prepared.
+    Replaced(Box<Replacement>),
     /// Under at-most-once: its commit was made, or has failed.
     Once(Label, Fate),
 }
@@ -60,6 +62,14 @@ impl Deliveries {
         self.undecided.as_ref().map_or(state.head().epoch, CommittedFirst::epoch).next()
     }
 
+    fn commit_undecided(&mut self, committers: Committers, permit: UndecidedPermit) {
+        self.tasks.spawn(async move { Ok(Delivered::Answered(committers.commit_undecided(permit).await?)) });
+    }
+
+    fn committed_first(&mut self) -> Result<&mut CommittedFirst, Stop> {
+        self.undecided.as_mut().ok_or_else(|| Stop::internal("a commit has ended, and no epoch waits for it".to_owned()))
+    }
+
     /// The next commit's end. Pending for ever while there is none.
     pub(super) async fn next(&mut self) -> Ended {
         match self.tasks.join_next().await {
@@ -91,11 +101,37 @@ impl Driver<'_> {
     /// At least once: commits everything, and decides it when all of it is visible.
     async fn commit_first(&mut self, permits: Vec<UndecidedPermit>, undecided: CommittedFirst) -> Result<(), Stop> {
         for permit in permits {
-            let committers = self.work.committers.clone();
-            self.deliveries.tasks.spawn(async move { Ok(Delivered::Visible(committers.commit_undecided(permit).await?)) });
+            self.deliveries.commit_undecided(self.work.committers.clone(), permit);
         }
         self.deliveries.undecided = Some(undecided);
         self.decide_if_visible().await
+    }
+
+    /// Aborts an undecided transaction that its target lost or forgot, and prepares its records
+    /// again. A restart would repeat the epoch at every sink, and a slow epoch would lose the
+    /// transaction each time. So the pipeline restarts only where a repair cannot help.
+    fn repair_undecided(&mut self, transaction: &Transaction, has: &str) -> Result<(), Stop> {
+        let restart = Stop::read_again(transaction, has);
+        if !self.repairs.admit(transaction) {
+            return Err(restart);
+        }
+        tracing::warn!(pipeline = %self.work.pipeline, code = restart.code.text, "{}", restart.message);
+        let (lost, abort) = self.deliveries.committed_first()?.give_up(&transaction.label)?;
+        let (repair, committers, watch) = (self.repairs.repair.clone(), self.work.committers.clone(), self.work.watch.clone());
+        self.deliveries.tasks.spawn(async move {
+            committers.abort(&abort).await?;
+            watch.observe(&Event::Aborted(&lost.transaction.label))?;
+            repair.attempts.aborted(&lost.transaction.label);
+            match repair.prepare(&lost).await {
+                Ok(replacement) => Ok(Delivered::Replaced(Box::new(replacement))),
+                // No decision binds the next generation to these records.
+                Err(stop) if stop.is_change_of_records() => {
+                    Err(Stop { message: format!("{}; its repair failed with {}", restart.message, stop.code), ..restart })
+                }
+                Err(stop) => Err(stop),
+            }
+        });
+        Ok(())
     }
 
     async fn decide_if_visible(&mut self) -> Result<(), Stop> {
@@ -107,6 +143,7 @@ impl Driver<'_> {
             }
             None => return Ok(()),
         };
+        self.repairs.made.clear();
         self.work.progress.update(|progress| decision.prepared().for_each(|handle| progress.committed(handle)));
         self.unwritten.confirmations.extend(confirmations.clone());
         let decided = self.write(&decision).await?;
@@ -139,12 +176,17 @@ impl Driver<'_> {
     /// A commit of [`Deliveries::next`] has ended.
     pub(super) async fn delivered(&mut self, Ended(ended): Ended) -> Result<(), Stop> {
         match ended.map_err(|error| Stop::internal(format!("a committer failed: {error}")))?? {
-            Delivered::Visible(confirmation) => {
+            Delivered::Answered(Outcome::Visible(confirmation)) => {
                 self.work.watch.observe(&Event::Confirmed(&confirmation.label))?;
-                if let Some(undecided) = &mut self.deliveries.undecided {
-                    undecided.confirm(confirmation)?;
-                }
+                self.deliveries.committed_first()?.confirm(confirmation)?;
                 self.decide_if_visible().await
+            }
+            Delivered::Answered(Outcome::Lost(transaction)) => self.repair_undecided(&transaction, "has lost"),
+            Delivered::Answered(Outcome::Unknown(transaction)) => self.repair_undecided(&transaction, "no longer remembers"),
+            Delivered::Replaced(replacement) => {
+                let permit = self.deliveries.committed_first()?.replace(*replacement)?;
+                self.deliveries.commit_undecided(self.work.committers.clone(), permit);
+                Ok(())
             }
             Delivered::Once(label, Fate::Visible) => {
                 self.work.watch.observe(&Event::Confirmed(&label))?;

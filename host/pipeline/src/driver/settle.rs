@@ -26,6 +26,15 @@ pub(super) struct Repairs {
     pub(super) made: BTreeMap<(SinkId, Lane, Epoch), u32>,
 }
 
+impl Repairs {
+    /// Counts one more repair of a transaction's records, and returns whether it is within the limit.
+    pub(super) fn admit(&mut self, lost: &Transaction) -> bool {
+        let made = self.made.entry((lost.sink.clone(), lost.lane, lost.epoch)).or_default();
+        *made += 1;
+        *made <= MAX_REPAIRS
+    }
+}
+
 /// A step towards a decided handle's visibility.
 pub(super) enum VisibilityStep {
     /// Its commit was answered.
@@ -89,12 +98,9 @@ impl Driver<'_> {
     fn lost(&mut self, transaction: &Transaction) -> Result<(), Stop> {
         let handle = self.state.unconfirmed().find(|handle| handle.transaction.label == transaction.label).cloned();
         let handle = handle.ok_or_else(|| Stop::internal(format!("{} was lost and is not owed", transaction.label)))?;
-        let place = (transaction.sink.clone(), transaction.lane, transaction.epoch);
-        let repairs = self.repairs.made.entry(place).or_default();
-        if *repairs >= MAX_REPAIRS {
-            return Err(Stop::lost_again(transaction, *repairs));
+        if !self.repairs.admit(transaction) {
+            return Err(Stop::lost_again(transaction, MAX_REPAIRS));
         }
-        *repairs += 1;
         let age = self.ages.of(&handle);
         let lifetime = self.work.lifetimes.get(&transaction.sink);
         match (age, lifetime) {

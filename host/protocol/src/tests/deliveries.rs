@@ -45,6 +45,27 @@ mod rights {
     }
 
     #[test]
+    fn an_epoch_committed_first_waits_for_the_replacement_of_a_lost_transaction() {
+        let facts = facts_of(Delivery::AtLeastOnce);
+        let Rights::AtLeastOnce(right) = durable(facts.clone()).rights() else { panic!("not at-least-once") };
+        let (_, mut pending) = right.commit_first(sealed(&facts)).unwrap();
+        let [visible, lost] = <[_; 2]>::try_from(sealed(&facts).handles).unwrap();
+        pending.confirm(confirmation(&visible)).unwrap();
+        assert!(pending.give_up(&visible.transaction.label).is_err());
+
+        let (mut again, abort) = pending.give_up(&lost.transaction.label).unwrap();
+        assert_eq!(abort.transaction(), &lost.transaction);
+        again.transaction = transaction("b", 1, 1, 2);
+        let by = |handle| Replacement { lost: lost.transaction.label.clone(), handle };
+        assert!(pending.replace(by(PreparedHandle { slices: Vec::new(), ..again.clone() })).is_err(), "it has other records");
+        assert_eq!(pending.replace(by(again.clone())).unwrap().transaction(), &again.transaction);
+        assert!(pending.confirm(confirmation(&lost)).is_err());
+        pending = *pending.into_decision().expect_err("the replacement is not visible");
+        pending.confirm(confirmation(&again)).unwrap();
+        assert_eq!(pending.into_decision().unwrap().0.handles, [visible, again]);
+    }
+
+    #[test]
     fn a_decision_to_commit_once_has_no_handle_that_another_process_could_commit() {
         let facts = facts_of(Delivery::AtMostOnce);
         let (decision, withheld) = once(&facts);
