@@ -58,6 +58,13 @@ impl Function {
     }
 }
 
+impl Aggregate {
+    /// The names of the functions.
+    pub fn functions() -> [&'static str; Function::ALL.len()] {
+        Function::ALL.map(Function::name)
+    }
+}
+
 impl FromStr for Aggregate {
     type Err = String;
 
@@ -65,7 +72,7 @@ impl FromStr for Aggregate {
         let text = text.trim();
         let (name, field) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
         let function = Function::ALL.into_iter().find(|function| function.name() == name).ok_or_else(|| {
-            let all = Function::ALL.map(Function::name).join(", ");
+            let all = Self::functions().join(", ");
             format!("`{name}` is not a function of a window. Write one of {all}, for example `sum quantity`")
         })?;
         match (function, field.trim_start()) {

@@ -20,7 +20,6 @@ use crate::error::code;
 
 /// The value of `late` that names no sink.
 const DROP: &str = "drop";
-const AGGREGATES: [&str; 7] = ["count", "sum", "min", "max", "avg", "first", "last"];
 const FIELD_HELP: &str = "write a field such as `created` or `order.product`";
 
 impl StepsReader<'_> {
@@ -84,7 +83,7 @@ impl StepsReader<'_> {
     fn aggregate(&mut self, at: &[Segment]) -> Option<Aggregate> {
         let text: String = self.draft.section(at)?;
         let word = text.split([' ', '(']).next().unwrap_or_default();
-        match nearest(word, AGGREGATES).filter(|near| *near != word) {
+        match nearest(word, Aggregate::functions()).filter(|near| *near != word) {
             Some(near) => self.draft.refuse_quoting(
                 at,
                 code::CONFIG_BAD_VALUE,
