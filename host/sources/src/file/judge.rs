@@ -72,7 +72,7 @@ impl<'a> Judge<'a> {
                 continue;
             };
             let Some(spot) = self.look.spots.get(at) else { continue };
-            let there = spot.contents.as_ref().map_or(spot.stamp.size, |contents| contents.length);
+            let there = spot.length().unwrap_or(spot.stamp.size);
             tracing::trace!(file = %spot.path.display(), split = %group.id, ?rank, "found");
             let was_held = spot.stamp.inode != group.inode() && self.look.shared.config.memory.holds(&group.id);
             if was_held && self.reads_through_handle(number, there) {
@@ -154,7 +154,7 @@ impl<'a> Judge<'a> {
         let facts = Facts {
             path: spot.path.display().to_string(),
             stamp: spot.stamp,
-            length: spot.contents.as_ref().filter(|_| spot.is_compressed()).map(|contents| contents.length),
+            length: spot.length().filter(|_| spot.is_compressed()),
             compressed: spot.is_compressed(),
         };
         let was_renamed = last.place.path().file_name() != spot.path.file_name();

@@ -1,7 +1,7 @@
 //! A look is one scan of all files. It ranks every plausible pair of a known and a found file, and
 //! takes the most certain matches first. Each split gets one file.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, ErrorKind};
@@ -27,6 +27,8 @@ use weir_records::source::SourceError;
 /// Maximum number of known files to compare with a found file, per index key. Those with the
 /// closest modification time are chosen.
 const MAX_CANDIDATES: usize = 32;
+/// Maximum number of files that a scan keeps open for its later steps.
+const MAX_OPEN_FILES: usize = 64;
 
 /// The metadata, identity and match rank of each path at the latest scan.
 pub(super) type Stamps = BTreeMap<PathBuf, (Stamp, FileId, Rank)>;
@@ -79,6 +81,8 @@ pub(super) struct Look<'a> {
     pub(super) listed: Listed,
     /// Whether creation times are reliable, per device.
     births: BTreeMap<u64, bool>,
+    /// The found files that may be open, oldest first.
+    kept_open: VecDeque<usize>,
 }
 
 impl<'a> Look<'a> {
@@ -114,7 +118,7 @@ impl<'a> Look<'a> {
             }
         }
         let now = shared.config.patience.now();
-        Ok(Self { shared, now, is_first, groups, spots, listed, births: BTreeMap::new() })
+        Ok(Self { shared, now, is_first, groups, spots, listed, births: BTreeMap::new(), kept_open: VecDeque::new() })
     }
 
     /// Keeps only one known file, in order to open its split.
@@ -364,7 +368,21 @@ impl<'a> Look<'a> {
             let verdict = of_all_parts(group, &seen, contents, &context).map_err(|error| unreadable(&spot.path, &error))?;
             verdicts.push((number, verdict));
         }
+        self.put_aside(at);
         Ok(verdicts)
+    }
+
+    /// Call this after each use of a file's contents. It closes the oldest file above the limit. A step
+    /// that needs that file opens it again.
+    pub(super) fn put_aside(&mut self, at: usize) {
+        if self.spots.get(at).is_some_and(|spot| spot.contents.is_some()) && !self.kept_open.contains(&at) {
+            self.kept_open.push_back(at);
+        }
+        if self.kept_open.len() > MAX_OPEN_FILES
+            && let Some(oldest) = self.kept_open.pop_front().and_then(|oldest| self.spots.get_mut(oldest))
+        {
+            oldest.close();
+        }
     }
 }
 

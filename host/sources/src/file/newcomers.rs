@@ -107,6 +107,7 @@ impl Judge<'_> {
                     }
                 }
             }
+            self.look.put_aside(at);
         }
         let is_new = |path: &String| self.look.shared.config.memory.tell_once(format!("history {path}"));
         history.retain(is_new);
@@ -338,7 +339,11 @@ impl Judge<'_> {
 
     /// Starts a new split at `after`. The earlier bytes were read as another split.
     pub(super) fn begin_after(&mut self, at: usize, after: u64, start: u64) -> Result<(), SourceError> {
-        if self.open(at)? { self.begin(at, after, start) } else { Ok(()) }
+        if self.open(at)? {
+            self.begin(at, after, start)?;
+            self.look.put_aside(at);
+        }
+        Ok(())
     }
 
     /// Creates the splits of a new file.

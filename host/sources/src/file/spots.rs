@@ -37,7 +37,10 @@ pub(super) struct Spot {
     /// The known files that may match.
     pub(super) candidates: Vec<usize>,
     pub(super) doubt: Option<(Doubt, usize)>,
+    /// Present while the scan has the file open.
     pub(super) contents: Option<Contents>,
+    /// The length of the contents when the scan closed the file.
+    closed_length: Option<u64>,
     /// This scan cannot examine the file, because it is unreadable or changing.
     pub(super) waits: bool,
     /// The file is compressed, and its uncompressed original still exists.
@@ -49,7 +52,31 @@ impl Spot {
         let compression = Compression::of(&path);
         let (stamp, device) = (Stamp::of(meta), meta.dev());
         let (candidates, contents, doubt) = (Vec::new(), None, None);
-        Self { path, stamp, device, lies, names, compression, owner: None, candidates, doubt, contents, waits: false, is_twin: false }
+        Self {
+            path,
+            stamp,
+            device,
+            lies,
+            names,
+            compression,
+            owner: None,
+            candidates,
+            doubt,
+            contents,
+            closed_length: None,
+            waits: false,
+            is_twin: false,
+        }
+    }
+
+    /// The decompressed size, if the scan has opened the file.
+    pub(super) fn length(&self) -> Option<u64> {
+        self.contents.as_ref().map(|contents| contents.length).or(self.closed_length)
+    }
+
+    pub(super) fn close(&mut self) {
+        self.closed_length = self.length();
+        self.contents = None;
     }
 
     pub(super) fn is_compressed(&self) -> bool {

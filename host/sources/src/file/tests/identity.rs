@@ -307,3 +307,16 @@ async fn what_is_long_gone_is_forgotten_and_its_name_is_not_used_again() {
     let newest = folder.known.keys().find(|split| !names.contains(split));
     assert!(newest.is_some(), "a name of its own");
 }
+
+#[tokio::test]
+async fn only_twenty_thousand_removed_files_are_remembered() {
+    let mut folder = Folder::new(FileFormat::Csv);
+    folder.write("in-stays", "id\n0\n");
+    let names: Vec<_> = (0..20_005).map(|number| format!("in-{number}")).collect();
+    names.iter().for_each(|name| folder.write(name, format!("id\n{name}\n")));
+    folder.day().await;
+    names.iter().for_each(|name| folder.remove(name));
+    let mut run = folder.start().await.unwrap();
+    run.read(&folder.known).await.unwrap();
+    assert_eq!(run.source.forgettable(&folder.known).len(), 5);
+}
