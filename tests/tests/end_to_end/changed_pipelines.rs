@@ -222,6 +222,7 @@ async fn quiet(witness: bool) {
         "{}",
         end.log
     );
+    assert_eq!(end.log.contains("records after epoch 1 may be written twice"), !witness, "{}", end.log);
     assert!(witness || end.log.contains("everything that was read after epoch 1 is written there a second time"), "{}", end.log);
 }
 
@@ -259,7 +260,7 @@ async fn an_old_line_under_abandon_gives_up_nothing_that_is_owed_later() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sink_that_comes_back_or_is_new_is_told_with_the_epochs_that_it_misses() {
     let project = Project::default();
-    for folder in ["one", "two"] {
+    for folder in ["one", "two", "three"] {
         project.folder(folder);
     }
     let config = |sinks: &[&str]| {
@@ -297,4 +298,7 @@ async fn a_sink_that_comes_back_or_is_new_is_told_with_the_epochs_that_it_misses
     let status = weir(&config(&["one", "two"]), &["status", "--json"]).await.json();
     let sinks = &status["pipelines"]["orders"]["sinks"];
     assert_eq!((&sinks["one"]["complete_from_epoch"], &sinks["two"]["complete_from_epoch"]), (&1.into(), &3.into()), "{status}");
+
+    let said = start(&["one", "two", "three"]).await;
+    assert!(said.contains("sink three is new in this pipeline and gets records from epoch 4 on"), "{said}");
 }

@@ -12,34 +12,13 @@ async fn a_ledger_restored_from_an_older_copy_stops_and_doubles_nothing() {
     let mut host = Host::start(&orders.config, &[]);
     eventually("some epochs are visible", async || orders.emulator.visible_rows("shop", "orders").await > 20_000).await;
     assert!(host.kill().await);
-    let copy = orders.project.folder("copy");
-    for name in ["weir.db", "weir.db-wal"] {
-        std::fs::copy(orders.project.join(name), copy.join(name)).unwrap();
-    }
+    let copy = Copy::at_rest(&orders);
 
     let before = orders.emulator.visible_rows("shop", "orders").await;
     let mut host = Host::start(&orders.config, &[]);
     eventually("more epochs are visible", async || orders.emulator.visible_rows("shop", "orders").await > before + 10_000).await;
     assert!(host.kill().await);
-
-    for name in ["weir.db", "weir.db-wal", "weir.db-shm"] {
-        let _ = std::fs::remove_file(orders.project.join(name));
-    }
-    for name in ["weir.db", "weir.db-wal"] {
-        std::fs::copy(copy.join(name), orders.project.join(name)).unwrap();
-    }
-    // The host remembers how far it was. Where that is lost, too, the target tells.
-    for (name, words) in [("remembers", "the ledger is older than it was"), ("asks", "the ledger is older than the target")] {
-        let end = Host::start_as(name, &orders.config, &[], &[]).wait().await;
-        assert_eq!(end.code, Some(5), "{}", end.log);
-        assert!(end.log.contains("error[ledger-is-older]") && end.log.to_lowercase().contains(words), "{}", end.log);
-        for entry in std::fs::read_dir(orders.project.path()).unwrap() {
-            let path = entry.unwrap().path();
-            if path.extension().is_some_and(|extension| extension == "witness") {
-                std::fs::remove_file(path).unwrap();
-            }
-        }
-    }
+    copy.restore_and_start().await;
 
     let read = generated_orders(300_000).await;
     let mut shown = read.same_hashes();
@@ -47,35 +26,56 @@ async fn a_ledger_restored_from_an_older_copy_stops_and_doubles_nothing() {
     assert_eq!(read.compare(&shown).duplicated, 0, "nothing is there twice");
 }
 
-/// A copy of a ledger, made while a host was running.
+/// A copy of a ledger.
 struct Copy<'a>(&'a Orders);
 
 impl<'a> Copy<'a> {
-    async fn of(orders: &'a Orders, host: &Host) -> Self {
+    const FILES: [&'static str; 2] = ["weir.db", "weir.db-wal"];
+
+    fn at_rest(orders: &'a Orders) -> Self {
         let copy = orders.project.folder("copy");
-        // Both files at one moment.
-        host.freeze().await;
-        for name in ["weir.db", "weir.db-wal"] {
+        for name in Self::FILES {
             std::fs::copy(orders.project.join(name), copy.join(name)).unwrap();
         }
-        host.wake();
         Self(orders)
     }
 
-    /// Restores the copy over the ledger. The next start stops without creating duplicates.
-    async fn comes_back(self) {
-        let Self(orders) = self;
-        let before = orders.visible().await;
+    async fn of(orders: &'a Orders, host: &Host) -> Self {
+        // Both files at one moment.
+        host.freeze().await;
+        let copy = Self::at_rest(orders);
+        host.wake();
+        copy
+    }
+
+    /// The witness stops the first start. The second has no witness, so a target must stop it.
+    async fn restore_and_start(&self) {
+        let Orders { project, config, .. } = self.0;
         for name in ["weir.db", "weir.db-wal", "weir.db-shm"] {
-            let _ = std::fs::remove_file(orders.project.join(name));
+            let _ = std::fs::remove_file(project.join(name));
         }
-        for name in ["weir.db", "weir.db-wal"] {
-            std::fs::copy(orders.project.join("copy").join(name), orders.project.join(name)).unwrap();
+        for name in Self::FILES {
+            std::fs::copy(project.join("copy").join(name), project.join(name)).unwrap();
         }
-        let end = Host::start(&orders.config, &[]).wait().await;
-        assert_eq!(end.code, Some(5), "{}", end.log);
-        assert!(end.log.contains("ledger-is-older"), "{}", end.log);
-        assert_eq!(orders.visible().await, before, "something is there twice");
+        for (name, words) in [("remembers", "the ledger is older than it was"), ("asks", "the ledger is older than the target")] {
+            let end = Host::start_as(name, config, &[], &[]).wait().await;
+            assert_eq!(end.code, Some(5), "{}", end.log);
+            assert!(end.log.contains("error[ledger-is-older]") && end.log.to_lowercase().contains(words), "{}", end.log);
+            assert_eq!(end.log.matches("witness was missing").count(), usize::from(name == "asks"), "{}", end.log);
+            for entry in std::fs::read_dir(project.path()).unwrap() {
+                let path = entry.unwrap().path();
+                if path.extension().is_some_and(|extension| extension == "witness") {
+                    std::fs::remove_file(path).unwrap();
+                }
+            }
+        }
+    }
+
+    /// The same, and neither start may make a record visible.
+    async fn comes_back(self) {
+        let before = self.0.visible().await;
+        self.restore_and_start().await;
+        assert_eq!(self.0.visible().await, before, "something is there twice");
     }
 }
 

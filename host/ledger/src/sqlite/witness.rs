@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use weir_protocol::{Hash, LedgerId, PipelineId};
+use weir_protocol::{Epoch, Hash, LedgerId, PipelineId};
 
 use crate::reached::{Mark, Marks};
 
@@ -59,17 +59,26 @@ impl Witness {
     }
 
     /// Keeps the marks of other pipelines, because other processes such as `weir resolve` also
-    /// write this file.
+    /// write this file. Warns if a pipeline with decisions had no mark.
     fn replace(&self, pipeline: PipelineId, mark: Mark) -> io::Result<()> {
         let _turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
         let mut marks = self.read();
-        marks.insert(pipeline, mark);
+        let was_missing = marks.insert(pipeline.clone(), mark).is_none();
         let marks = serde_json::to_string(&marks)?;
         let text = format!("{marks}\n{}\n", Hash::of(marks.as_bytes()));
         // Write in place, because a new file would cost more than the decision itself. Leftovers of
         // a longer text come after the hash, and are ignored.
         let file = File::options().write(true).create(true).truncate(false).open(&self.path)?;
         file.write_all_at(text.as_bytes(), 0)?;
-        file.set_len(text.len() as u64)
+        file.set_len(text.len() as u64)?;
+        if was_missing && mark.head.epoch > Epoch::GENESIS {
+            tracing::warn!(
+                %pipeline, path = %self.path.display(),
+                "the ledger's witness was missing, so Weir may not notice an older copy. If this ledger comes from a backup, records after \
+                 epoch {} may be written twice: stop this host, and restore the newest ledger. After an upgrade or a move, ignore this warning",
+                mark.head.epoch
+            );
+        }
+        Ok(())
     }
 }
