@@ -188,6 +188,10 @@ impl Step for Configured {
         &self.setup.name
     }
 
+    fn definition(&self) -> String {
+        format!("{} {}", self.plugin.digest(), self.setup.config_json)
+    }
+
     fn is_filter(&self) -> bool {
         self.setup.is_filter
     }

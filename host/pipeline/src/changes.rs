@@ -6,7 +6,7 @@ use weir_ledger::Times;
 use weir_protocol::decide::{Obligation, unsettled};
 use weir_protocol::past::{Gap, GivenUp, Missed};
 use weir_protocol::window::WindowManifest;
-use weir_protocol::{Abandoned, Manifest, Past, PipelineFacts, ProtocolError, SinkManifest, Slice};
+use weir_protocol::{Abandoned, Hash, Manifest, Past, PipelineFacts, ProtocolError, SinkManifest, Slice};
 use weir_records::source::{Source, describe_slices};
 
 use crate::settings::{DEAD_LETTER_SINK, Settings};
@@ -23,6 +23,8 @@ pub struct Changes {
     abandoned: Vec<(Abandoned, bool)>,
     /// Records that sinks do not get, with those of them that the ledger still names.
     gaps: Vec<(Gap, Missing)>,
+    /// Present if open windows hold the output of other steps.
+    mixed_windows: Option<Warning>,
 }
 
 /// The records read in the epochs of a gap.
@@ -35,7 +37,7 @@ struct Missing {
 }
 
 /// A finding that does not prevent the start.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Warning {
     /// Identifies the finding across starts.
     pub about: String,
@@ -46,7 +48,8 @@ pub struct Warning {
 /// The manifest of a generation that would run a configuration.
 pub fn manifest(settings: &Settings, source: String, sinks: Vec<SinkManifest>) -> Manifest {
     let past = Past { config: Some(settings.file.clone()), ..Past::default() };
-    let window = settings.steps.window.as_ref().map(|window| WindowManifest { late: window.late.clone() });
+    let steps = settings.steps.before.iter().map(|step| Hash::of(step.definition().as_bytes()));
+    let window = settings.steps.window.as_ref().map(|window| WindowManifest { late: window.late.clone(), steps: steps.collect() });
     let mut manifest =
         Manifest { lanes: settings.all_lanes(), source, delivery: settings.delivery, sinks, after_silence: false, window, past };
     manifest.rename_targets(&settings.same_target);
@@ -70,7 +73,7 @@ impl Changes {
             unsettled(facts, manifest)?.into_iter().partition(|obligation| manifest.past.gives_up(obligation));
         let effect = |line: &GivenUp| given_up.iter().any(|obligation| line.gives_up(obligation));
         let abandoned = manifest.past.given_up.iter().map(|line| (line.what.clone(), effect(line))).collect();
-        Ok(Self { open, given_up, abandoned, gaps })
+        Ok(Self { open, given_up, abandoned, gaps, mixed_windows: mixed_windows(facts, manifest) })
     }
 
     /// The reason to refuse the start, if any.
@@ -102,8 +105,20 @@ impl Changes {
                 )
             }),
         });
-        gaps.chain(lines).collect()
+        gaps.chain(lines).chain(self.mixed_windows.clone()).collect()
     }
+}
+
+fn mixed_windows(facts: &PipelineFacts, manifest: &Manifest) -> Option<Warning> {
+    let open = facts.decisions.last()?.state.as_ref()?.windows;
+    (open > 0 && facts.manifest.window.as_ref()?.steps != manifest.window.as_ref()?.steps).then(|| Warning {
+        about: format!("steps after generation {}", facts.generation),
+        text: Some(format!(
+            "a step before the window, or its plugin, has changed. The rows of the open windows ({open}) will mix old and new values. \
+             To avoid that, run `weir close {}` before such a change",
+            facts.pipeline
+        )),
+    })
 }
 
 impl Missing {

@@ -5,6 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::Hash;
 use crate::facts::{Manifest, SinkManifest, Slice};
 use crate::ids::{Lane, SinkId};
 
@@ -21,6 +22,9 @@ pub const OUTPUT_LANES: u32 = 2;
 pub struct WindowManifest {
     /// The sink that gets the late records, and no rows. Absent: they are dropped.
     pub late: Option<SinkId>,
+    /// A hash of each step before the window.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub steps: Vec<Hash>,
 }
 
 impl Manifest {

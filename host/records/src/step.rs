@@ -16,6 +16,11 @@ pub trait Step: Debug + Send + Sync {
     /// Its name in messages, such as `step 2 (map)`.
     fn name(&self) -> &str;
 
+    /// A text that changes whenever its output may change. It can contain secrets.
+    fn definition(&self) -> String {
+        self.name().to_owned()
+    }
+
     /// Whether it is a `filter`. Weir reads a record's time before the first one.
     fn is_filter(&self) -> bool {
         false

@@ -39,6 +39,10 @@ impl Step for Convert {
         &self.name
     }
 
+    fn definition(&self) -> String {
+        format!("{:?} {:?}", self.to, self.columns)
+    }
+
     async fn open(&self, input: &Input) -> Result<Box<dyn StepInstance>, SourceError> {
         let selects = !self.columns.is_empty();
         let mut output = Input { format: self.to, columns: Vec::new() };

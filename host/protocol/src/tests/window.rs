@@ -28,7 +28,7 @@ fn with(mut facts: PipelineFacts, decision: &Decision) -> PipelineFacts {
 /// Sink `a` gets rows, and `b` late records. Epoch 1 has added ten records to open windows.
 fn after_first() -> PipelineFacts {
     let mut facts = no_facts(&["a", "b"]);
-    (facts.manifest.lanes, facts.manifest.window) = (OUTPUT_LANES + 1, Some(WindowManifest { late: Some(sink("b")) }));
+    (facts.manifest.lanes, facts.manifest.window) = (OUTPUT_LANES + 1, Some(WindowManifest { late: Some(sink("b")), steps: Vec::new() }));
     let state =
         WindowState { files: files(1), held: 10, closed_ms: Some(0), change: Some(StateChange::default()), ..WindowState::default() };
     let first = sealed(&facts, vec![(READER, lane(&[], 1, 1, 0, 10))], Some(state)).unwrap().unwrap();

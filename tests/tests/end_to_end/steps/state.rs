@@ -20,6 +20,17 @@ async fn with_an_open_window() -> (Pipeline, Host) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_file_begins_with_its_format_ledger_pipeline_and_name() {
+    let (pipeline, host) = with_an_open_window().await;
+    stop(host).await;
+    let first_in = |folder| fs::read_dir(folder).unwrap().next().unwrap().unwrap();
+    let ledger = first_in(pipeline.project.join(STATE));
+    let file = first_in(ledger.path().join("orders"));
+    let header = format!("weir-window 1 {} orders {}\n", ledger.file_name().display(), file.file_name().display());
+    assert!(fs::read(file.path()).unwrap().starts_with(header.as_bytes()), "{header}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn lost_state_can_be_abandoned_and_gives_no_partial_row() {
     let (pipeline, host) = with_an_open_window().await;
     stop(host).await;

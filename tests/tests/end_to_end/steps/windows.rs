@@ -66,8 +66,13 @@ async fn status_and_metrics_name_the_split_that_holds_a_window_back() {
     pipeline.append("fast.jsonl", orders_at(&["12:05:00"]));
     let host = pipeline.follow_until(1).await;
     let admin = host.admin().await;
-    for text in ["time reached: 2024-01-01T12:00:40Z, held back by", "slow.jsonl", "2 open windows, 2 keys", "reaches 2024-01-01T12:01:00Z"]
-    {
+    for text in [
+        "time reached: 2024-01-01T12:00:40Z, held back by",
+        "slow.jsonl",
+        "2 open windows, 2 keys",
+        "of memory",
+        "reaches 2024-01-01T12:01:00Z",
+    ] {
         eventually(text, async || pipeline.succeeds(&["status"]).await.stderr.contains(text)).await;
     }
     let figure = |name: &str| metric(&admin, &format!(r#"weir_window_{name}{{pipeline="orders"}}"#)).unwrap();
@@ -100,4 +105,42 @@ async fn a_window_can_change_after_it_is_closed() {
     pipeline.succeeds(&["run"]).await;
     assert_eq!(pipeline.counts(), ["12:00 1", "12:01 1", "12:02 2"]);
     assert_eq!(pipeline.window_status().await["late_records"], 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_window_counts_each_line_of_a_rotated_log_once() {
+    for keys in [COUNT, &COUNT.replace("steps:", "steps:\n  - format: json")] {
+        let pipeline = Pipeline::new(JSON, keys);
+        let [log, renamed, copied] = ["in/log", "in/log.1", "in/log.2"].map(|name| pipeline.project.join(name));
+        pipeline.append("log", orders_at(&["12:00:10", "12:01:10"]));
+        let mut host = pipeline.follow_until(1).await;
+
+        std::fs::rename(&log, renamed).unwrap();
+        pipeline.append("log.1", orders_at(&["12:01:20"]));
+        pipeline.append("log", orders_at(&["12:01:30", "12:02:10"]));
+        eventually("the new file is read", async || pipeline.succeeds(&["status"]).await.stderr.contains("2 open windows")).await;
+        assert!(host.kill().await);
+
+        pipeline.append("log", orders_at(&["12:02:20"]));
+        std::fs::copy(&log, copied).unwrap();
+        std::fs::write(&log, orders_at(&["12:02:30"])).unwrap();
+        pipeline.succeeds(&["run"]).await;
+        assert_eq!(pipeline.counts(), ["12:00 1", "12:01 3", "12:02 3"], "{keys}");
+        assert_eq!(pipeline.window_status().await["late_records"], 0, "{keys}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_edit_of_a_step_warns_only_while_windows_are_open() {
+    const WARNING: &str = "will mix old and new values";
+    let pipeline = Pipeline::with_vrl(JSON, &COUNT.replace("steps:", "steps:\n  - map: .unit = 100")).await;
+    let warns = async |command: &[&str]| pipeline.succeeds(command).await.stderr.contains(WARNING);
+    pipeline.append("a", orders_at(&["12:00:10", "12:01:10"]));
+    stop(pipeline.follow_until(1).await).await;
+    assert!(!warns(&["check", "--connect"]).await);
+    pipeline.edit(".unit = 100", ".unit = 1");
+    assert!(warns(&["check", "--connect"]).await);
+    pipeline.ends(&["run"], 0, &["open windows (1)", WARNING]).await;
+    pipeline.edit(".unit = 1", ".unit = 2");
+    assert!(!warns(&["run"]).await, "the end of the input closed the windows");
 }
