@@ -115,7 +115,9 @@ impl Point {
             (LedgerStep::RecordAttempt, Some(ledger)) => !ledger.open.is_empty(),
             (LedgerStep::StepDown | LedgerStep::ReleaseLease, Some(ledger)) => ledger.open.is_empty() && ledger.debts == 0,
             (LedgerStep::Sight, Some(_)) => notes.has_sighting().await.unwrap() == done,
-            (LedgerStep::Heartbeat | LedgerStep::Resolve, Some(_)) => true,
+            // A heartbeat changes no fact, so only the output after the restart judges this crash.
+            (LedgerStep::Heartbeat, Some(_)) => true,
+            (LedgerStep::Resolve, Some(_)) => false,
         }
     }
 }

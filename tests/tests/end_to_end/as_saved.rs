@@ -74,9 +74,9 @@ async fn the_key_null_names_the_unquoted_text_that_means_null() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_record_that_is_longer_than_a_batch_arrives_between_others() {
-    let long = format!("{{\"id\":2,\"name\":\"{}\"}}", "x".repeat(5 << 20));
+    let long = format!("{{\"id\":2,\"name\":\"{}\"}}", "x".repeat((32 << 20) - 20));
     let data = format!("{{\"id\":1,\"name\":\"a\"}}\n{long}\n{{\"id\":3,\"name\":\"b\"}}\n");
-    let (rows, written) = read("format: json, max_record_bytes: 16MiB", data.as_bytes()).await;
+    let (rows, written) = read("format: json, max_record_bytes: 32MiB", data.as_bytes()).await;
     assert!(rows.len() == 3 && rows.contains(&long), "{} rows", rows.len());
     assert!(written == data, "{} of {} bytes", written.len(), data.len());
 }

@@ -59,6 +59,8 @@ async fn a_row_that_doris_refuses_stops_the_pipeline_with_the_words_of_doris_and
     for part in ["error[plugin-bad-data]", "too many filtered rows", "a.jsonl"] {
         assert!(end.log.contains(part), "{part:?} is not in:\n{}", end.log);
     }
+    let (before_the_pause, _) = end.log.split_once("settling open transactions").expect(&end.log);
+    assert!(before_the_pause.contains("too many filtered rows"), "{}", end.log);
     assert_eq!(emulator.visible_rows("shop", "orders").await, 0);
     assert_eq!(emulator.unfinished().await, 0);
     assert_eq!(weir_tests::compare::temporary_files(&project.join("out")), Vec::<String>::new());

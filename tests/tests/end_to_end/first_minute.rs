@@ -30,7 +30,7 @@ async fn expect(project: &Project, arguments: &str, code: i32) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_first_configuration_runs_as_it_is_and_survives_a_kill() {
     let project = Project::default();
-    expect(&project, "init", 0).await;
+    assert!(expect(&project, "init", 0).await.contains("change these keys"));
     assert_eq!(std::fs::read_to_string(project.join("weir.yaml")).unwrap().lines().count(), 8);
     let read = generated_orders(100_000).await;
     let shown = || -> Records {

@@ -199,14 +199,30 @@ impl Life {
         }
     }
 
+    /// Deletes the rotated logs, which must be delivered by now, and restores them from a backup.
+    async fn delete_and_restore(&mut self) {
+        let (logs, backup) = (self.project.join("logs"), self.project.join("backup"));
+        run("cp", &[Path::new("-a"), &logs, &backup]);
+        fs::remove_file(backup.join("app.log")).unwrap();
+        self.steps.push("delete the rotated logs".to_owned());
+        run("find", &[&logs, Path::new("-name"), Path::new("app.log.*"), Path::new("-delete")]);
+        self.write(1);
+        self.shows(self.written.len()).await;
+        self.steps.push("restore them".to_owned());
+        run("cp", &[Path::new("-a"), &backup.join("."), &logs]);
+        self.write(1);
+        self.shows(self.written.len()).await;
+    }
+
     /// Brings everything back, and waits until the target shows what was written.
     async fn end(mut self) {
         self.emulator.fail_commits(false).await;
         if self.host.is_none() {
             self.start();
         }
-        let host = self.host.take().unwrap();
         self.shows(self.written.len()).await;
+        self.delete_and_restore().await;
+        let host = self.host.take().unwrap();
         // Give duplicates time to appear.
         tokio::time::sleep(Duration::from_secs(1)).await;
         host.terminate();

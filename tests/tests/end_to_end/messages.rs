@@ -1,5 +1,6 @@
 //! Weir names common mistakes in the input and in the configuration.
 
+use std::io::Write as _;
 use std::os::unix::fs::symlink;
 
 use weir_tests::host::{Host, weir};
@@ -53,7 +54,7 @@ async fn a_check_refuses_max_record_bytes_above_the_limit() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn missing_and_unreadable_followed_files_warn_once_and_are_read_later() {
-    let (missing, unreadable) = ("nothing matches", "it cannot be read");
+    let warnings @ [missing, unreadable, half_line, _] = ["nothing matches", "it cannot be read", "no line feed yet", "left out: it is"];
     let project = Project::default();
     project.folder("in");
     let host = Host::start(&files_config(&project, "file: { path: in/*.jsonl, format: json, follow: true }"), &[]);
@@ -61,11 +62,30 @@ async fn missing_and_unreadable_followed_files_warn_once_and_are_read_later() {
     // Even root cannot read a link to itself.
     symlink("a.jsonl", project.join("in/a.jsonl")).unwrap();
     host.says(unreadable).await;
+    project.folder("in/folder.jsonl");
     // The scan that finds this file meets the link again.
-    project.write("in/b.jsonl", "{\"id\":1}\n");
+    project.write("in/b.jsonl", "{\"id\":1}\n{\"id\":");
+    host.says(half_line).await;
     files_show(&project, 1).await;
     std::fs::rename(project.write("mended", "{\"id\":2}\n"), project.join("in/a.jsonl")).unwrap();
     files_show(&project, 2).await;
     let log = host.read_log();
-    assert_eq!([missing, unreadable].map(|warning| log.matches(warning).count()), [1, 1], "{log}");
+    assert_eq!(warnings.map(|warning| log.matches(warning).count()), [1; 4], "{log}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_start_reports_a_file_that_was_removed_before_it_was_delivered() {
+    let project = Project::default();
+    let log = project.write("app.log", "{}\n");
+    let config = files_config(&project, "file: { path: app.log, format: json, validate: true, follow: true }");
+    let host = Host::start(&config, &[]);
+    files_show(&project, 1).await;
+    // The bad record ends the host, so no decision names the new lines.
+    std::fs::File::options().append(true).open(&log).unwrap().write_all(b"no json\n{}\n").unwrap();
+    assert_eq!(host.wait().await.code, Some(5));
+    std::fs::rename(project.write("new", "{\"id\":2}\n"), &log).unwrap();
+    for _ in 0..2 {
+        let end = weir(&config, &["run"]).await;
+        assert!(end.code == Some(5) && end.stderr.contains("source-lost-file"), "{end:?}");
+    }
 }
