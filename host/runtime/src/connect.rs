@@ -132,7 +132,7 @@ async fn read_ledger(
 
 async fn check_pipeline(ends: &Configured, facts: Option<&(PipelineFacts, Times)>, found: &mut Findings) {
     let Configured { id, config, .. } = ends;
-    let (source, inputs) = match ask_source(ends).await {
+    let (source, inputs) = match ask_source(ends, &mut found.notes).await {
         Ok((source, Some(inputs))) => (source, inputs),
         Ok((_, None)) => {
             let waited = humantime::format_duration(sample::TIME_LIMIT);
@@ -181,12 +181,13 @@ async fn check_pipeline(ends: &Configured, facts: Option<&(PipelineFacts, Times)
 }
 
 /// The source, and the formats of the records if it reports its own in time.
-async fn ask_source(ends: &Configured) -> Result<(Box<dyn Source>, Option<Inputs>), Stop> {
+async fn ask_source(ends: &Configured, notes: &mut Vec<String>) -> Result<(Box<dyn Source>, Option<Inputs>), Stop> {
     let mut source = ends.source().map_err(Stop::from_discovery)?;
     let Some(input) = sample::prepare(source.as_mut()).await.map_err(Stop::from_discovery)? else { return Ok((source, None)) };
     let steps = &ends.config.settings.steps;
     let mut inputs = steps.inputs(&input).await.map_err(Stop::from_discovery)?;
-    keys::add(&mut inputs, source.as_mut(), steps).await;
+    let warnings = keys::add(&mut inputs, source.as_mut(), steps).await;
+    notes.extend(warnings.iter().map(|warning| format!("pipeline {}: {warning}", ends.id)));
     Ok((source, Some(inputs)))
 }
 

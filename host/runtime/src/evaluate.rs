@@ -1,11 +1,13 @@
 //! Passes a few records through a pipeline's steps in memory, for `weir test`, `weir run --dry` and
 //! `weir check --connect`. The records form one epoch, so none is late, and then every window closes.
 
+use std::collections::BTreeSet;
+
 use weir_protocol::SplitId;
 use weir_records::source::{EventTimes, SourceError};
 use weir_records::step::Passed;
 use weir_records::{BatchBuilder, Column, Input, Rejection};
-use weir_steps::window::{Adder, Groups};
+use weir_steps::window::{Adder, Groups, missing_field_warning};
 use weir_steps::{Steps, WindowStep};
 
 use crate::error::code;
@@ -21,6 +23,8 @@ pub(crate) struct Evaluation {
     pub(crate) rows: Option<Vec<Trace>>,
     /// The format that the sinks get.
     pub(crate) format: Input,
+    /// The window's fields that all its records lack.
+    missing_fields: BTreeSet<String>,
 }
 
 /// One record, and the records that it became.
@@ -37,6 +41,12 @@ impl Evaluation {
         self.rows.as_ref().unwrap_or(&self.records).iter().flat_map(|trace| &trace.output)
     }
 
+    /// One warning for each field of the window that no record has.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let records = self.records.iter().map(|trace| trace.output.len() as u64).sum();
+        self.missing_fields.iter().filter(|_| records > 0).map(|field| missing_field_warning(field, records)).collect()
+    }
+
     /// Each rejected record or row, with the reason.
     pub(crate) fn rejected(&self) -> impl Iterator<Item = (&Record, &String)> {
         let all = self.records.iter().chain(self.rows.iter().flatten());
@@ -48,21 +58,23 @@ pub(crate) async fn evaluate(steps: &Steps, input: &Input, records: &Column) -> 
     let mut before = steps.open_before(input).await?;
     let (passed, times) = if records.count() == 0 { Default::default() } else { before.apply(records).await? };
     let Some(step) = &steps.window else {
-        return Ok(Evaluation { records: traces(records, &passed, &[]), rows: None, format: before.output().clone() });
+        let format = before.output().clone();
+        return Ok(Evaluation { records: traces(records, &passed, &[]), rows: None, format, missing_fields: BTreeSet::new() });
     };
-    let adder = Adder::new(step.window.clone(), before.output(), before.reads_times())?;
-    let (closed, rejected) = add_and_close(step, adder, &passed.values, times.as_ref())?;
+    let mut adder = Adder::new(step.window.clone(), before.output(), before.reads_times())?;
+    let (closed, rejected) = add_and_close(step, &mut adder, &passed.values, times.as_ref())?;
     let (mut after, mut rows) = (step.open_after().await?, Vec::new());
     for closed in closed {
         rows.extend(traces(&closed, &after.apply(&closed).await?.0, &[]));
     }
-    Ok(Evaluation { records: traces(records, &passed, &rejected), rows: Some(rows), format: after.output().clone() })
+    let (format, missing_fields) = (after.output().clone(), adder.missing_fields());
+    Ok(Evaluation { records: traces(records, &passed, &rejected), rows: Some(rows), format, missing_fields })
 }
 
 /// Returns the rows, and the records that the window cannot read.
 fn add_and_close(
     step: &WindowStep,
-    mut adder: Adder,
+    adder: &mut Adder,
     records: &Column,
     times: Option<&EventTimes>,
 ) -> Result<(Vec<Column>, Vec<Rejection>), SourceError> {

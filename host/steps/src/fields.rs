@@ -54,9 +54,9 @@ impl fmt::Display for Value<'_> {
 }
 
 /// A field that a [`Picker`] looks for.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Slot {
-    field: Field,
+    pub(crate) field: Field,
     /// Its index in the picker's spans.
     index: usize,
 }
@@ -140,6 +140,11 @@ enum Record<'a> {
 }
 
 impl<'a> Picked<'a> {
+    /// A field whose value is null is not missing. A CSV row has all its columns.
+    pub(crate) fn lacks(&self, slot: &Slot) -> bool {
+        matches!(self.record, Record::Json(_)) && self.spans.get(slot.index).is_none_or(Range::is_empty)
+    }
+
     /// Allocates only for text with escapes.
     #[inline(always)]
     pub(crate) fn get(&self, slot: &Slot) -> Result<Value<'a>, String> {

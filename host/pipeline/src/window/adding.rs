@@ -26,6 +26,9 @@ pub(crate) struct Sums {
     pub(super) late: u64,
     /// The late records as their file holds them, unless they are dropped.
     pub(super) late_entries: Vec<u8>,
+    /// The fields that all of the lane's records have lacked, also in earlier epochs. `None` before
+    /// its first batch.
+    pub(super) missing_fields: Option<BTreeSet<String>>,
 }
 
 /// A reading lane's part of the window.
@@ -97,6 +100,6 @@ impl Adding {
 
     /// Ends the epoch.
     pub(crate) fn take(&mut self, has_read: bool) -> Sums {
-        Sums { has_read, ..std::mem::take(&mut self.sums) }
+        Sums { has_read, missing_fields: self.adder.as_ref().map(Adder::missing_fields), ..std::mem::take(&mut self.sums) }
     }
 }

@@ -13,6 +13,7 @@ use weir_steps::Chain;
 use weir_steps::output::Entry;
 use weir_steps::window::{Groups, format_time};
 
+use super::missing_fields::MissingFields;
 use super::{Cut, FileKind, Needed, Sums, WindowProgress, WindowSetup, files};
 use crate::lane::{Command, Report};
 use crate::progress::Publisher;
@@ -36,6 +37,7 @@ pub(crate) struct Merger {
     /// Whether the records of that state are given up.
     pub(super) abandons: bool,
     pub(super) after: Chain,
+    pub(super) missing_fields: MissingFields,
 }
 
 /// An epoch's result, with its files written.
@@ -88,6 +90,7 @@ impl Merger {
         for mut sums in lanes {
             // A lane may have read on between the cut and its barrier.
             sums.newest.iter().for_each(|(split, time)| cut.seen.add(split, *time));
+            self.missing_fields.add(&sums);
             late += sums.late;
             late_entries.append(&mut sums.late_entries);
             compute(|| self.groups.merge(&step.window, sums.groups));
@@ -96,6 +99,7 @@ impl Merger {
         let closed = closed_ms.map(|until| compute(|| self.groups.close(&step.window, until))).unwrap_or_default();
         self.state.time_ms = cut.time.max(closed_ms);
         self.warn(late, cut.is_last, progress);
+        self.missing_fields.warn(closed.records > 0, progress);
         if !has_input && closed.records == 0 && !self.abandons {
             return Ok(Merged::default());
         }

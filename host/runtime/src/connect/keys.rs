@@ -11,19 +11,21 @@ use weir_steps::{Inputs, Steps};
 use crate::evaluate::{Record, evaluate};
 use crate::sample::{Sample, Wanted};
 
-/// Sets them as the columns of JSON inputs. Invalid records are left for `weir run` to report.
-pub(super) async fn add(inputs: &mut Inputs, source: &mut dyn Source, steps: &Steps) {
+/// Sets them as the columns of JSON inputs, and returns the steps' warnings about these records.
+/// Invalid records are left for `weir run` to report.
+pub(super) async fn add(inputs: &mut Inputs, source: &mut dyn Source, steps: &Steps) -> Vec<String> {
     if inputs.window.format != Format::Json && inputs.sinks.format != Format::Json {
-        return;
+        return Vec::new();
     }
     let sample = Sample::read(source, &Wanted { records: 1..=100, waits: false }).await.unwrap_or_default();
-    let Ok(evaluation) = evaluate(steps, &inputs.source, &sample.decoded()).await else { return };
+    let Ok(evaluation) = evaluate(steps, &inputs.source, &sample.decoded()).await else { return Vec::new() };
     if inputs.window.format == Format::Json {
         inputs.window.columns = keys(evaluation.records.iter().flat_map(|trace| &trace.output));
     }
     if inputs.sinks.format == Format::Json {
         inputs.sinks.columns = keys(evaluation.output());
     }
+    evaluation.warnings()
 }
 
 fn keys<'a>(records: impl Iterator<Item = &'a Record>) -> Vec<String> {

@@ -1,5 +1,6 @@
 //! Reads records, and adds them to their groups.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use weir_records::source::SourceError;
@@ -21,6 +22,8 @@ pub struct Adder {
     time: Option<Slot>,
     by: Vec<Slot>,
     rows: Vec<(Function, Option<Slot>)>,
+    /// The fields of `by` and `rows` that no record has had so far.
+    missing: Vec<Slot>,
     /// The key and the cells of the last record. They are complete before any group changes.
     key: Vec<u8>,
     cells: Vec<Cell>,
@@ -44,12 +47,18 @@ impl Adder {
         let mut picker = picker(input)?;
         let mut want = |field| picker.want(field).map_err(|error| in_step("window", error));
         let time = (!times_given).then(|| want(&window.time.field)).transpose()?;
-        let by = window.by.iter().map(&mut want).collect::<Result<_, _>>()?;
+        let by: Vec<_> = window.by.iter().map(&mut want).collect::<Result<_, _>>()?;
         let rows = window.rows.iter().map(|(_, row)| Ok((row.function, row.field.as_ref().map(&mut want).transpose()?)));
-        let rows = rows.collect::<Result<_, SourceError>>()?;
+        let rows = rows.collect::<Result<Vec<_>, SourceError>>()?;
+        let missing = by.iter().chain(rows.iter().filter_map(|(_, slot)| slot.as_ref())).cloned().collect();
         // A `count` without a field keeps this cell for every record.
         let cells = vec![Cell::Count(1); window.rows.len()];
-        Ok(Self { window, picker, time, by, rows, key: Vec::new(), cells })
+        Ok(Self { window, picker, time, by, rows, missing, key: Vec::new(), cells })
+    }
+
+    /// The fields of `by` and `rows` that every record so far has lacked. They may be misspelt.
+    pub fn missing_fields(&self) -> BTreeSet<String> {
+        self.missing.iter().map(|slot| slot.field.to_string()).collect()
     }
 
     /// Adds a batch, which must have `ends`. A record is late if its window starts before `closed`.
@@ -73,6 +82,9 @@ impl Adder {
     /// Sets the key and the cells, and returns the time.
     fn read(&mut self, record: Option<&[u8]>, given: Option<&Result<i64, String>>) -> Result<i64, String> {
         let record = self.picker.pick(record)?;
+        if !self.missing.is_empty() {
+            self.missing.retain(|slot| record.lacks(slot));
+        }
         let time = match given {
             Some(given) => given.clone()?,
             None => read_time(&self.window.time, &record, self.time.as_ref().ok_or("the steps gave the record no time")?)?,
@@ -93,6 +105,11 @@ impl Adder {
         }
         Ok(time)
     }
+}
+
+/// The warning about one of [`Adder::missing_fields`].
+pub fn missing_field_warning(field: &str, records: u64) -> String {
+    format!("the window reads the field `{field}`, but no record has it so far ({records} read). Check its spelling and its case")
 }
 
 /// Reads only the times of records, before the first filter.

@@ -144,3 +144,28 @@ async fn an_edit_of_a_step_warns_only_while_windows_are_open() {
     pipeline.edit(".unit = 1", ".unit = 2");
     assert!(!warns(&["run"]).await, "the end of the input closed the windows");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_field_that_no_record_has_is_named_once() {
+    let window = "window: { every: 1m, by: [Shop, note], rows: { total: sum prize, tips: sum tip }, wait: 1h, late: drop }";
+    let pipeline = Pipeline::new(JSON, &format!("lanes: 2\ntime: created\nsteps: [{window}]"));
+    // `note` is null, and only one lane sees `tip`. Neither is misspelt.
+    pipeline.append("a", "{\"created\":\"2024-01-01 12:00:10\",\"shop\":\"east\",\"price\":1,\"note\":null,\"tip\":1}\n");
+    pipeline.append("b", "{\"created\":\"2024-01-01 12:00:20\",\"shop\":\"west\",\"price\":2}\n");
+    for (command, read) in [(&["check", "--connect"][..], "(1 read)"), (&["run"], "(2 read)")] {
+        let log = pipeline.succeeds(command).await.stderr;
+        let named: Vec<_> = log.split("the window reads the field `").skip(1).filter_map(|rest| rest.split('`').next()).collect();
+        assert_eq!(named, ["Shop", "prize"], "{log}");
+        assert!(log.contains(read), "{log}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_misspelt_field_is_named_before_a_long_window_closes() {
+    let pipeline = Pipeline::new(&JSON.replace("false", "true"), &COUNT.replace("orders: count", "total: sum prize"));
+    pipeline.append("a", orders_at(&["12:00:10"; 1000]));
+    let host = Host::start(&pipeline.config, &[]);
+    host.says("`prize`, but no record has it so far (1000 read)").await;
+    stop(host).await;
+    assert_eq!(pipeline.lines("out"), [""; 0]);
+}
