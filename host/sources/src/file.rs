@@ -176,13 +176,7 @@ impl Source for FileSource {
                 match self.first_header().await? {
                     Some(found) => break found,
                     None if follow => self.changed().await?,
-                    None => {
-                        let code = codes::NO_FILES;
-                        return Err(SourceError::stop(
-                            code,
-                            format!("no file that matches {} has a header. {}", self.shared.shown(), code.remedy),
-                        ));
-                    }
+                    None => break header::without_rows(&self.shared)?,
                 }
             };
             self.shared = Arc::new(Shared { header, ..(*self.shared).clone() });

@@ -67,6 +67,19 @@ pub(super) fn columns(names: &[String], config: &FileSourceConfig, path: &Path) 
     }
 }
 
+/// Stands in for the first row and the column names when no file has a row. An export without a
+/// header is empty if its query found nothing, and `columns` says all that the sinks need.
+pub(super) fn without_rows(shared: &Shared) -> Result<(Vec<String>, Vec<String>), SourceError> {
+    let FileSourceConfig { header, columns, .. } = &shared.config;
+    let missing = match (header, columns.is_empty()) {
+        (false, false) => return Ok((columns.clone(), columns.clone())),
+        (false, true) => "a row, and `columns` is not set",
+        (true, _) => "a header",
+    };
+    let code = codes::NO_FILES;
+    Err(SourceError::stop(code, format!("no file that matches {} has {missing}. {}", shared.shown(), code.remedy)))
+}
+
 /// Returns a warning if the header suggests a wrong separator, or looks like a title or a record.
 pub(super) fn doubt(names: &[String], config: &FileSourceConfig) -> Option<String> {
     let current = config.dialect().separator;

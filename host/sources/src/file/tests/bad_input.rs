@@ -101,6 +101,25 @@ async fn no_file_is_an_error_unless_one_was_read_before() {
 }
 
 #[tokio::test]
+async fn an_empty_export_without_a_header_has_no_records() {
+    let mut folder = Folder::new(FileFormat::Csv);
+    folder.config.header = false;
+    assert_error(&folder.refused().await, codes::NO_FILES, &["a row, and `columns` is not set"]);
+    folder.config.columns = vec!["a".to_owned(), "b".to_owned()];
+    assert_error(&folder.refused().await, codes::NO_FILES, &["no file matches"]);
+    folder.write("in-1", "");
+    folder.write("in-2", "\u{feff}\r\n");
+    assert!(folder.read().await.unwrap().is_empty());
+
+    // Rows that arrive after the start are checked against `columns`.
+    let mut run = folder.start().await.unwrap();
+    folder.write("in-3", "1,2\n");
+    assert_eq!(texts(&run.read(&folder.known).await.unwrap()), ["1,2"]);
+    folder.write("in-4", "1,2,3\n");
+    assert_eq!(run.read(&folder.known).await.unwrap_err().code, codes::CSV_FIELDS);
+}
+
+#[tokio::test]
 async fn only_regular_files_are_read() {
     let mut folder = Folder::new(FileFormat::Lines);
     fs::create_dir(folder.path("in-folder")).unwrap();
