@@ -60,9 +60,10 @@ pub(crate) fn push_row(out: &mut Vec<u8>, record: &[u8], fields: &Fields) -> Res
 /// Makes the values that begin at `start` fit the table's columns.
 fn fit(out: &mut Vec<u8>, start: usize, fields: &Fields) -> Result<(), &'static str> {
     for _ in 0..fields.unnamed {
-        if out.len() == start || out.pop() != Some(VALUE_END) {
-            return Err(UNNAMED);
-        }
+        // With `null: ""`, the source has turned the empty value into NULL.
+        let row = out.get(start..).unwrap_or_default();
+        let before = row.strip_suffix(NULL).unwrap_or(row).strip_suffix(&[VALUE_END]).ok_or(UNNAMED)?;
+        out.truncate(start + before.len());
     }
     let row = out.get(start..).unwrap_or_default();
     if !fields.empty_is_null.contains(&true) || !has_empty_value(row) {
@@ -260,7 +261,8 @@ mod tests {
         let fields = Fields { unnamed: 2, empty_is_null: vec![false, true] };
         assert_eq!(fitted("a,1,,", &fields).unwrap(), ["a", "1"]);
         assert_eq!(fitted("a,,,", &fields).unwrap(), ["a", r"\N"]);
-        for record in ["a,1,x,", "a,1,,x", "a"] {
+        assert_eq!(fitted(r"a,\N,\N,\N", &fields).unwrap(), ["a", r"\N"]);
+        for record in ["a,1,x,", "a,1,,x", r"a,1,,x\N", "a"] {
             assert_eq!(fitted(record, &fields).unwrap_err(), UNNAMED, "{record:?}");
         }
     }
