@@ -34,6 +34,11 @@ pub(crate) fn exists(db: &mut Connection) -> Result<bool, Error> {
     db.value(&format!("{OID} is not null"))
 }
 
+/// `weir` is also the default schema of a PostgreSQL ledger.
+pub(crate) fn are_beside_a_ledger(db: &mut Connection) -> Result<bool, Error> {
+    db.value("exists (select from pg_tables where schemaname = 'weir' and tablename = 'decision')")
+}
+
 /// Refuses a role that can neither use nor create the table, and gives the SQL that helps.
 pub(crate) fn check_rights(db: &mut Connection, config: &Config) -> Result<(), Error> {
     let (exists, stages) = (exists(db)?, config.mode != Mode::Prepared);

@@ -20,6 +20,12 @@ pub(crate) fn check(db: &mut Connection, config: &Config, setup: &Setup) -> Resu
     }
     let mapping = table::inspect(db, config, &setup.input)?;
     labels::check_rights(db, config)?;
+    if setup.lane == 0 && labels::are_beside_a_ledger(db)? {
+        warn!(
+            "the schema weir holds both a ledger and the sink's labels. If you restore that schema from a backup, Weir cannot notice \
+             it, and writes the later records twice. Give the ledger its own schema, as docs/ledger.md shows"
+        );
+    }
     if setup.role != Role::Probe {
         return Ok(());
     }

@@ -5,7 +5,7 @@ use weir_tests::compare::{Comparison, Records, temporary_files};
 use weir_tests::database::job::Job;
 use weir_tests::database::{Database, ORDERS, PREPARED_SLOTS};
 use weir_tests::emulator::{Emulator, ORDERS_COLUMNS};
-use weir_tests::host::{Host, says};
+use weir_tests::host::{Host, says, weir};
 use weir_tests::kafka::{Kafka, Record};
 use weir_tests::pipeline::{Orders, PIPELINE, edit};
 use weir_tests::postgres::Server;
@@ -101,4 +101,26 @@ async fn kafka_goes_to_postgres_doris_and_files_under_one_decision_while_one_tar
     project.run(0).await;
     db.assert_exactly_once("orders", RECORDS).await;
     assert_eq!((others_show(RECORDS).await, doris.unfinished().await, temporary_files(&out).len()), (true, 0, 0));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_ledger_beside_the_labels_is_named_and_the_manual_moves_it() {
+    const WARNING: &str = "holds both a ledger and the sink's labels";
+    let (db, project) = (Database::default(), Project::default());
+    let generate = |records: u64| format!("generate: {{ records: {records} }}");
+    let config = project.quick_config(&generate(RECORDS), &db.sink(&db.table("orders", ORDERS, "prepared")), "");
+    let (_, server) = db.url.split_once('@').unwrap();
+    let ledger = format!("postgres://{}:{}@{server}", db.name, db.password);
+    edit(&config, "sqlite://weir.db", &ledger);
+    says(&project.run(0).await, &[WARNING]);
+
+    let manual = include_str!("../../../docs/ledger.md");
+    let statements = manual.split("```sql").filter_map(|block| block.split("```").next()).find(|block| block.starts_with("\nALTER"));
+    db.sql(statements.unwrap().trim_end().trim_end_matches(';'));
+    edit(&config, &ledger, &format!("{ledger}&schema=weir_ledger"));
+    edit(&config, &generate(RECORDS), &generate(2 * RECORDS));
+    project.run(0).await;
+    db.assert_exactly_once("orders", 2 * RECORDS).await;
+    let check = weir(&config, &["check", "--connect"]).await;
+    assert!(check.code == Some(0) && !check.stderr.contains(WARNING), "{check:?}");
 }
