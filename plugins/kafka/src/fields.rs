@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use csv_core::{ReadFieldResult, Reader, ReaderBuilder, Terminator};
 use serde_json::value::RawValue;
 use weir_sdk::error::refused;
-use weir_sdk::{Error, Format, Input};
+use weir_sdk::{Error, Format, Input, csv};
 
 use crate::config::Config;
 
@@ -17,7 +16,7 @@ type Three<T> = [Option<T>; 3];
 pub(crate) enum Fields {
     None,
     Json(Three<String>),
-    Csv(Three<usize>, Box<Reader>),
+    Csv(Three<usize>),
 }
 
 impl Fields {
@@ -29,10 +28,7 @@ impl Fields {
             Format::Json => Ok(Self::Json(names.map(Clone::clone))),
             Format::Csv => match names.into_iter().flatten().find(|name| column(name).is_none()) {
                 Some(missing) => Err(refused(format!("the source has no column {missing}; it has {}", input.columns.join(", ")))),
-                None => {
-                    let reader = ReaderBuilder::new().terminator(Terminator::Any(b'\n')).build();
-                    Ok(Self::Csv(names.map(|name| name.as_ref().and_then(column)), Box::new(reader)))
-                }
+                None => Ok(Self::Csv(names.map(|name| name.as_ref().and_then(column)))),
             },
             Format::Opaque | Format::Lines => {
                 Err(refused("these records have no fields; set `format: json` or `format: csv` at the source"))
@@ -41,12 +37,12 @@ impl Fields {
     }
 
     /// Their values as text, `None` for null. The error says why the record is rejected.
-    pub(crate) fn read(&mut self, record: Option<&[u8]>) -> Result<Three<Vec<u8>>, String> {
+    pub(crate) fn read(&self, record: Option<&[u8]>) -> Result<Three<Vec<u8>>, String> {
         match (self, record) {
             (Self::None, _) => Ok(Three::default()),
             (_, None) => Err("a tombstone has no fields".to_owned()),
             (Self::Json(names), Some(record)) => of_json(names, record),
-            (Self::Csv(columns, reader), Some(record)) => of_csv(*columns, reader, record),
+            (Self::Csv(columns), Some(record)) => of_csv(*columns, record),
         }
     }
 }
@@ -67,19 +63,12 @@ fn of_json(names: &Three<String>, record: &[u8]) -> Result<Three<Vec<u8>>, Strin
     Ok(values)
 }
 
-fn of_csv(columns: Three<usize>, reader: &mut Reader, record: &[u8]) -> Result<Three<Vec<u8>>, String> {
-    reader.reset();
-    let line = [record, b"\n"].concat();
-    let (mut rest, mut space, mut values) = (line.as_slice(), vec![0; line.len()], Three::default());
+fn of_csv(columns: Three<usize>, record: &[u8]) -> Result<Three<Vec<u8>>, String> {
+    let (mut fields, mut values) = (csv::fields(record), Three::default());
     for index in 0..=columns.into_iter().flatten().max().unwrap_or(0) {
-        let is_quoted = rest.starts_with(b"\"");
-        let (ReadFieldResult::Field { .. }, read, written) = reader.read_field(rest, &mut space) else {
-            return Err(format!("the row has only {index} fields"));
-        };
-        rest = rest.get(read..).unwrap_or_default();
-        let text = space.get(..written).filter(|text| is_quoted || *text != b"\\N");
+        let text = fields.next().ok_or_else(|| format!("the row has only {index} fields"))??;
         for (value, _) in values.iter_mut().zip(columns).filter(|(_, column)| *column == Some(index)) {
-            *value = text.map(<[u8]>::to_vec);
+            *value = text.as_deref().map(<[u8]>::to_vec);
         }
     }
     Ok(values)

@@ -34,7 +34,7 @@ impl Router {
         &mut self,
         client: &mut Client,
         config: &Config,
-        fields: &mut Fields,
+        fields: &Fields,
         records: &mut Records<'_>,
     ) -> Result<Routes, Error> {
         self.turn = self.turn.wrapping_add(1);
@@ -70,12 +70,12 @@ impl Router {
 /// Each topic's records: their index, and the number whose remainder is their partition.
 fn by_topic(
     config: &Config,
-    fields: &mut Fields,
+    fields: &Fields,
     records: &mut Records<'_>,
     number: impl Fn(Option<&[u8]>) -> u32,
 ) -> BTreeMap<String, Vec<(u32, u32)>> {
     let indexes = 0..records.batch.count;
-    if let (Fields::None, Some(topic)) = (&fields, &config.topic) {
+    if let (Fields::None, Some(topic)) = (fields, &config.topic) {
         return BTreeMap::from([(topic.clone(), indexes.map(|index| (index, number(records.key(index)))).collect())]);
     }
     let mut topics: BTreeMap<String, Vec<_>> = BTreeMap::new();

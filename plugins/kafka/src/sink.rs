@@ -84,7 +84,7 @@ impl weir_sdk::Sink for Sink {
     fn invoke(&mut self, (mut open, mut router): Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
         self.client.allow(self.patience);
         let mut records = Records::new(batch, &self.config)?;
-        let routes = router.route(&mut self.client, &self.config, &mut self.fields, &mut records)?;
+        let routes = router.route(&mut self.client, &self.config, &self.fields, &mut records)?;
         open.produce(&mut self.client, &mut records, routes)?;
         Ok(((open, router), records.rejections))
     }

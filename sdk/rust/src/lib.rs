@@ -2,6 +2,7 @@
 
 mod batch;
 pub mod config;
+pub mod csv;
 pub mod error;
 #[doc(hidden)]
 pub mod export;

@@ -6,7 +6,7 @@ use std::fmt;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
-use weir_sdk::Format;
+use weir_sdk::{Format, csv};
 
 use crate::error::Error;
 
@@ -14,7 +14,8 @@ pub(super) enum Fields {
     /// No field is needed, so the record is not parsed.
     None,
     Json(Vec<String>),
-    Csv(Box<Csv>),
+    /// The index of each column.
+    Csv(Vec<usize>),
 }
 
 impl Fields {
@@ -25,47 +26,27 @@ impl Fields {
             Format::Csv if !columns.is_empty() => {
                 let unknown = |name| Error::Config(format!("the input has no column `{name}`; its columns are {}", columns.join(", ")));
                 let wanted = names.iter().map(|name| columns.iter().position(|column| column == name).ok_or_else(|| unknown(name)));
-                let wanted = wanted.collect::<Result<_, _>>()?;
-                Ok(Self::Csv(Box::new(Csv { wanted, reader: csv_core::Reader::new(), text: Vec::new(), ends: vec![0; columns.len()] })))
+                wanted.collect::<Result<_, _>>().map(Self::Csv)
             }
             _ => Err(Error::Config(format!("the field `{first}` needs JSON input, or CSV input with a header"))),
         }
     }
 
     /// Returns one value for each name, or the reason to reject the record.
-    pub(super) fn read<'a>(&'a mut self, record: &'a [u8]) -> Result<Vec<Cow<'a, [u8]>>, String> {
+    pub(super) fn read<'a>(&self, record: &'a [u8]) -> Result<Vec<Cow<'a, [u8]>>, String> {
         match self {
             Self::None => Ok(Vec::new()),
-            Self::Csv(csv) => Ok(csv.read(record)),
+            Self::Csv(wanted) => {
+                let needed = wanted.iter().max().map_or(0, |last| last + 1);
+                let fields = csv::fields(record).take(needed).collect::<Result<Vec<_>, _>>()?;
+                Ok(wanted.iter().map(|&index| fields.get(index).cloned().flatten().unwrap_or_default()).collect())
+            }
             Self::Json(names) => {
                 let object = Object::parse(record).ok_or("the record is not a JSON object, so it has no fields for `prefix`")?;
                 let unfit = |name| format!("the field `{name}` is not a valid string, a number or a boolean");
                 names.iter().map(|name| text(object.find(name).unwrap_or("null")).ok_or_else(|| unfit(name))).collect()
             }
         }
-    }
-}
-
-pub(super) struct Csv {
-    wanted: Vec<usize>,
-    reader: csv_core::Reader,
-    /// The unquoted fields of the current row, back to back.
-    text: Vec<u8>,
-    ends: Vec<usize>,
-}
-
-impl Csv {
-    fn read(&mut self, row: &[u8]) -> Vec<Cow<'_, [u8]>> {
-        self.reader.reset();
-        self.text.resize(row.len() + 1, 0);
-        let (outcome, _, _, mut count) = self.reader.read_record(row, &mut self.text, &mut self.ends);
-        if outcome == csv_core::ReadRecordResult::InputEmpty {
-            // The row has no line feed. Empty input ends its last field.
-            count += self.reader.read_record(&[], &mut [0], self.ends.get_mut(count..).unwrap_or_default()).3;
-        }
-        let ends = self.ends.get(..count).unwrap_or_default();
-        let field = |index: usize| self.text.get(*ends.get(..index)?.last().unwrap_or(&0)..*ends.get(index)?);
-        self.wanted.iter().map(|&index| field(index).unwrap_or_default().into()).collect()
     }
 }
 

@@ -94,6 +94,7 @@ fn csv_fields_are_found_by_the_header() {
         (b"1,2\r\n", "2/1"),
         (b"\"x,\n\"\"\",\xff\n", "%FF/x%2C%0A%22"),
         (b"1\n", "null/1"),
+        (b"\"\\N\",\\N\n", "null/%5CN"),
         (b"", "null/null"),
     ] {
         assert_eq!(router.stem(row, 0).unwrap(), expected);
