@@ -41,6 +41,7 @@ impl Mapping {
     pub(crate) fn new(columns: Vec<Column>, config: &Config, input: &Input) -> Result<Self, Error> {
         let header = match input.format {
             Format::Json => None,
+            Format::Csv if input.columns.is_empty() => return Err(refused("the CSV columns have no names; set `columns` at the source")),
             Format::Csv => Some(&input.columns),
             Format::Lines | Format::Opaque => return Err(refused("the sink needs fields; set the source's `format` to `json` or `csv`")),
         };
@@ -68,12 +69,25 @@ impl Mapping {
             return Err(refused(format!("no column of {} would be written; name one in `columns`", config.relation())));
         }
         let mut mapping = Self { written, places, defaulted, header: None, missing: config.missing_fields, unknown: config.unknown_fields };
-        mapping.header = header.map(|header| mapping.uses(header)).transpose().map_err(refused)?;
+        let fit = |header: &Vec<String>| {
+            mapping.reads_any(header).and_then(|()| mapping.uses(header)).map_err(|why| refused(misfit(header, &why)))
+        };
+        mapping.header = header.map(fit).transpose()?;
         Ok(mapping)
     }
 
     pub(crate) fn columns(&self) -> impl Iterator<Item = &String> {
         self.written.iter().map(|one| &one.column)
+    }
+
+    /// Fails if none of these fields is written. With `unknown_fields: ignore` and
+    /// `missing_fields: set_null`, they would become rows of only NULL.
+    pub(crate) fn reads_any(&self, fields: &[String]) -> Result<(), String> {
+        if fields.is_empty() || fields.iter().any(|field| self.places.contains_key(field)) {
+            return Ok(());
+        }
+        let wanted: Vec<_> = self.written.iter().map(|one| one.field.as_str()).collect();
+        Err(format!("it has none of the fields {}", wanted.join(", ")))
     }
 
     /// Fails if a record with these fields does not fit.
@@ -84,7 +98,7 @@ impl Mapping {
             _ => self.allow_unknown(field).map(|()| Use::Ignore),
         });
         let uses = uses.collect::<Result<_, _>>()?;
-        // An empty source has no header, and no records either.
+        // A probe gets no JSON keys from an empty source.
         self.written.iter().filter(|one| !fields.is_empty() && !fields.contains(&one.field)).try_for_each(|one| self.allow_missing(one))?;
         Ok(uses)
     }
@@ -104,6 +118,16 @@ impl Mapping {
             Missing::Reject => Err(format!("the field {field:?} is missing; put its column in `omit`, or set `missing_fields: set_null`")),
         }
     }
+}
+
+/// The message for a CSV header that does not fit the table. It names the likely cause.
+fn misfit(header: &[String], why: &str) -> String {
+    let advice = match header {
+        _ if header.iter().any(|name| name.contains([';', '\t', '|'])) => "If the fields are not separated by commas, set `separator`",
+        _ if header.iter().any(|name| name.trim() != name) => "The header has spaces; to rename its fields, set `columns`",
+        _ => "Names are exact. If the first row is a title, remove it; if it is a record, set `header: false` and `columns`",
+    };
+    format!("the CSV header {:?} does not fit: {why}. {advice} at the source", header.join(","))
 }
 
 fn is_written(Column { name, fill, not_null, .. }: &Column, config: &Config, may_have_field: bool) -> Result<bool, Error> {

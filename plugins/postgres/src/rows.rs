@@ -15,19 +15,18 @@ const NULL: &[u8] = b"\\N\t";
 pub(crate) struct Converter<'a> {
     mapping: &'a Mapping,
     fields: Vec<Option<&'a str>>,
-    unquoted: Vec<u8>,
 }
 
 impl<'a> Converter<'a> {
     pub(crate) fn new(mapping: &'a Mapping) -> Self {
-        Self { mapping, fields: vec![None; mapping.written.len()], unquoted: Vec::new() }
+        Self { mapping, fields: vec![None; mapping.written.len()] }
     }
 
     /// Appends one row, or nothing if it returns the reason for a rejection.
     pub(crate) fn append(&mut self, record: Option<&'a [u8]>, out: &mut Vec<u8>) -> Result<(), String> {
         let (record, start) = (record.ok_or("the record is null")?, out.len());
         match &self.mapping.header {
-            Some(header) => csv::append(self.mapping, header, record, &mut self.unquoted, out),
+            Some(header) => csv::append(self.mapping, header, record, out),
             None if flat::append(self.mapping, record, out).is_some() => Ok(()),
             None => {
                 out.truncate(start);

@@ -23,6 +23,8 @@ const TOO_LONG: &str = "the value is too long for the column";
 pub(crate) struct Type {
     rule: Rule,
     is_list: bool,
+    /// The type has no empty value, so an empty CSV field can only mean NULL.
+    pub(crate) empty_is_null: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -65,7 +67,13 @@ impl Type {
             }
             _ => Rule::Any,
         };
-        Ok(Self { rule, is_list: column.is_list })
+        let empty_is_null = match rule {
+            _ if column.is_list => true,
+            Rule::Any => matches!(column.base.as_str(), "int2" | "int4" | "int8" | "numeric" | "bool" | "uuid"),
+            Rule::Characters(_) | Rule::Bytes(_) => false,
+            Rule::Json | Rule::Scale(_) | Rule::Money | Rule::Real | Rule::Double | Rule::Time(_) | Rule::Interval { .. } => true,
+        };
+        Ok(Self { rule, is_list: column.is_list, empty_is_null })
     }
 
     pub(crate) fn is_json(&self) -> bool {

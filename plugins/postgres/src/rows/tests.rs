@@ -1,4 +1,4 @@
-use weir_sdk::{Format, Input};
+use weir_sdk::{Error, Format, Input};
 
 use super::*;
 use crate::config::tests::config;
@@ -25,6 +25,7 @@ fn values_arrive_unchanged() {
         (r#""columns":{"id":"n"},"omit":["j"],"#, "", r#"{"a":true,"n":7}"#, "7|true"),
         (r#""missing_fields":"set_null","unknown_fields":"ignore","#, "", r#"{"j":1,"x":2}"#, r"\N|1"),
         ("", "j,a", r#"\N,"\N""#, r"\N|\\N"),
+        (r#""columns":{"id":"id"},"#, "id,a,j", ",,", r"\N||\N"),
         ("", "a,", "\"x,\"\"\n\",", r#"x,"\n"#),
         (r#""missing_fields":"set_null","unknown_fields":"ignore","#, "x,j", "1,2", r"2|\N"),
     ] {
@@ -52,6 +53,24 @@ fn nothing_is_dropped_silently() {
     ] {
         assert!(convert("", header, record).is_err_and(|why| why.contains(reason)), "{record}");
     }
+}
+
+#[test]
+fn a_header_without_any_column_is_refused_with_its_likely_cause() {
+    let lenient = r#""missing_fields":"set_null","unknown_fields":"ignore","#;
+    for (header, advice) in [("a;j", "`separator`"), ("a\tj", "`separator`"), ("a , j", "spaces"), ("1,2", "`header: false`")] {
+        for keys in ["", lenient] {
+            let refusal = convert(keys, header, "1,2");
+            assert!(refusal.as_ref().is_err_and(|why| why.contains(advice) && why.contains(&format!("{header:?}"))), "{refusal:?}");
+        }
+    }
+}
+
+#[test]
+fn csv_without_column_names_is_refused() -> Result<(), Error> {
+    let mapping = Mapping::new(Vec::new(), &config("")?, &Input { format: Format::Csv, columns: Vec::new() });
+    assert!(mapping.is_err_and(|error| error.message.contains("set `columns` at the source")));
+    Ok(())
 }
 
 #[test]
