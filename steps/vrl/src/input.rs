@@ -65,6 +65,9 @@ fn uses(program: &ProgramInfo, name: &KeyString) -> bool {
 
 /// The crate `csv` does not say whether a field had quotes, and NULL depends on that.
 fn csv(row: &str, columns: &[String]) -> Result<ObjectMap, String> {
+    if columns.is_empty() {
+        return Err("the CSV columns have no names; set `columns` at the source".to_owned());
+    }
     let mut values = Vec::with_capacity(columns.len());
     let mut next = Some(row);
     while let Some(text) = next {

@@ -29,7 +29,11 @@ pub(super) fn split(row: &[u8], columns: usize, spans: &mut Vec<Range<usize>>) -
         }
         start = end + 1;
     }
-    if fields == columns { Ok(()) } else { Err(format!("the row has {fields} fields, and the header has {columns}")) }
+    match columns {
+        _ if fields == columns => Ok(()),
+        0 => Err("the CSV columns have no names; set `columns` at the source".to_owned()),
+        _ => Err(format!("the row has {fields} fields, and the header has {columns}")),
+    }
 }
 
 /// Decodes a field that [`split`] found; `None` if it is not UTF-8.

@@ -67,3 +67,12 @@ async fn a_header_without_a_column_that_the_steps_read_is_refused() {
         pipeline.ends(&["run", "--dry"], 5, &["has no column", advice]).await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn csv_without_column_names_is_rejected_with_the_key_to_set() {
+    for keys in [FILTER, COUNT, "steps: [format: json]"] {
+        let pipeline = Pipeline::with_vrl(&CSV.replace("csv", "csv, header: false"), keys).await;
+        pipeline.append("a", "1,2\n");
+        pipeline.ends(&["run"], 5, &["step-rejected", "set `columns` at the source"]).await;
+    }
+}
