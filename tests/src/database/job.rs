@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use super::{Database, MODES, ORDERS, PREPARED_SLOTS};
-use crate::host::Host;
+use crate::host::{Host, eventually};
 use crate::moments::Moments;
 use crate::paths;
 use crate::postgres::Server;
@@ -56,6 +56,9 @@ impl Job {
                 await_new_commit(&db, &mut host).await;
             }
             tokio::time::sleep(moments.within(KILL_WITHIN)).await;
+            if kill == 1 {
+                freeze_before_a_commit(&db, &host).await;
+            }
             assert!(host.kill().await, "the orders did not outlast the kills");
             interrupted += usize::from(db.unfinished() > 0);
             if kill == host_kills {
@@ -68,7 +71,7 @@ impl Job {
         for table in MODES {
             db.assert_exactly_once(table, orders).await;
         }
-        // This binds only the soak: fewer than ten kills may all miss by chance.
+        // This binds only the soak. A few random kills may all miss, so the first one is aimed.
         assert!(interrupted >= host_kills / 10, "only {interrupted} kills came between a precommit and its commit");
         format!(
             "{orders} orders once in each of the modes {}; {host_kills} kills of the host ({interrupted} left a prepared or staged \
@@ -93,4 +96,17 @@ fn create_tables(db: &Database) -> String {
 async fn await_new_commit(db: &Database, host: &mut Host) {
     let new = format!("weir.labels where state = 'committed' and began_at > '{}'", db.admin("select now()")[0]);
     host.runs_until("a new transaction is committed", async || db.count(&new) > 0).await;
+}
+
+/// Leaves the host frozen at a moment when a transaction is prepared or staged.
+async fn freeze_before_a_commit(db: &Database, host: &Host) {
+    let is_caught = async || {
+        host.freeze().await;
+        let is_caught = db.unfinished() > 0;
+        if !is_caught {
+            host.wake();
+        }
+        is_caught
+    };
+    eventually("the host is frozen between a precommit and its commit", is_caught).await;
 }
