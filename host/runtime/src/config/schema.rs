@@ -5,7 +5,7 @@ use jsonschema::paths::LocationSegment;
 use serde_json::Value as Json;
 
 use super::explain::{Explained, explain};
-use super::node::{Node, Segment, descend, path_text};
+use super::node::{Node, Place, Segment, Value, descend, path_text};
 use super::raw;
 use super::report::ConfigError;
 use crate::error::code;
@@ -35,6 +35,12 @@ impl<'a> Schema<'a> {
         let validator =
             jsonschema::options().with_draft(jsonschema::Draft::Draft202012).build(schema).map_err(|error| error.to_string())?;
         Ok(Self { schema, validator })
+    }
+
+    /// The reasons why the schema refuses an empty mapping.
+    pub(crate) fn check_empty(&self) -> Vec<Explained> {
+        let empty = Node { place: Place::default(), value: Value::Map(Vec::new()) };
+        self.validator.iter_errors(&empty.to_json()).flat_map(|error| explain(self.schema, &error, &empty, "")).collect()
     }
 
     /// Validates the node at the path `at` below `root`, the root of the file.

@@ -122,15 +122,17 @@ pub(super) fn read_config(draft: &mut Draft, at: &[Segment], plugin: &str, schem
             return draft.refuse(&at_plugin, code::CONFIG_PLUGIN_BROKEN, message, "report it to the plugin's author");
         }
     };
+    let Some(json) = draft.node(at).map(Node::to_json) else {
+        let reasons: Vec<_> = schema.check_empty().into_iter().map(|explained| explained.message).collect();
+        if reasons.is_empty() {
+            return Some("{}".to_owned());
+        }
+        let message = format!("plugin {plugin} needs a `config`: {}", reasons.join(", "));
+        return draft.refuse(at, code::CONFIG_PLUGIN_REFUSES, message, "add `config`; `weir plugins inspect` prints the schema");
+    };
     let found = schema.check(Owner::Plugin(plugin), &draft.text, &draft.root, at);
     draft.errors.extend(found);
-    if !draft.clean(at) {
-        return None;
-    }
-    match draft.node(at) {
-        Some(node) => Some(node.to_json().to_string()),
-        None => Some("{}".to_owned()),
-    }
+    draft.clean(at).then(|| json.to_string())
 }
 
 pub(super) fn read_limits(draft: &mut Draft, at: &[Segment]) -> Option<Limits> {
