@@ -9,8 +9,8 @@ use std::path::Path;
 
 use twox_hash::XxHash3_64;
 
-/// As the file source reads them.
-const BLOCK_BYTES: usize = 256 * 1024;
+/// As the file source reads a large file.
+const BLOCK_BYTES: usize = 1024 * 1024;
 
 /// Aligned to a page, so that no copy meets a slow address.
 #[repr(align(4096))]

@@ -4,16 +4,27 @@
 use bytes::{Bytes, BytesMut};
 use weir_records::source::MAX_BATCH_BYTES;
 
-/// The usual size of one read, and the maximum of unconsumed bytes unless one record is longer.
-///
-/// A block of this size stays in the core's cache while it is read, searched for line feeds and
-/// copied into a plugin's memory. With blocks of 1 MiB, each of these steps misses that cache.
+use super::cut::CutLimits;
+use super::place::Place;
+
+/// The smallest size of one read, and the maximum of unconsumed bytes unless one record is longer.
 pub(super) const BLOCK_BYTES: usize = 256 * 1024;
 
-/// Sinks that ask for large batches gain more from them than the cache saves. A file with few
-/// unread bytes needs no large block.
-pub(super) fn block_bytes(batch_bytes: usize, unread: u64) -> usize {
-    if batch_bytes > MAX_BATCH_BYTES && unread > BLOCK_BYTES as u64 { batch_bytes } else { BLOCK_BYTES }
+/// With fewer unread bytes, the fresh memory of a larger block costs more than its fewer calls save.
+const LONG_READ_BYTES: u64 = 8 * 1024 * 1024;
+
+/// The size of the next read. Each batch has a fixed cost, so a long read takes blocks of a whole
+/// batch. That needs records that fill the batch: the rest of a block is counted and moved again.
+pub(super) fn block_bytes(limits: &CutLimits, place: &Place) -> usize {
+    let unread = if place.compressed { u64::MAX } else { place.seen.saturating_sub(place.offset) };
+    let record_bytes = place.offset.saturating_sub(place.first_byte()).checked_div(place.record).unwrap_or(0);
+    let is_worth_it = match limits.bytes {
+        ..=BLOCK_BYTES => false,
+        // Only a sink whose calls are costly asks for such batches.
+        bytes if bytes > MAX_BATCH_BYTES => unread > BLOCK_BYTES as u64,
+        bytes => unread > LONG_READ_BYTES && record_bytes.saturating_mul(limits.records.into()) >= bytes as u64,
+    };
+    if is_worth_it { limits.bytes } else { BLOCK_BYTES }
 }
 
 const CACHE_LINE_BYTES: usize = 64;
@@ -107,6 +118,25 @@ fn aligned_start(block: &[u8], offset: u64) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_block_grows_to_a_batch_only_for_a_long_read_that_fills_it() {
+        const MIB: usize = 1 << 20;
+        for (bytes, records, record_bytes, unread, expected) in [
+            (MIB, 65_536, 100, 100 * MIB, MIB),
+            (MIB, 65_536, 100, 2 * MIB, BLOCK_BYTES),
+            (MIB, 65_536, 8, 100 * MIB, BLOCK_BYTES),
+            (MIB, 1000, 100, 100 * MIB, BLOCK_BYTES),
+            (8192, 65_536, 100, 100 * MIB, BLOCK_BYTES),
+            (4 * MIB, 1000, 100, 2 * MIB, 4 * MIB),
+            (4 * MIB, 65_536, 100, 1000, BLOCK_BYTES),
+        ] {
+            let limits = CutLimits { bytes, records, record_bytes: bytes, longest: bytes, ends: false };
+            let (record, offset) = (10, 10 * record_bytes);
+            let place = Place { record, offset, ..Place::beginning(String::new(), offset + unread as u64, None, false) };
+            assert_eq!(block_bytes(&limits, &place), expected, "{limits:?}, {place:?}");
+        }
+    }
 
     #[test]
     fn no_read_lands_1_to_31_bytes_behind_its_place_in_the_page_and_no_byte_changes() {

@@ -119,8 +119,7 @@ impl FileReader {
             if self.crosses_bound() {
                 limits.records = 1;
             }
-            let block_bytes =
-                block_bytes(limits.bytes, if self.place.compressed { u64::MAX } else { self.place.seen.saturating_sub(self.place.offset) });
+            let block_bytes = block_bytes(&limits, &self.place);
             let blocks = self.blocks().await?;
             blocks.block_bytes = block_bytes;
             let held = blocks.buffer.window().len();

@@ -164,9 +164,9 @@ async fn a_read_that_was_dropped_loses_nothing() {
 }
 
 #[tokio::test]
-async fn batches_are_large_only_if_the_sinks_ask_for_it() {
-    let lines: Vec<String> = (0..9000).map(|number| format!("{number:01023}")).collect();
-    for (bytes, expected) in [(1 << 20, 256 << 10), (4 << 20, 4 << 20)] {
+async fn batches_are_large_only_in_a_long_file_or_if_the_sinks_ask_for_it() {
+    for (kibibytes, bytes, expected) in [(8000, 1 << 20, 256 << 10), (9000, 1 << 20, 1 << 20), (8000, 4 << 20, 4 << 20)] {
+        let lines: Vec<String> = (0..kibibytes).map(|number| format!("{number:01023}")).collect();
         let folder = Folder::new(FileFormat::Lines);
         folder.write("in", lines.join("\n") + "\n");
         let mut run = folder.start().await.unwrap();
@@ -237,4 +237,15 @@ fn only_a_read_that_may_wait_can_say_that_a_file_ends() {
     file.write_all(b"1\n").unwrap();
     assert!(identity::read_cached_at(&file, 0, &mut [0; 4]).is_err());
     assert_eq!(identity::read_full_at(&file, 0, &mut [0; 4]).unwrap(), 2);
+}
+
+#[tokio::test]
+async fn a_long_file_gives_each_record_once_while_its_blocks_grow_and_shrink() {
+    let rows: Vec<_> = (0..100_000).map(|number| format!("\"{number:0>width$}\"", width = 90 + number % 37)).collect();
+    for format in [FileFormat::Lines, FileFormat::Json, FileFormat::Csv] {
+        let mut folder = Folder::new(format);
+        folder.config.header = format != FileFormat::Csv;
+        folder.write("in", rows.join("\n") + "\n");
+        assert!(folder.read().await.unwrap() == rows, "{format:?}");
+    }
 }
