@@ -9,6 +9,8 @@ use tokio::process::{Child, Command};
 
 /// Longest wait for something that must happen.
 pub const PATIENCE: Duration = Duration::from_secs(120);
+/// How much of a host's log a failed test shows.
+const LAST_LINES: usize = 20;
 
 /// A running `weir run`. Killed when dropped.
 #[derive(Debug)]
@@ -146,6 +148,17 @@ impl Host {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id()?)).ok()?;
         let line = status.lines().find(|line| line.starts_with("VmHWM:"))?;
         Some(line.split_whitespace().nth(1)?.parse::<u64>().ok()? * 1024)
+    }
+}
+
+impl Drop for Host {
+    /// A failed test shows the end of the log, because its project folder is about to be removed.
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            let log = self.read_log();
+            let lines: Vec<&str> = log.lines().collect();
+            eprintln!("{} ends with:\n{}", self.log.display(), lines[lines.len().saturating_sub(LAST_LINES)..].join("\n"));
+        }
     }
 }
 
