@@ -18,4 +18,5 @@ pub mod paths;
 pub mod pipeline;
 pub mod postgres;
 pub mod project;
+pub mod sqlite_locks;
 pub mod window;

@@ -7,7 +7,8 @@ use std::process::{Child, Command, Stdio};
 const LOCK: &str = "
 import sqlite3, sys
 ledger = sqlite3.connect(sys.argv[1], isolation_level=None)
-ledger.execute('BEGIN IMMEDIATE')
+ledger.execute(sys.argv[2])
+ledger.execute('SELECT count(*) FROM sqlite_master').fetchall()
 print('locked', flush=True)
 sys.stdin.read()
 ";
@@ -19,16 +20,25 @@ ledger.close()
 sys.exit(busy)
 ";
 
-/// Keeps a ledger locked against writing until it is dropped.
+/// Keeps a transaction open in a ledger until it is dropped.
 #[derive(Debug)]
 pub struct Lock {
     program: Child,
 }
 
 impl Lock {
-    /// Takes the lock, and returns when it has it.
+    /// Takes the write lock, and returns when it has it.
     pub fn hold(ledger: &Path) -> Self {
-        let mut program = python(LOCK, ledger).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        Self::begin("BEGIN IMMEDIATE", ledger)
+    }
+
+    /// Takes a read lock on the present state. It blocks no writer, but a checkpoint of later writes.
+    pub fn read(ledger: &Path) -> Self {
+        Self::begin("BEGIN", ledger)
+    }
+
+    fn begin(statement: &str, ledger: &Path) -> Self {
+        let mut program = python(LOCK, ledger).arg(statement).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let mut said = String::new();
         BufReader::new(program.stdout.take().unwrap()).read_line(&mut said).unwrap();
         assert_eq!(said.trim(), "locked");

@@ -10,7 +10,7 @@ use weir_tests::host::{Host, HostEnd, eventually};
 use weir_tests::other_program::into_one_file;
 
 use crate::fixture::{Orders, generated_orders};
-use crate::frozen_in_write::freeze_between_writes;
+use crate::frozen_in_write::freeze_without_locks;
 
 const RECORDS: u64 = 400_000;
 /// What a SQLite ledger consists of while it is in use.
@@ -108,7 +108,7 @@ async fn a_ledger_that_is_cut_while_the_host_runs_stops_it() {
         let host = running(&orders).await;
         // Frozen, so that the copy is of the very state that is cut. In the middle of a decision it
         // would still make that, and the copy would not have it.
-        freeze_between_writes(&host, &orders).await;
+        freeze_without_locks(&host, &orders).await;
         let kept = keep(&orders);
         let file = File::options().write(true).open(ledger(&orders)).unwrap();
         let size = file.metadata().unwrap().len();

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use weir_tests::host::{Host, eventually};
 
 use crate::fixture::{Database, Orders, SHORT_LEASE, on_both_databases};
-use crate::frozen_in_write::freeze_between_writes;
+use crate::frozen_in_write::freeze_without_locks;
 use crate::zombie::taken_over;
 
 on_both_databases! {
@@ -93,7 +93,7 @@ async fn hosts_whose_clocks_are_an_hour_off_and_are_set_back_and_forward_neither
 
     // One more jump in the middle of the wait; the frozen host is replaced in time.
     let frozen = Instant::now();
-    freeze_between_writes(&first, &orders).await;
+    freeze_without_locks(&first, &orders).await;
     slow.set("-1h");
     taken_over(&second, frozen).await;
     assert!(frozen.elapsed() > SHORT_LEASE / 2, "{:?}", frozen.elapsed());

@@ -1,10 +1,11 @@
-//! A host that was frozen in the middle of a write to the ledger, and holds its locks; and how to
-//! freeze one that is not.
+//! A host that was frozen while it held locks of the ledger; and how to freeze one that holds none.
 
 use std::time::{Duration, Instant};
 
 use weir_tests::host::{Host, eventually};
+use weir_tests::other_program::Lock;
 use weir_tests::postgres::Session;
+use weir_tests::sqlite_locks;
 
 use crate::fixture::{Database, Orders};
 
@@ -20,7 +21,7 @@ async fn on_sqlite_it_keeps_the_files_lock_and_is_named_by_who_wants_to_take_ove
     eventually("the first host has decided an epoch", async || orders.visible().await > 0).await;
     eventually("it is frozen while it holds the write lock", async || {
         first.freeze().await;
-        let locked = may_hold_locks(&first, &orders).await;
+        let locked = sqlite_locks::writer(&orders.project.join("weir.db")) == Some(first.pid());
         if !locked {
             first.wake();
             tokio::time::sleep(Duration::from_millis(3)).await;
@@ -37,6 +38,31 @@ async fn on_sqlite_it_keeps_the_files_lock_and_is_named_by_who_wants_to_take_ove
     first.wake();
     let end = first.wait().await;
     assert_eq!(end.code, Some(0), "no other host took over, so the first host continues: {}", end.log);
+    orders.assert_exactly_once().await;
+}
+
+/// A writer takes a read lock first, and releases it last. A freeze rarely falls into these gaps, so
+/// another program holds the read lock here.
+#[tokio::test(flavor = "multi_thread")]
+async fn on_sqlite_a_read_lock_stalls_the_host_that_takes_over_until_it_is_released() {
+    let orders = long(Database::Sqlite, "interval: 100ms").await;
+    let first = Host::start_as("first", &orders.config, &[], &[]);
+    eventually("the first host has decided an epoch", async || orders.visible().await > 0).await;
+    freeze_without_locks(&first, &orders).await;
+    let reader = Lock::read(&orders.project.join("weir.db"));
+    assert!(is_locked(&orders), "`freeze_without_locks` would miss a read lock");
+
+    let second = Host::start_as("second", &orders.config, &[], &[]);
+    second.says("taking over").await;
+    second.says("end that process, which may be a frozen host").await;
+    assert!(!second.read_log().contains("generation raised"), "it acted on decisions that may not be on the disk");
+
+    drop(reader);
+    let end = second.wait().await;
+    assert_eq!(end.code, Some(0), "{}", end.log);
+    first.wake();
+    let end = first.wait().await;
+    assert_eq!(end.code, Some(4), "{}", end.log);
     orders.assert_exactly_once().await;
 }
 
@@ -107,10 +133,10 @@ async fn freeze_with_row_of(table: &str, host: &Host, orders: &Orders) -> Instan
 
 /// Freezes a host that holds no lock in the ledger, so that another one can take over when the
 /// lease has run out, and no later.
-pub(crate) async fn freeze_between_writes(host: &Host, orders: &Orders) {
-    eventually("the host is frozen between two writes", async || {
+pub(crate) async fn freeze_without_locks(host: &Host, orders: &Orders) {
+    eventually("the host is frozen without a lock", async || {
         host.freeze().await;
-        let locked = may_hold_locks(host, orders).await;
+        let locked = is_locked(orders);
         if locked {
             host.wake();
             tokio::time::sleep(Duration::from_millis(3)).await;
@@ -120,29 +146,13 @@ pub(crate) async fn freeze_between_writes(host: &Host, orders: &Orders) {
     .await;
 }
 
-/// Is a frozen host within a transaction that has locked something? In PostgreSQL it can also be
-/// another host.
-async fn may_hold_locks(host: &Host, orders: &Orders) -> bool {
+/// Whether any process may hold a lock of the ledger. That includes a standby host.
+fn is_locked(orders: &Orders) -> bool {
     match orders.ledger.rsplit_once("schema=") {
-        None => holds_write_lock(host.pid(), &orders.project.join("weir.db-shm")),
+        None => sqlite_locks::any(&orders.project.join("weir.db")),
         Some((_, schema)) => {
             let open = format!("SELECT 1 FROM pg_stat_activity WHERE application_name = 'weir {schema}' AND xact_start IS NOT NULL");
             !Session::new(&orders.ledger).run(&open).is_empty()
         }
     }
-}
-
-/// SQLite's lock on writing to a write-ahead log: the byte after the header and the checkpoint's
-/// lock bytes of its index, see <https://sqlite.org/walformat.html>. Which process holds it, the
-/// kernel tells.
-fn holds_write_lock(pid: u32, index: &std::path::Path) -> bool {
-    use std::os::unix::fs::MetadataExt;
-    const WRITE_LOCK: &str = "120";
-    let inode = format!(":{}", std::fs::metadata(index).unwrap().ino());
-    let locks = std::fs::read_to_string("/proc/locks").unwrap();
-    locks.lines().any(|line| {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        matches!(fields[..], [_, "POSIX", _, "WRITE", holder, file, from, ..]
-            if holder == pid.to_string() && file.ends_with(&inode) && from == WRITE_LOCK)
-    })
 }

@@ -8,7 +8,7 @@ use weir_tests::compare::Records;
 use weir_tests::host::{Host, HostEnd, eventually};
 
 use crate::fixture::{Database, Orders, SHORT_CALL, SHORT_LEASE, assert_shown_once, on_both_databases};
-use crate::frozen_in_write::freeze_between_writes;
+use crate::frozen_in_write::freeze_without_locks;
 
 on_both_databases! {
     one_that_was_frozen_while_it_was_busy_decides_nothing_and_calls_nothing_more,
@@ -17,10 +17,12 @@ on_both_databases! {
     a_load_that_it_had_sent_and_that_arrives_within_its_longest_call_is_swept,
 }
 
+const RECORDS: u64 = 200_000;
+
 /// A host in the middle of orders that take some seven seconds, and one that stands by.
 async fn busy(database: Database) -> (Orders, Host, Host) {
-    let source = "generate: { records: 200_000, rate: 30_000 }";
-    let orders = Orders::with_short_lease(database, 200_000, source, "interval: 100ms").await;
+    let source = format!("generate: {{ records: {RECORDS}, rate: 30_000 }}");
+    let orders = Orders::with_short_lease(database, RECORDS, &source, "interval: 100ms").await;
     let (first, second) = orders.two_hosts(20_000).await;
     (orders, first, second)
 }
@@ -59,7 +61,7 @@ fn calls(traffic: &Traffic) -> [u64; 4] {
 
 async fn one_that_was_frozen_while_it_was_busy_decides_nothing_and_calls_nothing_more(database: Database) {
     let (orders, first, second) = busy(database).await;
-    freeze_between_writes(&first, &orders).await;
+    freeze_without_locks(&first, &orders).await;
     taken_over(&second, Instant::now()).await;
     done(second, &orders).await;
 
@@ -86,7 +88,7 @@ async fn one_that_was_frozen_while_it_was_idle_sends_nothing_at_all_although_the
     let (first, second) = orders.two_hosts(shown - 1).await;
     eventually("everything is confirmed", async || orders.emulator.unfinished().await == 0).await;
 
-    freeze_between_writes(&first, &orders).await;
+    freeze_without_locks(&first, &orders).await;
     let frozen = Instant::now();
     input.write_all(&lines[half..]).unwrap();
     taken_over(&second, frozen).await;
@@ -108,10 +110,11 @@ async fn a_commit_that_it_had_sent_and_that_arrives_when_another_host_has_made_i
     let (orders, first, second) = busy(database).await;
     orders.emulator.arm(Fault::new(FaultName::CommitHold)).await;
     eventually("a commit is on its way", async || orders.emulator.held_loads().await == 1).await;
-    freeze_between_writes(&first, &orders).await;
-    let before = orders.visible().await;
+    freeze_without_locks(&first, &orders).await;
+    // On a busy machine, the first host may have come near the end.
+    let goal = (orders.visible().await + 20_000).min(RECORDS);
     taken_over(&second, Instant::now()).await;
-    eventually("the second host has made that commit and goes on", async || orders.visible().await > before + 20_000).await;
+    eventually("the second host has made that commit and goes on", async || orders.visible().await >= goal).await;
     orders.emulator.release_held_loads().await;
     done(second, &orders).await;
 
@@ -123,7 +126,7 @@ async fn a_load_that_it_had_sent_and_that_arrives_within_its_longest_call_is_swe
     let (orders, first, second) = busy(database).await;
     orders.emulator.hold_next_load().await;
     eventually("a load is on its way, and Doris does not know its label yet", async || orders.emulator.held_loads().await == 1).await;
-    freeze_between_writes(&first, &orders).await;
+    freeze_without_locks(&first, &orders).await;
     taken_over(&second, Instant::now()).await;
     // Longer than Doris needs to settle, and shorter than the longest call of the frozen host.
     tokio::time::sleep(SHORT_CALL / 2).await;

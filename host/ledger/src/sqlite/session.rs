@@ -208,7 +208,8 @@ pub(super) async fn checkpoint(conn: &mut SqliteConnection) -> Result<(), Ledger
             return Ok(());
         }
         if Instant::now() >= deadline {
-            let message = "another program has been reading the ledger since before its newest writes, so that they cannot be moved into its file; end that program";
+            let message = "another process has been reading the ledger since before its newest writes, so Weir cannot move them \
+                           into its file; end that process, which may be a frozen host";
             return Err(LedgerError::Unavailable { message: message.to_owned() });
         }
         sleep(CHECKPOINT_RETRY).await;
