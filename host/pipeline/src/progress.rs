@@ -225,6 +225,11 @@ impl Publisher {
         true
     }
 
+    /// Logs warnings with the pipeline's name.
+    pub(crate) fn warn(&self, warnings: impl Iterator<Item = String>) {
+        warnings.for_each(|warning| tracing::warn!(pipeline = %self.pipeline(), "{warning}"));
+    }
+
     /// Whether the warning is new. Successive generations often find the same ones.
     pub(crate) fn is_news(&self, text: &str) -> bool {
         self.said.lock().unwrap_or_else(PoisonError::into_inner).insert(text.to_owned())

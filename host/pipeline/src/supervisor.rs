@@ -47,6 +47,7 @@ impl Supervisor {
     /// [`Gone`].
     pub(crate) async fn run(mut self) -> (PipelineId, Gone, Result<Ending, Stop>) {
         let result = self.restart_until_it_ends().await;
+        self.publisher.warn(self.pipeline.settings.steps.take_warnings(1));
         match &result {
             Ok(ending) => {
                 tracing::info!(pipeline = %self.id, ?ending, "pipeline ended");

@@ -4,14 +4,13 @@
 //! fixes the time reached (`watermark`). One task then merges the lanes' sums into the state, and
 //! writes the state and the rows of closed windows to files (`merge`, `files`). Two more lanes read
 //! the rows and the late records like any source (`output`). `load` checks the state at a start,
-//! `clean` removes old files, `stops` has the errors, and `missing_fields` warns about typing errors.
+//! `clean` removes old files, and `stops` has the errors.
 
 mod adding;
 mod clean;
 mod files;
 mod load;
 mod merge;
-mod missing_fields;
 mod output;
 mod stops;
 mod watermark;

@@ -26,6 +26,12 @@ pub trait Step: Debug + Send + Sync {
         false
     }
 
+    /// Warns about the fields that it reads and that no record has had, in any instance. It returns
+    /// each warning once, and only after `min_records` records.
+    fn take_warnings(&self, _min_records: u64) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Opens an instance. CSV comes without column names until the source has read a header.
     async fn open(&self, input: &Input) -> Result<Box<dyn StepInstance>, SourceError>;
 }

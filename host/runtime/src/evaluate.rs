@@ -1,14 +1,12 @@
 //! Passes a few records through a pipeline's steps in memory, for `weir test`, `weir run --dry` and
 //! `weir check --connect`. The records form one epoch, so none is late, and then every window closes.
 
-use std::collections::BTreeSet;
-
 use weir_protocol::SplitId;
 use weir_records::source::{EventTimes, SourceError};
 use weir_records::step::Passed;
 use weir_records::{BatchBuilder, Column, Input, Rejection};
-use weir_steps::window::{Adder, Groups, missing_field_warning};
-use weir_steps::{Steps, WindowStep};
+use weir_steps::window::{Adder, Groups};
+use weir_steps::{MissingFields, Steps, WindowStep};
 
 use crate::error::code;
 
@@ -23,8 +21,8 @@ pub(crate) struct Evaluation {
     pub(crate) rows: Option<Vec<Trace>>,
     /// The format that the sinks get.
     pub(crate) format: Input,
-    /// The window's fields that all its records lack.
-    missing_fields: BTreeSet<String>,
+    /// One for each field that a step reads and that no record has.
+    pub(crate) warnings: Vec<String>,
 }
 
 /// One record, and the records that it became.
@@ -41,12 +39,6 @@ impl Evaluation {
         self.rows.as_ref().unwrap_or(&self.records).iter().flat_map(|trace| &trace.output)
     }
 
-    /// One warning for each field of the window that no record has.
-    pub(crate) fn warnings(&self) -> Vec<String> {
-        let records = self.records.iter().map(|trace| trace.output.len() as u64).sum();
-        self.missing_fields.iter().filter(|_| records > 0).map(|field| missing_field_warning(field, records)).collect()
-    }
-
     /// Each rejected record or row, with the reason.
     pub(crate) fn rejected(&self) -> impl Iterator<Item = (&Record, &String)> {
         let all = self.records.iter().chain(self.rows.iter().flatten());
@@ -59,7 +51,7 @@ pub(crate) async fn evaluate(steps: &Steps, input: &Input, records: &Column) -> 
     let (passed, times) = if records.count() == 0 { Default::default() } else { before.apply(records).await? };
     let Some(step) = &steps.window else {
         let format = before.output().clone();
-        return Ok(Evaluation { records: traces(records, &passed, &[]), rows: None, format, missing_fields: BTreeSet::new() });
+        return Ok(Evaluation { records: traces(records, &passed, &[]), rows: None, format, warnings: steps.take_warnings(1).collect() });
     };
     let mut adder = Adder::new(step.window.clone(), before.output(), before.reads_times())?;
     let (closed, rejected) = add_and_close(step, &mut adder, &passed.values, times.as_ref())?;
@@ -67,8 +59,10 @@ pub(crate) async fn evaluate(steps: &Steps, input: &Input, records: &Column) -> 
     for closed in closed {
         rows.extend(traces(&closed, &after.apply(&closed).await?.0, &[]));
     }
-    let (format, missing_fields) = (after.output().clone(), adder.missing_fields());
-    Ok(Evaluation { records: traces(records, &passed, &rejected), rows: Some(rows), format, missing_fields })
+    let missing = MissingFields::default();
+    missing.add(&adder.missing_fields(), passed.values.count().into());
+    let warnings = missing.take("the window", 1).map(|(_, warning)| warning).chain(steps.take_warnings(1)).collect();
+    Ok(Evaluation { records: traces(records, &passed, &rejected), rows: Some(rows), format: after.output().clone(), warnings })
 }
 
 /// Returns the rows, and the records that the window cannot read.

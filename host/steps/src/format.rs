@@ -1,10 +1,13 @@
 //! The `format` step.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use weir_records::source::SourceError;
 use weir_records::step::{Passed, Step, StepInstance};
 use weir_records::{Column, ColumnBuilder, Format, Input, Rejection};
 
+use crate::MissingFields;
 use crate::codes::STEP_INPUT;
 use crate::fields::{Field, Picker, Slot, Value, csv, json};
 
@@ -25,12 +28,10 @@ const MAX_OUTPUT_BYTES: usize = 1024 * 1024 * 1024;
 ///   written on one line, and a CSV row stays as it is. A result with a line feed is rejected.
 #[derive(Clone, Debug)]
 pub struct Convert {
-    /// The step's name in messages.
-    pub name: String,
-    /// The format of the output.
-    pub to: Format,
-    /// The fields to write, only for CSV. `a.b` also finds a field named `"a.b"`, as in a window's rows.
-    pub columns: Vec<String>,
+    name: String,
+    to: Format,
+    columns: Vec<String>,
+    missing: Arc<MissingFields>,
 }
 
 #[async_trait]
@@ -41,6 +42,10 @@ impl Step for Convert {
 
     fn definition(&self) -> String {
         format!("{:?} {:?}", self.to, self.columns)
+    }
+
+    fn take_warnings(&self, min_records: u64) -> Vec<String> {
+        self.missing.take(&self.name, min_records).map(|(_, warning)| warning).collect()
     }
 
     async fn open(&self, input: &Input) -> Result<Box<dyn StepInstance>, SourceError> {
@@ -65,11 +70,17 @@ impl Step for Convert {
                 Conversion::ToCsv(Fields::new(input, &fields)?)
             }
         };
-        Ok(Box::new(Converter { conversion, output }))
+        Ok(Box::new(Converter { conversion, output, missing: self.missing.clone() }))
     }
 }
 
 impl Convert {
+    /// `name` is for messages. `columns` are the fields to write, only for CSV. There `a.b` also finds
+    /// a field named `"a.b"`, as in a window's rows.
+    pub fn new(name: String, to: Format, columns: Vec<String>) -> Self {
+        Self { name, to, columns, missing: Arc::default() }
+    }
+
     fn fields(&self, input: &Input) -> Result<Vec<Field>, SourceError> {
         if self.columns.is_empty() {
             let named = input.columns.iter().filter(|name| !name.is_empty()).map(|name| Field::named(name));
@@ -94,6 +105,7 @@ fn unfit(message: impl Into<String>) -> SourceError {
 struct Converter {
     conversion: Conversion,
     output: Input,
+    missing: Arc<MissingFields>,
 }
 
 #[async_trait]
@@ -116,7 +128,12 @@ impl StepInstance for Converter {
             values.push(record.map(|_| out.as_slice()));
             passed.origins.push(index);
         }
-        Ok(Passed { values: values.finish(), ..passed })
+        let values = values.finish();
+        if let Conversion::ToCsv(Fields::Picked { missing, .. }) = &self.conversion {
+            let converted = values.values().flatten().count();
+            self.missing.add(&missing.iter().map(|(name, _)| name.clone()).collect(), converted as u64);
+        }
+        Ok(Passed { values, ..passed })
     }
 }
 
@@ -170,9 +187,16 @@ fn only_message(compact: &[u8]) -> Option<String> {
 /// The fields to write.
 enum Fields {
     Message,
-    /// Each name, with its field as a path and as one name with dots.
-    Picked(Picker, Vec<(String, [Slot; 2])>),
+    Picked {
+        picker: Picker,
+        slots: Vec<Named>,
+        /// Those that no record has had so far.
+        missing: Vec<Named>,
+    },
 }
+
+/// A name, with its field as a path and as one name with dots.
+type Named = (String, [Slot; 2]);
 
 impl Fields {
     fn new(input: &Input, fields: &[Field]) -> Result<Self, SourceError> {
@@ -183,15 +207,16 @@ impl Fields {
             };
         };
         let slots = fields.iter().map(|field| Ok((field.name(), [picker.want(field)?, picker.want(&Field::named(&field.name()))?])));
-        let slots = slots.collect::<Result<_, SourceError>>()?;
-        Ok(Self::Picked(picker, slots))
+        let slots = slots.collect::<Result<Vec<_>, SourceError>>()?;
+        Ok(Self::Picked { picker, missing: slots.clone(), slots })
     }
 
     fn visit(&mut self, record: &[u8], mut write: impl FnMut(&str, &Value<'_>)) -> Result<(), String> {
         match self {
             Self::Message => write(MESSAGE, &Value::Text(json::utf8(record)?.into())),
-            Self::Picked(picker, slots) => {
+            Self::Picked { picker, slots, missing } => {
                 let record = picker.pick(Some(record))?;
+                missing.retain(|(_, slots)| slots.iter().all(|slot| record.lacks(slot)));
                 for (name, [path, dotted]) in slots {
                     let value = record.get(path)?;
                     write(name, &if value == Value::Null { record.get(dotted)? } else { value });

@@ -4,6 +4,7 @@
 //! In reading order: [`Steps`] is a pipeline's list. `chain` applies stateless steps, and `source`
 //! makes their output a source, with the positions of `position`. [`output`] cuts records into
 //! batches. `fields` finds values in records, [`mod@format`] converts records, and [`window`] adds them up.
+//! [`MissingFields`] finds misspelt names in both.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
@@ -12,6 +13,7 @@ pub mod codes;
 mod fields;
 pub mod format;
 mod list;
+mod missing_fields;
 pub mod output;
 pub mod position;
 mod source;
@@ -19,4 +21,5 @@ pub mod window;
 
 pub use chain::Chain;
 pub use list::{Inputs, Steps, WindowStep};
+pub use missing_fields::{MissingFields, RECORDS_BEFORE_WARNING};
 pub use source::{Intake, Stepped};

@@ -58,6 +58,12 @@ impl Steps {
         Chain::open(&self.before, source, self.window.as_ref().map(|step| &step.window.time)).await
     }
 
+    /// See [`Step::take_warnings`].
+    pub fn take_warnings(&self, min_records: u64) -> impl Iterator<Item = String> {
+        let all = self.before.iter().chain(self.window.iter().flat_map(|step| &step.after));
+        all.flat_map(move |step| step.take_warnings(min_records))
+    }
+
     /// Opens every step once, to check it and to learn the formats.
     pub async fn inputs(&self, source: &Input) -> Result<Inputs, SourceError> {
         let before = self.open_before(source).await?;

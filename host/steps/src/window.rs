@@ -18,7 +18,7 @@ use std::fmt;
 use std::time::Duration;
 
 pub use crate::fields::Field;
-pub use adder::{Added, Adder, TimeReader, missing_field_warning};
+pub use adder::{Added, Adder, TimeReader};
 pub use aggregate::Aggregate;
 pub use groups::{Closed, Groups};
 pub use time::{EventTime, Unit, Zone, format_time};

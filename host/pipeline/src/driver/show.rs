@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use weir_protocol::Epoch;
+use weir_steps::RECORDS_BEFORE_WARNING;
 
 use crate::budget::Prepared;
 use crate::clock;
@@ -52,6 +53,7 @@ impl Driver<'_> {
             progress.unread_bytes = unread_bytes.or(progress.unread_bytes);
             progress.waiting = waiting.collect();
         });
+        self.work.progress.warn(self.work.settings.steps.take_warnings(RECORDS_BEFORE_WARNING));
         self.answer_checkpoints();
     }
 

@@ -7,7 +7,6 @@ use weir_protocol::{MAX_UNDECIDED_EPOCHS, PipelineId, PipelineState};
 use weir_steps::window::Groups;
 
 use super::merge::{Merger, compute};
-use super::missing_fields::MissingFields;
 use super::watermark::Seen;
 use super::{FileName, WindowSetup};
 use crate::stop::Stop;
@@ -50,7 +49,7 @@ pub(crate) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState) -> Re
     let closed = state.closed_ms.max(state.open_until_ms.filter(|_| abandons));
     setup.watermark.restore(seen, state.time_ms.max(closed), closed);
     let after = step.open_after().await.map_err(Stop::from_discovery)?;
-    Ok(Merger { setup, groups, state, abandons, after, missing_fields: MissingFields::default() })
+    Ok(Merger { setup, groups, state, abandons, after, missing_fields: Default::default() })
 }
 
 async fn read(setup: &WindowSetup, state: &WindowState) -> Result<(Seen, Groups), Stop> {

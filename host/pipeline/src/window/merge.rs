@@ -9,11 +9,10 @@ use tokio::sync::mpsc;
 use weir_protocol::Epoch;
 use weir_protocol::window::{StateChange, WindowState};
 use weir_records::Column;
-use weir_steps::Chain;
 use weir_steps::output::Entry;
 use weir_steps::window::{Groups, format_time};
+use weir_steps::{Chain, MissingFields, RECORDS_BEFORE_WARNING};
 
-use super::missing_fields::MissingFields;
 use super::{Cut, FileKind, Needed, Sums, WindowProgress, WindowSetup, files};
 use crate::lane::{Command, Report};
 use crate::progress::Publisher;
@@ -90,7 +89,10 @@ impl Merger {
         for mut sums in lanes {
             // A lane may have read on between the cut and its barrier.
             sums.newest.iter().for_each(|(split, time)| cut.seen.add(split, *time));
-            self.missing_fields.add(&sums);
+            if let Some(fields) = &sums.missing_fields {
+                // Counting visits every group, and only a warning needs the number.
+                self.missing_fields.add(fields, if fields.is_empty() { 0 } else { sums.groups.records() });
+            }
             late += sums.late;
             late_entries.append(&mut sums.late_entries);
             compute(|| self.groups.merge(&step.window, sums.groups));
@@ -99,7 +101,7 @@ impl Merger {
         let closed = closed_ms.map(|until| compute(|| self.groups.close(&step.window, until))).unwrap_or_default();
         self.state.time_ms = cut.time.max(closed_ms);
         self.warn(late, cut.is_last, progress);
-        self.missing_fields.warn(closed.records > 0, progress);
+        self.warn_of_missing_fields(closed.records > 0, progress);
         if !has_input && closed.records == 0 && !self.abandons {
             return Ok(Merged::default());
         }
@@ -180,6 +182,11 @@ impl Merger {
         if let Some((start, _)) = self.groups.windows().next().filter(|_| is_last) {
             tracing::warn!(%pipeline, "windows from {} on stay open, because they are in the future", format_time(start));
         }
+    }
+
+    fn warn_of_missing_fields(&self, has_rows: bool, progress: &Publisher) {
+        let missing = self.missing_fields.take("the window", if has_rows { 1 } else { RECORDS_BEFORE_WARNING });
+        progress.warn(missing.filter(|(field, _)| progress.is_news(&format!("missing field {field}"))).map(|(_, warning)| warning));
     }
 
     fn publish(&self, progress: &Publisher) {

@@ -112,7 +112,7 @@ impl StepsReader<'_> {
             raw::Format::Name(to) => (to, Vec::new()),
             raw::Format::Full { to, columns } => (to, columns),
         };
-        let step = Convert { name: format!("step {number} (format)"), to: to.into(), columns };
+        let step = Convert::new(format!("step {number} (format)"), to.into(), columns);
         match step.open(&input?).await {
             Ok(instance) => self.input = Some(instance.output().clone()),
             Err(error) => {

@@ -14,7 +14,7 @@ use crate::sample::{Sample, Wanted};
 /// Sets them as the columns of JSON inputs, and returns the steps' warnings about these records.
 /// Invalid records are left for `weir run` to report.
 pub(super) async fn add(inputs: &mut Inputs, source: &mut dyn Source, steps: &Steps) -> Vec<String> {
-    if inputs.window.format != Format::Json && inputs.sinks.format != Format::Json {
+    if inputs.source.format != Format::Json && steps.before.is_empty() && steps.window.is_none() {
         return Vec::new();
     }
     let sample = Sample::read(source, &Wanted { records: 1..=100, waits: false }).await.unwrap_or_default();
@@ -25,7 +25,7 @@ pub(super) async fn add(inputs: &mut Inputs, source: &mut dyn Source, steps: &St
     if inputs.sinks.format == Format::Json {
         inputs.sinks.columns = keys(evaluation.output());
     }
-    evaluation.warnings()
+    evaluation.warnings
 }
 
 fn keys<'a>(records: impl Iterator<Item = &'a Record>) -> Vec<String> {

@@ -107,11 +107,6 @@ impl Adder {
     }
 }
 
-/// The warning about one of [`Adder::missing_fields`].
-pub fn missing_field_warning(field: &str, records: u64) -> String {
-    format!("the window reads the field `{field}`, but no record has it so far ({records} read). Check its spelling and its case")
-}
-
 /// Reads only the times of records, before the first filter.
 #[derive(Debug)]
 pub struct TimeReader {

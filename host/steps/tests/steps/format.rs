@@ -10,7 +10,7 @@ use weir_steps::format::Convert;
 use crate::{JSON, LINES, csv, text};
 
 pub(crate) fn step(to: Format, columns: &[&str]) -> Convert {
-    Convert { name: "format".to_owned(), to, columns: csv(columns).columns }
+    Convert::new("format".to_owned(), to, csv(columns).columns)
 }
 
 /// The result, or the reason of the rejection. A null record behind it must pass.
@@ -44,6 +44,20 @@ async fn each_format_becomes_each_other() {
     }
     assert_eq!(convert(&LINES, step(Json, &[]), b"\xff").await, "the record is not valid UTF-8");
     assert_eq!(convert(table, step(Json, &[]), b"\xff,,").await, "`a` is not valid UTF-8 text");
+}
+
+#[tokio::test]
+async fn a_field_that_no_instance_has_found_is_named_once_after_enough_records() {
+    let step = step(Csv, &["a", "b", "c.d", "prize"]);
+    // Null is a value. A rejected record and a null record do not count.
+    for record in [r#"{"a":null}"#, "1", r#"{"b":1,"c.d":2}"#] {
+        assert_eq!(step.take_warnings(2), [""; 0]);
+        convert(&JSON, step.clone(), record).await;
+    }
+    let warning = "format reads the field `prize`, but no record has it so far (2 read). Check its spelling and its case";
+    assert_eq!(step.take_warnings(2), [warning]);
+    convert(&JSON, step.clone(), "{}").await;
+    assert_eq!(step.take_warnings(1), [""; 0]);
 }
 
 #[tokio::test]

@@ -92,3 +92,22 @@ async fn steps_in_rust_and_python_split_lines_into_words() {
         assert_eq!(letter.value(), b"\xff", "{plugin}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_column_of_format_that_no_record_has_is_named_once() {
+    const WARNING: &str = "step 1 (format) reads the field `prize`, but no record has it so far";
+    let pipeline = Pipeline::new(JSON, "steps: [format: { to: csv, columns: [id, prize] }]");
+    pipeline.append("a", "{\"id\":1,\"price\":2}\n");
+    for command in [&["check", "--connect"][..], &["run"]] {
+        let log = pipeline.ends(command, 0, &[WARNING]).await.stderr;
+        assert_eq!(log.matches("reads the field").count(), 1, "{log}");
+    }
+
+    pipeline.edit("follow: false", "follow: true");
+    pipeline.append("b", "{\"id\":2}\n".repeat(1000));
+    let host = Host::start(&pipeline.config, &[]);
+    host.says(&format!("{WARNING} (1000 read)")).await;
+    host.terminate();
+    let end = host.wait().await;
+    assert_eq!((end.code, end.log.matches(WARNING).count()), (Some(0), 1), "{}", end.log);
+}

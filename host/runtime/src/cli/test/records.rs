@@ -57,7 +57,7 @@ async fn csv_row(fields: &serde_json::Map<String, Json>, columns: &[String]) -> 
     // Other names, because a column's own name may look like a path.
     let names: Vec<String> = (0..columns.len()).map(|index| format!("c{index}")).collect();
     let record = names.iter().zip(columns).map(|(name, column)| (name, fields.get(column).cloned())).collect::<Json>().to_string();
-    let step = Convert { name: String::new(), to: Format::Csv, columns: names };
+    let step = Convert::new(String::new(), Format::Csv, names);
     let mut convert = step.open(&Input { format: Format::Json, columns: Vec::new() }).await?;
     let mut passed = convert.apply(&[Some(record.as_bytes())].into_iter().collect()).await?;
     passed.rejected.pop().map_or_else(|| Ok(passed.values.value(0).map(Vec::from)), |rejection| Err(invalid(rejection.reason)))
