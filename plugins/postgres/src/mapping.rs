@@ -87,7 +87,7 @@ impl Mapping {
             return Ok(());
         }
         let wanted: Vec<_> = self.written.iter().map(|one| one.field.as_str()).collect();
-        Err(format!("it has none of the fields {}", wanted.join(", ")))
+        Err(format!("no field has one of the names {}", wanted.join(", ")))
     }
 
     /// Fails if a record with these fields does not fit.
@@ -123,11 +123,13 @@ impl Mapping {
 /// The message for a CSV header that does not fit the table. It names the likely cause.
 fn misfit(header: &[String], why: &str) -> String {
     let advice = match header {
-        _ if header.iter().any(|name| name.contains([';', '\t', '|'])) => "If the fields are not separated by commas, set `separator`",
-        _ if header.iter().any(|name| name.trim() != name) => "The header has spaces; to rename its fields, set `columns`",
-        _ => "Names are exact. If the first row is a title, remove it; if it is a record, set `header: false` and `columns`",
+        _ if header.iter().any(|name| name.contains([';', '\t', '|'])) => {
+            "If the fields are not separated by commas, set the source's `separator`"
+        }
+        _ if header.iter().any(|name| name.trim() != name) => "The header has spaces; to rename its fields, set the source's `columns`",
+        _ => "Names are exact. If the first row is a title, remove it; if it is a record, give the source `header: false` and `columns`",
     };
-    format!("the CSV header {:?} does not fit: {why}. {advice} at the source", header.join(","))
+    format!("the CSV header {:?} does not fit: {why}. {advice}", header.join(","))
 }
 
 fn is_written(Column { name, fill, not_null, .. }: &Column, config: &Config, may_have_field: bool) -> Result<bool, Error> {

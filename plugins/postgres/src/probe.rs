@@ -32,7 +32,7 @@ pub(crate) fn check(db: &mut Connection, config: &Config, setup: &Setup) -> Resu
     if let Err(why) = mapping.uses(&setup.input.columns) {
         warn!("some of the first records would be rejected: {why}");
     } else if let Err(why) = mapping.reads_any(&setup.input.columns) {
-        warn!("the first record would become a row of only NULL: {why}");
+        warn!("the first records would become rows of only NULL: {why}");
     }
     if db.value("current_setting('fsync') = 'off'")? {
         warn!("the server's fsync is off, so a power failure can lose committed records");

@@ -6,7 +6,7 @@ use weir_tests::database::{Database, MODES};
 use weir_tests::host::says;
 use weir_tests::project::Project;
 
-use crate::rig::{NOTES, RECORDS, Rig};
+use crate::rig::{NOTES, RECORDS, Rig, check};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn fields_match_by_name_or_by_columns_and_null_differs_from_empty() {
@@ -79,6 +79,18 @@ async fn a_missing_or_unknown_field_is_rejected_unless_the_config_allows_it() {
     let mut rig = Rig::new(&db, &json!({ "missing_fields": "set_null", "unknown_fields": "ignore" })).await;
     rig.write(&records, &rejected[2..]).await;
     assert_eq!(rig.rows(), ["(1,)", "(2,two)"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_check_warns_of_json_that_would_become_rows_of_only_null() {
+    const WARNING: &str = "would become rows of only NULL";
+    let db = Database::default();
+    for (table, columns, warns) in [("fits_in_part", "id int, price int", false), ("fits_nowhere", "code int, price int", true)] {
+        let mut keys = db.table(table, columns, "prepared");
+        (keys["missing_fields"], keys["unknown_fields"]) = (json!("set_null"), json!("ignore"));
+        let said = check(&db.sink(&keys), true).await;
+        assert_eq!(said.contains(WARNING), warns, "{said}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
