@@ -14,8 +14,8 @@ pub(super) enum Fields {
     /// No field is needed, so the record is not parsed.
     None,
     Json(Vec<String>),
-    /// The index of each column.
-    Csv(Vec<usize>),
+    /// The index of each column, and the number of fields up to the last of them.
+    Csv(Vec<usize>, usize),
 }
 
 impl Fields {
@@ -26,7 +26,9 @@ impl Fields {
             Format::Csv if !columns.is_empty() => {
                 let unknown = |name| Error::Config(format!("the input has no column `{name}`; its columns are {}", columns.join(", ")));
                 let wanted = names.iter().map(|name| columns.iter().position(|column| column == name).ok_or_else(|| unknown(name)));
-                wanted.collect::<Result<_, _>>().map(Self::Csv)
+                let wanted = wanted.collect::<Result<Vec<_>, _>>()?;
+                let needed = wanted.iter().max().map_or(0, |last| last + 1);
+                Ok(Self::Csv(wanted, needed))
             }
             _ => Err(Error::Config(format!("the field `{first}` needs JSON input, or CSV input with a header"))),
         }
@@ -36,10 +38,13 @@ impl Fields {
     pub(super) fn read<'a>(&self, record: &'a [u8]) -> Result<Vec<Cow<'a, [u8]>>, String> {
         match self {
             Self::None => Ok(Vec::new()),
-            Self::Csv(wanted) => {
-                let needed = wanted.iter().max().map_or(0, |last| last + 1);
-                let fields = csv::fields(record).take(needed).collect::<Result<Vec<_>, _>>()?;
-                Ok(wanted.iter().map(|&index| fields.get(index).cloned().flatten().unwrap_or_default()).collect())
+            Self::Csv(wanted, needed) => {
+                let mut values = vec![Cow::<[u8]>::default(); wanted.len()];
+                for (index, field) in csv::fields(record).take(*needed).enumerate() {
+                    let field = field?.unwrap_or_default();
+                    values.iter_mut().zip(wanted).filter(|(_, wanted)| **wanted == index).for_each(|(value, _)| value.clone_from(&field));
+                }
+                Ok(values)
             }
             Self::Json(names) => {
                 let object = Object::parse(record).ok_or("the record is not a JSON object, so it has no fields for `prefix`")?;
