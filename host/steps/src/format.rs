@@ -1,5 +1,6 @@
 //! The `format` step.
 
+use std::fmt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -26,12 +27,19 @@ const MAX_OUTPUT_BYTES: usize = 1024 * 1024 * 1024;
 ///   Numbers keep their digits, and objects and lists become JSON text. No header is written.
 /// * **To lines:** an object whose only field is the text `message` becomes that text. Other JSON is
 ///   written on one line, and a CSV row stays as it is. A result with a line feed is rejected.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Convert {
     name: String,
     to: Format,
     columns: Vec<String>,
     missing: Arc<MissingFields>,
+}
+
+/// Shows only the settings, which do not change while the step runs.
+impl fmt::Debug for Convert {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Convert").field("name", &self.name).field("to", &self.to).field("columns", &self.columns).finish()
+    }
 }
 
 #[async_trait]

@@ -4,7 +4,7 @@
 //! In reading order: [`Steps`] is a pipeline's list. `chain` applies stateless steps, and `source`
 //! makes their output a source, with the positions of `position`. [`output`] cuts records into
 //! batches. `fields` finds values in records, [`mod@format`] converts records, and [`window`] adds them up.
-//! [`MissingFields`] finds misspelt names in both.
+//! [`MissingFields`] finds misspelt names in the last two.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
