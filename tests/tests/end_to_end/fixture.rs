@@ -135,6 +135,17 @@ impl Orders {
         let read = generated_orders(self.records).await;
         assert_shown_once(&read, &self.emulator, &self.out()).await;
     }
+
+    /// The same after the first host, with one lane, has woken when the last sweep was over. It
+    /// finishes the calls that it was frozen in, so each sink may keep one invisible transaction of
+    /// its generation: see "Transactions that can stay prepared" in docs/guarantees.md.
+    pub(crate) async fn assert_exactly_once_after_a_late_wake(&self) {
+        assert_contents(&generated_orders(self.records).await, &self.emulator, &self.out()).await;
+        let at_doris = [self.emulator.open_labels().await, self.emulator.prepared_labels().await].concat();
+        for left in [at_doris, temporary_files(&self.out())] {
+            assert!(left.len() <= 1 && left.iter().all(|name| name.contains("-g1-")), "{left:?}");
+        }
+    }
 }
 
 /// The YAML of a pipeline `orders` into the table `shop.orders` and the folder `out`.
@@ -166,8 +177,14 @@ pub(crate) async fn generated_orders(records: u64) -> Records {
     read
 }
 
-/// Compares both targets with the input.
+/// Compares both targets with the input, and checks that no transaction is left.
 pub(crate) async fn assert_shown_once(read: &Records, emulator: &Emulator, out: &Path) {
+    assert_contents(read, emulator, out).await;
+    assert_eq!(emulator.unfinished().await, 0, "transactions are left PREPARE or PRECOMMITTED");
+    assert_eq!(temporary_files(out), Vec::<String>::new(), "temporary files are left");
+}
+
+async fn assert_contents(read: &Records, emulator: &Emulator, out: &Path) {
     let exact = Comparison { found: read.len(), missing: 0, duplicated: 0 };
     let mut doris = read.same_hashes();
     emulator.add_visible("shop", "orders", &mut doris).await;
@@ -175,6 +192,4 @@ pub(crate) async fn assert_shown_once(read: &Records, emulator: &Emulator, out: 
     let mut files = read.same_hashes();
     files.add_folder(out, None);
     assert_eq!(read.compare(&files), exact, "in files");
-    assert_eq!(emulator.unfinished().await, 0, "transactions are left PREPARE or PRECOMMITTED");
-    assert_eq!(temporary_files(out), Vec::<String>::new(), "temporary files are left");
 }

@@ -60,10 +60,12 @@ async fn on_sqlite_a_read_lock_stalls_the_host_that_takes_over_until_it_is_relea
     drop(reader);
     let end = second.wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);
+    orders.assert_exactly_once().await;
+
     first.wake();
     let end = first.wait().await;
     assert_eq!(end.code, Some(4), "{}", end.log);
-    orders.assert_exactly_once().await;
+    orders.assert_exactly_once_after_a_late_wake().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -101,7 +103,7 @@ async fn loses_its_locks(table: &str) {
     let end = first.wait().await;
     assert_eq!(end.code, Some(4), "{}", end.log);
     assert!(end.log.contains("error[lease-lost]") || end.log.contains("error[fenced]"), "{}", end.log);
-    orders.assert_exactly_once().await;
+    orders.assert_exactly_once_after_a_late_wake().await;
 }
 
 /// Locks the row until the host waits for it, freezes the host, and releases the row. The frozen

@@ -74,7 +74,7 @@ async fn one_that_was_frozen_while_it_was_busy_decides_nothing_and_calls_nothing
     assert!(after.commit_requests <= before.commit_requests + 1, "{before:?}\n{after:?}");
     assert_eq!(after.abort_requests, before.abort_requests, "it aborted something");
     assert_eq!(after.commits, before.commits, "it committed something");
-    orders.assert_exactly_once().await;
+    orders.assert_exactly_once_after_a_late_wake().await;
 }
 
 async fn one_that_was_frozen_while_it_was_idle_sends_nothing_at_all_although_there_is_something_to_read(database: Database) {
@@ -119,7 +119,7 @@ async fn a_commit_that_it_had_sent_and_that_arrives_when_another_host_has_made_i
     done(second, &orders).await;
 
     wake(first).await;
-    orders.assert_exactly_once().await;
+    orders.assert_exactly_once_after_a_late_wake().await;
 }
 
 async fn a_load_that_it_had_sent_and_that_arrives_within_its_longest_call_is_swept(database: Database) {
@@ -134,5 +134,5 @@ async fn a_load_that_it_had_sent_and_that_arrives_within_its_longest_call_is_swe
     done(second, &orders).await;
 
     wake(first).await;
-    orders.assert_exactly_once().await;
+    orders.assert_exactly_once_after_a_late_wake().await;
 }
