@@ -131,7 +131,7 @@ steps: setup-plugins objects ## Build the plugin for `filter` and `map`: build/s
 guests: example-guests test-guests ## Build the example plugins and the misbehaving test plugins: build/guests, build/test-guests
 example-guests: setup
 	@scripts/build-rust.sh guest-examples build/guests
-	@scripts/build-python.sh guest-examples/count-python wit/since-v0.2.0 plugin build/guests/count-python.wasm
+	@scripts/build-python.sh guest-examples/count-python wit/sink/since-v0.2.0 plugin build/guests/count-python.wasm
 	@scripts/build-python.sh guest-examples/words-python wit/step/since-v0.1.0 step build/guests/words-python.wasm
 	@scripts/build-js.sh guest-examples/count-js count build/guests/count-js.wasm
 test-guests: setup

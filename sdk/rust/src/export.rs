@@ -6,7 +6,7 @@ pub use sink::weir::sink::types::{Description, Need};
 
 #[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated")]
 pub mod sink {
-    wit_bindgen::generate!({ path: "../../wit/since-v0.2.0", world: "plugin", pub_export_macro: true, additional_derives: [PartialEq, Eq] });
+    wit_bindgen::generate!({ path: "../../wit/sink/since-v0.2.0", world: "plugin", pub_export_macro: true, additional_derives: [PartialEq, Eq] });
 }
 
 #[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated")]

@@ -1,31 +1,67 @@
-//! The contract: a released folder never changes, and the one that may still move does not move by
-//! accident.
+//! A released contract never changes.
+
+use std::fs;
+use std::path::{Path, PathBuf};
 
 use weir_protocol::Hash;
 
-#[test]
-fn every_version_of_the_contract_is_the_one_that_was_written_down() {
-    for version in weir_engine::SUPPORTED_CONTRACTS {
-        check(&format!("since-v{version}"));
-    }
-    check("net/since-v0.1.0");
-    check("step/since-v0.1.0");
-    check("timer/since-v0.1.0");
+/// Folders of `wit/` that `make bless` must leave alone, even if their list of hashes is deleted.
+const RELEASED: [&str; 5] = ["net/since-v0.1.0", "sink/since-v0.1.0", "sink/since-v0.2.0", "step/since-v0.1.0", "timer/since-v0.1.0"];
+
+fn wit() -> PathBuf {
+    weir_tests::paths::root().join("wit")
 }
 
-fn check(version: &str) {
-    let folder = weir_tests::paths::root().join(format!("wit/{version}"));
-    let mut names: Vec<_> = std::fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
-    names.retain(|name| name.ends_with(".wit"));
-    names.sort();
-    let hashes: String = names.iter().map(|name| format!("{} {name}\n", Hash::of(&std::fs::read(folder.join(name)).unwrap()))).collect();
-    let expected = folder.join("hashes.txt");
-    if std::env::var_os("BLESS").is_some() {
-        std::fs::write(&expected, &hashes).unwrap();
+#[test]
+fn every_version_of_a_contract_is_the_one_that_was_written_down() {
+    let folders: Vec<PathBuf> = entries(&wit()).iter().filter(|path| path.is_dir()).flat_map(|package| entries(package)).collect();
+    let sinks = weir_engine::SUPPORTED_CONTRACTS.iter().map(|version| format!("sink/since-v{version}"));
+    for known in sinks.chain(RELEASED.map(String::from)) {
+        assert!(folders.contains(&wit().join(&known)), "wit/{known} is missing");
     }
-    let written = std::fs::read_to_string(&expected).unwrap_or_default();
-    assert_eq!(
-        written, hashes,
-        "version {version} of the contract changed. A released one never does; if this one is not and the change is meant, run `make bless`"
-    );
+    for folder in folders {
+        let bless = std::env::var_os("BLESS").is_some() && !RELEASED.iter().any(|released| folder.ends_with(released));
+        assert!(is_unchanged(&folder, bless), "{} changed. Put the change into a new version, and run `make bless`", folder.display());
+    }
+}
+
+#[test]
+fn blessing_does_not_hide_an_edit() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("sink.wit");
+    fs::write(&file, "package a:b;").unwrap();
+    assert!(!is_unchanged(folder.path(), false));
+    assert!(is_unchanged(folder.path(), true));
+    fs::write(&file, "package a:c;").unwrap();
+    assert!(!is_unchanged(folder.path(), true));
+}
+
+#[test]
+fn the_earlier_paths_of_the_sink_contract_still_lead_to_it() {
+    for version in ["since-v0.1.0", "since-v0.2.0"] {
+        assert_eq!(wit().join(version).canonicalize().unwrap(), wit().join("sink").join(version).canonicalize().unwrap());
+    }
+}
+
+/// Compares a folder with its list of hashes. `bless` writes the list only if there is none.
+fn is_unchanged(folder: &Path, bless: bool) -> bool {
+    let line = |file: &PathBuf| format!("{} {}\n", Hash::of(&fs::read(file).unwrap()), file.strip_prefix(folder).unwrap().display());
+    let hashes: String = wit_files(folder).iter().map(line).collect();
+    let list = folder.join("hashes.txt");
+    if bless && !list.exists() {
+        fs::write(&list, &hashes).unwrap();
+    }
+    fs::read_to_string(list).is_ok_and(|written| written == hashes)
+}
+
+fn wit_files(folder: &Path) -> Vec<PathBuf> {
+    let files = entries(folder).into_iter().flat_map(|path| if path.is_dir() { wit_files(&path) } else { vec![path] });
+    files.filter(|path| path.extension().is_some_and(|extension| extension == "wit")).collect()
+}
+
+/// Sorted, and without links.
+fn entries(folder: &Path) -> Vec<PathBuf> {
+    let mut paths: Vec<_> = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).filter(|path| !path.is_symlink()).collect();
+    paths.sort();
+    paths
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-super::guest::guest!("../../wit/since-v0.1.0");
+super::guest::guest!("../../wit/sink/since-v0.1.0");
 
 impl From<wit::Profile> for Profile {
     fn from(from: wit::Profile) -> Self {

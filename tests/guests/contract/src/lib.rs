@@ -4,7 +4,7 @@
 #[allow(missing_docs, unsafe_code, unreachable_pub, clippy::all, reason = "generated code has its own ways")]
 pub mod bindings {
     wit_bindgen::generate!({
-        path: "../../../wit/since-v0.1.0",
+        path: "../../../wit/sink/since-v0.1.0",
         world: "plugin",
         pub_export_macro: true,
         default_bindings_module: "contract::bindings",

@@ -5,7 +5,7 @@ use serde::Deserialize;
 
 #[allow(missing_docs, unsafe_code, unreachable_pub, clippy::all, reason = "generated code has its own ways")]
 mod bindings {
-    wit_bindgen::generate!({ path: "../../../wit/since-v0.2.0", world: "plugin" });
+    wit_bindgen::generate!({ path: "../../../wit/sink/since-v0.2.0", world: "plugin" });
     use super::Component;
     export!(Component);
 }
