@@ -1,21 +1,22 @@
 #!/usr/bin/env bash
-# Builds the plugins of a Cargo workspace: FOLDER/<crate's folder>.wasm for each library that is a cdylib.
+# Builds plugins in Rust: FOLDER/<crate's folder>.wasm for each crate that is a cdylib.
 #
-#   build-rust.sh WORKSPACE FOLDER
+#   build-rust.sh FOLDER CRATE_FOLDER...
 #
-# All workspaces share one target folder, so cargo compiles their common dependencies (mainly the
-# bindings generator) once.
+# The crates must belong to one workspace.
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
-[ $# = 2 ] || die "usage: build-rust.sh WORKSPACE FOLDER"
-workspace=$root/$1
-folder=$root/$2
+[ $# -ge 2 ] || die "usage: build-rust.sh FOLDER CRATE_FOLDER..."
+folder=$root/$1
+shift
 mkdir -p "$folder"
+packages=()
+for crate; do packages+=(--package "$(sed -n '/^name = /{s/.*"\(.*\)"/\1/p;q;}' "$root/$crate/Cargo.toml")"); done
 
 toolchain=$("$root/scripts/setup-wasm.sh")
-cd "$workspace"
+cd "$root/$1"
 # In CI, an outdated lock file is an error. Elsewhere, a developer may be adding a dependency.
-RUSTUP_TOOLCHAIN=$toolchain CARGO_TARGET_DIR=$cache/guest-target \
-  cargo build --release --target wasm32-wasip2 ${CI:+--locked} --message-format json-render-diagnostics |
+RUSTUP_TOOLCHAIN=$toolchain CARGO_TARGET_DIR=$plugin_objects \
+  cargo build --release --target wasm32-wasip2 "${packages[@]}" ${CI:+--locked} --message-format json-render-diagnostics |
   python3 "$root/scripts/collect-components.py" "$folder"

@@ -3,8 +3,12 @@
 
 # shellcheck disable=SC2034 # for the scripts that source this
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-# Toolchains, builders and compiled crates: slow to build, but safe to delete.
+# Toolchains, builders and servers: slow to build, but safe to delete.
 cache=${WEIR_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/weir}
+# Compiled crates. The Makefile moves them into the cache folder if the user sets WEIR_CACHE.
+objects=${CARGO_TARGET_DIR:-$root/target}
+# shellcheck disable=SC2034 # for the scripts that source this
+plugin_objects=$objects/plugins
 me=$(basename "$0" .sh)
 mkdir -p "$cache"
 

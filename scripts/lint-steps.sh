@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Checks the formatting of steps/, and lints it for WebAssembly. Clippy runs inside a build, which
+# Checks the formatting of plugins/vrl, and lints it for WebAssembly. Clippy runs inside a build, which
 # reuses the objects of `make steps`. `cargo clippy` would check all of VRL's dependencies again.
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
-cd "$root/steps"
+cd "$root/plugins/vrl"
 cargo fmt --check
-export CARGO_TARGET_DIR=$cache/guest-target
+export CARGO_TARGET_DIR=$plugin_objects
 if [ "$("$root/scripts/setup-wasm.sh")" = "$cache/wasm-toolchain" ]; then
   # The fallback toolchain has no clippy, so lint for this machine.
   cargo clippy --release --target "$(rustc --print host-tuple)" ${CI:+--locked} -- -D warnings

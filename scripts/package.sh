@@ -37,17 +37,17 @@ gzip -9n "$tree"/share/man/man1/*
 build/weir completions bash > "$tree/share/bash-completion/completions/weir"
 build/weir completions zsh > "$tree/share/zsh/vendor-completions/_weir"
 build/weir completions fish > "$tree/share/fish/vendor_completions.d/weir.fish"
-cp -r --parents ./*.md LICENSE docs wit {plugins,plugins/*,sdk/rust,steps/*,examples,guest-examples,guest-examples/*,tests,tests/*}/README.md examples/*/*.{yaml,csv,jsonl,sql} "$doc"
+cp -r --parents ./*.md LICENSE docs wit {plugins,plugins/*,sdk/rust,examples,guest-examples,guest-examples/*,tests,tests/*}/README.md examples/*/*.{yaml,csv,jsonl,sql} "$doc"
 
 # cargo-about reads the manifests of crates for other systems, too.
 cargo fetch --locked --quiet
 cargo fetch --locked --quiet --manifest-path plugins/Cargo.toml
-cargo fetch --locked --quiet --manifest-path steps/Cargo.toml
+cargo fetch --locked --quiet --manifest-path plugins/vrl/Cargo.toml
 licenses packaging/about.toml --manifest-path host/runtime/Cargo.toml --target "$(rustc --print host-tuple)" > "$doc/licenses/host.txt"
 licenses packaging/about.toml --manifest-path plugins/Cargo.toml --workspace --target wasm32-wasip2 > "$doc/licenses/sinks.txt"
 # vrl.wasm links no crate's C library, so read only each crate's top folder. That saves a minute.
 { echo 'max-depth = 1'; cat packaging/about.toml; } > build/steps/about.toml
-licenses build/steps/about.toml --manifest-path steps/Cargo.toml --workspace --target wasm32-wasip2 > "$doc/licenses/vrl.txt"
+licenses build/steps/about.toml --manifest-path plugins/vrl/Cargo.toml --workspace --target wasm32-wasip2 > "$doc/licenses/vrl.txt"
 cp "$(rustc --print sysroot)/share/doc/rust/COPYRIGHT-library.html" "$doc/licenses/rust-std.html"
 
 name=$(build/weir --version | tr ' ' -)-$(uname -m)-linux

@@ -139,6 +139,6 @@ find "$work/std/target/$target/release" -name '*.rlib' ! -name '*std_for_guests*
 
 # Cargo would not rebuild crates compiled against an earlier standard library of the same rustc
 # version, so delete them.
-rm -rf "$cache/guest-target/$target"
+rm -rf "${plugin_objects:?}/$target"
 stamp > "$dir/stamp"
 say "done"

@@ -21,7 +21,7 @@ fn main() {
 }
 
 fn build() -> Result<()> {
-    // Relative paths, because all checkouts share one target folder.
+    // Relative paths, because checkouts can share one target folder.
     let root = Path::new("../..");
     let sources = SINKS.map(|name| format!("plugins/{name}"));
     for input in sources.iter().map(String::as_str).chain(["plugins/Cargo.toml", "plugins/Cargo.lock", "sdk", "wire", "wit", "docs/errors"])
@@ -29,8 +29,8 @@ fn build() -> Result<()> {
         println!("cargo::rerun-if-changed={}", root.join(input).display());
     }
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo did not set OUT_DIR")?);
-    // The outer cargo holds the lock of its own target folder. The Makefile names the folder that
-    // it uses for all plugins.
+    // The outer cargo holds the lock of its own target folder. `.cargo/config.toml` and the Makefile
+    // name one folder for all builds of plugins.
     let target_folder = env::var_os("WEIR_PLUGIN_TARGET_DIR").map_or_else(|| out.join("target"), PathBuf::from);
     compile(&root.join("plugins"), &target_folder)?;
 
@@ -56,6 +56,7 @@ fn build() -> Result<()> {
 fn compile(workspace: &Path, target_folder: &Path) -> Result<()> {
     let mut cargo = Command::new(env::var_os("CARGO").ok_or("cargo did not set CARGO")?);
     cargo.current_dir(workspace).args(["build", "--release", "--locked", "--target", TARGET, "--target-dir"]).arg(target_folder);
+    cargo.args(SINKS.iter().map(|name| format!("--package=weir-plugin-{name}")));
     cargo.env("RUSTC", compiler()?).env("CARGO_BUILD_BUILD_DIR", target_folder);
     // These are meant for the host.
     for variable in ["CARGO_ENCODED_RUSTFLAGS", "RUSTFLAGS", "RUSTC_WORKSPACE_WRAPPER", "CLIPPY_ARGS"] {

@@ -14,7 +14,7 @@ test_contents() {
   [[ $(readelf -S build/package/tree/bin/weir) != *.symtab* ]]
   credits host.txt -p weir
   credits sinks.txt --manifest-path plugins/Cargo.toml --target wasm32-wasip2
-  credits vrl.txt --manifest-path steps/Cargo.toml --target wasm32-wasip2
+  credits vrl.txt --manifest-path plugins/vrl/Cargo.toml --target wasm32-wasip2
 }
 
 # Fails unless a file of licences names every linked crate.

@@ -16,7 +16,7 @@ pub fn binary(name: &str) -> PathBuf {
             return candidate;
         }
     }
-    let how = if name == "weir-faults" { "make faults" } else { "make build" };
+    let how = if name == "weir-faults" { "make faults" } else { "make dev" };
     panic!("the binary {name} is not built; run `{how}` first")
 }
 

@@ -10,7 +10,7 @@ use weir_tests::kafka::Kafka;
 use weir_tests::paths;
 use weir_tests::project::Project;
 
-use crate::verification::{components, sink_cases, verify};
+use crate::conformance::verification::{components, sink_cases, verify};
 
 /// What this file and `steps.rs` test. A component that is missing here fails a test below.
 const PLUGINS: &[&str] = &["doris", "file", "kafka", "postgres"];

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use weir_tests::paths;
 use weir_tests::project::Project;
 
-use crate::verification::{Verification, sink_cases, verify};
+use crate::conformance::verification::{Verification, sink_cases, verify};
 
 /// What is broken, as `tests/guests/README.md` names it, and the cases that must notice. Every case
 /// of the suite is in here.

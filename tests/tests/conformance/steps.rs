@@ -5,7 +5,7 @@ use std::path::Path;
 use weir_tests::paths;
 use weir_tests::project::Project;
 
-use crate::verification::{Verification, components, step_cases, verify};
+use crate::conformance::verification::{Verification, components, step_cases, verify};
 
 const HEADER: &str = "a-step-opens-before-the-csv-header-is-read";
 

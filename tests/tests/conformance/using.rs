@@ -3,7 +3,7 @@
 use weir_tests::paths;
 use weir_tests::project::Project;
 
-use crate::verification::{Verification, verify};
+use crate::conformance::verification::{Verification, verify};
 
 const CASE: &str = "a-commit-again-from-the-same-instance-is-already-committed";
 

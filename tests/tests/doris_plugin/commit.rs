@@ -7,7 +7,7 @@ use serde_json::json;
 use weir_protocol::{CommitPermit, Transaction, Verdict};
 use weir_records::{InstanceState, codes};
 
-use crate::rig::{DB, DIALECTS, Rig, TABLE, lines, orders};
+use crate::doris_plugin::rig::{DB, DIALECTS, Rig, TABLE, lines, orders};
 
 /// A decided epoch of ten rows.
 async fn decided(rig: &mut Rig) -> (Transaction, CommitPermit) {

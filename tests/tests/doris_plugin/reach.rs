@@ -7,7 +7,7 @@ use serde_json::json;
 use weir_protocol::Verdict;
 use weir_records::{AbortAnswer, codes};
 
-use crate::rig::{DIALECTS, NOBODY, Rig, csv, json_lines, lines, orders};
+use crate::doris_plugin::rig::{DIALECTS, NOBODY, Rig, csv, json_lines, lines, orders};
 
 fn any() -> SocketAddr {
     SocketAddr::from((Ipv4Addr::LOCALHOST, 0))

@@ -6,7 +6,7 @@ use doris_emulator::{Fault, FaultName, TransactionState};
 use serde_json::json;
 use weir_records::{AbortAnswer, codes};
 
-use crate::rig::{DIALECTS, Rig, lines, orders};
+use crate::doris_plugin::rig::{DIALECTS, Rig, lines, orders};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_fault_of_an_abort_ends_in_nothing_left() {

@@ -7,7 +7,7 @@ use weir_protocol::Fault as AtFault;
 use weir_protocol::Verdict;
 use weir_records::codes;
 
-use crate::rig::{DB, DIALECTS, PATIENCE, Rig, TABLE, bare, csv, json_lines, lines, orders, rows};
+use crate::doris_plugin::rig::{DB, DIALECTS, PATIENCE, Rig, TABLE, bare, csv, json_lines, lines, orders, rows};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_epoch_is_invisible_until_it_is_committed() {

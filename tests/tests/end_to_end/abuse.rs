@@ -11,7 +11,7 @@ use weir_tests::host::{Host, eventually};
 use weir_tests::paths;
 use weir_tests::project::Project;
 
-use crate::operators::visible;
+use crate::end_to_end::operators::visible;
 
 /// One badly behaved pipeline: its name, its plugin's config, its limits, and the code that it must
 /// end with.

@@ -6,7 +6,7 @@ use weir_tests::emulator::Emulator;
 use weir_tests::host::{Host, weir};
 use weir_tests::project::Project;
 
-use crate::fixture::orders_config;
+use crate::end_to_end::fixture::orders_config;
 
 pub(crate) fn utf16(text: &str) -> Vec<u8> {
     text.encode_utf16().flat_map(u16::to_le_bytes).collect()

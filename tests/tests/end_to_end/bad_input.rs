@@ -9,7 +9,7 @@ use weir_tests::emulator::{Emulator, ORDERS_COLUMNS};
 use weir_tests::host::Host;
 use weir_tests::project::Project;
 
-use crate::fixture::{assert_shown_once, orders_config};
+use crate::end_to_end::fixture::{assert_shown_once, orders_config};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_line_that_is_no_utf8_stops_the_pipeline_and_names_its_place_and_after_mending_nothing_is_lost() {

@@ -6,7 +6,7 @@ use weir_tests::host::{Host, eventually};
 use weir_tests::project::Project;
 use weir_tests::{paths, pipeline};
 
-use crate::fixture::{Orders, assert_shown_once, generated_orders, orders_config};
+use crate::end_to_end::fixture::{Orders, assert_shown_once, generated_orders, orders_config};
 
 /// Room for a ledger, and not for much more.
 const LEDGER_DISK: u64 = 16 << 20;

@@ -9,8 +9,8 @@ use weir_tests::compare::Comparison;
 use weir_tests::host::{Host, HostEnd, eventually};
 use weir_tests::other_program::into_one_file;
 
-use crate::fixture::{Orders, generated_orders};
-use crate::frozen_in_write::freeze_without_locks;
+use crate::end_to_end::fixture::{Orders, generated_orders};
+use crate::end_to_end::frozen_in_write::freeze_without_locks;
 
 const RECORDS: u64 = 400_000;
 /// What a SQLite ledger consists of while it is in use.

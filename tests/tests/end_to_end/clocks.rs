@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use weir_tests::host::{Host, eventually};
 
-use crate::fixture::{Database, Orders, SHORT_LEASE, on_both_databases};
-use crate::frozen_in_write::freeze_without_locks;
-use crate::zombie::taken_over;
+use crate::end_to_end::fixture::{Database, Orders, SHORT_LEASE, on_both_databases};
+use crate::end_to_end::frozen_in_write::freeze_without_locks;
+use crate::end_to_end::zombie::taken_over;
 
 on_both_databases! {
     hosts_whose_clocks_are_an_hour_off_and_are_set_back_and_forward_neither_take_over_early_nor_late,

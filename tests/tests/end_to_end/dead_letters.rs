@@ -11,7 +11,7 @@ use weir_tests::letters::{Letter, cut_off, garbled, poisoned};
 use weir_tests::project::Project;
 use weir_tests::{paths, pipeline as yaml};
 
-use crate::letters::{Pipeline, write_orders};
+use crate::end_to_end::letters::{Pipeline, write_orders};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn three_poisoned_rows_in_a_million_are_found_while_the_host_is_killed_again_and_again() {

@@ -12,7 +12,7 @@ use weir_tests::compare::{Comparison, Records, temporary_files};
 use weir_tests::host::{Host, eventually};
 use weir_tests::{orders, paths};
 
-use crate::fixture::{Database, Orders};
+use crate::end_to_end::fixture::{Database, Orders};
 
 /// Records of most runs, a few thousand in an epoch.
 const RECORDS: u64 = 24_000;

@@ -12,7 +12,7 @@ use weir_tests::host::Host;
 use weir_tests::letters::{cut_off, poisoned, visible_in_folder};
 use weir_tests::pipeline;
 
-use crate::letters::{Pipeline, write_orders};
+use crate::end_to_end::letters::{Pipeline, write_orders};
 
 const SOURCE: &str = "file: { path: in/a.jsonl, format: json, validate: true }";
 /// Orders in the input.

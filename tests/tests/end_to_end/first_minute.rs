@@ -11,7 +11,7 @@ use weir_tests::host::eventually;
 use weir_tests::paths;
 use weir_tests::project::Project;
 
-use crate::fixture::generated_orders;
+use crate::end_to_end::fixture::generated_orders;
 
 fn weir(project: &Project, arguments: &str) -> Command {
     let mut command = Command::new(paths::binary("weir"));

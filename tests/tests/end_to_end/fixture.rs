@@ -41,13 +41,13 @@ macro_rules! on_both_databases {
         mod on_sqlite {
             $(#[tokio::test(flavor = "multi_thread")]
             async fn $scenario() {
-                super::$scenario($crate::fixture::Database::Sqlite).await;
+                super::$scenario($crate::end_to_end::fixture::Database::Sqlite).await;
             })+
         }
         mod on_postgres {
             $(#[tokio::test(flavor = "multi_thread")]
             async fn $scenario() {
-                super::$scenario($crate::fixture::Database::Postgres).await;
+                super::$scenario($crate::end_to_end::fixture::Database::Postgres).await;
             })+
         }
     };

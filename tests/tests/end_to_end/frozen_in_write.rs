@@ -7,7 +7,7 @@ use weir_tests::other_program::Lock;
 use weir_tests::postgres::Session;
 use weir_tests::sqlite_locks;
 
-use crate::fixture::{Database, Orders};
+use crate::end_to_end::fixture::{Database, Orders};
 
 /// Orders that take some ten seconds.
 async fn long(database: Database, checkpoint: &str) -> Orders {

@@ -10,7 +10,7 @@ use weir_tests::orders;
 use weir_tests::paths;
 use weir_tests::project::Project;
 
-use crate::fixture::Orders;
+use crate::end_to_end::fixture::Orders;
 
 /// Orders in some 40 MiB, enough for two ranges.
 const LARGE: u64 = 400_000;

@@ -2,7 +2,7 @@
 
 use weir_tests::host::{Host, eventually};
 
-use crate::fixture::{Database, Orders, on_both_databases};
+use crate::end_to_end::fixture::{Database, Orders, on_both_databases};
 
 on_both_databases! {
     a_second_host_that_may_not_wait_is_refused_at_once_and_told_who_holds_the_ledger,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use weir_tests::host::{Host, eventually};
 use weir_tests::postgres::{Server, Session, url_of_new_schema, with_schema};
 
-use crate::fixture::{Orders, SHORT_LEASE};
+use crate::end_to_end::fixture::{Orders, SHORT_LEASE};
 
 /// How long the database is gone, in seconds, which is longer than the hosts' lease.
 /// `WEIR_TEST_OUTAGE_S` can make it minutes.

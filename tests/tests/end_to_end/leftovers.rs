@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use doris_emulator::{Fault, FaultName};
 use weir_tests::host::{Host, eventually};
 
-use crate::fixture::Orders;
+use crate::end_to_end::fixture::Orders;
 
 /// How long a request to Doris may be on its way.
 const SETTLE: Duration = Duration::from_secs(8);

@@ -7,7 +7,7 @@ use weir_tests::paths;
 use weir_tests::pipeline::edit;
 use weir_tests::project::Project;
 
-use crate::fixture::files_config;
+use crate::end_to_end::fixture::files_config;
 
 /// Their slices would not fit into one decision.
 const FILES: u64 = 13_000;

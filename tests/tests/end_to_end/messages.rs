@@ -6,8 +6,8 @@ use std::os::unix::fs::symlink;
 use weir_tests::host::{Host, weir};
 use weir_tests::project::Project;
 
-use crate::as_saved::utf16;
-use crate::fixture::{files_config, files_show};
+use crate::end_to_end::as_saved::utf16;
+use crate::end_to_end::fixture::{files_config, files_show};
 
 /// The output of `echo '{}' | gzip`.
 const GZIP: &[u8] = b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03\xab\xae\xe5\x02\x00\x06\xb0\xa1\xdd\x03\x00\x00\x00";

@@ -9,7 +9,7 @@ use weir_tests::host::{Host, eventually, weir};
 use weir_tests::paths;
 use weir_tests::project::Project;
 
-use crate::fixture::{Orders, generated_orders};
+use crate::end_to_end::fixture::{Orders, generated_orders};
 
 /// A change of the configuration, and what the refusal must say of it.
 struct Change {

@@ -2,7 +2,7 @@
 
 use weir_tests::host::{Host, eventually};
 
-use crate::fixture::{Orders, generated_orders, orders_config};
+use crate::end_to_end::fixture::{Orders, generated_orders, orders_config};
 use weir_tests::compare::{Comparison, Records};
 use weir_tests::project::Project;
 

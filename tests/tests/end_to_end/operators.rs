@@ -9,8 +9,8 @@ use weir_tests::paths;
 use weir_tests::pipeline::edit;
 use weir_tests::project::Project;
 
-use crate::admin::{get, serve_admin};
-use crate::fixture::{Orders, generated_orders};
+use crate::end_to_end::admin::{get, serve_admin};
+use crate::end_to_end::fixture::{Orders, generated_orders};
 
 fn json(text: &str) -> Value {
     serde_json::from_str(text).unwrap()
@@ -266,7 +266,7 @@ async fn a_check_that_connects_tells_what_targets_say_and_writes_nothing() {
 async fn a_check_that_connects_names_a_target_that_is_down() {
     let project = Project::default();
     let emulator = weir_tests::emulator::Emulator::start(&project.folder("doris")).await;
-    let config = crate::fixture::orders_config(&project, &emulator, "generate: { records: 10 }", "interval: 5s");
+    let config = crate::end_to_end::fixture::orders_config(&project, &emulator, "generate: { records: 10 }", "interval: 5s");
     drop(emulator);
     let down = weir(&config, &["check", "--connect"]).await;
     assert_eq!(down.code, Some(8), "{down:?}");

@@ -9,8 +9,8 @@ use weir_tests::host::{Host, eventually};
 use weir_tests::project::Project;
 use weir_tests::{paths, pipeline};
 
-use crate::fixture::Orders;
-use crate::operators::visible;
+use crate::end_to_end::fixture::Orders;
+use crate::end_to_end::operators::visible;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_csv_file_that_was_read_and_taken_away_is_visible_although_no_other_tells_the_columns() {

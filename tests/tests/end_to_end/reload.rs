@@ -6,8 +6,8 @@ use weir_tests::host::{Host, eventually, signal, weir};
 use weir_tests::moments::Moments;
 use weir_tests::pipeline::edit;
 
-use crate::admin::{get, metric, serve_admin};
-use crate::fixture::Orders;
+use crate::end_to_end::admin::{get, metric, serve_admin};
+use crate::end_to_end::fixture::Orders;
 
 const PIPELINES: &str = "pipelines:\n";
 const WITH_SECOND: &str = "pipelines:\n  second: { source: { generate: { rate: 100 } }, sinks: { files: \

@@ -14,8 +14,8 @@ use weir_tests::pipeline::{Orders, letters_into_doris};
 use weir_tests::project::Project;
 use weir_tests::{orders, paths};
 
-use crate::fixture::{assert_shown_once, orders_config};
-use crate::letters::write_orders;
+use crate::end_to_end::fixture::{assert_shown_once, orders_config};
+use crate::end_to_end::letters::write_orders;
 
 /// Records of the input: many epochs.
 const RECORDS: u64 = 60_000;
@@ -168,7 +168,7 @@ async fn a_transaction_aborted_by_hand_while_the_host_runs_is_filled_anew_and_ra
     let end = host.wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);
     assert!(end.log.contains("before the time for which it keeps one"), "{}", end.log);
-    assert_shown_once(&crate::fixture::generated_orders(RECORDS).await, &emulator, &project.join("out")).await;
+    assert_shown_once(&crate::end_to_end::fixture::generated_orders(RECORDS).await, &emulator, &project.join("out")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,7 +4,7 @@ use weir_tests::host::{Host, eventually, weir};
 use weir_tests::pipeline::edit;
 use weir_tests::project::Project;
 
-use crate::fixture::{files_config, files_show};
+use crate::end_to_end::fixture::{files_config, files_show};
 
 const FOLLOWED: &str = "file: { path: '*.jsonl', format: json, follow: true }";
 

@@ -10,7 +10,7 @@ use weir_tests::other_program::Lock;
 use weir_tests::paths;
 use weir_tests::project::Project;
 
-use crate::fixture::{Orders, assert_shown_once, orders_config};
+use crate::end_to_end::fixture::{Orders, assert_shown_once, orders_config};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sigterm_finishes_the_epoch_and_what_was_read_is_visible() {

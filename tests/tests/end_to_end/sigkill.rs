@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use weir_tests::host::{Host, eventually};
 use weir_tests::moments::Moments;
 
-use crate::fixture::Orders;
+use crate::end_to_end::fixture::Orders;
 
 const RECORDS: u64 = 300_000;
 /// Those that are killed would have to read for a hundred seconds to come to the end.

@@ -2,7 +2,7 @@
 
 use weir_tests::host::{Host, eventually};
 
-use crate::fixture::{Database, Orders, on_both_databases};
+use crate::end_to_end::fixture::{Database, Orders, on_both_databases};
 
 on_both_databases! {
     a_second_host_says_once_who_holds_the_ledger_and_goes_on_when_that_one_ends,

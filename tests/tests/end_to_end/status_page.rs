@@ -5,8 +5,8 @@ use weir_tests::letters::poisoned;
 use weir_tests::orders;
 use weir_tests::pipeline::edit;
 
-use crate::admin::{get, metric, serve_admin};
-use crate::letters::Pipeline;
+use crate::end_to_end::admin::{get, metric, serve_admin};
+use crate::end_to_end::letters::Pipeline;
 
 const FOLLOWED: &str = "file: { path: in/*.jsonl, format: json, follow: true }";
 

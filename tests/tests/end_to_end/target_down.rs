@@ -3,7 +3,7 @@
 use doris_emulator::{Fault, FaultName};
 use weir_tests::host::{Host, eventually};
 
-use crate::fixture::Orders;
+use crate::end_to_end::fixture::Orders;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_target_that_is_down_stalls_the_pipeline_after_two_epochs_and_loses_nothing() {

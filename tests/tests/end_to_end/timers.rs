@@ -8,7 +8,7 @@ use weir_tests::paths;
 use weir_tests::pipeline::edit;
 use weir_tests::project::Project;
 
-use crate::admin::{get, serve_admin};
+use crate::end_to_end::admin::{get, serve_admin};
 
 const QUEUE: &str = "out/.weir-queue/orders.archive";
 const FOLLOW: &str = ", follow: true, poll: 50ms";

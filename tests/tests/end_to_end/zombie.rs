@@ -7,8 +7,8 @@ use doris_emulator::{Fault, FaultName, Traffic};
 use weir_tests::compare::Records;
 use weir_tests::host::{Host, HostEnd, eventually};
 
-use crate::fixture::{Database, Orders, SHORT_CALL, SHORT_LEASE, assert_shown_once, on_both_databases};
-use crate::frozen_in_write::freeze_without_locks;
+use crate::end_to_end::fixture::{Database, Orders, SHORT_CALL, SHORT_LEASE, assert_shown_once, on_both_databases};
+use crate::end_to_end::frozen_in_write::freeze_without_locks;
 
 on_both_databases! {
     one_that_was_frozen_while_it_was_busy_decides_nothing_and_calls_nothing_more,

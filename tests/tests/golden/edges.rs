@@ -83,7 +83,7 @@ fn crates_depend_on_each_other_only_as_the_picture_says() {
 /// A lock file lists every dependency, however deep.
 #[test]
 fn no_workspace_of_plugins_depends_on_the_host() {
-    for workspace in ["plugins", "steps", "guest-examples", "tests/guests"] {
+    for workspace in ["plugins", "plugins/vrl"] {
         let lock = std::fs::read_to_string(weir_tests::paths::root().join(workspace).join("Cargo.lock")).unwrap();
         for (name, _) in ALLOWED.iter().filter(|(name, _)| *name != "weir-kafka") {
             assert!(!lock.contains(&format!("name = \"{name}\"")), "{workspace} depends on {name}; it may share only wit/ and wire/");
@@ -119,7 +119,7 @@ fn the_pipelines_keep_out_wasmtime_sql_sockets_and_yaml() {
     let tree = String::from_utf8(output.stdout).unwrap();
     let all: BTreeSet<&str> = tree.lines().filter_map(|line| line.split(' ').next()).collect();
     assert!(all.contains("weir-ledger"), "{tree}");
-    let kept_out = ["wasmtime", "sqlx", "sqlx-core", "hyper", "miette", "serde-saphyr", "notify", "weir-sources", "weir-engine"];
+    let kept_out = ["wasmtime", "sqlx", "sqlx-core", "hyper", "miette", "granit-parser", "notify", "weir-sources", "weir-engine"];
     assert!(kept_out.iter().all(|name| !all.contains(name)), "{all:?}");
 }
 

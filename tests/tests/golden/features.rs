@@ -1,4 +1,4 @@
-//! `make build` and `make test` must share their objects. One different feature makes cargo compile
+//! The commands of one profile must share their objects. One different feature makes cargo compile
 //! every crate above it again, which can take ten minutes.
 
 use std::collections::BTreeSet;
@@ -13,7 +13,22 @@ fn crates_with_features(selection: &[&str]) -> BTreeSet<String> {
 }
 
 #[test]
-fn the_host_has_the_same_features_alone_as_in_the_workspace() {
-    let alone = crates_with_features(&["-p", "weir", "-p", "doris-emulator", "--edges=normal,build"]);
-    assert_eq!(&alone - &crates_with_features(&["--workspace"]), BTreeSet::new());
+fn the_demo_has_the_same_features_as_the_tests() {
+    let demo = crates_with_features(&["--workspace", "--edges=normal,build"]);
+    assert_eq!(&demo - &crates_with_features(&["--workspace"]), BTreeSet::new());
+}
+
+#[test]
+fn the_host_has_the_same_features_alone_as_beside_the_benchmark() {
+    let alone = crates_with_features(&["-p", "weir", "--edges=normal,build"]);
+    let beside =
+        crates_with_features(&["-p", "weir", "-p", "doris-emulator", "-p", "weir-tests", "-p", "weir-bench", "--edges=normal,build"]);
+    assert_eq!(&alone - &beside, BTreeSet::new());
+}
+
+#[test]
+fn the_clock_of_tests_does_not_ship() {
+    let shipped = crates_with_features(&["-p", "weir", "-p", "doris-emulator", "--edges=normal"]);
+    let tokio = shipped.iter().find(|line| line.starts_with("tokio v")).unwrap();
+    assert!(!tokio.contains("test-util"), "{tokio}");
 }

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use weir_tests::host::weir;
 use weir_tests::kafka::{Kafka, Pipe, Record, unique_name};
 
-use crate::says;
+use crate::kafka::says;
 
 static SECURE: LazyLock<Kafka> = LazyLock::new(|| Kafka::start(&["--secure"]));
 const CA: &str = "ca_file: ca.pem";

@@ -7,8 +7,8 @@ use weir_records::{CommitProblem, codes};
 use weir_tests::host::{Host, eventually};
 use weir_tests::kafka::{Kafka, Pipe, Record};
 
-use crate::rig::{RECORDS, Rig};
-use crate::says;
+use crate::kafka::rig::{RECORDS, Rig};
+use crate::kafka::says;
 
 /// The exit code of a stopped pipeline.
 const STOPPED: i32 = 5;

@@ -3,7 +3,7 @@
 use weir_tests::host::{Host, eventually, weir};
 use weir_tests::kafka::{Kafka, Pipe, Record, unique_name};
 
-use crate::says;
+use crate::kafka::says;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_committed_records_before_the_oldest_open_transaction_are_read() {

@@ -12,8 +12,8 @@ use weir_tests::bench::bare;
 use weir_tests::host::eventually;
 use weir_tests::kafka::{Kafka, Record};
 
-use crate::proxy;
-use crate::rig::{RECORDS, Rig};
+use crate::kafka::proxy;
+use crate::kafka::rig::{RECORDS, Rig};
 
 async fn commits_aborts_and_fences(kafka: &Kafka) {
     let mut rig = Rig::prepared(kafka).await;

@@ -8,8 +8,8 @@ use weir_tests::bench::bare;
 use weir_tests::kafka::{Kafka, Pipe, Record, unique_name};
 use weir_tests::{letters, pipeline};
 
-use crate::rig::Rig;
-use crate::{proxy, says};
+use crate::kafka::rig::Rig;
+use crate::kafka::{proxy, says};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn keys_timestamps_headers_tombstones_and_partitions_arrive_as_they_were() {

@@ -7,7 +7,7 @@ use weir_tests::host::says;
 use weir_tests::postgres::Server;
 use weir_tests::project::Project;
 
-use crate::rig::{NOTES, RECORDS, ROWS, Rig, check, login};
+use crate::postgres_plugin::rig::{NOTES, RECORDS, ROWS, Rig, check, login};
 
 const SOURCE: &str = "generate: { records: 3000 }";
 

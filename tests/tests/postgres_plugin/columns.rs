@@ -6,7 +6,7 @@ use weir_tests::database::{Database, MODES};
 use weir_tests::host::says;
 use weir_tests::project::Project;
 
-use crate::rig::{NOTES, RECORDS, Rig, check};
+use crate::postgres_plugin::rig::{NOTES, RECORDS, Rig, check};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn fields_match_by_name_or_by_columns_and_null_differs_from_empty() {

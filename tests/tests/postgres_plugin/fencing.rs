@@ -10,7 +10,7 @@ use weir_tests::database::{Database, MODES};
 use weir_tests::host::{eventually, says};
 use weir_tests::moments::Moments;
 
-use crate::rig::{NOTES, RECORDS, ROWS, Rig, check, login};
+use crate::postgres_plugin::rig::{NOTES, RECORDS, ROWS, Rig, check, login};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_label_that_is_aborted_while_its_writer_sends_never_shows_up_and_other_writers_go_on() {

@@ -9,7 +9,7 @@ use weir_tests::bench::bare;
 use weir_tests::database::Database;
 use weir_tests::host::{eventually, says};
 
-use crate::rig::{NOTES, RECORDS, Rig};
+use crate::postgres_plugin::rig::{NOTES, RECORDS, Rig};
 
 const LATER: [&str; 2] = [r#"{"id":2,"note":"later"}"#, r#"{"id":3,"note":"later"}"#];
 

@@ -5,7 +5,7 @@ use weir_protocol::Verdict::{AlreadyCommitted, Committed, Lost, Unknown};
 use weir_tests::database::{Database, MODES};
 use weir_tests::host::eventually;
 
-use crate::rig::{NOTES, RECORDS, ROWS, Rig, check, login};
+use crate::postgres_plugin::rig::{NOTES, RECORDS, ROWS, Rig, check, login};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn begin_creates_the_table_in_its_own_transaction_and_open_creates_nothing() {

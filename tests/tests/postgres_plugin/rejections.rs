@@ -8,7 +8,7 @@ use weir_tests::host::says;
 use weir_tests::project::Project;
 use weir_tests::{letters, pipeline};
 
-use crate::rig::{JSON_FILE, NOTES, Rig};
+use crate::postgres_plugin::rig::{JSON_FILE, NOTES, Rig};
 
 /// Records whose line feeds must not confuse the server's line numbers.
 fn records(ids: impl IntoIterator<Item = u32>) -> Vec<String> {

@@ -6,7 +6,7 @@ use weir_tests::database::{Database, MODES};
 use weir_tests::host::says;
 use weir_tests::postgres::Server;
 
-use crate::rig::{JSON_FILE, NOTES, RECORDS, ROWS, Rig, check, project};
+use crate::postgres_plugin::rig::{JSON_FILE, NOTES, RECORDS, ROWS, Rig, check, project};
 
 const PARTITIONED: &str = "create table orders (id int, note text) partition by range (id)";
 

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use weir_tests::database::Database;
 
-use crate::rig::Rig;
+use crate::postgres_plugin::rig::Rig;
 
 /// A column's type, a JSON value, and the stored text or a part of the reason for its rejection.
 const CASES: &[(&str, &str, Result<&str, &str>)] = &[

@@ -7,7 +7,7 @@ use weir_tests::database::{Database, MODES, PREPARED_SLOTS};
 use weir_tests::host::{eventually, says};
 use weir_tests::postgres::Server;
 
-use crate::rig::{NOTES, ROWS, Rig, check};
+use crate::postgres_plugin::rig::{NOTES, ROWS, Rig, check};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_is_invisible_until_its_commit_and_ends_once() {

@@ -4,8 +4,8 @@
 
 use std::collections::HashMap;
 
+use granit_parser::{Event, Parser, ScalarStyle, ScanError, Span, Tag};
 use serde_json::Number;
-use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle, ScanError, Span, Tag};
 
 use super::node::{Entry, Node, Origin, Place, Segment, Text, Value, path_text};
 use super::report::ConfigError;
@@ -35,7 +35,7 @@ pub(crate) fn parse(text: &str, errors: &mut Vec<ConfigError>) -> Option<Node> {
 struct Stop(Box<ConfigError>);
 
 struct Reader<'t, 'e> {
-    parser: Parser<'t, serde_saphyr::granit_parser::StrInput<'t>>,
+    parser: Parser<'t, granit_parser::StrInput<'t>>,
     text: &'t str,
     anchors: HashMap<usize, Node>,
     values: usize,

@@ -11,7 +11,7 @@ use weir_tests::paths;
 use weir_tests::pipeline::edit;
 use weir_tests::project::Project;
 
-use crate::fixture::files_show;
+use crate::end_to_end::fixture::files_show;
 
 pub(super) const JSON: &str = "file: { path: in/*, format: json, follow: false }";
 pub(super) const CSV: &str = "file: { path: in/*, format: csv }";

@@ -9,8 +9,8 @@ use weir_tests::paths;
 use weir_tests::pipeline::doris;
 
 use super::fixture::{COUNT, JSON, Pipeline, orders_at, stop};
-use crate::admin::{get, serve_admin};
-use crate::fixture::files_show;
+use crate::end_to_end::admin::{get, serve_admin};
+use crate::end_to_end::fixture::files_show;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reload_notices_a_changed_step_or_step_plugin_and_ignores_tests() {

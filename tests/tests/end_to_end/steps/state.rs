@@ -7,7 +7,7 @@ use weir_tests::paths;
 use weir_tests::project::Project;
 
 use super::fixture::{COUNT, JSON, Pipeline, copy_folder, orders_at, stop, yaml};
-use crate::fixture::files_show;
+use crate::end_to_end::fixture::files_show;
 
 const STATE: &str = "weir.db.state";
 

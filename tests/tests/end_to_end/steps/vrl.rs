@@ -1,4 +1,4 @@
-//! The rules in steps/vrl/README.md.
+//! The rules in plugins/vrl/README.md.
 
 use serde_json::json;
 use weir_tests::paths;

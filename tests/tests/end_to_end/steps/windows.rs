@@ -8,8 +8,8 @@ use weir_tests::letters;
 use weir_tests::pipeline::doris;
 
 use super::fixture::{COUNT, CSV, JSON, Pipeline, files, orders_at, stop};
-use crate::admin::{get, metric, serve_admin};
-use crate::fixture::files_show;
+use crate::end_to_end::admin::{get, metric, serve_admin};
+use crate::end_to_end::fixture::files_show;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_that_doris_lost_are_written_again() {

@@ -1,0 +1,14 @@
+//! The engine, with real components.
+
+#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
+
+mod support;
+
+mod abuse;
+mod api;
+mod lifecycle;
+mod loading;
+mod native;
+mod sockets;
+mod steps;
+mod versions;

@@ -1,0 +1,17 @@
+//! The ledgers in memory, SQLite and PostgreSQL.
+
+#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
+
+#[path = "../../../../tests/src/postgres.rs"]
+mod postgres;
+#[path = "../support/proxy.rs"]
+mod proxy;
+#[path = "../support/mod.rs"]
+mod support;
+
+mod files;
+mod model;
+mod outages;
+mod server;
+mod suite;
+mod times;

@@ -1,0 +1,11 @@
+//! The Doris plugin as a component in the engine, against the emulated Doris: what is visible when,
+//! and what each fault becomes.
+//!
+//! The plugin's own unit tests try every wording with a scripted target; these show that the same
+//! holds through wasi:http, on a wire.
+
+mod commit;
+mod reach;
+mod rig;
+mod sweep;
+mod write;

@@ -1,0 +1,5 @@
+//! Guards against accidental changes.
+
+mod edges;
+mod features;
+mod wit;

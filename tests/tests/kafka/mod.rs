@@ -1,0 +1,19 @@
+//! The Kafka source and the Kafka sink against real brokers.
+
+mod access;
+mod examples;
+mod losses;
+mod proxy;
+mod reading;
+mod rig;
+mod steps;
+mod verdicts;
+mod writing;
+
+use weir_tests::host::says;
+use weir_tests::kafka::job::Job;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn kills_of_the_host_and_of_both_brokers_lose_double_and_reorder_nothing() {
+    println!("{}", Job { orders: 140_000, host_kills: 5, broker_kills: 2, brokers: 2 }.run().await);
+}

@@ -1,0 +1,15 @@
+//! The PostgreSQL sink against real servers.
+
+mod access;
+mod columns;
+mod example;
+mod fencing;
+mod keys;
+mod labels;
+mod pipelines;
+mod rejections;
+mod rig;
+mod secrets;
+mod tables;
+mod values;
+mod verdicts;

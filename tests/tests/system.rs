@@ -1,0 +1,13 @@
+//! The suites that need several crates or real processes. They share one program, so that tests
+//! which wait overlap with tests which compute.
+
+#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
+
+mod conformance;
+mod doris_plugin;
+mod end_to_end;
+mod file_plugin;
+mod golden;
+mod kafka;
+mod postgres_plugin;
+mod upgrade;
