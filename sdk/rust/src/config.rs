@@ -1,13 +1,37 @@
 //! Reads a typed config, and derives its JSON Schema.
 
+use std::ops::RangeBounds;
+
 use schemars::generate::SchemaSettings;
 use schemars::transform::RecursiveTransform;
 use schemars::{JsonSchema, Schema};
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::Error;
 use crate::error::refused;
+
+/// A time such as `100ms`, `1h 30m` or `2 weeks`.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(transparent)]
+pub struct Duration(pub String);
+
+impl Duration {
+    /// Whole milliseconds. `None` if the text is no time, or if the time is outside `range` or `T`.
+    pub fn ms<T: TryFrom<u128> + PartialOrd>(&self, range: impl RangeBounds<T>) -> Option<T> {
+        self.count(1, range)
+    }
+
+    /// Like [`Duration::ms`], in whole seconds.
+    pub fn seconds<T: TryFrom<u128> + PartialOrd>(&self, range: impl RangeBounds<T>) -> Option<T> {
+        self.count(1000, range)
+    }
+
+    fn count<T: TryFrom<u128> + PartialOrd>(&self, unit_ms: u128, range: impl RangeBounds<T>) -> Option<T> {
+        T::try_from(humantime::parse_duration(&self.0).ok()?.as_millis() / unit_ms).ok().filter(|count| range.contains(count))
+    }
+}
 
 /// Parses through a value, so that errors do not cite lines of JSON that the user never wrote.
 pub fn parse<C: DeserializeOwned>(json: &str) -> Result<C, Error> {
@@ -87,6 +111,13 @@ mod tests {
         A,
         /// Another.
         B,
+    }
+
+    #[test]
+    fn a_duration_must_fit_its_range_and_its_type() {
+        let ms = |text: &str| super::Duration(text.into()).ms::<i32>(1000..);
+        assert_eq!(["1s", "1h 30m", "999ms", "25d", "10", ""].map(ms), [Some(1000), Some(5_400_000), None, None, None, None]);
+        assert_eq!(super::Duration("2 weeks".into()).seconds::<u32>(1..), Some(1_209_600));
     }
 
     #[test]

@@ -21,3 +21,4 @@ pub use export::sink::weir::sink::types::{
 };
 pub use instance::Instance;
 pub use sink::{About, Plugin, Sink, Timer};
+pub use weir_formats as formats;

@@ -8,15 +8,16 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("weir-protocol", &[]),
     ("weir-records", &["weir-protocol"]),
     ("weir-tls", &[]),
+    ("weir-formats", &[]),
     ("weir-kafka", &[]),
-    ("weir-sources", &["weir-protocol", "weir-records", "weir-tls", "weir-kafka"]),
-    ("weir-steps", &["weir-protocol", "weir-records"]),
+    ("weir-sources", &["weir-protocol", "weir-records", "weir-tls", "weir-formats", "weir-kafka"]),
+    ("weir-steps", &["weir-protocol", "weir-records", "weir-formats"]),
     ("weir-ledger", &["weir-protocol"]),
     ("weir-engine", &["weir-protocol", "weir-records", "weir-tls"]),
     ("weir-pipeline", &["weir-protocol", "weir-records", "weir-steps", "weir-ledger"]),
     ("weir", &["weir-protocol", "weir-records", "weir-sources", "weir-steps", "weir-ledger", "weir-engine", "weir-pipeline"]),
     ("doris-emulator", &[]),
-    ("weir-native-file", &[]),
+    ("weir-native-file", &["weir-formats"]),
     (
         "weir-bench",
         &[
@@ -85,7 +86,7 @@ fn crates_depend_on_each_other_only_as_the_picture_says() {
 fn no_workspace_of_plugins_depends_on_the_host() {
     for workspace in ["plugins", "plugins/vrl"] {
         let lock = std::fs::read_to_string(weir_tests::paths::root().join(workspace).join("Cargo.lock")).unwrap();
-        for (name, _) in ALLOWED.iter().filter(|(name, _)| *name != "weir-kafka") {
+        for (name, _) in ALLOWED.iter().filter(|(name, _)| !["weir-formats", "weir-kafka"].contains(name)) {
             assert!(!lock.contains(&format!("name = \"{name}\"")), "{workspace} depends on {name}; it may share only wit/ and wire/");
         }
     }

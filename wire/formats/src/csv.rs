@@ -1,0 +1,142 @@
+//! Reads and writes the fields of one CSV row. The `csv` crates do not say whether a field had quotes,
+//! and only quotes tell the text `\N` from NULL.
+
+use std::borrow::Cow;
+use std::ops::Range;
+
+use crate::{Rows, Value, json};
+
+const NULL: &[u8] = b"\\N";
+
+/// The reason for a field that begins with a quote and never ends.
+pub const OPEN_QUOTE: &str = "a quote is not closed";
+/// The reason for a field such as `"a"b`.
+pub const AFTER_QUOTE: &str = "a value continues after its closing quote";
+
+/// A field without its quotes. `None` is NULL, which the host writes as an unquoted `\N`.
+pub type Field<'r> = Option<Cow<'r, [u8]>>;
+
+/// The fields of one row, which may end in a line end. An error is a reason to reject the record,
+/// and is the last item. Only a field with a quote inside is copied.
+#[inline]
+pub fn fields(row: &[u8]) -> impl Iterator<Item = Result<Field<'_>, &'static str>> {
+    split(without_line_end(row)).map(|written| written.map(decode))
+}
+
+/// Removes `\n`, `\r\n` or `\r`. A producer may have sent a row to Kafka with its line end.
+#[inline]
+pub fn without_line_end(row: &[u8]) -> &[u8] {
+    let row = row.strip_suffix(b"\n").unwrap_or(row);
+    row.strip_suffix(b"\r").unwrap_or(row)
+}
+
+/// The fields as they are written, with their quotes. A line end is part of the last field. A quote
+/// is special only at the beginning of a field. An error is the last item.
+#[inline]
+pub fn split(row: &[u8]) -> impl Iterator<Item = Result<&[u8], &'static str>> {
+    let mut next = Some(row);
+    std::iter::from_fn(move || {
+        let row = next.take()?;
+        Some(first_length(row).map(|length| {
+            next = row.get(length + 1..);
+            row.get(..length).unwrap_or_default()
+        }))
+    })
+}
+
+#[inline(always)]
+fn first_length(row: &[u8]) -> Result<usize, &'static str> {
+    if row.first() != Some(&b'"') {
+        return Ok(row.iter().position(|byte| *byte == b',').unwrap_or(row.len()));
+    }
+    let mut rest = row;
+    while let [b'"', inside @ ..] = rest {
+        rest = inside.iter().position(|byte| *byte == b'"').and_then(|quote| inside.get(quote + 1..)).ok_or(OPEN_QUOTE)?;
+    }
+    if matches!(rest, [] | [b',', ..]) { Ok(row.len() - rest.len()) } else { Err(AFTER_QUOTE) }
+}
+
+/// Decodes a field that [`split`] found.
+#[inline(always)]
+pub fn decode(written: &[u8]) -> Field<'_> {
+    match written {
+        [b'"', inside @ .., b'"'] if inside.contains(&b'"') => Some(undouble(inside).into()),
+        [b'"', inside @ .., b'"'] => Some(inside.into()),
+        NULL => None,
+        plain => Some(plain.into()),
+    }
+}
+
+fn undouble(inside: &[u8]) -> Vec<u8> {
+    let mut text = Vec::with_capacity(inside.len());
+    // Every other piece is the second quote of a pair.
+    inside.split_inclusive(|byte| *byte == b'"').step_by(2).for_each(|piece| text.extend_from_slice(piece));
+    text
+}
+
+/// Decodes a field that [`split`] found; `None` if it is not UTF-8.
+#[inline]
+pub fn value(written: &[u8]) -> Option<Value<'_>> {
+    Some(match decode(written) {
+        None => Value::Null,
+        Some(Cow::Borrowed(text)) => Value::Text(str::from_utf8(text).ok()?.into()),
+        Some(Cow::Owned(text)) => Value::Text(String::from_utf8(text).ok()?.into()),
+    })
+}
+
+/// Sets the span of each field that has a column.
+pub(crate) fn scan_row(row: &[u8], columns: usize, rows: Rows, needed: usize, spans: &mut Vec<Range<usize>>) -> Result<(), String> {
+    let (row, most) = match rows {
+        Rows::Loose if columns > 0 => (without_line_end(row), needed),
+        // Steps keep a carriage return that no line feed follows, and their output must not change.
+        _ => (if row.ends_with(b"\n") { without_line_end(row) } else { row }, usize::MAX),
+    };
+    spans.clear();
+    let (mut start, mut fields) = (0, 0);
+    for written in split(row).take(most) {
+        fields += 1;
+        let written = written.map_err(|reason| match reason {
+            OPEN_QUOTE => format!("the quote of field {fields} is never closed"),
+            _ => format!("field {fields} has text after its closing quote"),
+        })?;
+        if fields <= columns {
+            spans.push(start..start + written.len());
+        }
+        start += written.len() + 1;
+    }
+    match columns {
+        0 => Err("the CSV columns have no names; set `columns` at the source".to_owned()),
+        _ if fields == columns || rows == Rows::Loose => Ok(()),
+        _ => Err(format!("the row has {fields} fields, and the header has {columns}")),
+    }
+}
+
+/// Appends one field. An object or a list becomes JSON text.
+pub fn write(value: &Value<'_>, out: &mut Vec<u8>) {
+    match value {
+        Value::Missing | Value::Null => out.extend_from_slice(NULL),
+        Value::Text(text) => write_text(text.as_bytes(), out),
+        Value::Number(written) | Value::Boolean(written) => out.extend_from_slice(written.as_bytes()),
+        Value::Nested(written) => {
+            let mut compact = Vec::new();
+            json::write_compact(written.as_bytes(), &mut compact);
+            write_text(&compact, out);
+        }
+    }
+}
+
+/// Blank text gets quotes too, because readers skip a blank row.
+fn write_text(text: &[u8], out: &mut Vec<u8>) {
+    let needs_quotes = text.trim_ascii().is_empty() || text == NULL || text.iter().any(|byte| b",\"\r\n".contains(byte));
+    if !needs_quotes {
+        return out.extend_from_slice(text);
+    }
+    out.push(b'"');
+    for byte in text {
+        if *byte == b'"' {
+            out.push(b'"');
+        }
+        out.push(*byte);
+    }
+    out.push(b'"');
+}

@@ -1,0 +1,29 @@
+//! Reads the fields of records, for steps and sinks alike. This crate keeps I/O and Weir's own types
+//! out, so it builds on both sides of the sandbox.
+//!
+//! In reading order: a [`Picker`] finds each wanted [`Field`] in a record, and gives its [`Value`].
+//! [`json`] and [`csv`] have the syntax, [`Number`] reads decimals exactly, and [`time`] reads times.
+//! An error in a record is a text: the reason for rejecting it.
+//!
+//! ```
+//! use weir_formats::{Field, Picker, Value};
+//!
+//! let mut picker = Picker::json();
+//! let country = picker.want(&Field::path("customer.country")?)?;
+//! let record = picker.pick(br#"{"customer": {"country": "NZ"}}"#)?;
+//! assert_eq!(record.get(&country)?, Value::Text("NZ".into()));
+//! # Ok::<(), String>(())
+//! ```
+
+#![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
+
+pub mod csv;
+mod field;
+pub mod json;
+mod number;
+mod picker;
+pub mod time;
+
+pub use field::Field;
+pub use number::Number;
+pub use picker::{Picked, Picker, Rows, Slot, Value};
