@@ -4,7 +4,7 @@
 //!
 //! `make crash` runs this and prints the table of all points with what happened at each. A single
 //! case runs by its name, or by a part of it:
-//! `cargo test --release --workspace --test crash -- ledger.decide.after`.
+//! `cargo test --workspace --test crash -- ledger.decide.after`.
 //!
 //! Modules in reading order: [`point`] lists the points, and the scenarios that pass each;
 //! [`scenario`] is what leads up to the crash; [`case`] is one crash with its restart; [`rig`] the

@@ -2,4 +2,5 @@
 
 mod edges;
 mod features;
+mod manual;
 mod wit;

@@ -11,7 +11,8 @@ const BEGINNING: &str = "\
 # Command line
 
 Data goes to stdout. Messages and logs go to stderr. With `--json`, a command prints its data or its
-error to stdout as one JSON object. `weir run` shows progress only on a terminal.
+error to stdout as one JSON object. `weir run` shows progress only on a terminal. Every command takes
+the options of [`weir`](#weir).
 
 ## Exit codes
 
@@ -33,8 +34,18 @@ pub fn markdown() -> String {
     out.push_str(SIGNALS);
     let mut command = Cli::command().term_width(100);
     command.build();
+    // The first section shows the global options for all commands.
+    for inner in command.get_subcommands_mut() {
+        hide_global_options(inner);
+    }
     section(&mut out, &command, "weir");
     out
+}
+
+fn hide_global_options(command: &mut clap::Command) {
+    let hide = |option: clap::Arg| if option.is_global_set() || option.get_id() == "help" { option.hide(true) } else { option };
+    *command = std::mem::take(command).mut_args(hide);
+    command.get_subcommands_mut().for_each(hide_global_options);
 }
 
 fn section(out: &mut String, command: &clap::Command, name: &str) {

@@ -131,7 +131,7 @@ fn code(value: &Json) -> String {
 }
 
 /// Wraps at [`WIDTH`] columns, but never inside a code span. Later lines begin with `indent`.
-fn wrap(text: &str, indent: &str) -> String {
+pub fn wrap(text: &str, indent: &str) -> String {
     let mut in_code = false;
     let words = text.split(|letter: char| {
         in_code ^= letter == '`';

@@ -19,6 +19,23 @@ fn every_code_has_one_section_with_a_remedy_and_every_section_has_a_code() {
     }
 }
 
+/// A remedy that messages show is written once, beside its code. `make bless` copies it into the manual.
+#[test]
+fn the_manual_has_the_remedies_that_messages_show() {
+    let path = super::root().join("docs/errors/README.md");
+    let mut manual = fs::read_to_string(&path).unwrap();
+    for code in all_codes().iter().filter(|code| !code.remedy.is_empty()) {
+        let section = manual.find(&format!("\n### {code}\n")).unwrap_or_else(|| panic!("{code} has no section"));
+        let start = section + manual[section..].find("**What to do:**").unwrap();
+        let end = manual[start..].find("\n\n").map_or(manual.trim_end().len(), |length| start + length);
+        let paragraph = format!("**What to do:** {}", code.remedy);
+        if !manual[start..end].split_whitespace().eq(paragraph.split_whitespace()) {
+            manual.replace_range(start..end, weir::config::reference::wrap(&paragraph, "").trim_end());
+        }
+    }
+    super::compare(&path, &manual);
+}
+
 #[test]
 fn every_longer_page_is_linked_and_printed() {
     let folder = super::root().join("docs/errors");
