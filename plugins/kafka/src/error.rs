@@ -8,7 +8,7 @@ use weir_sdk::error::{refused, unavailable};
 pub(crate) fn classify(from: weir_kafka::Error) -> Error {
     let answer = match from.kind {
         Kafka::Unavailable | Kafka::Malformed => return unavailable(from),
-        Kafka::Refused => return refused(from),
+        Kafka::Refused | Kafka::Unreadable { .. } => return refused(from),
         Kafka::Broker(answer) => answer,
     };
     let with = |remedy| format!("{from}. {remedy}");

@@ -1,8 +1,10 @@
 //! Record batches in message format 2, as "Messages" in Kafka's documentation describes them.
-//! Records are read and written in place, without an allocation for each.
+//! Records are read and written in place, without an allocation for each. `old` converts the
+//! formats 0 and 1.
 
 mod aborted;
 mod codec;
+mod old;
 mod read;
 #[cfg(test)]
 mod tests;

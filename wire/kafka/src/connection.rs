@@ -7,6 +7,7 @@ use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{ApiVersionsRequest, RequestHeader, ResponseHeader, SaslAuthenticateRequest, SaslHandshakeRequest};
 use kafka_protocol::protocol::{Decodable as _, Encodable as _, HeaderVersion as _, Request};
 
@@ -43,7 +44,7 @@ impl<S: Stream> Connection<S> {
         let mut connection = Self {
             stream,
             address: address.clone(),
-            versions: BTreeMap::from([(ApiVersionsRequest::KEY, 3..=3)]),
+            versions: BTreeMap::from([(ApiVersionsRequest::KEY, 0..=3)]),
             correlation: 0,
             buffer: Bytes::new(),
             is_waiting: false,
@@ -51,7 +52,10 @@ impl<S: Stream> Connection<S> {
             used: Instant::now(),
             expires: None,
         };
-        let offered = connection.call(&api_versions(), 3, limit)?;
+        let mut offered = connection.call(&api_versions(), 3, limit)?;
+        if offered.error_code == ResponseError::UnsupportedVersion.code() {
+            offered = connection.call(&api_versions(), 0, limit)?;
+        }
         check(offered.error_code, address)?;
         connection.versions = offered.api_keys.iter().map(|api| (api.api_key, api.min_version..=api.max_version)).collect();
         match login {
@@ -71,8 +75,9 @@ impl<S: Stream> Connection<S> {
                 offered.join(", ")
             )));
         }
+        let version = self.agree::<SaslAuthenticateRequest>(0..=2)?;
         login.authenticate(&data_encoding::BASE64.encode(nonce), |message| {
-            let answer = self.call(&SaslAuthenticateRequest::default().with_auth_bytes(message.into()), 2, limit)?;
+            let answer = self.call(&SaslAuthenticateRequest::default().with_auth_bytes(message.into()), version, limit)?;
             if answer.error_code != 0 {
                 let words = answer.error_message.unwrap_or_default();
                 return Err(Error::refused(format!("{address} refuses the login: {words}. Check `user` and `password` under `sasl`")));
@@ -93,15 +98,21 @@ impl<S: Stream> Connection<S> {
         self.receive::<R>(version, limit)
     }
 
+    /// The highest of these versions that the broker has.
+    pub(crate) fn agree<R: Request>(&self, wanted: RangeInclusive<i16>) -> Result<i16, Error> {
+        let offered = self.versions.get(&R::KEY);
+        let common = offered.map(|offered| *offered.start().max(wanted.start())..=*offered.end().min(wanted.end()));
+        common.and_then(Iterator::max).ok_or_else(|| {
+            let name = std::any::type_name::<R>().rsplit("::").next().unwrap_or_default();
+            let span = |versions: &RangeInclusive<i16>| format!("versions {} to {}", versions.start(), versions.end());
+            let (address, offered) = (&self.address, offered.map_or_else(|| "no version".to_owned(), span));
+            Error::refused(format!("{address} has {offered} of {name}, and Weir needs one of {}; use a newer broker", span(&wanted)))
+        })
+    }
+
     pub(crate) fn send<R: Request>(&mut self, request: &R, version: i16, limit: Duration) -> Result<(), Error> {
         // A broker would hang up without an answer.
-        if !self.versions.get(&R::KEY).is_some_and(|known| known.contains(&version)) {
-            let name = std::any::type_name::<R>().rsplit("::").next().unwrap_or_default();
-            return Err(Error::refused(format!(
-                "{} does not support version {version} of {name}; Weir needs Kafka 3.1 or later",
-                self.address
-            )));
-        }
+        self.agree::<R>(version..=version)?;
         self.correlation = self.correlation.wrapping_add(1) & i32::MAX;
         let header = RequestHeader::default()
             .with_request_api_key(R::KEY)
@@ -140,7 +151,9 @@ impl<S: Stream> Connection<S> {
         if ResponseHeader::decode(&mut frame, R::Response::header_version(version)).map_err(malformed)?.correlation_id != self.correlation {
             return Err(Error::malformed(format!("{address} answers another request")));
         }
-        let response = R::Response::decode(&mut frame, version).map_err(malformed)?;
+        // A broker that lacks this version of `ApiVersions` says so in version 0.
+        let is_refusal = R::KEY == ApiVersionsRequest::KEY && frame.starts_with(&ResponseError::UnsupportedVersion.code().to_be_bytes());
+        let response = R::Response::decode(&mut frame, if is_refusal { 0 } else { version }).map_err(malformed)?;
         (self.is_waiting, self.hint) = (false, "");
         Ok(response)
     }

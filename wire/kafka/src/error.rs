@@ -23,6 +23,11 @@ pub enum ErrorKind {
     Refused,
     /// Bytes that do not follow the protocol.
     Malformed,
+    /// An undamaged record batch that Weir can never read.
+    Unreadable {
+        /// The batch's last offset.
+        last_offset: i64,
+    },
     /// The broker's own error.
     Broker(ResponseError),
 }
@@ -71,10 +76,29 @@ impl Error {
 
     /// Whether the same request may succeed later, perhaps at another broker.
     pub fn is_retriable(&self) -> bool {
+        use ResponseError as E;
         match self.kind {
             ErrorKind::Unavailable => true,
-            ErrorKind::Refused | ErrorKind::Malformed => false,
-            ErrorKind::Broker(error) => error.is_retriable() || error == ResponseError::ConcurrentTransactions,
+            ErrorKind::Refused | ErrorKind::Malformed | ErrorKind::Unreadable { .. } => false,
+            ErrorKind::Broker(error) => {
+                error.is_retriable() || matches!(error, E::ConcurrentTransactions | E::BrokerNotAvailable | E::RebootstrapRequired)
+            }
+        }
+    }
+
+    /// Whether only an operator can end this state. An error that is neither lasting nor retriable,
+    /// such as a broker's internal one, may pass when the work begins again.
+    pub fn is_lasting(&self) -> bool {
+        use ResponseError as E;
+        match self.kind {
+            ErrorKind::Unavailable | ErrorKind::Malformed => false,
+            ErrorKind::Refused | ErrorKind::Unreadable { .. } => true,
+            ErrorKind::Broker(error) => {
+                let is_unsupported =
+                    matches!(error, E::UnsupportedVersion | E::UnsupportedCompressionType | E::UnsupportedForMessageFormat);
+                let is_invalid = matches!(error, E::InvalidTopicException | E::InvalidGroupId | E::InvalidRequest | E::PolicyViolation);
+                self.is_denial() || is_unsupported || is_invalid
+            }
         }
     }
 }

@@ -4,7 +4,7 @@
 //! Modules in reading order: `network`, `connection` (one broker), `sasl` (login), `cluster`
 //! (broker discovery and retries), `log` (offsets and records), and [`batch`] (record batches).
 //!
-//! It supports Kafka 3.1 and later, which have `DescribeTransactions`, and topic ids in `Fetch`.
+//! Each request has a range of versions, and a connection uses the highest that its broker has.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
@@ -19,8 +19,8 @@ mod topic;
 
 pub use cluster::{Cluster, Coordinator, Resource};
 pub use error::{Error, ErrorKind, check};
-pub use kafka_protocol::{ResponseError, messages, protocol::Request};
-pub use log::{Fetch, Fetched, Isolation, Moment};
+pub use kafka_protocol::{ResponseError, messages, protocol, protocol::Request};
+pub use log::{Fetch, Fetched, Isolation, Moment, Offsets};
 pub use network::{Address, Network, Stream};
 pub use sasl::{Login, Mechanism};
 pub use topic::{Leader, Partition, Topic, TopicId, is_topic_name};

@@ -4,6 +4,7 @@ use std::fmt;
 
 use data_encoding::BASE64URL_NOPAD;
 use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
 use uuid::Uuid;
 
 use crate::Error;
@@ -12,6 +13,30 @@ use crate::Error;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct TopicId(pub(crate) Uuid);
+
+/// The first bytes of a stand-in. Kafka's own ids are random.
+const STAND_IN: [u8; 5] = *b"\x9e\x8a\x22\x77\xe0";
+
+impl TopicId {
+    /// The id of a topic for which the brokers have none: five fixed bytes, nine from the names,
+    /// and two that count the earlier topics of this name.
+    pub(crate) fn stand_in(cluster: &str, topic: &str) -> Self {
+        let (mut bytes, hash) = ([0; 16], Sha256::digest(format!("{cluster}/{topic}")));
+        bytes.iter_mut().zip(STAND_IN.iter().chain(hash.iter().take(9))).for_each(|(to, from)| *to = *from);
+        Self(Uuid::from_bytes(bytes))
+    }
+
+    /// Whether it stands for a name, because the brokers had no id for the topic.
+    pub fn is_stand_in(self) -> bool {
+        // Weir 0.2.0 stored the zeros that such brokers send.
+        self.0.is_nil() || self.0.as_bytes().starts_with(&STAND_IN)
+    }
+
+    /// The stand-in for the next topic of the same name.
+    pub fn successor(self) -> Self {
+        Self(Uuid::from_u128(self.0.as_u128().wrapping_add(1)))
+    }
+}
 
 impl fmt::Display for TopicId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -39,8 +64,10 @@ impl TryFrom<String> for TopicId {
 pub struct Topic {
     /// Its name.
     pub name: String,
-    /// Its id.
+    /// Its id, or a stand-in if the brokers have none.
     pub id: TopicId,
+    /// The id that it had or would have without topic ids.
+    pub stand_in: TopicId,
     /// One for each partition, in their order.
     pub leaders: Vec<Leader>,
     /// Bit n stands for the ACL operation with code n.
@@ -48,6 +75,12 @@ pub struct Topic {
 }
 
 impl Topic {
+    /// Whether an id that was given for this name means this topic. A stand-in stays valid when the
+    /// brokers gain topic ids.
+    pub fn has_id(&self, id: TopicId) -> bool {
+        id == self.id || id.0.is_nil() || id.0.as_u128() >> 16 == self.stand_in.0.as_u128() >> 16
+    }
+
     /// One of its partitions.
     pub fn partition(&self, index: i32) -> Partition {
         Partition { topic: self.name.clone(), id: self.id, index }

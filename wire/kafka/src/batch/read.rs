@@ -3,7 +3,7 @@
 use bytes::{Buf as _, Bytes};
 
 use super::{CHECKSUM_END, CODEC, CONTROL, Codec, HEADER_BYTES, Header, LENGTH_END, LOG_APPEND_TIME, MAGIC};
-use crate::Error;
+use crate::{Error, ErrorKind};
 
 /// A batch with a verified checksum.
 #[derive(Debug)]
@@ -53,8 +53,10 @@ impl Batch {
             return Ok(None);
         }
         let mut body = bytes.split_to(LENGTH_END + length);
-        if body.len() < HEADER_BYTES || body.get(LENGTH_END + 4) != Some(&MAGIC) {
-            return Err(Error::malformed(format!("the batch at offset {base_offset} is damaged, or has a format from before Kafka 0.11")));
+        match body.get(LENGTH_END + 4) {
+            Some(&MAGIC) if body.len() >= HEADER_BYTES => {}
+            Some(0 | 1) => return super::old::convert(body).map(Some),
+            _ => return Err(Error::malformed(format!("the batch at offset {base_offset} is damaged"))),
         }
         let mut unchecked = body.split_to(CHECKSUM_END).split_off(LENGTH_END);
         let (leader_epoch, _magic, checksum) = (unchecked.get_i32(), unchecked.get_u8(), unchecked.get_u32());
@@ -65,6 +67,20 @@ impl Batch {
         let (base_timestamp, max_timestamp, producer_id) = (body.get_i64(), body.get_i64(), body.get_i64());
         let (_producer_epoch, _sequence, _count) = (body.get_i16(), body.get_i32(), body.get_i32());
         Ok(Some(Self { base_offset, last_offset, leader_epoch, producer_id, attributes, base_timestamp, max_timestamp, body }))
+    }
+
+    /// A batch of plain records, whose offsets and timestamps count from 0.
+    pub(super) fn of_old(last_offset: i64, records: Bytes) -> Self {
+        Self {
+            base_offset: 0,
+            last_offset,
+            leader_epoch: -1,
+            producer_id: -1,
+            attributes: 0,
+            base_timestamp: 0,
+            max_timestamp: 0,
+            body: records,
+        }
     }
 
     pub(super) fn is_control(&self) -> bool {
@@ -83,8 +99,7 @@ impl Batch {
 
     /// Its records back to back, decompressed, for [`Batch::record`].
     pub fn records(&self) -> Result<Bytes, Error> {
-        Codec::decompress(self.attributes & CODEC, &self.body)
-            .map_err(|error| Error::malformed(format!("the batch at offset {} cannot be decompressed: {error}", self.base_offset)))
+        Codec::decompress(self.attributes & CODEC, &self.body).map_err(|error| unreadable(self.last_offset, &error))
     }
 
     /// Takes the next record off the front of its records.
@@ -98,7 +113,7 @@ impl Batch {
 
     #[cold]
     fn damaged(&self) -> Error {
-        Error::malformed(format!("the batch at offset {} has a damaged record", self.base_offset))
+        unreadable(self.last_offset, &"it has an invalid record")
     }
 
     #[inline(always)]
@@ -113,6 +128,14 @@ impl Batch {
             let (_name, _value) = (field(&mut rest)??, field(&mut rest)?);
         }
         rest.is_empty().then_some(record)
+    }
+}
+
+/// The checksum is right, so the producer wrote these bytes, and another fetch gives the same.
+pub(super) fn unreadable(last_offset: i64, why: &dyn std::fmt::Display) -> Error {
+    Error {
+        kind: ErrorKind::Unreadable { last_offset },
+        message: format!("the batch that ends at offset {last_offset} cannot be read: {why}"),
     }
 }
 

@@ -60,3 +60,45 @@ fn snappy_without_a_frame_is_read_up_to_the_limit() {
     let huge = Codec::decompress(2, &Bytes::from_static(&[0xff, 0xff, 0xff, 0xff, 0x07]));
     assert!(huge.unwrap_err().to_string().contains("256 MiB"));
 }
+
+/// A message in format 0 or 1.
+fn old(magic: u8, offset: i64, attributes: u8, value: &[u8]) -> Vec<u8> {
+    let time = if magic == 0 { Vec::new() } else { (1000 + offset).to_be_bytes().to_vec() };
+    let body = [&[magic, attributes], &*time, &[0, 0, 0, 1, b'k'], &(value.len() as u32).to_be_bytes(), value].concat();
+    let mut checksum = flate2::Crc::new();
+    checksum.update(&body);
+    [&offset.to_be_bytes()[..], &(body.len() as u32 + 4).to_be_bytes(), &checksum.sum().to_be_bytes(), &body].concat()
+}
+
+#[test]
+fn messages_from_before_kafka_0_11_are_read_with_their_offsets_and_times() {
+    let packed = |magic, codec: Codec, flags: u8, last, inner: [i64; 2]| {
+        let mut out = Vec::new();
+        codec.compress(&inner.map(|offset| old(magic, offset, 0, b"v")).concat(), &mut out).unwrap();
+        old(magic, last, codec as u8 | flags, &out)
+    };
+    let log = [
+        old(0, 3, 0, b"v"),
+        old(1, 4, 0, b"v"),
+        packed(0, Codec::Gzip, 0, 7, [5, 7]),
+        packed(1, Codec::Snappy, 0, 12, [0, 2]),
+        packed(1, Codec::Lz4, LOG_APPEND_TIME as u8, 14, [0, 1]),
+    ];
+    let (mut bytes, mut found) = (Bytes::from(log.concat()), Vec::new());
+    while let Some(batch) = Batch::take(&mut bytes).unwrap() {
+        let records = batch.records().unwrap();
+        let mut rest = &*records;
+        while !rest.is_empty() {
+            let record = batch.record(&mut rest).unwrap();
+            assert_eq!((record.key, record.value), (Some(&b"k"[..]), Some(&b"v"[..])));
+            found.push((record.offset, record.timestamp));
+        }
+    }
+    assert_eq!(found, [(3, -1), (4, 1004), (5, -1), (7, -1), (10, 1000), (12, 1002), (13, 1014), (14, 1014)]);
+
+    let mut damaged = old(1, 4, 0, b"v");
+    *damaged.last_mut().unwrap() ^= 1;
+    assert!(!Batch::take(&mut damaged.into()).unwrap_err().is_lasting());
+    let unreadable = Batch::take(&mut old(1, 9, Codec::Gzip as u8, b"no gzip").into()).unwrap_err();
+    assert_eq!(unreadable.kind, crate::ErrorKind::Unreadable { last_offset: 9 });
+}

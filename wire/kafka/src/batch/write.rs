@@ -113,13 +113,18 @@ impl Builder {
 
     #[inline(always)]
     fn varint(&mut self, number: i64) {
-        let mut bits = zigzag(number);
-        while bits >= 0x80 {
-            self.bytes.push(bits as u8 | 0x80);
-            bits >>= 7;
-        }
-        self.bytes.push(bits as u8);
+        varint(number, &mut self.bytes);
     }
+}
+
+#[inline(always)]
+pub(super) fn varint(number: i64, out: &mut Vec<u8>) {
+    let mut bits = zigzag(number);
+    while bits >= 0x80 {
+        out.push(bits as u8 | 0x80);
+        bits >>= 7;
+    }
+    out.push(bits as u8);
 }
 
 #[inline(always)]
