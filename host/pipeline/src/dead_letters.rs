@@ -131,7 +131,7 @@ impl Letters {
     /// Each with its record.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (DeadLetter, &Value)> {
         self.all.iter().map(|((split, record), (value, refusals))| {
-            (DeadLetter { split: split.clone(), record: *record, refusals: refusals.clone() }, value)
+            (DeadLetter { split: split.clone(), record: *record, refusals: refusals.clone(), has_envelope: false }, value)
         })
     }
 
@@ -292,7 +292,7 @@ mod tests {
             let mut making = LetterBatches::new(&pipeline, &sink, profile);
             let mut made = Vec::new();
             for record in [1, 2, 3, 7, 8] {
-                let letter = DeadLetter { split: split(), record, refusals: vec![] };
+                let letter = DeadLetter { split: split(), record, refusals: vec![], has_envelope: false };
                 made.extend(making.add("p", &letter, &value(b"x"))?);
             }
             made.extend(making.finish());

@@ -60,13 +60,13 @@ impl<'a> Holdings<'a> {
         if let Some((_, next)) = letters.iter().zip(letters.iter().skip(1)).find(|(one, next)| name(one) >= name(next)) {
             return Err(format!("record {} of split {} is a dead letter twice, or out of order", next.record, next.split));
         }
-        if let Some(stray) = letters.iter().find(|letter| !self.read.iter().any(|slice| holds(slice, name(letter)))) {
+        if let Some(stray) = letters.iter().find(|letter| !self.read.iter().any(|slice| slice.covers(&letter.split, letter.record))) {
             return Err(format!("record {} of split {} is a dead letter, but was not read", stray.record, stray.split));
         }
         if let Some((letter, problem)) = letters.iter().find_map(|letter| Some((letter, refusals_wrong(letter, sinks)?))) {
             return Err(format!("record {} of split {} is a dead letter {problem}", letter.record, letter.split));
         }
-        let concerned = self.read.iter().filter(|slice| letters.iter().any(|letter| holds(slice, name(letter))));
+        let concerned = self.read.iter().filter(|slice| letters.iter().any(|letter| slice.covers(&letter.split, letter.record)));
         if !concerned.eq(&handle.slices) {
             return Err("its slices are not those with dead letters".to_owned());
         }
@@ -95,7 +95,9 @@ pub(crate) fn check_contents(prepared: &PreparedHandle, read: &[Slice]) -> Resul
         return Err("its slices are not those that were read".to_owned());
     }
     let rejected = rejected(prepared);
-    if rejected.len() != prepared.rejected.len() || !rejected.iter().all(|record| read.iter().any(|slice| holds(slice, *record))) {
+    if rejected.len() != prepared.rejected.len()
+        || !rejected.iter().all(|(split, record)| read.iter().any(|slice| slice.covers(split, *record)))
+    {
         return Err("it rejected a record twice, or one that it never got".to_owned());
     }
     check_held(prepared)
@@ -141,10 +143,6 @@ fn rejected(handle: &PreparedHandle) -> BTreeSet<Record<'_>> {
 
 fn name(letter: &DeadLetter) -> Record<'_> {
     (&letter.split, letter.record)
-}
-
-fn holds(slice: &Slice, (split, record): Record<'_>) -> bool {
-    slice.split == *split && (slice.first..slice.first.saturating_add(slice.records)).contains(&record)
 }
 
 pub(crate) fn count(slices: &[Slice]) -> u64 {

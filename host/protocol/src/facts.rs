@@ -61,6 +61,9 @@ pub struct Slice {
     pub skipped: u64,
     /// How many records.
     pub records: u64,
+    /// How many numbers between its first and its last record have no record.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub gaps: u64,
     /// How many bytes they have, as handed to the sink.
     pub bytes: u64,
     /// Hash of the last bytes, at most [`TAIL_BYTES`], so that a replay can check that it reads the
@@ -76,6 +79,16 @@ impl Slice {
     /// The number that follows the last record before this slice.
     pub fn follows(&self) -> u64 {
         self.first.saturating_sub(self.skipped)
+    }
+
+    /// The number that follows its last record.
+    pub fn end(&self) -> u64 {
+        self.first.saturating_add(self.records).saturating_add(self.gaps)
+    }
+
+    /// Whether a record lies between its first and its last one.
+    pub fn covers(&self, split: &SplitId, record: u64) -> bool {
+        (self.first..self.end()).contains(&record) && self.split == *split
     }
 }
 
@@ -109,6 +122,9 @@ pub struct DeadLetter {
     pub record: u64,
     /// The reasons. There is at least one.
     pub refusals: Vec<Refusal>,
+    /// Whether the letter shows the record's key and headers. A repair writes the same line.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_envelope: bool,
 }
 
 /// Why a record is a dead letter.
@@ -135,7 +151,7 @@ pub struct PreparedHandle {
     pub handle: Vec<u8>,
     /// The target's record count, if it reports one.
     pub held: Option<u64>,
-    /// The records that were read for it. Each contiguous range of a split is one slice.
+    /// The records that were read for it. A slice may span gaps in the record numbers.
     pub slices: Vec<Slice>,
     /// Which of those records it does not hold.
     pub rejected: Vec<RejectedRecord>,

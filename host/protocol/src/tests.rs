@@ -61,6 +61,7 @@ fn slice(first: u64, end: u64) -> Slice {
         first,
         skipped: 0,
         records: end - first,
+        gaps: 0,
         bytes: (end - first) * 8,
         tail: Hash::of(&end.to_le_bytes()),
         content: Some(end),

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use serde::Serialize;
 use weir_protocol::SplitId;
 
-pub use build::{BatchBuilder, ColumnBuilder, Metadata};
+pub use build::{BatchBuilder, ColumnBuilder, Envelope, Metadata};
 
 /// The timestamp of a record that has none.
 pub const UNKNOWN_TIMESTAMP: i64 = i64::MIN;

@@ -15,7 +15,7 @@ pub mod source;
 pub mod step;
 pub mod text;
 
-pub use batch::{Batch, BatchBuilder, Column, ColumnBuilder, Format, Framing, HeaderColumns, Input};
+pub use batch::{Batch, BatchBuilder, Column, ColumnBuilder, Envelope, Format, Framing, HeaderColumns, Input};
 pub use error::{Call, InstanceState, PluginError};
 pub use sink::{
     AbortAnswer, AbortCall, CommitCall, CommitFailure, CommitProblem, Committer, Description, Guarantee, Need, OpenRequest, OpenWriter,

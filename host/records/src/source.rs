@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use weir_protocol::{Code, Position, Positions, Slice, SplitId};
 
-use crate::batch::{Batch, Input};
+use crate::batch::{Batch, Envelope, Input};
 
 /// Longest record, in bytes.
 pub const MAX_RECORD_BYTES: usize = 32 * 1024 * 1024;
@@ -35,6 +36,11 @@ pub trait Source: Send + Sync {
 
     /// Whether reading comes to an end.
     fn bounded(&self) -> bool;
+
+    /// The order that lanes keep between splits.
+    fn order(&self) -> SplitOrder {
+        SplitOrder::Interleaved
+    }
 
     /// Restores the decided positions and an earlier [`Source::sighting`], which may come from
     /// another process or version of Weir. Called once, before `discover` and `open`.
@@ -92,6 +98,12 @@ pub trait Source: Send + Sync {
         None
     }
 
+    /// The splits that cannot be read to their end now. They go on holding back a window's time.
+    /// Asked as often as the lag, so it must not wait.
+    fn blocked(&self) -> Vec<BlockedSplit> {
+        Vec::new()
+    }
+
     /// Called when a generation ends.
     async fn close(&self) {}
 
@@ -109,6 +121,48 @@ pub trait Source: Send + Sync {
     fn describe(&self, split: &SplitId, position: Option<&Position>) -> String;
 }
 
+/// The order of records between splits. Splits are in the order of [`Source::discover`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SplitOrder {
+    /// Splits take turns, so that none waits for another.
+    Interleaved,
+    /// Each lane reads its first split that has records.
+    PerLane,
+    /// The same, and one lane gets all splits.
+    Total,
+}
+
+/// A split whose records wait for something outside of Weir. Other splits go on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BlockedSplit {
+    /// The split.
+    pub split: SplitId,
+    /// The category, for alert rules.
+    pub cause: BlockCause,
+    /// Names the split, what waits, and what to do.
+    pub message: String,
+}
+
+/// Why a split is blocked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum BlockCause {
+    /// No server serves it, as with a partition without a leader.
+    Unavailable,
+    /// Its records lie behind a producer's open transaction.
+    OpenTransaction,
+}
+
+impl BlockCause {
+    /// Its name for programs, as it is serialized.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Unavailable => "unavailable",
+            Self::OpenTransaction => "open-transaction",
+        }
+    }
+}
+
 /// Reads one split in order.
 #[async_trait]
 pub trait SplitReader: Send {
@@ -120,7 +174,8 @@ pub trait SplitReader: Send {
     /// passing a header or blank lines or by updating the known file size.
     fn position(&self) -> Position;
 
-    /// The number of the next record in the split, unless [`Read::Skipped`] comes first.
+    /// The number of the next record in the split, unless a gap comes first. A read may pass over a
+    /// gap before its first record, but never holds one.
     fn next_record(&self) -> u64;
 
     /// How many numbers right before that one belong to no record.
@@ -131,6 +186,11 @@ pub trait SplitReader: Send {
     /// Whether it holds records that [`SplitReader::position`] has passed already. Read them before
     /// you take the position.
     fn has_pending(&self) -> bool {
+        false
+    }
+
+    /// Whether opening the split again at this position costs more than a seek.
+    fn is_costly_to_reopen(&self) -> bool {
         false
     }
 
@@ -156,7 +216,8 @@ pub enum Read {
     Batch(Batch),
     /// A record that cannot be decoded. Reading can go on behind it.
     Undecodable(Undecodable),
-    /// The reader has moved past numbers that belong to no record. More may follow at once.
+    /// The reader has moved without finding a record. More may follow at once. If it has passed a
+    /// gap, the next record begins a new slice, so a replay never has to repeat the move.
     Skipped,
     /// None now; there may be more later.
     Idle,
@@ -195,6 +256,8 @@ pub struct Undecodable {
     pub bytes: Bytes,
     /// True: it is longer, and these are its first bytes, at most [`MAX_UNDECODABLE_BYTES`].
     pub is_cut: bool,
+    /// Its key and headers, for the dead letter.
+    pub envelope: Envelope,
     /// The problem and its location. It stops a pipeline that has no dead-letter sink.
     pub error: SourceError,
 }

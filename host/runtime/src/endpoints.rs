@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use async_trait::async_trait;
 use weir_engine::{Grants, Plugin};
@@ -19,6 +20,9 @@ use weir_steps::Inputs;
 use crate::clock::SystemClock;
 use crate::config::{Config, PipelineConfig, SinkConfig};
 use crate::state_folder::StateFolder;
+
+/// Tells a sink why its records have no order. wit/README.md describes it.
+const UNORDERED_VARIABLE: &str = "WEIR_UNORDERED";
 
 /// The sink plugins that the config names, loaded, by the stem of their file.
 pub(crate) type Plugins = BTreeMap<String, Plugin>;
@@ -47,6 +51,8 @@ impl Configured {
         let takes_dead_letters = id.as_str() == DEAD_LETTER_SINK;
         let takes_late = self.config.settings.steps.window.as_ref().is_some_and(|window| window.late.as_ref() == Some(&id));
         let input = if takes_late { &inputs.window } else { &inputs.sinks };
+        // One lane writes a window's rows, and a dead letter replaces no other.
+        let needs_order = !takes_dead_letters && self.config.settings.steps.window.is_none();
         Some(PluginSink {
             pipeline: self.id.clone(),
             id,
@@ -55,6 +61,8 @@ impl Configured {
             input: if takes_dead_letters { dead_letters::input() } else { input.clone() },
             lanes: self.config.settings.all_lanes(),
             takes_dead_letters,
+            missing_order: self.config.source.kind().missing_order(self.config.settings.lanes).filter(|_| needs_order),
+            has_warned: AtomicBool::new(false),
         })
     }
 }
@@ -92,6 +100,9 @@ pub(crate) struct PluginSink {
     input: Input,
     lanes: u32,
     takes_dead_letters: bool,
+    missing_order: Option<String>,
+    /// Whether an instance was told of the missing order.
+    has_warned: AtomicBool,
 }
 
 impl PluginSink {
@@ -102,7 +113,7 @@ impl PluginSink {
         if request.input.format != Format::Csv && self.plugin.inspection().contract == "0.1.0" {
             request.input.columns.clear();
         }
-        self.plugin.probe(&request, &self.config.grants, &self.config.limits).await
+        self.plugin.probe(&request, &self.writer_grants(), &self.config.limits).await
     }
 
     /// Gets the profile without any grants, so the plugin cannot reach its target.
@@ -111,6 +122,15 @@ impl PluginSink {
         let profile = committer.profile().clone();
         committer.close().await?;
         Ok(profile)
+    }
+
+    /// Only the first instance learns of a missing order, so that the sink warns once.
+    fn writer_grants(&self) -> Grants {
+        let mut grants = self.config.grants.clone();
+        if let Some(why) = self.missing_order.as_ref().filter(|_| !self.has_warned.swap(true, Ordering::Relaxed)) {
+            grants.env.insert(UNORDERED_VARIABLE.to_owned(), why.clone());
+        }
+        grants
     }
 
     fn request(&self, lane: Lane) -> OpenRequest {
@@ -153,7 +173,7 @@ impl Sink for PluginSink {
     }
 
     async fn open_writer(&self, lane: Lane) -> Result<Writer, PluginError> {
-        self.plugin.open_writer(&self.request(lane), &self.config.grants, &self.config.limits).await
+        self.plugin.open_writer(&self.request(lane), &self.writer_grants(), &self.config.limits).await
     }
 
     async fn open_committer(&self) -> Result<Committer, PluginError> {

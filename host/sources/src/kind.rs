@@ -33,6 +33,12 @@ pub trait SourceKind: Debug + Send + Sync {
         None
     }
 
+    /// Why an older change of a key can reach the sinks after a newer one, and what to do about it.
+    /// A sink that writes by key puts the text into a warning.
+    fn missing_order(&self, _lanes: u32) -> Option<String> {
+        None
+    }
+
     /// Warnings about settings that are probably mistakes.
     fn doubts(&self) -> Vec<String> {
         Vec::new()

@@ -42,7 +42,8 @@ pub fn cut<'a>(
             let kept = value.get(..MAX_UNDECODABLE_BYTES).filter(|_| is_too_long).unwrap_or(value);
             let (bytes, is_cut) = (Bytes::copy_from_slice(kept), kept.len() < value.len());
             let error = SourceError::stop(codes::STEP_REJECTED, message);
-            return (Read::Undecodable(Undecodable { split: split.clone(), record: first, bytes, is_cut, error }), 1);
+            let envelope = entry.metadata.as_ref().map(Into::into).unwrap_or_default();
+            return (Read::Undecodable(Undecodable { split: split.clone(), record: first, bytes, is_cut, envelope, error }), 1);
         }
         if is_bad || !batch.has_room(entry.value, limits) {
             break;

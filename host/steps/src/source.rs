@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
 use weir_protocol::{Position, Positions, Slice, SplitId};
-use weir_records::source::{EventTimes, Read, Source, SourceError, SplitReader};
+use weir_records::source::{BlockedSplit, EventTimes, Read, Source, SourceError, SplitOrder, SplitReader};
 use weir_records::step::Passed;
 use weir_records::{Column, Input};
 
@@ -133,6 +133,14 @@ impl Source for Stepped {
 
     fn bounded(&self) -> bool {
         self.inner.bounded()
+    }
+
+    fn order(&self) -> SplitOrder {
+        self.inner.order()
+    }
+
+    fn blocked(&self) -> Vec<BlockedSplit> {
+        self.inner.blocked()
     }
 
     fn sighting(&self) -> Option<Vec<u8>> {

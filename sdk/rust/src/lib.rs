@@ -9,7 +9,7 @@ pub mod export;
 #[cfg(feature = "http")]
 pub mod http;
 mod instance;
-mod log;
+pub mod log;
 mod sink;
 #[cfg(feature = "tcp")]
 pub mod tcp;

@@ -11,3 +11,11 @@ macro_rules! info {
 macro_rules! warn {
     ($($argument:tt)+) => { ::std::eprintln!("warning: {}", ::std::format_args!($($argument)+)) };
 }
+
+/// Warns if the host cannot keep the changes of a key in order. A sink that writes by key calls it
+/// once in each writer and probe. `target` names the table, such as `table shop.items`.
+pub fn warn_if_unordered(target: &str) {
+    if let Ok(why) = std::env::var("WEIR_UNORDERED") {
+        warn!("{target} keeps the last record of each key, but records arrive in no fixed order, so an older value can win: {why}");
+    }
+}

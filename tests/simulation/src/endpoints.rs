@@ -155,7 +155,14 @@ impl SplitReader for HostReader {
                 world.count(Kind::Undecodable);
                 let bytes = Bytes::from(world.line(&record));
                 let error = SourceError::stop(UNDECODABLE, format!("record {first} of {} cannot be decoded", self.split));
-                Read::Undecodable(Undecodable { split: self.split.clone(), record: first, bytes, is_cut: false, error })
+                Read::Undecodable(Undecodable {
+                    split: self.split.clone(),
+                    record: first,
+                    bytes,
+                    is_cut: false,
+                    envelope: Default::default(),
+                    error,
+                })
             }
             Reading::End => Read::End,
         })

@@ -73,6 +73,7 @@ pub fn handle(transaction: Transaction, first: u64) -> PreparedHandle {
         first,
         skipped: 0,
         records: RECORDS,
+        gaps: 0,
         bytes: RECORDS * 8,
         tail: Hash::of(&first.to_le_bytes()),
         content: None,

@@ -46,7 +46,7 @@ pub(crate) async fn prepare(
     }
     let (writer, prepared) = setup.effects.precommit(Fill::Epoch, open).await.map_err(|error| error.stop(id))?;
     let dead_letters = part.letters.facts();
-    let holds = |slice: &&Slice| dead_letters.iter().any(|letter| letter.split == slice.split && within(slice, letter.record));
+    let holds = |slice: &&Slice| dead_letters.iter().any(|letter| slice.covers(&letter.split, letter.record));
     let slices = read.iter().filter(holds).cloned().collect();
     let handle = PreparedHandle { dead_letters, ..write::handle(sink.as_ref(), transaction, prepared, slices) };
     *letter_writer = Some(writer);
@@ -65,8 +65,4 @@ async fn letter_batches(setup: &LaneSetup, config: &LetterSink, letters: &Letter
     }
     batches.extend(making.finish());
     Ok(batches)
-}
-
-fn within(slice: &Slice, record: u64) -> bool {
-    (slice.first..slice.first.saturating_add(slice.records)).contains(&record)
 }

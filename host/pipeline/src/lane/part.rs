@@ -48,7 +48,7 @@ impl Part {
 
     /// Takes a record that the source cannot decode.
     pub(super) fn take_undecodable(&mut self, setup: &LaneSetup, bad: Undecodable, start: &Start) -> Result<(), Stop> {
-        let Undecodable { split, record, bytes, is_cut, error } = bad;
+        let Undecodable { split, record, bytes, is_cut, error, .. } = bad;
         if setup.dead_letters.is_none() {
             return Err(Stop::from_source(&split, error).without_dead_letters());
         }

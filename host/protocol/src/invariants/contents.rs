@@ -68,7 +68,7 @@ impl Contents {
         let Ok(lanes) = by_lane(decision) else { return };
         let sinks = given(lanes.values());
         for slice in lanes.values().flat_map(|holdings| holdings.read) {
-            let next = slice.first.saturating_add(slice.records);
+            let next = slice.end();
             let next_record = self.next_record.entry(slice.split.clone()).or_default();
             if sinks.is_empty() {
                 // If every record is undecodable, the decision names no sink. Advance each sink
@@ -133,12 +133,12 @@ pub(super) fn check_ends(decision: &Decision, read: &[Slice]) -> Result<(), Viol
 pub(super) fn ranges<'a>(read: impl IntoIterator<Item = &'a Slice>) -> Result<BTreeMap<&'a SplitId, Range>, Violation> {
     let mut ranges: BTreeMap<_, Range> = BTreeMap::new();
     for slice in read {
-        let Slice { split, first, records, .. } = slice;
+        let split = &slice.split;
         let range = ranges.entry(split).or_insert((slice.follows(), slice.follows()));
         if slice.follows() != range.1 {
             broken("EO-6", format!("records of split {split} are skipped or repeated at {}", range.1))?;
         }
-        range.1 = first.saturating_add(*records);
+        range.1 = slice.end();
     }
     Ok(ranges)
 }

@@ -43,7 +43,7 @@ impl Account {
             self.next_record.clear();
         }
         for slice in decision.state.iter().flat_map(|state| &state.change).flat_map(|change| &change.read) {
-            self.next_record.insert(slice.split.clone(), slice.first.saturating_add(slice.records));
+            self.next_record.insert(slice.split.clone(), slice.end());
         }
         self.state = decision.state.as_deref().map(WindowState::repeated);
     }

@@ -138,7 +138,12 @@ fn eo_10_the_state_takes_in_each_record_once() {
 #[test]
 fn eo_10_dead_letters_and_abandoned_records_leave_the_account() {
     let buried = judge_second(|decision| {
-        let letter = DeadLetter { split: split("s"), record: 12, refusals: vec![Refusal { sink: None, reason: "no time".to_owned() }] };
+        let letter = DeadLetter {
+            split: split("s"),
+            record: 12,
+            refusals: vec![Refusal { sink: None, reason: "no time".to_owned() }],
+            has_envelope: false,
+        };
         let transaction = labels().transaction(&sink("dead"), Generation(1), Epoch(2), READER, Attempt::FIRST).unwrap();
         decision.handles.push(PreparedHandle { dead_letters: vec![letter], held: Some(1), ..prepared(transaction, vec![slice(10, 20)]) });
         state(decision).held -= 1;

@@ -1,5 +1,6 @@
 //! Reads and builds columns and batches record by record.
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use weir_protocol::SplitId;
 
@@ -85,6 +86,23 @@ pub struct Metadata<'a> {
     /// The names and values of its headers.
     #[serde(borrow)]
     pub headers: Vec<[Option<&'a [u8]>; 2]>,
+}
+
+/// A copy of a record's key and headers, which does not keep its batch in memory.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Envelope {
+    /// `None` if the key is null, or the source has no keys.
+    pub key: Option<Bytes>,
+    /// The name and the value of each header.
+    pub headers: Vec<(Bytes, Option<Bytes>)>,
+}
+
+impl From<&Metadata<'_>> for Envelope {
+    fn from(metadata: &Metadata<'_>) -> Self {
+        let copy = |bytes: Option<&[u8]>| bytes.map(Bytes::copy_from_slice);
+        let headers = metadata.headers.iter().map(|[name, value]| (copy(*name).unwrap_or_default(), copy(*value)));
+        Self { key: copy(metadata.key), headers: headers.collect() }
+    }
 }
 
 impl Batch {

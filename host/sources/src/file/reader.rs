@@ -383,7 +383,7 @@ impl FileReader {
         self.place.unterminated = bad.ending == Ending::File;
         self.place.within = bad.ending == Ending::Later;
         self.note_place();
-        Undecodable { split: self.split.clone(), record, bytes, is_cut: bad.is_cut, error }
+        Undecodable { split: self.split.clone(), record, bytes, is_cut: bad.is_cut, envelope: Default::default(), error }
     }
 
     /// Skips the rest of an oversized record. Returns false if no bytes were available.

@@ -91,7 +91,14 @@ impl<'a> Columns<'a> {
         let value = record.value.unwrap_or_default();
         let kept = value.get(..MAX_UNDECODABLE_BYTES).filter(|_| code == codes::RECORD_TOO_LONG).unwrap_or(value);
         let (bytes, error) = (Bytes::copy_from_slice(kept), SourceError::stop(code, format!("{place}: {what}")));
-        Some(Box::new(Undecodable { split: self.split.clone(), record: place.number(), bytes, is_cut: kept.len() < value.len(), error }))
+        Some(Box::new(Undecodable {
+            split: self.split.clone(),
+            record: place.number(),
+            bytes,
+            is_cut: kept.len() < value.len(),
+            envelope: Default::default(),
+            error,
+        }))
     }
 
     fn json_problem(&self, value: &[u8]) -> Option<(Code, String)> {

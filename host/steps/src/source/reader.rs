@@ -57,7 +57,7 @@ impl SteppedReader {
         let Pending { input, values, left, times } = self.pending.as_mut()?;
         let entries = left.iter().map(|(origin, output)| match output {
             Ok(index) => Entry { value: values.value(*index), metadata: input.metadata(*origin), rejected: None },
-            Err(reason) => Entry { value: input.value(*origin), metadata: None, rejected: Some(reason) },
+            Err(reason) => Entry { value: input.value(*origin), metadata: input.metadata(*origin), rejected: Some(reason) },
         });
         let record = input.first + u64::from(left.front()?.0);
         let (read, count) = output::cut(entries, (&input.split, self.next), limits, || format!("record {record} of {}", self.place));
@@ -116,6 +116,10 @@ impl SplitReader for SteppedReader {
 
     fn has_pending(&self) -> bool {
         self.pending.is_some()
+    }
+
+    fn is_costly_to_reopen(&self) -> bool {
+        self.inner.is_costly_to_reopen()
     }
 
     fn event_times(&self) -> Option<&EventTimes> {

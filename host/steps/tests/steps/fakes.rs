@@ -81,7 +81,14 @@ impl SplitReader for Log {
         let error = SourceError::stop(STEP_INPUT, "undecodable".to_owned());
         Ok(match *first {
             GAP => Read::Skipped,
-            BAD => Read::Undecodable(Undecodable { split: split(), record, bytes: BAD.into(), is_cut: false, error }),
+            BAD => Read::Undecodable(Undecodable {
+                split: split(),
+                record,
+                bytes: BAD.into(),
+                is_cut: false,
+                envelope: Default::default(),
+                error,
+            }),
             _ => Read::Batch(batch),
         })
     }

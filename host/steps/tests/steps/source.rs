@@ -60,7 +60,7 @@ async fn rest(reader: &mut dyn SplitReader, limits: BatchLimits) -> Vec<String> 
 /// Replays as the pipeline does: up to the slice's count, and no read may come back empty.
 async fn replay(source: &dyn Source, (from, first): &(Position, u64), to: &Position, records: u64, limits: BatchLimits) -> Vec<String> {
     let (from, to, tail) = (Some(from.clone()), to.clone(), Hash::of(&[]));
-    let slice = Slice { split: split(), from, to, first: *first, skipped: 0, records, bytes: 0, tail, content: None };
+    let slice = Slice { split: split(), from, to, first: *first, skipped: 0, records, gaps: 0, bytes: 0, tail, content: None };
     let (mut reader, mut found) = (source.replay(&slice).await.unwrap(), Vec::new());
     while found.len() < records as usize
         && let Some(more) = turn(reader.as_mut(), limits).await.filter(|more| !more.is_empty())

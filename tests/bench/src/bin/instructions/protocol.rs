@@ -96,6 +96,7 @@ impl World {
                 first: (epoch.0 - 1) * 1000,
                 skipped: 0,
                 records: 1000,
+                gaps: 0,
                 bytes: 100_000,
                 tail: Hash::of(b"the last bytes"),
                 content: Some(0x0123_4567_89ab_cdef),
