@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use weir_sdk::Error;
+use weir_sdk::config::Duration;
 use weir_sdk::error::refused;
+use weir_sdk::table::{Missing, Options, Unknown};
 
 use crate::sql::{MAX_NAME_BYTES, name};
 
@@ -73,22 +75,6 @@ pub(crate) enum Mode {
     Upsert,
 }
 
-#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Missing {
-    #[default]
-    Reject,
-    SetNull,
-}
-
-#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Unknown {
-    #[default]
-    Reject,
-    Ignore,
-}
-
 fn default_port() -> u16 {
     5432
 }
@@ -102,8 +88,7 @@ fn default_kept_s() -> u32 {
 }
 
 fn kept_s<'de, D: Deserializer<'de>>(from: D) -> Result<u32, D::Error> {
-    let time = humantime::parse_duration(&String::deserialize(from)?).ok();
-    let seconds = time.and_then(|time| u32::try_from(time.as_secs()).ok()).filter(|seconds| *seconds > 0);
+    let seconds = Duration::deserialize(from)?.seconds(1..);
     seconds.ok_or_else(|| serde::de::Error::custom("`labels_kept` takes a time from `1s` to `136y`, such as `30d`"))
 }
 
@@ -112,7 +97,7 @@ impl Config {
         if (self.mode == Mode::Upsert) == self.key.is_empty() {
             return Err(refused("`mode: upsert` and `key` go together; set both or neither"));
         }
-        if let Some(column) = self.omit.iter().find(|column| self.asks_for(column)) {
+        if let Some(column) = self.omit.iter().find(|column| self.options().asks_for(column)) {
             return Err(refused(format!("column {column:?} is in `omit`, and also in `columns` or `key`; remove one of them")));
         }
         // The server would cut a long name, and might then find another object.
@@ -123,9 +108,9 @@ impl Config {
         }
     }
 
-    /// Whether the config explicitly says to write the column.
-    pub(crate) fn asks_for(&self, column: &String) -> bool {
-        self.columns.contains_key(column) || self.key.contains(column)
+    pub(crate) fn options(&self) -> Options<'_> {
+        let Self { key, columns, omit, .. } = self;
+        Options { table: self.relation(), key, columns, omit, missing: self.missing_fields, unknown: self.unknown_fields }
     }
 
     /// The table's full name, quoted for SQL.

@@ -2,14 +2,15 @@
 
 use postgres_protocol::message::frontend;
 use weir_sdk::error::{broken, unavailable};
+use weir_sdk::table::Converter;
+use weir_sdk::table::search::{Refusal, search};
 use weir_sdk::{Batch, Error, Rejection};
 
 use crate::connection::Connection;
 use crate::error::{DEADLOCK, LOCK_TIMEOUT, advise};
-use crate::mapping::Mapping;
-use crate::rows::Converter;
-use crate::search::{Refusal, search};
+use crate::rows::CopyText;
 use crate::sql::{name, names};
+use crate::table::Mapping;
 
 /// More than 64 subtransactions slow down all sessions of the server. So batches share a savepoint
 /// up to this size, and are resent if a later one fails.
@@ -45,7 +46,7 @@ impl Loader {
     }
 
     pub(crate) fn write(&mut self, batch: Batch<'_>) -> Result<Vec<Rejection>, Error> {
-        let mut converter = Converter::new(&self.mapping);
+        let mut converter = Converter::new(CopyText, &self.mapping);
         // Each row's record, and its start in `text`.
         let (mut rows, mut rejections) = (Vec::with_capacity(batch.count as usize), Vec::new());
         let first = self.text.len();

@@ -2,8 +2,8 @@
 //! can find out how it ended.
 //!
 //! Modules in reading order: `sink` is the lifecycle of an instance, and `probe` has its checks.
-//! `table` reads the catalogue, and `mapping` matches fields with columns. `rows` and `value`
-//! convert records, `copy` sends them, and `search` finds the bad ones. `settle` commits and
+//! `table` reads the catalogue, and the SDK's `table` matches fields with columns. `rows` and `value`
+//! convert values, and `copy` sends them. `settle` commits and
 //! aborts, using `labels` and `stage`. `session`, `login` and `connection` talk to the server.
 
 mod config;
@@ -13,10 +13,8 @@ mod error;
 mod handle;
 mod labels;
 mod login;
-mod mapping;
 mod probe;
 mod rows;
-mod search;
 mod session;
 mod settle;
 mod sink;

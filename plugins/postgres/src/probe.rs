@@ -29,11 +29,7 @@ pub(crate) fn check(db: &mut Connection, config: &Config, setup: &Setup) -> Resu
     if setup.role != Role::Probe {
         return Ok(());
     }
-    if let Err(why) = mapping.uses(&setup.input.columns) {
-        warn!("some of the first records would be rejected: {why}");
-    } else if let Err(why) = mapping.reads_any(&setup.input.columns) {
-        warn!("the first records would become rows of only NULL: {why}");
-    }
+    mapping.warn_of_misfit(&setup.input.columns);
     if db.value("current_setting('fsync') = 'off'")? {
         warn!("the server's fsync is off, so a power failure can lose committed records");
     }

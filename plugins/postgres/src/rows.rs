@@ -1,55 +1,50 @@
-//! Converts records to rows of COPY's text format. Unlike in its CSV format, a row is always one
-//! line, so the server's line number names the record.
+//! Writes values in COPY's text format. Unlike in its CSV format, a row is always one line, so the
+//! server's line number names the record.
 
-mod csv;
-mod flat;
-mod json;
 #[cfg(test)]
 mod tests;
 
-use crate::mapping::{Mapping, Written};
+use weir_sdk::table::{Dialect, Value};
 
-const NULL: &[u8] = b"\\N\t";
+use crate::value::Type;
 
-/// Converts the records of one batch, and reuses its buffers.
-pub(crate) struct Converter<'a> {
-    mapping: &'a Mapping,
-    fields: Vec<Option<&'a str>>,
-}
+pub(crate) struct CopyText;
 
-impl<'a> Converter<'a> {
-    pub(crate) fn new(mapping: &'a Mapping) -> Self {
-        Self { mapping, fields: vec![None; mapping.written.len()] }
+impl Dialect for CopyText {
+    type Type = Type;
+
+    fn takes_json(&self, to: &Type) -> bool {
+        to.is_json()
     }
 
-    /// Appends one row, or nothing if it returns the reason for a rejection.
-    pub(crate) fn append(&mut self, record: Option<&'a [u8]>, out: &mut Vec<u8>) -> Result<(), String> {
-        let (record, start) = (record.ok_or("the record is null")?, out.len());
-        match &self.mapping.header {
-            Some(header) => csv::append(self.mapping, header, record, out),
-            None if flat::append(self.mapping, record, out).is_some() => Ok(()),
-            None => {
-                out.truncate(start);
-                json::append(self.mapping, record, &mut self.fields, out)
-            }
+    #[inline(always)]
+    fn value(&self, to: &Type, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+        match value {
+            Value::Cell([]) if to.empty_is_null => out.extend_from_slice(b"\\N"),
+            Value::Null => out.extend_from_slice(b"\\N"),
+            Value::PlainText(text) | Value::Literal(text) => to.check(text).map(|()| out.extend_from_slice(text))?,
+            Value::Cell(text) | Value::Text(text) => to.check(text).and_then(|()| escape(text, out))?,
+            Value::Json(text) if to.is_json() => escape(text.as_bytes(), out)?,
+            Value::Json(_) => return Err("a nested value needs a column of type json or jsonb".into()),
         }
-        .inspect_err(|_| out.truncate(start))?;
-        out.pop();
-        out.push(b'\n');
+        out.push(b'\t');
         Ok(())
     }
+
+    fn end_row(&self, out: &mut Vec<u8>) {
+        out.pop();
+        out.push(b'\n');
+    }
 }
 
-/// Appends a value and a tab.
 #[inline]
-fn put(to: &Written, mut value: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
-    to.kind.check(value).map_err(|why| blame(to, why))?;
+fn escape(mut value: &[u8], out: &mut Vec<u8>) -> Result<(), &'static str> {
     loop {
         let (plain, rest) = value.split_at(value.iter().position(|byte| *byte <= b'\r' || *byte == b'\\').unwrap_or(value.len()));
         out.extend_from_slice(plain);
-        let Some((special, rest)) = rest.split_first() else { break };
+        let Some((special, rest)) = rest.split_first() else { return Ok(()) };
         match special {
-            0 => return Err(blame(to, "PostgreSQL cannot store NUL")),
+            0 => return Err("PostgreSQL cannot store NUL"),
             b'\t' => out.extend_from_slice(b"\\t"),
             b'\n' => out.extend_from_slice(b"\\n"),
             b'\r' => out.extend_from_slice(b"\\r"),
@@ -58,11 +53,4 @@ fn put(to: &Written, mut value: &[u8], out: &mut Vec<u8>) -> Result<(), String> 
         }
         value = rest;
     }
-    out.push(b'\t');
-    Ok(())
-}
-
-#[cold]
-fn blame(to: &Written, why: &str) -> String {
-    format!("column {}: {why}", to.column)
 }

@@ -8,9 +8,8 @@ use crate::config::Config;
 use crate::connection::{Connection, Reply};
 use crate::error::advise;
 use crate::handle::Handle;
-use crate::mapping::Mapping;
 use crate::sql::{hash, name, names, text};
-use crate::table;
+use crate::table::{self, Mapping};
 
 /// Numbers the rows of an upsert, so that the last one of a key wins.
 const ORDER: &str = "weir_record_order";

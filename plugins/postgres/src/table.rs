@@ -6,15 +6,15 @@ use weir_sdk::{Error, Input};
 
 use crate::config::{Config, Mode};
 use crate::connection::Connection;
-use crate::mapping::Mapping;
 use crate::sql::{name_array, text};
+use crate::value::Type;
 
 /// A row of `table/columns.sql`.
+pub(crate) type Column = weir_sdk::table::Column<Kind>;
+pub(crate) type Mapping = weir_sdk::table::Mapping<Type>;
+
 #[derive(Default, Deserialize)]
-pub(crate) struct Column {
-    pub(crate) name: String,
-    pub(crate) fill: Fill,
-    pub(crate) not_null: bool,
+pub(crate) struct Kind {
     /// The innermost type, below domains, arrays and ranges.
     pub(crate) base: String,
     /// That type's `atttypmod`, or -1.
@@ -23,21 +23,10 @@ pub(crate) struct Column {
     pub(crate) is_list: bool,
 }
 
-/// How the server fills a column that is not written.
-#[derive(Clone, Copy, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Fill {
-    #[default]
-    Null,
-    Default,
-    Sequence,
-    Generated,
-}
-
 /// Runs at `open` and in each transaction, because the table may change at any time.
 pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Result<Mapping, Error> {
     let columns = db.rows(&format!("{}, {}", scope(config), include_str!("table/columns.sql")))?;
-    let mapping = Mapping::new(columns, config, input)?;
+    let mapping = Mapping::new(columns, Type::of, &config.options(), input)?;
     let scope = format!(
         "{}, sink as (select {} as written, {} as key, {} as stages, {} as trusts_triggers)",
         scope(config),

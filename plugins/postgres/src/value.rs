@@ -1,12 +1,13 @@
 //! Finds values that the server would accept but change. It leaves invalid values to the server.
 
-mod number;
 #[cfg(test)]
 mod tests;
 mod time;
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;
+use weir_sdk::formats::Number;
+use weir_sdk::table::number;
 
 use crate::sql::MAX_NAME_BYTES;
 use crate::table::Column;
@@ -18,6 +19,8 @@ const HEADER: i32 = 4;
 /// The upper half of the modifier of an interval that keeps all its fields.
 const ALL_FIELDS: i32 = 0x7fff;
 const MAX_DECIMALS: usize = 6;
+/// Sessions use the C locale.
+const MONEY_SCALE: i64 = 2;
 const TOO_LONG: &str = "the value is too long for the column";
 
 pub(crate) struct Type {
@@ -43,9 +46,9 @@ enum Rule {
 
 impl Type {
     pub(crate) fn of(column: &Column) -> Result<Self, Error> {
-        let modifier = column.modifier;
+        let modifier = column.kind.modifier;
         let decimals = usize::from(modifier as u16).min(MAX_DECIMALS);
-        let rule = match column.base.as_str() {
+        let rule = match column.kind.base.as_str() {
             "json" | "jsonb" => Rule::Json,
             "varchar" | "bpchar" if modifier >= HEADER => Rule::Characters((modifier - HEADER) as usize),
             "name" => Rule::Bytes(MAX_NAME_BYTES),
@@ -68,12 +71,12 @@ impl Type {
             _ => Rule::Any,
         };
         let empty_is_null = match rule {
-            _ if column.is_list => true,
-            Rule::Any => matches!(column.base.as_str(), "int2" | "int4" | "int8" | "numeric" | "bool" | "uuid"),
+            _ if column.kind.is_list => true,
+            Rule::Any => matches!(column.kind.base.as_str(), "int2" | "int4" | "int8" | "numeric" | "bool" | "uuid"),
             Rule::Characters(_) | Rule::Bytes(_) => false,
             Rule::Json | Rule::Scale(_) | Rule::Money | Rule::Real | Rule::Double | Rule::Time(_) | Rule::Interval { .. } => true,
         };
-        Ok(Self { rule, is_list: column.is_list, empty_is_null })
+        Ok(Self { rule, is_list: column.kind.is_list, empty_is_null })
     }
 
     pub(crate) fn is_json(&self) -> bool {
@@ -98,7 +101,9 @@ impl Rule {
             Self::Bytes(most) if value.len() > most => Err(TOO_LONG),
             Self::Any | Self::Json | Self::Characters(_) | Self::Bytes(_) => Ok(()),
             Self::Scale(scale) => number::check_scale(value, scale),
-            Self::Money => number::check_money(value),
+            // The server reads an empty amount as 0, and `1,5` as 15.
+            Self::Money if Number::parse(value.trim_ascii()).is_none() => Err("the amount is not a plain number, such as 1234.50"),
+            Self::Money => number::check_scale(value, MONEY_SCALE),
             Self::Real => number::check_float::<f32>(value, f32::DIGITS),
             Self::Double => number::check_float::<f64>(value, f64::DIGITS),
             Self::Time(shape) => shape.check(value),

@@ -11,6 +11,8 @@ pub mod http;
 mod instance;
 pub mod log;
 mod sink;
+#[cfg(feature = "table")]
+pub mod table;
 #[cfg(feature = "tcp")]
 pub mod tcp;
 

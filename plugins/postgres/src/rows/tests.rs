@@ -1,18 +1,25 @@
+use weir_sdk::table::{Converter, Fill};
 use weir_sdk::{Error, Format, Input};
 
 use super::*;
 use crate::config::tests::config;
-use crate::table::{Column, Fill};
+use crate::table::{Column, Kind, Mapping};
 
 /// An empty header means JSON.
 fn convert(keys: &str, header: &str, record: &str) -> Result<String, String> {
     let columns = [("id", "int8", Fill::Sequence), ("a", "text", Fill::Null), ("j", "json", Fill::Default), ("g", "int4", Fill::Generated)];
-    let columns = columns.map(|(name, base, fill)| Column { name: name.into(), base: base.into(), fill, ..Column::default() });
+    let columns = columns.map(|(name, base, fill)| Column {
+        name: name.into(),
+        kind: Kind { base: base.into(), ..Kind::default() },
+        fill,
+        ..Column::default()
+    });
     let format = if header.is_empty() { Format::Json } else { Format::Csv };
     let input = Input { format, columns: header.split(',').map(String::from).collect() };
-    let mapping = config(keys).and_then(|config| Mapping::new(columns.into(), &config, &input)).map_err(|error| error.message)?;
+    let mapping =
+        config(keys).and_then(|config| Mapping::new(columns.into(), Type::of, &config.options(), &input)).map_err(|error| error.message)?;
     let mut out = Vec::new();
-    Converter::new(&mapping).append(Some(record.as_bytes()), &mut out).inspect_err(|_| assert_eq!(out, b""))?;
+    Converter::new(CopyText, &mapping).append(Some(record.as_bytes()), &mut out).inspect_err(|_| assert_eq!(out, b""))?;
     Ok(String::from_utf8_lossy(&out).replace('\t', "|"))
 }
 
@@ -68,7 +75,7 @@ fn a_header_without_any_column_is_refused_with_its_likely_cause() {
 
 #[test]
 fn csv_without_column_names_is_refused() -> Result<(), Error> {
-    let mapping = Mapping::new(Vec::new(), &config("")?, &Input { format: Format::Csv, columns: Vec::new() });
+    let mapping = Mapping::new(Vec::new(), Type::of, &config("")?.options(), &Input { format: Format::Csv, columns: Vec::new() });
     assert!(mapping.is_err_and(|error| error.message.contains("set `columns` at the source")));
     Ok(())
 }

@@ -14,8 +14,9 @@ layers(attnum, type, modifier, is_list, depth) as (
     where inside <> 0
 )
 select distinct on (a.attnum)
-  attname as name, attnotnull as not_null, modifier, is_list,
-  (select case typtype when 'c' then 'record' when 'b' then typname else '' end from pg_type where oid = type) as base,
+  attname as name, attnotnull as not_null,
+  (select json_build_object('base', case typtype when 'c' then 'record' when 'b' then typname else '' end, 'modifier', modifier, 'is_list', is_list)
+   from pg_type where oid = type) as kind,
   case
     when attgenerated <> '' then 'generated'
     when attidentity <> '' or pg_get_expr(adbin, adrelid) like 'nextval(%' then 'sequence'

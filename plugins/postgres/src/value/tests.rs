@@ -1,4 +1,5 @@
 use super::*;
+use crate::table::Kind;
 
 #[test]
 fn a_value_passes_only_if_the_server_keeps_it() -> Result<(), Error> {
@@ -19,7 +20,10 @@ fn a_value_passes_only_if_the_server_keeps_it() -> Result<(), Error> {
         ("date[]", -1, r#"[2024-01-01,)|empty|{"[2024-01-01,2024-01-02)"}"#, "[2024-01-01,today)"),
         ("varchar[]", 3 + HEADER, r#"{"a, ", b}"#, r#"{"a,\" "}"#),
     ] {
-        let kind = Type::of(&Column { base: base.replace("[]", ""), is_list: base.ends_with("[]"), modifier, ..Column::default() })?;
+        let kind = Type::of(&Column {
+            kind: Kind { base: base.replace("[]", ""), is_list: base.ends_with("[]"), modifier },
+            ..Column::default()
+        })?;
         kept.split('|').for_each(|value| assert_eq!(kind.check(value.as_bytes()), Ok(()), "{base} {value}"));
         changed.split('|').for_each(|value| assert!(kind.check(value.as_bytes()).is_err(), "{base} {value}"));
     }

@@ -3,13 +3,11 @@
 use std::fmt::LowerExp;
 use std::str::FromStr;
 
-use super::Checked;
-
 const ROUNDED: &str = "the number has more digits than the column keeps, and would be rounded";
-/// Sessions use the C locale.
-const MONEY_SCALE: i64 = 2;
 
-pub(super) fn check_scale(number: &[u8], scale: i64) -> Checked {
+/// Fails if the number needs more than `scale` decimals. A negative scale counts zeros before the point.
+#[inline]
+pub fn check_scale(number: &[u8], scale: i64) -> Result<(), &'static str> {
     let (mantissa, exponent) = split(number);
     // Counts the digits behind the point, and the zeros at the end.
     let (mut behind_point, mut decimals, mut zeros, mut is_zero) = (false, 0, 0, true);
@@ -30,15 +28,9 @@ pub(super) fn check_scale(number: &[u8], scale: i64) -> Checked {
     if is_zero || decimals - zeros - i64::from(exponent) <= scale { Ok(()) } else { Err(ROUNDED) }
 }
 
-/// The server reads an empty amount as 0, and `1,5` as 15.
-pub(super) fn check_money(amount: &[u8]) -> Checked {
-    parse::<f64>(amount).ok_or("the amount is not a plain number, such as 1234.50")?;
-    check_scale(amount, MONEY_SCALE)
-}
-
 /// A number fits if the nearest float prints with the same digits. That always holds up to
 /// `safe_digits`, except near zero.
-pub(super) fn check_float<F: FromStr + LowerExp>(number: &[u8], safe_digits: u32) -> Checked {
+pub fn check_float<F: FromStr + LowerExp>(number: &[u8], safe_digits: u32) -> Result<(), &'static str> {
     if number.len() <= safe_digits as usize && split(number).1.is_empty() {
         return Ok(());
     }
@@ -56,6 +48,7 @@ fn significant(number: &[u8]) -> Vec<u8> {
 }
 
 /// Splits before the exponent's letter.
+#[inline]
 fn split(number: &[u8]) -> (&[u8], &[u8]) {
     number.split_at(number.iter().position(|byte| matches!(byte, b'e' | b'E')).unwrap_or(number.len()))
 }

@@ -3,57 +3,64 @@
 
 use std::collections::BTreeMap;
 
-use weir_sdk::error::refused;
-use weir_sdk::{Error, Format, Input};
+use super::{Column, Fill, Missing, Options, Unknown};
+use crate::error::refused;
+use crate::{Error, Format, Input};
 
-use crate::config::{Config, Missing, Unknown};
-use crate::table::{Column, Fill};
-use crate::value::Type;
-
-pub(crate) struct Mapping {
-    /// In the order of the COPY. For CSV, that is the order of the header.
-    pub(crate) written: Vec<Written>,
-    /// Each field's index in `written`.
-    pub(crate) places: BTreeMap<String, usize>,
+/// The written columns of a table, and their fields. `T` is the dialect's type.
+pub struct Mapping<T> {
+    /// In the order of a row's values. For CSV, that is the order of the header.
+    pub written: Vec<Written<T>>,
     /// Columns that are neither written nor generated.
-    pub(crate) defaulted: Vec<String>,
+    pub defaulted: Vec<String>,
+    /// Each field's index in `written`.
+    pub(super) places: BTreeMap<String, usize>,
     /// For CSV only.
-    pub(crate) header: Option<Vec<Use>>,
-    pub(crate) missing: Missing,
-    pub(crate) unknown: Unknown,
+    pub(super) header: Option<Vec<Use>>,
+    missing: Missing,
+    unknown: Unknown,
 }
 
-pub(crate) struct Written {
-    pub(crate) column: String,
-    pub(crate) field: String,
-    pub(crate) kind: Type,
+/// A column that the sink writes.
+pub struct Written<T> {
+    /// Its name.
+    pub column: String,
+    /// Its type.
+    pub kind: T,
+    pub(super) field: String,
 }
 
 /// What happens to a field of a CSV row.
-pub(crate) enum Use {
+pub(super) enum Use {
     Write,
     Ignore,
     /// Spreadsheets leave columns without a name. They may be dropped while they are empty.
     ExpectEmpty,
 }
 
-impl Mapping {
-    pub(crate) fn new(columns: Vec<Column>, config: &Config, input: &Input) -> Result<Self, Error> {
+impl<T> Mapping<T> {
+    /// `type_of` is asked only about written columns, and may refuse one.
+    pub fn new<K>(
+        columns: Vec<Column<K>>,
+        type_of: impl Fn(&Column<K>) -> Result<T, Error>,
+        config: &Options<'_>,
+        input: &Input,
+    ) -> Result<Self, Error> {
         let header = match input.format {
             Format::Json => None,
             Format::Csv if input.columns.is_empty() => return Err(refused("the CSV columns have no names; set `columns` at the source")),
             Format::Csv => Some(&input.columns),
             Format::Lines | Format::Opaque => return Err(refused("the sink needs fields; set the source's `format` to `json` or `csv`")),
         };
-        let mut named = config.columns.keys().chain(&config.key).chain(&config.omit);
+        let mut named = config.columns.keys().chain(config.key).chain(config.omit);
         if let Some(name) = named.find(|name| columns.iter().all(|column| column.name != **name)) {
-            return Err(refused(format!("{} has no column {name:?}; correct `columns`, `key` or `omit`", config.relation())));
+            return Err(refused(format!("{} has no column {name:?}; correct `columns`, `key` or `omit`", config.table)));
         }
         let (mut written, mut defaulted) = (Vec::new(), Vec::new());
         for column in columns {
             let field = config.columns.get(&column.name).unwrap_or(&column.name).clone();
             if is_written(&column, config, header.is_none_or(|header| header.contains(&field)))? {
-                written.push(Written { kind: Type::of(&column)?, column: column.name, field });
+                written.push(Written { kind: type_of(&column)?, column: column.name, field });
             } else if column.fill != Fill::Generated {
                 defaulted.push(column.name);
             }
@@ -66,9 +73,9 @@ impl Mapping {
             }
         }
         if written.is_empty() {
-            return Err(refused(format!("no column of {} would be written; name one in `columns`", config.relation())));
+            return Err(refused(format!("no column of {} would be written; name one in `columns`", config.table)));
         }
-        let mut mapping = Self { written, places, defaulted, header: None, missing: config.missing_fields, unknown: config.unknown_fields };
+        let mut mapping = Self { written, places, defaulted, header: None, missing: config.missing, unknown: config.unknown };
         let fit = |header: &Vec<String>| {
             mapping.reads_any(header).and_then(|()| mapping.uses(header)).map_err(|why| refused(misfit(header, &why)))
         };
@@ -76,22 +83,32 @@ impl Mapping {
         Ok(mapping)
     }
 
-    pub(crate) fn columns(&self) -> impl Iterator<Item = &String> {
+    /// The names of the written columns.
+    pub fn columns(&self) -> impl Iterator<Item = &String> {
         self.written.iter().map(|one| &one.column)
+    }
+
+    /// Warns if records with these fields do not fit. A probe gets the fields of the first records.
+    pub fn warn_of_misfit(&self, fields: &[String]) {
+        if let Err(why) = self.uses(fields) {
+            crate::warn!("some of the first records would be rejected: {why}");
+        } else if let Err(why) = self.reads_any(fields) {
+            crate::warn!("the first records would become rows of only NULL: {why}");
+        }
     }
 
     /// Fails if none of these fields is written. With `unknown_fields: ignore` and
     /// `missing_fields: set_null`, they would become rows of only NULL.
-    pub(crate) fn reads_any(&self, fields: &[String]) -> Result<(), String> {
+    fn reads_any(&self, fields: &[String]) -> Result<(), String> {
         if fields.is_empty() || fields.iter().any(|field| self.places.contains_key(field)) {
             return Ok(());
         }
         let wanted: Vec<_> = self.written.iter().map(|one| one.field.as_str()).collect();
-        Err(format!("no field has one of the names {}", wanted.join(", ")))
+        Err(format!("the record has none of the fields that the table takes: {}", wanted.join(", ")))
     }
 
     /// Fails if a record with these fields does not fit.
-    pub(crate) fn uses(&self, fields: &[String]) -> Result<Vec<Use>, String> {
+    fn uses(&self, fields: &[String]) -> Result<Vec<Use>, String> {
         let uses = fields.iter().map(|field| match field {
             _ if self.places.contains_key(field) => Ok(Use::Write),
             _ if field.is_empty() && self.unknown == Unknown::Reject => Ok(Use::ExpectEmpty),
@@ -103,7 +120,7 @@ impl Mapping {
         Ok(uses)
     }
 
-    pub(crate) fn allow_unknown(&self, field: &str) -> Result<(), String> {
+    pub(super) fn allow_unknown(&self, field: &str) -> Result<(), String> {
         match self.unknown {
             Unknown::Ignore => Ok(()),
             Unknown::Reject => {
@@ -112,7 +129,7 @@ impl Mapping {
         }
     }
 
-    pub(crate) fn allow_missing(&self, Written { field, .. }: &Written) -> Result<(), String> {
+    pub(super) fn allow_missing(&self, Written { field, .. }: &Written<T>) -> Result<(), String> {
         match self.missing {
             Missing::SetNull => Ok(()),
             Missing::Reject => Err(format!("the field {field:?} is missing; put its column in `omit`, or set `missing_fields: set_null`")),
@@ -132,7 +149,7 @@ fn misfit(header: &[String], why: &str) -> String {
     format!("the CSV header {:?} does not fit: {why}. {advice}", header.join(","))
 }
 
-fn is_written(Column { name, fill, not_null, .. }: &Column, config: &Config, may_have_field: bool) -> Result<bool, Error> {
+fn is_written<K>(Column { name, fill, not_null, .. }: &Column<K>, config: &Options<'_>, may_have_field: bool) -> Result<bool, Error> {
     let (asked, omitted) = (config.asks_for(name), config.omit.contains(name));
     match fill {
         Fill::Generated if asked => Err(refused(format!("column {name:?} is generated; remove it from `columns` and `key`"))),

@@ -1,34 +1,25 @@
 //! A fast path for the usual JSON record: a flat object with exactly the written fields, in their
-//! order, and without escapes. With serde alone, the sink takes as much CPU as the server.
+//! order, and without escapes. With the full parser alone, a sink takes as much CPU as the server.
 
-use super::NULL;
-use crate::mapping::Mapping;
+use super::{Dialect, Value, Written};
 
 /// `None` leaves the record to the full parser, and the caller removes what was appended. The server
 /// checks UTF-8.
-pub(super) fn append(mapping: &Mapping, record: &[u8], out: &mut Vec<u8>) -> Option<()> {
+pub(super) fn append<D: Dialect>(dialect: &D, columns: &[Written<D::Type>], record: &[u8], out: &mut Vec<u8>) -> Option<()> {
     let (mut rest, mut before) = (record, b'{');
-    for column in &mapping.written {
+    for column in columns {
         let (key, behind) = string(skip(rest, before)?)?;
-        if key != column.field.as_bytes() || column.kind.is_json() {
+        if key != column.field.as_bytes() || dialect.takes_json(&column.kind) {
             return None;
         }
         before = b',';
         let value;
         (value, rest) = match skip(behind, b':')? {
-            [b'n', b'u', b'l', b'l', behind @ ..] => {
-                out.extend_from_slice(NULL);
-                rest = behind;
-                continue;
-            }
-            text @ [b'"', ..] => string(text)?,
-            text @ [b't', b'r', b'u', b'e', ..] => text.split_at(4),
-            text @ [b'f', b'a', b'l', b's', b'e', ..] => text.split_at(5),
-            text => number(text)?,
+            [b'n', b'u', b'l', b'l', rest @ ..] => (Value::Null, rest),
+            text @ [b'"', ..] => string(text).map(|(text, rest)| (Value::PlainText(text), rest))?,
+            text => literal(text).map(|(text, rest)| (Value::Literal(text), rest))?,
         };
-        column.kind.check(value).ok()?;
-        out.extend_from_slice(value);
-        out.push(b'\t');
+        dialect.value(&column.kind, value, out).ok()?;
     }
     matches!(rest, b"}").then_some(())
 }
@@ -42,7 +33,7 @@ fn skip(text: &[u8], mark: u8) -> Option<&[u8]> {
     }
 }
 
-/// A string without escapes in JSON needs none in COPY.
+/// Only a string without escapes.
 #[inline(always)]
 fn string(text: &[u8]) -> Option<(&[u8], &[u8])> {
     let [b'"', text @ ..] = text else { return None };
@@ -53,8 +44,10 @@ fn string(text: &[u8]) -> Option<(&[u8], &[u8])> {
 }
 
 #[inline(always)]
-fn number(text: &[u8]) -> Option<(&[u8], &[u8])> {
+fn literal(text: &[u8]) -> Option<(&[u8], &[u8])> {
     let rest = match text {
+        [b't', b'r', b'u', b'e', ..] => return text.split_at_checked(4),
+        [b'f', b'a', b'l', b's', b'e', ..] => return text.split_at_checked(5),
         [b'-', b'0', rest @ ..] | [b'0', rest @ ..] => rest,
         [b'-', whole @ ..] | whole => digits(whole)?,
     };

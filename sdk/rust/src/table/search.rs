@@ -1,22 +1,23 @@
-//! Finds the bad rows of a failed COPY, and writes the others in their order.
+//! Finds the bad rows of a failed statement, and writes the others in their order.
 //!
 //! A row is rejected only if it fails alone, after all rows before it are settled. The server's line
 //! number is just a short cut: the server checks keys late, so an earlier row may be bad, too.
 
 use std::ops::Range;
 
-use weir_sdk::Error;
+use crate::Error;
 
-/// Why a COPY was undone.
-pub(crate) struct Refusal {
+/// Why a statement was undone.
+pub struct Refusal {
     /// From 1. Foreign keys and skipped rows have none.
-    pub(crate) line: Option<usize>,
-    pub(crate) reason: String,
+    pub line: Option<usize>,
+    /// The server's words.
+    pub reason: String,
 }
 
 /// `first` is the refusal of all `count` rows. `send` writes all of a range or nothing. Returns the
 /// bad rows with their reasons.
-pub(crate) fn search(
+pub fn search(
     count: usize,
     first: Refusal,
     mut send: impl FnMut(Range<usize>) -> Result<Option<Refusal>, Error>,
