@@ -12,6 +12,14 @@ ledger.execute('SELECT count(*) FROM sqlite_master').fetchall()
 print('locked', flush=True)
 sys.stdin.read()
 ";
+/// Byte 121 of the log's index is the checkpoint lock: <https://sqlite.org/walformat.html>.
+const CHECKPOINT_LOCK: &str = "
+import fcntl, sys
+index = open(sys.argv[1] + '-shm', 'r+b')
+fcntl.lockf(index, fcntl.LOCK_EX, 1, 121)
+print('locked', flush=True)
+sys.stdin.read()
+";
 const CHECKPOINT: &str = "
 import sqlite3, sys
 ledger = sqlite3.connect(sys.argv[1], isolation_level=None)
@@ -20,7 +28,7 @@ ledger.close()
 sys.exit(busy)
 ";
 
-/// Keeps a transaction open in a ledger until it is dropped.
+/// Holds a lock of a ledger until it is dropped.
 #[derive(Debug)]
 pub struct Lock {
     program: Child,
@@ -28,17 +36,23 @@ pub struct Lock {
 
 impl Lock {
     /// Takes the write lock, and returns when it has it.
-    pub fn hold(ledger: &Path) -> Self {
-        Self::begin("BEGIN IMMEDIATE", ledger)
+    pub fn write(ledger: &Path) -> Self {
+        Self::take(python(LOCK, ledger).arg("BEGIN IMMEDIATE"))
     }
 
-    /// Takes a read lock on the present state. It blocks no writer, but a checkpoint of later writes.
+    /// Takes a read lock. Others can still write, but no checkpoint can move their writes into the
+    /// main file.
     pub fn read(ledger: &Path) -> Self {
-        Self::begin("BEGIN", ledger)
+        Self::take(python(LOCK, ledger).arg("BEGIN"))
     }
 
-    fn begin(statement: &str, ledger: &Path) -> Self {
-        let mut program = python(LOCK, ledger).arg(statement).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    /// Takes only the checkpoint lock. Others can still read and write, but cannot run a checkpoint.
+    pub fn checkpoint(ledger: &Path) -> Self {
+        Self::take(&mut python(CHECKPOINT_LOCK, ledger))
+    }
+
+    fn take(command: &mut Command) -> Self {
+        let mut program = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let mut said = String::new();
         BufReader::new(program.stdout.take().unwrap()).read_line(&mut said).unwrap();
         assert_eq!(said.trim(), "locked");

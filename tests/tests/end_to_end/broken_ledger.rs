@@ -10,7 +10,7 @@ use weir_tests::host::{Host, HostEnd, eventually};
 use weir_tests::other_program::into_one_file;
 
 use crate::end_to_end::fixture::{Orders, generated_orders};
-use crate::end_to_end::frozen_in_write::freeze_without_locks;
+use crate::end_to_end::frozen_with_locks::freeze_without_locks;
 
 const RECORDS: u64 = 400_000;
 /// What a SQLite ledger consists of while it is in use.

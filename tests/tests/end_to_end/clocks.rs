@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use weir_tests::host::{Host, eventually};
 
 use crate::end_to_end::fixture::{Database, Orders, SHORT_LEASE, on_both_databases};
-use crate::end_to_end::frozen_in_write::freeze_without_locks;
+use crate::end_to_end::frozen_with_locks::freeze_without_locks;
 use crate::end_to_end::zombie::taken_over;
 
 on_both_databases! {

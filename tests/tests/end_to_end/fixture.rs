@@ -136,9 +136,9 @@ impl Orders {
         assert_shown_once(&read, &self.emulator, &self.out()).await;
     }
 
-    /// The same after the first host, with one lane, has woken when the last sweep was over. It
-    /// finishes the calls that it was frozen in, so each sink may keep one invisible transaction of
-    /// its generation: see "Transactions that can stay prepared" in docs/guarantees.md.
+    /// Like [`Self::assert_exactly_once`], but each sink may keep one invisible transaction of
+    /// generation 1. A frozen host with one lane leaves it if it wakes after the last sweep and
+    /// finishes its call. See "Transactions that can stay prepared" in docs/guarantees.md.
     pub(crate) async fn assert_exactly_once_after_a_late_wake(&self) {
         assert_contents(&generated_orders(self.records).await, &self.emulator, &self.out()).await;
         let at_doris = [self.emulator.open_labels().await, self.emulator.prepared_labels().await].concat();

@@ -13,7 +13,7 @@ const MEMORY_ALLOWED: u64 = 300_000_000;
 #[tokio::test(flavor = "multi_thread")]
 async fn an_epoch_of_two_gigabytes_through_doris_keeps_the_host_under_300_megabytes() {
     let project = Project::default();
-    let emulator = Emulator::start_discarding(&project.folder("doris")).await;
+    let emulator = Emulator::start_discarding(&project.folder("doris"));
     emulator.create_table("shop", "orders", weir_tests::emulator::ORDERS_COLUMNS).await;
     // Later orders have longer numbers, so it is a little more.
     let records = EPOCH_BYTES / weir_tests::orders::lines(1).await.len() as u64;

@@ -14,7 +14,7 @@ mod delivery;
 mod delivery_letters;
 mod first_minute;
 mod fixture;
-mod frozen_in_write;
+mod frozen_with_locks;
 mod guests;
 mod lanes;
 mod lease;

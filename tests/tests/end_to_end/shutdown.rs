@@ -81,7 +81,7 @@ async fn a_stop_while_the_ledger_cannot_be_reached_waits_for_it_and_finishes_the
     let orders = Orders::new(120_000, ", rate: 20_000", "interval: 100ms").await;
     let host = Host::start(&orders.config, &[]);
     eventually("some epochs are visible", async || orders.visible().await > 2_000).await;
-    let lock = Lock::hold(&orders.project.join("weir.db"));
+    let lock = Lock::write(&orders.project.join("weir.db"));
     host.says("is decided; asking again").await;
     let undecided = orders.visible().await;
     host.terminate();
@@ -101,7 +101,7 @@ async fn a_stop_while_the_ledger_stays_out_of_reach_ends_in_a_coded_error_and_th
     let orders = Orders::new(120_000, ", rate: 20_000", "interval: 100ms").await;
     let host = Host::start(&orders.config, &[]);
     eventually("some epochs are visible", async || orders.visible().await > 2_000).await;
-    let lock = Lock::hold(&orders.project.join("weir.db"));
+    let lock = Lock::write(&orders.project.join("weir.db"));
     host.says("is decided; asking again").await;
     host.terminate();
     let asked = std::time::Instant::now();

@@ -8,7 +8,7 @@ use weir_tests::compare::Records;
 use weir_tests::host::{Host, HostEnd, eventually};
 
 use crate::end_to_end::fixture::{Database, Orders, SHORT_CALL, SHORT_LEASE, assert_shown_once, on_both_databases};
-use crate::end_to_end::frozen_in_write::freeze_without_locks;
+use crate::end_to_end::frozen_with_locks::freeze_without_locks;
 
 on_both_databases! {
     one_that_was_frozen_while_it_was_busy_decides_nothing_and_calls_nothing_more,
@@ -28,14 +28,14 @@ async fn busy(database: Database) -> (Orders, Host, Host) {
 }
 
 /// Waits until a host has done everything that was left.
-async fn done(second: Host, orders: &Orders) {
+pub(crate) async fn done(second: Host, orders: &Orders) {
     let end = second.wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);
     orders.assert_exactly_once().await;
 }
 
 /// Wakes a host whose place was taken, and waits for its end.
-async fn wake(host: Host) -> HostEnd {
+pub(crate) async fn wake(host: Host) -> HostEnd {
     let woken = Instant::now();
     host.wake();
     let end = host.wait().await;

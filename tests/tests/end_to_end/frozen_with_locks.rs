@@ -1,5 +1,6 @@
 //! A host that was frozen while it held locks of the ledger; and how to freeze one that holds none.
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use weir_tests::host::{Host, eventually};
@@ -8,6 +9,7 @@ use weir_tests::postgres::Session;
 use weir_tests::sqlite_locks;
 
 use crate::end_to_end::fixture::{Database, Orders};
+use crate::end_to_end::zombie::{done, wake};
 
 /// Orders that take some ten seconds.
 async fn long(database: Database, checkpoint: &str) -> Orders {
@@ -45,26 +47,31 @@ async fn on_sqlite_it_keeps_the_files_lock_and_is_named_by_who_wants_to_take_ove
 /// another program holds the read lock here.
 #[tokio::test(flavor = "multi_thread")]
 async fn on_sqlite_a_read_lock_stalls_the_host_that_takes_over_until_it_is_released() {
+    stalls_the_takeover(Lock::read).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn on_sqlite_a_checkpoint_lock_alone_does_the_same() {
+    stalls_the_takeover(Lock::checkpoint).await;
+}
+
+async fn stalls_the_takeover(take: fn(&Path) -> Lock) {
     let orders = long(Database::Sqlite, "interval: 100ms").await;
     let first = Host::start_as("first", &orders.config, &[], &[]);
     eventually("the first host has decided an epoch", async || orders.visible().await > 0).await;
     freeze_without_locks(&first, &orders).await;
-    let reader = Lock::read(&orders.project.join("weir.db"));
-    assert!(is_locked(&orders), "`freeze_without_locks` would miss a read lock");
+    let lock = take(&orders.project.join("weir.db"));
+    assert!(is_locked(&orders), "`freeze_without_locks` would miss this lock");
 
     let second = Host::start_as("second", &orders.config, &[], &[]);
     second.says("taking over").await;
     second.says("end that process, which may be a frozen host").await;
     assert!(!second.read_log().contains("generation raised"), "it acted on decisions that may not be on the disk");
 
-    drop(reader);
-    let end = second.wait().await;
-    assert_eq!(end.code, Some(0), "{}", end.log);
-    orders.assert_exactly_once().await;
+    drop(lock);
+    done(second, &orders).await;
 
-    first.wake();
-    let end = first.wait().await;
-    assert_eq!(end.code, Some(4), "{}", end.log);
+    wake(first).await;
     orders.assert_exactly_once_after_a_late_wake().await;
 }
 
@@ -95,14 +102,9 @@ async fn loses_its_locks(table: &str) {
     eventually("the second host goes on", async || orders.visible().await > before).await;
     let waited = frozen.elapsed();
     assert!(waited < IDLE_IN_TRANSACTION + SLACK, "it waited for the lock of a row for {waited:?}:\n{}", second.read_log());
-    let end = second.wait().await;
-    assert_eq!(end.code, Some(0), "{}", end.log);
-    orders.assert_exactly_once().await;
+    done(second, &orders).await;
 
-    first.wake();
-    let end = first.wait().await;
-    assert_eq!(end.code, Some(4), "{}", end.log);
-    assert!(end.log.contains("error[lease-lost]") || end.log.contains("error[fenced]"), "{}", end.log);
+    wake(first).await;
     orders.assert_exactly_once_after_a_late_wake().await;
 }
 
