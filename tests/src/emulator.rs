@@ -1,7 +1,7 @@
 //! The Doris emulator as a separate process, so that it outlives hosts and can be killed.
 
 use std::io::{BufRead, BufReader, Read as _, Write as _};
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -47,7 +47,7 @@ impl Emulator {
     }
 
     /// One that keeps counts and hashes only.
-    pub async fn start_discarding(data: &Path) -> Self {
+    pub fn start_discarding(data: &Path) -> Self {
         Self::spawn(data, &["--discard"])
     }
 
@@ -77,6 +77,11 @@ impl Emulator {
         format!("http://{}", self.addresses.fe[0])
     }
 
+    /// The address of its first back end.
+    pub fn be(&self) -> SocketAddr {
+        self.addresses.be[0]
+    }
+
     /// The address of its control listener, for helpers that are processes of their own.
     pub fn control(&self) -> String {
         self.addresses.control.to_string()
@@ -90,8 +95,7 @@ impl Emulator {
 
     /// Creates a table whose columns take NULL.
     pub async fn create_table(&self, db: &str, table: &str, columns: &[(&str, ColumnType)]) {
-        let spec = columns.iter().fold(TableSpec::any(db, table), |spec, (name, kind)| spec.nullable(*name, *kind));
-        block_in_place(|| self.client.create_table(&spec)).unwrap();
+        block_in_place(|| self.client.create_table(&nullable_table(db, table, columns))).unwrap();
     }
 
     /// Creates one that filters rows in which such a column is missing or is something else.
@@ -150,7 +154,7 @@ impl Emulator {
             );
             let mut reply = String::new();
             block_in_place(|| {
-                let mut connection = TcpStream::connect(self.addresses.be[0])?;
+                let mut connection = TcpStream::connect(self.be())?;
                 connection.write_all(request.as_bytes())?;
                 connection.read_to_string(&mut reply)
             })
@@ -199,6 +203,11 @@ impl Emulator {
     pub async fn release_held_loads(&self) {
         block_in_place(|| self.client.release(None)).unwrap();
     }
+}
+
+/// A table whose columns take NULL.
+pub fn nullable_table(db: &str, table: &str, columns: &[(&str, ColumnType)]) -> TableSpec {
+    columns.iter().fold(TableSpec::any(db, table), |spec, (name, kind)| spec.nullable(*name, *kind))
 }
 
 impl Drop for Emulator {

@@ -3,7 +3,7 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
 
-pub mod bench;
+pub mod batches;
 pub mod compare;
 pub mod database;
 pub mod disk;
@@ -18,5 +18,6 @@ pub mod paths;
 pub mod pipeline;
 pub mod postgres;
 pub mod project;
+pub mod rig;
 pub mod sqlite_locks;
 pub mod window;

@@ -6,22 +6,29 @@ use tempfile::TempDir;
 
 use crate::host::Host;
 
-/// A project folder. Removed when dropped.
+/// A project folder. The default one is temporary, and is removed when dropped.
 #[derive(Debug)]
 pub struct Project {
-    folder: TempDir,
+    folder: PathBuf,
+    _temporary: Option<TempDir>,
 }
 
 impl Default for Project {
     fn default() -> Self {
-        Self { folder: tempfile::Builder::new().prefix("weir-test-").tempdir().unwrap() }
+        let temporary = TempDir::with_prefix("weir-test-").unwrap();
+        Self { folder: temporary.path().to_owned(), _temporary: Some(temporary) }
     }
 }
 
 impl Project {
+    /// In a folder that the caller makes and removes.
+    pub fn at(folder: PathBuf) -> Self {
+        Self { folder, _temporary: None }
+    }
+
     /// Its folder.
     pub fn path(&self) -> &Path {
-        self.folder.path()
+        &self.folder
     }
 
     /// A path in it.

@@ -35,6 +35,7 @@ mod migrations;
 #[cfg(feature = "sql")]
 mod reached;
 mod reader;
+mod rights;
 #[cfg(feature = "sql")]
 mod rows;
 #[cfg(feature = "sql")]
@@ -57,6 +58,7 @@ pub use memory::MemoryLedger;
 #[cfg(feature = "sql")]
 pub use postgres::{PostgresLedger, PostgresReader, PostgresUrl};
 pub use reader::LedgerReader;
+pub use rights::{Claim, Rights};
 #[cfg(feature = "sql")]
 pub use sqlite::{BackupError, SqliteLedger, SqliteReader};
 pub use step::Step;

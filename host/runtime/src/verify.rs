@@ -5,16 +5,14 @@
 //! answers: for a committed transaction, an abort gives conflict and a commit gives
 //! already-committed. It also runs the user's count command, if there is one.
 //!
-//! Modules in reading order: `cases` holds the tests, and `trial` runs one. `rights` supplies
-//! labels and permits, and `samples` supplies records. `target` inspects the target, `answer`
+//! Modules in reading order: `cases` holds the tests, and `trial` runs one, with labels and permits
+//! from [`weir_ledger::Rights`]. `samples` supplies records. `target` inspects the target, `answer`
 //! judges the plugin's answers, and `bench` holds the state that all cases share. [`steps`] is
 //! the suite for step plugins.
 
 mod cases;
 
 mod trial;
-
-mod rights;
 
 mod samples;
 

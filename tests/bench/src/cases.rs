@@ -23,7 +23,7 @@ use clap::ValueEnum;
 
 use crate::arguments::Arguments;
 use crate::data::{Input, empty};
-use crate::host::Project;
+use crate::host::Runner;
 use crate::report::Row;
 
 /// Files that the records of the large cases lie in.
@@ -120,8 +120,8 @@ impl Bench {
     }
 
     /// A project in it. All share the compiled plugins.
-    pub(crate) fn project(&self, name: &str) -> Project {
-        Project::new(self.join(name), self.join("compiled"))
+    pub(crate) fn project(&self, name: &str) -> Runner {
+        Runner::new(self.join(name), self.join("compiled"))
     }
 
     /// The input of the large cases, made by the first that asks for it.

@@ -7,10 +7,10 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
+use weir_tests::paths;
 
 use crate::content::Content;
 use crate::data::empty;
-use crate::host::root;
 use crate::measure::{self, Process, Usage, cpu_seconds, peak_memory};
 
 /// How long the cluster may take to be ready.
@@ -68,7 +68,7 @@ pub(crate) enum Found {
 impl Flink {
     /// Gets it, if need be.
     pub(crate) fn find() -> anyhow::Result<Found> {
-        let output = Command::new(root()?.join("scripts/flink.sh")).output().context("cannot start scripts/flink.sh")?;
+        let output = Command::new(paths::root().join("scripts/flink.sh")).output().context("cannot start scripts/flink.sh")?;
         let said = String::from_utf8_lossy(&output.stderr).trim().to_owned();
         match output.status.code() {
             Some(0) => {}

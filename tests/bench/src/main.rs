@@ -4,7 +4,7 @@
 //! Reading order: `arguments`; `measure` one process; `series` several in turn, and what their
 //! figures say of each other; `report` the table and the JSON; `data` and `content` what is read
 //! and how it is compared; `host` a configuration and the host that runs it; `epochs` the times in
-//! its log; `flink`, `emulator`, `floor` and `bare` what it is compared with; `cases` what is
+//! its log; `flink`, `floor` and `bare` what it is compared with; `cases` what is
 //! measured.
 
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a program for people at a terminal")]
@@ -18,7 +18,6 @@ mod series;
 mod bare;
 mod content;
 mod data;
-mod emulator;
 mod epochs;
 mod flink;
 mod floor;

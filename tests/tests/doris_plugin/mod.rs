@@ -6,6 +6,6 @@
 
 mod commit;
 mod reach;
-mod rig;
 mod sweep;
+mod target;
 mod write;

@@ -5,8 +5,9 @@ use std::time::Duration;
 use doris_emulator::{Fault, FaultName, TransactionState};
 use serde_json::json;
 use weir_records::{AbortAnswer, codes};
+use weir_tests::rig::{Rig, Target as _};
 
-use crate::doris_plugin::rig::{DIALECTS, Rig, lines, orders};
+use crate::doris_plugin::target::{DIALECTS, Doris, lines, orders};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_fault_of_an_abort_ends_in_nothing_left() {
@@ -24,16 +25,15 @@ async fn every_fault_of_an_abort_ends_in_nothing_left() {
         Fault::new(FaultName::Outage).times(3),
     ] {
         for dialect in DIALECTS {
-            let mut rig = Rig::new().await;
+            let mut rig = Rig::new(Doris::new()).await;
             rig.doris.change_settings(&json!({ "dialect": dialect })).unwrap();
-            let transaction = rig.transaction(1);
-            drop(rig.prepare(rig.writer(json!({})).await, &[lines(&orders(0..10))]).await.unwrap());
+            rig.send(&[lines(&orders(0..10))]).await.unwrap();
             rig.doris.arm(&fault).unwrap();
-            assert_eq!(rig.bench.abort(&transaction).await.unwrap(), AbortAnswer::Done, "{} of {dialect}", fault.name);
-            assert_eq!(rig.doris_transaction(&transaction).unwrap().state, TransactionState::Aborted, "{} of {dialect}", fault.name);
+            assert_eq!(rig.try_abort().await.unwrap(), AbortAnswer::Done, "{} of {dialect}", fault.name);
+            assert_eq!(rig.state().unwrap().state, TransactionState::Aborted, "{} of {dialect}", fault.name);
             // A repeat, in the next generation.
-            assert_eq!(rig.bench.abort(&transaction).await.unwrap(), AbortAnswer::Done, "{} of {dialect}", fault.name);
-            assert_eq!(rig.rows(), [""; 0]);
+            assert_eq!(rig.try_abort().await.unwrap(), AbortAnswer::Done, "{} of {dialect}", fault.name);
+            assert_eq!(rig.visible(), [""; 0]);
             rig.assert_clean();
         }
     }
@@ -42,54 +42,47 @@ async fn every_fault_of_an_abort_ends_in_nothing_left() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_label_that_was_never_used_is_aborted_without_an_error() {
     for dialect in DIALECTS {
-        let mut rig = Rig::new().await;
+        let rig = Rig::new(Doris::new()).await;
         rig.doris.change_settings(&json!({ "dialect": dialect })).unwrap();
-        let transaction = rig.transaction(2);
-        assert_eq!(rig.bench.abort(&transaction).await.unwrap(), AbortAnswer::Done);
-        assert!(rig.doris_transaction(&transaction).is_none());
+        assert_eq!(rig.try_abort().await.unwrap(), AbortAnswer::Done);
+        assert!(rig.state().is_none());
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_abort_of_what_is_committed_says_so() {
     for (dialect, publish_delay_ms) in [("2.1", 0), ("4.0", 0), ("4.1", 0), ("4.1", 60_000)] {
-        let mut rig = Rig::new().await;
+        let mut rig = Rig::new(Doris::new()).await;
         rig.doris.change_settings(&json!({ "dialect": dialect, "publish_delay_ms": publish_delay_ms })).unwrap();
-        let transaction = rig.transaction(1);
-        let (_, prepared) = rig.prepare(rig.writer(json!({})).await, &[lines(&orders(0..10))]).await.unwrap();
-        let permit = rig.permit(&prepared).await;
-        rig.commit(permit).await.unwrap();
-        // As with a copy of the ledger from before the decision.
-        rig.bench.forget_decisions().await;
+        rig.send(&[lines(&orders(0..10))]).await.unwrap();
+        rig.commit().await;
         if publish_delay_ms > 0 {
             // Until it is visible, the next master could have it prepared again, and then it is
             // aborted.
-            rig.bench.limits.call = Duration::from_secs(2);
-            let error = rig.bench.abort(&transaction).await.unwrap_err();
+            rig.limits.call = Duration::from_secs(2);
+            let error = rig.try_abort().await.unwrap_err();
             assert_eq!(error.code(), codes::PLUGIN_UNAVAILABLE, "{error}");
             rig.doris.advance_clock(Duration::from_secs(120)).unwrap();
         }
-        let answer = rig.bench.abort(&transaction).await.unwrap();
+        let answer = rig.try_abort().await.unwrap();
         assert!(matches!(answer, AbortAnswer::Committed { .. }), "{answer:?} of {dialect}");
-        assert_eq!(rig.rows(), orders(0..10));
+        assert_eq!(rig.visible(), orders(0..10));
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_abort_that_cannot_get_through_is_unavailable() {
-    let mut rig = Rig::new().await;
-    rig.bench.limits.call = Duration::from_secs(2);
-    let transaction = rig.transaction(1);
+    let mut rig = Rig::new(Doris::new()).await;
+    rig.limits.call = Duration::from_secs(2);
     rig.doris.arm(&Fault::new(FaultName::Outage).times(1_000_000)).unwrap();
-    let error = rig.bench.abort(&transaction).await.unwrap_err();
+    let error = rig.try_abort().await.unwrap_err();
     assert_eq!(error.code(), codes::PLUGIN_UNAVAILABLE, "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn doris_that_cannot_abort_by_label_is_refused() {
-    let mut rig = Rig::new().await;
+    let rig = Rig::new(Doris::new()).await;
     rig.doris.change_settings(&json!({ "dialect": "2.0" })).unwrap();
-    let transaction = rig.transaction(1);
-    let error = rig.bench.abort(&transaction).await.unwrap_err();
+    let error = rig.try_abort().await.unwrap_err();
     assert_eq!(error.code(), codes::PLUGIN_REFUSED, "{error}");
 }

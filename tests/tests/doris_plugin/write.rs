@@ -6,34 +6,34 @@ use std::time::{Duration, Instant};
 use weir_protocol::Fault as AtFault;
 use weir_protocol::Verdict;
 use weir_records::codes;
+use weir_tests::batches::{bare, csv, json_lines, rows};
+use weir_tests::rig::{Rig, Target as _};
 
-use crate::doris_plugin::rig::{DB, DIALECTS, PATIENCE, Rig, TABLE, bare, csv, json_lines, lines, orders, rows};
+use crate::doris_plugin::target::{DB, DIALECTS, Doris, PATIENCE, TABLE, lines, orders};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_epoch_is_invisible_until_it_is_committed() {
-    let mut rig = Rig::new().await;
-    let mut writer = rig.writer(json!({})).await;
+    let mut rig = Rig::new(Doris::new()).await;
+    let mut writer = rig.writer().await;
     let mut shown = Vec::new();
     for epoch in 0..3 {
         let records = orders(epoch * 100..(epoch + 1) * 100);
-        let transaction = rig.transaction(1);
-        let (next, prepared) = rig.prepare(writer, &[lines(&records[..60]), lines(&records[60..])]).await.unwrap();
-        writer = next;
-        assert_eq!(prepared.records, Some(100));
-        assert_eq!(rig.doris_transaction(&transaction).unwrap().state, TransactionState::Precommitted);
-        assert_eq!(rig.rows(), shown);
-        let permit = rig.permit(&prepared).await;
-        assert_eq!(rig.commit(permit).await.unwrap(), Verdict::Committed);
+        writer = rig.send_by(writer, &[lines(&records[..60]), lines(&records[60..])]).await.unwrap();
+        assert_eq!(rig.prepared.records, Some(100));
+        assert_eq!(rig.state().unwrap().state, TransactionState::Precommitted);
+        assert_eq!(rig.visible(), shown);
+        assert_eq!(rig.commit().await, Verdict::Committed);
+        rig.next_epoch();
         shown.extend(records);
-        assert_eq!(rig.rows(), shown);
+        assert_eq!(rig.visible(), shown);
     }
     rig.assert_clean();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_body_goes_out_while_records_arrive() {
-    let rig = Rig::new().await;
-    let mut open = rig.writer(json!({})).await.begin(&rig.transaction(1)).await.unwrap();
+    let mut rig = Rig::new(Doris::new()).await;
+    let mut open = rig.begin().await.unwrap();
     let mut sent = 0;
     for batch in 0..5 {
         let records = orders(batch * 1_000..(batch + 1) * 1_000);
@@ -41,19 +41,19 @@ async fn the_body_goes_out_while_records_arrive() {
         open.invoke(&lines(&records)).await.unwrap();
         rig.doris.wait_for("body_bytes", sent, PATIENCE).unwrap();
     }
-    let (_, prepared) = open.precommit().await.unwrap();
-    assert_eq!(prepared.records, Some(5_000));
+    rig.precommit(open).await;
+    assert_eq!(rig.prepared.records, Some(5_000));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn memory_does_not_grow_with_the_epoch() {
     const BATCHES: u64 = 384;
-    let mut rig = Rig::with(|options| options.discard = true).await;
+    let mut rig = Rig::new(Doris::with(|options| options.discard = true)).await;
     // Far less than the epoch, so that the plugin would trap if it kept it.
-    rig.bench.limits.memory_bytes = 16 << 20;
+    rig.limits.memory_bytes = 16 << 20;
     let record = format!(r#"{{"id":1,"note":"{}"}}"#, "x".repeat(1_000));
     let batch = lines(&vec![record.clone(); (1 << 20) / (record.len() + 1)]);
-    let mut open = rig.writer(json!({})).await.begin(&rig.transaction(1)).await.unwrap();
+    let mut open = rig.begin().await.unwrap();
     let mut after_warm_up = 0;
     for sent in 0..BATCHES {
         open.invoke(&batch).await.unwrap();
@@ -62,8 +62,8 @@ async fn memory_does_not_grow_with_the_epoch() {
         }
     }
     let grown = resident_bytes().saturating_sub(after_warm_up);
-    let (_, prepared) = open.precommit().await.unwrap();
-    assert_eq!(prepared.records, Some(BATCHES * u64::from(batch.count)));
+    rig.precommit(open).await;
+    assert_eq!(rig.prepared.records, Some(BATCHES * u64::from(batch.count)));
     assert!(grown < 64 << 20, "{} MiB more for {} MiB of records", grown >> 20, BATCHES - 64);
 }
 
@@ -76,12 +76,11 @@ fn resident_bytes() -> u64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn csv_fields_go_to_the_columns_of_the_header() {
-    let mut rig = Rig::new().await;
+    let mut rig = Rig::new(Doris::new()).await;
     let writer = rig.try_writer(csv(&["note", "id"]), json!({})).await.unwrap();
-    let (_, prepared) = rig.prepare(writer, &[rows(&["plain,1", "\\N,2"]), bare(&["\"two\nlines\",3"])]).await.unwrap();
-    let permit = rig.permit(&prepared).await;
-    rig.commit(permit).await.unwrap();
-    assert_eq!(rig.rows(), ["plain,1", "\\N,2", "\"two\nlines\",3"]);
+    rig.send_by(writer, &[rows(&["plain,1", "\\N,2"]), bare(&["\"two\nlines\",3"])]).await.unwrap();
+    rig.commit().await;
+    assert_eq!(rig.visible(), ["plain,1", "\\N,2", "\"two\nlines\",3"]);
     rig.assert_clean();
 }
 
@@ -92,66 +91,61 @@ async fn csv_values_are_the_same_in_all_versions() {
     // As the emulator shows them: by RFC 4180.
     let shown = [records[0], records[1], records[2], records[3], r"C:\,5", r#""5"" nail",6"#, ",7"];
     for dialect in DIALECTS {
-        let mut rig = Rig::new().await;
+        let mut rig = Rig::new(Doris::new()).await;
         rig.doris.change_settings(&json!({ "dialect": dialect })).unwrap();
         let writer = rig.try_writer(csv(&["note", "id"]), json!({})).await.unwrap();
-        let (_, prepared) = rig.prepare(writer, &[rows(&records)]).await.unwrap();
-        let permit = rig.permit(&prepared).await;
-        rig.commit(permit).await.unwrap();
-        assert_eq!(rig.rows(), shown, "{dialect}");
+        rig.send_by(writer, &[rows(&records)]).await.unwrap();
+        rig.commit().await;
+        assert_eq!(rig.visible(), shown, "{dialect}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn csv_values_that_would_arrive_changed_are_rejected() {
-    let mut rig = Rig::new().await;
-    let mut open = rig.try_writer(csv(&["note", "id"]), json!({})).await.unwrap().begin(&rig.transaction(1)).await.unwrap();
+    let mut rig = Rig::new(Doris::new()).await;
+    let mut open = rig.try_writer(csv(&["note", "id"]), json!({})).await.unwrap().begin(rig.transaction()).await.unwrap();
     let batch = rows(&["a,1", "a\u{1f}b,2", "\"a\nb\",3", "\"a\u{1e}b\",4", "\"\\N\",5", "b,6"]);
     let rejections = open.invoke(&batch).await.unwrap();
     assert_eq!(rejections.iter().map(|rejection| rejection.index).collect::<Vec<_>>(), [1, 3, 4]);
     assert!(rejections[0].reason.contains("0x1f"), "{}", rejections[0].reason);
-    let (_, prepared) = open.precommit().await.unwrap();
-    assert_eq!(prepared.records, Some(3));
-    let permit = rig.permit(&prepared).await;
-    rig.commit(permit).await.unwrap();
-    assert_eq!(rig.rows(), ["a,1", "\"a\nb\",3", "b,6"]);
+    rig.precommit(open).await;
+    assert_eq!(rig.prepared.records, Some(3));
+    rig.commit().await;
+    assert_eq!(rig.visible(), ["a,1", "\"a\nb\",3", "b,6"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn csv_of_ones_own_is_taken_apart_by_doris_as_the_config_says() {
-    let mut rig = Rig::new().await;
+    let mut rig = Rig::new(Doris::new()).await;
     let headers = json!({ "load_headers": { "column_separator": ";", "escape": "\\" }, "columns": "note,id" });
     let writer = rig.try_writer(csv(&["note;id"]), headers).await.unwrap();
     let records = [r#""a;\"b\"";1"#.to_owned(), "c,d;2".to_owned()];
-    let (_, prepared) = rig.prepare(writer, &[lines(&records)]).await.unwrap();
-    let permit = rig.permit(&prepared).await;
-    rig.commit(permit).await.unwrap();
-    assert_eq!(rig.rows(), [r#""a;""b""",1"#, r#""c,d",2"#]);
+    rig.send_by(writer, &[lines(&records)]).await.unwrap();
+    rig.commit().await;
+    assert_eq!(rig.visible(), [r#""a;""b""",1"#, r#""c,d",2"#]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bare_json_becomes_lines_and_what_cannot_be_a_row_is_rejected() {
-    let mut rig = Rig::new().await;
-    let mut open = rig.writer(json!({})).await.begin(&rig.transaction(1)).await.unwrap();
+    let mut rig = Rig::new(Doris::new()).await;
+    let mut open = rig.begin().await.unwrap();
     let rejections = open.invoke(&bare(&["{\"id\":\n1}", "", "{\"id\":2}"])).await.unwrap();
     assert_eq!(rejections.iter().map(|rejection| rejection.index).collect::<Vec<_>>(), [1]);
-    let (_, prepared) = open.precommit().await.unwrap();
-    assert_eq!(prepared.records, Some(2));
-    let permit = rig.permit(&prepared).await;
-    rig.commit(permit).await.unwrap();
-    assert_eq!(rig.rows(), ["{\"id\": 1}", "{\"id\":2}"]);
+    rig.precommit(open).await;
+    assert_eq!(rig.prepared.records, Some(2));
+    rig.commit().await;
+    assert_eq!(rig.visible(), ["{\"id\": 1}", "{\"id\":2}"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_that_do_not_fit_are_bad_data_in_doriss_words() {
-    let mut rig = Rig::new().await;
-    let transaction = rig.transaction(1);
+    let mut rig = Rig::new(Doris::new()).await;
     let records = [r#"{"id":1}"#.to_owned(), r#"{"id":"seventeen"}"#.to_owned()];
-    let error = rig.prepare(rig.writer(json!({})).await, &[lines(&records)]).await.err().unwrap();
+    let error = rig.send(&[lines(&records)]).await.err().unwrap();
     assert_eq!((error.code(), error.target_code()), (codes::PLUGIN_BAD_DATA, Some("Fail")), "{error}");
     assert!(error.message().contains("too many filtered rows") && error.message().contains("seventeen"), "{error}");
-    rig.bench.abort(&transaction).await.unwrap();
-    assert_eq!(rig.rows(), [""; 0]);
+    rig.try_abort().await.unwrap();
+    assert_eq!(rig.visible(), [""; 0]);
     rig.assert_clean();
 }
 
@@ -160,9 +154,9 @@ async fn many_rows_that_do_not_fit_are_bad_data_too() {
     // Doris stops reading at the 52nd and says so when the body is over, in words that do not
     // always tell why.
     for dialect in DIALECTS {
-        let rig = Rig::new().await;
+        let rig = Rig::new(Doris::new()).await;
         rig.doris.change_settings(&json!({ "dialect": dialect })).unwrap();
-        let mut open = rig.writer(json!({})).await.begin(&rig.transaction(1)).await.unwrap();
+        let mut open = rig.begin().await.unwrap();
         let records = vec![r#"{"id":"seventeen"}"#.to_owned(); 60];
         let bytes = records.concat().len() + records.len();
         for batch in 1..=2 {
@@ -178,59 +172,58 @@ async fn many_rows_that_do_not_fit_are_bad_data_too() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_row_that_does_not_fit_is_bad_data_however_long_it_is() {
     // The newest versions put the whole row into their reply.
-    let rig = Rig::new().await;
+    let mut rig = Rig::new(Doris::new()).await;
     let record = format!(r#"{{"id":"seventeen","note":"{}"}}"#, r#"\"x"#.repeat(100_000));
-    let error = rig.prepare(rig.writer(json!({})).await, &[lines(&[record])]).await.err().unwrap();
+    let error = rig.send(&[lines(&[record])]).await.err().unwrap();
     assert_eq!((error.code(), error.target_code()), (codes::PLUGIN_BAD_DATA, Some("Fail")), "{error}");
     assert!(error.message().contains("too many filtered rows"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_of_a_partition_that_takes_no_loads_are_bad_data() {
-    let mut rig = Rig::new().await;
+    let mut rig = Rig::new(Doris::new()).await;
     let table = TableSpec::any(DB, "years").column("id", ColumnType::Bigint).column("year", ColumnType::Int).immutable("year", "2023");
     rig.doris.create_table(&table).unwrap();
-    let transaction = rig.transaction(1);
     let records = [2023, 2024].map(|year| format!(r#"{{"id":1,"year":{year}}}"#));
-    let error = rig.prepare(rig.writer(json!({ "table": "years" })).await, &[lines(&records)]).await.err().unwrap();
+    let error = rig.send_by(rig.writer_with(json!({ "table": "years" })).await, &[lines(&records)]).await.err().unwrap();
     assert_eq!(error.code(), codes::PLUGIN_BAD_DATA, "{error}");
     assert!(error.message().contains("left out 1 of 2 rows"), "{error}");
-    rig.bench.abort(&transaction).await.unwrap();
+    rig.try_abort().await.unwrap();
     rig.assert_clean();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_epoch_may_be_open_for_as_long_as_it_is_kept_afterwards() {
-    let rig = Rig::new().await;
-    let mut open = rig.writer(json!({})).await.begin(&rig.transaction(1)).await.unwrap();
+    let mut rig = Rig::new(Doris::new()).await;
+    let mut open = rig.begin().await.unwrap();
     for batch in 0..3 {
         open.invoke(&lines(&orders(batch * 10..(batch + 1) * 10))).await.unwrap();
         rig.doris.wait_for("loads_begun", 1, PATIENCE).unwrap();
         rig.doris.advance_clock(Duration::from_secs(18 * 60)).unwrap();
     }
-    let (_, prepared) = open.precommit().await.unwrap();
-    assert_eq!(prepared.records, Some(30));
+    rig.precommit(open).await;
+    assert_eq!(rig.prepared.records, Some(30));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_that_get_lost_on_the_way_are_noticed() {
-    let rig = Rig::new().await;
+    let mut rig = Rig::new(Doris::new()).await;
     rig.doris.arm(&Fault { param: "1".into(), ..Fault::new(FaultName::LoadLoseRows) }).unwrap();
-    let error = rig.prepare(rig.writer(json!({})).await, &[lines(&orders(0..10))]).await.err().unwrap();
+    let error = rig.send(&[lines(&orders(0..10))]).await.err().unwrap();
     assert_eq!(error.code(), codes::PLUGIN_BAD_DATA, "{error}");
     assert!(error.message().contains("10 records were sent and Doris counts 9 rows"), "{error}");
 
     // The same for a blank line, which is not checked for before sending.
-    let rig = Rig::new().await;
-    let error = rig.prepare(rig.writer(json!({})).await, &[lines(&[r#"{"id":1}"#.to_owned(), String::new()])]).await.err().unwrap();
+    let mut rig = Rig::new(Doris::new()).await;
+    let error = rig.send(&[lines(&[r#"{"id":1}"#.to_owned(), String::new()])]).await.err().unwrap();
     assert_eq!(error.code(), codes::PLUGIN_BAD_DATA, "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_label_that_doris_knows_is_a_conflict() {
     for finish in [true, false] {
-        let rig = Rig::new().await;
-        let open = rig.writer(json!({})).await.begin(&rig.transaction(1)).await.unwrap();
+        let mut rig = Rig::new(Doris::new()).await;
+        let open = rig.begin().await.unwrap();
         // Prepared, or still under way: either way the label is taken.
         let open = if finish {
             drop(open.precommit().await.unwrap());
@@ -238,7 +231,7 @@ async fn a_label_that_doris_knows_is_a_conflict() {
         } else {
             Some(open)
         };
-        let error = rig.prepare(rig.writer(json!({})).await, &[lines(&orders(0..10))]).await.err().unwrap();
+        let error = rig.send(&[lines(&orders(0..10))]).await.err().unwrap();
         assert_eq!(error.code(), codes::PLUGIN_CONFLICT, "{error}");
         drop(open);
     }
@@ -254,9 +247,9 @@ async fn a_refusal_before_the_body_keeps_doriss_words() {
         ("[NOT_IMPLEMENTED_ERROR]stream load 2pc is unsupported for mow table", codes::PLUGIN_REFUSED),
         ("[ANALYSIS_ERROR]TStatus: errCode = 2, detailMessage = unknown database, database=x", codes::PLUGIN_REFUSED),
     ] {
-        let rig = Rig::new().await;
+        let rig = Rig::new(Doris::new()).await;
         rig.doris.arm(&Fault { param: words.into(), ..Fault::new(FaultName::LoadFailAtBegin) }).unwrap();
-        let error = rig.writer(json!({})).await.begin(&rig.transaction(1)).await.err().unwrap();
+        let error = rig.begin().await.err().unwrap();
         assert_eq!(error.code(), code, "{error}");
         assert!(error.message().contains(words), "{error}");
     }
@@ -274,38 +267,36 @@ async fn a_load_that_breaks_off_leaves_nothing() {
         Fault::new(FaultName::LoadFailAfterPrecommit),
         Fault { param: "[E-235]too many versions".into(), ..Fault::new(FaultName::LoadFail) },
     ] {
-        let mut rig = Rig::new().await;
+        let mut rig = Rig::new(Doris::new()).await;
         rig.doris.arm(&fault).unwrap();
-        let transaction = rig.transaction(1);
-        let error = rig.prepare(rig.writer(json!({})).await, &[lines(&orders(0..200)), lines(&orders(200..400))]).await.err().unwrap();
+        let error = rig.send(&[lines(&orders(0..200)), lines(&orders(200..400))]).await.err().unwrap();
         assert_eq!(error.code(), codes::PLUGIN_UNAVAILABLE, "{}: {error}", fault.name);
-        rig.bench.abort(&transaction).await.unwrap();
-        assert_eq!(rig.rows(), [""; 0], "{}", fault.name);
+        rig.try_abort().await.unwrap();
+        assert_eq!(rig.visible(), [""; 0], "{}", fault.name);
         rig.assert_clean();
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_writer_that_goes_away_never_looks_finished() {
-    let rig = Rig::new().await;
-    let transaction = rig.transaction(1);
-    let mut open = rig.writer(json!({})).await.begin(&transaction).await.unwrap();
+    let rig = Rig::new(Doris::new()).await;
+    let mut open = rig.begin().await.unwrap();
     open.invoke(&lines(&orders(0..100))).await.unwrap();
     rig.doris.wait_for("loads_begun", 1, PATIENCE).unwrap();
     open.close().await.unwrap();
     rig.doris.wait_for("bodies_broken", 1, PATIENCE).unwrap();
     rig.doris.wait_for("loads_failed", 1, PATIENCE).unwrap();
-    assert_eq!(rig.doris_transaction(&transaction).unwrap().state, TransactionState::Aborted);
+    assert_eq!(rig.state().unwrap().state, TransactionState::Aborted);
     rig.assert_clean();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_target_that_does_not_read_ends_the_call_before_the_host_does() {
-    let mut rig = Rig::new().await;
-    rig.bench.limits.call = Duration::from_secs(10);
+    let mut rig = Rig::new(Doris::new()).await;
+    rig.limits.call = Duration::from_secs(10);
     rig.doris.arm(&Fault::new(FaultName::LoadStallBody).delay(PATIENCE)).unwrap();
     let big = vec![format!(r#"{{"id":1,"note":"{}"}}"#, "x".repeat(1_000)); 1_000];
-    let mut open = rig.writer(json!({})).await.begin(&rig.transaction(1)).await.unwrap();
+    let mut open = rig.begin().await.unwrap();
     let batch = lines(&big);
     let since = Instant::now();
     let error = loop {
@@ -320,34 +311,32 @@ async fn a_target_that_does_not_read_ends_the_call_before_the_host_does() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_load_that_begins_after_its_sender_is_gone_is_swept_later() {
-    let mut rig = Rig::new().await;
+    let mut rig = Rig::new(Doris::new()).await;
     rig.doris.arm(&Fault::new(FaultName::LoadHold)).unwrap();
-    rig.bench.limits.call = Duration::from_secs(10);
-    let transaction = rig.transaction(1);
-    let error = rig.prepare(rig.writer(json!({})).await, &[lines(&orders(0..10))]).await.err().unwrap();
+    rig.limits.call = Duration::from_secs(10);
+    let error = rig.send(&[lines(&orders(0..10))]).await.err().unwrap();
     assert_eq!(error.code(), codes::PLUGIN_UNAVAILABLE, "{error}");
     // The first pass finds nothing, since nothing has begun.
-    rig.bench.abort(&transaction).await.unwrap();
+    rig.try_abort().await.unwrap();
     rig.doris.release(None).unwrap();
     rig.doris.wait_for("loads_precommitted", 1, PATIENCE).unwrap();
-    assert_eq!(rig.doris_transaction(&transaction).unwrap().state, TransactionState::Precommitted);
+    assert_eq!(rig.state().unwrap().state, TransactionState::Precommitted);
     // The pass after the settle time does.
-    rig.bench.abort(&transaction).await.unwrap();
-    assert_eq!(rig.doris_transaction(&transaction).unwrap().state, TransactionState::Aborted);
+    rig.try_abort().await.unwrap();
+    assert_eq!(rig.state().unwrap().state, TransactionState::Aborted);
     rig.assert_clean();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn loads_of_small_epochs_reuse_one_writer() {
-    let mut rig = Rig::new().await;
-    let mut writer = rig.writer(json!({})).await;
+    let mut rig = Rig::new(Doris::new()).await;
+    let mut writer = rig.writer().await;
     for epoch in 0..30 {
-        let (next, prepared) = rig.prepare(writer, &[lines(&orders(epoch..epoch + 1))]).await.unwrap();
-        writer = next;
-        let permit = rig.permit(&prepared).await;
-        assert_eq!(rig.commit(permit).await.unwrap(), Verdict::Committed);
+        writer = rig.send_by(writer, &[lines(&orders(epoch..epoch + 1))]).await.unwrap();
+        assert_eq!(rig.commit().await, Verdict::Committed);
+        rig.next_epoch();
     }
-    assert_eq!(rig.rows(), orders(0..30));
+    assert_eq!(rig.visible(), orders(0..30));
     let counts = rig.doris.table_counts(DB, TABLE).unwrap();
     assert_eq!((counts.rows, counts.loads), (30, 30));
     writer.close().await.unwrap();
@@ -356,10 +345,9 @@ async fn loads_of_small_epochs_reuse_one_writer() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_epoch_without_rows_can_be_prepared_and_committed() {
-    let mut rig = Rig::new().await;
+    let mut rig = Rig::new(Doris::new()).await;
     let writer = rig.try_writer(json_lines(), json!({})).await.unwrap();
-    let (_, prepared) = rig.prepare(writer, &[]).await.unwrap();
-    assert_eq!(prepared.records, Some(0));
-    let permit = rig.permit(&prepared).await;
-    assert_eq!(rig.commit(permit).await.unwrap(), Verdict::Committed);
+    rig.send_by(writer, &[]).await.unwrap();
+    assert_eq!(rig.prepared.records, Some(0));
+    assert_eq!(rig.commit().await, Verdict::Committed);
 }

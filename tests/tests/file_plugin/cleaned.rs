@@ -8,7 +8,7 @@ use weir_tests::host::{Host, eventually, weir};
 use weir_tests::paths;
 use weir_tests::project::Project;
 
-use crate::file_plugin::rig::TO_STAY;
+use crate::file_plugin::target::TO_STAY;
 
 fn pipeline(source: &str, checkpoint: &str) -> String {
     format!(

@@ -63,7 +63,9 @@ fn dependencies() -> BTreeMap<String, BTreeSet<String>> {
     let metadata: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     let names = |package: &serde_json::Value| {
         let all = package["dependencies"].as_array().unwrap();
-        all.iter().map(|dependency| dependency["name"].as_str().unwrap().to_owned()).collect()
+        // The tests of any crate may take their permits from the ledger.
+        let drawn = all.iter().filter(|dependency| dependency["kind"] != "dev" || dependency["name"] != "weir-ledger");
+        drawn.map(|dependency| dependency["name"].as_str().unwrap().to_owned()).collect()
     };
     let packages = metadata["packages"].as_array().unwrap();
     packages.iter().map(|package| (package["name"].as_str().unwrap().to_owned(), names(package))).collect()

@@ -6,9 +6,10 @@ use weir_protocol::Verdict;
 use weir_records::{CommitProblem, codes};
 use weir_tests::host::{Host, eventually};
 use weir_tests::kafka::{Kafka, Pipe, Record};
+use weir_tests::rig::{RECORDS, Rig, Target as _};
 
-use crate::kafka::rig::{RECORDS, Rig};
 use crate::kafka::says;
+use crate::kafka::target::Topic;
 
 /// The exit code of a stopped pipeline.
 const STOPPED: i32 = 5;
@@ -73,18 +74,18 @@ async fn an_outage_is_waited_for_and_a_truncated_log_is_noticed_by_source_and_si
     kafka.write(&pipe.input, (0..80).map(Record::of));
     kafka.write(&pipe.input, (80..100).map(Record::of));
     pipe.run("", 0).await;
-    let (mut whole, mut cut) = (Rig::prepared(&kafka).await, Rig::new(&kafka).await);
+    let (mut whole, mut cut) = (Rig::prepared(Topic::new(&kafka)).await, Rig::new(Topic::new(&kafka)).await);
     // Two batches. The first survives, and keeps the transaction open in the partition.
     cut.prepare(&["x".repeat(600_000).as_str(); 2]).await;
-    whole.bench.limits.call = Duration::from_secs(10);
-    let mut committer = whole.bench.committer().await;
-    whole.bench.limits = weir_engine::Limits::default();
+    whole.limits.call = Duration::from_secs(10);
+    let mut committer = whole.committer().await;
+    whole.limits = weir_engine::Limits::default();
     kafka.write(&waiting.input, [Record::of(1)]);
     let host = Host::start(&waiting.config("timeout: 2s"), &[]);
     waiting.shows(1).await;
 
     kafka.kill(1);
-    let failure = committer.commit(whole.permit().await).await.unwrap_err();
+    let failure = committer.commit(whole.permit()).await.unwrap_err();
     assert!(matches!(&failure.problem, CommitProblem::Failed(error) if error.code() == codes::PLUGIN_UNAVAILABLE), "{failure:?}");
     host.says("kafka-unavailable").await;
     [&pipe.input, &cut.topic].iter().for_each(|topic| tear_last_batch(&kafka, topic));
@@ -94,7 +95,7 @@ async fn an_outage_is_waited_for_and_a_truncated_log_is_noticed_by_source_and_si
     }
 
     assert_eq!([whole.commit().await, cut.commit().await], [Verdict::Committed, Verdict::Lost]);
-    assert_eq!(whole.values(), RECORDS);
+    assert_eq!(whole.visible(), RECORDS);
     waiting.shows(51).await;
     let log = pipe.run("", STOPPED).await;
     says(&log, &["kafka-log-truncated", "to offset 80"]);
@@ -108,9 +109,13 @@ async fn an_outage_is_waited_for_and_a_truncated_log_is_noticed_by_source_and_si
 async fn a_marker_that_is_missing_behind_a_complete_transaction_is_written_again() {
     for version in [2, 1] {
         let kafka = Kafka::start(&["--feature", &format!("transaction.version={version}")]);
-        let [mut committed, mut aborted, mut swept, mut older] =
-            [Rig::prepared(&kafka).await, Rig::prepared(&kafka).await, Rig::prepared(&kafka).await, Rig::prepared(&kafka).await];
-        let mut hidden = Rig::with_topic(&kafka, older.topic.clone()).await;
+        let [committed, aborted, swept, older] = [
+            Rig::prepared(Topic::new(&kafka)).await,
+            Rig::prepared(Topic::new(&kafka)).await,
+            Rig::prepared(Topic::new(&kafka)).await,
+            Rig::prepared(Topic::new(&kafka)).await,
+        ];
+        let mut hidden = Rig::new(Topic::named(&kafka, older.topic.clone())).await;
         hidden.prepare(&["behind an open transaction"]).await;
         let ends = [(&committed, true), (&aborted, false), (&swept, true), (&hidden, true)];
         ends.iter().for_each(|(rig, commit)| kafka.end(&rig.label, *commit));
@@ -119,15 +124,15 @@ async fn a_marker_that_is_missing_behind_a_complete_transaction_is_written_again
         kafka.restart(1);
         for (rig, _) in ends {
             kafka.write(&rig.topic, [Record::of("later")]);
-            assert!(rig.state().starts_with("Complete") && rig.values().is_empty());
+            assert!(rig.state().starts_with("Complete") && rig.visible().is_empty());
         }
 
         assert_eq!([committed.commit().await, hidden.commit().await, committed.commit().await], [Verdict::AlreadyCommitted; 3]);
         assert_eq!(aborted.commit().await, Verdict::Lost);
         assert!(aborted.abort().await && older.abort().await && !swept.abort().await);
         assert_eq!(aborted.commit().await, Verdict::Lost);
-        assert_eq!([committed.values(), swept.values()], [["1", "2", "3", "later"]; 2]);
-        assert_eq!(aborted.values(), ["later"]);
-        assert_eq!(hidden.values(), ["behind an open transaction", "later"]);
+        assert_eq!([committed.visible(), swept.visible()], [[RECORDS[0], RECORDS[1], "later"]; 2]);
+        assert_eq!(aborted.visible(), ["later"]);
+        assert_eq!(hidden.visible(), ["behind an open transaction", "later"]);
     }
 }

@@ -5,8 +5,8 @@ mod examples;
 mod losses;
 mod proxy;
 mod reading;
-mod rig;
 mod steps;
+mod target;
 mod verdicts;
 mod writing;
 

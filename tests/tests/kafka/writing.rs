@@ -4,11 +4,12 @@ use serde_json::json;
 use weir_kafka::messages::ApiKey;
 use weir_kafka::{Fetch, Fetched, Isolation, Moment};
 use weir_protocol::Verdict;
-use weir_tests::bench::bare;
+use weir_tests::batches::bare;
 use weir_tests::kafka::{Kafka, Pipe, Record, unique_name};
+use weir_tests::rig::{Rig, Target as _};
 use weir_tests::{letters, pipeline};
 
-use crate::kafka::rig::Rig;
+use crate::kafka::target::{Topic, connect};
 use crate::kafka::{proxy, says};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -61,8 +62,8 @@ async fn compression_and_partitions_agree_with_the_java_client_in_both_direction
 #[tokio::test(flavor = "multi_thread")]
 async fn fields_name_topic_key_and_partition() {
     let kafka = Kafka::shared();
-    let (mut rig, other) = (Rig::with_topic(kafka, kafka.topic(5)).await, kafka.topic(1));
-    rig.bench.config = json!({ "brokers": kafka.brokers, "topic_field": "to", "key_field": "id", "partition_field": "shop" });
+    let (mut rig, other) = (Rig::new(Topic::named(kafka, kafka.topic(5))).await, kafka.topic(1));
+    rig.config = json!({ "brokers": kafka.brokers, "topic_field": "to", "key_field": "id", "partition_field": "shop" });
     let topics = ["weir-test-missing", "__consumer_offsets", "a b", &other].into_iter().chain([rig.topic.as_str(); 8]);
     let records: Vec<String> = topics.enumerate().map(|(id, to)| json!({ "to": to, "id": id, "shop": "x" }).to_string()).collect();
     let rejected = rig.prepare(&["{}"].into_iter().chain(records.iter().map(String::as_str)).collect::<Vec<_>>()).await;
@@ -102,7 +103,7 @@ async fn a_record_that_is_too_large_or_invalid_is_a_dead_letter_and_the_others_k
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_whose_only_record_was_rejected_counts_as_committed() {
-    let mut rig = Rig::new(Kafka::shared()).await;
+    let mut rig = Rig::new(Topic::new(Kafka::shared())).await;
     assert_eq!(rig.prepare(&[&"x".repeat(2 << 20)]).await.len(), 1);
     assert_eq!(rig.commit().await, Verdict::AlreadyCommitted);
     assert_ne!(rig.state(), "Ongoing");
@@ -111,18 +112,21 @@ async fn a_transaction_whose_only_record_was_rejected_counts_as_committed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_next_epoch_cannot_overtake_a_slow_write() {
     let kafka = Kafka::shared();
-    let mut first = Rig::new(kafka).await;
-    let mut second = Rig::with_topic(kafka, first.topic.clone()).await;
-    first.connect_to(&proxy::start(kafka, ApiKey::Produce, || {
-        std::thread::sleep(std::time::Duration::from_secs(2));
-        true
-    }));
+    let mut first = Rig::new(Topic::new(kafka)).await;
+    let mut second = Rig::new(Topic::named(kafka, first.topic.clone())).await;
+    connect(
+        &mut first,
+        &proxy::start(kafka, ApiKey::Produce, || {
+            std::thread::sleep(std::time::Duration::from_secs(2));
+            true
+        }),
+    );
     let mut writer = first.begin().await.unwrap();
     writer.invoke(&bare(&["old"])).await.unwrap();
     second.prepare(&["new"]).await;
     first.prepared = writer.precommit().await.unwrap().1;
     assert_eq!([first.commit().await, second.commit().await], [Verdict::Committed; 2]);
-    assert_eq!(first.values(), ["old", "new"]);
+    assert_eq!(first.visible(), ["old", "new"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -130,9 +134,9 @@ async fn silent_brokers_at_the_start_of_the_list_leave_time_for_the_others() {
     let kafka = Kafka::shared();
     let silent = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
     let brokers: Vec<String> = silent.iter().map(|socket| socket.local_addr().unwrap().to_string()).chain(kafka.brokers.clone()).collect();
-    let mut rig = Rig::new(kafka).await;
-    rig.connect_to(&brokers);
+    let mut rig = Rig::new(Topic::new(kafka)).await;
+    connect(&mut rig, &brokers);
     rig.prepare(&["{}"]).await;
     assert_eq!(rig.commit().await, Verdict::Committed);
-    assert_eq!(rig.values(), ["{}"]);
+    assert_eq!(rig.visible(), ["{}"]);
 }

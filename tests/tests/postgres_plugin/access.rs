@@ -6,8 +6,9 @@ use weir_tests::database::{Database, MODES, ORDERS, PREPARED_SLOTS};
 use weir_tests::host::says;
 use weir_tests::postgres::Server;
 use weir_tests::project::Project;
+use weir_tests::rig::{RECORDS, Rig};
 
-use crate::postgres_plugin::rig::{NOTES, RECORDS, ROWS, Rig, check, login};
+use crate::postgres_plugin::target::{NOTES, ROWS, Table, check, login};
 
 const SOURCE: &str = "generate: { records: 3000 }";
 
@@ -49,10 +50,10 @@ async fn md5_works_and_a_plain_password_is_sent_only_over_tls() {
     std::fs::write(db.folder().join("pg_hba.conf"), format!("host all {plain} samehost password\nhost all all samehost md5\n")).unwrap();
     server.crash();
     db.recover(&mut server);
-    assert_eq!(Rig::prepared(&db, &keys).await.commit().await, Committed);
+    assert_eq!(Rig::prepared(Table::of(&db, &keys)).await.commit().await, Committed);
     says(&check(&db.sink(&json!({ "user": plain })), false).await, &["plain-text password", "`tls: true`"]);
-    let mut rig = Rig::new(&db, &json!({ "user": plain, "host": "localhost", "tls": true })).await;
-    rig.bench.grants.ca_file = Some(db.folder().join("ca.pem"));
+    let mut rig = Rig::new(Table::of(&db, &json!({ "user": plain, "host": "localhost", "tls": true }))).await;
+    rig.grants.ca_file = Some(db.folder().join("ca.pem"));
     rig.write(&RECORDS, &[]).await;
 }
 
@@ -64,11 +65,11 @@ async fn a_new_login_commits_for_a_dropped_one_if_both_have_the_same_role() {
     for mode in MODES {
         let (mut keys, old) = (db.table(mode, NOTES, mode), login(&db, mode, &member));
         (keys["user"], keys["role"]) = (json!(old), json!(db.name));
-        let mut rig = Rig::prepared(&db, &keys).await;
+        let mut rig = Rig::prepared(Table::of(&db, &keys)).await;
         db.admin(&format!("drop role {old}"));
-        (rig.bench.config["user"], rig.bench.config["role"]) = (json!(new), json!(new));
+        (rig.config["user"], rig.config["role"]) = (json!(new), json!(new));
         assert_eq!(rig.try_commit().await.unwrap_err().target_code(), Some("42501"));
-        rig.bench.config["role"] = json!(db.name);
+        rig.config["role"] = json!(db.name);
         assert_eq!(rig.commit().await, Committed);
         assert_eq!(rig.rows(), ROWS);
     }
@@ -86,7 +87,7 @@ async fn pgbouncer_works_in_session_mode_and_is_refused_in_transaction_mode() {
         keys["port"] = json!(by_session);
         project.quick_config(SOURCE, &db.sink(&keys), "");
         project.run(0).await;
-        let mut rig = Rig::new(&db, &keys).await;
+        let rig = Rig::new(Table::of(&db, &keys)).await;
         let writer = rig.begin().await.unwrap();
         assert!(rig.abort().await && writer.precommit().await.is_err());
         db.assert_exactly_once(mode, 3000).await;

@@ -5,8 +5,9 @@ use weir_records::{Format, Input};
 use weir_tests::database::{Database, MODES};
 use weir_tests::host::says;
 use weir_tests::project::Project;
+use weir_tests::rig::{RECORDS, Rig};
 
-use crate::postgres_plugin::rig::{NOTES, RECORDS, Rig, check};
+use crate::postgres_plugin::target::{NOTES, Table, check};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn fields_match_by_name_or_by_columns_and_null_differs_from_empty() {
@@ -15,8 +16,8 @@ async fn fields_match_by_name_or_by_columns_and_null_differs_from_empty() {
         let mut keys = db.table(mode, NOTES, mode);
         keys["columns"] = json!({ "note": "Remark" });
         let json = [r#"{"Remark":null,"id":1}"#, r#"{"id":2,"Remark":""}"#, r#"{"id":3,"Remark":"\\N"}"#];
-        Rig::new(&db, &keys).await.write(&json, &[]).await;
-        let mut csv = Rig::new(&db, &keys).await;
+        Rig::new(Table::of(&db, &keys)).await.write(&json, &[]).await;
+        let mut csv = Rig::new(Table::of(&db, &keys)).await;
         csv.input = Input { format: Format::Csv, columns: vec!["Remark".to_owned(), "id".to_owned()] };
         csv.write(&[r"\N,4", ",5", r#""\N",6"#, "\"a,\"\"b\"\"\r\n\",7"], &[]).await;
         let notes = db.sql(&format!("select json_agg(note order by id) from {mode}"));
@@ -29,7 +30,7 @@ async fn names_need_no_quotes_in_the_config() {
     let db = Database::default();
     db.sql(r#"create schema "My Shop"; create table "My Shop"."it's ""2""" ("order" int unique, "Größe" text)"#);
     for (mode, key) in [("prepared", json!([])), ("upsert", json!(["order"]))] {
-        let mut rig = Rig::new(&db, &json!({ "schema": "My Shop", "table": "it's \"2\"", "mode": mode, "key": key })).await;
+        let mut rig = Rig::new(Table::of(&db, &json!({ "schema": "My Shop", "table": "it's \"2\"", "mode": mode, "key": key }))).await;
         rig.write(&["1", "x"].map(|order| json!({ "order": order, "Größe": mode }).to_string()), &[(1, "22P02")]).await;
         assert_eq!(db.sql(r#"table "My Shop"."it's ""2""""#), [format!("1|{mode}")]);
     }
@@ -43,14 +44,14 @@ async fn the_server_fills_identity_generated_and_omitted_columns() {
     for mode in MODES {
         let mut keys = db.table(mode, columns, mode);
         keys["omit"] = json!(["origin"]);
-        let mut rig = Rig::new(&db, &keys).await;
+        let mut rig = Rig::new(Table::of(&db, &keys)).await;
         rig.write(&RECORDS, &[]).await;
-        Rig::new(&db, &keys).await.write(&[r#"{"id":2000000000,"note":""}"#], &[(0, "integer out of range")]).await;
+        Rig::new(Table::of(&db, &keys)).await.write(&[r#"{"id":2000000000,"note":""}"#], &[(0, "integer out of range")]).await;
         assert_eq!(rig.rows(), ["(1,1,2,one,weir)", "(2,2,4,two,weir)"]);
 
         let mut keys = db.table(&format!("{mode}_given"), "id int generated always as identity, note text", mode);
         keys["columns"] = json!({ "id": "id" });
-        let mut rig = Rig::new(&db, &keys).await;
+        let mut rig = Rig::new(Table::of(&db, &keys)).await;
         rig.write(&RECORDS[1..], &[]).await;
         assert_eq!(rig.rows(), ["(2,two)"]);
     }
@@ -65,7 +66,7 @@ async fn rows_go_through_triggers_into_their_partitions() {
     );
     db.trigger("before insert", "orders", "raise warning 'harmless'; new.note = upper(new.note)");
     for mode in ["prepared", "staged"] {
-        Rig::new(&db, &json!({ "mode": mode, "trust_triggers": true })).await.write(&RECORDS, &[]).await;
+        Rig::new(Table::of(&db, &json!({ "mode": mode, "trust_triggers": true }))).await.write(&RECORDS, &[]).await;
         assert_eq!(db.sql("table ones; table others; truncate orders"), ["1|ONE", "2|TWO"]);
     }
 }
@@ -75,8 +76,8 @@ async fn a_missing_or_unknown_field_is_rejected_unless_the_config_allows_it() {
     let db = Database::default();
     let records = [r#"{"id":1}"#, r#"{"id":2,"note":"two","more":0}"#, r#"{"id":3,"id":4,"note":""}"#, "[5]"];
     let rejected = [(0, "\"note\" is missing"), (1, "\"more\" has no written column"), (2, "twice"), (3, "not a JSON object")];
-    Rig::new(&db, &db.table("orders", NOTES, "prepared")).await.write(&records, &rejected).await;
-    let mut rig = Rig::new(&db, &json!({ "missing_fields": "set_null", "unknown_fields": "ignore" })).await;
+    Rig::new(Table::of(&db, &db.table("orders", NOTES, "prepared"))).await.write(&records, &rejected).await;
+    let mut rig = Rig::new(Table::of(&db, &json!({ "missing_fields": "set_null", "unknown_fields": "ignore" }))).await;
     rig.write(&records, &rejected[2..]).await;
     assert_eq!(rig.rows(), ["(1,)", "(2,two)"]);
 }
@@ -110,7 +111,7 @@ async fn a_csv_header_that_does_not_fit_stops_the_pipeline() {
 async fn an_empty_csv_field_is_null_where_the_type_has_no_empty_value() {
     let db = Database::default();
     let columns = "id int, note text, code varchar(3), price numeric, day date, paid bool, tags text[], extra jsonb";
-    let mut rig = Rig::new(&db, &db.table("orders", columns, "prepared")).await;
+    let mut rig = Rig::new(Table::of(&db, &db.table("orders", columns, "prepared"))).await;
     let names = columns.split(", ").map(|column| column.split(' ').next().unwrap().to_owned());
     rig.input = Input { format: Format::Csv, columns: names.collect() };
     rig.write(&["1,,,,,,,", r#"2,"","","","","","","""#], &[]).await;

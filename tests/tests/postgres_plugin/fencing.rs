@@ -5,19 +5,21 @@ use std::time::Duration;
 use serde_json::json;
 use weir_protocol::Verdict::Committed;
 use weir_records::codes;
-use weir_tests::bench::bare;
+use weir_tests::batches::bare;
 use weir_tests::database::{Database, MODES};
 use weir_tests::host::{eventually, says};
 use weir_tests::moments::Moments;
+use weir_tests::rig::{RECORDS, Rig};
 
-use crate::postgres_plugin::rig::{NOTES, RECORDS, ROWS, Rig, check, login};
+use crate::postgres_plugin::target::{NOTES, ROWS, Table, check, login};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_label_that_is_aborted_while_its_writer_sends_never_shows_up_and_other_writers_go_on() {
     let db = Database::default();
     for mode in MODES {
         let keys = db.table(mode, NOTES, mode);
-        let (mut rig, mut other, batch) = (Rig::new(&db, &keys).await, Rig::new(&db, &keys).await, bare(&[r#"{"id":3,"note":"never"}"#]));
+        let (rig, mut other, batch) =
+            (Rig::new(Table::of(&db, &keys)).await, Rig::new(Table::of(&db, &keys)).await, bare(&[r#"{"id":3,"note":"never"}"#]));
         let (mut writer, mut neighbour) = (rig.begin().await.unwrap(), other.begin().await.unwrap());
         let sending = eventually("the writer fails", async || writer.invoke(&batch).await.is_err());
         assert!(tokio::join!(sending, rig.abort()).1);
@@ -36,11 +38,11 @@ async fn an_abort_wins_against_a_late_begin_and_a_late_precommit() {
     let (db, mut moments) = (Database::default(), Moments::new("late precommits"));
     for mode in MODES {
         let keys = db.table(mode, NOTES, mode);
-        let mut rig = Rig::new(&db, &keys).await;
+        let rig = Rig::new(Table::of(&db, &keys)).await;
         assert!(rig.abort().await);
         assert_eq!(rig.begin().await.err().unwrap().code(), codes::PLUGIN_CONFLICT);
         for _ in 0..3 {
-            let mut rig = Rig::new(&db, &keys).await;
+            let rig = Rig::new(Table::of(&db, &keys)).await;
             let mut writer = rig.begin().await.unwrap();
             writer.invoke(&bare(&RECORDS)).await.unwrap();
             let precommit = async {
@@ -56,7 +58,7 @@ async fn an_abort_wins_against_a_late_begin_and_a_late_precommit() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_abort_ends_a_writer_that_is_frozen_in_the_middle_of_a_copy() {
     let db = Database::default();
-    let mut rig = Rig::new(&db, &db.table("orders", NOTES, "prepared")).await;
+    let rig = Rig::new(Table::of(&db, &db.table("orders", NOTES, "prepared"))).await;
     // The server stops at the first row, and the batch is larger than the sockets' buffers.
     db.trigger("before insert", "orders", "perform pg_advisory_xact_lock(1)");
     db.admin("select pg_advisory_lock(1)");
@@ -80,12 +82,12 @@ async fn a_new_login_ends_the_writer_of_an_old_one_only_as_its_member_and_the_ch
     let db = Database::default();
     db.table("orders", NOTES, "prepared");
     let [old, new] = ["old", "new"].map(|suffix| login(&db, suffix, &format!("in role {}", db.name)));
-    let mut rig = Rig::new(&db, &json!({ "user": old, "role": db.name })).await;
+    let mut rig = Rig::new(Table::of(&db, &json!({ "user": old, "role": db.name }))).await;
     let writer = rig.begin().await.unwrap();
-    rig.bench.config["user"] = json!(new);
-    says(&check(&db.sink(&rig.bench.config), true).await, &["cannot end a frozen session", &old]);
-    says(rig.bench.single_abort().await.unwrap_err().message(), &["end the session"]);
+    rig.config["user"] = json!(new);
+    says(&check(&db.sink(&rig.config), true).await, &["cannot end a frozen session", &old]);
+    says(rig.try_abort().await.unwrap_err().message(), &["end the session"]);
     db.admin(&format!("grant {old} to {new}"));
-    assert!(!check(&db.sink(&rig.bench.config), true).await.contains("frozen"));
+    assert!(!check(&db.sink(&rig.config), true).await.contains("frozen"));
     assert!(rig.abort().await && writer.precommit().await.is_err());
 }

@@ -2,13 +2,14 @@
 
 use serde_json::json;
 use weir_protocol::Verdict::Committed;
-use weir_tests::bench::bare;
+use weir_tests::batches::bare;
 use weir_tests::database::{Database, MODES};
 use weir_tests::host::says;
 use weir_tests::project::Project;
+use weir_tests::rig::Rig;
 use weir_tests::{letters, pipeline};
 
-use crate::postgres_plugin::rig::{JSON_FILE, NOTES, Rig};
+use crate::postgres_plugin::target::{JSON_FILE, NOTES, Table};
 
 /// Records whose line feeds must not confuse the server's line numbers.
 fn records(ids: impl IntoIterator<Item = u32>) -> Vec<String> {
@@ -32,7 +33,7 @@ async fn each_kind_of_constraint_rejects_only_its_record() {
         (7, "skipped the row"),
         (9, "no partition of relation"),
     ];
-    Rig::new(&db, &json!({})).await.write(&records([1, 2, 3, 4, 1, 5, 6, 7, 8, 60]), &rejected).await;
+    Rig::new(Table::of(&db, &json!({}))).await.write(&records([1, 2, 3, 4, 1, 5, 6, 7, 8, 60]), &rejected).await;
     assert_eq!(db.sql("select id from orders order by id"), ["1", "3", "5", "8"]);
 }
 
@@ -43,7 +44,7 @@ async fn the_servers_line_number_saves_a_search() {
     // A rollback does not reset a sequence.
     db.sql("create sequence tries");
     db.trigger("before insert", "orders", "if new.id = 700 then raise 'try %', nextval('tries'); end if");
-    Rig::new(&db, &keys).await.write(&records(0..1000), &[(700, "try 2 ")]).await;
+    Rig::new(Table::of(&db, &keys)).await.write(&records(0..1000), &[(700, "try 2 ")]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -53,7 +54,7 @@ async fn a_bad_record_costs_none_of_the_earlier_batches() {
     // More than 4 MiB lie before the last two, so the savepoint moves.
     let (bad, note) = ([0, 1499, 1500, 1501, 7777, 7999], "x".repeat(1000));
     for mode in MODES {
-        let mut rig = Rig::new(&db, &db.table(mode, &format!("{NOTES}, check (id <> all(array{bad:?}))"), mode)).await;
+        let mut rig = Rig::new(Table::of(&db, &db.table(mode, &format!("{NOTES}, check (id <> all(array{bad:?}))"), mode))).await;
         let (mut writer, mut rejected) = (rig.begin().await.unwrap(), Vec::new());
         for first in (0..8000).step_by(BATCH as usize) {
             let batch: String = (first..first + BATCH).map(|id| format!("{{\"id\":{id},\"note\":\"{note}\"}}\n")).collect();
@@ -76,7 +77,7 @@ async fn a_value_that_an_index_refuses_is_rejected_before_the_decision() {
     for mode in MODES {
         let keys = db.table(mode, NOTES, mode);
         db.sql(&format!("create index on {mode} (note); create index on {mode} ((1 / id))"));
-        Rig::new(&db, &keys).await.write(&records, &[(0, "division by zero"), (2, "index row size")]).await;
+        Rig::new(Table::of(&db, &keys)).await.write(&records, &[(0, "division by zero"), (2, "index row size")]).await;
     }
 }
 

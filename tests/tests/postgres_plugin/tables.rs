@@ -5,8 +5,9 @@ use weir_protocol::Verdict::Committed;
 use weir_tests::database::{Database, MODES};
 use weir_tests::host::says;
 use weir_tests::postgres::Server;
+use weir_tests::rig::{RECORDS, Rig};
 
-use crate::postgres_plugin::rig::{JSON_FILE, NOTES, RECORDS, ROWS, Rig, check, project};
+use crate::postgres_plugin::target::{JSON_FILE, NOTES, ROWS, Table, check, project};
 
 const PARTITIONED: &str = "create table orders (id int, note text) partition by range (id)";
 
@@ -31,7 +32,7 @@ async fn a_table_that_can_lose_or_hide_rows_is_refused_by_the_check_and_by_a_wri
     ] {
         recreate(&db, &sql);
         says(&check(&db.sink(&json!({ "mode": "staged" })), false).await, &["plugin-refused", why]);
-        says(Rig::new(&db, &json!({})).await.begin().await.err().unwrap().message(), &[why]);
+        says(Rig::new(Table::of(&db, &json!({}))).await.begin().await.err().unwrap().message(), &[why]);
     }
 }
 
@@ -40,7 +41,7 @@ async fn the_check_says_why_a_staged_commit_could_fail_for_ever_where_a_prepared
     let db = Database::default();
     let refuses = async |why: &str| {
         says(&check(&db.sink(&json!({ "mode": "staged" })), false).await, &["plugin-refused", "`mode: prepared`", why]);
-        Rig::new(&db, &json!({})).await.begin().await.unwrap().close().await.unwrap();
+        Rig::new(Table::of(&db, &json!({}))).await.begin().await.unwrap().close().await.unwrap();
     };
     db.table("orders", NOTES, "staged");
     says(&check(&db.sink(&json!({ "mode": "upsert", "key": ["id"] })), false).await, &["no plain unique index"]);
@@ -67,7 +68,7 @@ async fn the_staged_modes_work_without_prepared_transactions_and_the_other_needs
     let [prepared, staged @ ..] = MODES.map(|mode| db.table(mode, NOTES, mode));
     says(&check(&db.sink(&prepared), false).await, &["max_prepared_transactions is 0", "`mode: staged`"]);
     for keys in staged {
-        let mut rig = Rig::new(&db, &keys).await;
+        let mut rig = Rig::new(Table::of(&db, &keys)).await;
         rig.write(&RECORDS, &[]).await;
         assert_eq!(rig.rows(), ROWS);
     }
@@ -82,7 +83,7 @@ async fn the_staged_modes_work_without_prepared_transactions_and_the_other_needs
 #[tokio::test(flavor = "multi_thread")]
 async fn a_staged_commit_finds_its_columns_by_name() {
     let db = Database::default();
-    let mut rig = Rig::prepared(&db, &db.table("orders", "id text, note text", "staged")).await;
+    let rig = Rig::prepared(Table::of(&db, &db.table("orders", "id text, note text", "staged"))).await;
     db.sql("alter table orders drop id, add extra int default 7, add id text");
     assert_eq!(rig.commit().await, Committed);
     assert_eq!(rig.rows(), ["(one,7,1)", "(two,7,2)"]);
@@ -91,7 +92,7 @@ async fn a_staged_commit_finds_its_columns_by_name() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_staged_commit_waits_until_a_change_of_the_table_is_undone_and_says_so() {
     let db = Database::default();
-    let mut rig = Rig::new(&db, &db.table("orders", "id numeric, note text", "staged")).await;
+    let mut rig = Rig::new(Table::of(&db, &db.table("orders", "id numeric, note text", "staged"))).await;
     rig.prepare(&[r#"{"id":1.5,"note":"one"}"#]).await;
     for (change, why, undo) in [
         ("alter table orders alter id type int", "would change values", "alter table orders alter id type numeric"),

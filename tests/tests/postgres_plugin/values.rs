@@ -2,8 +2,9 @@
 
 use serde_json::{Value, json};
 use weir_tests::database::Database;
+use weir_tests::rig::Rig;
 
-use crate::postgres_plugin::rig::Rig;
+use crate::postgres_plugin::target::Table;
 
 /// A column's type, a JSON value, and the stored text or a part of the reason for its rejection.
 const CASES: &[(&str, &str, Result<&str, &str>)] = &[
@@ -73,7 +74,7 @@ async fn no_value_is_changed_whatever_the_defaults_of_the_login() {
     for mode in ["prepared", "staged"] {
         let mut keys = db.table(mode, &format!("id int{columns}"), mode);
         keys["missing_fields"] = json!("set_null");
-        Rig::new(&db, &keys).await.write(&records, &rejected).await;
+        Rig::new(Table::of(&db, &keys)).await.write(&records, &rejected).await;
         for (id, (kind, value, outcome)) in cases() {
             let stored = db.sql(&format!("select to_json(c{id}::text) from {mode} where id = {id}"));
             let stored: Vec<Value> = stored.iter().map(|text| serde_json::from_str(text).unwrap()).collect();
@@ -94,7 +95,7 @@ async fn a_session_sets_its_own_isolation_durability_and_time_outs() {
         db.sql(&format!("alter role current_user set {setting} = '{default}'"));
         let mut keys = db.table(setting, &format!("id int, found text default current_setting('{setting}')"), "prepared");
         keys["omit"] = json!(["found"]);
-        Rig::new(&db, &keys).await.write(&[r#"{"id":1}"#], &[]).await;
+        Rig::new(Table::of(&db, &keys)).await.write(&[r#"{"id":1}"#], &[]).await;
         assert_eq!(db.sql(&format!("select found from {setting}")), [expected]);
     }
 }

@@ -6,21 +6,22 @@ use weir_records::codes;
 use weir_tests::database::{Database, MODES, PREPARED_SLOTS};
 use weir_tests::host::{eventually, says};
 use weir_tests::postgres::Server;
+use weir_tests::rig::Rig;
 
-use crate::postgres_plugin::rig::{NOTES, ROWS, Rig, check};
+use crate::postgres_plugin::target::{NOTES, ROWS, Table, check};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_is_invisible_until_its_commit_and_ends_once() {
     let db = Database::default();
     for mode in MODES {
         let keys = db.table(mode, NOTES, mode);
-        let mut rig = Rig::prepared(&db, &keys).await;
+        let rig = Rig::prepared(Table::of(&db, &keys)).await;
         let expected = if mode == "prepared" { (vec![rig.label.clone()], 0, "") } else { (Vec::new(), 1, "prepared") };
         assert_eq!((db.prepared(), db.staged().len(), rig.state().as_str()), expected);
         assert!(rig.abort().await && rig.abort().await);
         assert_eq!((rig.commit().await, rig.state().as_str(), db.unfinished()), (Lost, "aborted", 0));
 
-        let mut rig = Rig::prepared(&db, &keys).await;
+        let rig = Rig::prepared(Table::of(&db, &keys)).await;
         assert_eq!(db.count(mode), 0);
         assert_eq!([rig.commit().await, rig.commit().await], [Committed, AlreadyCommitted]);
         assert!(!rig.abort().await);
@@ -33,7 +34,7 @@ async fn a_transaction_is_invisible_until_its_commit_and_ends_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_staging_table_that_lacks_rows_is_lost() {
     let db = Database::default();
-    let mut rig = Rig::prepared(&db, &db.table("orders", NOTES, "staged")).await;
+    let rig = Rig::prepared(Table::of(&db, &db.table("orders", NOTES, "staged"))).await;
     db.sql(&format!("delete from {} where id = 1", db.staged()[0]));
     assert_eq!((rig.commit().await, db.count("orders"), db.unfinished()), (Lost, 0, 0));
 }
@@ -45,13 +46,13 @@ async fn a_precommit_survives_a_server_crash_and_commits_once_the_standby_is_pro
     std::fs::write(db.folder().join("standby.signal"), "").unwrap();
     let mut rigs = Vec::new();
     for mode in MODES {
-        rigs.push(Rig::prepared(&db, &db.table(mode, NOTES, mode)).await);
+        rigs.push(Rig::prepared(Table::of(&db, &db.table(mode, NOTES, mode))).await);
     }
     server.crash();
     db.recover(&mut server);
     says(&check(&db.sink(&json!({ "table": "prepared" })), false).await, &["in recovery", "primary"]);
     assert_eq!(db.admin("select pg_promote()"), ["t"]);
-    for mut rig in rigs {
+    for rig in rigs {
         assert_eq!(rig.commit().await, Committed);
         assert_eq!(rig.rows(), ROWS);
     }
@@ -72,7 +73,7 @@ async fn a_commit_is_not_confirmed_before_the_synchronous_standby_has_it() {
         false
     };
     for mode in MODES {
-        let mut rig = Rig::prepared(&db, &db.table(mode, NOTES, mode)).await;
+        let rig = Rig::prepared(Table::of(&db, &db.table(mode, NOTES, mode))).await;
         require_standby("absent").await;
         // The second call finds the transaction committed, but only at the primary.
         for _ in 0..2 {

@@ -6,10 +6,8 @@ use bytes::Bytes;
 use tempfile::TempDir;
 use tokio::sync::OnceCell;
 use weir_engine::{Engine, EngineOptions, Folder, Grants, Plugin};
-use weir_protocol::{
-    Attempt, CommitPermit, Decision, Durable, Epoch, Generation, Hash, Labels, Lane, LedgerId, Manifest, PipelineFacts, PipelineId,
-    Position, PreparedHandle, SinkId, SinkManifest, SplitId, SweepDebt, Transaction,
-};
+use weir_ledger::{Claim, Rights};
+use weir_protocol::{AbortPermit, CommitPermit, Lane, LedgerId, SinkId, SplitId, Transaction};
 use weir_records::{Batch, CommitFailure, CommitProblem, Format, Framing, Input, OpenRequest, PluginError};
 
 /// A component that `make guests` builds. `WEIR_BUILD` names another folder than `build`.
@@ -53,21 +51,14 @@ pub(crate) fn folder() -> (TempDir, Grants) {
     (folder, Grants { folders: vec![granted], ..Grants::default() })
 }
 
-fn labels() -> Labels {
-    Labels::new(ledger(), pipeline())
-}
-
-fn ledger() -> LedgerId {
-    LedgerId::from_random([7; 8])
-}
-
-fn pipeline() -> PipelineId {
-    "orders".parse().unwrap()
+fn claim(epoch: u64) -> Claim {
+    let mut rights = Rights::new(LedgerId::from_random([7; 8]), "orders".parse().unwrap(), Rights::manifest(1, &[sink()], "f")).unwrap();
+    (0..epoch).flat_map(|_| rights.claim(&sink()).unwrap()).last().unwrap()
 }
 
 /// The transaction of one epoch.
 pub(crate) fn transaction(epoch: u64) -> Transaction {
-    labels().transaction(&sink(), Generation(1), Epoch(epoch), Lane(0), Attempt::FIRST).unwrap()
+    claim(epoch).transaction().clone()
 }
 
 /// Lines as a source hands them over.
@@ -85,29 +76,7 @@ pub(crate) fn lines(first: u64, lines: &[&str]) -> Batch {
 
 /// The right to commit, as a ledger gives it once a decision is durable.
 pub(crate) fn commit_permit(transaction: &Transaction, format: &str, handle: Vec<u8>) -> CommitPermit {
-    let handle = PreparedHandle {
-        transaction: transaction.clone(),
-        format: format.to_owned(),
-        handle,
-        held: None,
-        slices: Vec::new(),
-        rejected: Vec::new(),
-        dead_letters: Vec::new(),
-    };
-    let decision = Decision {
-        pipeline: pipeline(),
-        generation: Generation(1),
-        epoch: transaction.epoch,
-        base: Epoch::GENESIS,
-        base_hash: Hash::GENESIS,
-        snapshot: true,
-        positions: [(SplitId::try_from("orders.txt".to_owned()).unwrap(), Position(vec![1]))].into(),
-        handles: vec![handle],
-        once: Vec::new(),
-        rewound_to: None,
-        state: None,
-    };
-    durable(decision).permits().pop().unwrap()
+    claim(transaction.epoch.0).to_commit(format, &handle).unwrap()
 }
 
 /// The plugin's error behind a commit that failed.
@@ -119,51 +88,8 @@ pub(crate) fn failed(failure: &CommitFailure) -> &PluginError {
 }
 
 /// The right to abort the transaction of one epoch, as a sweep debt gives it.
-pub(crate) fn abort_permit(epoch: u64) -> weir_protocol::AbortPermit {
-    let manifest = Manifest {
-        lanes: 1,
-        source: "file:orders.txt".to_owned(),
-        delivery: weir_protocol::Delivery::ExactlyOnce,
-        sinks: vec![SinkManifest {
-            sink: sink(),
-            plugin: "p".to_owned(),
-            version: "1".to_owned(),
-            digest: Hash::GENESIS,
-            target: "t".to_owned(),
-            handle_formats: vec!["f".to_owned()],
-            settle_ms: 0,
-            call_ms: 0,
-            prepared_lifetime_s: None,
-            also_known_as: vec![],
-            labels_kept_s: None,
-            dead_letters: false,
-        }],
-        after_silence: false,
-        window: None,
-        past: Default::default(),
-    };
-    let debt = SweepDebt { generation: Generation(1), base: Epoch(epoch - 1), manifest: manifest.clone(), attempts: Vec::new() };
-    let facts = PipelineFacts {
-        pipeline: pipeline(),
-        ledger: ledger(),
-        generation: Generation(2),
-        manifest,
-        head: weir_protocol::Head::GENESIS,
-        decisions: Vec::new(),
-        confirmations: Vec::new(),
-        replacements: Vec::new(),
-        resolutions: Vec::new(),
-        debts: vec![debt.clone()],
-        undecided_may_exist: true,
-        attempts: vec![],
-    };
-    let permits = durable(facts).sweep(&debt).unwrap();
-    permits.into_iter().find(|permit| permit.transaction().epoch == Epoch(epoch)).unwrap()
-}
-
-#[allow(clippy::disallowed_methods)] // the tests stand in for a ledger
-fn durable<T>(fact: T) -> Durable<T> {
-    Durable::attest(fact)
+pub(crate) fn abort_permit(epoch: u64) -> AbortPermit {
+    claim(epoch).to_abort().unwrap()
 }
 
 /// Captures log lines as text. The subscriber is global, so a test must filter for its own lines.

@@ -40,9 +40,16 @@ pub(crate) enum Halt {
 /// The result of one step of a case.
 pub(crate) type Checked<T = ()> = Result<T, Halt>;
 
-impl From<Trouble> for Halt {
-    fn from(trouble: Trouble) -> Self {
-        Self::Trouble(trouble)
+/// The suite's private ledger fails only through a bug.
+impl From<weir_ledger::LedgerError> for Trouble {
+    fn from(error: weir_ledger::LedgerError) -> Self {
+        Self { code: crate::error::code::INTERNAL, message: format!("{error}; this is a bug in the suite, please report it") }
+    }
+}
+
+impl<T: Into<Trouble>> From<T> for Halt {
+    fn from(trouble: T) -> Self {
+        Self::Trouble(trouble.into())
     }
 }
 

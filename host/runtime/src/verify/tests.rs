@@ -2,43 +2,20 @@
 
 use std::collections::BTreeSet;
 
-use weir_protocol::{Delivery, Hash, LedgerId, Manifest, SinkManifest};
+use weir_ledger::Rights;
+use weir_protocol::{LedgerId, SinkId};
 use weir_records::{Format, Framing, Profile};
 
 use super::cases::{LONGEST_NAME, all};
-use super::rights::Rights;
 use super::samples::{Room, Samples};
 use crate::config::verify::VerifyConfig;
 
-fn manifest() -> Manifest {
-    let sink = SinkManifest {
-        sink: "sink".parse().unwrap(),
-        plugin: "p".to_owned(),
-        version: "1".to_owned(),
-        digest: Hash::GENESIS,
-        target: "t".to_owned(),
-        handle_formats: vec!["f".to_owned()],
-        settle_ms: 0,
-        call_ms: 1_000,
-        prepared_lifetime_s: None,
-        also_known_as: vec![],
-        labels_kept_s: None,
-        dead_letters: false,
-    };
-    Manifest {
-        lanes: 2,
-        source: "s".to_owned(),
-        delivery: Delivery::ExactlyOnce,
-        sinks: vec![sink],
-        after_silence: false,
-        window: None,
-        past: Default::default(),
-    }
+fn rights(pipeline: &str) -> Rights {
+    Rights::new(LedgerId::from_random([7; 8]), pipeline.parse().unwrap(), Rights::manifest(2, &[sink()], "f")).unwrap()
 }
 
-async fn rights(pipeline: &str) -> Rights {
-    let id = LedgerId::from_random([7; 8]);
-    Rights::new(id, pipeline.parse().unwrap(), "sink".parse().unwrap(), manifest()).await.unwrap()
+fn sink() -> SinkId {
+    "sink".parse().unwrap()
 }
 
 #[test]
@@ -47,25 +24,25 @@ fn every_case_has_a_name_of_its_own() {
     assert_eq!(names.len(), all().len());
 }
 
-#[tokio::test]
-async fn one_transaction_can_be_committed_with_any_handle_and_aborted_and_no_label_comes_twice() {
-    let mut rights = rights("verify").await;
+#[test]
+fn one_transaction_can_be_committed_with_any_handle_and_aborted_and_no_label_comes_twice() {
+    let mut rights = rights("verify");
     let mut labels = BTreeSet::new();
     for _ in 0..300 {
-        for claim in rights.claim().await.unwrap() {
+        for claim in rights.claim(&sink()).unwrap() {
             assert!(labels.insert(claim.transaction().label.clone()));
             for handle in [&b"one"[..], b"another"] {
-                let permit = claim.to_commit("f", handle).await.unwrap();
+                let permit = claim.to_commit("f", handle).unwrap();
                 assert_eq!((permit.transaction(), permit.handle()), (claim.transaction(), handle));
             }
-            assert_eq!(claim.to_abort().await.unwrap().transaction(), claim.transaction());
+            assert_eq!(claim.to_abort().unwrap().transaction(), claim.transaction());
         }
     }
 }
 
-#[tokio::test]
-async fn the_longest_name_makes_labels_of_64_characters() {
-    let claim = rights(LONGEST_NAME).await.claim().await.unwrap().remove(0);
+#[test]
+fn the_longest_name_makes_labels_of_64_characters() {
+    let claim = rights(LONGEST_NAME).claim(&sink()).unwrap().remove(0);
     assert_eq!(claim.transaction().label.as_str().len(), 64);
 }
 

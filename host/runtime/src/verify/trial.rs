@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use weir_engine::Unordered;
+use weir_ledger::{Claim, Rights};
 use weir_protocol::{Label, Lane, LedgerId, PipelineId, Verdict};
 use weir_records::{Batch, Call, Framing, PluginError, Prepared, Profile, Rejection, Role};
 
 use super::answer::{Checked, Halt, Kind, Said, Trouble};
 use super::bench::Bench;
-use super::rights::{Claim, Rights};
 use super::samples::Room;
 use crate::clock;
 use crate::error::code;
@@ -66,13 +66,13 @@ impl Trial {
             Some(counter) => Some(counter.count().await?),
             None => None,
         };
-        let (pipeline, rights) = rights(&bench, PIPELINE).await?;
+        let (pipeline, rights) = rights(&bench, PIPELINE)?;
         Ok(Self { bench, pipeline, rights, before, shown: 0, next_record: 0, opened: 0, claims: Vec::new(), notes: Vec::new() })
     }
 
     /// Continues under another pipeline name.
-    pub(crate) async fn rename(&mut self, pipeline: &str) -> Checked {
-        (self.pipeline, self.rights) = rights(&self.bench, pipeline).await?;
+    pub(crate) fn rename(&mut self, pipeline: &str) -> Checked {
+        (self.pipeline, self.rights) = rights(&self.bench, pipeline)?;
         Ok(())
     }
 
@@ -117,13 +117,13 @@ impl Trial {
     }
 
     /// The transaction of the next epoch in lane 0.
-    pub(crate) async fn claim(&mut self) -> Checked<Claim> {
-        self.claims_of_all_lanes().await?.into_iter().next().ok_or_else(|| bug("an epoch without lanes"))
+    pub(crate) fn claim(&mut self) -> Checked<Claim> {
+        self.claims_of_all_lanes()?.into_iter().next().ok_or_else(|| bug("an epoch without lanes"))
     }
 
     /// The transactions of the next epoch, one per lane.
-    pub(crate) async fn claims_of_all_lanes(&mut self) -> Checked<Vec<Claim>> {
-        let claims = self.rights.claim().await?;
+    pub(crate) fn claims_of_all_lanes(&mut self) -> Checked<Vec<Claim>> {
+        let claims = self.rights.claim(&self.bench.id)?;
         self.claims.extend(claims.iter().cloned());
         Ok(claims)
     }
@@ -157,7 +157,7 @@ impl Trial {
 
     /// A prepared transaction of the next epoch with these records.
     pub(crate) async fn prepare_these(&mut self, writer: &mut Subject, batches: &[Batch]) -> Checked<Ready> {
-        let claim = self.claim().await?;
+        let claim = self.claim()?;
         let taken = writer.write(&claim, batches).await?;
         writer.prepared(&claim, taken).await
     }
@@ -263,10 +263,10 @@ impl Trial {
     }
 }
 
-async fn rights(bench: &Bench, pipeline: &str) -> Result<(PipelineId, Rights), Trouble> {
+fn rights(bench: &Bench, pipeline: &str) -> Result<(PipelineId, Rights), Trouble> {
     let pipeline: PipelineId = pipeline.parse().map_err(|error| Trouble { code: code::INTERNAL, message: format!("{error}") })?;
     let random = clock::random().map_err(|error| Trouble { code: code::INTERNAL, message: format!("no randomness: {error}") })?;
-    let rights = Rights::new(LedgerId::from_random(random), pipeline.clone(), bench.id.clone(), bench.manifest()).await?;
+    let rights = Rights::new(LedgerId::from_random(random), pipeline.clone(), bench.manifest())?;
     Ok((pipeline, rights))
 }
 
@@ -310,7 +310,7 @@ impl Subject {
 
     /// `commit`, once.
     pub(crate) async fn commit(&mut self, claim: &Claim, handle: &[u8]) -> Checked<Said<Verdict>> {
-        let permit = claim.to_commit(&self.format, handle).await?;
+        let permit = claim.to_commit(&self.format, handle)?;
         let called = self.called(Call::Commit, &claim.transaction().label);
         let answer = self.bench.timed(Call::Commit, &called, self.instance.commit(permit)).await;
         Ok(self.said(called, answer))
@@ -318,7 +318,7 @@ impl Subject {
 
     /// `abort`, once.
     pub(crate) async fn abort(&mut self, claim: &Claim) -> Checked<Said<()>> {
-        let permit = claim.to_abort().await?;
+        let permit = claim.to_abort()?;
         let called = self.called(Call::Abort, &claim.transaction().label);
         let answer = self.bench.timed(Call::Abort, &called, self.instance.abort(&permit)).await;
         Ok(self.said(called, answer))
@@ -385,11 +385,11 @@ impl Subject {
             CutOff::Invoke(claim, batch) => drop(tokio::time::timeout(after, instance.invoke(claim.transaction(), batch)).await),
             CutOff::Precommit(claim) => drop(tokio::time::timeout(after, instance.precommit(claim.transaction())).await),
             CutOff::Commit(ready) => {
-                let permit = ready.claim.to_commit(format, &ready.handle).await?;
+                let permit = ready.claim.to_commit(format, &ready.handle)?;
                 drop(tokio::time::timeout(after, instance.commit(permit)).await);
             }
             CutOff::Abort(claim) => {
-                let permit = claim.to_abort().await?;
+                let permit = claim.to_abort()?;
                 drop(tokio::time::timeout(after, instance.abort(&permit)).await);
             }
         }

@@ -9,11 +9,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
 use rustix::process::Signal;
+use weir_tests::paths;
 
 use super::Bench;
 use super::null::committed;
 use crate::epochs::{Times, log_epochs};
-use crate::host::{Host, Project, components, root};
+use crate::host::{Host, Runner};
 use crate::measure::{self, Process};
 use crate::report::{Percentiles, Row, Target};
 
@@ -54,7 +55,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
 
 /// Times the epochs of one run. Disk syncs are timed during the run, because the speed of a shared
 /// disk varies.
-fn of(project: &Project, url: &str, name: &str, sinks: usize, epochs: u64) -> anyhow::Result<[Row; 3]> {
+fn of(project: &Runner, url: &str, name: &str, sinks: usize, epochs: u64) -> anyhow::Result<[Row; 3]> {
     configure(project, url, sinks)?;
     let mut host = Process::start(log_epochs(&mut project.command(Host::Weir)?), &project.join("log"))?;
     let syncs = Percentiles::of(sync_times(&project.join("synced"), epochs)?);
@@ -84,12 +85,12 @@ fn records_read(log: &str) -> anyhow::Result<u64> {
 
 /// Writes the configuration: records as fast as they are taken, so that the barriers come while the
 /// lane is busy.
-fn configure(project: &Project, url: &str, sinks: usize) -> anyhow::Result<()> {
+fn configure(project: &Runner, url: &str, sinks: usize) -> anyhow::Result<()> {
     let all: String =
         (0..sinks).map(|number| format!("    nothing-{number}: {{ plugin: \"null\", config: {{ copy: {number} }} }}\n")).collect();
     let pipeline =
         format!("ticks:\n  source: {{ generate: {{}} }}\n  checkpoint: {{ interval: {}ms }}\n  sinks:\n{all}", INTERVAL.as_millis());
-    project.write(&format!("ledger: \"{url}\""), &components("test-guests", "make guests")?, &pipeline, &[])
+    project.write(&format!("ledger: \"{url}\""), &paths::test_guests(), &pipeline, &[])
 }
 
 /// How long it takes to append a few pages to a file and to sync them, in milliseconds: as often as
@@ -117,7 +118,7 @@ struct Postgres {
 impl Postgres {
     /// Starts a server, installing it first if possible. `None` if PostgreSQL is unavailable.
     fn start() -> anyhow::Result<Option<Self>> {
-        let mut command = Command::new(root()?.join("scripts/postgres.sh"));
+        let mut command = Command::new(paths::root().join("scripts/postgres.sh"));
         let mut script = command.arg("serve").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
         let mut url = String::new();
         BufReader::new(script.stdout.take().context("the script has no output")?).read_line(&mut url)?;

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use anyhow::bail;
 use doris_emulator::{Fault, FaultName};
+use weir_tests::emulator::Emulator;
 
 use super::Bench;
 use super::doris::run;
-use crate::emulator::Emulator;
 use crate::measure::Usage;
 use crate::report::{Row, Target};
 use crate::series::{Contestant, Figure, rounds};
@@ -29,7 +29,7 @@ const TARGET: Target = Target::AtMost(1.10);
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let records = bench.arguments.records() * TIMES;
-    let (near, far) = (Emulator::start(&bench.empty("near")?)?, Emulator::start(&bench.empty("far")?)?);
+    let (near, far) = (Emulator::start_discarding(&bench.empty("near")?), Emulator::start_discarding(&bench.empty("far")?));
     for &name in DELAYED {
         far.client.arm(&Fault::new(name).times(ALWAYS).delay(ROUND_TRIP))?;
     }

@@ -7,11 +7,12 @@ use std::process::Command;
 
 use anyhow::{Context as _, bail};
 use doris_emulator::TableCounts;
+use weir_tests::emulator::{Emulator, ORDERS_COLUMNS, nullable_table};
+use weir_tests::paths;
 
 use super::Bench;
 use crate::bare::{self, Upload};
-use crate::emulator::Emulator;
-use crate::host::{Host, Project, binary, components};
+use crate::host::{Host, Runner};
 use crate::measure::{self, Usage};
 use crate::report::{Row, Target};
 use crate::series::{Contestant, Figure, rounds};
@@ -27,7 +28,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let records = (bench.arguments.records() / PART).max(1);
     let orders = bench.project("orders");
     let folder = make_orders(&orders, records)?;
-    let emulator = Emulator::start(&bench.empty("emulator")?)?;
+    let emulator = Emulator::start_discarding(&bench.empty("emulator")?);
     let project = bench.project("doris");
     configure(&project, &emulator, "first", &folder)?;
     project.warm()?;
@@ -50,10 +51,9 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let contestants = vec![
         Contestant::new("bare HTTP client", records, || {
             let table = next_table();
-            emulator.create_orders(DATABASE, &table)?;
-            let mut command = Command::new(binary("bench")?);
-            let upload =
-                Upload { server: emulator.back_end()?, database: DATABASE.to_owned(), table: table.clone(), folder: folder.clone() };
+            emulator.client.create_table(&nullable_table(DATABASE, &table, ORDERS_COLUMNS))?;
+            let mut command = Command::new(paths::binary("bench"));
+            let upload = Upload { server: emulator.be(), database: DATABASE.to_owned(), table: table.clone(), folder: folder.clone() };
             command.args(bare::arguments(&upload));
             let usage = measure::run(&mut command, &bench.log())?;
             check(&table)?;
@@ -75,21 +75,21 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
 }
 
 /// Makes files of orders, and says where they are.
-pub(super) fn make_orders(project: &Project, records: u64) -> anyhow::Result<PathBuf> {
+pub(super) fn make_orders(project: &Runner, records: u64) -> anyhow::Result<PathBuf> {
     let pipeline = format!(
         "orders:\n  source: {{ generate: {{ records: {records} }} }}\n  checkpoint: {{ interval: 1s }}\n  sinks:\n    files:\n      plugin: file\n      \
          config: {{ directory: /out, prefix: orders }}\n      grant: {{ folders: {{ /out: ./out }} }}\n"
     );
-    project.write("ledger: sqlite://weir.db", &components("plugins", "make plugins")?, &pipeline, &["out"])?;
+    project.write("ledger: sqlite://weir.db", &paths::plugins(), &pipeline, &["out"])?;
     project.run(Host::Weir).context("cannot make the orders")?;
     Ok(project.join("out"))
 }
 
-fn configure(project: &Project, emulator: &Emulator, table: &str, folder: &Path) -> anyhow::Result<()> {
-    emulator.create_orders(DATABASE, table)?;
+fn configure(project: &Runner, emulator: &Emulator, table: &str, folder: &Path) -> anyhow::Result<()> {
+    emulator.client.create_table(&nullable_table(DATABASE, table, ORDERS_COLUMNS))?;
     let source = format!("file: {{ path: \"{}/*.jsonl\", format: json }}", folder.display());
     let pipeline = pipeline(emulator, &source, "1s", table);
-    project.write("ledger: sqlite://weir.db", &components("plugins", "make plugins")?, &pipeline, &[])
+    project.write("ledger: sqlite://weir.db", &paths::plugins(), &pipeline, &[])
 }
 
 /// A pipeline from a source into a table of the emulator.
@@ -97,23 +97,16 @@ pub(super) fn pipeline(emulator: &Emulator, source: &str, interval: &str, table:
     format!(
         "load:\n  source: {{ {source} }}\n  checkpoint: {{ interval: {interval} }}\n  sinks:\n    doris:\n      plugin: doris\n      \
          config: {{ fe: [\"{}\"], database: {DATABASE}, table: {table}, user: root }}\n      grant: {{ http: {} }}\n",
-        emulator.front_end(),
+        emulator.fe(),
         emulator.grants()
     )
 }
 
 /// A run that is measured and checked, for the case with delays.
-pub(super) fn run(
-    project: &Project,
-    emulator: &Emulator,
-    source: &str,
-    interval: &str,
-    table: &str,
-    records: u64,
-) -> anyhow::Result<Usage> {
-    emulator.create_orders(DATABASE, table)?;
+pub(super) fn run(project: &Runner, emulator: &Emulator, source: &str, interval: &str, table: &str, records: u64) -> anyhow::Result<Usage> {
+    emulator.client.create_table(&nullable_table(DATABASE, table, ORDERS_COLUMNS))?;
     let pipeline = pipeline(emulator, source, interval, table);
-    project.write("ledger: sqlite://weir.db", &components("plugins", "make plugins")?, &pipeline, &[])?;
+    project.write("ledger: sqlite://weir.db", &paths::plugins(), &pipeline, &[])?;
     let usage = project.run(Host::Weir)?;
     let counts = emulator.client.table_counts(DATABASE, table)?;
     if counts.rows != records {

@@ -4,11 +4,12 @@
 use std::process::Command;
 
 use anyhow::bail;
+use weir_tests::paths;
 
 use super::Bench;
 use crate::content::Content;
 use crate::data::Input;
-use crate::host::{Host, Project, components};
+use crate::host::{Host, Runner};
 use crate::measure::{self, Usage};
 use crate::report::{Row, Target};
 use crate::series::{Contestant, Figure, Runs, rehearse, rounds};
@@ -56,16 +57,16 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     ])
 }
 
-fn configure(input: &Input, project: &Project, interval: &str) -> anyhow::Result<()> {
+fn configure(input: &Input, project: &Runner, interval: &str) -> anyhow::Result<()> {
     let pipeline = format!(
         "copy:\n  source: {{ file: {{ path: \"{}\" }} }}\n  checkpoint: {{ interval: {interval}, bytes: {EPOCH_BYTES} }}\n  sinks:\n    files:\n      plugin: file\n      \
          config: {{ directory: /out, prefix: copy }}\n      grant: {{ folders: {{ /out: ./out }} }}\n",
         input.pattern()
     );
-    project.write("ledger: sqlite://weir.db", &components("plugins", "make plugins")?, &pipeline, &["out"])
+    project.write("ledger: sqlite://weir.db", &paths::plugins(), &pipeline, &["out"])
 }
 
-fn one(input: &Input, project: &Project, host: Host, interval: &str) -> anyhow::Result<Usage> {
+fn one(input: &Input, project: &Runner, host: Host, interval: &str) -> anyhow::Result<Usage> {
     configure(input, project, interval)?;
     let usage = project.run(host)?;
     Content::of_folder(&project.join("out"))?.expect(&input.content)?;

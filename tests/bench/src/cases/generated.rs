@@ -2,12 +2,13 @@
 //! Flink, by row and with its best bulk writer.
 
 use anyhow::bail;
+use weir_tests::paths;
 
 use super::Bench;
 use crate::content::expect_numbers;
 use crate::data::expected;
 use crate::flink::{self, Cluster, Flink, Found};
-use crate::host::{Host, Project, components};
+use crate::host::{Host, Runner};
 use crate::measure::Usage;
 use crate::report::{Row, Target};
 use crate::series::{Contestant, Figure, rehearse, rounds};
@@ -56,15 +57,15 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     ])
 }
 
-fn configure(project: &Project, records: u64) -> anyhow::Result<()> {
+fn configure(project: &Runner, records: u64) -> anyhow::Result<()> {
     let pipeline = format!(
         "make:\n  source: {{ generate: {{ records: {records} }} }}\n  checkpoint: {{ interval: 1s }}\n  sinks:\n    files:\n      plugin: file\n      \
          config: {{ directory: /out, prefix: made }}\n      grant: {{ folders: {{ /out: ./out }} }}\n"
     );
-    project.write("ledger: sqlite://weir.db", &components("plugins", "make plugins")?, &pipeline, &["out"])
+    project.write("ledger: sqlite://weir.db", &paths::plugins(), &pipeline, &["out"])
 }
 
-fn one(project: &Project, records: u64) -> anyhow::Result<Usage> {
+fn one(project: &Runner, records: u64) -> anyhow::Result<Usage> {
     configure(project, records)?;
     let usage = project.run(Host::Weir)?;
     expect_numbers(&project.join("out"), b"{\"id\":", records)?;

@@ -5,7 +5,7 @@ use anyhow::{Context as _, bail};
 use super::Bench;
 use super::null::{committed, configure};
 use crate::data::Input;
-use crate::host::{Host, Project};
+use crate::host::{Host, Runner};
 use crate::measure::Usage;
 use crate::report::{Row, Target};
 use crate::series::{Contestant, Figure, rounds};
@@ -63,7 +63,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
 }
 
 /// The mean of some runs, and the most memory of any.
-fn mean(project: &Project, input: &Input, times: u32) -> anyhow::Result<Usage> {
+fn mean(project: &Runner, input: &Input, times: u32) -> anyhow::Result<Usage> {
     let mut all = Usage { wall: 0.0, cpu: 0.0, peak: 0 };
     for _ in 0..times {
         let usage = one(project, input)?;
@@ -72,7 +72,7 @@ fn mean(project: &Project, input: &Input, times: u32) -> anyhow::Result<Usage> {
     Ok(Usage { wall: all.wall / f64::from(times), cpu: all.cpu / f64::from(times), peak: all.peak })
 }
 
-fn one(project: &Project, input: &Input) -> anyhow::Result<Usage> {
+fn one(project: &Runner, input: &Input) -> anyhow::Result<Usage> {
     configure(input, project)?;
     let usage = project.run(Host::Weir)?;
     let counted = committed(&project.log()?)?;

@@ -5,10 +5,11 @@ use std::process::Command;
 
 use anyhow::bail;
 use weir_tests::kafka::{Kafka, Record, class_path};
+use weir_tests::paths;
 
 use super::{Bench, null};
 use crate::content::Content;
-use crate::host::{Host, components, root};
+use crate::host::Host;
 use crate::measure::{self, Usage};
 use crate::report::{Row, Target};
 use crate::series::{Contestant, Figure, Runs, rehearse, rounds};
@@ -25,7 +26,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let kafka = Kafka::start(&["--optimised", "log.segment.delete.delay.ms=0"]);
     let (one, wide, short) = (fill(&kafka, records, 1), fill(&kafka, records, 100), fill(&kafka, records / 3, 100));
     let (project, classes, jars) = (bench.project("kafka"), bench.empty("classes")?, class_path());
-    let program = root()?.join("tests/bench/kafka/CopyLoop.java");
+    let program = paths::root().join("tests/bench/kafka/CopyLoop.java");
     measure::run(Command::new("javac").args(["-proc:none", "-cp", &jars, "-d"]).args([&classes, &program]), &bench.log())?;
     let source = |input: &Input| kafka.source(&format!("topics: [{}], follow: false", input.topic));
     let weir = |input: &Input, lanes: u32| {
@@ -34,7 +35,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
             let pipeline = format!(
                 "copy: {{ source: {{ {source} }}, lanes: {lanes}, checkpoint: {{ interval: 1s }}, sinks: {{ out: {{ {sink} }} }} }}"
             );
-            project.write("ledger: sqlite://weir.db", &components("plugins", "make plugins")?, &pipeline, &[])?;
+            project.write("ledger: sqlite://weir.db", &paths::plugins(), &pipeline, &[])?;
             project.run(Host::Weir)
         })
     };

@@ -5,11 +5,12 @@ use std::fs::File;
 use std::path::Path;
 
 use anyhow::bail;
+use weir_tests::paths;
 
 use super::Bench;
 use super::doris::make_orders;
 use super::null::committed;
-use crate::host::{Host, Project, components};
+use crate::host::{Host, Runner};
 use crate::measure::Usage;
 use crate::report::{Row, Target};
 use crate::series::{Contestant, Figure, rounds};
@@ -51,16 +52,16 @@ fn join(folder: &Path, file: &Path) -> anyhow::Result<()> {
     Ok(std::fs::remove_dir_all(folder)?)
 }
 
-fn configure(project: &Project, file: &Path, lanes: u32) -> anyhow::Result<()> {
+fn configure(project: &Runner, file: &Path, lanes: u32) -> anyhow::Result<()> {
     let pipeline = format!(
         "parse:\n  source: {{ file: {{ path: \"{}\", format: json, validate: true }} }}\n  lanes: {lanes}\n  checkpoint: {{ interval: 1s }}\n  sinks:\n    \
          nothing: {{ plugin: \"null\" }}\n",
         file.display()
     );
-    project.write("ledger: sqlite://weir.db", &components("test-guests", "make guests")?, &pipeline, &[])
+    project.write("ledger: sqlite://weir.db", &paths::test_guests(), &pipeline, &[])
 }
 
-fn one(project: &Project, file: &Path, lanes: u32, records: u64) -> anyhow::Result<Usage> {
+fn one(project: &Runner, file: &Path, lanes: u32, records: u64) -> anyhow::Result<Usage> {
     configure(project, file, lanes)?;
     let usage = project.run(Host::Weir)?;
     let counted = committed(&project.log()?)?;

@@ -4,10 +4,11 @@
 use std::process::Command;
 
 use anyhow::{Context as _, bail};
+use weir_tests::paths;
 
 use super::Bench;
 use crate::data::Input;
-use crate::host::{Host, Project, binary, components};
+use crate::host::{Host, Runner};
 use crate::measure::{self, Usage};
 use crate::report::{Row, Target};
 use crate::series::{Contestant, Figure, rounds};
@@ -23,7 +24,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let (project, source, records) = (bench.project("null"), source(input), input.records);
     configure(input, &project)?;
     project.warm()?;
-    let mut bare = Command::new(binary("bench")?);
+    let mut bare = Command::new(paths::binary("bench"));
     bare.arg("loop").arg(&input.folder).arg(records.to_string());
     let contestants = vec![
         Contestant::new("bare loop", records, || measure::run(&mut bare, &bench.log())),
@@ -47,19 +48,19 @@ fn source(input: &Input) -> String {
     format!("file: {{ path: \"{}\" }}", input.pattern())
 }
 
-pub(super) fn configure(input: &Input, project: &Project) -> anyhow::Result<()> {
+pub(super) fn configure(input: &Input, project: &Runner) -> anyhow::Result<()> {
     write(project, &source(input), "")
 }
 
-fn write(project: &Project, source: &str, config: &str) -> anyhow::Result<()> {
+fn write(project: &Runner, source: &str, config: &str) -> anyhow::Result<()> {
     let pipeline = format!(
         "drop:\n  source: {{ {source} }}\n  checkpoint: {{ interval: 1s }}\n  sinks:\n    nothing: {{ plugin: \"null\", config: {{ {config} }} }}\n"
     );
-    project.write("ledger: sqlite://weir.db", &components("test-guests", "make guests")?, &pipeline, &[])
+    project.write("ledger: sqlite://weir.db", &paths::test_guests(), &pipeline, &[])
 }
 
 /// Runs a source into the null sink, and checks the number of committed records.
-pub(super) fn run(project: &Project, host: Host, source: &str, config: &str, records: u64) -> anyhow::Result<Usage> {
+pub(super) fn run(project: &Runner, host: Host, source: &str, config: &str, records: u64) -> anyhow::Result<Usage> {
     write(project, source, config)?;
     let usage = project.run(host)?;
     let counted = committed(&project.log()?)?;

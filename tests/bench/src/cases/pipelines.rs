@@ -3,10 +3,11 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
+use weir_tests::paths;
 
 use super::Bench;
 use super::null::committed;
-use crate::host::{Host, Project, components};
+use crate::host::{Host, Runner};
 use crate::measure::{Usage, memory};
 use crate::report::{Row, Target};
 use crate::series::{Contestant, Figure, rounds};
@@ -58,13 +59,13 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
 }
 
 /// Starts pipelines that wait for files, and looks at their memory once all of them wait.
-fn at_rest(project: &Project, count: u64) -> anyhow::Result<u64> {
+fn at_rest(project: &Runner, count: u64) -> anyhow::Result<u64> {
     let pipelines: String = (0..count)
         .map(|number| {
             format!("p{number}:\n  source: {{ file: {{ path: \"in/{number}-*.txt\", follow: true }} }}\n  sinks:\n    nothing: {{ plugin: \"null\" }}\n")
         })
         .collect();
-    project.write("ledger: sqlite://weir.db", &components("test-guests", "make guests")?, &pipelines, &["in"])?;
+    project.write("ledger: sqlite://weir.db", &paths::test_guests(), &pipelines, &["in"])?;
     let mut host = project.start(Host::Weir)?;
     let since = Instant::now();
     while project.log()?.matches("generation raised").count() < usize::try_from(count)? {
@@ -80,16 +81,16 @@ fn at_rest(project: &Project, count: u64) -> anyhow::Result<u64> {
     resident.context("the host is gone")
 }
 
-fn work_config(project: &Project, count: u64, each: u64) -> anyhow::Result<()> {
+fn work_config(project: &Runner, count: u64, each: u64) -> anyhow::Result<()> {
     let pipelines: String = (0..count)
         .map(|number| {
             format!("p{number}:\n  source: {{ generate: {{ records: {each}, seed: {number} }} }}\n  checkpoint: {{ interval: 1s }}\n  sinks:\n    nothing: {{ plugin: \"null\" }}\n")
         })
         .collect();
-    project.write("ledger: sqlite://weir.db", &components("test-guests", "make guests")?, &pipelines, &[])
+    project.write("ledger: sqlite://weir.db", &paths::test_guests(), &pipelines, &[])
 }
 
-fn at_work(project: &Project, count: u64, each: u64) -> anyhow::Result<Usage> {
+fn at_work(project: &Runner, count: u64, each: u64) -> anyhow::Result<Usage> {
     work_config(project, count, each)?;
     let usage = project.run(Host::Weir)?;
     let found = committed(&project.log()?)?;

@@ -6,10 +6,11 @@ use std::cell::RefCell;
 use anyhow::{Context as _, bail, ensure};
 use serde_json::json;
 use weir_tests::database::{Database, ORDERS, PREPARED_SLOTS};
+use weir_tests::paths;
 use weir_tests::postgres::{Server, psql};
 
 use super::Bench;
-use crate::host::{Host, components};
+use crate::host::Host;
 use crate::measure::{self, Usage};
 use crate::report::{Row, Target};
 use crate::series::{Contestant, Figure, Runs, rehearse, rounds};
@@ -38,7 +39,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         let sink = table.db.sink(&json!({ "mode": mode }));
         let pipeline = format!("orders: {{ source: {{ {source} }}, lanes: 1, sinks: {{ db: {{ {sink} }} }} }}");
         Contestant::new(name, records, move || {
-            project.write("ledger: sqlite://weir.db", &components("plugins", "make plugins")?, &pipeline, &[])?;
+            project.write("ledger: sqlite://weir.db", &paths::plugins(), &pipeline, &[])?;
             table.fill(name, || project.run(Host::Weir))
         })
     }));

@@ -7,9 +7,10 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, bail};
 use rustix::process::Signal;
+use weir_tests::paths;
 
 use super::Bench;
-use crate::host::{Host, Project, components};
+use crate::host::{Host, Runner};
 use crate::report::{Row, Target};
 
 /// A warm start to the first record, in milliseconds.
@@ -51,7 +52,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
 
 /// Starts a host on a pipeline without an end, and ends it when its sink has got a record.
 /// Milliseconds from one to the other.
-fn first_record(project: &Project) -> anyhow::Result<f64> {
+fn first_record(project: &Runner) -> anyhow::Result<f64> {
     configure(project, "1h", "")?;
     let (started, host) = (now_ns()?, project.start(Host::Weir)?);
     let called = wait_for(project, r#""call":"invoke""#, |_| true);
@@ -62,7 +63,7 @@ fn first_record(project: &Project) -> anyhow::Result<f64> {
 
 /// Kills a host whose first commit has failed, starts another one, and waits until that commit is
 /// answered.
-fn owed_commit(project: &Project) -> anyhow::Result<f64> {
+fn owed_commit(project: &Runner) -> anyhow::Result<f64> {
     configure(project, "50ms", ", abuse: fail, in: commit, kind: unavailable, times: 1")?;
     let host = project.start(Host::Weir)?;
     let failed = wait_for(project, r#""call":"commit""#, |line| line.contains(r#""answer":"unavailable""#));
@@ -76,16 +77,16 @@ fn owed_commit(project: &Project) -> anyhow::Result<f64> {
     Ok(milliseconds(started, committed?))
 }
 
-fn configure(project: &Project, interval: &str, abuse: &str) -> anyhow::Result<()> {
+fn configure(project: &Runner, interval: &str, abuse: &str) -> anyhow::Result<()> {
     let pipeline = format!(
         "watched:\n  source: {{ generate: {{ rate: 1000 }} }}\n  checkpoint: {{ interval: {interval} }}\n  sinks:\n    log:\n      plugin: unruly\n      \
          config: {{ directory: /out{abuse} }}\n      grant: {{ folders: {{ /out: ./out }} }}\n"
     );
-    project.write("ledger: sqlite://weir.db", &components("test-guests", "make guests")?, &pipeline, &["out"])
+    project.write("ledger: sqlite://weir.db", &paths::test_guests(), &pipeline, &["out"])
 }
 
 /// Waits until a call was noted, and says when it was: nanoseconds since 1970.
-fn wait_for(project: &Project, call: &str, wanted: impl Fn(&str) -> bool) -> anyhow::Result<u64> {
+fn wait_for(project: &Runner, call: &str, wanted: impl Fn(&str) -> bool) -> anyhow::Result<u64> {
     let since = Instant::now();
     loop {
         if let Some(line) = noted(&project.join("out"))?.lines().find(|line| line.contains(call) && wanted(line)) {

@@ -4,6 +4,7 @@
 use std::path::PathBuf;
 
 use anyhow::bail;
+use weir_tests::paths;
 use weir_tests::window::{self, Order};
 
 use super::Bench;
@@ -11,7 +12,7 @@ use crate::content::Content;
 use crate::data::{scattered, write_lines};
 use crate::epochs::{Times, log_epochs};
 use crate::flink::{self, Cluster, Flink, Found};
-use crate::host::{Host, Project, components};
+use crate::host::{Host, Runner};
 use crate::measure::{self, Usage};
 use crate::report::{Row, Target};
 use crate::series::{Contestant, Figure, rehearse, rounds};
@@ -51,7 +52,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     Ok(rows)
 }
 
-fn beside_flink(bench: &Bench, project: &Project, records: u64) -> anyhow::Result<Vec<Row>> {
+fn beside_flink(bench: &Bench, project: &Runner, records: u64) -> anyhow::Result<Vec<Row>> {
     let orders = Orders::write(bench, records, |id| Order { id, second: id / ORDERS_A_SECOND, product: scattered(id) as u64 % PRODUCTS })?;
     let mut contestants = vec![Contestant::new("Weir", records, || one(project, &orders, "1s"))];
     let mut left_out = None;
@@ -79,7 +80,7 @@ fn beside_flink(bench: &Bench, project: &Project, records: u64) -> anyhow::Resul
 
 /// The input is one minute with an order for each key, so its end closes the window. The time covers
 /// the merge, the files of rows and state, the sink's writes, the decision and the commit.
-fn closing(bench: &Bench, project: &Project, keys: u64) -> anyhow::Result<Row> {
+fn closing(bench: &Bench, project: &Runner, keys: u64) -> anyhow::Result<Row> {
     let orders = Orders::write(bench, keys, |id| Order { id, second: id % 60, product: id })?;
     let mut milliseconds = Vec::new();
     for _ in 0..bench.arguments.short_runs() {
@@ -91,14 +92,14 @@ fn closing(bench: &Bench, project: &Project, keys: u64) -> anyhow::Result<Row> {
     Ok(Row::value(format!("barrier to visible, {keys} rows at once"), milliseconds, "ms"))
 }
 
-fn one(project: &Project, orders: &Orders, interval: &str) -> anyhow::Result<Usage> {
+fn one(project: &Runner, orders: &Orders, interval: &str) -> anyhow::Result<Usage> {
     let pipeline = format!(
         "per-minute:\n  source: {{ file: {{ path: \"{}\", format: json }} }}\n  checkpoint: {{ interval: {interval} }}\n{}  sinks:\n    \
          files: {{ plugin: file, config: {{ directory: /out, prefix: rows }}, grant: {{ folders: {{ /out: ./out }} }} }}\n",
         orders.file.display(),
         window::yaml("drop")
     );
-    project.write("ledger: sqlite://weir.db", &components("plugins", "make plugins")?, &pipeline, &["out"])?;
+    project.write("ledger: sqlite://weir.db", &paths::plugins(), &pipeline, &["out"])?;
     let usage = measure::run(log_epochs(&mut project.command(Host::Weir)?), &project.join("log"))?;
     Content::of_folder(&project.join("out"))?.expect(&orders.rows)?;
     Ok(usage)

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use crate::verify::answer::Checked;
-use crate::verify::rights::Claim;
 use crate::verify::trial::{CutOff, RECORDS, Trial};
+use weir_ledger::Claim;
 
 /// Delays before a call is cut off. The exact values do not matter, only their variety.
 const MOMENTS: [Duration; 5] =
@@ -31,13 +31,13 @@ pub(super) async fn an_instance_that_dies_before_the_decision_leaves_nothing_tha
 /// The writer dies right after `open`. Its successor must assume that the label was used.
 async fn after_open(trial: &mut Trial) -> Checked<Claim> {
     trial.writer().await?.end().await?;
-    trial.claim().await
+    trial.claim()
 }
 
 /// The writer dies after `begin` and `invokes` calls of `invoke`.
 async fn after_invokes(trial: &mut Trial, invokes: usize) -> Checked<Claim> {
     let mut writer = trial.writer().await?;
-    let claim = trial.claim().await?;
+    let claim = trial.claim()?;
     let batches = trial.batches(u32::try_from(invokes).unwrap_or(1), RECORDS);
     writer.write(&claim, &batches).await?;
     writer.end().await?;
@@ -65,12 +65,12 @@ pub(super) async fn a_call_that_is_cut_off_before_the_decision_leaves_nothing_ei
     let mut left = Vec::new();
     for moment in MOMENTS {
         let writer = trial.writer().await?;
-        let claim = trial.claim().await?;
+        let claim = trial.claim()?;
         writer.cut_off(moment, CutOff::Begin(&claim)).await?;
         left.push(claim);
 
         let mut writer = trial.writer().await?;
-        let claim = trial.claim().await?;
+        let claim = trial.claim()?;
         let batches = trial.batches(2, RECORDS);
         writer.write(&claim, batches.get(..1).unwrap_or_default()).await?;
         match batches.last() {
@@ -80,7 +80,7 @@ pub(super) async fn a_call_that_is_cut_off_before_the_decision_leaves_nothing_ei
         left.push(claim);
 
         let mut writer = trial.writer().await?;
-        let claim = trial.claim().await?;
+        let claim = trial.claim()?;
         let batches = trial.batches(2, RECORDS);
         writer.write(&claim, &batches).await?;
         writer.cut_off(moment, CutOff::Precommit(&claim)).await?;

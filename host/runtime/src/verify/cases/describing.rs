@@ -93,7 +93,7 @@ fn about_target(profile: &Profile) -> [(&'static str, String); 3] {
 pub(super) async fn open_changes_nothing_at_the_target(trial: &mut Trial) -> Checked {
     let mut writer = trial.writer().await?;
     let mut ready = trial.prepare(&mut writer).await?;
-    let under_way = trial.claim().await?;
+    let under_way = trial.claim()?;
     let batches = trial.batches(2, 5);
     let (early, late) = batches.split_at(1);
     let mut taken = writer.write(&under_way, early).await?;

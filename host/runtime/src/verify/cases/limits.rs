@@ -47,7 +47,7 @@ async fn epoch(trial: &mut Trial, writer: &mut Subject, committer: &mut Subject)
 
 pub(super) async fn memory_does_not_grow_with_the_length_of_an_epoch(trial: &mut Trial) -> Checked {
     let mut writer = trial.writer().await?;
-    let claim = trial.claim().await?;
+    let claim = trial.claim()?;
     let warm_up = full(trial, WARM_UP_BATCHES);
     let mut taken = writer.write(&claim, &warm_up).await?;
     let before = writer.memory_bytes();

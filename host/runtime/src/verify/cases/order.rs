@@ -1,11 +1,11 @@
 //! Calls that a real host never makes. A plugin may refuse them in any way, even with a trap, but
 //! must not make undecided records visible.
 
+use weir_ledger::Claim;
 use weir_protocol::{Lane, Verdict};
 use weir_records::Role;
 
 use crate::verify::answer::Checked;
-use crate::verify::rights::Claim;
 use crate::verify::trial::{RECORDS, Subject, Trial};
 
 pub(super) async fn a_call_out_of_order_is_refused_or_harmless(trial: &mut Trial) -> Checked {
@@ -20,7 +20,7 @@ pub(super) async fn a_call_out_of_order_is_refused_or_harmless(trial: &mut Trial
         &[(Step::Begin, 0), (Step::Precommit, 0), (Step::Precommit, 0), (Step::Begin, 0)],
     ];
     for calls in calls {
-        let claims = [trial.claim().await?, trial.claim().await?];
+        let claims = [trial.claim()?, trial.claim()?];
         let batches = trial.batches(1, RECORDS);
         let mut writer = trial.writer().await?;
         for (step, number) in calls {
@@ -61,7 +61,7 @@ pub(super) async fn a_call_to_an_instance_of_another_role_is_refused_or_harmless
     let batches = trial.batches(1, RECORDS);
     for role in [Role::Committer, Role::Probe] {
         let mut subject = trial.open(role, Lane(0)).await?;
-        let claim = trial.claim().await?;
+        let claim = trial.claim()?;
         for step in [Step::Begin, Step::Invoke, Step::Precommit] {
             step.call(&mut subject, &claim, batches.first()).await?;
         }

@@ -88,7 +88,7 @@ fn died(error: tokio::task::JoinError) -> Halt {
 
 pub(super) async fn an_abort_of_an_unknown_label_succeeds(trial: &mut Trial) -> Checked {
     trial.needs_transactions()?;
-    let claim = trial.claim().await?;
+    let claim = trial.claim()?;
     let mut committer = trial.committer().await?;
     let mut writer = trial.writer().await?;
     let what = "a label that the target does not know";
@@ -105,13 +105,13 @@ pub(super) async fn an_abort_of_a_transaction_under_way_succeeds(trial: &mut Tri
     let mut writer = trial.writer().await?;
     let mut committer = trial.committer().await?;
     // By the instance that writes it, which goes on with another one.
-    let claim = trial.claim().await?;
+    let claim = trial.claim()?;
     let batches = trial.batches(2, RECORDS);
     writer.write(&claim, &batches).await?;
     trial.abort(&mut writer, &claim, "it is under way in this instance").await?;
     trial.prepare_and_commit(&mut writer, &mut committer).await?;
     // By another one, when its writer is gone.
-    let claim = trial.claim().await?;
+    let claim = trial.claim()?;
     let batches = trial.batches(2, RECORDS);
     writer.write(&claim, &batches).await?;
     writer.end().await?;

@@ -69,7 +69,7 @@ pub(super) async fn empty_and_null_values_are_taken_or_rejected(trial: &mut Tria
         return Halt::not_applicable(format!("the profile allows fewer than {} records in a batch", batch.count));
     }
     let mut writer = trial.writer().await?;
-    let claim = trial.claim().await?;
+    let claim = trial.claim()?;
     writer.begin(&claim).await.ok("success: no transaction is open, and the label is new")?;
     let said = writer.invoke(&claim, &batch).await;
     let taken = said.answer.as_ref().map_or(0, |rejected| u64::from(batch.count).saturating_sub(rejected.len() as u64));
@@ -89,7 +89,7 @@ pub(super) async fn empty_and_null_values_are_taken_or_rejected(trial: &mut Tria
     committer.end().await
 }
 
-async fn refused(trial: &mut Trial, writer: Subject, claim: &crate::verify::rights::Claim) -> Checked {
+async fn refused(trial: &mut Trial, writer: Subject, claim: &weir_ledger::Claim) -> Checked {
     writer.end().await?;
     let mut committer = trial.committer().await?;
     trial.abort(&mut committer, claim, "the transaction was refused and no decision names it").await?;
@@ -98,7 +98,7 @@ async fn refused(trial: &mut Trial, writer: Subject, claim: &crate::verify::righ
 
 pub(super) async fn two_lanes_write_at_the_same_time(trial: &mut Trial) -> Checked {
     let mut writers = [trial.open(Role::Writer, Lane(0)).await?, trial.open(Role::Writer, Lane(1)).await?];
-    let claims = trial.claims_of_all_lanes().await?;
+    let claims = trial.claims_of_all_lanes()?;
     let mut taken = [0_u64; 2];
     for (writer, claim) in writers.iter_mut().zip(&claims) {
         writer.begin(claim).await.ok("success, also while another lane has a transaction open")?;
@@ -136,7 +136,7 @@ pub(super) async fn an_epoch_is_written_while_the_one_before_waits_for_its_commi
 }
 
 pub(super) async fn a_label_of_64_characters_is_taken(trial: &mut Trial) -> Checked {
-    trial.rename(LONGEST_NAME).await?;
+    trial.rename(LONGEST_NAME)?;
     let mut writer = trial.writer().await?;
     let mut ready = trial.prepare(&mut writer).await?;
     let unused = trial.prepare(&mut writer).await?;

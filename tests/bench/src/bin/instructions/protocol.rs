@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, bail};
-use weir_ledger::{Decided, Ledger as _, MemoryLedger};
+use weir_ledger::Rights;
 use weir_protocol::decide::{AfterCommit, EpochDraft, LaneEpoch, after_commit};
 use weir_protocol::{
-    Attempt, Confirmation, Delivery, Durable, Epoch, Generation, Hash, Labels, Lane, LedgerId, Manifest, PipelineFacts, PipelineId,
-    PipelineState, Position, PreparedHandle, SinkId, SinkManifest, Slice, SplitId, Verdict,
+    Confirmation, Durable, Epoch, Hash, Lane, LedgerId, Manifest, PipelineFacts, PipelineId, Position, PreparedHandle, SinkId, Slice,
+    SplitId, Verdict,
 };
 
 const LANES: u32 = 4;
@@ -20,16 +20,15 @@ const SEALS: u32 = 20;
 
 /// Seals epochs.
 pub(crate) fn seal(times: u32) -> anyhow::Result<()> {
-    let world = World::new()?;
+    let mut world = World::new()?;
     let state = world.facts(2)?.recover()?.0;
-    let generation = Generation(1);
     for _ in 0..times * SEALS {
         let draft = EpochDraft {
             pipeline: &world.pipeline,
-            generation,
+            generation: Rights::GENERATION,
             manifest: &world.manifest,
             state: &state,
-            lanes: world.lanes(generation, state.head().epoch.next())?,
+            lanes: world.lanes(state.head().epoch.next())?,
         };
         let decision = draft.seal()?.context("there was nothing to decide")?;
         if decision.to_bytes()?.is_empty() || decision.handles.len() != SINKS.len() * LANES as usize {
@@ -41,7 +40,7 @@ pub(crate) fn seal(times: u32) -> anyhow::Result<()> {
 
 /// Recovers a pipeline.
 pub(crate) fn recover(times: u32) -> anyhow::Result<()> {
-    let world = World::new()?;
+    let mut world = World::new()?;
     let facts = world.facts(DECISIONS)?;
     for _ in 0..times {
         let (state, permits) = facts.recover()?;
@@ -56,34 +55,25 @@ pub(crate) fn recover(times: u32) -> anyhow::Result<()> {
 struct World {
     pipeline: PipelineId,
     sinks: Vec<SinkId>,
-    labels: Labels,
     manifest: Manifest,
-    ledger: MemoryLedger,
+    rights: Rights,
 }
 
 impl World {
     fn new() -> anyhow::Result<Self> {
         let pipeline: PipelineId = "orders".parse()?;
         let sinks = SINKS.iter().map(|name| name.parse()).collect::<Result<Vec<SinkId>, _>>()?;
-        let id = LedgerId::from_random([7; 8]);
-        let manifest = Manifest {
-            lanes: LANES,
-            source: "file orders-*.jsonl".to_owned(),
-            delivery: Delivery::ExactlyOnce,
-            sinks: sinks.iter().map(sink).collect(),
-            after_silence: false,
-            window: None,
-            past: Default::default(),
-        };
-        Ok(Self { labels: Labels::new(id, pipeline.clone()), ledger: MemoryLedger::new(id), pipeline, sinks, manifest })
+        let manifest = Rights::manifest(LANES, &sinks, "test-1");
+        let rights = Rights::new(LedgerId::from_random([7; 8]), pipeline.clone(), manifest.clone())?;
+        Ok(Self { pipeline, sinks, manifest, rights })
     }
 
     /// What every lane has read and prepared in an epoch.
-    fn lanes(&self, generation: Generation, epoch: Epoch) -> anyhow::Result<BTreeMap<Lane, LaneEpoch>> {
-        (0..LANES).map(|lane| Ok((Lane(lane), self.lane(generation, epoch, Lane(lane))?))).collect()
+    fn lanes(&self, epoch: Epoch) -> anyhow::Result<BTreeMap<Lane, LaneEpoch>> {
+        (0..LANES).map(|lane| Ok((Lane(lane), self.lane(epoch, Lane(lane))?))).collect()
     }
 
-    fn lane(&self, generation: Generation, epoch: Epoch, lane: Lane) -> anyhow::Result<LaneEpoch> {
+    fn lane(&self, epoch: Epoch, lane: Lane) -> anyhow::Result<LaneEpoch> {
         let mut part = LaneEpoch::default();
         for number in 0..SPLITS_PER_LANE {
             let split = SplitId::try_from(format!("file:{:08}", lane.0 * SPLITS_PER_LANE + number))?;
@@ -104,7 +94,7 @@ impl World {
         }
         for sink in &self.sinks {
             let prepared = PreparedHandle {
-                transaction: self.labels.transaction(sink, generation, epoch, lane, Attempt::FIRST)?,
+                transaction: self.rights.transaction(sink, epoch, lane)?,
                 format: "test-1".to_owned(),
                 handle: vec![b'h'; 200],
                 held: Some(1000 * u64::from(SPLITS_PER_LANE)),
@@ -118,27 +108,20 @@ impl World {
     }
 
     /// The facts after `decisions` decisions. All but the newest are visible.
-    fn facts(&self, decisions: u64) -> anyhow::Result<Durable<PipelineFacts>> {
-        let runtime = tokio::runtime::Builder::new_current_thread().build()?;
-        runtime.block_on(self.decide(decisions))
-    }
-
-    async fn decide(&self, decisions: u64) -> anyhow::Result<Durable<PipelineFacts>> {
-        let first = self.ledger.raise_generation(&self.pipeline, Generation(0), &self.manifest).await?;
-        let generation = first.get().generation;
-        let mut state: PipelineState = first.recover()?.0;
+    fn facts(&mut self, decisions: u64) -> anyhow::Result<Durable<PipelineFacts>> {
+        let mut state = self.rights.next_facts()?.recover()?.0;
         let mut visible: Vec<Confirmation> = Vec::new();
         for _ in 0..decisions {
             let epoch = state.head().epoch.next();
-            let lanes = self.lanes(generation, epoch)?;
-            let draft = EpochDraft { pipeline: &self.pipeline, generation, manifest: &self.manifest, state: &state, lanes };
+            let lanes = self.lanes(epoch)?;
+            let draft =
+                EpochDraft { pipeline: &self.pipeline, generation: Rights::GENERATION, manifest: &self.manifest, state: &state, lanes };
             let decision = draft.seal()?.context("there was nothing to decide")?;
-            let Decided::Made(made) = self.ledger.decide(&decision, &visible).await? else { bail!("a decision was refused") };
-            state.apply_decision(&made)?;
+            state.apply_decision(&self.rights.decide(&decision, &visible)?)?;
             visible = decision.handles.iter().filter_map(confirmation).collect();
             visible.iter().try_for_each(|confirmation| state.apply_confirmation(confirmation))?;
         }
-        Ok(self.ledger.raise_generation(&self.pipeline, generation, &self.manifest).await?)
+        Ok(self.rights.next_facts()?)
     }
 }
 
@@ -151,21 +134,4 @@ fn confirmation(handle: &PreparedHandle) -> Option<Confirmation> {
 
 fn position(epoch: u64) -> Position {
     Position(format!("{{\"offset\":{:012},\"line\":{:012},\"tail\":\"0123456789abcdef\"}}", epoch * 100_000, epoch * 1000).into_bytes())
-}
-
-fn sink(id: &SinkId) -> SinkManifest {
-    SinkManifest {
-        sink: id.clone(),
-        plugin: "test".to_owned(),
-        version: "1".to_owned(),
-        digest: Hash::of(b"test"),
-        target: "somewhere".to_owned(),
-        handle_formats: vec!["test-1".to_owned()],
-        settle_ms: 0,
-        call_ms: 60_000,
-        prepared_lifetime_s: None,
-        also_known_as: vec![],
-        labels_kept_s: None,
-        dead_letters: false,
-    }
 }
