@@ -5,7 +5,7 @@ use weir_protocol::Verdict::{AlreadyCommitted, Committed, Lost, Unknown};
 use weir_records::codes;
 
 use super::{RECORDS, Rig, Target};
-use crate::batches::{bare, lines};
+use crate::batches::{bare, rows};
 
 /// Declares the [`common`](crate::rig::common) tests in a module. Each test evaluates the
 /// expression, which gives an empty [`Target`].
@@ -71,7 +71,7 @@ pub async fn three_commits_at_once_all_succeed(mut rig: Rig<impl Target>) {
 pub async fn one_writer_prepares_ahead_of_the_commits(mut rig: Rig<impl Target>) {
     let (mut writer, mut permits) = (rig.writer().await, Vec::new());
     for record in RECORDS {
-        writer = rig.send_by(writer, &[lines(&format!("{record}\n"))]).await.unwrap();
+        writer = rig.send_by(writer, &[rows(&[record])]).await.unwrap();
         assert_eq!(rig.prepared.records, Some(1));
         permits.push(rig.permit());
         rig.next_epoch();
