@@ -192,9 +192,10 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
     /// previous one. Fenced by the generation, and allowed after [`Ledger::step_down`]. If
     /// `durable`, the write is synced on return. Otherwise it costs no fsync, and a crash of the
     /// machine can bring back an older sighting.
-    async fn sight(&self, pipeline: &PipelineId, generation: Generation, sighting: &[u8], durable: bool) -> Result<(), LedgerError>;
+    async fn save_sighting(&self, pipeline: &PipelineId, generation: Generation, sighting: &[u8], durable: bool)
+    -> Result<(), LedgerError>;
 
-    /// The last sighting that [`Ledger::sight`] wrote.
+    /// The last sighting that [`Ledger::save_sighting`] wrote.
     async fn sighting(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError>;
 
     /// Removes the debt of a generation that ended. Fenced by the running generation. Does nothing

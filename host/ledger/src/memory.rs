@@ -414,7 +414,13 @@ impl Ledger for MemoryLedger {
         Ok(())
     }
 
-    async fn sight(&self, pipeline: &PipelineId, generation: Generation, sighting: &[u8], _durable: bool) -> Result<(), LedgerError> {
+    async fn save_sighting(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        sighting: &[u8],
+        _durable: bool,
+    ) -> Result<(), LedgerError> {
         self.lock().fenced(pipeline, generation)?.sighting = Some(sighting.to_owned());
         Ok(())
     }

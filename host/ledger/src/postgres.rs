@@ -240,13 +240,19 @@ impl Ledger for PostgresLedger {
         finish(session, written, Step::RecordAttempt).await
     }
 
-    async fn sight(&self, pipeline: &PipelineId, generation: Generation, sighting: &[u8], durable: bool) -> Result<(), LedgerError> {
+    async fn save_sighting(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        sighting: &[u8],
+        durable: bool,
+    ) -> Result<(), LedgerError> {
         let mut session = self.begin(pipeline).await?;
         if !durable {
             session.line().execute("SET LOCAL synchronous_commit = off").await?;
         }
-        let written = write::sight(session.line(), pipeline, generation, sighting, durable).await;
-        finish(session, written, Step::Sight).await
+        let written = write::save_sighting(session.line(), pipeline, generation, sighting, durable).await;
+        finish(session, written, Step::SaveSighting).await
     }
 
     async fn sighting(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {

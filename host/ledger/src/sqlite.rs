@@ -317,11 +317,17 @@ impl Ledger for SqliteLedger {
         finish(session, written, Step::RecordAttempt).await
     }
 
-    async fn sight(&self, pipeline: &PipelineId, generation: Generation, sighting: &[u8], durable: bool) -> Result<(), LedgerError> {
+    async fn save_sighting(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        sighting: &[u8],
+        durable: bool,
+    ) -> Result<(), LedgerError> {
         let seat = if durable { &self.decides } else { &self.sights };
         let mut session = seat.begin().await?;
-        let written = write::sight(session.conn(), pipeline, generation, sighting, durable).await;
-        finish(session, written, Step::Sight).await
+        let written = write::save_sighting(session.conn(), pipeline, generation, sighting, durable).await;
+        finish(session, written, Step::SaveSighting).await
     }
 
     async fn sighting(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {

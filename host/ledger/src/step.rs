@@ -28,8 +28,8 @@ pub enum Step {
     Replace,
     /// [`Ledger::record_attempt`](crate::Ledger::record_attempt).
     RecordAttempt,
-    /// [`Ledger::sight`](crate::Ledger::sight).
-    Sight,
+    /// [`Ledger::save_sighting`](crate::Ledger::save_sighting).
+    SaveSighting,
     /// [`Ledger::discharge`](crate::Ledger::discharge).
     Discharge,
     /// [`Ledger::step_down`](crate::Ledger::step_down).
@@ -51,7 +51,7 @@ impl Step {
         Self::Confirm,
         Self::Replace,
         Self::RecordAttempt,
-        Self::Sight,
+        Self::SaveSighting,
         Self::Discharge,
         Self::StepDown,
         Self::Resolve,
@@ -79,7 +79,7 @@ impl Step {
             Self::Confirm => ("ledger.confirm.before", "ledger.confirm.after"),
             Self::Replace => ("ledger.replace.before", "ledger.replace.after"),
             Self::RecordAttempt => ("ledger.record-attempt.before", "ledger.record-attempt.after"),
-            Self::Sight => ("ledger.sight.before", "ledger.sight.after"),
+            Self::SaveSighting => ("ledger.sight.before", "ledger.sight.after"),
             Self::Discharge => ("ledger.discharge.before", "ledger.discharge.after"),
             Self::StepDown => ("ledger.step-down.before", "ledger.step-down.after"),
             Self::Resolve => ("ledger.resolve.before", "ledger.resolve.after"),

@@ -215,7 +215,7 @@ pub(crate) async fn attempt(
 }
 
 /// With `durable`, syncs even if the same bytes were written earlier without a sync.
-pub(crate) async fn sight(
+pub(crate) async fn save_sighting(
     sql: &mut impl Sql,
     pipeline: &PipelineId,
     generation: Generation,

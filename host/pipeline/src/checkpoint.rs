@@ -22,17 +22,17 @@ pub struct Checkpoints {
 struct Queue {
     sender: mpsc::Sender<Request>,
     /// The receiving end, until the pipeline starts.
-    desk: Option<Desk>,
+    receiver: Option<CheckpointRequests>,
 }
 
-fn channel() -> (mpsc::Sender<Request>, Desk) {
+fn channel() -> (mpsc::Sender<Request>, CheckpointRequests) {
     let (sender, requests) = mpsc::channel(QUEUED_REQUESTS);
-    (sender, Desk { requests, waiting: Vec::new() })
+    (sender, CheckpointRequests { requests, waiting: Vec::new() })
 }
 
 /// Why there is no checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NotMade {
+pub enum CheckpointError {
     /// This host does not run such a pipeline.
     #[error("this host does not run a pipeline `{0}`")]
     NoPipeline(PipelineId),
@@ -46,20 +46,20 @@ pub enum NotMade {
 
 #[derive(Debug)]
 struct Request {
-    reply: oneshot::Sender<Result<Epoch, NotMade>>,
+    reply: oneshot::Sender<Result<Epoch, CheckpointError>>,
 }
 
 /// One pipeline's requests. It outlives generations, so the next one answers requests made during a
 /// restart.
 #[derive(Debug)]
-pub(crate) struct Desk {
+pub(crate) struct CheckpointRequests {
     requests: mpsc::Receiver<Request>,
     waiting: Vec<Waiting>,
 }
 
 #[derive(Debug)]
 struct Waiting {
-    reply: oneshot::Sender<Result<Epoch, NotMade>>,
+    reply: oneshot::Sender<Result<Epoch, CheckpointError>>,
     /// The epoch that holds everything read before the request. `None`: the epoch under way then is
     /// still under way.
     epoch: Option<Epoch>,
@@ -69,8 +69,8 @@ impl Checkpoints {
     /// Accepts requests for these pipelines, also before they start.
     pub fn new<'a>(pipelines: impl IntoIterator<Item = &'a PipelineId>) -> Self {
         let queue = |id: &PipelineId| {
-            let (sender, desk) = channel();
-            (id.clone(), Queue { sender, desk: Some(desk) })
+            let (sender, receiver) = channel();
+            (id.clone(), Queue { sender, receiver: Some(receiver) })
         };
         Self { queues: Arc::new(Mutex::new(pipelines.into_iter().map(queue).collect())) }
     }
@@ -81,12 +81,12 @@ impl Checkpoints {
     }
 
     /// The receiving end for a pipeline that starts now.
-    pub(crate) fn desk(&self, pipeline: &PipelineId) -> Desk {
+    pub(crate) fn receiver(&self, pipeline: &PipelineId) -> CheckpointRequests {
         let mut queues = self.lock();
-        queues.get_mut(pipeline).and_then(|queue| queue.desk.take()).unwrap_or_else(|| {
-            let (sender, desk) = channel();
-            queues.insert(pipeline.clone(), Queue { sender, desk: None });
-            desk
+        queues.get_mut(pipeline).and_then(|queue| queue.receiver.take()).unwrap_or_else(|| {
+            let (sender, receiver) = channel();
+            queues.insert(pipeline.clone(), Queue { sender, receiver: None });
+            receiver
         })
     }
 
@@ -101,15 +101,16 @@ impl Checkpoints {
     /// Ends the pipeline's epoch now, and waits until every sink has confirmed all records read so
     /// far. Returns the newest epoch with such records. The epoch still ends if the future is
     /// dropped.
-    pub async fn checkpoint(&self, pipeline: &PipelineId) -> Result<Epoch, NotMade> {
-        let desk = self.lock().get(pipeline).map(|queue| queue.sender.clone()).ok_or_else(|| NotMade::NoPipeline(pipeline.clone()))?;
+    pub async fn checkpoint(&self, pipeline: &PipelineId) -> Result<Epoch, CheckpointError> {
+        let receiver =
+            self.lock().get(pipeline).map(|queue| queue.sender.clone()).ok_or_else(|| CheckpointError::NoPipeline(pipeline.clone()))?;
         let (reply, answer) = oneshot::channel();
-        desk.send(Request { reply }).await.map_err(|_| NotMade::Ended)?;
-        answer.await.unwrap_or(Err(NotMade::Ended))
+        receiver.send(Request { reply }).await.map_err(|_| CheckpointError::Ended)?;
+        answer.await.unwrap_or(Err(CheckpointError::Ended))
     }
 }
 
-impl Desk {
+impl CheckpointRequests {
     /// Waits for a request, for ever if all senders are gone. Cancel-safe.
     pub(crate) async fn asked(&mut self) {
         match self.requests.recv().await {
@@ -133,7 +134,7 @@ impl Desk {
     /// Fails the requests that the failed generation took. Queued ones go to the next generation.
     pub(crate) fn failed(&mut self, stop: &Stop) {
         for waiting in self.waiting.drain(..) {
-            let _ = waiting.reply.send(Err(NotMade::Failed(stop.to_string())));
+            let _ = waiting.reply.send(Err(CheckpointError::Failed(stop.to_string())));
         }
     }
 }
@@ -144,44 +145,44 @@ mod tests {
 
     use super::*;
 
-    async fn desk() -> (oneshot::Receiver<Result<Epoch, NotMade>>, Desk) {
+    async fn receiver() -> (oneshot::Receiver<Result<Epoch, CheckpointError>>, CheckpointRequests) {
         let id: PipelineId = "orders".parse().unwrap();
         let checkpoints = Checkpoints::new([&id]);
-        let mut desk = checkpoints.desk(&id);
+        let mut receiver = checkpoints.receiver(&id);
         let (told, answer) = oneshot::channel();
         tokio::spawn(async move { told.send(checkpoints.checkpoint(&id).await) });
-        desk.asked().await;
-        (answer, desk)
+        receiver.asked().await;
+        (answer, receiver)
     }
 
     #[tokio::test]
     async fn an_answer_waits_for_the_epoch_under_way_and_for_all_that_was_decided() {
-        let (mut answer, mut desk) = desk().await;
-        desk.answer(None, Epoch(7));
+        let (mut answer, mut receiver) = receiver().await;
+        receiver.answer(None, Epoch(7));
         assert!(answer.try_recv().is_err(), "the epoch under way may hold records read before the request");
-        desk.answer(Some(Epoch(8)), Epoch(7));
+        receiver.answer(Some(Epoch(8)), Epoch(7));
         assert!(answer.try_recv().is_err(), "epoch 8 is not visible yet");
-        desk.answer(None, Epoch(8));
+        receiver.answer(None, Epoch(8));
         assert_eq!(answer.await.unwrap(), Ok(Epoch(8)));
     }
 
     #[tokio::test]
     async fn a_failure_is_told_and_the_end_of_the_pipeline_too() {
-        let (answer, mut failing) = desk().await;
+        let (answer, mut failing) = receiver().await;
         failing.failed(&Stop::internal("test".to_owned()));
-        assert!(matches!(answer.await.unwrap(), Err(NotMade::Failed(why)) if why.contains("test")));
+        assert!(matches!(answer.await.unwrap(), Err(CheckpointError::Failed(why)) if why.contains("test")));
 
-        let (answer, ending) = desk().await;
+        let (answer, ending) = receiver().await;
         drop(ending);
-        assert_eq!(answer.await.unwrap(), Err(NotMade::Ended));
+        assert_eq!(answer.await.unwrap(), Err(CheckpointError::Ended));
     }
 
     #[tokio::test]
     async fn only_pipelines_that_run_here_can_be_asked() {
         let checkpoints = Checkpoints::new([&"orders".parse().unwrap()]);
         let other: PipelineId = "others".parse().unwrap();
-        assert_eq!(checkpoints.checkpoint(&other).await, Err(NotMade::NoPipeline(other)));
-        drop(checkpoints.desk(&"orders".parse().unwrap()));
-        assert_eq!(checkpoints.checkpoint(&"orders".parse().unwrap()).await, Err(NotMade::Ended));
+        assert_eq!(checkpoints.checkpoint(&other).await, Err(CheckpointError::NoPipeline(other)));
+        drop(checkpoints.receiver(&"orders".parse().unwrap()));
+        assert_eq!(checkpoints.checkpoint(&"orders".parse().unwrap()).await, Err(CheckpointError::Ended));
     }
 }

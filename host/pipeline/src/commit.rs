@@ -25,9 +25,9 @@ use crate::effect::{EffectError, Effects};
 use crate::endpoints::Sink;
 use crate::stop::{Stop, Then};
 
-pub(crate) use delivery::Fate;
+pub(crate) use delivery::OnceOutcome;
 pub(crate) use timer::Timers;
-use trouble::Trouble;
+use trouble::CommitErrors;
 
 /// Pauses between tries of one commit or abort.
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
@@ -39,7 +39,7 @@ pub(crate) const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 pub(crate) struct Committers {
     sinks: Arc<BTreeMap<SinkId, SinkCommitters>>,
     effects: Effects,
-    pub(crate) trouble: Trouble,
+    pub(crate) trouble: CommitErrors,
 }
 
 /// Committers of a generation that is not raised yet.
@@ -136,7 +136,7 @@ impl Committers {
 
     /// The generation is raised, and these act for it.
     pub(crate) fn acting(opened: Opened, effects: Effects) -> Self {
-        Self { sinks: Arc::new(opened.committers), effects, trouble: Trouble::default() }
+        Self { sinks: Arc::new(opened.committers), effects, trouble: CommitErrors::default() }
     }
 
     fn sink(&self, id: &SinkId) -> Result<&SinkCommitters, Stop> {
@@ -151,39 +151,53 @@ impl Committers {
     /// Commits one decided handle. The decision is final, so every error is retried on a new
     /// instance, without limit. The exception is a handle that an operator resolved as lost, where
     /// a permanent error counts as `unknown`.
-    pub(crate) async fn commit(&self, mut permit: CommitPermit, found_lost: bool) -> Result<Outcome, Stop> {
+    pub(crate) async fn commit(&self, permit: CommitPermit, found_lost: bool) -> Result<Outcome, Stop> {
+        let Transaction { sink, label, .. } = permit.transaction().clone();
+        let unknown_answers = if found_lost { UNKNOWN_ANSWERS_ALLOWED - UNKNOWN_ANSWERS_ONCE_FOUND_LOST } else { 0 };
+        let review = |answer: Result<Verdict, PluginError>| {
+            let verdict = match answer {
+                Ok(verdict) => verdict,
+                Err(error) if found_lost && error.retry() == Retry::Never => {
+                    tracing::warn!(%sink, %label, %error, "commit failed, and an operator resolved the transaction as lost");
+                    Verdict::Unknown
+                }
+                Err(error) => {
+                    self.trouble.failed(&sink, &error);
+                    tracing::warn!(%sink, %label, %error, "commit failed; the decision is final, so the commit is retried");
+                    return None;
+                }
+            };
+            self.trouble.answered(&sink);
+            Some(verdict)
+        };
+        self.retry_commit(permit, unknown_answers, review).await
+    }
+
+    /// Commits until the outcome is known. `review` sees each answer, and gives its verdict, if any.
+    async fn retry_commit<P: RightToCommit<AfterFailure = P>>(
+        &self,
+        mut permit: P,
+        mut unknown_answers: u32,
+        review: impl Fn(Result<Verdict, PluginError>) -> Option<Verdict>,
+    ) -> Result<Outcome, Stop> {
         let transaction = permit.transaction().clone();
         let committers = self.sink(&transaction.sink)?;
         if let Some(refused) = &committers.refused {
             return Err(refused.clone());
         }
         let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
-        let mut unknown_answers = if found_lost { UNKNOWN_ANSWERS_ALLOWED - UNKNOWN_ANSWERS_ONCE_FOUND_LOST } else { 0 };
         loop {
-            let label = &transaction.label;
             self.may_call().await?;
-            let (verdict, unused) = committers.try_commit(&self.effects, permit).await?;
-            let verdict = match verdict {
-                Err(error) if found_lost && error.retry() == Retry::Never => {
-                    tracing::warn!(sink = %transaction.sink, %label, %error, "commit failed, and an operator resolved the transaction as lost");
-                    Ok(Verdict::Unknown)
-                }
-                verdict => verdict,
-            };
-            match &verdict {
-                Ok(_) => self.trouble.answered(&transaction.sink),
-                Err(error) => self.trouble.failed(&transaction.sink, error),
+            let (answer, unused) = committers.try_commit(&self.effects, permit).await?;
+            match review(answer).map(|verdict| after_commit(&transaction, verdict, unknown_answers)) {
+                Some(AfterCommit::Confirm(confirmation)) => return Ok(Outcome::Visible(confirmation)),
+                Some(AfterCommit::Repair) => return Ok(Outcome::Lost(transaction)),
+                Some(AfterCommit::AskOperator) => return Ok(Outcome::Unknown(transaction)),
+                Some(AfterCommit::AskAgain) => unknown_answers += 1,
+                None => {}
             }
-            match verdict.map(|verdict| after_commit(&transaction, verdict, unknown_answers)) {
-                Ok(AfterCommit::Confirm(confirmation)) => return Ok(Outcome::Visible(confirmation)),
-                Ok(AfterCommit::Repair) => return Ok(Outcome::Lost(transaction)),
-                Ok(AfterCommit::AskOperator) => return Ok(Outcome::Unknown(transaction)),
-                Ok(AfterCommit::AskAgain) => unknown_answers += 1,
-                Err(error) => {
-                    tracing::warn!(sink = %transaction.sink, %label, %error, "commit failed; the decision is final, so the commit is retried");
-                }
-            }
-            permit = unused.ok_or_else(|| Stop::internal(format!("the right to commit {label} was used up without an outcome")))?;
+            permit = unused
+                .ok_or_else(|| Stop::internal(format!("the right to commit {} was used up without an outcome", transaction.label)))?;
             clock::sleep(backoff.pause()).await;
         }
     }
@@ -197,7 +211,7 @@ impl Committers {
             self.may_call().await?;
             match after_abort(committers.abort_once(&self.effects, permit).await?) {
                 AfterAbort::Clean => return Ok(Aborted::Gone),
-                AfterAbort::LedgerIsOlder if permit.may_be_committed(committers.show_at_once()) => return Ok(Aborted::WasCommitted),
+                AfterAbort::LedgerIsOlder if permit.may_be_committed(committers.sink.shows_at_once()) => return Ok(Aborted::WasCommitted),
                 AfterAbort::LedgerIsOlder => return Err(Stop::ledger_is_older(transaction)),
                 AfterAbort::AskAgain => clock::sleep(backoff.pause()).await,
             }
@@ -206,11 +220,6 @@ impl Committers {
 }
 
 impl SinkCommitters {
-    /// Does the sink show records as soon as they are written?
-    fn show_at_once(&self) -> bool {
-        self.sink.shows_at_once()
-    }
-
     /// One try. The permit comes back unless the transaction's fate is known now.
     async fn try_commit<P>(&self, effects: &Effects, permit: P) -> Result<(Result<Verdict, PluginError>, Option<P>), Stop>
     where

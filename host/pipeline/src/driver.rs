@@ -2,68 +2,59 @@
 //! decides and commits epochs. Recovery after a crash takes the same path as any start.
 //!
 //! This file has the loop, and `phase` its state. `start` raises the generation, `open` opens the
-//! source and writers, `fill` begins and ends epochs, `decide` writes decisions, and `settle`
-//! commits, repairs and confirms. `delivery` handles the two weaker deliveries, `sight` saves the
-//! source's scans, `window` feeds a window, and `show` publishes progress.
+//! source and writers, `lanes` begins and ends epochs, `decide` writes decisions, and `settle`
+//! commits, repairs and confirms. `delivery` handles the two weaker deliveries, `sighting` saves
+//! the source's scans, and `show` publishes progress.
 
 mod decide;
 mod delivery;
-mod fill;
+mod lanes;
 mod open;
 mod phase;
 mod settle;
 mod show;
-mod sight;
+mod sighting;
 mod start;
-mod window;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{RwLock, mpsc};
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 use weir_ledger::{Ledger, LedgerError};
-use weir_protocol::{CommitPermit, Confirmation, Epoch, Generation, Manifest, PipelineId, PipelineState, SinkId};
+use weir_protocol::{Epoch, Generation, PipelineId, SinkId, SplitId};
 use weir_records::source::Source;
 use weir_steps::Inputs;
 
 use crate::budget::Ages;
-use crate::checkpoint::Desk;
+use crate::checkpoint::CheckpointRequests;
 use crate::clock;
-use crate::commit::{Committers, Timers};
+use crate::commit::Timers;
+use crate::context::Context;
 use crate::endpoints::{Endpoints, Sink};
-use crate::lane;
 use crate::lease::Lease;
 use crate::progress::Publisher;
 use crate::settings::Settings;
 use crate::shutdown::Shutdown;
 use crate::stop::{Stop, Then};
-use crate::sweep::{self, Gone};
-use crate::watch::Watch;
+use crate::sweep::{self, QuietTimes, Sweeper};
+use crate::window::Window;
 
+use decide::Decisions;
 use delivery::Deliveries;
-use fill::Lanes;
-use phase::{Farewell, Phase};
-use settle::{Repairs, VisibilityStep};
-use sight::Sight;
+use lanes::{Event, Lanes};
+use phase::{Closing, Phase};
+use settle::Commits;
+use show::SourceFigures;
+use sighting::SightingSaver;
 
 /// How long decided handles may take to commit once the pipeline is asked to stop.
 pub(crate) const COMMIT_GRACE: Duration = Duration::from_secs(30);
-/// How long a confirmation waits for a decision to carry it.
-const CONFIRMATION_WAIT: Duration = Duration::from_secs(1);
-/// How often one generation repairs the same records before it gives up.
-const MAX_REPAIRS: u32 = 3;
 /// The longest interval between progress updates of a busy pipeline.
 const SHOW_EVERY: Duration = Duration::from_millis(200);
 /// How long a lane may take to close before it is cut off.
 const CLOSE_WAIT: Duration = Duration::from_secs(15);
-/// Slices in the handles of one decision after which the epoch ends, so that an epoch of many small
-/// files stays far below [`weir_protocol::MAX_DECISION_BYTES`]; a slice takes about 700 bytes.
-const MAX_SLICES_PER_DECISION: u64 = 4_000;
-/// The capacity of the command and report channels.
-const QUEUED_MESSAGES: usize = 64;
 
 /// How a generation ended without a problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,10 +78,10 @@ pub(crate) enum Purpose {
 }
 
 /// The inputs of one generation.
-pub(crate) struct Generational<'a> {
+pub(crate) struct GenerationSetup<'a> {
     pub(crate) pipeline: &'a PipelineId,
     pub(crate) settings: &'a Settings,
-    pub(crate) endpoints: &'a dyn Endpoints,
+    pub(crate) endpoints: Arc<dyn Endpoints>,
     pub(crate) source: Box<dyn Source>,
     pub(crate) inputs: Inputs,
     pub(crate) sinks: BTreeMap<SinkId, Arc<dyn Sink>>,
@@ -98,10 +89,8 @@ pub(crate) struct Generational<'a> {
     pub(crate) lease: Lease,
     pub(crate) shutdown: Shutdown,
     pub(crate) progress: Publisher,
-    /// Checkpoint requests.
-    pub(crate) desk: &'a mut Desk,
     /// When earlier generations stopped sending requests.
-    pub(crate) gone: Gone,
+    pub(crate) gone: QuietTimes,
     /// How long nothing had been written to the ledger when this process took it over, if that is
     /// unusual and nothing vouches for the ledger.
     pub(crate) unused_for: Option<Duration>,
@@ -109,7 +98,7 @@ pub(crate) struct Generational<'a> {
 }
 
 /// A generation's end.
-pub(crate) struct Ended {
+pub(crate) struct GenerationResult {
     pub(crate) result: Result<Ending, Stop>,
     /// The generation, if one was raised and has worked.
     pub(crate) generation: Option<Generation>,
@@ -120,127 +109,81 @@ pub(crate) struct Ended {
 }
 
 /// Runs one generation to its end.
-pub(crate) async fn run(work: Generational<'_>) -> Ended {
-    let shutdown = work.shutdown.clone();
+pub(crate) async fn run(setup: GenerationSetup<'_>, requests: &mut CheckpointRequests) -> GenerationResult {
+    let shutdown = setup.shutdown.clone();
     // A generation that was raised must be closed, even if the time is up.
     let started = tokio::select! {
         biased;
-        started = Driver::start(work) => started,
+        started = Driver::start(setup, requests) => started,
         // Nothing has begun, so there is nothing to finish.
-        () = out_of_time(&shutdown) => return Ended { result: Ok(Ending::Outstanding), generation: None, cut_off: false, timers_done: false },
+        () = out_of_time(&shutdown) => return GenerationResult { result: Ok(Ending::Outstanding), generation: None, cut_off: false, timers_done: false },
     };
     let mut driver = match started {
         Ok(driver) => driver,
-        Err(stop) => return Ended { result: Err(stop), generation: None, cut_off: false, timers_done: false },
+        Err(stop) => return GenerationResult { result: Err(stop), generation: None, cut_off: false, timers_done: false },
     };
     let result = driver.drive().await;
     driver.publish();
     let cut_off = driver.close().await;
-    driver.keep_sighting().await;
-    driver.work.source.read().await.close().await;
+    driver.sighting.save_last().await;
+    driver.context.replay.source.read().await.close().await;
     let result = match result {
         Ok(ending) => driver.step_down().await.map(|()| ending),
         // A pipeline that cannot read is started again and again, and each of its generations would
         // owe a sweep.
-        Err(stop) if !driver.lanes.have_filled && stop.then != Then::EndHost => driver.step_down().await.and(Err(stop)),
+        Err(stop) if !driver.lanes.have_filled() && stop.then != Then::EndHost => driver.step_down().await.and(Err(stop)),
         Err(stop) => Err(stop),
     };
     let result = driver.finish_timers(result).await;
-    Ended { result, generation: Some(driver.work.generation), cut_off, timers_done: driver.timers.as_ref().is_some_and(Timers::are_done) }
+    let timers_done = driver.timers.as_ref().is_some_and(Timers::are_done);
+    GenerationResult { result, generation: Some(driver.context.effects.generation), cut_off, timers_done }
 }
 
 /// A generation at work.
 struct Driver<'a> {
-    work: Work<'a>,
-    /// Checkpoint requests.
-    desk: &'a mut Desk,
-    /// Derived from the durable facts.
-    state: PipelineState,
-    phase: Phase,
-    /// The newest decision of the generations before.
-    recovered_to: Epoch,
-    /// The newest decision that the source was told of.
-    source_knows: Epoch,
-    lanes: Lanes,
-    /// Rights to commit whose turn has not come, by epoch.
-    permits: BTreeMap<Epoch, Vec<CommitPermit>>,
-    /// Commits and repairs under way.
-    commits: JoinSet<Result<VisibilityStep, Stop>>,
-    repairs: Repairs,
-    /// Commits under at-least-once or at-most-once.
-    deliveries: Deliveries,
-    unwritten: Unwritten,
-    sweeping: Sweeping,
-    ages: Ages,
-    sight: Sight,
-    /// They start once the decisions of earlier runs are committed.
-    timers: Option<Timers>,
-    /// When the driver next asks the source for its unread bytes.
-    unread_due: Instant,
-}
-
-/// The parts of a generation that stay the same for its lifetime.
-struct Work<'a> {
-    pipeline: &'a PipelineId,
-    settings: &'a Settings,
+    context: Arc<Context>,
     purpose: Purpose,
-    ledger: Arc<dyn Ledger>,
-    lease: Lease,
-    shutdown: Shutdown,
-    progress: Publisher,
-    source: Arc<RwLock<Box<dyn Source>>>,
     /// Whether reading comes to an end.
     bounded: bool,
-    committers: Committers,
-    manifest: Manifest,
-    /// How long each target keeps a prepared transaction, if known.
-    lifetimes: BTreeMap<SinkId, Duration>,
-    generation: Generation,
-    watch: Watch,
-}
-
-impl Work<'_> {
-    fn settles_only(&self) -> bool {
-        self.purpose == Purpose::SettleOnly
-    }
-}
-
-/// Confirmations that are not yet in the ledger.
-struct Unwritten {
-    confirmations: Vec<Confirmation>,
-    since: Instant,
-}
-
-struct Sweeping {
-    /// Generations whose debt is unpaid.
-    debts: BTreeSet<Generation>,
-    /// Whether every leftover was aborted once.
-    first_pass_done: bool,
-    task: JoinHandle<()>,
-    reports: mpsc::Receiver<sweep::Report>,
+    phase: Phase,
+    requests: &'a mut CheckpointRequests,
+    lanes: Lanes,
+    window: Option<Window>,
+    decisions: Decisions,
+    commits: Commits,
+    deliveries: Deliveries,
+    sweeper: Sweeper,
+    ages: Ages,
+    sighting: SightingSaver,
+    figures: SourceFigures,
+    /// They start once the decisions of earlier runs are committed.
+    timers: Option<Timers>,
 }
 
 impl Driver<'_> {
     /// Goes on until the source ends, a stop is asked for, or something fails.
     async fn drive(&mut self) -> Result<Ending, Stop> {
         loop {
-            self.start_commits();
-            if self.timers.is_none() && self.recovered() {
-                self.timers = Some(Timers::start(&self.work.committers, &self.work.progress));
+            self.commits.start_due(self.decisions.state());
+            if self.sweeper.has_passed_once() && self.decisions.state().oldest_unconfirmed().is_none() {
+                self.timers.get_or_insert_with(|| Timers::start(&self.context));
+                if matches!(self.phase, Phase::Recovering) && self.lanes.are_open() {
+                    self.phase = Phase::Waiting;
+                }
             }
             self.publish();
             if let Some(ending) = self.finished().await? {
                 return Ok(ending);
             }
             if self.may_fill() && self.undecided() == 0 {
-                self.list_beginnings().await?;
+                self.decide_beginnings().await?;
             }
             if self.may_fill() {
                 self.fill().await;
             }
             self.next_event().await?;
             while !self.deliveries.busy()
-                && let Some(prepared) = self.next_prepared()
+                && let Some(prepared) = self.lanes.take_prepared()
             {
                 self.decide(prepared).await?;
             }
@@ -249,119 +192,167 @@ impl Driver<'_> {
 
     /// Waits for the next event and handles it.
     async fn next_event(&mut self) -> Result<(), Stop> {
-        let counts = self.lanes.counts.clone();
-        let source = self.work.source.clone();
+        let (context, counts) = (self.context.clone(), self.lanes.counts().clone());
+        let is_filling = matches!(self.phase, Phase::Filling { .. });
         // Lanes take splits only while they fill an epoch.
-        let follow = !self.work.bounded && self.sweeping.first_pass_done && self.phase.filling().is_some() && self.lanes.listen();
-        let looks_on = !follow && !self.work.bounded && self.phase.ending().is_none() && !self.lanes.handles.is_empty();
-        let barrier_due = self.phase.filling().map(|fill| fill.since + self.work.settings.checkpoint.interval);
-        let write_due = (!self.unwritten.confirmations.is_empty()).then_some(self.unwritten.since + CONFIRMATION_WAIT);
-        let grace_over = self.phase.hurried_since().map(|since| since + COMMIT_GRACE);
+        let follow = !self.bounded && is_filling && self.lanes.listen();
+        let scans = !follow && !self.bounded && self.phase.closing().is_none() && self.lanes.are_open();
+        let barrier_due = self.phase.filling().map(|(_, since)| since + context.settings.checkpoint.interval);
+        let shows = self.commits.are_running() || is_filling && !self.lanes.are_drained();
         // The order is: ends of the generation, operator requests, finished work, timers. The
         // earlier branches fire rarely, so they cannot starve the later ones.
         tokio::select! {
             biased;
-            lost = self.work.lease.lost() => return Err(Stop::from_lease(lost)),
-            () = self.work.shutdown.wait(), if self.phase.hurried_since().is_none() => {
-                let asked = clock::now();
+            lost = context.effects.lease.lost() => return Err(Stop::from_lease(lost)),
+            () = context.shutdown.wait(), if self.phase.deadline().is_none() => {
+                let deadline = clock::now() + COMMIT_GRACE;
                 self.barrier().await;
-                self.phase.end(Ending::ShutDown, Some(asked));
+                self.phase.close(Ending::ShutDown, Some(deadline));
             }
-            () = self.work.shutdown.wait_now(), if !self.phase.is_out_of_patience() => self.phase.end_now(),
-            () = self.desk.asked() => self.barrier().await,
-            report = self.lanes.reports.recv(), if !self.lanes.handles.is_empty() => match report {
-                Some(lane::Report::AtBarrier(lane, epoch, part)) => self.at_barrier(lane, epoch, part),
-                Some(lane::Report::Added(epoch, sums)) => self.added(epoch, *sums),
-                Some(lane::Report::Merged(epoch, state)) => self.merged(epoch, state),
-                Some(lane::Report::Drained(lane)) => self.drained(lane).await,
-                Some(lane::Report::Failed(stop)) => return Err(stop),
-                None => return Err(Stop::internal("every lane has ended".to_owned())),
-            },
-            Some(done) = self.commits.join_next() => self.step_ended(done)?,
-            Some(opened) = self.lanes.opening.join_next() => self.opened(opened).await,
-            ended = self.deliveries.next() => self.delivered(ended).await?,
-            report = self.sweeping.reports.recv(), if !self.sweeping.debts.is_empty() || !self.sweeping.first_pass_done => match report {
-                Some(sweep::Report::FirstPass) => self.first_pass_ended(),
-                Some(sweep::Report::Lost { once, reason }) => self.tell_lost(&once, reason),
-                Some(sweep::Report::Paid(generation)) => {
-                    self.sweeping.debts.remove(&generation);
+            () = context.shutdown.wait_now(), if !self.phase.is_overdue() => self.phase.close(Ending::ShutDown, Some(clock::now())),
+            () = self.requests.asked() => self.barrier().await,
+            event = self.lanes.next() => match event? {
+                Event::Opened(window, splits) => {
+                    self.window = window;
+                    self.assign(&splits, splits.clone()).await;
                 }
-                Some(sweep::Report::Failed(stop)) => return Err(stop),
-                None => return Err(Stop::internal("the sweep has ended".to_owned())),
+                Event::NotOpened(stop) => self.phase.fail(stop),
+                Event::Prepared => {}
+                Event::Drained => self.end_if_drained().await,
             },
-            () = counts.filled.notified(), if barrier_due.is_some() => {
-                if self.lanes.counts.is_full() {
+            step = self.commits.next() => match self.commits.take(step?, &mut self.decisions, &mut self.ages)? {
+                // The other commits may still finish.
+                Some(stop) if stop.then == Then::EndPipeline => self.phase.fail(stop),
+                failure => failure.map_or(Ok(()), Err)?,
+            },
+            delivered = self.deliveries.next() => self.deliveries.take(delivered?, &mut self.decisions).await?,
+            report = self.sweeper.next() => match report? {
+                sweep::Report::FirstPass => self.commits.allow_repairs(self.decisions.state()),
+                sweep::Report::Lost { once, reason } => self.deliveries.tell_lost(&once, reason),
+                sweep::Report::Paid(_) => {}
+            },
+            () = counts.filled.notified(), if is_filling => {
+                if counts.is_full() {
                     self.barrier().await;
                 }
             }
             () = until(barrier_due) => self.barrier().await,
-            () = until(write_due) => self.write_confirmations().await?,
-            changed = async { source.read().await.changed().await }, if follow => {
+            () = until(self.decisions.confirmations_due()) => self.decisions.write_confirmations().await?,
+            changed = async { context.replay.source.read().await.changed().await }, if follow => {
                 changed.map_err(Stop::from_discovery)?;
                 self.discover().await?;
-                self.looked().await;
+                self.sighting.scanned().await;
             }
-            () = tokio::time::sleep_until(self.sight.look_due), if looks_on => self.look_on().await,
-            () = until(grace_over) => {}
+            () = tokio::time::sleep_until(self.sighting.scan_due()), if scans => self.sighting.scan(self.decisions.state().positions()).await,
+            () = until(self.phase.deadline()) => {}
             // Wake up, so that the loop publishes new counts and commit errors.
-            () = clock::sleep(SHOW_EVERY), if !self.commits.is_empty() || self.phase.filling().is_some() && !self.lanes.are_drained() => {}
+            () = clock::sleep(SHOW_EVERY), if shows => {}
         }
         Ok(())
     }
 
+    /// Whether the next epoch may begin. Repairs must be finished, and any preparing epoch must be
+    /// known to be non-empty.
+    fn may_fill(&self) -> bool {
+        let is_free = matches!(self.phase, Phase::Waiting) && self.lanes.are_numbered() && !self.commits.owe_repairs();
+        is_free && self.decisions.state().may_begin(self.undecided())
+    }
+
+    /// How many epochs have begun and are not decided.
+    fn undecided(&self) -> usize {
+        usize::from(self.phase.has_open_epoch()) + self.lanes.preparing() + usize::from(self.deliveries.busy())
+    }
+
+    /// The epoch to fill next.
+    fn next_epoch(&self) -> Epoch {
+        self.lanes.newest_preparing().or(self.deliveries.undecided_epoch()).unwrap_or(self.decisions.state().head().epoch).next()
+    }
+
+    async fn fill(&mut self) {
+        let epoch = self.next_epoch();
+        self.ages.begun(epoch);
+        self.phase = Phase::Filling { epoch, since: clock::now() };
+        self.lanes.fill(epoch).await;
+        // A drained lane reports that only once.
+        self.end_if_drained().await;
+    }
+
+    /// Ends the epoch that is being filled, if one is. The lanes go on with the next one as soon as
+    /// it may begin, while their sinks prepare this one.
+    async fn barrier(&mut self) {
+        let Some((epoch, since)) = self.phase.filling() else { return };
+        self.phase = Phase::Waiting;
+        self.ages.prepared(epoch);
+        if let Some(window) = &self.window {
+            window.barrier(epoch, since, self.bounded && self.lanes.are_drained());
+        }
+        self.lanes.barrier(epoch).await;
+    }
+
+    /// Ends a bounded source once every lane is drained. A window needs a last barrier, so it waits
+    /// for the next epoch if none is being filled.
+    async fn end_if_drained(&mut self) {
+        if self.bounded && self.lanes.are_drained() && (self.window.is_none() || self.phase.filling().is_some()) {
+            self.barrier().await;
+            self.phase.close(Ending::EndOfInput, None);
+        }
+    }
+
+    /// Discovers and assigns splits. A split whose beginning is undecided waits for the next
+    /// decision, and the source lists it again.
+    async fn discover(&mut self) -> Result<(), Stop> {
+        let decided = self.decisions.state().positions();
+        let (listed, beginnings) = open::discover(&self.context, decided).await?;
+        let ready = listed.iter().filter(|split| !beginnings.contains_key(split)).cloned().collect();
+        self.assign(&listed, ready).await;
+        if !beginnings.is_empty() {
+            self.lanes.set_beginnings(beginnings);
+            self.barrier().await;
+        }
+        Ok(())
+    }
+
+    async fn assign(&mut self, listed: &[SplitId], ready: Vec<SplitId>) {
+        if let Some(window) = &self.window {
+            window.listed(listed);
+        }
+        self.lanes.assign(ready).await;
+    }
+
     /// Returns the ending once all work is done or the grace period is over.
     async fn finished(&mut self) -> Result<Option<Ending>, Stop> {
-        let Some(Farewell { outcome, hurried_since, .. }) = self.phase.ending() else { return Ok(None) };
-        let (outcome, is_hurried, out_of_patience) = (outcome.clone(), hurried_since.is_some(), self.phase.is_out_of_patience());
-        let ending = match outcome {
-            Ok(ending) => ending,
-            Err(_) if !self.commits.is_empty() && !out_of_patience => return Ok(None),
-            Err(stop) => {
-                self.write_confirmations().await?;
-                return Err(stop);
-            }
-        };
-        let settled = self.state.oldest_unconfirmed().is_none() && !self.deliveries.busy();
+        let Some(Closing { outcome, deadline, .. }) = self.phase.closing() else { return Ok(None) };
+        let (is_overdue, settles_only) = (self.phase.is_overdue(), self.purpose == Purpose::SettleOnly);
+        let is_done = self.decisions.state().oldest_unconfirmed().is_none() && self.undecided() == 0;
         // A generation that only settles has no source to repair from.
-        let stuck =
-            self.work.settles_only() && self.commits.is_empty() && !self.repairs.under_way.is_empty() && self.sweeping.debts.is_empty();
-        if out_of_patience || stuck {
-            self.write_confirmations().await?;
-            let done = settled && self.undecided() == 0;
-            return Ok(Some(if done { Ending::ShutDown } else { Ending::Outstanding }));
-        }
+        let is_stuck = settles_only && !self.commits.are_running() && self.commits.owe_repairs() && self.sweeper.debts() == 0;
         // Pay the debts before reporting success. A requested stop skips that wait, unless this
         // generation only settles.
-        let owes = !self.sweeping.debts.is_empty() && (!is_hurried || self.work.settles_only());
-        if self.undecided() > 0 || !settled || owes {
-            return Ok(None);
-        }
-        self.write_confirmations().await?;
-        Ok(Some(ending))
+        let owes_sweeps = self.sweeper.debts() > 0 && (deadline.is_none() || settles_only);
+        let result = match outcome {
+            Err(_) if self.commits.are_running() && !is_overdue => return Ok(None),
+            Ok(_) if is_overdue || is_stuck => Ok(if is_done { Ending::ShutDown } else { Ending::Outstanding }),
+            Ok(_) if !is_done || owes_sweeps => return Ok(None),
+            outcome => outcome.clone(),
+        };
+        self.decisions.write_confirmations().await?;
+        result.map(Some)
     }
 
     /// Ends the lanes and waits for them. Returns true if it cut off a lane's call, a repair, or a
     /// commit of a weaker delivery.
     async fn close(&mut self) -> bool {
-        self.sweeping.task.abort();
-        self.lanes.opening.shutdown().await;
-        // A repair can be in the middle of a call, too.
-        let repair_cut_off = !self.repairs.under_way.is_empty() && !self.commits.is_empty();
-        self.commits.shutdown().await;
-        self.lanes.reports.close();
-        let mut tasks: Vec<JoinHandle<()>> = std::mem::take(&mut self.lanes.handles).into_iter().map(|lane| lane.task).collect();
-        tasks.extend(self.lanes.window.take().into_iter().flat_map(|window| window.tasks));
-        let mut cut_off = false;
-        let deadline = clock::now() + CLOSE_WAIT;
-        for mut task in tasks {
-            if tokio::time::timeout_at(deadline, &mut task).await.is_err() {
-                task.abort();
-                let _ = task.await;
-                cut_off = true;
+        let last_reports = self.sweeper.close();
+        let repair_cut_off = self.commits.close().await;
+        self.window = None;
+        let lane_cut_off = self.lanes.close().await;
+        let commit_cut_off = self.deliveries.close(&mut self.decisions).await;
+        for report in last_reports {
+            if let sweep::Report::Lost { once, reason } = report {
+                self.deliveries.tell_lost(&once, reason);
             }
         }
-        let commit_cut_off = self.end_deliveries().await;
-        cut_off || commit_cut_off || repair_cut_off
+        lane_cut_off || commit_cut_off || repair_cut_off
     }
 
     /// Lets the sinks publish the committed records that they hold back, if the pipeline ends with
@@ -370,17 +361,17 @@ impl Driver<'_> {
         if result.as_ref().is_err_and(|stop| stop.then != Then::EndPipeline || stop.leaves_targets_alone()) {
             return result;
         }
-        let timers = self.timers.get_or_insert_with(|| Timers::start(&self.work.committers, &self.work.progress));
+        let timers = self.timers.get_or_insert_with(|| Timers::start(&self.context));
         // Finished work counts, also when the time is up.
         tokio::select! {
             biased;
             finished = timers.finish() => {
                 if let (Err(_), Err(also)) = (&result, &finished) {
-                    tracing::warn!(pipeline = %self.work.pipeline, code = also.code.text, "{}", also.message);
+                    tracing::warn!(pipeline = %self.context.pipeline, code = also.code.text, "{}", also.message);
                 }
                 result.and_then(|ending| finished.map(|()| ending))
             }
-            () = out_of_time(&self.work.shutdown) => result.and(Ok(Ending::Outstanding)),
+            () = out_of_time(&self.context.shutdown) => result.and(Ok(Ending::Outstanding)),
         }
     }
 
@@ -388,15 +379,15 @@ impl Driver<'_> {
     async fn step_down(&mut self) -> Result<(), Stop> {
         // An interrupted repair leaves an undecided transaction. A generation that only settles
         // starts no repairs.
-        let repaired = !self.repairs.under_way.is_empty() && !self.work.settles_only();
-        if self.undecided() > 0 || self.deliveries.busy() || repaired {
+        if self.undecided() > 0 || self.commits.owe_repairs() && self.purpose == Purpose::Run {
             return Ok(());
         }
-        self.work.watch.finish()?;
-        match self.work.ledger.step_down(self.work.pipeline, self.work.generation).await {
+        let Context { pipeline, ledger, effects, .. } = &*self.context;
+        effects.monitor.finish()?;
+        match ledger.step_down(pipeline, effects.generation).await {
             // It only spares the next start a sweep.
             Err(LedgerError::Unavailable { message }) => {
-                tracing::warn!(pipeline = %self.work.pipeline, %message, "cannot record that nothing is left to sweep");
+                tracing::warn!(%pipeline, %message, "cannot record that nothing is left to sweep");
                 Ok(())
             }
             done => done.map_err(Stop::from_ledger),
@@ -418,6 +409,14 @@ async fn out_of_time(shutdown: &Shutdown) {
 async fn until(time: Option<Instant>) {
     match time {
         Some(time) => tokio::time::sleep_until(time).await,
+        None => std::future::pending().await,
+    }
+}
+
+/// The result of the next task that ends. Pending for ever while there is none.
+async fn next_ended<T: 'static>(tasks: &mut JoinSet<T>) -> Result<T, Stop> {
+    match tasks.join_next().await {
+        Some(ended) => ended.map_err(|error| Stop::internal(format!("a committer failed: {error}"))),
         None => std::future::pending().await,
     }
 }

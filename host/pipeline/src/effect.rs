@@ -10,8 +10,8 @@ use weir_records::{AbortAnswer, Batch, CommitFailure, Committer, OpenWriter, Plu
 
 use crate::faults;
 use crate::lease::Lease;
+use crate::monitor::SharedMonitor;
 use crate::stop::Stop;
-use crate::watch::Watch;
 use crate::window::{FileKind, FileName, StateStore};
 
 /// A call that changes something at a target or in the state folder.
@@ -133,7 +133,7 @@ impl EffectError {
 #[derive(Clone, Debug)]
 pub(crate) struct Effects {
     pub(crate) lease: Lease,
-    pub(crate) watch: Watch,
+    pub(crate) monitor: SharedMonitor,
     pub(crate) generation: Generation,
 }
 
@@ -221,7 +221,7 @@ impl Effects {
         let [before, after] = effect.points();
         self.lease.ready().await.map_err(Stop::from_lease)?;
         if let Some(event) = event {
-            self.watch.observe(&event)?;
+            self.monitor.observe(&event)?;
         }
         faults::point(before);
         Ok(after)

@@ -23,7 +23,7 @@ use crate::settings::Settings;
 use crate::shutdown::Shutdown;
 use crate::standing;
 use crate::stop::Stop;
-use crate::sweep::Gone;
+use crate::sweep::QuietTimes;
 
 use running::Running;
 
@@ -100,7 +100,7 @@ impl Host {
             Taken::Held(other) => return Err(Stop::lease_held(&self.ledger_name, &other)),
             Taken::Stopped => return Ok(Outcome::StoodBy),
         };
-        let gone = Gone::since(clock::now(), predecessor);
+        let gone = QuietTimes::since(clock::now(), predecessor);
         let forgotten = self.tell_missing(|_| true).await;
         let unused_for = restored::unused_for(&self.ledger).await.unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot determine the age of this ledger");

@@ -19,7 +19,7 @@ use weir_ledger::{Holder, Ledger, LedgerError};
 use weir_protocol::Code;
 
 pub use standby::{Claim, Predecessor, Taken, Wait, take};
-use trouble::{Trouble, Word};
+use trouble::{HeartbeatErrors, LogAction};
 
 use crate::clock::{self, BootClock};
 use crate::observed::Observed;
@@ -125,7 +125,7 @@ impl Drop for Renewal {
 /// Beats until the lease is lost.
 async fn renew(ledger: Arc<dyn Ledger>, holder: Holder, boot_clock: Arc<dyn BootClock>, renewal: Renewal) {
     let period = period(&holder);
-    let mut trouble = Trouble::default();
+    let mut trouble = HeartbeatErrors::default();
     loop {
         clock::sleep(period / HEARTBEATS_IN_A_PERIOD).await;
         // Counted from before it was sent: the ledger may have written it at any time after.
@@ -142,9 +142,9 @@ async fn renew(ledger: Arc<dyn Ledger>, holder: Holder, boot_clock: Arc<dyn Boot
                 return;
             }
             Err(error @ LedgerError::Unavailable { .. }) => match trouble.failed(began, clock::now()) {
-                Word::Begins => tracing::warn!(%error, "cannot renew the ledger's lease; trying again"),
-                Word::Lasts(lasted) => tracing::warn!(%error, ?lasted, "still cannot renew the ledger's lease; trying again"),
-                Word::Nothing => {}
+                LogAction::Begins => tracing::warn!(%error, "cannot renew the ledger's lease; trying again"),
+                LogAction::Lasts(lasted) => tracing::warn!(%error, ?lasted, "still cannot renew the ledger's lease; trying again"),
+                LogAction::Nothing => {}
             },
             Err(error) => {
                 renewal.tell(State::Lost(LeaseLost::Ledger { code: error.code(), message: error.to_string() }));

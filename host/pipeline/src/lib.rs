@@ -4,7 +4,7 @@
 //! In reading order: [`settings`] and [`endpoints`] are a pipeline's inputs. [`host`] runs the
 //! pipelines of a process, and [`lease`] keeps a second host out. `supervisor` raises generations.
 //! `driver` runs one, using `lane`, `commit`, `repair`, `sweep`, `replay`, [`dead_letters`]
-//! and [`window`].
+//! and [`window`], which share a `context`.
 //! [`effect`] makes the calls that change a target, and `ask` retries ledger calls. [`changes`],
 //! [`missing`] and `restored` compare the configuration with the ledger. [`progress`],
 //! [`standing`], [`checkpoint`], [`owed`], [`budget`] and [`rewind`] serve the operator. [`stop`]
@@ -32,15 +32,16 @@ pub mod window;
 
 mod ask;
 mod commit;
+mod context;
 mod driver;
 mod lane;
+mod monitor;
 mod observed;
 mod repair;
 mod replay;
 mod restored;
 mod supervisor;
 mod sweep;
-mod watch;
 
 pub mod clock;
 pub mod codes;

@@ -185,12 +185,12 @@ pub struct Publisher {
     lost: Arc<Mutex<VecDeque<Label>>>,
     /// Warnings that were already logged.
     said: Arc<Mutex<BTreeSet<String>>>,
-    letters: Arc<Mutex<Untold>>,
+    letters: Arc<Mutex<UnloggedLetters>>,
 }
 
 /// The number of dead letters not logged yet, and the time of the last log line.
 #[derive(Debug, Default)]
-struct Untold {
+struct UnloggedLetters {
     letters: u64,
     told: Option<Instant>,
 }

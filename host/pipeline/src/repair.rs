@@ -3,93 +3,78 @@
 //! unaffected.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use weir_ledger::{Ledger, LedgerError};
+use weir_ledger::LedgerError;
 use weir_protocol::decide::check_replacement;
 use weir_protocol::invariants::Event;
-use weir_protocol::{Durable, PipelineId, PreparedHandle, ProtocolError, Replacement, SinkId, SplitId};
+use weir_protocol::{Durable, Epoch, Lane, PreparedHandle, ProtocolError, Replacement, SinkId, SplitId, Transaction};
 
-use crate::ask;
-use crate::effect::{EffectError, Effects};
-use crate::endpoints::Sink;
-use crate::replay::{Attempts, Replay, by_split};
+use crate::context::Context;
+use crate::effect::EffectError;
+use crate::replay::by_split;
 use crate::stop::Stop;
-use crate::window::FileName;
+use crate::{ask, window};
 
-/// The context of a repair. Cheap to clone.
-#[derive(Clone)]
-pub(crate) struct Repair {
-    pub(crate) pipeline: PipelineId,
-    pub(crate) sinks: Arc<BTreeMap<SinkId, Arc<dyn Sink>>>,
-    pub(crate) ledger: Arc<dyn Ledger>,
-    pub(crate) attempts: Attempts,
-    pub(crate) replay: Replay,
-    /// Reads a window's output files.
-    pub(crate) output: Option<Replay>,
+/// How often one generation repairs the same records before it gives up.
+pub(crate) const MAX_REPAIRS: u32 = 3;
+
+/// The number of repairs in this generation.
+#[derive(Default)]
+pub(crate) struct RepairCounts(BTreeMap<(SinkId, Lane, Epoch), u32>);
+
+impl RepairCounts {
+    /// Counts one more repair of a transaction's records, and returns whether it is within the limit.
+    pub(crate) fn admit(&mut self, lost: &Transaction) -> bool {
+        let made = self.0.entry((lost.sink.clone(), lost.lane, lost.epoch)).or_default();
+        *made += 1;
+        *made <= MAX_REPAIRS
+    }
+
+    /// Forgets the epochs before the oldest one that is not visible.
+    pub(crate) fn keep_from(&mut self, oldest: Option<Epoch>) {
+        self.0.retain(|(_, _, epoch), _| oldest.is_some_and(|oldest| *epoch >= oldest));
+    }
 }
 
-impl Repair {
-    /// Prepares the replacement of a lost handle and makes it durable. A failure leaves an
-    /// undecided transaction for the sweep, and the next attempt first asks for the lost one's
-    /// verdict again.
-    pub(crate) async fn replace(&self, lost: &PreparedHandle) -> Result<Durable<Replacement>, Stop> {
-        let replacement = self.prepare(lost).await?;
-        let durable = self.write(&replacement).await?;
-        let label = &replacement.handle.transaction.label;
-        self.replay.effects.watch.observe(&Event::Replaced { lost: &replacement.lost, replacement: label })?;
-        Ok(durable)
-    }
+/// Prepares the replacement of a lost handle, and sends it until it is known to be durable. A
+/// failure leaves an undecided transaction for the sweep, and the next attempt first asks for the
+/// lost one's verdict again.
+pub(crate) async fn replace(context: &Context, lost: &PreparedHandle) -> Result<Durable<Replacement>, Stop> {
+    let Context { pipeline, ledger, effects, .. } = context;
+    let replacement = prepare(context, lost).await?;
+    let label = &replacement.handle.transaction.label;
+    let what = format!("{label} stands in for {}", replacement.lost);
+    let send = || ledger.replace(pipeline, effects.generation, &replacement);
+    let durable = ask::until_answered(&effects.lease, &what, send).await?.map_err(|error| match error {
+        LedgerError::Protocol(ProtocolError::Unnamed { label }) => Stop::answered_meanwhile(&label),
+        error => Stop::from_ledger(error),
+    })?;
+    effects.monitor.observe(&Event::Replaced { lost: &replacement.lost, replacement: label })?;
+    Ok(durable)
+}
 
-    /// Prepares a new transaction with the records of a lost one.
-    pub(crate) async fn prepare(&self, lost: &PreparedHandle) -> Result<Replacement, Stop> {
-        let (sink_id, lane, epoch) = (&lost.transaction.sink, lost.transaction.lane, lost.transaction.epoch);
-        let sink = self.sinks.get(sink_id).ok_or_else(|| Stop::internal(format!("sink {sink_id} is gone and has a handle to repair")))?;
-        let is_output = lost.slices.iter().any(|slice| FileName::of_split(&slice.split).is_some());
-        let replay = match &self.output {
-            Some(output) if is_output => output,
-            None if is_output => return Err(Stop::lost_without_window(&lost.transaction)),
-            Some(_) if lost.dead_letters.is_empty() => return Err(Stop::lost_before_window(&lost.transaction)),
-            Some(_) | None => &self.replay,
-        };
-        let (transaction, attempt) = self.attempts.next(sink_id, lane, epoch).await?;
-        tracing::info!(sink = %sink_id, %epoch, lost = %lost.transaction.label, label = %transaction.label, "repairing a lost transaction");
-        let writer = sink.open_writer(lane).await.map_err(|error| Stop::from_plugin(sink_id, error))?;
-        let rejected = by_split(&lost.rejected);
-        let keep = |split: &SplitId, record: u64| !rejected.get(split).is_some_and(|records| records.contains(&record));
-        let filled = if lost.dead_letters.is_empty() {
-            replay.fill(writer, (&transaction, attempt), &lost.slices, &keep).await
-        } else {
-            replay.fill_with_letters(&self.pipeline, writer, (&transaction, attempt), lost).await
-        };
-        let (writer, prepared) = filled.map_err(|error| match error {
-            EffectError::Forbidden(stop) => stop,
-            EffectError::Plugin(error) => Stop::from_plugin(sink_id, error).in_repair_of(&lost.transaction),
-        })?;
-        if let Err(error) = writer.close().await {
-            tracing::debug!(sink = %sink_id, %error, "a writer did not close in time");
-        }
-        let handle = PreparedHandle {
-            transaction,
-            format: sink.written_format().to_owned(),
-            handle: prepared.handle,
-            held: prepared.records,
-            slices: lost.slices.clone(),
-            rejected: lost.rejected.clone(),
-            dead_letters: lost.dead_letters.clone(),
-        };
-        check_replacement(lost, &handle)?;
-        Ok(Replacement { lost: lost.transaction.label.clone(), handle })
+/// Prepares a new transaction with the records of a lost one.
+pub(crate) async fn prepare(context: &Context, lost: &PreparedHandle) -> Result<Replacement, Stop> {
+    let (sink, lane, epoch) = (&lost.transaction.sink, lost.transaction.lane, lost.transaction.epoch);
+    let (format, replay) = (context.sink(sink)?.written_format().to_owned(), window::replay_of(context, lost)?);
+    let (transaction, attempt) = context.next_attempt(sink, lane, epoch).await?;
+    tracing::info!(%sink, %epoch, lost = %lost.transaction.label, label = %transaction.label, "repairing a lost transaction");
+    let writer = context.open_writer(sink, lane).await?;
+    let rejected = by_split(&lost.rejected);
+    let keep = |split: &SplitId, record: u64| !rejected.get(split).is_some_and(|records| records.contains(&record));
+    let filled = if lost.dead_letters.is_empty() {
+        replay.fill(writer, (&transaction, attempt), &lost.slices, &keep).await
+    } else {
+        replay.fill_with_letters(&context.pipeline, writer, (&transaction, attempt), lost).await
+    };
+    let (writer, prepared) = filled.map_err(|error| match error {
+        EffectError::Forbidden(stop) => stop,
+        EffectError::Plugin(error) => Stop::from_plugin(sink, error).in_repair_of(&lost.transaction),
+    })?;
+    if let Err(error) = writer.close().await {
+        tracing::debug!(%sink, %error, "a writer did not close in time");
     }
-
-    /// Sends the replacement until it is known to be durable.
-    async fn write(&self, replacement: &Replacement) -> Result<Durable<Replacement>, Stop> {
-        let Effects { lease, generation, .. } = &self.replay.effects;
-        let what = format!("{} stands in for {}", replacement.handle.transaction.label, replacement.lost);
-        let send = || self.ledger.replace(&self.pipeline, *generation, replacement);
-        ask::until_answered(lease, &what, send).await?.map_err(|error| match error {
-            LedgerError::Protocol(ProtocolError::Unnamed { label }) => Stop::answered_meanwhile(&label),
-            error => Stop::from_ledger(error),
-        })
-    }
+    let handle = PreparedHandle { transaction, format, handle: prepared.handle, held: prepared.records, ..lost.clone() };
+    check_replacement(lost, &handle)?;
+    Ok(Replacement { lost: lost.transaction.label.clone(), handle })
 }

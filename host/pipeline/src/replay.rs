@@ -7,54 +7,44 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::RwLock;
 use twox_hash::XxHash3_64;
-use weir_ledger::Ledger;
 use weir_protocol::invariants::Event;
-use weir_protocol::{
-    Attempt, AttemptRecord, Epoch, Hash, Label, Labels, Lane, PipelineId, RejectedRecord, SinkId, Slice, SplitId, TAIL_BYTES, Transaction,
-};
+use weir_protocol::{Attempt, AttemptRecord, Epoch, Hash, Label, Lane, RejectedRecord, SinkId, Slice, SplitId, TAIL_BYTES, Transaction};
 use weir_records::{Batch, OpenWriter, Prepared, Writer};
 
 use crate::ask;
+use crate::context::Context;
 use crate::effect::{EffectError, Effects, Fill};
 use crate::stop::Stop;
 use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader, Undecodable};
 
 /// Transactions of one generation other than the first of their sink, lane and epoch. Each is
 /// durable in the ledger before it begins, so that a sweep knows of it.
-#[derive(Clone)]
+#[derive(Default)]
 pub(crate) struct Attempts {
-    pipeline: PipelineId,
-    labels: Labels,
-    ledger: Arc<dyn Ledger>,
-    effects: Effects,
-    newest: Arc<Mutex<Newest>>,
+    /// The newest attempt of each sink, lane and epoch that has one beside the first.
+    newest: Mutex<BTreeMap<(SinkId, Lane, Epoch), Attempt>>,
     /// Attempts aborted since the last one was recorded. The next record removes them from the
     /// ledger. Otherwise frequent searches would leave thousands a day to abort again after a
     /// crash.
-    aborted: Arc<Mutex<Vec<Label>>>,
+    aborted: Mutex<Vec<Label>>,
 }
 
-/// The newest attempt of each sink, lane and epoch that has one beside the first.
-type Newest = BTreeMap<(SinkId, Lane, Epoch), Attempt>;
-
-impl Attempts {
-    pub(crate) fn new(pipeline: PipelineId, labels: Labels, ledger: Arc<dyn Ledger>, effects: Effects) -> Self {
-        Self { pipeline, labels, ledger, effects, newest: Arc::default(), aborted: Arc::default() }
-    }
-
+impl Context {
     /// Records the next attempt. Waits for an unreachable ledger until the lease is lost.
-    pub(crate) async fn next(&self, sink: &SinkId, lane: Lane, epoch: Epoch) -> Result<(Transaction, Attempt), Stop> {
-        let attempt = self.count(sink, lane, epoch);
+    pub(crate) async fn next_attempt(&self, sink: &SinkId, lane: Lane, epoch: Epoch) -> Result<(Transaction, Attempt), Stop> {
+        let attempt = self.attempts.count(sink, lane, epoch);
         let transaction = self.labels.transaction(sink, self.effects.generation, epoch, lane, attempt)?;
         let record = AttemptRecord { sink: sink.clone(), lane, epoch, attempt };
-        let aborted = std::mem::take(&mut *self.aborted.lock().unwrap_or_else(PoisonError::into_inner));
+        let aborted = std::mem::take(&mut *self.attempts.aborted.lock().unwrap_or_else(PoisonError::into_inner));
         let what = format!("the attempt {} is recorded", transaction.label);
         let send = || self.ledger.record_attempt(&self.pipeline, self.effects.generation, &record, &aborted);
         ask::until_answered(&self.effects.lease, &what, send).await?.map_err(Stop::from_ledger)?;
-        self.effects.watch.observe(&Event::AttemptRecorded(&transaction))?;
+        self.effects.monitor.observe(&Event::AttemptRecorded(&transaction))?;
         Ok((transaction, attempt))
     }
+}
 
+impl Attempts {
     /// Notes an aborted attempt of this generation. It was prepared or refused with `bad-data`, so
     /// it has no request in flight.
     pub(crate) fn aborted(&self, label: &Label) {
@@ -78,10 +68,10 @@ pub(crate) struct Replay {
 }
 
 /// A cursor over slices to re-read.
-pub(crate) struct Again<'a> {
+pub(crate) struct ReplayCursor<'a> {
     replay: &'a Replay,
     left: std::slice::Iter<'a, Slice>,
-    under_way: Option<UnderWay<'a>>,
+    under_way: Option<SliceReplay<'a>>,
 }
 
 pub(crate) enum Reread {
@@ -90,7 +80,7 @@ pub(crate) enum Reread {
 }
 
 /// A slice whose records are being read.
-struct UnderWay<'a> {
+struct SliceReplay<'a> {
     slice: &'a Slice,
     reader: Box<dyn SplitReader>,
     /// The slice as re-read so far.
@@ -99,7 +89,7 @@ struct UnderWay<'a> {
     content: XxHash3_64,
 }
 
-impl UnderWay<'_> {
+impl SliceReplay<'_> {
     fn count(&mut self, records: u64, bytes: &[u8]) {
         self.found.records += records;
         self.found.bytes += bytes.len() as u64;
@@ -110,7 +100,7 @@ impl UnderWay<'_> {
     }
 }
 
-impl Again<'_> {
+impl ReplayCursor<'_> {
     /// The next batch in slice order, or `None` at the end. Each slice is compared with its first
     /// read (EO-8), and fails with [`Stop::range_gone`] or [`Stop::range_changed`]. Skips
     /// undecodable records, which no sink received.
@@ -145,21 +135,21 @@ impl Again<'_> {
 
 impl Replay {
     /// Everything that the slices hold.
-    pub(crate) fn again<'a>(&'a self, slices: &'a [Slice]) -> Again<'a> {
-        Again { replay: self, left: slices.iter(), under_way: None }
+    pub(crate) fn again<'a>(&'a self, slices: &'a [Slice]) -> ReplayCursor<'a> {
+        ReplayCursor { replay: self, left: slices.iter(), under_way: None }
     }
 
-    async fn open<'a>(&self, slice: &'a Slice) -> Result<UnderWay<'a>, Stop> {
+    async fn open<'a>(&self, slice: &'a Slice) -> Result<SliceReplay<'a>, Stop> {
         let opened = self.source.read().await.replay(slice).await;
         let reader = match opened {
             Ok(reader) => reader,
             Err(error) => return Err(self.gone(slice, error).await),
         };
         let found = Slice { records: 0, bytes: 0, first: reader.next_record(), ..slice.clone() };
-        Ok(UnderWay { slice, reader, found, tail: Vec::new(), content: XxHash3_64::new() })
+        Ok(SliceReplay { slice, reader, found, tail: Vec::new(), content: XxHash3_64::new() })
     }
 
-    async fn read(&self, current: &mut UnderWay<'_>) -> Result<Option<Reread>, Stop> {
+    async fn read(&self, current: &mut SliceReplay<'_>) -> Result<Option<Reread>, Stop> {
         let left = current.slice.records.saturating_sub(current.found.records);
         if left == 0 {
             return Ok(None);
@@ -182,15 +172,15 @@ impl Replay {
     }
 
     /// Checks that the re-read slice equals the original.
-    async fn compare(&self, current: UnderWay<'_>) -> Result<(), Stop> {
-        let UnderWay { slice, mut found, tail, content, .. } = current;
+    async fn compare(&self, current: SliceReplay<'_>) -> Result<(), Stop> {
+        let SliceReplay { slice, mut found, tail, content, .. } = current;
         found.tail = Hash::of(&tail);
         found.content = slice.content.map(|_| content.finish());
         if found != *slice {
             let place = self.source.read().await.describe(&slice.split, slice.from.as_ref());
             return Err(Stop::range_changed(slice, &found, &place));
         }
-        Ok(self.effects.watch.observe(&Event::Replay { decided: slice, found: &found })?)
+        Ok(self.effects.monitor.observe(&Event::Replay { decided: slice, found: &found })?)
     }
 
     async fn gone(&self, slice: &Slice, error: SourceError) -> Stop {

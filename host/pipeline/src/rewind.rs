@@ -17,14 +17,14 @@ const LONGEST: Duration = Duration::from_secs(10);
 
 /// Why a pipeline was not set back.
 #[derive(Debug)]
-pub enum NotRewound {
+pub enum RewindError {
     /// The rewind is not allowed.
     Cannot(CannotRewind),
     /// The ledger did not do it, or the protocol's own rules are broken.
     Stop(Stop),
 }
 
-impl From<Stop> for NotRewound {
+impl From<Stop> for RewindError {
     fn from(stop: Stop) -> Self {
         Self::Stop(stop)
     }
@@ -32,16 +32,16 @@ impl From<Stop> for NotRewound {
 
 /// Raises the generation, decides the older epoch's positions, and steps down. `history`: every
 /// decision that is kept, as read before; if the pipeline has gone on since, the ledger refuses.
-pub async fn set_back(ledger: &Arc<dyn Ledger>, lease: &Lease, history: &PipelineFacts, to: Epoch) -> Result<Rewind, NotRewound> {
+pub async fn set_back(ledger: &Arc<dyn Ledger>, lease: &Lease, history: &PipelineFacts, to: Epoch) -> Result<Rewind, RewindError> {
     // Asked first, so that a refusal leaves the generation as it is.
-    rewind(history, to).map_err(NotRewound::Cannot)?;
+    rewind(history, to).map_err(RewindError::Cannot)?;
     let raised = ledger.raise_generation(&history.pipeline, history.generation, &history.manifest).await.map_err(Stop::from_ledger)?;
     let now = raised.get();
     if now.head != history.head {
         return Err(Stop::fenced(history.head.epoch.next(), now.generation).into());
     }
     let history = PipelineFacts { generation: now.generation, debts: now.debts.clone(), undecided_may_exist: true, ..history.clone() };
-    let found = rewind(&history, to).map_err(NotRewound::Cannot)?;
+    let found = rewind(&history, to).map_err(RewindError::Cannot)?;
     let mut monitor = Monitor::from_facts(&history);
     monitor.observe(&Event::DecisionSent(&found.decision)).map_err(Stop::from)?;
     decide(ledger, lease, &found.decision).await?;

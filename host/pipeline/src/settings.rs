@@ -40,6 +40,16 @@ impl Settings {
     pub fn all_lanes(&self) -> u32 {
         self.lanes + if self.steps.window.is_some() { OUTPUT_LANES } else { 0 }
     }
+
+    /// False for `weir close`, which only writes what the steps hold.
+    pub(crate) fn reads_source(&self) -> bool {
+        self.steps.window.as_ref().is_none_or(|window| !window.close_only)
+    }
+
+    /// Whether the steps need to know where each record of a batch ends.
+    pub(crate) fn needs_record_ends(&self) -> bool {
+        self.steps.window.is_some()
+    }
 }
 
 /// When an epoch ends: whichever comes first.

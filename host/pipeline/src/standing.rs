@@ -22,11 +22,11 @@ const TRY_AGAIN: Duration = Duration::from_secs(5);
 
 /// The status of a host's pipelines.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Standing(BTreeMap<PipelineId, Told>);
+pub struct HostStatus(BTreeMap<PipelineId, PipelineStatus>);
 
 /// The status of one pipeline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Told {
+pub struct PipelineStatus {
     /// Its state. Short-lived states count as running.
     pub state: PipelineState,
     /// Why it does not run, or why a sink's timer fails.
@@ -43,9 +43,9 @@ pub struct Told {
     pub window: Option<WindowProgress>,
 }
 
-impl Standing {
+impl HostStatus {
     fn of(progress: &Progress) -> Self {
-        Self(progress.pipelines.iter().map(|(id, progress)| (id.clone(), Told::of(progress))).collect())
+        Self(progress.pipelines.iter().map(|(id, progress)| (id.clone(), PipelineStatus::of(progress))).collect())
     }
 
     fn states(&self) -> impl Iterator<Item = (&PipelineId, PipelineState, &Option<String>)> {
@@ -58,17 +58,17 @@ impl Standing {
     }
 
     /// The status of one pipeline.
-    pub fn get(&self, pipeline: &PipelineId) -> Option<&Told> {
+    pub fn get(&self, pipeline: &PipelineId) -> Option<&PipelineStatus> {
         self.0.get(pipeline)
     }
 
     /// The status of every pipeline.
-    pub fn iter(&self) -> impl Iterator<Item = (&PipelineId, &Told)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&PipelineId, &PipelineStatus)> {
         self.0.iter()
     }
 }
 
-impl Told {
+impl PipelineStatus {
     /// Merges short-lived states, because a busy pipeline is idle many times a second.
     fn of(progress: &PipelineProgress) -> Self {
         use PipelineState::{BackingOff, Done, Idle, Recovering, Running, Stalled, Starting, Stopped, Stopping};
@@ -89,10 +89,10 @@ impl Told {
 
 /// Writes status changes for as long as the host runs.
 pub async fn tell(ledger: Arc<dyn Ledger>, holder: Holder, mut progress: watch::Receiver<Progress>) {
-    let mut told = Standing::default();
+    let mut told = HostStatus::default();
     let mut figures_due = clock::now();
     loop {
-        let now = Standing::of(&progress.borrow_and_update());
+        let now = HostStatus::of(&progress.borrow_and_update());
         let has_news = now != told;
         if !now.states().eq(told.states()) || has_news && clock::now() >= figures_due {
             // Names and texts cannot fail to serialize.

@@ -9,16 +9,16 @@ use weir_records::Input;
 use weir_records::source::Source;
 use weir_steps::Inputs;
 
-use crate::checkpoint::Desk;
+use crate::checkpoint::CheckpointRequests;
 use crate::clock::{self, Backoff};
-use crate::driver::{self, Ended, Ending, Generational, Purpose};
+use crate::driver::{self, Ending, GenerationResult, GenerationSetup, Purpose};
 use crate::host::Pipeline;
 use crate::lease::Lease;
 use crate::owed::Owed;
 use crate::progress::{PipelineState, Publisher};
 use crate::shutdown::Shutdown;
 use crate::stop::{Stop, Then};
-use crate::sweep::Gone;
+use crate::sweep::QuietTimes;
 
 /// How long to wait for the source's format before committing decided transactions without it.
 const SOURCE_PATIENCE: Duration = Duration::from_secs(1);
@@ -33,8 +33,8 @@ pub(crate) struct Supervisor {
     pub(crate) lease: Lease,
     pub(crate) shutdown: Shutdown,
     pub(crate) publisher: Publisher,
-    pub(crate) desk: Desk,
-    pub(crate) gone: Gone,
+    pub(crate) requests: CheckpointRequests,
+    pub(crate) gone: QuietTimes,
     /// How long nothing had been written to the ledger when this process took it over, if that is
     /// unusual and nothing vouches for the ledger.
     pub(crate) unused_for: Option<Duration>,
@@ -44,8 +44,8 @@ pub(crate) struct Supervisor {
 
 impl Supervisor {
     /// Runs the pipeline to its end. A later supervisor of the same pipeline needs the returned
-    /// [`Gone`].
-    pub(crate) async fn run(mut self) -> (PipelineId, Gone, Result<Ending, Stop>) {
+    /// [`QuietTimes`].
+    pub(crate) async fn run(mut self) -> (PipelineId, QuietTimes, Result<Ending, Stop>) {
         let result = self.restart_until_it_ends().await;
         self.publisher.warn(self.pipeline.settings.steps.take_warnings(1));
         match &result {
@@ -221,29 +221,28 @@ impl Supervisor {
             }
             Err(error) => return Err(Stop::from_discovery(error)),
         };
-        let Ended { result, generation, cut_off, timers_done } = driver::run(Generational {
+        let setup = GenerationSetup {
             pipeline: &self.id,
             settings: &self.pipeline.settings,
             source,
             sinks: endpoints.sinks(&inputs),
             inputs,
-            endpoints: endpoints.as_ref(),
+            endpoints,
             ledger: self.ledger.clone(),
             lease: self.lease.clone(),
             shutdown: self.shutdown.clone(),
             progress: self.publisher.clone(),
-            desk: &mut self.desk,
             gone: self.gone.clone(),
             unused_for: self.unused_for,
             purpose,
-        })
-        .await;
+        };
+        let GenerationResult { result, generation, cut_off, timers_done } = driver::run(setup, &mut self.requests).await;
         if let Some(generation) = generation {
             self.gone.add(generation, cut_off);
             self.timers_done = timers_done;
         }
         if let Err(stop) = &result {
-            self.desk.failed(stop);
+            self.requests.failed(stop);
         }
         result
     }

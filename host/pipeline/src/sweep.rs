@@ -1,21 +1,21 @@
 //! Aborts transactions that earlier generations may have left, while the current generation runs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
 use tokio::time::Instant;
-use weir_ledger::Ledger;
 use weir_protocol::decide::still_writes_there;
 use weir_protocol::invariants::Event;
 use weir_protocol::{AbortPermit, Durable, Generation, PipelineFacts, PreparedHandle, SweepDebt};
 
-use crate::commit::{Aborted, Committers};
-use crate::lease::{Lease, Predecessor};
+use crate::commit::Aborted;
+use crate::context::Context;
+use crate::lease::Predecessor;
 use crate::stop::Stop;
-use crate::watch::Watch;
 use crate::{ask, clock};
 
 /// A message to the driver.
@@ -27,13 +27,9 @@ pub(crate) enum Report {
     FirstPass,
     /// An at-most-once transaction that was prepared when its host ended is lost, or its outcome
     /// can no longer be determined.
-    Lost {
-        once: Box<PreparedHandle>,
-        reason: &'static str,
-    },
+    Lost { once: Box<PreparedHandle>, reason: &'static str },
     /// A debt is paid and removed from the ledger.
     Paid(Generation),
-    Failed(Stop),
 }
 
 /// The reason reported for a lost transaction that a sweep aborts.
@@ -51,7 +47,7 @@ const ABORTS_AT_ONCE: usize = 8;
 
 /// The times at which earlier generations stopped sending requests.
 #[derive(Clone, Debug)]
-pub(crate) struct Gone {
+pub(crate) struct QuietTimes {
     /// When this process took the lease.
     earlier_processes: Instant,
     /// The state of the previous process at that time.
@@ -60,7 +56,7 @@ pub(crate) struct Gone {
     ours: BTreeMap<Generation, (Instant, bool)>,
 }
 
-impl Gone {
+impl QuietTimes {
     /// This process has run none yet.
     pub(crate) fn since(lease_taken: Instant, predecessor: Predecessor) -> Self {
         Self { earlier_processes: lease_taken, predecessor, ours: BTreeMap::new() }
@@ -93,47 +89,92 @@ impl Gone {
     }
 }
 
-pub(crate) struct Sweep {
-    pub(crate) facts: Durable<PipelineFacts>,
-    pub(crate) committers: Committers,
-    pub(crate) ledger: Arc<dyn Ledger>,
-    pub(crate) lease: Lease,
-    pub(crate) watch: Watch,
-    pub(crate) gone: Gone,
+/// The driver's side of a running sweep.
+pub(crate) struct Sweeper {
+    /// Generations whose debt is unpaid.
+    debts: BTreeSet<Generation>,
+    has_passed_once: bool,
+    task: JoinHandle<()>,
+    reports: mpsc::UnboundedReceiver<Result<Report, Stop>>,
+}
+
+impl Sweeper {
+    pub(crate) fn start(context: Arc<Context>, facts: Durable<PipelineFacts>, gone: QuietTimes) -> Self {
+        let debts = facts.get().debts.iter().map(|debt| debt.generation).collect();
+        let (sender, reports) = mpsc::unbounded_channel();
+        let sweep = Sweep { context, facts, gone, reports: sender };
+        let task = tokio::spawn(async move { sweep.run().await.unwrap_or_else(|stop| sweep.report(Err(stop))) });
+        Self { debts, has_passed_once: false, task, reports }
+    }
+
+    pub(crate) fn debts(&self) -> usize {
+        self.debts.len()
+    }
+
+    /// Whether every leftover was aborted once.
+    pub(crate) fn has_passed_once(&self) -> bool {
+        self.has_passed_once
+    }
+
+    /// The next report. Pending for ever once the sweep is done. Cancel-safe.
+    pub(crate) async fn next(&mut self) -> Result<Report, Stop> {
+        if self.has_passed_once && self.debts.is_empty() {
+            return std::future::pending().await;
+        }
+        let report = self.reports.recv().await.ok_or_else(|| Stop::internal("the sweep has ended".to_owned()))??;
+        match &report {
+            Report::FirstPass => self.has_passed_once = true,
+            Report::Paid(generation) => drop(self.debts.remove(generation)),
+            Report::Lost { .. } => {}
+        }
+        Ok(report)
+    }
+
+    /// Ends the sweep, and returns the reports that are left.
+    pub(crate) fn close(&mut self) -> Vec<Report> {
+        self.task.abort();
+        std::iter::from_fn(|| self.reports.try_recv().ok()).flatten().collect()
+    }
+}
+
+struct Sweep {
+    context: Arc<Context>,
+    facts: Durable<PipelineFacts>,
+    gone: QuietTimes,
+    /// There is at most one report for each transaction of a debt.
+    reports: mpsc::UnboundedSender<Result<Report, Stop>>,
 }
 
 impl Sweep {
-    /// Makes the first pass, and another one when everything must have settled.
-    pub(crate) async fn run(self, reports: mpsc::Sender<Report>) {
-        if let Err(stop) = self.work(&reports).await {
-            // The driver may be gone, and then the debt simply stays.
-            let _ = reports.send(Report::Failed(stop)).await;
-        }
+    /// The driver may be gone, and then the debt simply stays.
+    fn report(&self, report: Result<Report, Stop>) {
+        let _ = self.reports.send(report);
     }
 
-    async fn work(&self, reports: &mpsc::Sender<Report>) -> Result<(), Stop> {
+    /// Makes the first pass, and another one when everything must have settled.
+    async fn run(&self) -> Result<(), Stop> {
         let mut settling = Vec::new();
         for debt in &self.facts.get().debts {
             let began = clock::now();
-            self.pass(debt, reports).await?;
+            self.pass(debt).await?;
             if began >= self.quiet_at(debt) {
-                self.pay(debt, reports).await?;
+                self.pay(debt).await?;
             } else {
                 settling.push(debt);
             }
         }
         for permit in self.facts.in_other_lanes()? {
-            self.committers.abort(&permit).await?;
-            self.watch.observe(&Event::Aborted(&permit.transaction().label))?;
+            self.context.abort(&permit).await?;
         }
-        if reports.send(Report::FirstPass).await.is_err() {
+        self.report(Ok(Report::FirstPass));
+        if self.reports.is_closed() {
             return Ok(());
         }
         settling.sort_by_key(|debt| self.quiet_at(debt));
         for debt in settling {
             clock::sleep(self.quiet_at(debt).saturating_duration_since(clock::now())).await;
-            self.pass(debt, reports).await?;
-            self.pay(debt, reports).await?;
+            self.pass(debt).await?;
+            self.pay(debt).await?;
         }
         Ok(())
     }
@@ -143,36 +184,36 @@ impl Sweep {
     }
 
     /// Aborts every transaction that the generation may have left.
-    async fn pass(&self, debt: &SweepDebt, reports: &mpsc::Sender<Report>) -> Result<(), Stop> {
-        let aborts = stream::iter(self.facts.sweep(debt)?).map(|permit| self.abort(debt, permit, reports));
+    async fn pass(&self, debt: &SweepDebt) -> Result<(), Stop> {
+        let aborts = stream::iter(self.facts.sweep(debt)?).map(|permit| self.abort(debt, permit));
         aborts.buffer_unordered(ABORTS_AT_ONCE).try_collect().await
     }
 
-    async fn abort(&self, debt: &SweepDebt, permit: AbortPermit, reports: &mpsc::Sender<Report>) -> Result<(), Stop> {
+    async fn abort(&self, debt: &SweepDebt, permit: AbortPermit) -> Result<(), Stop> {
         let label = &permit.transaction().label;
         let facts = self.facts.get();
         let (found, reason) = match still_writes_there(&debt.manifest, &facts.manifest, &permit.transaction().sink) {
-            true => (self.committers.abort(&permit).await?, LEFT_BY_A_HOST),
+            true => (self.context.committers.abort(&permit).await?, LEFT_BY_A_HOST),
             // The start would have been refused if this was not given up.
             false => (Aborted::Gone, GIVEN_UP),
         };
-        self.watch.observe(&Event::Aborted(label))?;
+        self.context.effects.monitor.observe(&Event::Aborted(label))?;
         let mut perhaps_lost = facts.perhaps_lost(debt);
         if found == Aborted::Gone
             && let Some(once) = perhaps_lost.find(|once| once.transaction.label == *label)
         {
-            let _ = reports.send(Report::Lost { once: Box::new(once.clone()), reason }).await;
+            self.report(Ok(Report::Lost { once: Box::new(once.clone()), reason }));
         }
         Ok(())
     }
 
-    async fn pay(&self, debt: &SweepDebt, reports: &mpsc::Sender<Report>) -> Result<(), Stop> {
+    async fn pay(&self, debt: &SweepDebt) -> Result<(), Stop> {
         let facts = self.facts.get();
         let what = format!("the debt of generation {} is cleared", debt.generation);
-        let send = || self.ledger.discharge(&facts.pipeline, facts.generation, debt.generation);
-        ask::until_answered(&self.lease, &what, send).await?.map_err(Stop::from_ledger)?;
-        self.watch.observe(&Event::DebtPaid(debt.generation))?;
-        let _ = reports.send(Report::Paid(debt.generation)).await;
+        let send = || self.context.ledger.discharge(&facts.pipeline, facts.generation, debt.generation);
+        ask::until_answered(&self.context.effects.lease, &what, send).await?.map_err(Stop::from_ledger)?;
+        self.context.effects.monitor.observe(&Event::DebtPaid(debt.generation))?;
+        self.report(Ok(Report::Paid(debt.generation)));
         Ok(())
     }
 }

@@ -1,6 +1,6 @@
 //! Runs a pipeline's window. docs/design/0016-windows.md has the reasons.
 //!
-//! In an epoch, each reading lane adds up its own records (`adding`). At the barrier the driver
+//! In an epoch, each reading lane adds up its own records (`adding`). At the barrier, `running`
 //! fixes the time reached (`watermark`). One task then merges the lanes' sums into the state, and
 //! writes the state and the rows of closed windows to files (`merge`, `files`). Two more lanes read
 //! the rows and the late records like any source (`output`). `load` checks the state at a start,
@@ -12,6 +12,7 @@ mod files;
 mod load;
 mod merge;
 mod output;
+mod running;
 mod stops;
 mod watermark;
 
@@ -26,14 +27,12 @@ use weir_steps::WindowStep;
 
 use crate::clock::WallClock;
 
-pub(crate) use adding::{Adding, Sums};
-pub(crate) use clean::Needed;
-pub(crate) use files::Files;
+pub(crate) use adding::Aggregator;
+use files::Files;
 pub use files::{FileKind, FileName};
-pub(crate) use load::{check_removed, load};
-pub(crate) use merge::{Job, Merger};
-pub(crate) use output::OutputFiles;
-pub(crate) use watermark::{Cut, Watermark};
+pub(crate) use output::replay_of;
+pub(crate) use running::Window;
+use watermark::Watermark;
 
 /// The folder of one pipeline's immutable files.
 #[async_trait]
@@ -55,15 +54,15 @@ pub trait StateStore: Send + Sync {
 }
 
 /// What the driver, the lanes and the merging task share for one generation.
-pub(crate) struct WindowSetup {
-    pub(crate) step: WindowStep,
+struct WindowSetup {
+    step: WindowStep,
     /// The format of the records that reach the window.
-    pub(crate) input: Input,
+    input: Input,
     /// Whether the source comes to an end.
-    pub(crate) bounded: bool,
-    pub(crate) files: Files,
-    pub(crate) wall_clock: Arc<dyn WallClock>,
-    pub(crate) watermark: Watermark,
+    bounded: bool,
+    files: Files,
+    wall_clock: Arc<dyn WallClock>,
+    watermark: Watermark,
 }
 
 /// A window as operators see it. Times are milliseconds since 1970 UTC.

@@ -28,7 +28,7 @@ use weir_protocol::{Code, PipelineId};
 use crate::clock;
 use crate::error::{Exit, code};
 use crate::supervisor::RunError;
-use weir_pipeline::checkpoint::{Checkpoints, NotMade};
+use weir_pipeline::checkpoint::{CheckpointError, Checkpoints};
 use weir_pipeline::progress::{PipelineProgress, Progress};
 
 /// The timeout of a checkpoint request that sets none.
@@ -176,7 +176,7 @@ async fn checkpoint(
     }
     match tokio::time::timeout(timeout, host.checkpoints.checkpoint(&pipeline)).await {
         Ok(Ok(epoch)) => json_response(StatusCode::OK, &json!({ "pipeline": pipeline, "epoch": epoch })),
-        Ok(Err(why @ (NotMade::NoPipeline(_) | NotMade::Ended | NotMade::Failed(_)))) => {
+        Ok(Err(why @ (CheckpointError::NoPipeline(_) | CheckpointError::Ended | CheckpointError::Failed(_)))) => {
             failure(StatusCode::CONFLICT, code::CHECKPOINT_NOT_MADE, &format!("pipeline {pipeline}: {why}"))
         }
         Err(_) => {

@@ -51,11 +51,13 @@ pub fn start(options: &LogOptions, display: &MultiProgress) -> Result<(), String
 /// Users name a part of Weir as `weir::driver` or `weir::source::file`, whichever crate holds it.
 /// This adds each such directive under that crate's name.
 fn in_every_crate(filter: &str) -> String {
-    const MOVED: [(&str, &str); 5] = [
+    const MOVED: &[(&str, &str)] = &[
         ("weir::", "weir_pipeline::"),
         ("weir::source", "weir_sources"),
         ("weir::shutdown", "weir::signals"),
         ("weir::supervisor", "weir_pipeline::host"),
+        ("weir::driver::fill", "weir_pipeline::driver::lanes"),
+        ("weir_pipeline::driver::fill", "weir_pipeline::driver::lanes"),
         ("weir::replay::letters", "weir_pipeline::dead_letters::again"),
     ];
     let added =

@@ -12,7 +12,7 @@ use weir_pipeline::clock::BootClock;
 use weir_pipeline::host::{Host as Process, Outcome, Pipeline, Pipelines};
 use weir_pipeline::lease::{self, Claim, LEASE_PERIOD, Taken, Wait};
 use weir_pipeline::progress::Progress;
-use weir_pipeline::rewind::{NotRewound, set_back};
+use weir_pipeline::rewind::{RewindError, set_back};
 use weir_pipeline::shutdown::{self, Shutdown, Stopper};
 use weir_pipeline::stop::{Stop, Then};
 use weir_protocol::decide::{CannotRewind, rewindable};
@@ -266,9 +266,9 @@ impl Host {
                 world.note(&self.name, || format!("ends: {done:?}"));
                 match done {
                     Ok(found) => world.check_what_is_doubled(&found, to),
-                    Err(NotRewound::Cannot(CannotRewind::Unconfirmed(_))) => world.count(Kind::RewindRefused),
-                    Err(NotRewound::Cannot(why)) => world.fail(None, By::Protocol, why.to_string()),
-                    Err(NotRewound::Stop(stop)) => world.stopped_with(stop.code.text, &stop.message),
+                    Err(RewindError::Cannot(CannotRewind::Unconfirmed(_))) => world.count(Kind::RewindRefused),
+                    Err(RewindError::Cannot(why)) => world.fail(None, By::Protocol, why.to_string()),
+                    Err(RewindError::Stop(stop)) => world.stopped_with(stop.code.text, &stop.message),
                 }
             }
         }

@@ -218,7 +218,13 @@ impl Ledger for HostLedger {
         recorded.await
     }
 
-    async fn sight(&self, _pipeline: &PipelineId, _generation: Generation, _sighting: &[u8], _durable: bool) -> Result<(), LedgerError> {
+    async fn save_sighting(
+        &self,
+        _pipeline: &PipelineId,
+        _generation: Generation,
+        _sighting: &[u8],
+        _durable: bool,
+    ) -> Result<(), LedgerError> {
         Ok(())
     }
 

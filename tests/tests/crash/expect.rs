@@ -114,7 +114,7 @@ impl Point {
             (LedgerStep::Discharge, Some(ledger)) => ledger.debts == usize::from(!done),
             (LedgerStep::RecordAttempt, Some(ledger)) => !ledger.open.is_empty(),
             (LedgerStep::StepDown | LedgerStep::ReleaseLease, Some(ledger)) => ledger.open.is_empty() && ledger.debts == 0,
-            (LedgerStep::Sight, Some(_)) => notes.has_sighting().await.unwrap() == done,
+            (LedgerStep::SaveSighting, Some(_)) => notes.has_sighting().await.unwrap() == done,
             // A heartbeat changes no fact, so only the output after the restart judges this crash.
             (LedgerStep::Heartbeat, Some(_)) => true,
             (LedgerStep::Resolve, Some(_)) => false,

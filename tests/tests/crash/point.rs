@@ -112,7 +112,7 @@ fn ledger(step: LedgerStep) -> &'static [Passed] {
         LedgerStep::RecordAttempt => &[(Scenario::Lost, &[1, 2]), (Scenario::Narrow, &[1, 4]), (Scenario::LostLetters, &[1, 2])],
         // Of a source of files, at the end of its generation at the latest. The ledger must be new,
         // so that it has no earlier sighting.
-        LedgerStep::Sight => &[(Scenario::Window, &[1])],
+        LedgerStep::SaveSighting => &[(Scenario::Window, &[1])],
         LedgerStep::Discharge => &[(Scenario::Leftovers, &[1])],
         LedgerStep::StepDown | LedgerStep::ReleaseLease => &[(Scenario::Run, &[1]), (Scenario::Leftovers, &[1]), (Scenario::Rewind, &[1])],
         LedgerStep::Resolve => &[(Scenario::Resolve, &[1])],

@@ -166,8 +166,8 @@ async fn a_call_that_finds_its_fact_already_there_writes_and_syncs_all_the_same(
         ledger.decide(&decision, &[]).await.unwrap();
         assert!(log() > before, "nothing was written, so nothing was synced");
     }
-    ledger.sight(&pipeline(), Generation(1), b"seen", false).await.unwrap();
+    ledger.save_sighting(&pipeline(), Generation(1), b"seen", false).await.unwrap();
     let before = log();
-    ledger.sight(&pipeline(), Generation(1), b"seen", true).await.unwrap();
+    ledger.save_sighting(&pipeline(), Generation(1), b"seen", true).await.unwrap();
     assert!(log() > before, "nothing was written, so nothing was synced");
 }

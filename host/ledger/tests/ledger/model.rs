@@ -43,7 +43,7 @@ enum Step {
         ahead: u64,
         attempt: u32,
     },
-    Sight {
+    SaveSighting {
         stale_generation: bool,
         durable: bool,
     },
@@ -68,7 +68,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         3 => (any::<Index>(), 2..5_u32, rarely())
             .prop_map(|(lost, attempt, stale_generation)| Step::Replace { lost, attempt, stale_generation }),
         2 => (0..3_u64, 2..5_u32).prop_map(|(ahead, attempt)| Step::Attempt { ahead, attempt }),
-        2 => (rarely(), any::<bool>()).prop_map(|(stale_generation, durable)| Step::Sight { stale_generation, durable }),
+        2 => (rarely(), any::<bool>()).prop_map(|(stale_generation, durable)| Step::SaveSighting { stale_generation, durable }),
         2 => any::<Index>().prop_map(Step::Discharge),
         2 => (any::<Index>(), prop_oneof![Just(Answer::Committed), Just(Answer::Lost)])
             .prop_map(|(label, answer)| Step::Resolve { label, answer }),
@@ -156,8 +156,8 @@ async fn step(ledgers: &[Arc<dyn Ledger>; 2], history: &mut History, step: &Step
                 let attempt = host(ours(false)).attempt(epoch, *attempt);
                 told(ledger.record_attempt(&name, ours(false), &attempt, &[]).await, |()| "recorded".to_owned())
             }
-            Step::Sight { stale_generation, durable } => {
-                let written = ledger.sight(&name, ours(*stale_generation), &history.decisions.len().to_be_bytes(), *durable).await;
+            Step::SaveSighting { stale_generation, durable } => {
+                let written = ledger.save_sighting(&name, ours(*stale_generation), &history.decisions.len().to_be_bytes(), *durable).await;
                 told(written, |()| "seen".to_owned()) + &told(ledger.sighting(&name).await, |sighting| format!("{sighting:?}"))
             }
             Step::Discharge(index) => {

@@ -244,22 +244,22 @@ suite! {
         let ledger = &old.ledger;
         assert_eq!(ledger.sighting(&pipeline()).await.unwrap(), None);
         for (sighting, durable) in [(b"one".as_slice(), false), (b"one", true), (b"two", true), (&[0, 255], false)] {
-            ledger.sight(&pipeline(), Generation(1), sighting, durable).await.unwrap();
+            ledger.save_sighting(&pipeline(), Generation(1), sighting, durable).await.unwrap();
             assert_eq!(ledger.sighting(&pipeline()).await.unwrap().as_deref(), Some(sighting));
         }
         // At the end of a generation, and for the next one.
         ledger.step_down(&pipeline(), Generation(1)).await.unwrap();
-        ledger.sight(&pipeline(), Generation(1), b"last", true).await.unwrap();
+        ledger.save_sighting(&pipeline(), Generation(1), b"last", true).await.unwrap();
         let new = case.start().await;
         for durable in [false, true] {
-            is_fenced(ledger.sight(&pipeline(), Generation(1), b"late", durable).await, 1, 2);
-            is_fenced(ledger.sight(&"other".parse().unwrap(), Generation(1), b"late", durable).await, 1, 0);
+            is_fenced(ledger.save_sighting(&pipeline(), Generation(1), b"late", durable).await, 1, 2);
+            is_fenced(ledger.save_sighting(&"other".parse().unwrap(), Generation(1), b"late", durable).await, 1, 0);
         }
         assert_eq!(new.ledger.sighting(&pipeline()).await.unwrap().as_deref(), Some(b"last".as_slice()));
         assert_eq!(new.ledger.sighting(&"other".parse().unwrap()).await.unwrap(), None);
         // A sighting grows with the number of the source's files.
         let large = vec![7; 9 << 20];
-        new.ledger.sight(&pipeline(), Generation(2), &large, false).await.unwrap();
+        new.ledger.save_sighting(&pipeline(), Generation(2), &large, false).await.unwrap();
         assert!(new.ledger.sighting(&pipeline()).await.unwrap() == Some(large));
     }
 

@@ -10,6 +10,7 @@ use weir_records::Committer;
 
 use super::{Committers, FIRST_PAUSE, LONGEST_PAUSE};
 use crate::clock::{self, Backoff};
+use crate::context::Context;
 use crate::observed::Observed;
 use crate::progress::Publisher;
 use crate::stop::{Stop, Then};
@@ -26,7 +27,7 @@ pub(crate) struct Timers {
 }
 
 impl Timers {
-    pub(crate) fn start(committers: &Committers, progress: &Publisher) -> Self {
+    pub(crate) fn start(Context { committers, progress, .. }: &Context) -> Self {
         let ending = Arc::new(Observed::new(false));
         let ids: BTreeSet<SinkId> =
             committers.sinks.iter().filter(|(_, pool)| pool.sink.exports_timer()).map(|(id, _)| id.clone()).collect();

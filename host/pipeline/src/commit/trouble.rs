@@ -8,11 +8,11 @@ use weir_records::PluginError;
 
 /// The newest error of each sink whose commits fail. Cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Trouble {
+pub(crate) struct CommitErrors {
     errors: Arc<Mutex<BTreeMap<SinkId, (Code, String)>>>,
 }
 
-impl Trouble {
+impl CommitErrors {
     pub(super) fn failed(&self, sink: &SinkId, error: &PluginError) {
         self.lock().insert(sink.clone(), (error.code(), format!("sink {sink} does not commit decided transactions: {error}")));
     }

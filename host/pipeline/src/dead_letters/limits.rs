@@ -40,12 +40,12 @@ pub struct Recent(Arc<Mutex<VecDeque<Part>>>);
 #[derive(Clone, Copy, Debug)]
 struct Part {
     since: Instant,
-    counted: Counted,
+    counted: LetterCount,
 }
 
 /// Records, and how many of them are dead letters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Counted {
+pub(crate) struct LetterCount {
     pub(crate) records: u64,
     pub(crate) letters: u64,
 }
@@ -56,10 +56,10 @@ pub(crate) enum TooMany {
     /// `stop_after`, by this count.
     Count(u64),
     /// `stop_at_share`, by this count.
-    Share(Counted),
+    Share(LetterCount),
 }
 
-impl Counted {
+impl LetterCount {
     /// Counts an epoch. Every sink gets all records, so one sink's count is enough.
     pub(crate) fn of(decision: &Decision) -> Self {
         let mut lanes: BTreeMap<Lane, Self> = BTreeMap::new();
@@ -88,7 +88,7 @@ impl TooMany {
             Self::Count(letters) => {
                 format!("there would be {letters} dead letters within {window}, and `stop_after: {}`", limits.stop_after)
             }
-            Self::Share(Counted { records, letters }) => {
+            Self::Share(LetterCount { records, letters }) => {
                 let share = limits.stop_at_share.unwrap_or_default();
                 format!(
                     "there would be {letters} dead letters among {records} records within {window}, and `stop_at_share: {}.{:02}%`",
@@ -103,7 +103,7 @@ impl TooMany {
 impl Limits {
     /// Checks that deciding the epoch keeps the window within the limits. An epoch without dead
     /// letters always passes.
-    pub(crate) fn allows(&self, epoch: Counted, now: Instant) -> Result<(), TooMany> {
+    pub(crate) fn allows(&self, epoch: LetterCount, now: Instant) -> Result<(), TooMany> {
         if epoch.letters == 0 {
             return Ok(());
         }
@@ -119,21 +119,21 @@ impl Limits {
     }
 
     /// Notes an epoch that was decided.
-    pub(crate) fn decided(&self, epoch: Counted, now: Instant) {
+    pub(crate) fn decided(&self, epoch: LetterCount, now: Instant) {
         self.recent.add(epoch, self.window, now);
     }
 }
 
 impl Recent {
-    fn within(&self, window: Duration, now: Instant) -> Counted {
+    fn within(&self, window: Duration, now: Instant) -> LetterCount {
         let mut parts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         while parts.front().is_some_and(|part| now.saturating_duration_since(part.since) > window) {
             parts.pop_front();
         }
-        parts.iter().fold(Counted::default(), |sum, part| sum.and(part.counted))
+        parts.iter().fold(LetterCount::default(), |sum, part| sum.and(part.counted))
     }
 
-    fn add(&self, epoch: Counted, window: Duration, now: Instant) {
+    fn add(&self, epoch: LetterCount, window: Duration, now: Instant) {
         let mut parts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match parts.back_mut() {
             Some(part) if now.saturating_duration_since(part.since) < window / PARTS => part.counted = part.counted.and(epoch),
@@ -151,8 +151,8 @@ mod tests {
         Limits { stop_after, stop_at_share, window: Duration::from_secs(100), narrow_at_most: 100, recent: Recent::default() }
     }
 
-    fn counted(records: u64, letters: u64) -> Counted {
-        Counted { records, letters }
+    fn counted(records: u64, letters: u64) -> LetterCount {
+        LetterCount { records, letters }
     }
 
     #[test]

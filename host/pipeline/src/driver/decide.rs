@@ -1,62 +1,62 @@
-//! Deciding an epoch whose lanes all stand at the barrier.
+//! Decides an epoch whose lanes all stand at the barrier, and writes confirmations.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
 
-use weir_ledger::Decided;
-use weir_protocol::decide::EpochDraft;
+use tokio::time::Instant;
+use weir_ledger::{Decided, LedgerError};
+use weir_protocol::decide::{EpochDraft, LaneEpoch};
 use weir_protocol::invariants::Event;
-use weir_protocol::{Decision, Durable};
+use weir_protocol::{Confirmation, Decision, Durable, PipelineState, Replacement};
 
-use crate::dead_letters::limits::Counted;
+use crate::context::Context;
+use crate::dead_letters::limits::LetterCount;
 use crate::stop::Stop;
+use crate::window::Window;
 use crate::{ask, clock, dead_letters};
 
-use super::fill::Preparing;
-use super::window::WindowEpoch;
+use super::lanes::Preparing;
 use super::{Driver, out_of_time};
 
-impl Driver<'_> {
-    /// The oldest epoch that is not decided, once every lane stands at its barrier.
-    pub(super) fn next_prepared(&mut self) -> Option<Preparing> {
-        let lanes = self.lanes.count;
-        self.lanes.preparing.pop_front_if(|oldest| oldest.parts.len() == lanes)
-    }
+/// How long a confirmation waits for a decision to carry it.
+const CONFIRMATION_WAIT: Duration = Duration::from_secs(1);
 
+impl Driver<'_> {
     /// Decides and commits the epoch, in the order that the delivery says, or finds that there is
     /// nothing to decide.
-    pub(super) async fn decide(&mut self, prepared: Preparing) -> Result<(), Stop> {
-        let Preparing { epoch, touched, mut parts, window } = prepared;
-        for (split, position) in std::mem::take(&mut self.lanes.beginnings) {
-            if !self.state.positions().contains_key(&split) {
-                parts.entry(self.work.manifest.first_reading_lane()).or_default().positions.entry(split).or_insert(position);
-            }
+    pub(super) async fn decide(&mut self, Preparing { epoch, touched, mut parts }: Preparing) -> Result<(), Stop> {
+        let (context, state) = (self.context.clone(), self.decisions.state());
+        let Context { pipeline, manifest, settings, .. } = &*context;
+        for (split, position) in self.lanes.take_beginnings(state.positions()) {
+            parts.entry(manifest.first_reading_lane()).or_default().positions.entry(split).or_insert(position);
         }
-        let draft = EpochDraft {
-            pipeline: self.work.pipeline,
-            generation: self.work.generation,
-            manifest: &self.work.manifest,
-            state: &self.state,
-            lanes: parts,
-        };
-        let forgettable = match self.state.is_snapshot_due() {
-            true => self.work.source.read().await.forgettable(self.state.positions()),
+        let forgettable = match state.is_snapshot_due() {
+            true => context.replay.source.read().await.forgettable(state.positions()),
             false => BTreeSet::new(),
         };
-        let Some(sealed) = draft.seal_with(&forgettable, window.state)? else {
+        let draft = EpochDraft { pipeline, generation: context.effects.generation, manifest, state, lanes: parts };
+        let Some(sealed) = draft.seal_with(&forgettable, self.window.as_mut().and_then(Window::report))? else {
             // The next one has begun under the number after it.
             return if touched { Err(Stop::internal(format!("nothing has moved in epoch {epoch}"))) } else { Ok(()) };
         };
-        self.tolerate(&sealed)?;
-        let counted = Counted::of(&sealed);
-        let told = self.work.progress.letters(counted.letters).map(|count| {
-            let letters = sealed.prepared().flat_map(|handle| &handle.dead_letters).cloned();
-            (count, dead_letters::shown(letters))
-        });
-        self.deliver(sealed).await?;
-        if let Some((count, first)) = told {
-            tracing::warn!(pipeline = %self.work.pipeline, %epoch, "{count} records became dead letters, such as{first}");
+        let counted = LetterCount::of(&sealed);
+        let shown = || dead_letters::shown(sealed.prepared().flat_map(|handle| &handle.dead_letters).cloned());
+        if let Some(limits) = &settings.dead_letters {
+            limits.allows(counted, clock::now()).map_err(|many| Stop::too_many_letters(&many.told(limits), &shown()))?;
         }
-        if let Some(limits) = &self.work.settings.dead_letters {
+        let told = context.progress.letters(counted.letters).map(|count| (count, shown()));
+        if let Some(decided) = self.deliveries.deliver(sealed, &mut self.decisions).await? {
+            if let Some(window) = &self.window {
+                window.decided(self.decisions.state());
+            }
+            tracing::debug!(%pipeline, %epoch, handles = decided.get().handles.len(), "decided");
+            self.commits.add(decided.permits());
+        }
+        if let Some((count, first)) = told {
+            tracing::warn!(%pipeline, %epoch, "{count} records became dead letters, such as{first}");
+        }
+        if let Some(limits) = &settings.dead_letters {
             limits.decided(counted, clock::now());
         }
         Ok(())
@@ -64,57 +64,99 @@ impl Driver<'_> {
 
     /// Decides where splits begin before they are read. Record ids must be stable from the first
     /// `begin`, because a sink may write them before the first epoch is decided.
-    pub(super) async fn list_beginnings(&mut self) -> Result<(), Stop> {
-        self.lanes.beginnings.retain(|split, _| !self.state.positions().contains_key(split));
-        if self.lanes.beginnings.is_empty() {
+    pub(super) async fn decide_beginnings(&mut self) -> Result<(), Stop> {
+        let positions = self.lanes.take_beginnings(self.decisions.state().positions());
+        if positions.is_empty() {
             return Ok(());
         }
-        let epoch = self.next_epoch();
-        self.decide(Preparing { epoch, touched: true, parts: BTreeMap::new(), window: WindowEpoch::default() }).await
+        let parts = BTreeMap::from([(self.context.manifest.first_reading_lane(), LaneEpoch { positions, ..LaneEpoch::default() })]);
+        self.decide(Preparing { epoch: self.next_epoch(), touched: true, parts }).await
+    }
+}
+
+/// The state that the durable facts give, and the ledger writes that change it.
+pub(super) struct Decisions {
+    context: Arc<Context>,
+    state: PipelineState,
+    /// Confirmations that are not yet in the ledger.
+    unwritten: Vec<Confirmation>,
+    unwritten_since: Instant,
+}
+
+impl Decisions {
+    pub(super) fn new(context: Arc<Context>, state: PipelineState) -> Self {
+        Self { context, state, unwritten: Vec::new(), unwritten_since: clock::now() }
     }
 
-    /// Exactly once: makes the epoch certain to commit.
-    pub(super) async fn decide_first(&mut self, decision: Decision) -> Result<(), Stop> {
-        let decided = self.write(&decision).await?;
-        self.state.apply_decision(&decided)?;
-        self.unwritten.confirmations.clear();
-        self.remove_old_files();
-        let permits = decided.permits();
-        if !permits.is_empty() {
-            self.permits.insert(decision.epoch, permits);
-        }
-        tracing::debug!(pipeline = %self.work.pipeline, epoch = %decision.epoch, handles = decision.handles.len(), "decided");
-        Ok(())
-    }
-
-    /// Stops the pipeline if the decision would exceed a dead-letter limit.
-    fn tolerate(&self, decision: &Decision) -> Result<(), Stop> {
-        let Some(limits) = &self.work.settings.dead_letters else { return Ok(()) };
-        limits.allows(Counted::of(decision), clock::now()).map_err(|many| {
-            let letters = decision.prepared().flat_map(|handle| &handle.dead_letters).cloned();
-            Stop::too_many_letters(&many.told(limits), &dead_letters::shown(letters))
-        })
+    pub(super) fn state(&self) -> &PipelineState {
+        &self.state
     }
 
     /// Sends the decision until its outcome is known. Nothing that it names is aborted meanwhile.
-    pub(super) async fn write(&mut self, decision: &Decision) -> Result<Durable<Decision>, Stop> {
-        self.work.watch.observe(&Event::DecisionSent(decision))?;
-        let (ledger, unwritten) = (&self.work.ledger, &self.unwritten.confirmations);
-        let what = format!("epoch {} of pipeline {} is decided", decision.epoch, self.work.pipeline);
-        let send = || ledger.decide(decision, unwritten);
-        match ask::until_answered_or(&self.work.lease, &what, out_of_time(&self.work.shutdown), send).await? {
-            Some(Ok(Decided::Made(decided))) => {
-                self.work.watch.observe(&Event::DecisionMade(decision))?;
-                let refusals = decision.prepared().flat_map(|handle| &handle.dead_letters).flat_map(|letter| &letter.refusals);
-                self.work.progress.update(|progress| refusals.for_each(|refusal| progress.refused(refusal)));
-                Ok(decided)
+    /// `visible` confirms its transactions that were committed first.
+    pub(super) async fn write(&mut self, decision: &Decision, visible: &[Confirmation]) -> Result<Durable<Decision>, Stop> {
+        let Context { pipeline, ledger, effects, shutdown, progress, .. } = &*self.context;
+        effects.monitor.observe(&Event::DecisionSent(decision))?;
+        self.unwritten.extend_from_slice(visible);
+        let what = format!("epoch {} of pipeline {pipeline} is decided", decision.epoch);
+        let answer =
+            ask::until_answered_or(&effects.lease, &what, out_of_time(shutdown), || ledger.decide(decision, &self.unwritten)).await?;
+        let decided = match answer.ok_or_else(|| Stop::outcome_unknown(decision.epoch))?.map_err(Stop::from_ledger)? {
+            Decided::Made(decided) => decided,
+            Decided::Refused { generation, .. } => {
+                effects.monitor.observe(&Event::DecisionRefused(decision))?;
+                return Err(Stop::fenced(decision.epoch, generation));
             }
-            Some(Ok(Decided::Refused { generation, .. })) => {
-                self.work.watch.observe(&Event::DecisionRefused(decision))?;
-                Err(Stop::fenced(decision.epoch, generation))
-            }
-            Some(Err(error)) => Err(Stop::from_ledger(error)),
-            None => Err(Stop::outcome_unknown(decision.epoch)),
+        };
+        effects.monitor.observe(&Event::DecisionMade(decision))?;
+        let refusals = decision.prepared().flat_map(|handle| &handle.dead_letters).flat_map(|letter| &letter.refusals);
+        progress.update(|progress| refusals.for_each(|refusal| progress.refused(refusal)));
+        self.state.apply_decision(&decided)?;
+        visible.iter().try_for_each(|confirmation| self.state.apply_confirmation(confirmation))?;
+        self.unwritten.clear();
+        Ok(decided)
+    }
+
+    pub(super) fn replaced(&mut self, replacement: &Durable<Replacement>) -> Result<(), Stop> {
+        Ok(self.state.apply_replacement(replacement)?)
+    }
+
+    /// Takes the confirmation of a decided handle.
+    pub(super) fn confirm(&mut self, confirmation: Confirmation) -> Result<(), Stop> {
+        self.state.apply_confirmation(&confirmation)?;
+        self.queue(confirmation);
+        Ok(())
+    }
+
+    /// The next decision carries a confirmation to the ledger, or a separate write does if none
+    /// comes in time.
+    pub(super) fn queue(&mut self, confirmation: Confirmation) {
+        if self.unwritten.is_empty() {
+            self.unwritten_since = clock::now();
         }
+        self.unwritten.push(confirmation);
+    }
+
+    /// When that separate write is due; `None` if the ledger has every confirmation.
+    pub(super) fn confirmations_due(&self) -> Option<Instant> {
+        (!self.unwritten.is_empty()).then_some(self.unwritten_since + CONFIRMATION_WAIT)
+    }
+
+    pub(super) async fn write_confirmations(&mut self) -> Result<(), Stop> {
+        if self.unwritten.is_empty() {
+            return Ok(());
+        }
+        let Context { pipeline, ledger, effects, .. } = &*self.context;
+        match ledger.confirm(pipeline, effects.generation, &self.unwritten).await {
+            Ok(()) => self.unwritten.clear(),
+            // They are only a note that spares the next start some work; a decision or a later try
+            // carries them.
+            Err(LedgerError::Unavailable { message }) => {
+                tracing::warn!(target: "weir_pipeline::driver::settle", %pipeline, %message, "cannot write confirmations yet");
+                self.unwritten_since = clock::now();
+            }
+            Err(error) => return Err(Stop::from_ledger(error)),
+        }
+        Ok(())
     }
 }

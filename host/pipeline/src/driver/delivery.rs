@@ -6,45 +6,50 @@
 //! in order, and a sweep looks back one epoch.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::task::{JoinError, JoinSet};
+use tokio::task::JoinSet;
 use weir_protocol::invariants::Event;
 use weir_protocol::{
-    CommittedFirst, Confirmation, Decision, Epoch, Label, Manifest, PipelineFacts, PipelineId, PipelineState, PreparedHandle, Replacement,
-    RightToCommit as _, Rights, Transaction, UndecidedPermit, Verdict, Withheld,
+    CommittedFirst, Confirmation, Decision, Durable, Epoch, Label, Manifest, PipelineFacts, PipelineId, PipelineState, PreparedHandle,
+    Replacement, RightToCommit as _, Rights, Transaction, UndecidedPermit, Verdict, Withheld,
 };
-
-use super::{CLOSE_WAIT, Driver};
-use crate::commit::{Committers, Fate, Outcome};
-use crate::progress::records_in;
-use crate::stop::Stop;
-use crate::sweep;
 use weir_records::source;
 
+use super::decide::Decisions;
+use super::{CLOSE_WAIT, next_ended};
+use crate::commit::{OnceOutcome, Outcome};
+use crate::context::Context;
+use crate::progress::records_in;
+use crate::repair::{self, RepairCounts};
+use crate::stop::Stop;
+
 /// The result of a task of [`Deliveries`].
-enum Delivered {
+pub(super) enum Delivered {
     /// Under at-least-once: its commit was answered.
     Answered(Outcome),
     /// Under at-least-once: it was lost, and its replacement is prepared.
     Replaced(Box<Replacement>),
     /// Under at-most-once: its commit was made, or has failed.
-    Once(Label, Fate),
+    Once(Label, OnceOutcome),
 }
 
 /// An epoch that is committed by a delivery other than exactly-once.
 pub(super) struct Deliveries {
+    context: Arc<Context>,
     rights: Rights,
     tasks: JoinSet<Result<Delivered, Stop>>,
     /// Under at-least-once: the epoch to decide once it is fully visible.
     undecided: Option<CommittedFirst>,
+    repairs: RepairCounts,
     /// Under at-most-once: decided transactions that await their commit or abort.
     once: BTreeMap<Label, PreparedHandle>,
 }
 
 impl Deliveries {
-    pub(super) fn new(rights: Rights) -> Self {
-        Self { rights, tasks: JoinSet::new(), undecided: None, once: BTreeMap::new() }
+    pub(super) fn new(context: Arc<Context>, rights: Rights) -> Self {
+        Self { context, rights, tasks: JoinSet::new(), undecided: None, repairs: RepairCounts::default(), once: BTreeMap::new() }
     }
 
     /// Is an epoch being committed? The next one is not decided meanwhile.
@@ -57,72 +62,53 @@ impl Deliveries {
         self.undecided.as_ref().map_or(0, CommittedFirst::outstanding) + self.once.len()
     }
 
-    /// The epoch to fill next, counting one that is about to be decided.
-    pub(super) fn next_epoch(&self, state: &PipelineState) -> Epoch {
-        self.undecided.as_ref().map_or(state.head().epoch, CommittedFirst::epoch).next()
+    /// The epoch that is about to be decided.
+    pub(super) fn undecided_epoch(&self) -> Option<Epoch> {
+        self.undecided.as_ref().map(CommittedFirst::epoch)
     }
 
-    fn commit_undecided(&mut self, committers: Committers, permit: UndecidedPermit) {
-        self.tasks.spawn(async move { Ok(Delivered::Answered(committers.commit_undecided(permit).await?)) });
+    /// Decides and commits a sealed epoch, in the order that the delivery says. Under exactly-once
+    /// it only decides, and returns the decision for the caller to commit.
+    pub(super) async fn deliver(&mut self, sealed: Decision, decisions: &mut Decisions) -> Result<Option<Durable<Decision>>, Stop> {
+        match &self.rights {
+            Rights::ExactlyOnce => return decisions.write(&sealed, &[]).await.map(Some),
+            Rights::AtLeastOnce(right) => {
+                let (permits, undecided) = right.commit_first(sealed)?;
+                permits.into_iter().for_each(|permit| self.commit_undecided(permit));
+                self.undecided = Some(undecided);
+                self.decide_if_visible(decisions).await?;
+            }
+            Rights::AtMostOnce(right) => {
+                let (decision, withheld) = right.withhold(sealed)?;
+                self.commit_once(decision, withheld, decisions).await?;
+            }
+        }
+        Ok(None)
+    }
+
+    fn commit_undecided(&mut self, permit: UndecidedPermit) {
+        let context = self.context.clone();
+        self.tasks.spawn(async move { Ok(Delivered::Answered(context.committers.commit_undecided(permit).await?)) });
     }
 
     fn committed_first(&mut self) -> Result<&mut CommittedFirst, Stop> {
         self.undecided.as_mut().ok_or_else(|| Stop::internal("a commit has ended, and no epoch waits for it".to_owned()))
     }
 
-    /// The next commit's end. Pending for ever while there is none.
-    pub(super) async fn next(&mut self) -> Ended {
-        match self.tasks.join_next().await {
-            Some(ended) => Ended(ended),
-            None => std::future::pending().await,
-        }
-    }
-}
-
-/// A commit's end, as [`Driver::delivered`] takes it.
-pub(super) struct Ended(Result<Result<Delivered, Stop>, JoinError>);
-
-impl Driver<'_> {
-    /// Decides and commits a sealed epoch, in the order that the delivery says.
-    pub(super) async fn deliver(&mut self, sealed: Decision) -> Result<(), Stop> {
-        match &self.deliveries.rights {
-            Rights::ExactlyOnce => self.decide_first(sealed).await,
-            Rights::AtLeastOnce(right) => {
-                let (permits, undecided) = right.commit_first(sealed)?;
-                self.commit_first(permits, undecided).await
-            }
-            Rights::AtMostOnce(right) => {
-                let (decision, withheld) = right.withhold(sealed)?;
-                self.commit_once(decision, withheld).await
-            }
-        }
-    }
-
-    /// At least once: commits everything, and decides it when all of it is visible.
-    async fn commit_first(&mut self, permits: Vec<UndecidedPermit>, undecided: CommittedFirst) -> Result<(), Stop> {
-        for permit in permits {
-            self.deliveries.commit_undecided(self.work.committers.clone(), permit);
-        }
-        self.deliveries.undecided = Some(undecided);
-        self.decide_if_visible().await
-    }
-
     /// Aborts an undecided transaction that its target lost or forgot, and prepares its records
     /// again. A restart would repeat the epoch at every sink, and a slow epoch would lose the
     /// transaction each time. So the pipeline restarts only where a repair cannot help.
     fn repair_undecided(&mut self, transaction: &Transaction, has: &str) -> Result<(), Stop> {
-        let restart = Stop::read_again(transaction, has);
+        let (context, restart) = (self.context.clone(), Stop::read_again(transaction, has));
         if !self.repairs.admit(transaction) {
             return Err(restart);
         }
-        tracing::warn!(pipeline = %self.work.pipeline, code = restart.code.text, "{}", restart.message);
-        let (lost, abort) = self.deliveries.committed_first()?.give_up(&transaction.label)?;
-        let (repair, committers, watch) = (self.repairs.repair.clone(), self.work.committers.clone(), self.work.watch.clone());
-        self.deliveries.tasks.spawn(async move {
-            committers.abort(&abort).await?;
-            watch.observe(&Event::Aborted(&lost.transaction.label))?;
-            repair.attempts.aborted(&lost.transaction.label);
-            match repair.prepare(&lost).await {
+        tracing::warn!(pipeline = %context.pipeline, code = restart.code.text, "{}", restart.message);
+        let (lost, abort) = self.committed_first()?.give_up(&transaction.label)?;
+        self.tasks.spawn(async move {
+            context.abort(&abort).await?;
+            context.attempts.aborted(&lost.transaction.label);
+            match repair::prepare(&context, &lost).await {
                 Ok(replacement) => Ok(Delivered::Replaced(Box::new(replacement))),
                 // No decision binds the next generation to these records.
                 Err(stop) if stop.is_change_of_records() => {
@@ -134,120 +120,104 @@ impl Driver<'_> {
         Ok(())
     }
 
-    async fn decide_if_visible(&mut self) -> Result<(), Stop> {
-        let (decision, confirmations) = match self.deliveries.undecided.take().map(CommittedFirst::into_decision) {
-            Some(Ok(decidable)) => decidable,
-            Some(Err(undecided)) => {
-                self.deliveries.undecided = Some(*undecided);
-                return Ok(());
+    async fn decide_if_visible(&mut self, decisions: &mut Decisions) -> Result<(), Stop> {
+        match self.undecided.take().map(CommittedFirst::into_decision) {
+            Some(Ok((decision, confirmations))) => {
+                let Context { pipeline, progress, .. } = &*self.context;
+                self.repairs.keep_from(None);
+                progress.update(|progress| decision.prepared().for_each(|handle| progress.committed(handle)));
+                decisions.write(&decision, &confirmations).await?;
+                tracing::debug!(%pipeline, epoch = %decision.epoch, handles = confirmations.len(), "committed and decided");
             }
-            None => return Ok(()),
-        };
-        self.repairs.made.clear();
-        self.work.progress.update(|progress| decision.prepared().for_each(|handle| progress.committed(handle)));
-        self.unwritten.confirmations.extend(confirmations.clone());
-        let decided = self.write(&decision).await?;
-        self.state.apply_decision(&decided)?;
-        for confirmation in &confirmations {
-            self.state.apply_confirmation(confirmation)?;
+            Some(Err(undecided)) => self.undecided = Some(*undecided),
+            None => {}
         }
-        self.unwritten.confirmations.clear();
-        tracing::debug!(pipeline = %self.work.pipeline, epoch = %decision.epoch, handles = confirmations.len(), "committed and decided");
         Ok(())
     }
 
     /// At most once: decides the positions, and commits everything then, once.
-    async fn commit_once(&mut self, decision: Decision, withheld: Withheld) -> Result<(), Stop> {
-        let decided = self.write(&decision).await?;
-        self.state.apply_decision(&decided)?;
-        self.unwritten.confirmations.clear();
-        for permit in withheld.permits(&decided)? {
-            let committers = self.work.committers.clone();
-            self.deliveries.tasks.spawn(async move {
-                let label = permit.transaction().label.clone();
-                Ok(Delivered::Once(label, committers.commit_once(permit).await?))
-            });
+    async fn commit_once(&mut self, decision: Decision, withheld: Withheld, decisions: &mut Decisions) -> Result<(), Stop> {
+        for permit in withheld.permits(&decisions.write(&decision, &[]).await?)? {
+            let (context, label) = (self.context.clone(), permit.transaction().label.clone());
+            self.tasks.spawn(async move { Ok(Delivered::Once(label, context.committers.commit_once(permit).await?)) });
         }
-        self.deliveries.once.extend(decision.once.iter().map(|once| (once.transaction.label.clone(), once.clone())));
-        tracing::debug!(pipeline = %self.work.pipeline, epoch = %decision.epoch, transactions = decision.once.len(), "decided, to be committed once");
+        let (pipeline, transactions) = (&self.context.pipeline, decision.once.len());
+        tracing::debug!(%pipeline, epoch = %decision.epoch, transactions, "decided, to be committed once");
+        self.once.extend(decision.once.into_iter().map(|once| (once.transaction.label.clone(), once)));
         Ok(())
     }
 
-    /// A commit of [`Deliveries::next`] has ended.
-    pub(super) async fn delivered(&mut self, Ended(ended): Ended) -> Result<(), Stop> {
-        match ended.map_err(|error| Stop::internal(format!("a committer failed: {error}")))?? {
+    /// The end of the next commit or repair. Cancel-safe.
+    pub(super) async fn next(&mut self) -> Result<Delivered, Stop> {
+        next_ended(&mut self.tasks).await?
+    }
+
+    pub(super) async fn take(&mut self, delivered: Delivered, decisions: &mut Decisions) -> Result<(), Stop> {
+        match delivered {
             Delivered::Answered(Outcome::Visible(confirmation)) => {
-                self.work.watch.observe(&Event::Confirmed(&confirmation.label))?;
-                self.deliveries.committed_first()?.confirm(confirmation)?;
-                self.decide_if_visible().await
+                self.context.effects.monitor.observe(&Event::Confirmed(&confirmation.label))?;
+                self.committed_first()?.confirm(confirmation)?;
+                self.decide_if_visible(decisions).await?;
             }
-            Delivered::Answered(Outcome::Lost(transaction)) => self.repair_undecided(&transaction, "has lost"),
-            Delivered::Answered(Outcome::Unknown(transaction)) => self.repair_undecided(&transaction, "no longer remembers"),
+            Delivered::Answered(Outcome::Lost(transaction)) => self.repair_undecided(&transaction, "has lost")?,
+            Delivered::Answered(Outcome::Unknown(transaction)) => self.repair_undecided(&transaction, "no longer remembers")?,
             Delivered::Replaced(replacement) => {
-                let permit = self.deliveries.committed_first()?.replace(*replacement)?;
-                self.deliveries.commit_undecided(self.work.committers.clone(), permit);
-                Ok(())
+                let permit = self.committed_first()?.replace(*replacement)?;
+                self.commit_undecided(permit);
             }
-            Delivered::Once(label, Fate::Visible) => {
-                self.work.watch.observe(&Event::Confirmed(&label))?;
-                if let Some(once) = self.deliveries.once.remove(&label) {
-                    self.work.progress.update(|progress| progress.committed(&once));
+            Delivered::Once(label, OnceOutcome::Visible) => {
+                self.context.effects.monitor.observe(&Event::Confirmed(&label))?;
+                if let Some(once) = self.once.remove(&label) {
+                    self.context.progress.update(|progress| progress.committed(&once));
                     // Saves the next start from asking the target, which may have forgotten the
                     // transaction. A consumer may also have removed its records.
-                    self.note(Confirmation { epoch: once.transaction.epoch, label, verdict: Verdict::Committed });
+                    decisions.queue(Confirmation { epoch: once.transaction.epoch, label, verdict: Verdict::Committed });
                 }
-                Ok(())
             }
-            Delivered::Once(label, Fate::Lost { reason }) => {
-                self.work.watch.observe(&Event::Aborted(&label))?;
-                if let Some(lost) = self.deliveries.once.remove(&label) {
+            Delivered::Once(label, OnceOutcome::Lost { reason }) => {
+                self.context.effects.monitor.observe(&Event::Aborted(&label))?;
+                if let Some(lost) = self.once.remove(&label) {
                     self.tell_lost(&lost, &reason);
                 }
-                Ok(())
             }
         }
+        Ok(())
     }
 
     /// Reports decided records that a sink lost under at-most-once.
     pub(super) fn tell_lost(&self, lost: &PreparedHandle, reason: &str) {
-        let (transaction, slices) = (&lost.transaction, &lost.slices);
-        let records = records_in(lost);
-        if !self.work.progress.lost(&transaction.label, records) {
+        let (Transaction { sink, epoch, label, .. }, slices, records) = (&lost.transaction, &lost.slices, records_in(lost));
+        if !self.context.progress.lost(label, records) {
             return;
         }
         // Do not wait for the lock, which an unresponsive source may hold while it lists splits.
-        let ranges = match self.work.source.try_read() {
+        let ranges = match self.context.replay.source.try_read() {
             Ok(source) => source::describe_slices(source.as_ref(), slices),
             Err(_) => {
                 slices.iter().map(|slice| format!("split {} from record {} on", slice.split, slice.first)).collect::<Vec<_>>().join(", ")
             }
         };
-        tracing::warn!(
-            pipeline = %self.work.pipeline, sink = %transaction.sink, epoch = %transaction.epoch, label = %transaction.label, records, reason,
-            "lost, as at-most-once allows: {ranges}"
-        );
+        tracing::warn!(pipeline = %self.context.pipeline, %sink, %epoch, %label, records, reason, "lost, as at-most-once allows: {ranges}");
     }
 
     /// Ends the running commits. At-most-once commits get time to finish, so that another
     /// transaction's failure does not lose their records. Returns true if one was cut off; the next
     /// generation sweeps it.
-    pub(super) async fn end_deliveries(&mut self) -> bool {
-        let wait = if matches!(self.deliveries.rights, Rights::AtMostOnce(_)) { CLOSE_WAIT } else { Duration::ZERO };
+    pub(super) async fn close(&mut self, decisions: &mut Decisions) -> bool {
+        let wait = if matches!(self.rights, Rights::AtMostOnce(_)) { CLOSE_WAIT } else { Duration::ZERO };
         let all = async {
-            while !self.deliveries.tasks.is_empty() {
-                let ended = self.deliveries.next().await;
-                if let Err(stop) = self.delivered(ended).await {
-                    tracing::warn!(pipeline = %self.work.pipeline, code = stop.code.text, "{}; the next generation finds out what is visible", stop.message);
+            while !self.tasks.is_empty() {
+                let taken = match self.next().await {
+                    Ok(delivered) => self.take(delivered, decisions).await,
+                    Err(stop) => Err(stop),
+                };
+                if let Err(Stop { code, message, .. }) = taken {
+                    tracing::warn!(pipeline = %self.context.pipeline, code = code.text, "{message}; the next generation finds out what is visible");
                 }
             }
         };
         let cut_off = tokio::time::timeout(wait, all).await.is_err();
-        self.deliveries.tasks.shutdown().await;
-        while let Ok(report) = self.sweeping.reports.try_recv() {
-            if let sweep::Report::Lost { once, reason } = report {
-                self.tell_lost(&once, reason);
-            }
-        }
+        self.tasks.shutdown().await;
         cut_off
     }
 }

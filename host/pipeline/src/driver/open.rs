@@ -1,97 +1,46 @@
-//! Opens the source, the state and the writers while owed commits run, so that a slow source or a failing sink
-//! does not delay decided records.
-
-use std::collections::BTreeMap;
+//! Opens the source, the state and the writers while owed commits run, so that a slow source or a
+//! failing sink does not delay decided records.
 
 use tokio::sync::mpsc;
-use tokio::task::JoinError;
-use weir_protocol::{Lane, Manifest, PipelineState, Positions, SinkId, SplitId};
-use weir_records::Writer;
+use tokio::task::JoinSet;
+use weir_protocol::{Lane, PipelineState, Positions, SplitId};
 
-use crate::lane::{self, LaneSetup, Report, Role};
+use crate::context::Context;
+use crate::lane::{Command, LaneSetup, Worker};
 use crate::stop::Stop;
-use crate::window::{self, Merger};
+use crate::window::Window;
 
-use super::fill::LaneHandle;
-use super::window::WindowHandle;
-use super::{Driver, QUEUED_MESSAGES};
-
-/// The initial state of the lanes.
+/// Lanes that run, and have no command yet. Dropping them ends their tasks.
 pub(super) struct Opened {
-    setup: LaneSetup,
-    reports: mpsc::Sender<Report>,
-    /// Where each split goes on.
-    positions: Positions,
-    splits: Vec<SplitId>,
-    /// Where parts of cut files begin that no decision lists yet.
-    beginnings: Positions,
-    /// Indexed by lane.
-    writers: Vec<BTreeMap<SinkId, Writer>>,
-    merger: Option<Merger>,
+    pub(super) tasks: JoinSet<()>,
+    /// For each lane that reads the source.
+    pub(super) commands: Vec<(Lane, mpsc::Sender<Command>)>,
+    pub(super) window: Option<Window>,
+    pub(super) splits: Vec<SplitId>,
+    pub(super) beginnings: Positions,
 }
 
-/// Loads a window's state, discovers the splits and opens every lane's writers. `setup` is that of a
-/// reading lane.
-pub(super) async fn open(
-    setup: LaneSetup,
-    manifest: Manifest,
-    decided: PipelineState,
-    reports: mpsc::Sender<Report>,
-) -> Result<Opened, Stop> {
-    let merger = match &setup.role {
-        Role::Add(window) => Some(window::load(window.clone(), &decided).await?),
-        Role::Copy | Role::Output => window::check_removed(&setup.pipeline, &decided).map(|()| None)?,
-    };
-    let (splits, beginnings) = if matches!(&setup.role, Role::Add(window) if window.step.close_only) {
-        Default::default()
-    } else {
-        let mut source = setup.source.write().await;
-        (source.discover(decided.positions()).await.map_err(Stop::from_discovery)?, source.beginnings())
-    };
-    let mut positions = decided.positions().clone();
-    for (split, begins) in &beginnings {
-        positions.entry(split.clone()).or_insert_with(|| begins.clone());
+/// Discovers the splits, opens every lane's writers and starts the lanes. `setup` is that of the
+/// first lane that reads the source.
+pub(super) async fn open(setup: LaneSetup, decided: PipelineState) -> Result<Opened, Stop> {
+    let (context, mut tasks) = (&setup.context, JoinSet::new());
+    let (mut workers, commands): (Vec<_>, Vec<_>) =
+        (setup.lane.0..context.manifest.lanes).map(|lane| Worker::new(LaneSetup { lane: Lane(lane), ..setup.clone() })).unzip();
+    let window = Window::open(&setup, &decided, &mut workers, &mut tasks).await?;
+    let (splits, beginnings) =
+        if context.settings.reads_source() { discover(context, decided.positions()).await? } else { Default::default() };
+    for worker in &mut workers {
+        worker.open_writers().await?;
     }
-    let mut writers = Vec::new();
-    for lane in (0..manifest.lanes).map(Lane) {
-        let mut of_lane = BTreeMap::new();
-        let is_written = |id: &SinkId| manifest.sink(id).is_none_or(|sink| sink.dead_letters || manifest.feeds(lane, sink));
-        for (id, sink) in setup.sinks.iter().filter(|(id, _)| is_written(id)) {
-            of_lane.insert(id.clone(), sink.open_writer(lane).await.map_err(|error| Stop::from_plugin(id, error))?);
-        }
-        writers.push(of_lane);
+    for worker in workers {
+        tasks.spawn(worker.run(decided.positions().clone().into_iter().chain(beginnings.clone()).collect()));
     }
-    Ok(Opened { setup, reports, positions, splits, beginnings, writers, merger })
+    Ok(Opened { tasks, commands: (setup.lane.0..).map(Lane).zip(commands).collect(), window, splits, beginnings })
 }
 
-impl Driver<'_> {
-    /// Starts the lanes, or ends the generation that they were opened for.
-    pub(super) async fn opened(&mut self, opened: Result<Result<Opened, Stop>, JoinError>) {
-        let opened = opened.map_err(|error| Stop::internal(format!("opening failed: {error}"))).flatten();
-        let Opened { setup, reports, positions, splits, beginnings, writers, merger } = match opened {
-            Ok(opened) => opened,
-            Err(stop) => return self.phase.fail(stop),
-        };
-        let (mut output_lanes, mut tasks) = (Vec::new(), Vec::new());
-        for (lane, writers) in (0..).map(Lane).zip(writers) {
-            let (commands, received) = mpsc::channel(QUEUED_MESSAGES);
-            let setup = LaneSetup { lane, ..setup.clone() };
-            if let Some(replay) = self.repairs.repair.output.clone().filter(|_| lane < self.work.manifest.first_reading_lane()) {
-                let setup = LaneSetup { role: Role::Output, source: replay.source.clone(), replay, ..setup };
-                tasks.push(tokio::spawn(lane::run(setup, Positions::new(), writers, received, reports.clone())));
-                output_lanes.push(commands);
-            } else {
-                let task = tokio::spawn(lane::run(setup, positions.clone(), writers, received, reports.clone()));
-                self.lanes.handles.push(LaneHandle { lane, commands, task, drained: false });
-            }
-        }
-        if let (Some(merger), Role::Add(setup)) = (merger, setup.role) {
-            let (jobs, received) = mpsc::unbounded_channel();
-            tasks.push(tokio::spawn(merger.run(received, output_lanes, reports, self.work.progress.clone())));
-            self.lanes.window = Some(WindowHandle { setup, jobs, tasks });
-        }
-        self.listed(&splits);
-        self.lanes.beginnings = beginnings;
-        self.assign(splits).await;
-    }
+/// The splits that may have records, and the beginnings that no decision lists yet.
+pub(super) async fn discover(context: &Context, decided: &Positions) -> Result<(Vec<SplitId>, Positions), Stop> {
+    let mut source = context.replay.source.write().await;
+    let splits = source.discover(decided).await.map_err(Stop::from_discovery)?;
+    Ok((splits, source.beginnings().into_iter().filter(|(split, _)| !decided.contains_key(split)).collect()))
 }

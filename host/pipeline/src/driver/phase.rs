@@ -1,121 +1,78 @@
-//! The phase of a generation. [`Driver::shown_state`] translates it for `weir status`, the metrics
-//! and the log.
+//! The phase of a generation. `show` translates it for `weir status`, the metrics and the log.
 
 use tokio::time::Instant;
 use weir_protocol::Epoch;
 
 use crate::clock;
-use crate::progress::PipelineState as Shown;
 use crate::stop::Stop;
 
-use super::{COMMIT_GRACE, Driver, Ending};
+use super::{COMMIT_GRACE, Ending};
 
 #[derive(Debug)]
 pub(super) enum Phase {
-    /// Waits for recovery, or because the limit on epochs in flight is reached.
+    /// Until the lanes are open, and earlier generations are committed and swept once. Nothing is
+    /// decided meanwhile, so every unconfirmed transaction is theirs.
+    Recovering,
+    /// Between two epochs. The next one may have to wait for a prepare, a commit or a repair.
     Waiting,
     /// The lanes fill an epoch.
-    Filling(Fill),
+    Filling { epoch: Epoch, since: Instant },
     /// No epoch begins any more.
-    Ending(Farewell),
-}
-
-/// An epoch that the lanes fill.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Fill {
-    pub(super) epoch: Epoch,
-    pub(super) since: Instant,
+    Closing(Closing),
 }
 
 /// How a generation comes to its end.
 #[derive(Debug)]
-pub(super) struct Farewell {
+pub(super) struct Closing {
     /// The result once the running commits have ended. An error means that a decided handle needs
     /// an operator, or that reading or writing is impossible.
     pub(super) outcome: Result<Ending, Stop>,
-    /// The start of the grace period; `None` means no deadline.
-    pub(super) hurried_since: Option<Instant>,
+    /// The end of the grace period, if there is one.
+    pub(super) deadline: Option<Instant>,
     /// An epoch was being filled and will get no barrier.
-    pub(super) leaves_an_epoch: bool,
+    leaves_an_epoch: bool,
 }
 
 impl Phase {
-    /// The epoch that the lanes fill, if they do.
-    pub(super) fn filling(&self) -> Option<Fill> {
-        match self {
-            Phase::Filling(fill) => Some(*fill),
-            Phase::Waiting | Phase::Ending(_) => None,
-        }
+    /// The epoch that the lanes fill, and since when.
+    pub(super) fn filling(&self) -> Option<(Epoch, Instant)> {
+        if let Phase::Filling { epoch, since } = self { Some((*epoch, *since)) } else { None }
     }
 
-    pub(super) fn ending(&self) -> Option<&Farewell> {
-        match self {
-            Phase::Ending(farewell) => Some(farewell),
-            Phase::Waiting | Phase::Filling(_) => None,
-        }
+    pub(super) fn closing(&self) -> Option<&Closing> {
+        if let Phase::Closing(closing) = self { Some(closing) } else { None }
     }
 
-    /// Stops beginning epochs. The first reason and the first start of a grace period are kept.
-    pub(super) fn end(&mut self, ending: Ending, hurried_since: Option<Instant>) {
-        if let Phase::Ending(farewell) = self {
-            farewell.hurried_since = farewell.hurried_since.or(hurried_since);
-        } else {
-            let leaves_an_epoch = self.filling().is_some();
-            *self = Phase::Ending(Farewell { outcome: Ok(ending), hurried_since, leaves_an_epoch });
+    /// Whether an epoch has begun and has had no barrier.
+    pub(super) fn has_open_epoch(&self) -> bool {
+        matches!(self, Phase::Filling { .. } | Phase::Closing(Closing { leaves_an_epoch: true, .. }))
+    }
+
+    /// Stops beginning epochs. The first reason and the earliest deadline are kept.
+    pub(super) fn close(&mut self, ending: Ending, deadline: Option<Instant>) {
+        match self {
+            Phase::Closing(closing) => closing.deadline = closing.deadline.into_iter().chain(deadline).min(),
+            _ => *self = Phase::Closing(Closing { outcome: Ok(ending), deadline, leaves_an_epoch: self.has_open_epoch() }),
         }
     }
 
     /// It cannot go on. Of several reasons the most severe one counts.
     pub(super) fn fail(&mut self, stop: Stop) {
-        self.end(Ending::ShutDown, Some(clock::now()));
-        if let Phase::Ending(farewell) = self {
-            farewell.outcome = Err(match &farewell.outcome {
+        self.close(Ending::ShutDown, Some(clock::now() + COMMIT_GRACE));
+        if let Phase::Closing(closing) = self {
+            closing.outcome = Err(match &closing.outcome {
                 Err(first) => first.clone().more_severe(Some(stop)),
                 Ok(_) => stop,
             });
         }
     }
 
-    /// Ends without a grace period.
-    pub(super) fn end_now(&mut self) {
-        self.end(Ending::ShutDown, None);
-        if let Phase::Ending(farewell) = self {
-            farewell.hurried_since = Some(clock::now() - COMMIT_GRACE);
-        }
-    }
-
-    /// The start of the grace period.
-    pub(super) fn hurried_since(&self) -> Option<Instant> {
-        self.ending().and_then(|farewell| farewell.hurried_since)
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.closing()?.deadline
     }
 
     /// Whether the grace period is over.
-    pub(super) fn is_out_of_patience(&self) -> bool {
-        self.hurried_since().is_some_and(|since| clock::now().duration_since(since) >= COMMIT_GRACE)
-    }
-}
-
-impl Driver<'_> {
-    /// The phase as operators see it.
-    pub(super) fn shown_state(&self) -> Shown {
-        let has_lanes = !self.lanes.handles.is_empty();
-        match &self.phase {
-            Phase::Ending(farewell) if self.work.settles_only() || farewell.outcome.is_err() => {
-                if self.work.shutdown.asked() {
-                    Shown::Stopping
-                } else {
-                    Shown::Recovering
-                }
-            }
-            Phase::Ending(_) => Shown::Stopping,
-            Phase::Filling(_) if !self.work.bounded && self.lanes.are_drained() => {
-                self.work.committers.trouble.first().map_or(Shown::Idle, |_| Shown::Stalled)
-            }
-            Phase::Filling(_) => Shown::Running,
-            Phase::Waiting if self.lanes.has_prepared() => Shown::Stalled,
-            Phase::Waiting if !self.lanes.preparing.is_empty() || self.may_fill() => Shown::Running,
-            Phase::Waiting if self.recovered() && has_lanes => Shown::Stalled,
-            Phase::Waiting => Shown::Recovering,
-        }
+    pub(super) fn is_overdue(&self) -> bool {
+        self.deadline().is_some_and(|deadline| clock::now() >= deadline)
     }
 }

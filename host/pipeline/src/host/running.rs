@@ -2,7 +2,7 @@
 //!
 //! A changed pipeline finishes its epoch, ends, and starts again from the ledger, as it does in a
 //! restart of the host. Two rules keep that safe. The new supervisor starts only after the old one
-//! has ended. And it inherits the old one's [`Gone`], so that its sweep still waits for late
+//! has ended. And it inherits the old one's [`QuietTimes`], so that its sweep still waits for late
 //! requests.
 
 use std::collections::BTreeMap;
@@ -19,19 +19,19 @@ use crate::progress::{PipelineState, Publisher};
 use crate::shutdown::{self, Shutdown, Stopper};
 use crate::stop::{Stop, Then};
 use crate::supervisor::Supervisor;
-use crate::sweep::Gone;
+use crate::sweep::QuietTimes;
 
 pub(super) struct Running<'a> {
     host: &'a Host,
     lease: Lease,
     /// For a pipeline that has not run in this process.
-    first_gone: Gone,
+    first_gone: QuietTimes,
     /// For one that has.
-    gone: BTreeMap<PipelineId, Gone>,
+    gone: BTreeMap<PipelineId, QuietTimes>,
     unused_for: Option<Duration>,
     configured: Pipelines,
     states: BTreeMap<PipelineId, State>,
-    tasks: JoinSet<(PipelineId, Gone, Result<Ending, Stop>)>,
+    tasks: JoinSet<(PipelineId, QuietTimes, Result<Ending, Stop>)>,
 }
 
 enum State {
@@ -45,7 +45,7 @@ impl<'a> Running<'a> {
     pub(super) fn new(
         host: &'a Host,
         lease: Lease,
-        first_gone: Gone,
+        first_gone: QuietTimes,
         unused_for: Option<Duration>,
         stopped: Vec<(PipelineId, Stop)>,
     ) -> Self {
@@ -157,7 +157,7 @@ impl<'a> Running<'a> {
         let gone = self.gone.remove(&id);
         let supervisor = Supervisor {
             publisher,
-            desk: self.host.checkpoints.desk(&id),
+            requests: self.host.checkpoints.receiver(&id),
             unused_for: self.unused_for.filter(|_| gone.is_none() && !self.host.ledger.is_vouched_for(&id)),
             gone: gone.unwrap_or_else(|| self.first_gone.clone()),
             id,

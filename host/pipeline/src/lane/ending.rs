@@ -5,21 +5,21 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use tokio::sync::mpsc;
 use tokio::task::{AbortHandle, JoinError, JoinSet};
+use weir_protocol::SinkId;
 use weir_protocol::decide::LaneEpoch;
-use weir_protocol::{PreparedHandle, SinkId};
 use weir_records::Writer;
 
-use super::narrow::{Narrowing, Refused};
-use super::part::Part;
-use super::write::{self, Prepared, Writing};
+use super::narrow::RefusalSearch;
+use super::part::EpochPart;
+use super::write::{self, Prepared, WriterState};
 use super::{LaneSetup, Report};
 use crate::dead_letters;
 use crate::stop::Stop;
 
 /// The epoch that is being ended, if one is, and the writers that are not in use.
-pub(super) struct Endings {
+#[derive(Default)]
+pub(super) struct Preparer {
     /// At most one task. Cancelling the lane cancels it too.
     task: JoinSet<(Writers, Result<(), Stop>)>,
     handle: Option<AbortHandle>,
@@ -29,29 +29,25 @@ pub(super) struct Endings {
     spare: BTreeMap<SinkId, Writer>,
     /// The one that gets the dead letters; absent while an epoch is being ended, or without dead
     /// letters.
-    letter_writer: Option<Writer>,
+    pub(super) letter_writer: Option<(SinkId, Writer)>,
 }
 
 /// The writers of an epoch that is being ended.
 struct Writers {
-    writing: BTreeMap<SinkId, Writing>,
-    letter_writer: Option<Writer>,
+    writing: BTreeMap<SinkId, WriterState>,
+    letter_writer: Option<(SinkId, Writer)>,
 }
 
-/// How it ended, as [`Endings::take_back`] takes it.
-pub(super) struct Ended(Result<(Writers, Result<(), Stop>), JoinError>);
+/// How it ended, as [`Preparer::take_back`] takes it.
+pub(super) struct PrepareResult(Result<(Writers, Result<(), Stop>), JoinError>);
 
-impl Endings {
-    pub(super) fn new(letter_writer: Option<Writer>) -> Self {
-        Self { task: JoinSet::new(), handle: None, given_up: Arc::default(), spare: BTreeMap::new(), letter_writer }
-    }
-
+impl Preparer {
     /// Begins to end an epoch. The driver is told when every sink has prepared its part.
-    pub(super) fn begin(&mut self, setup: Arc<LaneSetup>, part: Part, writing: BTreeMap<SinkId, Writing>, reports: mpsc::Sender<Report>) {
+    pub(super) fn begin(&mut self, setup: Arc<LaneSetup>, part: EpochPart, writing: BTreeMap<SinkId, WriterState>) {
         let mut writers = Writers { writing, letter_writer: self.letter_writer.take() };
         let given_up = self.given_up.clone();
         self.handle = Some(self.task.spawn(async move {
-            let ended = end(&setup, part, &mut writers, &given_up, &reports).await;
+            let ended = end(&setup, part, &mut writers, &given_up).await;
             (writers, ended)
         }));
     }
@@ -67,22 +63,22 @@ impl Endings {
     }
 
     /// Its end. Pending for ever while there is none. May be dropped and called again.
-    pub(super) async fn next(&mut self) -> Ended {
+    pub(super) async fn next(&mut self) -> PrepareResult {
         match self.task.join_next().await {
-            Some(ended) => Ended(ended),
+            Some(ended) => PrepareResult(ended),
             None => std::future::pending().await,
         }
     }
 
     /// Takes the writers back; closes them if it failed.
-    pub(super) async fn take_back(&mut self, Ended(ended): Ended) -> Result<BTreeMap<SinkId, Writer>, Stop> {
+    pub(super) async fn take_back(&mut self, PrepareResult(ended): PrepareResult) -> Result<BTreeMap<SinkId, Writer>, Stop> {
         self.handle = None;
         let (writers, ended) = ended.map_err(|error| Stop::internal(format!("the end of an epoch failed: {error}")))?;
         self.letter_writer = writers.letter_writer;
         let mut idle = BTreeMap::new();
         for (id, writing) in writers.writing {
             match writing {
-                Writing::Idle(writer) if ended.is_ok() => {
+                WriterState::Idle(writer) if ended.is_ok() => {
                     idle.insert(id, writer);
                 }
                 other => other.close(&id).await,
@@ -109,29 +105,20 @@ impl Endings {
                 Err(stop) => tracing::debug!(lane = %setup.lane, code = stop.code.text, "the epoch before failed, too: {}", stop.message),
             }
         }
-        for (sink, writer) in self.take_spare() {
+        for (sink, writer) in self.take_spare().into_iter().chain(self.letter_writer.take()) {
             write::close(&sink, writer.close().await);
-        }
-        if let (Some(writer), Some(letters)) = (self.letter_writer.take(), &setup.dead_letters) {
-            write::close(&letters.sink, writer.close().await);
         }
     }
 }
 
 /// Prepares what was written at every sink, all at the same time; then looks for the records that a
 /// target refuses without saying which, and prepares the dead letters.
-async fn end(
-    setup: &LaneSetup,
-    mut part: Part,
-    writers: &mut Writers,
-    given_up: &AtomicBool,
-    reports: &mpsc::Sender<Report>,
-) -> Result<(), Stop> {
-    let read = part.noted.slices();
+async fn end(setup: &LaneSetup, mut part: EpochPart, writers: &mut Writers, given_up: &AtomicBool) -> Result<(), Stop> {
+    let read = part.log.slices();
     let mut prepared = BTreeMap::new();
     let mut calls = Vec::new();
     for (id, writing) in &mut writers.writing {
-        let taken = std::mem::replace(writing, Writing::Gone);
+        let taken = std::mem::replace(writing, WriterState::Gone);
         calls.push(write::precommit(setup, id.clone(), taken, &read));
     }
     let answers = futures_util::future::join_all(calls).await;
@@ -151,32 +138,16 @@ async fn end(
         return Err(stop);
     }
     for (id, refused) in refused {
-        let (writer, handle) = narrow(setup, &mut part, &id, refused, given_up).await?;
-        writers.writing.insert(id.clone(), Writing::Idle(writer));
+        let (writer, handle) = RefusalSearch::new(setup, &id, &mut part, given_up, &refused).run(refused).await?;
+        part.tell_letters(setup);
+        writers.writing.insert(id.clone(), WriterState::Idle(writer));
         prepared.extend(handle.map(|handle| (id, handle)));
     }
     for (id, handle) in &mut prepared {
         handle.rejected = part.letters.rejected_by(id);
     }
     prepared.extend(dead_letters::prepare(setup, &part, &read, &mut writers.letter_writer).await?);
-    let Part { epoch, positions, .. } = part;
-    // The report is not needed if the driver has ended.
-    let _ = reports.send(Report::AtBarrier(setup.lane, epoch, LaneEpoch { positions, read, prepared })).await;
+    let EpochPart { epoch, positions, .. } = part;
+    let _ = setup.reports.send(Report::AtBarrier(setup.lane, epoch, LaneEpoch { positions, read, prepared })).await;
     Ok(())
-}
-
-/// Looks for the records that a sink's target refuses without saying which.
-async fn narrow(
-    setup: &LaneSetup,
-    part: &mut Part,
-    id: &SinkId,
-    refused: Refused,
-    given_up: &AtomicBool,
-) -> Result<(Writer, Option<PreparedHandle>), Stop> {
-    let unknown = || Stop::internal(format!("sink {id} is unknown, or there is no sink for dead letters"));
-    let (Some(sink), Some(config)) = (setup.sinks.get(id), &setup.dead_letters) else { return Err(unknown()) };
-    let narrowing = Narrowing::new((setup, config), sink.clone(), part, given_up, &refused);
-    let found = narrowing.run(refused).await?;
-    part.tell_letters(setup);
-    Ok(found)
 }

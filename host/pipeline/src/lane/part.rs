@@ -1,55 +1,48 @@
 //! A lane's part of one epoch: its positions, slices and dead letters.
 
-use std::sync::atomic::Ordering;
-
 use weir_protocol::{Epoch, Position, Positions, SplitId};
 
-use super::noted::{Noted, Reading, Start};
-use super::{LaneSetup, Role};
+use super::LaneSetup;
+use super::read_log::{ReadLog, Reading, TurnStart};
 use crate::dead_letters::{Letters, Value};
 use crate::stop::Stop;
 use weir_records::source::Undecodable;
 
 /// One lane's part of an epoch.
-pub(crate) struct Part {
+pub(crate) struct EpochPart {
     pub(crate) epoch: Epoch,
     /// The new position of each split that moved.
     pub(super) positions: Positions,
-    pub(super) noted: Noted,
+    pub(super) log: ReadLog,
     pub(crate) letters: Letters,
     /// The number of dead letters already reported to the driver.
     counted_letters: usize,
 }
 
-impl Part {
+impl EpochPart {
     /// Nothing has been read yet.
     pub(super) fn new(epoch: Epoch) -> Self {
-        Self { epoch, positions: Positions::new(), noted: Noted::default(), letters: Letters::default(), counted_letters: 0 }
+        Self { epoch, positions: Positions::new(), log: ReadLog::default(), letters: Letters::default(), counted_letters: 0 }
     }
 
     /// Notes where a split goes on.
     pub(super) fn moved(&mut self, split: &SplitId, to: &Position) {
         self.positions.insert(split.clone(), to.clone());
-        self.noted.moved(split, to);
+        self.log.moved(split, to);
     }
 
     pub(super) fn note(&mut self, setup: &LaneSetup, reading: Reading<'_>) {
         let (records, bytes) = (reading.records, reading.bytes.len() as u64);
-        let begins_a_slice = self.noted.add(reading);
-        // The counters belong to the source's records, which are in the next epoch by now.
-        if matches!(setup.role, Role::Output) {
-            return;
+        let begins_a_slice = self.log.add(reading);
+        if setup.fills_epoch {
+            setup.counts.add(records, bytes, begins_a_slice);
         }
-        if begins_a_slice {
-            setup.counts.slices.fetch_add(1, Ordering::Relaxed);
-        }
-        setup.counts.add(records, bytes);
     }
 
     /// Takes a record that the source cannot decode.
-    pub(super) fn take_undecodable(&mut self, setup: &LaneSetup, bad: Undecodable, start: &Start) -> Result<(), Stop> {
+    pub(super) fn take_undecodable(&mut self, setup: &LaneSetup, bad: Undecodable, start: &TurnStart) -> Result<(), Stop> {
         let Undecodable { split, record, bytes, is_cut, error, .. } = bad;
-        if setup.dead_letters.is_none() {
+        if setup.context.settings.dead_letters.is_none() {
             return Err(Stop::from_source(&split, error).without_dead_letters());
         }
         setup.counts.touch(self.epoch);
@@ -62,7 +55,7 @@ impl Part {
     /// Notifies the driver when dead letters fill the epoch. Fails if they alone exceed
     /// `stop_after`.
     pub(super) fn count_letters(&mut self, setup: &LaneSetup) -> Result<(), Stop> {
-        let Some(config) = &setup.dead_letters else { return Ok(()) };
+        let Some(config) = &setup.context.settings.dead_letters else { return Ok(()) };
         if self.letters.len() as u64 > config.stop_after {
             let what = format!("{} dead letters in one epoch, and `stop_after: {}`", self.letters.len(), config.stop_after);
             return Err(Stop::too_many_letters(&what, &self.letters.shown(None)));
@@ -77,7 +70,7 @@ impl Part {
     /// Adds the new dead letters to the shared counter.
     pub(super) fn tell_letters(&mut self, setup: &LaneSetup) {
         let more = self.letters.len().saturating_sub(self.counted_letters) as u64;
-        setup.counts.all_letters.fetch_add(more, Ordering::Relaxed);
+        setup.counts.add_letters(more);
         self.counted_letters = self.letters.len();
     }
 }

@@ -11,9 +11,9 @@ pub(super) struct Search {
     /// Records excluded from further attempts.
     out: BTreeSet<u64>,
     /// Ranges to be looked at, the next one last.
-    pending: Vec<(Range<u64>, Known)>,
+    pending: Vec<(Range<u64>, Finding)>,
     /// The current attempt.
-    asked: Option<Asked>,
+    asked: Option<Trial>,
     /// Whether everything that is left was tried after the first record that was found.
     tried_early: bool,
     try_early: bool,
@@ -22,7 +22,7 @@ pub(super) struct Search {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Known {
+enum Finding {
     Nothing,
     /// It must hold a refused record, because the other half was accepted.
     Bad,
@@ -31,7 +31,7 @@ enum Known {
 }
 
 #[derive(Debug)]
-enum Asked {
+enum Trial {
     Range(Range<u64>),
     /// The first half of a range that is refused. The second is what is left of it.
     Half(Range<u64>, Range<u64>),
@@ -57,7 +57,7 @@ impl Search {
     /// with the message `words`.
     pub(super) fn new(records: u64, out: BTreeSet<u64>, among: u64, words: String) -> Self {
         let among = among.min(records);
-        let pending = vec![(among..records, Known::Nothing), (0..among, Known::Refused(words))];
+        let pending = vec![(among..records, Finding::Nothing), (0..among, Finding::Refused(words))];
         Self { all: 0..records, out, pending, asked: None, tried_early: false, try_early: false, found: 0 }
     }
 
@@ -69,21 +69,21 @@ impl Search {
     /// The next step. Report the result of the previous one first.
     pub(super) fn next(&mut self) -> Next {
         if std::mem::take(&mut self.try_early) && self.left(&self.all) > 0 {
-            self.asked = Some(Asked::AllEarly);
+            self.asked = Some(Trial::AllEarly);
             return Next::All;
         }
         while let Some((range, known)) = self.pending.pop() {
             match (self.left(&range), known) {
                 (0, _) => {}
-                (1, Known::Refused(words)) => return Next::Condemn(range, words),
-                (1, _) | (_, Known::Nothing) => {
-                    self.asked = Some(Asked::Range(range.clone()));
+                (1, Finding::Refused(words)) => return Next::Condemn(range, words),
+                (1, _) | (_, Finding::Nothing) => {
+                    self.asked = Some(Trial::Range(range.clone()));
                     return Next::Probe(range);
                 }
-                (left, Known::Bad | Known::Refused(_)) => {
+                (left, Finding::Bad | Finding::Refused(_)) => {
                     let middle = self.cut(&range, left / 2);
                     let first = range.start..middle;
-                    self.asked = Some(Asked::Half(first.clone(), middle..range.end));
+                    self.asked = Some(Trial::Half(first.clone(), middle..range.end));
                     return Next::Probe(first);
                 }
             }
@@ -91,7 +91,7 @@ impl Search {
         if self.left(&self.all) == 0 {
             return Next::Nothing;
         }
-        self.asked = Some(Asked::All);
+        self.asked = Some(Trial::All);
         Next::All
     }
 
@@ -99,8 +99,8 @@ impl Search {
     pub(super) fn taken(&mut self) {
         match self.asked.take() {
             // So a refused record is in the second half.
-            Some(Asked::Half(_, second)) => self.pending.push((second, Known::Bad)),
-            Some(Asked::Range(_) | Asked::AllEarly | Asked::All) | None => {}
+            Some(Trial::Half(_, second)) => self.pending.push((second, Finding::Bad)),
+            Some(Trial::Range(_) | Trial::AllEarly | Trial::All) | None => {}
         }
     }
 
@@ -108,13 +108,13 @@ impl Search {
     /// target accepts the parts but refuses the whole.
     pub(super) fn refused(&mut self, words: String) -> Option<String> {
         match self.asked.take() {
-            Some(Asked::Range(range)) => self.pending.push((range, Known::Refused(words))),
-            Some(Asked::Half(first, second)) => self.pending.extend([(second, Known::Nothing), (first, Known::Refused(words))]),
-            Some(Asked::AllEarly) | None => {}
-            Some(Asked::All) if self.found == 0 => return Some(words),
-            Some(Asked::All) => {
+            Some(Trial::Range(range)) => self.pending.push((range, Finding::Refused(words))),
+            Some(Trial::Half(first, second)) => self.pending.extend([(second, Finding::Nothing), (first, Finding::Refused(words))]),
+            Some(Trial::AllEarly) | None => {}
+            Some(Trial::All) if self.found == 0 => return Some(words),
+            Some(Trial::All) => {
                 self.found = 0;
-                self.pending.push((self.all.clone(), Known::Refused(words)));
+                self.pending.push((self.all.clone(), Finding::Refused(words)));
             }
         }
         None
@@ -232,7 +232,7 @@ mod tests {
         while let Next::Probe(_) = search.next() {
             search.taken();
         }
-        assert!(matches!(search.asked, Some(Asked::All)));
+        assert!(matches!(search.asked, Some(Trial::All)));
         assert_eq!(search.refused("never".to_owned()), Some("never".to_owned()));
     }
 

@@ -8,13 +8,13 @@ use weir_records::{Batch, OpenWriter, PluginError, Rejection, Writer, codes};
 
 use super::LaneSetup;
 use super::narrow::Refused;
-use super::noted::Start;
+use super::read_log::TurnStart;
 use crate::effect::{EffectError, Fill};
 use crate::endpoints::Sink;
 use crate::stop::Stop;
 
 /// A sink's writer in this lane.
-pub(crate) enum Writing {
+pub(crate) enum WriterState {
     /// None is open yet: the epoch has no record so far, or the one before is still being prepared.
     Unopened,
     Idle(Writer),
@@ -29,16 +29,16 @@ pub(crate) enum Writing {
 /// A sink's result at the barrier.
 pub(crate) enum Prepared {
     /// Everything is prepared, if there was anything. The writer serves the next epoch.
-    All(Box<Writing>, Option<Box<PreparedHandle>>),
+    All(Box<WriterState>, Option<Box<PreparedHandle>>),
     Refused(Refused),
 }
 
-impl Writing {
+impl WriterState {
     pub(crate) async fn close(self, sink: &SinkId) {
         match self {
-            Writing::Idle(writer) => close(sink, writer.close().await),
-            Writing::Open(_, writer) => close(sink, writer.close().await),
-            Writing::Unopened | Writing::Refused(_) | Writing::Gone => {}
+            WriterState::Idle(writer) => close(sink, writer.close().await),
+            WriterState::Open(_, writer) => close(sink, writer.close().await),
+            WriterState::Unopened | WriterState::Refused(_) | WriterState::Gone => {}
         }
     }
 }
@@ -49,14 +49,14 @@ pub(super) struct Invoke<'a> {
     pub(super) epoch: Epoch,
     pub(super) batch: &'a Batch,
     /// The start of the turn that read the batch.
-    pub(super) start: &'a Start,
+    pub(super) start: &'a TurnStart,
     /// How many records of the epoch were read before it.
     pub(super) read: u64,
 }
 
 impl Invoke<'_> {
     /// Writes it to all sinks at the same time, and gives the records that each rejects.
-    pub(super) async fn all(&self, sinks: &mut BTreeMap<SinkId, Writing>) -> Result<Vec<(SinkId, Rejection)>, Stop> {
+    pub(super) async fn all(&self, sinks: &mut BTreeMap<SinkId, WriterState>) -> Result<Vec<(SinkId, Rejection)>, Stop> {
         if sinks.len() == 1
             && let Some((id, writing)) = sinks.iter_mut().next()
         {
@@ -78,39 +78,39 @@ impl Invoke<'_> {
 
     /// The rare paths are boxed: they would make the future of every batch large, and costly to
     /// move.
-    async fn one(&self, id: &SinkId, writing: &mut Writing) -> Result<Vec<(SinkId, Rejection)>, Stop> {
-        if !matches!(writing, Writing::Open(..) | Writing::Refused(_)) {
+    async fn one(&self, id: &SinkId, writing: &mut WriterState) -> Result<Vec<(SinkId, Rejection)>, Stop> {
+        if !matches!(writing, WriterState::Open(..) | WriterState::Refused(_)) {
             Box::pin(self.begin(id, writing)).await?;
         }
-        let Writing::Open(_, writer) = writing else { return Ok(Vec::new()) };
-        match self.setup.effects.invoke(Fill::Epoch, writer, self.batch).await {
+        let WriterState::Open(_, writer) = writing else { return Ok(Vec::new()) };
+        match self.setup.context.effects.invoke(Fill::Epoch, writer, self.batch).await {
             Ok(rejected) => Ok(rejected.into_iter().map(|rejection| (id.clone(), rejection)).collect()),
             Err(error) => Box::pin(self.failed(id, writing, error)).await.map(|()| Vec::new()),
         }
     }
 
-    async fn begin(&self, id: &SinkId, writing: &mut Writing) -> Result<(), Stop> {
-        let writer = match std::mem::replace(writing, Writing::Gone) {
-            Writing::Idle(writer) => writer,
-            Writing::Unopened => open(self.setup, id).await?,
-            Writing::Open(..) | Writing::Refused(_) | Writing::Gone => return Err(no_writer(id)),
+    async fn begin(&self, id: &SinkId, writing: &mut WriterState) -> Result<(), Stop> {
+        let writer = match std::mem::replace(writing, WriterState::Gone) {
+            WriterState::Idle(writer) => writer,
+            WriterState::Unopened => open(self.setup, id).await?,
+            WriterState::Open(..) | WriterState::Refused(_) | WriterState::Gone => return Err(no_writer(id)),
         };
         let (transaction, writer) = begin(self.setup, id, self.epoch, writer).await?;
-        *writing = Writing::Open(transaction, writer);
+        *writing = WriterState::Open(transaction, writer);
         Ok(())
     }
 
     /// Closes the writer of a failed call. The lane goes on if the bad records can be looked for at
     /// the barrier.
-    async fn failed(&self, id: &SinkId, writing: &mut Writing, error: EffectError) -> Result<(), Stop> {
+    async fn failed(&self, id: &SinkId, writing: &mut WriterState, error: EffectError) -> Result<(), Stop> {
         let Self { setup, batch, start, read, .. } = self;
-        let Writing::Open(transaction, writer) = std::mem::replace(writing, Writing::Gone) else { return Err(no_writer(id)) };
+        let WriterState::Open(transaction, writer) = std::mem::replace(writing, WriterState::Gone) else { return Err(no_writer(id)) };
         close(id, writer.close().await);
         let Some(words) = bad_data(setup, &error) else {
             let records = (batch.first + u64::from(batch.count)).saturating_sub(start.record);
             return Err(error.stop(id).about(&range(setup, &batch.split, &start.position, start.record, records).await));
         };
-        *writing = Writing::Refused(Refused { transaction, words, among: read + u64::from(batch.count) });
+        *writing = WriterState::Refused(Refused { transaction, words, among: read + u64::from(batch.count) });
         Ok(())
     }
 }
@@ -121,32 +121,30 @@ fn no_writer(id: &SinkId) -> Stop {
 
 /// Opens another writer of a sink.
 async fn open(setup: &LaneSetup, id: &SinkId) -> Result<Writer, Stop> {
-    let sink = setup.sinks.get(id).ok_or_else(|| Stop::internal(format!("sink {id} is unknown")))?;
-    setup.effects.lease.ready().await.map_err(Stop::from_lease)?;
-    sink.open_writer(setup.lane).await.map_err(|error| Stop::from_plugin(id, error))
+    setup.context.effects.lease.ready().await.map_err(Stop::from_lease)?;
+    setup.context.open_writer(id, setup.lane).await
 }
 
 /// Begins a sink's transaction in the epoch.
 pub(crate) async fn begin(setup: &LaneSetup, id: &SinkId, epoch: Epoch, writer: Writer) -> Result<(Transaction, OpenWriter), Stop> {
-    let transaction = setup.labels.transaction(id, setup.effects.generation, epoch, setup.lane, Attempt::FIRST)?;
-    let begun = setup.effects.begin(Fill::Epoch, writer, &transaction, Attempt::FIRST).await;
+    let transaction = setup.context.labels.transaction(id, setup.context.effects.generation, epoch, setup.lane, Attempt::FIRST)?;
+    let begun = setup.context.effects.begin(Fill::Epoch, writer, &transaction, Attempt::FIRST).await;
     Ok((transaction, begun.map_err(|error| error.stop(id))?))
 }
 
 /// Prepares one sink's transaction, if it has one. `read` is all that was read.
-pub(crate) async fn precommit(setup: &LaneSetup, id: SinkId, writing: Writing, read: &[Slice]) -> (SinkId, Result<Prepared, Stop>) {
+pub(crate) async fn precommit(setup: &LaneSetup, id: SinkId, writing: WriterState, read: &[Slice]) -> (SinkId, Result<Prepared, Stop>) {
     let done = async {
         let (transaction, writer) = match writing {
-            nothing @ (Writing::Unopened | Writing::Idle(_)) => return Ok(Prepared::All(Box::new(nothing), None)),
-            Writing::Open(transaction, writer) => (transaction, writer),
-            Writing::Refused(refused) => return Ok(Prepared::Refused(refused)),
-            Writing::Gone => return Err(no_writer(&id)),
+            nothing @ (WriterState::Unopened | WriterState::Idle(_)) => return Ok(Prepared::All(Box::new(nothing), None)),
+            WriterState::Open(transaction, writer) => (transaction, writer),
+            WriterState::Refused(refused) => return Ok(Prepared::Refused(refused)),
+            WriterState::Gone => return Err(no_writer(&id)),
         };
-        let error = match setup.effects.precommit(Fill::Epoch, writer).await {
+        let error = match setup.context.effects.precommit(Fill::Epoch, writer).await {
             Ok((writer, prepared)) => {
-                let sink = setup.sinks.get(&id).ok_or_else(|| Stop::internal(format!("sink {id} is unknown")))?;
-                let handle = handle(sink.as_ref(), transaction, prepared, read.to_vec());
-                return Ok(Prepared::All(Box::new(Writing::Idle(writer)), Some(Box::new(handle))));
+                let handle = handle(setup.context.sink(&id)?, transaction, prepared, read.to_vec());
+                return Ok(Prepared::All(Box::new(WriterState::Idle(writer)), Some(Box::new(handle))));
             }
             Err(error) => error,
         };
@@ -175,7 +173,7 @@ pub(crate) fn handle(sink: &dyn Sink, transaction: Transaction, prepared: weir_r
 /// The target's message, if the error is `bad-data` and the pipeline has a dead-letter sink.
 fn bad_data(setup: &LaneSetup, error: &EffectError) -> Option<String> {
     match error {
-        EffectError::Plugin(error) if error.code() == codes::PLUGIN_BAD_DATA && setup.dead_letters.is_some() => {
+        EffectError::Plugin(error) if error.code() == codes::PLUGIN_BAD_DATA && setup.context.settings.dead_letters.is_some() => {
             Some(error.message().to_owned())
         }
         EffectError::Plugin(_) | EffectError::Forbidden(_) => None,
@@ -206,7 +204,7 @@ pub(crate) async fn ranges(setup: &LaneSetup, read: &[Slice]) -> String {
 }
 
 async fn range(setup: &LaneSetup, split: &SplitId, from: &Position, first: u64, records: u64) -> String {
-    let place = setup.source.read().await.describe(split, Some(from));
+    let place = setup.replay.source.read().await.describe(split, Some(from));
     format!("{records} records of {place}, from record {first} on")
 }
 

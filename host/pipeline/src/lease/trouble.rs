@@ -9,19 +9,19 @@ pub(super) const REMIND_EVERY: Duration = Duration::from_secs(30);
 
 /// The current run of failed heartbeats, if any.
 #[derive(Debug, Default)]
-pub(super) struct Trouble {
-    lasts: Option<Lasting>,
+pub(super) struct HeartbeatErrors {
+    lasts: Option<Outage>,
 }
 
 #[derive(Debug)]
-struct Lasting {
+struct Outage {
     since: Instant,
     told: Instant,
 }
 
 /// How to log a failed heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Word {
+pub(super) enum LogAction {
     /// The trouble begins.
     Begins,
     /// A reminder is due, with the duration so far.
@@ -30,19 +30,19 @@ pub(super) enum Word {
     Nothing,
 }
 
-impl Trouble {
+impl HeartbeatErrors {
     /// A heartbeat that was sent then got no answer.
-    pub(super) fn failed(&mut self, sent: Instant, now: Instant) -> Word {
+    pub(super) fn failed(&mut self, sent: Instant, now: Instant) -> LogAction {
         match &mut self.lasts {
             None => {
-                self.lasts = Some(Lasting { since: sent, told: now });
-                Word::Begins
+                self.lasts = Some(Outage { since: sent, told: now });
+                LogAction::Begins
             }
             Some(lasting) if now.duration_since(lasting.told) >= REMIND_EVERY => {
                 lasting.told = now;
-                Word::Lasts(now.duration_since(lasting.since))
+                LogAction::Lasts(now.duration_since(lasting.since))
             }
-            Some(_) => Word::Nothing,
+            Some(_) => LogAction::Nothing,
         }
     }
 
@@ -58,18 +58,18 @@ mod tests {
 
     #[test]
     fn trouble_is_told_when_it_begins_then_now_and_then_and_when_it_is_over() {
-        let mut trouble = Trouble::default();
+        let mut trouble = HeartbeatErrors::default();
         let start = Instant::now();
         let after = |seconds| start + Duration::from_secs(seconds);
         assert_eq!(trouble.over(start), None, "there was none");
 
-        assert_eq!(trouble.failed(start, after(1)), Word::Begins);
+        assert_eq!(trouble.failed(start, after(1)), LogAction::Begins);
         let words = (2..=100).map(|seconds| trouble.failed(after(seconds - 1), after(seconds)));
-        let told: Vec<Word> = words.filter(|word| *word != Word::Nothing).collect();
-        assert_eq!(told, [31, 61, 91].map(|seconds| Word::Lasts(Duration::from_secs(seconds))));
+        let told: Vec<LogAction> = words.filter(|word| *word != LogAction::Nothing).collect();
+        assert_eq!(told, [31, 61, 91].map(|seconds| LogAction::Lasts(Duration::from_secs(seconds))));
         assert_eq!(trouble.over(after(101)), Some(Duration::from_secs(101)));
 
         assert_eq!(trouble.over(after(102)), None, "it was told already");
-        assert_eq!(trouble.failed(after(103), after(104)), Word::Begins, "the next one is another");
+        assert_eq!(trouble.failed(after(103), after(104)), LogAction::Begins, "the next one is another");
     }
 }

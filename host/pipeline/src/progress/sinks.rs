@@ -37,8 +37,9 @@ impl PipelineProgress {
         self.waiting_at(sink).map(|waiting| waiting.records).sum()
     }
 
-    /// Lists the sinks of a new generation. A sink that stays keeps its counters.
-    pub(crate) fn set_sinks(&mut self, manifest: &Manifest) {
+    /// Lists the parts of a new generation. A sink that stays keeps its counters.
+    pub(crate) fn set_manifest(&mut self, manifest: &Manifest) {
+        self.window.take_if(|_| manifest.window.is_none());
         let ids = manifest.sinks.iter().map(|sink| &sink.sink);
         self.sinks = ids.map(|id| (id.clone(), self.sinks.get(id).copied().unwrap_or_default())).collect();
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use weir_protocol::SplitId;
 use weir_records::source::EventTimes;
 use weir_records::{Batch, Rejection};
@@ -17,7 +18,7 @@ const SUMS_BYTES_PER_EPOCH: u64 = 64 * 1024 * 1024;
 
 /// One lane's result of an epoch.
 #[derive(Debug, Default)]
-pub(crate) struct Sums {
+pub(super) struct Sums {
     pub(super) groups: Groups,
     /// Whether any record reached the window, or became a dead letter before it.
     pub(super) has_read: bool,
@@ -32,10 +33,13 @@ pub(crate) struct Sums {
 }
 
 /// A reading lane's part of the window.
-pub(crate) struct Adding {
-    pub(crate) setup: Arc<WindowSetup>,
+pub(crate) struct Aggregator {
+    setup: Arc<WindowSetup>,
     /// Records of windows that start before this time are late.
-    pub(crate) closed: Option<i64>,
+    closed: Option<i64>,
+    /// The next such time, which is there before each barrier.
+    next_closed: UnboundedReceiver<Option<i64>>,
+    merger: UnboundedSender<Sums>,
     /// Made for the first batch, which shows whether the steps read the times.
     adder: Option<Adder>,
     sums: Sums,
@@ -43,9 +47,9 @@ pub(crate) struct Adding {
     ahead: BTreeSet<SplitId>,
 }
 
-impl Adding {
-    pub(crate) fn new(setup: Arc<WindowSetup>) -> Self {
-        Self { setup, closed: None, adder: None, sums: Sums::default(), ahead: BTreeSet::new() }
+impl Aggregator {
+    pub(super) fn new(setup: Arc<WindowSetup>, next_closed: UnboundedReceiver<Option<i64>>, merger: UnboundedSender<Sums>) -> Self {
+        Self { closed: setup.watermark.closed(), setup, next_closed, merger, adder: None, sums: Sums::default(), ahead: BTreeSet::new() }
     }
 
     /// Adds a batch, and returns the records that the window cannot read.
@@ -89,6 +93,17 @@ impl Adding {
         self.setup.watermark.idle(split);
     }
 
+    /// The records of a rotated log go on in another file, which may not be listed yet. So only a
+    /// bounded source's split stops holding the time back.
+    pub(crate) fn ended(&self, split: &SplitId) {
+        if self.setup.bounded { self.setup.watermark.ended(split) } else { self.setup.watermark.idle(split) }
+    }
+
+    /// The index and the newest time of the split that is furthest behind.
+    pub(crate) fn slowest<'a>(&self, splits: impl Iterator<Item = &'a SplitId>) -> Option<(usize, Option<i64>)> {
+        self.setup.watermark.slowest(splits)
+    }
+
     fn move_time(&mut self, split: &SplitId, time: i64) {
         self.setup.watermark.saw(split, time);
         self.sums.newest.entry(split.clone()).and_modify(|newest| *newest = time.max(*newest)).or_insert(time);
@@ -98,8 +113,10 @@ impl Adding {
         self.sums.groups.memory() + self.sums.late_entries.len() as u64 >= SUMS_BYTES_PER_EPOCH.min(self.setup.step.memory)
     }
 
-    /// Ends the epoch.
-    pub(crate) fn take(&mut self, has_read: bool) -> Sums {
-        Sums { has_read, missing_fields: self.adder.as_ref().map(Adder::missing_fields), ..std::mem::take(&mut self.sums) }
+    /// Ends the epoch, and hands its sums to the merging task.
+    pub(crate) fn barrier(&mut self, has_read: bool) {
+        let missing_fields = self.adder.as_ref().map(Adder::missing_fields);
+        let _ = self.merger.send(Sums { has_read, missing_fields, ..std::mem::take(&mut self.sums) });
+        self.closed = self.next_closed.try_recv().unwrap_or(self.closed);
     }
 }

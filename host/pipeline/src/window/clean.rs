@@ -18,7 +18,7 @@ const FEWEST_STATES_KEPT: u64 = 2;
 /// What the ledger needs, right after a decision of this generation. That decision proves that the
 /// facts were current, and it carried every confirmation.
 #[derive(Debug)]
-pub(crate) struct Needed {
+pub(super) struct NeededFiles {
     named: Vec<StateFile>,
     /// The oldest epoch whose output may be read again.
     output_from: Epoch,
@@ -26,8 +26,8 @@ pub(crate) struct Needed {
     state_from: Epoch,
 }
 
-impl Needed {
-    pub(crate) fn by(decided: &PipelineState) -> Self {
+impl NeededFiles {
+    pub(super) fn by(decided: &PipelineState) -> Self {
         let named = decided.window().map(|state| state.files.clone()).unwrap_or_default();
         let bytes: u64 = named.iter().map(|file| file.bytes).sum();
         let kept = (STATE_BYTES_KEPT / bytes.max(1)).clamp(FEWEST_STATES_KEPT, STATES_KEPT);

@@ -13,6 +13,7 @@ use weir_protocol::window::StateFile;
 use weir_protocol::{Epoch, Generation, LedgerId, PipelineId, SplitId};
 
 use super::StateStore;
+use crate::context::Context;
 use crate::effect::Effects;
 use crate::stop::Stop;
 
@@ -82,14 +83,19 @@ impl fmt::Display for FileName {
 
 /// One pipeline's files.
 #[derive(Clone)]
-pub(crate) struct Files {
-    pub(crate) store: Arc<dyn StateStore>,
-    pub(crate) ledger: LedgerId,
-    pub(crate) pipeline: PipelineId,
-    pub(crate) effects: Effects,
+pub(super) struct Files {
+    pub(super) store: Arc<dyn StateStore>,
+    pub(super) ledger: LedgerId,
+    pub(super) pipeline: PipelineId,
+    pub(super) effects: Effects,
 }
 
 impl Files {
+    pub(super) fn new(context: &Context) -> Self {
+        let (ledger, pipeline, effects) = (context.ledger.id(), context.pipeline.clone(), context.effects.clone());
+        Self { store: context.endpoints.state_store(ledger), ledger, pipeline, effects }
+    }
+
     fn header(&self, name: &str) -> String {
         format!("{FORMAT} {} {} {name}\n", self.ledger, self.pipeline)
     }

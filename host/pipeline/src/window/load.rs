@@ -7,12 +7,12 @@ use weir_protocol::{MAX_UNDECIDED_EPOCHS, PipelineId, PipelineState};
 use weir_steps::window::Groups;
 
 use super::merge::{Merger, compute};
-use super::watermark::Seen;
+use super::watermark::NewestTimes;
 use super::{FileName, WindowSetup};
 use crate::stop::Stop;
 
 /// Refuses a configuration without a window while the earlier window has work left.
-pub(crate) fn check_removed(pipeline: &PipelineId, decided: &PipelineState) -> Result<(), Stop> {
+pub(super) fn check_removed(pipeline: &PipelineId, decided: &PipelineState) -> Result<(), Stop> {
     let owes_rows = || decided.unconfirmed().flat_map(|handle| &handle.slices).any(|slice| FileName::of_split(&slice.split).is_some());
     match decided.window() {
         // `weir close` leaves windows open that are in the future.
@@ -25,7 +25,7 @@ pub(crate) fn check_removed(pipeline: &PipelineId, decided: &PipelineState) -> R
 }
 
 /// Restores the watermark, and returns the open windows. It changes no file.
-pub(crate) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState) -> Result<Merger, Stop> {
+pub(super) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState) -> Result<Merger, Stop> {
     let WindowSetup { step, files, .. } = setup.as_ref();
     let head = decided.head().epoch;
     if let Some(newer) = files.list().await?.iter().find(|file| file.epoch.0 > head.0 + MAX_UNDECIDED_EPOCHS) {
@@ -52,8 +52,8 @@ pub(crate) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState) -> Re
     Ok(Merger { setup, groups, state, abandons, after, missing_fields: Default::default() })
 }
 
-async fn read(setup: &WindowSetup, state: &WindowState) -> Result<(Seen, Groups), Stop> {
-    let (mut seen, mut groups) = (Seen::default(), Groups::default());
+async fn read(setup: &WindowSetup, state: &WindowState) -> Result<(NewestTimes, Groups), Stop> {
+    let (mut seen, mut groups) = (NewestTimes::default(), Groups::default());
     for file in &state.files {
         let values = setup.files.read(&file.name, Some(file.hash)).await?;
         let more;

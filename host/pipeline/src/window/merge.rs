@@ -4,6 +4,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
+use futures_util::future::join_all;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::mpsc;
 use weir_protocol::Epoch;
@@ -13,22 +14,36 @@ use weir_steps::output::Entry;
 use weir_steps::window::{Groups, format_time};
 use weir_steps::{Chain, MissingFields, RECORDS_BEFORE_WARNING};
 
-use super::{Cut, FileKind, Needed, Sums, WindowProgress, WindowSetup, files};
+use super::adding::Sums;
+use super::clean::NeededFiles;
+use super::watermark::BarrierTime;
+use super::{FileKind, WindowProgress, WindowSetup, files};
 use crate::lane::{Command, Report};
 use crate::progress::Publisher;
 use crate::stop::Stop;
 
 /// A message from the driver.
 #[derive(Debug)]
-pub(crate) enum Job {
-    /// Every reading lane has ended this epoch.
-    Merge(Epoch, Cut, Vec<Sums>),
+pub(super) enum Job {
+    /// The reading lanes are told to end this epoch.
+    Merge(Epoch, BarrierTime),
     /// This generation has made a decision.
-    Clean(Needed),
+    Clean(NeededFiles),
+}
+
+/// The channels of the merging task.
+pub(super) struct Links {
+    pub(super) jobs: mpsc::UnboundedReceiver<Job>,
+    /// From each reading lane, once for each barrier.
+    pub(super) sums: Vec<mpsc::UnboundedReceiver<Sums>>,
+    /// The state after each barrier; `None` if it has not changed.
+    pub(super) merged: mpsc::UnboundedSender<Option<Box<WindowState>>>,
+    /// The lanes that write the rows and the late records.
+    pub(super) outputs: Vec<mpsc::Sender<Command>>,
 }
 
 /// The open windows. They may be ahead of the newest decision, so they end with their generation.
-pub(crate) struct Merger {
+pub(super) struct Merger {
     pub(super) setup: Arc<WindowSetup>,
     pub(super) groups: Groups,
     /// The newest state that was loaded or written.
@@ -48,26 +63,21 @@ struct Merged {
 }
 
 impl Merger {
-    /// Works until the jobs end. `lanes` write the rows and the late records.
-    pub(crate) async fn run(
-        mut self,
-        mut jobs: mpsc::UnboundedReceiver<Job>,
-        lanes: Vec<mpsc::Sender<Command>>,
-        reports: mpsc::Sender<Report>,
-        progress: Publisher,
-    ) {
-        // A failed send means that the generation is ending, and the driver knows why.
+    /// Works until the jobs end.
+    pub(super) async fn run(mut self, mut links: Links, reports: mpsc::Sender<Report>, progress: Publisher) {
+        // A closed channel means that the generation is ending, and the driver knows why.
         let work = async {
             self.publish(&progress);
-            while let Some(job) = jobs.recv().await {
+            while let Some(job) = links.jobs.recv().await {
                 match job {
                     Job::Clean(needed) => needed.remove_others(&self.setup.files, &progress).await?,
-                    Job::Merge(..) if jobs.is_closed() => {}
-                    Job::Merge(epoch, cut, sums) => {
+                    Job::Merge(epoch, cut) => {
+                        let sums: Option<Vec<_>> = join_all(links.sums.iter_mut().map(|lane| lane.recv())).await.into_iter().collect();
+                        let Some(sums) = sums.filter(|_| !links.jobs.is_closed()) else { continue };
                         let Merged { state, output } = self.merge(epoch, cut, sums, &progress).await?;
                         self.publish(&progress);
-                        let _ = reports.send(Report::Merged(epoch, state)).await;
-                        for (lane, split) in lanes.iter().zip(output) {
+                        let _ = links.merged.send(state);
+                        for (lane, split) in links.outputs.iter().zip(output) {
                             let _ = lane.send(Command::Write(epoch, split)).await;
                         }
                     }
@@ -81,7 +91,7 @@ impl Merger {
         }
     }
 
-    async fn merge(&mut self, epoch: Epoch, mut cut: Cut, lanes: Vec<Sums>, progress: &Publisher) -> Result<Merged, Stop> {
+    async fn merge(&mut self, epoch: Epoch, mut cut: BarrierTime, lanes: Vec<Sums>, progress: &Publisher) -> Result<Merged, Stop> {
         let setup = self.setup.clone();
         let WindowSetup { step, files, .. } = setup.as_ref();
         let has_input = lanes.iter().any(|sums| sums.has_read || !sums.newest.is_empty());

@@ -1,20 +1,42 @@
 //! Reads a window's output files as a source, so that writing, repairs and dead letters work as for
 //! any records. A file is a split, and a position is a record's number.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 use bytes::Bytes;
-use weir_protocol::{Position, Positions, SplitId};
+use tokio::sync::RwLock;
+use weir_protocol::{Position, Positions, PreparedHandle, SplitId};
 use weir_records::Input;
 use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader};
 use weir_steps::output::{self, Entry};
 
 use super::{FileKind, FileName, Files};
+use crate::context::Context;
+use crate::replay::Replay;
 use crate::stop::{Stop, Then};
 
-pub(crate) struct OutputFiles {
-    pub(crate) files: Files,
+/// Reads the output files of a generation's window.
+pub(super) fn replay(context: &Context) -> Replay {
+    let files = OutputFiles { files: Files::new(context), input: context.inputs.sinks.clone() };
+    Replay { source: Arc::new(RwLock::new(Box::new(files))), ..context.replay.clone() }
+}
+
+/// Where a lost transaction's records are: in the source, or in output files.
+pub(crate) fn replay_of(context: &Context, lost: &PreparedHandle) -> Result<Replay, Stop> {
+    let is_output = lost.slices.iter().any(|slice| FileName::of_split(&slice.split).is_some());
+    match &context.settings.steps.window {
+        Some(_) if is_output => Ok(replay(context)),
+        None if is_output => Err(Stop::lost_without_window(&lost.transaction)),
+        Some(_) if lost.dead_letters.is_empty() => Err(Stop::lost_before_window(&lost.transaction)),
+        Some(_) | None => Ok(context.replay.clone()),
+    }
+}
+
+struct OutputFiles {
+    files: Files,
     /// The format of the rows.
-    pub(crate) input: Input,
+    input: Input,
 }
 
 impl OutputFiles {

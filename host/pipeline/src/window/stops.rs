@@ -38,14 +38,14 @@ impl Stop {
     }
 
     /// The sinks now expect rows, and cannot take the source's records.
-    pub(crate) fn lost_before_window(lost: &Transaction) -> Self {
+    pub(super) fn lost_before_window(lost: &Transaction) -> Self {
         let Transaction { sink, label, .. } = lost;
         let message = format!("sink {sink} lost transaction {label} from before the window. Start once without the window to repair it");
         Self::new(codes::WINDOW_CHANGED, Then::EndPipeline, message)
     }
 
     /// The source cannot read a window's output.
-    pub(crate) fn lost_without_window(lost: &Transaction) -> Self {
+    pub(super) fn lost_without_window(lost: &Transaction) -> Self {
         let Transaction { sink, label, .. } = lost;
         let message = format!("sink {sink} lost transaction {label} of the removed window. Start once with the window to repair it");
         Self::new(codes::WINDOW_CHANGED, Then::EndPipeline, message)

@@ -10,7 +10,7 @@ use weir_steps::WindowStep;
 
 /// The event times seen. A state file holds them, so the fields and their order are durable.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Seen {
+pub(super) struct NewestTimes {
     /// The newest time of all.
     newest: Option<i64>,
     pub(super) splits: BTreeMap<SplitId, SplitTime>,
@@ -29,7 +29,7 @@ pub(super) struct SplitTime {
     active: bool,
 }
 
-impl Seen {
+impl NewestTimes {
     pub(super) fn add(&mut self, split: &SplitId, time: i64) {
         self.newest = self.newest.max(Some(time));
         let known = self.splits.entry(split.clone()).or_default();
@@ -40,24 +40,24 @@ impl Seen {
 /// The time at a barrier. The driver fixes it before the next epoch begins, so every lane knows
 /// exactly which windows the merge closes.
 #[derive(Debug)]
-pub(crate) struct Cut {
+pub(super) struct BarrierTime {
     pub(super) time: Option<i64>,
     /// Every window that starts before this time closes.
     pub(super) closed: Option<i64>,
     /// Whether the other windows close too, because no epoch follows.
-    pub(crate) is_last: bool,
-    pub(crate) held_back_by: Option<SplitId>,
+    pub(super) is_last: bool,
+    pub(super) held_back_by: Option<SplitId>,
     /// Without the silent splits.
-    pub(super) seen: Seen,
+    pub(super) seen: NewestTimes,
 }
 
 /// The lanes report to it, and the driver reads it at each barrier.
 #[derive(Debug, Default)]
-pub(crate) struct Watermark(Mutex<Times>);
+pub(super) struct Watermark(Mutex<Times>);
 
 #[derive(Debug, Default)]
 struct Times {
-    seen: Seen,
+    seen: NewestTimes,
     time: Option<i64>,
     closed: Option<i64>,
 }
@@ -68,12 +68,12 @@ impl Watermark {
     }
 
     /// Continues from a decision. Its splits count as empty until the source lists them.
-    pub(super) fn restore(&self, seen: Seen, time: Option<i64>, closed: Option<i64>) {
+    pub(super) fn restore(&self, seen: NewestTimes, time: Option<i64>, closed: Option<i64>) {
         *self.lock() = Times { seen, time, closed };
     }
 
     /// The source says that these splits may have records.
-    pub(crate) fn listed(&self, splits: &[SplitId]) {
+    pub(super) fn listed(&self, splits: &[SplitId]) {
         let mut times = self.lock();
         for split in splits {
             times.seen.splits.entry(split.clone()).or_default().unread = true;
@@ -85,30 +85,30 @@ impl Watermark {
     }
 
     /// A lane has found a split empty.
-    pub(crate) fn idle(&self, split: &SplitId) {
+    pub(super) fn idle(&self, split: &SplitId) {
         if let Some(known) = self.lock().seen.splits.get_mut(split) {
             known.unread = false;
         }
     }
 
-    pub(crate) fn ended(&self, split: &SplitId) {
+    pub(super) fn ended(&self, split: &SplitId) {
         self.lock().seen.splits.remove(split);
     }
 
     /// The index and the newest time of the split that is furthest behind.
-    pub(crate) fn slowest<'a>(&self, splits: impl Iterator<Item = &'a SplitId>) -> Option<(usize, Option<i64>)> {
+    pub(super) fn slowest<'a>(&self, splits: impl Iterator<Item = &'a SplitId>) -> Option<(usize, Option<i64>)> {
         let times = self.lock();
         splits.map(|split| times.seen.splits.get(split)?.newest).enumerate().min_by_key(|(_, newest)| *newest)
     }
 
     /// Records of windows that start before this time are late in the next epoch.
-    pub(crate) fn closed(&self) -> Option<i64> {
+    pub(super) fn closed(&self) -> Option<i64> {
         self.lock().closed
     }
 
     /// Moves the time at a barrier. `filled` is how long the lanes were free to read, so a sink that
     /// stalls them makes no split silent.
-    pub(crate) fn advance(&self, step: &WindowStep, filled: Duration) -> Cut {
+    pub(super) fn advance(&self, step: &WindowStep, filled: Duration) -> BarrierTime {
         let times = &mut *self.lock();
         let mut holding = BTreeMap::new();
         for (split, known) in &mut times.seen.splits {
@@ -124,12 +124,12 @@ impl Watermark {
         let wait = i64::try_from(step.wait.as_millis()).unwrap_or(i64::MAX);
         times.time = times.time.max(newest.map(|newest| newest.saturating_sub(wait)));
         times.closed = times.closed.max(times.time.map(|time| step.window.start_of(time)));
-        Cut {
+        BarrierTime {
             time: times.time,
             closed: times.closed,
             is_last: false,
             held_back_by: slowest.map(|(split, _)| split.clone()),
-            seen: Seen { newest: times.seen.newest, splits: holding },
+            seen: NewestTimes { newest: times.seen.newest, splits: holding },
         }
     }
 }

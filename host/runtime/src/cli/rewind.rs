@@ -19,7 +19,7 @@ use crate::state_folder::StateFolder;
 use crate::supervisor;
 use crate::units::grouped;
 use weir_pipeline::lease::Lease;
-use weir_pipeline::rewind::{NotRewound, set_back};
+use weir_pipeline::rewind::{RewindError, set_back};
 use weir_pipeline::stop::Stop;
 
 pub(super) async fn set_pipeline_back(args: RewindArgs, output: Output) -> Result<Exit, Failure> {
@@ -59,8 +59,8 @@ async fn plan_and_set_back(
     require_state(draft, &facts, to)?;
     confirm(&consequences(&facts, to, &planned), args.yes)?;
     set_back(ledger, lease, &facts, to).await.map_err(|why| match why {
-        NotRewound::Cannot(why) => cannot(&facts, &why),
-        NotRewound::Stop(stop) => stopped(stop),
+        RewindError::Cannot(why) => cannot(&facts, &why),
+        RewindError::Stop(stop) => stopped(stop),
     })
 }
 

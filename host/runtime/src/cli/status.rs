@@ -16,7 +16,7 @@ use crate::error::{Exit, code};
 use crate::units::{ago, time};
 use crate::window_status;
 use weir_pipeline::owed::Owed;
-use weir_pipeline::standing::{Standing, Told};
+use weir_pipeline::standing::{HostStatus, PipelineStatus};
 use weir_pipeline::window::WindowProgress;
 
 pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Failure> {
@@ -31,7 +31,7 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
         exit: Exit::Internal,
     })?;
     let gone = holder.as_ref().is_some_and(|holder| holder.is_gone(&here));
-    let said = reader.standing().await.map_err(refused)?.filter(|_| !gone).map(|bytes| Standing::read(&bytes)).unwrap_or_default();
+    let said = reader.standing().await.map_err(refused)?.filter(|_| !gone).map(|bytes| HostStatus::read(&bytes)).unwrap_or_default();
     for one in &mut pipelines {
         one.told = said.get(&one.facts.pipeline).cloned();
     }
@@ -90,7 +90,7 @@ struct Pipeline {
     /// Its window after the newest decision.
     decided_window: Option<WindowProgress>,
     /// The state that a running host reports.
-    told: Option<Told>,
+    told: Option<PipelineStatus>,
 }
 
 impl Pipeline {

@@ -17,13 +17,13 @@ const MAX_STRETCHES: usize = 1024;
 
 /// The records read, in order.
 #[derive(Default)]
-pub(super) struct Noted {
+pub(super) struct ReadLog {
     /// One for each split, unless the split was left and taken up again.
-    slices: Vec<Piece>,
+    slices: Vec<GrowingSlice>,
     /// The last of them for each split.
     newest: HashMap<SplitId, usize>,
     /// The same records, in pieces of one or more turns.
-    stretches: Vec<Piece>,
+    stretches: Vec<GrowingSlice>,
     /// Whether the last stretch still waits for the position at its end.
     in_turn: bool,
     /// How many stretches were left when they were last thinned.
@@ -33,7 +33,7 @@ pub(super) struct Noted {
 
 /// Where a split stood when its turn began.
 #[derive(Debug)]
-pub(super) struct Start {
+pub(super) struct TurnStart {
     pub(super) position: Position,
     pub(super) record: u64,
     /// Numbers right before `record` that belong to no record.
@@ -42,7 +42,7 @@ pub(super) struct Start {
 
 /// A slice that grows.
 #[derive(Clone)]
-struct Piece {
+struct GrowingSlice {
     slice: Slice,
     /// Its last bytes.
     tail: Vec<u8>,
@@ -59,7 +59,7 @@ pub(super) struct Reading<'a> {
     /// Their bytes, as they are handed over.
     pub(super) bytes: &'a [u8],
     /// Where the split stood when its turn began.
-    pub(super) from: &'a Start,
+    pub(super) from: &'a TurnStart,
 }
 
 /// A slice to re-read. `start` is the number of its first record within the lane's epoch.
@@ -69,7 +69,7 @@ pub(super) struct Run {
     pub(super) slice: Slice,
 }
 
-impl Piece {
+impl GrowingSlice {
     fn new(reading: &Reading<'_>) -> Self {
         let slice = Slice {
             split: reading.split.clone(),
@@ -116,14 +116,14 @@ impl Piece {
     }
 }
 
-impl Noted {
-    /// Adds one read, and returns true if it begins a slice. [`Noted::moved`] must follow at the
+impl ReadLog {
+    /// Adds one read, and returns true if it begins a slice. [`ReadLog::moved`] must follow at the
     /// end of the turn.
     pub(super) fn add(&mut self, reading: Reading<'_>) -> bool {
         let (records, bytes) = (reading.records, reading.bytes.len() as u64);
         self.records += records;
         if !std::mem::replace(&mut self.in_turn, true) {
-            self.stretches.push(Piece::new(&reading));
+            self.stretches.push(GrowingSlice::new(&reading));
         }
         if let Some(stretch) = self.stretches.last_mut() {
             stretch.add(records, bytes, reading.bytes);
@@ -133,7 +133,7 @@ impl Noted {
             return false;
         }
         self.newest.insert(reading.split.clone(), self.slices.len());
-        let mut piece = Piece::whole(&reading);
+        let mut piece = GrowingSlice::whole(&reading);
         piece.add(records, bytes, reading.bytes);
         self.slices.push(piece);
         true
@@ -152,13 +152,13 @@ impl Noted {
         }
     }
 
-    fn newest(&mut self, split: &SplitId) -> Option<&mut Piece> {
+    fn newest(&mut self, split: &SplitId) -> Option<&mut GrowingSlice> {
         self.newest.get(split).and_then(|index| self.slices.get_mut(*index))
     }
 
     /// The slices, as a handle lists them.
     pub(super) fn slices(&self) -> Vec<Slice> {
-        self.slices.iter().map(Piece::done).collect()
+        self.slices.iter().map(GrowingSlice::done).collect()
     }
 
     pub(super) fn records(&self) -> u64 {
@@ -168,7 +168,7 @@ impl Noted {
     /// The runs that cover a range of records, numbered in reading order. The first and last run
     /// may extend beyond the range.
     pub(super) fn runs(&self, range: &Range<u64>) -> Vec<Run> {
-        let mut runs: Vec<(u64, Piece)> = Vec::new();
+        let mut runs: Vec<(u64, GrowingSlice)> = Vec::new();
         let mut start = 0;
         for stretch in &self.stretches {
             let end = start + stretch.slice.records;
@@ -186,7 +186,7 @@ impl Noted {
     /// The number of a record within the lane's epoch, in reading order.
     pub(super) fn number(&self, split: &SplitId, record: u64) -> Option<u64> {
         let mut start = 0;
-        for Piece { slice, .. } in &self.stretches {
+        for GrowingSlice { slice, .. } in &self.stretches {
             if slice.split == *split && (slice.first..slice.first + slice.records).contains(&record) {
                 return Some(start + (record - slice.first));
             }
@@ -200,7 +200,7 @@ impl Noted {
         if self.stretches.len() < 2 * MAX_STRETCHES.max(self.thinned_to) {
             return;
         }
-        let mut thinned: Vec<Piece> = Vec::with_capacity(self.stretches.len() / 2);
+        let mut thinned: Vec<GrowingSlice> = Vec::with_capacity(self.stretches.len() / 2);
         let mut may_grow = false;
         for stretch in std::mem::take(&mut self.stretches) {
             match thinned.last_mut() {
@@ -252,13 +252,13 @@ mod tests {
     }
 
     /// A turn with one read for each record. A record is its number as text, with a line feed.
-    fn add(noted: &mut Noted, name: &str, range: Range<u64>) -> bool {
-        let (split, from) = (&split(name), &Start { position: position(range.start), record: range.start, skipped: 0 });
+    fn add(log: &mut ReadLog, name: &str, range: Range<u64>) -> bool {
+        let (split, from) = (&split(name), &TurnStart { position: position(range.start), record: range.start, skipped: 0 });
         let mut begins = false;
         for first in range.clone() {
-            begins |= noted.add(Reading { split, first, records: 1, bytes: format!("{first}\n").as_bytes(), from });
+            begins |= log.add(Reading { split, first, records: 1, bytes: format!("{first}\n").as_bytes(), from });
         }
-        noted.moved(split, &position(range.end));
+        log.moved(split, &position(range.end));
         begins
     }
 
@@ -287,21 +287,21 @@ mod tests {
 
     #[test]
     fn reads_become_slices_and_any_range_of_them_can_be_read_again() {
-        let mut noted = Noted::default();
-        assert!(add(&mut noted, "a", 5..10));
-        assert!(!add(&mut noted, "a", 10..200));
-        assert!(add(&mut noted, "b", 0..3));
-        assert!(!add(&mut noted, "a", 200..201));
-        assert_eq!((noted.slices(), noted.records()), (vec![decided("a", 5..201), decided("b", 0..3)], 199));
+        let mut log = ReadLog::default();
+        assert!(add(&mut log, "a", 5..10));
+        assert!(!add(&mut log, "a", 10..200));
+        assert!(add(&mut log, "b", 0..3));
+        assert!(!add(&mut log, "a", 200..201));
+        assert_eq!((log.slices(), log.records()), (vec![decided("a", 5..201), decided("b", 0..3)], 199));
         let run = |start, slice| Run { start, slice };
-        assert_eq!(noted.runs(&(0..199)), [run(0, slice("a", 5..200)), run(195, slice("b", 0..3)), run(198, slice("a", 200..201))]);
-        assert_eq!(noted.runs(&(4..5)), [run(0, slice("a", 5..10))]);
-        assert_eq!(noted.runs(&(4..6)), [run(0, slice("a", 5..200))]);
-        assert_eq!(noted.runs(&(5..196)), [run(5, slice("a", 10..200)), run(195, slice("b", 0..3))]);
-        assert_eq!(noted.number(&split("b"), 2), Some(197));
-        assert_eq!((noted.number(&split("a"), 200), noted.number(&split("a"), 201), noted.number(&split("b"), 3)), (Some(198), None, None));
-        noted.moved(&split("a"), &position(205));
-        assert_eq!(noted.slices()[0].to, position(205));
+        assert_eq!(log.runs(&(0..199)), [run(0, slice("a", 5..200)), run(195, slice("b", 0..3)), run(198, slice("a", 200..201))]);
+        assert_eq!(log.runs(&(4..5)), [run(0, slice("a", 5..10))]);
+        assert_eq!(log.runs(&(4..6)), [run(0, slice("a", 5..200))]);
+        assert_eq!(log.runs(&(5..196)), [run(5, slice("a", 10..200)), run(195, slice("b", 0..3))]);
+        assert_eq!(log.number(&split("b"), 2), Some(197));
+        assert_eq!((log.number(&split("a"), 200), log.number(&split("a"), 201), log.number(&split("b"), 3)), (Some(198), None, None));
+        log.moved(&split("a"), &position(205));
+        assert_eq!(log.slices()[0].to, position(205));
     }
 
     #[test]
@@ -317,13 +317,13 @@ mod tests {
 
     #[test]
     fn very_many_reads_are_kept_as_fewer_stretches_of_the_same_records() {
-        let mut noted = Noted::default();
+        let mut log = ReadLog::default();
         for record in 0..10_000 {
-            add(&mut noted, "a", record..record + 1);
+            add(&mut log, "a", record..record + 1);
         }
-        assert!(noted.stretches.len() <= 2 * MAX_STRETCHES, "{}", noted.stretches.len());
-        assert_eq!(noted.runs(&(0..10_000)), [Run { start: 0, slice: slice("a", 0..10_000) }]);
-        let few = noted.runs(&(7777..7778));
+        assert!(log.stretches.len() <= 2 * MAX_STRETCHES, "{}", log.stretches.len());
+        assert_eq!(log.runs(&(0..10_000)), [Run { start: 0, slice: slice("a", 0..10_000) }]);
+        let few = log.runs(&(7777..7778));
         assert!(few[0].slice.records <= 16 && few[0].slice == slice("a", few[0].start..few[0].start + few[0].slice.records));
     }
 }

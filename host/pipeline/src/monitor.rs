@@ -7,9 +7,9 @@ use weir_protocol::{AbortPermit, PipelineFacts, Transaction};
 
 /// Reports each action to the monitor in advance, so that a violation stops the pipeline first.
 #[derive(Clone, Debug)]
-pub(crate) struct Watch(Arc<Mutex<Monitor>>);
+pub(crate) struct SharedMonitor(Arc<Mutex<Monitor>>);
 
-impl Watch {
+impl SharedMonitor {
     /// Watches from the facts that a start has read.
     pub(crate) fn new(facts: &PipelineFacts) -> Self {
         Self(Arc::new(Mutex::new(Monitor::from_facts(facts))))

@@ -1,0 +1,95 @@
+//! A running window, as the driver calls it.
+
+use std::sync::Arc;
+
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+use weir_protocol::window::{OUTPUT_LANES, WindowState};
+use weir_protocol::{Epoch, Lane, PipelineState, SplitId};
+
+use super::clean::NeededFiles;
+use super::merge::{Job, Links};
+use super::{Aggregator, Files, Watermark, WindowSetup, load, output};
+use crate::clock;
+use crate::context::Context;
+use crate::lane::{LaneSetup, Output, Worker};
+use crate::stop::Stop;
+
+/// Dropping it ends the merging task and the output lanes. The limit on epochs in flight bounds its
+/// queues. A send fails only if a task has failed, and that task's report says why.
+pub(crate) struct Window {
+    context: Arc<Context>,
+    setup: Arc<WindowSetup>,
+    /// Tells each reading lane which windows a barrier closes.
+    closed: Vec<UnboundedSender<Option<i64>>>,
+    jobs: UnboundedSender<Job>,
+    merged: UnboundedReceiver<Option<Box<WindowState>>>,
+}
+
+impl Window {
+    /// Loads the state, if the pipeline has a window. Makes the window the output of `lanes`, adds
+    /// the lanes of its own output, and starts the merging task.
+    pub(crate) async fn open(
+        lane: &LaneSetup,
+        decided: &PipelineState,
+        lanes: &mut Vec<Worker>,
+        tasks: &mut JoinSet<()>,
+    ) -> Result<Option<Self>, Stop> {
+        let context = lane.context.clone();
+        let Some(step) = context.settings.steps.window.clone() else {
+            return load::check_removed(&context.pipeline, decided).map(|()| None);
+        };
+        let (input, wall_clock, files) = (context.inputs.window.clone(), context.endpoints.wall_clock(), Files::new(&context));
+        let bounded = context.replay.source.read().await.bounded();
+        let setup = Arc::new(WindowSetup { step, input, bounded, files, wall_clock, watermark: Watermark::default() });
+        let merger = load::load(setup.clone(), decided).await?;
+        let (mut closed, mut sums) = (Vec::new(), Vec::new());
+        for lane in lanes.iter_mut() {
+            let ((to_lane, from_driver), (to_merger, from_lane)) = (unbounded_channel(), unbounded_channel());
+            lane.output = Output::Window(Box::new(Aggregator::new(setup.clone(), from_driver, to_merger)));
+            closed.push(to_lane);
+            sums.push(from_lane);
+        }
+        // The epoch's counters belong to the source's records, which are in the next epoch by then.
+        let writing = |number| LaneSetup { lane: Lane(number), replay: output::replay(&context), fills_epoch: false, ..lane.clone() };
+        let (writers, outputs): (Vec<_>, _) = (0..OUTPUT_LANES).map(|number| Worker::new(writing(number))).unzip();
+        lanes.splice(..0, writers);
+        let ((jobs, to_do), (to_driver, merged)) = (unbounded_channel(), unbounded_channel());
+        tasks.spawn(merger.run(Links { jobs: to_do, sums, merged: to_driver, outputs }, lane.reports.clone(), context.progress.clone()));
+        Ok(Some(Self { context, setup, closed, jobs, merged }))
+    }
+
+    /// Lets splits hold back the time from now on, before any lane has read them.
+    pub(crate) fn listed(&self, splits: &[SplitId]) {
+        self.setup.watermark.listed(splits);
+    }
+
+    /// Fixes which windows close in an epoch that began at `since`. In the last one, all do. Call
+    /// it before the lanes get their barrier.
+    pub(crate) fn barrier(&self, epoch: Epoch, since: Instant, is_last: bool) {
+        // An epoch is longer than its interval only if the host stood still.
+        let filled = clock::now().duration_since(since).min(self.context.settings.checkpoint.interval);
+        let mut cut = self.setup.watermark.advance(&self.setup.step, filled);
+        cut.is_last = is_last;
+        if let Ok(source) = self.context.replay.source.try_read() {
+            let split = cut.held_back_by.as_ref().map(|split| source.describe(split, None));
+            self.context.progress.update(|progress| progress.window.get_or_insert_default().held_back_by = split);
+        }
+        for lane in &self.closed {
+            let _ = lane.send(cut.closed);
+        }
+        let _ = self.jobs.send(Job::Merge(epoch, cut));
+    }
+
+    /// The state after the oldest undecided epoch, if it has changed. Call it once for each barrier,
+    /// when all lanes have prepared: the merge reports before its output lanes write.
+    pub(crate) fn report(&mut self) -> Option<Box<WindowState>> {
+        self.merged.try_recv().ok().flatten()
+    }
+
+    /// Removes old files. Call it only right after a decision.
+    pub(crate) fn decided(&self, state: &PipelineState) {
+        let _ = self.jobs.send(Job::Clean(NeededFiles::by(state)));
+    }
+}
