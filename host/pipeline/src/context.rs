@@ -7,6 +7,7 @@ use weir_ledger::Ledger;
 use weir_protocol::invariants::Event;
 use weir_protocol::{AbortPermit, Labels, Lane, Manifest, PipelineId, SinkId};
 use weir_records::Writer;
+use weir_records::source::SplitOrder;
 use weir_steps::Inputs;
 
 use crate::commit::{Aborted, Committers};
@@ -28,6 +29,7 @@ pub(crate) struct Context {
     pub(crate) inputs: Inputs,
     /// The source, and the limits of its batches.
     pub(crate) replay: Replay,
+    pub(crate) order: SplitOrder,
     pub(crate) sinks: BTreeMap<SinkId, Arc<dyn Sink>>,
     pub(crate) committers: Committers,
     pub(crate) effects: Effects,
@@ -38,6 +40,11 @@ pub(crate) struct Context {
 }
 
 impl Context {
+    /// Whether a lane's records must reach the sinks in the order of their splits.
+    pub(crate) fn keeps_order(&self) -> bool {
+        self.order != SplitOrder::Interleaved
+    }
+
     pub(crate) fn sink(&self, id: &SinkId) -> Result<&dyn Sink, Stop> {
         self.sinks.get(id).map(Arc::as_ref).ok_or_else(|| Stop::internal(format!("sink {id} is unknown")))
     }

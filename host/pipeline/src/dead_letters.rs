@@ -1,6 +1,5 @@
 //! Dead letters: records that cannot be decoded or that a sink can never take, as the lines that
 //! their own sink gets. docs/dead-letters.md describes a line.
-
 //!
 //! This file collects the dead letters of one lane and epoch. `lines` encodes them, `prepare`
 //! writes their transaction, and `again` repairs it. [`limits`] bounds their number, and `stops`
@@ -17,7 +16,8 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use weir_protocol::{DeadLetter, Refusal, RejectedRecord, SinkId, SplitId};
 use weir_records::sink::MAX_REASON_BYTES;
-use weir_records::{Batch, Format, Framing, Input};
+use weir_records::source::Undecodable;
+use weir_records::{Batch, Envelope, Format, Framing, Input};
 
 use crate::stop::Stop;
 
@@ -33,6 +33,8 @@ pub(crate) const LETTER_BYTES_PER_EPOCH: usize = 4 * 1024 * 1024;
 pub(crate) const MAX_LETTERS: usize = 20_000;
 /// Most bytes of them.
 pub(crate) const MAX_LETTER_BYTES: usize = 64 * 1024 * 1024;
+/// Most bytes of a record's key and headers that its letter shows.
+const MAX_ENVELOPE_BYTES: usize = 64 * 1024;
 
 /// The input format of the dead-letter sink, whatever the source's format is.
 pub fn input() -> Input {
@@ -46,26 +48,45 @@ pub(crate) struct Value {
     pub(crate) bytes: Option<Bytes>,
     /// The record is longer.
     pub(crate) is_cut: bool,
+    /// Empty if it is larger than [`MAX_ENVELOPE_BYTES`].
+    envelope: Envelope,
 }
 
 impl Value {
+    fn new(bytes: Option<Bytes>, is_cut: bool, envelope: Envelope) -> Self {
+        Self { bytes, is_cut, envelope: if size_of_envelope(&envelope) > MAX_ENVELOPE_BYTES { Envelope::default() } else { envelope } }
+    }
+
+    pub(crate) fn of_undecodable(bad: &Undecodable) -> Self {
+        Self::new(Some(bad.bytes.clone()), bad.is_cut, bad.envelope.clone())
+    }
+
     /// One record of a batch that has `ends`. It is copied, so that it does not keep the large
     /// batch in memory.
     pub(crate) fn of(batch: &Batch, index: u32) -> Option<Self> {
+        let envelope = batch.metadata(index).as_ref().map(Envelope::from).unwrap_or_default();
         if batch.absent.as_deref().is_some_and(|absent| absent.contains(&index)) {
-            return Some(Self { bytes: None, is_cut: false });
+            return Some(Self::new(None, false, envelope));
         }
         let ends = batch.ends.as_ref()?;
         let start = index.checked_sub(1).map_or(Some(0), |before| ends.get(before as usize).copied())?;
         let end = *ends.get(index as usize)?;
         let record = batch.bytes.get(start as usize..end as usize)?;
         let record = if batch.framing == Framing::LineFeed { record.strip_suffix(b"\n").unwrap_or(record) } else { record };
-        Some(Self { bytes: Some(Bytes::copy_from_slice(record)), is_cut: false })
+        Some(Self::new(Some(Bytes::copy_from_slice(record)), false, envelope))
     }
 
     fn len(&self) -> usize {
-        self.bytes.as_ref().map_or(0, Bytes::len)
+        self.bytes.as_ref().map_or(0, Bytes::len) + size_of_envelope(&self.envelope)
     }
+
+    fn has_envelope(&self) -> bool {
+        self.envelope != Envelope::default()
+    }
+}
+
+fn size_of_envelope(Envelope { key, headers }: &Envelope) -> usize {
+    key.iter().chain(headers.iter().flat_map(|(name, value)| value.iter().chain([name]))).map(Bytes::len).sum()
 }
 
 /// The batch, saying where each of its records ends.
@@ -117,6 +138,15 @@ impl Letters {
         self.all.len() >= LETTERS_PER_EPOCH || self.bytes >= LETTER_BYTES_PER_EPOCH
     }
 
+    /// Whether any shows a key or headers.
+    fn have_envelopes(&self) -> bool {
+        self.all.values().any(|(value, _)| value.has_envelope())
+    }
+
+    fn drop_envelopes(&mut self) {
+        self.all.values_mut().for_each(|(value, _)| value.envelope = Envelope::default());
+    }
+
     /// The first of them, for a message: all, or those that one sink refuses.
     pub(crate) fn shown(&self, by: Option<&SinkId>) -> String {
         let of = |letter: &DeadLetter| by.is_none_or(|by| letter.refusals.iter().any(|refusal| refusal.sink.as_ref() == Some(by)));
@@ -131,7 +161,7 @@ impl Letters {
     /// Each with its record.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (DeadLetter, &Value)> {
         self.all.iter().map(|((split, record), (value, refusals))| {
-            (DeadLetter { split: split.clone(), record: *record, refusals: refusals.clone(), has_envelope: false }, value)
+            (DeadLetter { split: split.clone(), record: *record, refusals: refusals.clone(), has_envelope: value.has_envelope() }, value)
         })
     }
 
@@ -177,7 +207,8 @@ mod tests {
     use std::sync::Arc;
 
     use weir_protocol::PipelineId;
-    use weir_records::Profile;
+    use weir_records::batch::Metadata;
+    use weir_records::{BatchBuilder, Profile};
 
     use super::lines::{LetterBatches, line};
     use super::*;
@@ -196,7 +227,7 @@ mod tests {
     }
 
     fn value(bytes: &[u8]) -> Value {
-        Value { bytes: Some(Bytes::copy_from_slice(bytes)), is_cut: false }
+        Value::new(Some(Bytes::copy_from_slice(bytes)), false, Envelope::default())
     }
 
     fn profile(max_batch_bytes: Option<u32>, max_batch_records: Option<u32>) -> Profile {
@@ -223,7 +254,7 @@ mod tests {
         letters.refuse(Some(&sink("doris")), &split(), 17, value(b"{\"id\":\"x\"}"), "not a number").unwrap();
         letters.refuse(Some(&sink("pg")), &split(), 17, value(b"{\"id\":\"x\"}"), "no").unwrap();
         letters.refuse(None, &split(), 3, Value { is_cut: true, ..value(b"\xff") }, "no UTF-8").unwrap();
-        letters.refuse(None, &split(), 4, Value { bytes: None, is_cut: false }, "nothing").unwrap();
+        letters.refuse(None, &split(), 4, Value { bytes: None, ..value(b"") }, "nothing").unwrap();
         let lines: Vec<String> =
             letters.iter().map(|(letter, value)| String::from_utf8(line(&pipeline(), "in/a.jsonl", &letter, value)).unwrap()).collect();
         assert_eq!(
@@ -236,6 +267,30 @@ mod tests {
         );
         let rejected = |name: &str| letters.rejected_by(&sink(name)).iter().map(|record| record.record).collect::<Vec<_>>();
         assert_eq!((rejected("doris"), rejected("other")), (vec![3, 4, 17], vec![3, 4]));
+    }
+
+    #[test]
+    fn a_line_shows_key_and_headers_only_if_its_fact_says_so() {
+        let shown = |key: &[u8], headers: &[[Option<&[u8]>; 2]], has_envelope| {
+            let mut batch = BatchBuilder::default();
+            batch.push(None, Some(&Metadata { key: Some(key), timestamp: 0, headers: headers.to_vec() }));
+            let value = Value::of(&batch.finish(split(), 7), 0).unwrap();
+            let letter = DeadLetter { split: split(), record: 7, refusals: vec![], has_envelope };
+            let line = String::from_utf8(line(&pipeline(), "p", &letter, &value)).unwrap();
+            line.split_once(r#""record":7,"#).unwrap().1.trim_end().to_owned()
+        };
+        let headers: [[Option<&[u8]>; 2]; 3] = [[Some(b"a"), Some(b"1")], [Some(b"a"), None], [Some(b"b"), Some(b"\xff")]];
+        assert_eq!(
+            shown(br#"{"id":4}"#, &headers, true),
+            r#""key":"{\"id\":4}","headers":[{"name":"a","value":"1"},{"name":"a","value":null},{"name":"b","value_base64":"/w=="}],"value":null,"refusals":[]}"#
+        );
+        assert_eq!(shown(b"\0\0\0\0\x07", &[], true), r#""key_base64":"AAAAAAc=","value":null,"refusals":[]}"#);
+        assert_eq!(shown(b"", &[], true), r#""key":"","value":null,"refusals":[]}"#);
+        let as_in_version_0_2 = r#""value":null,"refusals":[]}"#;
+        assert_eq!(shown(b"k", &headers, false), as_in_version_0_2);
+        assert_eq!(shown(&[b'k'; MAX_ENVELOPE_BYTES + 1], &[], true), as_in_version_0_2);
+        let stored: DeadLetter = serde_json::from_str(r#"{"split":"s","record":7,"refusals":[]}"#).unwrap();
+        assert!(!stored.has_envelope);
     }
 
     #[test]

@@ -299,11 +299,12 @@ impl Driver<'_> {
     }
 
     /// Discovers and assigns splits. A split whose beginning is undecided waits for the next
-    /// decision, and the source lists it again.
+    /// decision, and the source lists it again. So do the splits behind it, if their order matters.
     async fn discover(&mut self) -> Result<(), Stop> {
         let decided = self.decisions.state().positions();
         let (listed, beginnings) = open::discover(&self.context, decided).await?;
-        let ready = listed.iter().filter(|split| !beginnings.contains_key(split)).cloned().collect();
+        let is_ready = |split: &&SplitId| !beginnings.contains_key(split);
+        let ready = listed.iter().take_while(|split| is_ready(split) || !self.context.keeps_order()).filter(is_ready).cloned().collect();
         self.assign(&listed, ready).await;
         if !beginnings.is_empty() {
             self.lanes.set_beginnings(beginnings);

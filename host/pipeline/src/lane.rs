@@ -2,21 +2,22 @@
 //! writer of every sink. It does what the driver tells it, and ends an epoch only at a batch
 //! boundary.
 //!
-//! In reading order: `counts` shows when an epoch is full, `output` takes each batch, `part` holds
-//! the lane's share of an epoch, `write` calls the sinks, `ending` prepares at the barrier, and
-//! `read_log` tracks the records read. `narrow` and `search` find records that a target refuses
-//! without naming them.
+//! In reading order: `queue` chooses the next split, and `counts` shows when an epoch is full.
+//! `output` takes each batch, `part` holds the lane's share of an epoch, `write` calls the sinks,
+//! `ending` prepares at the barrier, and `read_log` tracks the records read. `narrow` and `search`
+//! find records that a target refuses without naming them.
 
 mod counts;
 mod ending;
 pub(crate) mod narrow;
 mod output;
 mod part;
+mod queue;
 mod read_log;
 mod search;
 pub(crate) mod write;
 
-use std::collections::{BTreeMap, HashSet, VecDeque};
+use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,6 +39,7 @@ pub(crate) use counts::EpochCounters;
 use ending::{PrepareResult, Preparer};
 pub(crate) use output::Output;
 pub(crate) use part::EpochPart;
+use queue::SplitQueue;
 use read_log::TurnStart;
 use write::WriterState;
 
@@ -45,16 +47,14 @@ use write::WriterState;
 pub(crate) const QUEUED_MESSAGES: usize = 64;
 /// Batches read from one split before the next one has its turn.
 const BATCHES_PER_TURN: usize = 16;
+/// A batch behind a gap that is smaller than this is a fragment of what the source has fetched.
+const FRAGMENT_BYTES: usize = 16 * 1024;
+/// So many fragments count as one batch of a turn.
+const FRAGMENTS_PER_BATCH: usize = 256;
 /// How often a lane yields to other tasks, between calls.
 const LEAVES_THREAD_EVERY: Duration = Duration::from_millis(5);
 /// How often it yields to other threads. Yielding after each batch would cost 4 % more CPU time.
 const LEAVES_CORE_EVERY: Duration = Duration::from_micros(250);
-/// The limit on readers open in the middle of a split. At the limit, the lane stays with its
-/// current split.
-const MAX_OPEN_READERS: usize = 64;
-/// Readers kept open while their splits have nothing new. The others are opened again at their
-/// position.
-const MAX_IDLE_READERS: usize = 128;
 
 /// A message to a lane.
 #[derive(Clone, Debug)]
@@ -111,12 +111,7 @@ pub(crate) struct Worker {
     part: Option<EpochPart>,
     /// Where each split goes on, as far as it is known from earlier epochs.
     positions: Positions,
-    /// Splits that may have something to read.
-    queue: VecDeque<SplitId>,
-    /// Open readers of queued splits.
-    readers: BTreeMap<SplitId, Box<dyn SplitReader>>,
-    /// Open readers of splits that had nothing new.
-    idle: BTreeMap<SplitId, Box<dyn SplitReader>>,
+    queue: SplitQueue,
     told_drained: bool,
     /// When to yield to other tasks next.
     leaves_thread: Instant,
@@ -128,23 +123,9 @@ impl Worker {
     /// A lane that writes to the sinks, and the sender of its commands.
     pub(crate) fn new(setup: LaneSetup) -> (Self, mpsc::Sender<Command>) {
         let (sender, commands) = mpsc::channel(QUEUED_MESSAGES);
-        let (setup, output, now) = (Arc::new(setup), Output::Sinks(BTreeMap::new()), clock::now());
-        let (preparer, part, positions, queue, readers, idle, told_drained) = Default::default();
-        let worker = Self {
-            setup,
-            commands,
-            output,
-            preparer,
-            part,
-            positions,
-            queue,
-            readers,
-            idle,
-            told_drained,
-            leaves_thread: now,
-            leaves_core: now,
-        };
-        (worker, sender)
+        let (queue, output) = (SplitQueue::new(setup.context.keeps_order()), Output::Sinks(BTreeMap::new()));
+        let (setup, (preparer, part, positions, told_drained), now) = (Arc::new(setup), Default::default(), clock::now());
+        (Self { setup, commands, output, preparer, part, positions, queue, told_drained, leaves_thread: now, leaves_core: now }, sender)
     }
 
     /// Opens a writer of each sink that gets records or dead letters from this lane.
@@ -205,8 +186,11 @@ impl Worker {
                 }
             };
             match command {
-                Some(Command::Splits(splits)) => self.take_up(splits),
-                Some(Command::Fill(epoch)) => self.part = Some(EpochPart::new(epoch)),
+                Some(Command::Splits(splits)) => {
+                    self.queue.add(splits);
+                    self.told_drained = false;
+                }
+                Some(Command::Fill(epoch)) => self.part = Some(EpochPart::new(epoch, &self.setup)),
                 Some(Command::Write(epoch, split)) => Box::pin(self.write_split(epoch, split)).await?,
                 Some(Command::Barrier) => self.end_epoch().await?,
                 None => self.turn().await?,
@@ -219,8 +203,8 @@ impl Worker {
     async fn write_split(&mut self, epoch: Epoch, split: Option<SplitId>) -> Result<(), Stop> {
         self.finish_ending().await?;
         self.positions.clear();
-        self.part = Some(EpochPart::new(epoch));
-        self.queue.extend(split);
+        self.part = Some(EpochPart::new(epoch, &self.setup));
+        self.queue.add(split.into_iter().collect());
         while !self.queue.is_empty() {
             if self.commands.is_closed() {
                 return Ok(());
@@ -231,23 +215,11 @@ impl Worker {
         self.end_epoch().await
     }
 
-    fn take_up(&mut self, mut splits: Vec<SplitId>) {
-        for split in &splits {
-            if let Some(reader) = self.idle.remove(split) {
-                self.readers.insert(split.clone(), reader);
-            }
-        }
-        let queued: HashSet<&SplitId> = self.queue.iter().collect();
-        splits.retain(|split| !queued.contains(split));
-        self.queue.extend(splits);
-        self.told_drained = false;
-    }
-
     /// Reads some batches of the split whose turn it is. Ends early when the driver has something
     /// to say.
     async fn turn(&mut self) -> Result<(), Stop> {
-        let Some(split) = self.queue.pop_front() else { return Ok(()) };
-        let mut reader = match self.readers.remove(&split) {
+        let Some((split, reader)) = self.queue.pop() else { return Ok(()) };
+        let mut reader = match reader {
             Some(reader) => reader,
             None => {
                 let from = self.position(&split);
@@ -266,50 +238,39 @@ impl Worker {
         }
         self.output.turn_ended(&split, &end);
         match end {
-            TurnEnd::More => self.queue_again(split, reader),
-            TurnEnd::Idle => self.rest(split, reader),
+            TurnEnd::More => self.queue.put_back(split, reader, &self.output),
+            TurnEnd::Idle => self.queue.rest(split, reader),
             TurnEnd::SplitEnded => {}
         }
         Ok(())
     }
 
     async fn read_batches(&mut self, split: &SplitId, reader: &mut dyn SplitReader, start: &TurnStart) -> Result<TurnEnd, Stop> {
-        for reads in 1.. {
+        let mut shares = 0;
+        loop {
+            let due = reader.next_record();
             let read = reader.read(&self.setup.replay.limits).await.map_err(|error| Stop::from_source(split, error))?;
             let (part, times) = (self.part.as_mut().ok_or_else(outside_an_epoch)?, reader.event_times());
             self.output.saw(split, times);
+            let is_fragment = matches!(&read, Read::Batch(batch) if batch.first > due && batch.bytes.len() < FRAGMENT_BYTES);
+            shares += if is_fragment { 1 } else { FRAGMENTS_PER_BATCH };
             match read {
                 Read::Batch(batch) => self.output.take(&self.setup, part, &batch, start, times).await?,
                 Read::Undecodable(bad) => part.take_undecodable(&self.setup, bad, start)?,
-                // The records behind a gap begin a slice, which needs the position.
-                Read::Skipped => break,
+                // The next record may begin a slice, which needs the position.
+                Read::Skipped => {
+                    part.log.end_slice_at_gap(split);
+                    return Ok(TurnEnd::More);
+                }
                 Read::Idle => return Ok(TurnEnd::Idle),
                 Read::End => return Ok(TurnEnd::SplitEnded),
             }
-            let is_over = reads >= BATCHES_PER_TURN || !self.commands.is_empty() || self.is_full() || self.preparer.is_finished();
-            if is_over && !reader.has_pending() {
-                break;
+            let is_used_up = shares >= BATCHES_PER_TURN * FRAGMENTS_PER_BATCH;
+            if (is_used_up || !self.commands.is_empty() || self.is_full() || self.preparer.is_finished()) && !reader.has_pending() {
+                return Ok(TurnEnd::More);
             }
             self.give_way().await;
         }
-        Ok(TurnEnd::More)
-    }
-
-    fn queue_again(&mut self, split: SplitId, reader: Box<dyn SplitReader>) {
-        self.queue.push_front(split.clone());
-        self.readers.insert(split.clone(), reader);
-        if self.queue.len() > 1 && self.readers.len() < MAX_OPEN_READERS {
-            self.queue.rotate_left(1);
-        }
-        let Some((index, is_new)) = self.output.most_urgent(self.queue.iter()) else { return };
-        if self.readers.len() >= MAX_OPEN_READERS && self.queue.get(index).is_some_and(|urgent| !self.readers.contains_key(urgent)) {
-            // Opening a compressed file again is costly, so a reader makes room only for a first read.
-            if !is_new {
-                return;
-            }
-            self.readers.remove(&split);
-        }
-        self.queue.rotate_left(index);
     }
 
     /// Yields regularly, so that a busy lane does not starve other work. The driver and the
@@ -335,13 +296,6 @@ impl Worker {
     fn position(&self, split: &SplitId) -> Option<&Position> {
         let now = self.part.as_ref().and_then(|part| part.positions.get(split));
         now.or_else(|| self.positions.get(split))
-    }
-
-    /// Keeps a reader without anything new for the next time, if there is room.
-    fn rest(&mut self, split: SplitId, reader: Box<dyn SplitReader>) {
-        if self.idle.len() < MAX_IDLE_READERS {
-            self.idle.insert(split, reader);
-        }
     }
 
     /// Starts preparing the epoch. Other writers fill the next epoch until these return.

@@ -40,6 +40,7 @@ mod observed;
 mod repair;
 mod replay;
 mod restored;
+mod slice;
 mod supervisor;
 mod sweep;
 

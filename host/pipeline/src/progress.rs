@@ -1,6 +1,7 @@
 //! The progress of each pipeline. The driver and the supervisor publish it on a `watch` channel,
 //! and the command line shows it.
 
+mod blocked;
 mod sinks;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -18,6 +19,7 @@ use crate::clock;
 use crate::stop::Stop;
 use crate::window::WindowProgress;
 
+pub use blocked::Blocked;
 pub(crate) use sinks::records_in;
 pub use sinks::{SinkProgress, Waiting};
 
@@ -64,6 +66,9 @@ pub struct PipelineProgress {
     /// About how many bytes of its files the source has not read yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unread_bytes: Option<u64>,
+    /// The splits that cannot be read to their end now.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub blocked: Vec<Blocked>,
     /// Its window, if it has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub window: Option<WindowProgress>,

@@ -2,18 +2,17 @@
 //! target refuses.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::Hasher as _;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::RwLock;
-use twox_hash::XxHash3_64;
 use weir_protocol::invariants::Event;
-use weir_protocol::{Attempt, AttemptRecord, Epoch, Hash, Label, Lane, RejectedRecord, SinkId, Slice, SplitId, TAIL_BYTES, Transaction};
+use weir_protocol::{Attempt, AttemptRecord, Epoch, Label, Lane, RejectedRecord, SinkId, Slice, SplitId, Transaction};
 use weir_records::{Batch, OpenWriter, Prepared, Writer};
 
 use crate::ask;
 use crate::context::Context;
 use crate::effect::{EffectError, Effects, Fill};
+use crate::slice::GrowingSlice;
 use crate::stop::Stop;
 use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader, Undecodable};
 
@@ -84,20 +83,7 @@ struct SliceReplay<'a> {
     slice: &'a Slice,
     reader: Box<dyn SplitReader>,
     /// The slice as re-read so far.
-    found: Slice,
-    tail: Vec<u8>,
-    content: XxHash3_64,
-}
-
-impl SliceReplay<'_> {
-    fn count(&mut self, records: u64, bytes: &[u8]) {
-        self.found.records += records;
-        self.found.bytes += bytes.len() as u64;
-        remember(&mut self.tail, bytes);
-        if self.slice.content.is_some() {
-            self.content.write(bytes);
-        }
-    }
+    found: GrowingSlice,
 }
 
 impl ReplayCursor<'_> {
@@ -145,37 +131,35 @@ impl Replay {
             Ok(reader) => reader,
             Err(error) => return Err(self.gone(slice, error).await),
         };
-        let found = Slice { records: 0, bytes: 0, first: reader.next_record(), ..slice.clone() };
-        Ok(SliceReplay { slice, reader, found, tail: Vec::new(), content: XxHash3_64::new() })
+        let found = GrowingSlice::new(Slice { first: reader.next_record(), ..slice.clone() });
+        Ok(SliceReplay { slice, reader, found })
     }
 
-    async fn read(&self, current: &mut SliceReplay<'_>) -> Result<Option<Reread>, Stop> {
-        let left = current.slice.records.saturating_sub(current.found.records);
-        if left == 0 {
-            return Ok(None);
-        }
-        // Records may have to be taken out, so a batch has to say where each ends.
-        let records = self.limits.records.min(u32::try_from(left).unwrap_or(u32::MAX));
-        let limits = BatchLimits { records, ends: true, ..self.limits };
-        match current.reader.read(&limits).await {
-            Ok(Read::Batch(batch)) => {
-                current.count(u64::from(batch.count), &batch.bytes);
-                Ok(Some(Reread::Batch(batch)))
+    async fn read(&self, SliceReplay { slice, reader, found }: &mut SliceReplay<'_>) -> Result<Option<Reread>, Stop> {
+        while let left @ 1.. = slice.records.saturating_sub(found.slice.records) {
+            // Records may have to be taken out, so a batch has to say where each ends.
+            let records = self.limits.records.min(u32::try_from(left).unwrap_or(u32::MAX));
+            match reader.read(&BatchLimits { records, ends: true, ..self.limits }).await {
+                Ok(Read::Batch(batch)) => {
+                    found.add(batch.first, batch.count.into(), &batch.bytes);
+                    return Ok(Some(Reread::Batch(batch)));
+                }
+                Ok(Read::Undecodable(bad)) => {
+                    found.add(bad.record, 1, &bad.bytes);
+                    return Ok(Some(Reread::Undecodable(bad)));
+                }
+                // The comparison shows whether this gap was there the first time.
+                Ok(Read::Skipped) => {}
+                Ok(Read::Idle | Read::End) => break,
+                Err(error) => return Err(self.gone(slice, error).await),
             }
-            Ok(Read::Undecodable(bad)) => {
-                current.count(1, &bad.bytes);
-                Ok(Some(Reread::Undecodable(bad)))
-            }
-            Ok(Read::Skipped | Read::Idle | Read::End) => Ok(None),
-            Err(error) => Err(self.gone(current.slice, error).await),
         }
+        Ok(None)
     }
 
     /// Checks that the re-read slice equals the original.
     async fn compare(&self, current: SliceReplay<'_>) -> Result<(), Stop> {
-        let SliceReplay { slice, mut found, tail, content, .. } = current;
-        found.tail = Hash::of(&tail);
-        found.content = slice.content.map(|_| content.finish());
+        let (slice, found) = (current.slice, current.found.done());
         if found != *slice {
             let place = self.source.read().await.describe(&slice.split, slice.from.as_ref());
             return Err(Stop::range_changed(slice, &found, &place));
@@ -229,12 +213,6 @@ impl Replay {
 
 /// Which records of the slices a transaction gets.
 pub(crate) type Keep<'a> = &'a (dyn Fn(&SplitId, u64) -> bool + Send + Sync);
-
-/// Keeps the last bytes read.
-pub(crate) fn remember(tail: &mut Vec<u8>, bytes: &[u8]) {
-    tail.extend_from_slice(bytes.get(bytes.len().saturating_sub(TAIL_BYTES)..).unwrap_or_default());
-    tail.drain(..tail.len().saturating_sub(TAIL_BYTES));
-}
 
 /// Indexes rejected records by split.
 pub(crate) fn by_split(rejected: &[RejectedRecord]) -> BTreeMap<SplitId, BTreeSet<u64>> {

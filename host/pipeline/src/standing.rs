@@ -10,7 +10,7 @@ use weir_ledger::{Holder, Ledger};
 use weir_protocol::PipelineId;
 
 use crate::clock;
-use crate::progress::{PipelineProgress, PipelineState, Progress};
+use crate::progress::{Blocked, PipelineProgress, PipelineState, Progress};
 use crate::window::WindowProgress;
 
 /// The shortest time between two writes.
@@ -35,6 +35,9 @@ pub struct PipelineStatus {
     /// About how many records the source holds behind the decided positions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag: Option<u64>,
+    /// The splits that cannot be read to their end now.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub blocked: Vec<Blocked>,
     /// The age of the oldest open transaction, in seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub oldest_open_s: Option<u64>,
@@ -48,8 +51,8 @@ impl HostStatus {
         Self(progress.pipelines.iter().map(|(id, progress)| (id.clone(), PipelineStatus::of(progress))).collect())
     }
 
-    fn states(&self) -> impl Iterator<Item = (&PipelineId, PipelineState, &Option<String>)> {
-        self.iter().map(|(id, told)| (id, told.state, &told.note))
+    fn states(&self) -> impl Iterator<Item = (&PipelineId, PipelineState, &Option<String>, usize)> {
+        self.iter().map(|(id, told)| (id, told.state, &told.note, told.blocked.len()))
     }
 
     /// Parses a stored status. An unreadable one, such as another version's, counts as empty.
@@ -81,6 +84,7 @@ impl PipelineStatus {
             state,
             note,
             lag: progress.lag,
+            blocked: progress.blocked.clone(),
             window: progress.window.clone(),
             oldest_open_s: progress.oldest_open(clock::now()).map(|age| age.as_secs()),
         }

@@ -195,7 +195,7 @@ impl Stop {
 
     /// Records that must be replayed have changed.
     pub(crate) fn range_changed(slice: &Slice, found: &Slice, place: &str) -> Self {
-        let differ = if found.first != slice.first || found.records != slice.records {
+        let differ = if (found.first, found.records, found.gaps) != (slice.first, slice.records, slice.gaps) {
             format!("{} records from record {} on are there now", found.records, found.first)
         } else if found.bytes != slice.bytes {
             format!("they had {} bytes and have {} now", slice.bytes, found.bytes)

@@ -50,6 +50,9 @@ impl Supervisor {
         self.publisher.warn(self.pipeline.settings.steps.take_warnings(1));
         match &result {
             Ok(ending) => {
+                if *ending == Ending::EndOfInput {
+                    self.publisher.warn_of_unread();
+                }
                 tracing::info!(pipeline = %self.id, ?ending, "pipeline ended");
                 let shown = if *ending == Ending::Outstanding { PipelineState::Stopping } else { PipelineState::Done };
                 self.publisher.update(|progress| progress.state = shown);

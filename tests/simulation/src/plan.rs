@@ -66,6 +66,8 @@ pub(crate) struct SinkPlan {
     /// One record in so many is refused, and the target does not say which of a transaction's; none
     /// if 0.
     pub(crate) refuses_one_in: u64,
+    /// It rejects a dead letter that shows a key.
+    pub(crate) lacks_key_column: bool,
     /// It gets the dead letters, and nothing else.
     pub(crate) dead_letters: bool,
     /// It shows records as soon as they are written. Only where nothing more than at-least-once is
@@ -237,6 +239,7 @@ impl SinkPlan {
             reuses_aborted: dice.percent(50),
             rejects_one_in: dice.one_of([0, 0, 4, 15]),
             refuses_one_in: dice.one_of([0, 0, 0, 30]),
+            lacks_key_column: false,
             dead_letters: false,
             shows_at_once: dice.percent(40),
         }

@@ -37,6 +37,8 @@ pub(crate) struct Record {
     pub(crate) refused_by: Vec<Option<SinkId>>,
     /// Its text if it is JSON, as it is before and after a window. Otherwise empty.
     pub(crate) json: String,
+    /// The key that its dead letter shows.
+    pub(crate) key: Option<String>,
 }
 
 /// A number that looks random. The same record and reason always give the same.
@@ -52,7 +54,7 @@ pub(crate) fn is_one_in(split: &SplitId, number: u64, one_in: u64, reason: &str)
 
 impl Record {
     pub(crate) fn new(split: &SplitId, number: u64) -> Self {
-        Self { split: split.clone(), number, changed: false, refused_by: Vec::new(), json: String::new() }
+        Self { split: split.clone(), number, changed: false, refused_by: Vec::new(), json: String::new(), key: None }
     }
 
     pub(crate) fn is_one_in(&self, one_in: u64, reason: &str) -> bool {
@@ -73,11 +75,11 @@ impl Record {
             Framing::Bare => batch.values().map(|value| text(value.unwrap())).collect(),
         };
         let read = |(number, line): (u64, &str)| {
-            let Letter { value, refusals } =
-                serde_json::from_str(line).unwrap_or_else(|_| Letter { value: line.to_owned(), refusals: Vec::new() });
+            let Letter { value, key, refusals } =
+                serde_json::from_str(line).unwrap_or_else(|_| Letter { value: line.to_owned(), key: None, refusals: Vec::new() });
             let refused_by: Vec<_> = refusals.into_iter().map(|refusal| refusal.sink).collect();
             if value.starts_with('{') {
-                return Self { refused_by, changed: value.contains('!'), json: value, ..Self::new(&batch.split, number) };
+                return Self { refused_by, changed: value.contains('!'), json: value, key, ..Self::new(&batch.split, number) };
             }
             let record = Self::plain(&value);
             // A dead letter that no sink got holds the input of the steps.
@@ -98,6 +100,7 @@ impl Record {
 #[derive(serde::Deserialize)]
 struct Letter {
     value: String,
+    key: Option<String>,
     refusals: Vec<Refusal>,
 }
 

@@ -8,9 +8,12 @@
 mod changes;
 mod counts;
 mod ends;
+mod keys;
+mod order;
 mod output;
 mod restarts;
 mod rig;
 mod source;
+mod splits;
 mod state;
 mod time;

@@ -91,7 +91,8 @@ impl Target {
     /// Whether the sink rejects the record now. It always rejects the same records, except while
     /// the target is lenient.
     fn rejects(&self, record: &Record, now: Millis) -> bool {
-        now >= self.lenient_until && record.is_one_in(self.plan.rejects_one_in, self.sink.as_str())
+        let has_no_column = self.plan.lacks_key_column && record.key.is_some();
+        has_no_column || now >= self.lenient_until && record.is_one_in(self.plan.rejects_one_in, self.sink.as_str())
     }
 
     /// Gives up what was prepared too long ago.

@@ -84,7 +84,7 @@ fn values(read: &Reread, due: &BTreeMap<(SplitId, u64), &DeadLetter>) -> Vec<((S
     };
     let value = |record: u64| match read {
         Reread::Batch(batch) => Value::of(batch, u32::try_from(record.checked_sub(batch.first)?).ok()?),
-        Reread::Undecodable(bad) => Some(Value { bytes: Some(bad.bytes.clone()), is_cut: bad.is_cut }),
+        Reread::Undecodable(bad) => Some(Value::of_undecodable(bad)),
     };
     let named = due.range((split.clone(), first)..(split.clone(), first.saturating_add(count)));
     named.filter_map(|(name, _)| Some((name.clone(), value(name.1)?))).collect()

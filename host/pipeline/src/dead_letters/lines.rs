@@ -1,5 +1,7 @@
 //! The lines that the sink of the dead letters gets, in batches.
 
+use std::borrow::Cow;
+
 use data_encoding::BASE64;
 use serde::Serialize;
 use weir_protocol::{DeadLetter, PipelineId, SinkId, SplitId};
@@ -21,12 +23,45 @@ struct Line<'a> {
     place: &'a str,
     record: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
-    value: Option<Option<&'a str>>,
+    key: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    value_base64: Option<String>,
+    key_base64: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    headers: Vec<LineHeader<'a>>,
+    #[serde(flatten)]
+    value: LineValue<'a>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     value_is_cut: bool,
     refusals: Vec<LineRefusal<'a>>,
+}
+
+#[derive(Serialize)]
+enum LineValue<'a> {
+    #[serde(rename = "value")]
+    Text(Option<&'a str>),
+    #[serde(rename = "value_base64")]
+    Base64(String),
+}
+
+impl<'a> LineValue<'a> {
+    fn new(bytes: Option<&'a [u8]>, as_text: fn(&[u8]) -> Option<&str>) -> Self {
+        match bytes.map(|bytes| as_text(bytes).ok_or(bytes)).transpose() {
+            Ok(text) => Self::Text(text),
+            Err(bytes) => Self::Base64(BASE64.encode(bytes)),
+        }
+    }
+}
+
+/// Keys and headers often hold binary numbers that pass as UTF-8. Databases refuse their zero bytes.
+fn text_without_zeros(bytes: &[u8]) -> Option<&str> {
+    str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'))
+}
+
+#[derive(Serialize)]
+struct LineHeader<'a> {
+    name: Cow<'a, str>,
+    #[serde(flatten)]
+    value: LineValue<'a>,
 }
 
 #[derive(Serialize)]
@@ -39,21 +74,24 @@ struct LineRefusal<'a> {
 /// One dead letter as a JSON line, with its line feed. The output is deterministic, so a lost
 /// transaction can be repaired. `place` is the split's readable name.
 pub(crate) fn line(pipeline: &PipelineId, place: &str, letter: &DeadLetter, value: &Value) -> Vec<u8> {
-    let text = value.bytes.as_ref().map(|bytes| std::str::from_utf8(bytes));
+    let envelope = Some(&value.envelope).filter(|_| letter.has_envelope);
+    let (key, key_base64) = match LineValue::new(envelope.and_then(|envelope| envelope.key.as_deref()), text_without_zeros) {
+        LineValue::Text(text) => (text, None),
+        LineValue::Base64(encoded) => (None, Some(encoded)),
+    };
+    let headers = envelope.into_iter().flat_map(|envelope| &envelope.headers).map(|(name, value)| LineHeader {
+        name: String::from_utf8_lossy(name),
+        value: LineValue::new(value.as_deref(), text_without_zeros),
+    });
     let line = Line {
         pipeline,
         split: &letter.split,
         place,
         record: letter.record,
-        value: match text {
-            None => Some(None),
-            Some(Ok(text)) => Some(Some(text)),
-            Some(Err(_)) => None,
-        },
-        value_base64: match (text, &value.bytes) {
-            (Some(Err(_)), Some(bytes)) => Some(BASE64.encode(bytes)),
-            _ => None,
-        },
+        key,
+        key_base64,
+        headers: headers.collect(),
+        value: LineValue::new(value.bytes.as_deref(), |bytes| str::from_utf8(bytes).ok()),
         value_is_cut: value.is_cut,
         refusals: letter.refusals.iter().map(|refusal| LineRefusal { sink: refusal.sink.as_ref(), reason: &refusal.reason }).collect(),
     };

@@ -4,51 +4,108 @@
 use std::collections::BTreeMap;
 
 use weir_protocol::{PreparedHandle, SinkId, Slice};
-use weir_records::{Batch, Profile, Writer};
+use weir_records::{Batch, OpenWriter, Prepared, Profile, Writer};
 
 use super::Letters;
 use super::lines::LetterBatches;
-use crate::effect::Fill;
-use crate::lane::{EpochPart, LaneSetup, write};
+use crate::effect::{EffectError, Fill};
+use crate::lane::{EpochPart, LaneSetup, narrow, write};
 use crate::stop::Stop;
 
-/// Prepares a part's dead letters, if any. The pipeline stops if their sink rejects one. Puts the
-/// writer back on success; after an error it is closed.
+/// Why a transaction of dead letters is not prepared.
+enum Failure {
+    /// The target refuses a letter, in these words. The transaction has no request in flight.
+    Refused(String),
+    Stop(Stop),
+}
+
+/// Prepares a part's dead letters, if any. A target that was made for letters without keys and
+/// headers gets them like that, in a second transaction. If it rejects one of those, the pipeline
+/// stops. Puts the writer back on success; after an error it is closed.
 pub(crate) async fn prepare(
     setup: &LaneSetup,
-    part: &EpochPart,
+    EpochPart { epoch, letters, .. }: &mut EpochPart,
     read: &[Slice],
     letter_writer: &mut Option<(SinkId, Writer)>,
 ) -> Result<Option<(SinkId, PreparedHandle)>, Stop> {
-    if part.letters.is_empty() {
+    if letters.is_empty() {
         return Ok(None);
     }
-    let missing = || Stop::internal("there are dead letters, and no sink for them".to_owned());
-    let (ref id, writer) = letter_writer.take().ok_or_else(missing)?;
-    let profile = writer.profile().clone();
-    let batches = letter_batches(setup, id, &part.letters, &profile).await?;
-    let (transaction, mut open) = write::begin(setup, id, part.epoch, writer).await?;
-    for batch in batches {
-        let problem = match setup.context.effects.invoke(Fill::Epoch, &mut open, &batch).await {
-            Err(error) => error.stop(id),
-            Ok(rejected) => match rejected.first() {
-                None => continue,
-                Some(rejection) => {
-                    let place = setup.replay.source.read().await.describe(&batch.split, None);
-                    Stop::letter_rejected(id, &place, batch.first + u64::from(rejection.index), &rejection.reason)
-                }
-            },
-        };
-        write::close(id, open.close().await);
-        return Err(problem);
-    }
-    let (writer, prepared) = setup.context.effects.precommit(Fill::Epoch, open).await.map_err(|error| error.stop(id))?;
-    let dead_letters = part.letters.facts();
+    let (id, writer) = letter_writer.take().ok_or_else(|| Stop::internal("there are dead letters, and no sink for them".to_owned()))?;
+    let (context, profile) = (&setup.context, writer.profile().clone());
+    let mut batches = match letter_batches(setup, &id, letters, &profile).await {
+        Err(too_large) if letters.have_envelopes() => {
+            drop_envelopes(setup, letters, &format!("a letter is too large for it [{}]", too_large.code));
+            letter_batches(setup, &id, letters, &profile).await?
+        }
+        batches => batches?,
+    };
+    let (mut transaction, mut open) = write::begin(setup, &id, *epoch, writer).await?;
+    let mut fill = Fill::Epoch;
+    let (writer, prepared) = loop {
+        match send(setup, fill, open, &batches, letters.have_envelopes()).await {
+            Ok(prepared) => break prepared,
+            Err(Failure::Stop(stop)) => return Err(stop),
+            Err(Failure::Refused(words)) => drop_envelopes(setup, letters, &words),
+        }
+        narrow::give_up(setup, &transaction).await?;
+        batches = letter_batches(setup, &id, letters, &profile).await?;
+        let (next, attempt) = context.next_attempt(&id, setup.lane, *epoch).await?;
+        let writer = context.open_writer(&id, setup.lane).await?;
+        (fill, transaction) = (Fill::Again, next);
+        open = context.effects.begin(fill, writer, &transaction, attempt).await.map_err(|error| error.stop(&id))?;
+    };
+    let dead_letters = letters.facts();
     let holds = |slice: &&Slice| dead_letters.iter().any(|letter| slice.covers(&letter.split, letter.record));
     let slices = read.iter().filter(holds).cloned().collect();
-    let handle = PreparedHandle { dead_letters, ..write::handle(setup.context.sink(id)?, transaction, prepared, slices) };
+    let handle = PreparedHandle { dead_letters, ..write::handle(context.sink(&id)?, transaction, prepared, slices) };
     *letter_writer = Some((id.clone(), writer));
-    Ok(Some((id.clone(), handle)))
+    Ok(Some((id, handle)))
+}
+
+/// Writes the batches and prepares them. Only with `may_retry` is a refusal no reason to stop.
+async fn send(
+    setup: &LaneSetup,
+    fill: Fill,
+    mut open: OpenWriter,
+    batches: &[Batch],
+    may_retry: bool,
+) -> Result<(Writer, Prepared), Failure> {
+    let (effects, id) = (&setup.context.effects, &open.transaction().sink.clone());
+    let failure = |error: EffectError| match write::bad_data(setup, &error).filter(|_| may_retry) {
+        Some(words) => Failure::Refused(words),
+        None => Failure::Stop(error.stop(id)),
+    };
+    for batch in batches {
+        let failure = match effects.invoke(fill, &mut open, batch).await.map(|rejected| rejected.into_iter().next()) {
+            Ok(None) => continue,
+            Ok(Some(rejection)) if may_retry => {
+                // Only then has every request of the transaction arrived, so that an abort is final.
+                let (writer, _) = effects.precommit(fill, open).await.map_err(failure)?;
+                write::close(id, writer.close().await);
+                return Err(Failure::Refused(rejection.reason));
+            }
+            Ok(Some(rejection)) => {
+                let place = setup.replay.source.read().await.describe(&batch.split, None);
+                Failure::Stop(Stop::letter_rejected(id, &place, batch.first + u64::from(rejection.index), &rejection.reason))
+            }
+            Err(error) => failure(error),
+        };
+        write::close(id, open.close().await);
+        return Err(failure);
+    }
+    effects.precommit(fill, open).await.map_err(failure)
+}
+
+fn drop_envelopes(setup: &LaneSetup, letters: &mut Letters, words: &str) {
+    letters.drop_envelopes();
+    if setup.context.progress.is_news("dead letters without keys") {
+        tracing::warn!(
+            pipeline = %setup.context.pipeline,
+            "the dead-letter sink refuses letters with a record's key and headers, so Weir writes them without: {words}. \
+             To keep them, give its table the columns `key`, `key_base64` and `headers`"
+        );
+    }
 }
 
 /// The lines that their sink gets, in batches.

@@ -7,6 +7,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use weir_protocol::decide::LaneEpoch;
 use weir_protocol::{Epoch, Lane, PipelineState, Positions, SplitId};
+use weir_records::source::SplitOrder;
 
 use crate::context::Context;
 use crate::lane::{Command, EpochCounters, LaneSetup, QUEUED_MESSAGES, Report};
@@ -162,8 +163,9 @@ impl Lanes {
     /// Gives each split to a lane, and tells the lane about it, also if it has it already.
     pub(super) async fn assign(&mut self, splits: Vec<SplitId>) {
         let mut told: BTreeMap<usize, Vec<SplitId>> = BTreeMap::new();
+        let lanes = if self.context.order == SplitOrder::Total { 1 } else { self.readers.len().max(1) };
         for split in splits {
-            let next = self.assigned.len() % self.readers.len().max(1);
+            let next = self.assigned.len() % lanes;
             let index = *self.assigned.entry(split.clone()).or_insert(next);
             told.entry(index).or_default().push(split);
         }

@@ -26,6 +26,9 @@ impl Driver<'_> {
         // Skips a source that is busy with its first scan.
         if let Ok(source) = replay.source.try_read() {
             self.figures.ask(&self.context, source.as_ref(), state, self.phase.closing().is_some());
+            if self.lanes.are_open() {
+                progress.set_blocked(source.as_ref());
+            }
         }
         progress.update(|progress| self.figures.count(self.lanes.counts(), progress));
         let prepared = self.ages.look(state, manifest);

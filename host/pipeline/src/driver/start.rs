@@ -88,6 +88,7 @@ fn context(setup: GenerationSetup<'_>, facts: &PipelineFacts, opened: Opened) ->
         pipeline: setup.pipeline.clone(),
         settings: setup.settings.clone(),
         manifest: facts.manifest.clone(),
+        order: setup.source.order(),
         replay: Replay { source: Arc::new(RwLock::new(setup.source)), limits, effects: effects.clone() },
         committers: Committers::acting(opened, effects.clone()),
         attempts: Attempts::default(),

@@ -146,7 +146,7 @@ async fn end(setup: &LaneSetup, mut part: EpochPart, writers: &mut Writers, give
     for (id, handle) in &mut prepared {
         handle.rejected = part.letters.rejected_by(id);
     }
-    prepared.extend(dead_letters::prepare(setup, &part, &read, &mut writers.letter_writer).await?);
+    prepared.extend(dead_letters::prepare(setup, &mut part, &read, &mut writers.letter_writer).await?);
     let EpochPart { epoch, positions, .. } = part;
     let _ = setup.reports.send(Report::AtBarrier(setup.lane, epoch, LaneEpoch { positions, read, prepared })).await;
     Ok(())

@@ -4,7 +4,6 @@
 //!
 //! `search` chooses the attempts, and this module runs them.
 
-use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -13,11 +12,12 @@ use weir_records::{Batch, OpenWriter, Prepared, Writer, codes};
 
 use super::LaneSetup;
 use super::part::EpochPart;
-use super::read_log::{ReadLog, Run};
+use super::read_log::{ReadLog, within};
 use super::search::{Next, Search};
 use super::write::close;
 use crate::dead_letters::{Letters, Value};
 use crate::effect::{EffectError, Fill};
+use crate::replay::{ReplayCursor, Reread};
 use crate::stop::Stop;
 
 /// Most transactions that one search tries.
@@ -153,11 +153,10 @@ impl<'a> RefusalSearch<'a> {
     }
 
     async fn write(&mut self, open: &mut OpenWriter, range: &Range<u64>) -> Result<(), EffectError> {
-        let mut reading = RangeFilter::new(self.log, range);
-        let slices = reading.slices();
-        let mut again = self.setup.replay.again(&slices);
-        while let Some(batch) = again.next().await.map_err(EffectError::Forbidden)? {
-            for (number, part) in reading.parts(&batch, &self.search).map_err(EffectError::Forbidden)? {
+        let mut slices = Vec::new();
+        let mut reader = RangeReader::new(self.setup, self.log, range, &mut slices);
+        while let Some(parts) = reader.next(&self.search).await.map_err(EffectError::Forbidden)? {
+            for (number, part) in parts {
                 for rejection in self.setup.context.effects.invoke(Fill::Again, open, &part).await? {
                     let (index, record) = (rejection.index, part.first + u64::from(rejection.index));
                     let value = Value::of(&part, index).ok_or_else(|| EffectError::Forbidden(uncut(&part)))?;
@@ -175,12 +174,11 @@ impl<'a> RefusalSearch<'a> {
         if self.found >= most {
             return Err(Stop::narrow_limit(self.sink, &format!("`narrow_at_most: {most}`"), &self.found_so_far()));
         }
-        let mut reading = RangeFilter::new(self.log, range);
-        let slices = reading.slices();
-        let mut again = self.setup.replay.again(&slices);
+        let mut slices = Vec::new();
+        let mut reader = RangeReader::new(self.setup, self.log, range, &mut slices);
         let mut condemned = None;
-        while let Some(batch) = again.next().await? {
-            condemned = condemned.or(reading.parts(&batch, &self.search)?.into_iter().next());
+        while let Some(parts) = reader.next(&self.search).await? {
+            condemned = condemned.or(parts.into_iter().next());
         }
         let Some((number, one)) = condemned else {
             return Err(Stop::internal("a record that was refused cannot be read again".to_owned()));
@@ -205,34 +203,41 @@ impl<'a> RefusalSearch<'a> {
     }
 }
 
-/// Cuts the batches of some runs down to the records of a range.
-struct RangeFilter<'a> {
+/// Reads a range of the epoch's records again.
+struct RangeReader<'a> {
+    again: ReplayCursor<'a>,
     range: &'a Range<u64>,
-    runs: VecDeque<Run>,
+    /// The number of the next record within the lane's epoch.
+    next: u64,
 }
 
-impl<'a> RangeFilter<'a> {
-    fn new(log: &ReadLog, range: &'a Range<u64>) -> Self {
-        Self { range, runs: log.runs(range).into() }
+impl<'a> RangeReader<'a> {
+    /// `slices` is room for the slices that cover the range.
+    fn new(setup: &'a LaneSetup, log: &ReadLog, range: &'a Range<u64>, slices: &'a mut Vec<Slice>) -> Self {
+        let runs = log.runs(range);
+        let next = runs.first().map_or(0, |run| run.start);
+        slices.extend(runs.into_iter().map(|run| run.slice));
+        Self { again: setup.replay.again(slices), range, next }
     }
 
-    /// The slices to read, in order.
-    fn slices(&self) -> Vec<Slice> {
-        self.runs.iter().map(|run| run.slice.clone()).collect()
-    }
-
-    /// The parts of the next batch that are in the range and not refused, each with the number of
-    /// its first record, counted through.
-    fn parts(&mut self, batch: &Batch, search: &Search) -> Result<Vec<(u64, Batch)>, Stop> {
-        while self.runs.front().is_some_and(|run| !run.holds(batch)) {
-            self.runs.pop_front();
-        }
-        let Some(run) = self.runs.front() else { return Ok(Vec::new()) };
-        let Some(within) = run.within(batch, self.range) else { return Ok(Vec::new()) };
-        let number = |record: u64| run.start + (record - run.slice.first);
-        let part = batch.part(within).ok_or_else(|| uncut(batch))?;
-        let parts = part.without(|record| search.is_out(number(record))).ok_or_else(|| uncut(batch))?;
-        Ok(parts.into_iter().map(|part| (number(part.first), part)).collect())
+    /// The parts of the next read that are in the range and not refused, each with the number of
+    /// its first record within the epoch.
+    async fn next(&mut self, search: &Search) -> Result<Option<Vec<(u64, Batch)>>, Stop> {
+        let batch = match self.again.next_of_any().await? {
+            Some(Reread::Batch(batch)) => batch,
+            Some(Reread::Undecodable(_)) => {
+                self.next += 1;
+                return Ok(Some(Vec::new()));
+            }
+            None => return Ok(None),
+        };
+        let start = self.next;
+        self.next += u64::from(batch.count);
+        let Some(within) = within(start, batch.count, self.range) else { return Ok(Some(Vec::new())) };
+        let number = |record: u64| start + (record - batch.first);
+        let parts =
+            batch.part(within).and_then(|part| part.without(|record| search.is_out(number(record)))).ok_or_else(|| uncut(&batch))?;
+        Ok(Some(parts.into_iter().map(|part| (number(part.first), part)).collect()))
     }
 }
 

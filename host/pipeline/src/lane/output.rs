@@ -100,7 +100,7 @@ async fn refuse(setup: &LaneSetup, part: &mut EpochPart, batch: &Batch, rejectio
         }
         let reason = if sink.is_some() { reason } else { format!("window: {reason} [{STEP_REJECTED}]") };
         let value = Value::of(&batch, index).ok_or_else(|| Stop::internal(format!("a batch of {split} cannot be cut")))?;
-        part.letters.refuse(sink.as_ref(), split, record, value, &reason)?;
+        part.refuse(sink.as_ref(), split, record, value, &reason)?;
     }
     part.count_letters(setup)
 }

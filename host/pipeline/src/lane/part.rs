@@ -1,6 +1,6 @@
 //! A lane's part of one epoch: its positions, slices and dead letters.
 
-use weir_protocol::{Epoch, Position, Positions, SplitId};
+use weir_protocol::{Epoch, Position, Positions, SinkId, SplitId};
 
 use super::LaneSetup;
 use super::read_log::{ReadLog, Reading, TurnStart};
@@ -21,8 +21,9 @@ pub(crate) struct EpochPart {
 
 impl EpochPart {
     /// Nothing has been read yet.
-    pub(super) fn new(epoch: Epoch) -> Self {
-        Self { epoch, positions: Positions::new(), log: ReadLog::default(), letters: Letters::default(), counted_letters: 0 }
+    pub(super) fn new(epoch: Epoch, setup: &LaneSetup) -> Self {
+        let log = ReadLog::new(setup.context.keeps_order());
+        Self { epoch, positions: Positions::new(), log, letters: Letters::default(), counted_letters: 0 }
     }
 
     /// Notes where a split goes on.
@@ -41,15 +42,22 @@ impl EpochPart {
 
     /// Takes a record that the source cannot decode.
     pub(super) fn take_undecodable(&mut self, setup: &LaneSetup, bad: Undecodable, start: &TurnStart) -> Result<(), Stop> {
-        let Undecodable { split, record, bytes, is_cut, error, .. } = bad;
+        let value = Value::of_undecodable(&bad);
+        let Undecodable { split, record, bytes, error, .. } = bad;
         if setup.context.settings.dead_letters.is_none() {
             return Err(Stop::from_source(&split, error).without_dead_letters());
         }
         setup.counts.touch(self.epoch);
         let reason = format!("{} [{}]", error.message, error.code);
         self.note(setup, Reading { split: &split, first: record, records: 1, bytes: &bytes, from: start });
-        self.letters.refuse(None, &split, record, Value { bytes: Some(bytes), is_cut }, &reason)?;
+        self.refuse(None, &split, record, value, &reason)?;
         self.count_letters(setup)
+    }
+
+    /// Makes a record of the last read a dead letter.
+    pub(super) fn refuse(&mut self, by: Option<&SinkId>, split: &SplitId, record: u64, value: Value, reason: &str) -> Result<(), Stop> {
+        self.log.mark_refused(record);
+        self.letters.refuse(by, split, record, value, reason)
     }
 
     /// Notifies the driver when dead letters fill the epoch. Fails if they alone exceed

@@ -2,14 +2,11 @@
 //! stretches that can be re-read separately.
 
 use std::collections::HashMap;
-use std::hash::Hasher as _;
 use std::ops::Range;
 
-use twox_hash::XxHash3_64;
 use weir_protocol::{Hash, Position, Slice, SplitId};
-use weir_records::Batch;
 
-use crate::replay::remember;
+use crate::slice::GrowingSlice;
 
 /// Stretches kept at most, as long as neighbours can be joined. With more, two neighbours become
 /// one.
@@ -18,12 +15,17 @@ const MAX_STRETCHES: usize = 1024;
 /// The records read, in order.
 #[derive(Default)]
 pub(super) struct ReadLog {
-    /// One for each split, unless the split was left and taken up again.
-    slices: Vec<GrowingSlice>,
+    /// Whether a replay of the slices must give the records in the order in which they were read.
+    keeps_order: bool,
+    /// One for each split, unless its reader jumped, or the order is kept and another split came
+    /// between. The flag says whether a slice may go on behind a gap.
+    slices: Vec<(GrowingSlice, bool)>,
     /// The last of them for each split.
     newest: HashMap<SplitId, usize>,
-    /// The same records, in pieces of one or more turns.
-    stretches: Vec<GrowingSlice>,
+    /// The same records, in pieces of one or more turns. Each has the index of its slice.
+    stretches: Vec<(usize, GrowingSlice)>,
+    /// The numbers within the epoch of the records that are refused so far.
+    refused: HashMap<(SplitId, u64), u64>,
     /// Whether the last stretch still waits for the position at its end.
     in_turn: bool,
     /// How many stretches were left when they were last thinned.
@@ -38,16 +40,6 @@ pub(super) struct TurnStart {
     pub(super) record: u64,
     /// Numbers right before `record` that belong to no record.
     pub(super) skipped: u64,
-}
-
-/// A slice that grows.
-#[derive(Clone)]
-struct GrowingSlice {
-    slice: Slice,
-    /// Its last bytes.
-    tail: Vec<u8>,
-    /// The hash of all its bytes, for a piece that sees them all.
-    content: Option<Box<XxHash3_64>>,
 }
 
 /// Records that one read gave.
@@ -69,96 +61,88 @@ pub(super) struct Run {
     pub(super) slice: Slice,
 }
 
-impl GrowingSlice {
-    fn new(reading: &Reading<'_>) -> Self {
-        let slice = Slice {
-            split: reading.split.clone(),
-            from: Some(reading.from.position.clone()),
-            to: reading.from.position.clone(),
-            first: reading.first,
-            skipped: reading.from.skipped,
+impl Reading<'_> {
+    /// The slice that begins with these records, before they are added.
+    fn begin(&self, is_hashed: bool) -> GrowingSlice {
+        let TurnStart { position, record, skipped } = self.from;
+        GrowingSlice::new(Slice {
+            split: self.split.clone(),
+            from: Some(position.clone()),
+            to: position.clone(),
+            first: self.first,
+            skipped: skipped + self.first.saturating_sub(*record),
             records: 0,
             gaps: 0,
             bytes: 0,
-            tail: Hash::of(&[]),
-            content: None,
-        };
-        Self { slice, tail: Vec::new(), content: None }
-    }
-
-    /// One that is given all of its bytes.
-    fn whole(reading: &Reading<'_>) -> Self {
-        Self { content: Some(Box::default()), ..Self::new(reading) }
-    }
-
-    fn goes_on_with(&self, split: &SplitId, first: u64) -> bool {
-        self.slice.split == *split && self.slice.first + self.slice.records == first
-    }
-
-    /// `last` are the last bytes, or all.
-    fn add(&mut self, records: u64, bytes: u64, last: &[u8]) {
-        if let Some(content) = &mut self.content {
-            content.write(last);
-        }
-        self.slice.records += records;
-        self.slice.bytes += bytes;
-        remember(&mut self.tail, last);
-    }
-
-    /// Adds the stretch that follows.
-    fn join(&mut self, next: &Self) {
-        self.add(next.slice.records, next.slice.bytes, &next.tail);
-        self.slice.to.clone_from(&next.slice.to);
-    }
-
-    fn done(&self) -> Slice {
-        Slice { tail: Hash::of(&self.tail), content: self.content.as_ref().map(|content| content.finish()), ..self.slice.clone() }
+            tail: Hash::GENESIS,
+            content: is_hashed.then_some(0),
+        })
     }
 }
 
 impl ReadLog {
+    pub(super) fn new(keeps_order: bool) -> Self {
+        Self { keeps_order, ..Self::default() }
+    }
+
     /// Adds one read, and returns true if it begins a slice. [`ReadLog::moved`] must follow at the
     /// end of the turn.
     pub(super) fn add(&mut self, reading: Reading<'_>) -> bool {
-        let (records, bytes) = (reading.records, reading.bytes.len() as u64);
-        self.records += records;
+        let known = self.slices.len();
         if !std::mem::replace(&mut self.in_turn, true) {
-            self.stretches.push(GrowingSlice::new(&reading));
+            let index = self.continued_by(&reading).unwrap_or_else(|| {
+                self.newest.insert(reading.split.clone(), known);
+                self.slices.push((reading.begin(true), true));
+                known
+            });
+            self.stretches.push((index, reading.begin(false)));
         }
-        if let Some(stretch) = self.stretches.last_mut() {
-            stretch.add(records, bytes, reading.bytes);
+        self.records += reading.records;
+        if let Some((index, stretch)) = self.stretches.last_mut()
+            && let Some((slice, spans_gaps)) = self.slices.get_mut(*index)
+        {
+            stretch.add(reading.first, reading.records, reading.bytes);
+            slice.add(reading.first, reading.records, reading.bytes);
+            *spans_gaps = true;
         }
-        if let Some(piece) = self.newest(reading.split).filter(|piece| piece.goes_on_with(reading.split, reading.first)) {
-            piece.add(records, bytes, reading.bytes);
-            return false;
+        self.slices.len() > known
+    }
+
+    /// The index of the slice that the first read of a turn goes on with.
+    fn continued_by(&self, Reading { split, first, from, .. }: &Reading<'_>) -> Option<usize> {
+        let index = self.newest.get(*split).copied().filter(|index| !self.keeps_order || index + 1 == self.slices.len())?;
+        let (GrowingSlice { slice, .. }, spans_gaps) = self.slices.get(index)?;
+        let is_declared_gap = from.record.saturating_sub(from.skipped) == slice.end();
+        (*first == slice.end() || *spans_gaps && is_declared_gap).then_some(index)
+    }
+
+    /// The split's reader has moved in a way that a replay need not repeat.
+    pub(super) fn end_slice_at_gap(&mut self, split: &SplitId) {
+        if let Some((_, spans_gaps)) = self.newest(split) {
+            *spans_gaps = false;
         }
-        self.newest.insert(reading.split.clone(), self.slices.len());
-        let mut piece = GrowingSlice::whole(&reading);
-        piece.add(records, bytes, reading.bytes);
-        self.slices.push(piece);
-        true
     }
 
     /// Sets the end position after a split's turn, even if the reader moved without a record.
     pub(super) fn moved(&mut self, split: &SplitId, to: &Position) {
-        if let Some(piece) = self.newest(split) {
-            piece.slice.to = to.clone();
+        if let Some((newest, _)) = self.newest(split) {
+            newest.slice.to = to.clone();
         }
         if std::mem::take(&mut self.in_turn)
-            && let Some(stretch) = self.stretches.last_mut()
+            && let Some((_, stretch)) = self.stretches.last_mut()
         {
             stretch.slice.to = to.clone();
             self.thin();
         }
     }
 
-    fn newest(&mut self, split: &SplitId) -> Option<&mut GrowingSlice> {
+    fn newest(&mut self, split: &SplitId) -> Option<&mut (GrowingSlice, bool)> {
         self.newest.get(split).and_then(|index| self.slices.get_mut(*index))
     }
 
     /// The slices, as a handle lists them.
     pub(super) fn slices(&self) -> Vec<Slice> {
-        self.slices.iter().map(GrowingSlice::done).collect()
+        self.slices.iter().map(|(slice, _)| slice.done()).collect()
     }
 
     pub(super) fn records(&self) -> u64 {
@@ -168,78 +152,64 @@ impl ReadLog {
     /// The runs that cover a range of records, numbered in reading order. The first and last run
     /// may extend beyond the range.
     pub(super) fn runs(&self, range: &Range<u64>) -> Vec<Run> {
-        let mut runs: Vec<(u64, GrowingSlice)> = Vec::new();
+        let mut runs: Vec<(u64, usize, GrowingSlice)> = Vec::new();
         let mut start = 0;
-        for stretch in &self.stretches {
+        for (index, stretch) in &self.stretches {
             let end = start + stretch.slice.records;
             if start < range.end && end > range.start {
                 match runs.last_mut() {
-                    Some((_, run)) if run.goes_on_with(&stretch.slice.split, stretch.slice.first) => run.join(stretch),
-                    _ => runs.push((start, stretch.clone())),
+                    Some((_, of, run)) if of == index => run.join(stretch),
+                    _ => runs.push((start, *index, stretch.clone())),
                 }
             }
             start = end;
         }
-        runs.into_iter().map(|(start, piece)| Run { start, slice: piece.done() }).collect()
+        runs.into_iter().map(|(start, _, run)| Run { start, slice: run.done() }).collect()
     }
 
-    /// The number of a record within the lane's epoch, in reading order.
-    pub(super) fn number(&self, split: &SplitId, record: u64) -> Option<u64> {
-        let mut start = 0;
-        for GrowingSlice { slice, .. } in &self.stretches {
-            if slice.split == *split && (slice.first..slice.first + slice.records).contains(&record) {
-                return Some(start + (record - slice.first));
-            }
-            start += slice.records;
+    /// Remembers the number within the epoch of a record of the last read. Gaps are not kept, so it
+    /// cannot be computed later.
+    pub(super) fn mark_refused(&mut self, record: u64) {
+        if let Some((_, GrowingSlice { slice, .. })) = self.stretches.last() {
+            self.refused.insert((slice.split.clone(), record), self.records - (slice.end() - record));
         }
-        None
     }
 
-    /// Merges contiguous stretches in pairs once there are too many.
+    /// The number of a refused record within the lane's epoch, in reading order.
+    pub(super) fn number(&self, split: &SplitId, record: u64) -> Option<u64> {
+        self.refused.get(&(split.clone(), record)).copied()
+    }
+
+    /// Merges neighbours of the same slice in pairs once there are too many.
     fn thin(&mut self) {
         if self.stretches.len() < 2 * MAX_STRETCHES.max(self.thinned_to) {
             return;
         }
-        let mut thinned: Vec<GrowingSlice> = Vec::with_capacity(self.stretches.len() / 2);
-        let mut may_grow = false;
-        for stretch in std::mem::take(&mut self.stretches) {
-            match thinned.last_mut() {
-                Some(before) if may_grow && before.goes_on_with(&stretch.slice.split, stretch.slice.first) => {
-                    before.join(&stretch);
-                    may_grow = false;
-                }
-                _ => {
-                    thinned.push(stretch);
-                    may_grow = true;
-                }
+        let mut may_grow = true;
+        self.stretches.dedup_by(|(index, stretch), (of, before)| {
+            let joins = may_grow && index == of;
+            if joins {
+                before.join(stretch);
             }
-        }
-        self.thinned_to = thinned.len();
-        self.stretches = thinned;
+            may_grow = !joins;
+            joins
+        });
+        self.thinned_to = self.stretches.len();
     }
 }
 
-impl Run {
-    /// Whether a re-read batch belongs to this run.
-    pub(super) fn holds(&self, batch: &Batch) -> bool {
-        self.slice.split == batch.split && (self.slice.first..self.slice.first + self.slice.records).contains(&batch.first)
-    }
-
-    /// The records of a batch of this run that are in the range, if any are.
-    pub(super) fn within(&self, batch: &Batch, range: &Range<u64>) -> Option<Range<u32>> {
-        let start = self.start + batch.first.checked_sub(self.slice.first)?;
-        let from = range.start.saturating_sub(start).min(u64::from(batch.count));
-        let to = range.end.saturating_sub(start).min(u64::from(batch.count));
-        (from < to).then_some(u32::try_from(from).ok()?..u32::try_from(to).ok()?)
-    }
+/// The records of a batch that are in the range, if any are. `start` is the number of its first
+/// record within the lane's epoch.
+pub(super) fn within(start: u64, count: u32, range: &Range<u64>) -> Option<Range<u32>> {
+    let [from, to] = [range.start, range.end].map(|number| number.saturating_sub(start).min(count.into()) as u32);
+    (from < to).then_some(from..to)
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use bytes::Bytes;
+    use twox_hash::XxHash3_64;
     use weir_protocol::TAIL_BYTES;
-    use weir_records::Framing;
 
     use super::*;
 
@@ -291,7 +261,9 @@ mod tests {
         assert!(add(&mut log, "a", 5..10));
         assert!(!add(&mut log, "a", 10..200));
         assert!(add(&mut log, "b", 0..3));
+        log.mark_refused(2);
         assert!(!add(&mut log, "a", 200..201));
+        log.mark_refused(200);
         assert_eq!((log.slices(), log.records()), (vec![decided("a", 5..201), decided("b", 0..3)], 199));
         let run = |start, slice| Run { start, slice };
         assert_eq!(log.runs(&(0..199)), [run(0, slice("a", 5..200)), run(195, slice("b", 0..3)), run(198, slice("a", 200..201))]);
@@ -305,14 +277,32 @@ mod tests {
     }
 
     #[test]
+    fn a_slice_spans_gaps_but_not_a_jump_or_a_gap_that_the_reader_does_not_declare() {
+        let mut log = ReadLog::default();
+        let turn = |log: &mut ReadLog, record, skipped, firsts: &[u64]| {
+            let (split, from) = (&split("a"), &TurnStart { position: position(record), record, skipped });
+            let begins = firsts.iter().filter(|first| log.add(Reading { split, first: **first, records: 1, bytes: b"x", from })).count();
+            log.moved(split, &position(firsts.last().unwrap() + 1));
+            begins
+        };
+        assert_eq!((turn(&mut log, 10, 1, &[12, 14, 15]), turn(&mut log, 18, 2, &[20, 30])), (1, 0));
+        log.mark_refused(30);
+        assert_eq!(log.number(&split("a"), 30), Some(4));
+        log.end_slice_at_gap(&split("a"));
+        assert_eq!((turn(&mut log, 40, 9, &[40]), turn(&mut log, 50, 0, &[50])), (1, 1));
+        let shape = |slice: &Slice| (slice.follows(), slice.first, slice.records, slice.end());
+        assert_eq!(log.slices().iter().map(shape).collect::<Vec<_>>(), [(9, 12, 5, 31), (31, 40, 1, 41), (50, 50, 1, 51)]);
+        let runs = log.runs(&(2..6));
+        assert_eq!(runs.iter().map(|run| (run.start, shape(&run.slice))).collect::<Vec<_>>(), [(0, (9, 12, 5, 31)), (5, (31, 40, 1, 41))]);
+    }
+
+    #[test]
     fn the_records_of_a_batch_within_a_range() {
-        let run = Run { start: 100, slice: slice("a", 50..90) };
-        let batch = Batch::new(split("a"), 60, 10, Framing::LineFeed, Bytes::new(), None);
-        assert_eq!(run.within(&batch, &(0..1000)), Some(0..10));
-        assert_eq!(run.within(&batch, &(113..115)), Some(3..5));
-        assert_eq!(run.within(&batch, &(0..111)), Some(0..1));
-        assert_eq!(run.within(&batch, &(0..110)), None);
-        assert_eq!(run.within(&batch, &(120..130)), None);
+        assert_eq!(within(110, 10, &(0..1000)), Some(0..10));
+        assert_eq!(within(110, 10, &(113..115)), Some(3..5));
+        assert_eq!(within(110, 10, &(0..111)), Some(0..1));
+        assert_eq!(within(110, 10, &(0..110)), None);
+        assert_eq!(within(110, 10, &(120..130)), None);
     }
 
     #[test]

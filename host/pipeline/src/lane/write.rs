@@ -171,7 +171,7 @@ pub(crate) fn handle(sink: &dyn Sink, transaction: Transaction, prepared: weir_r
 }
 
 /// The target's message, if the error is `bad-data` and the pipeline has a dead-letter sink.
-fn bad_data(setup: &LaneSetup, error: &EffectError) -> Option<String> {
+pub(crate) fn bad_data(setup: &LaneSetup, error: &EffectError) -> Option<String> {
     match error {
         EffectError::Plugin(error) if error.code() == codes::PLUGIN_BAD_DATA && setup.context.settings.dead_letters.is_some() => {
             Some(error.message().to_owned())

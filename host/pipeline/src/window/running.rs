@@ -70,9 +70,12 @@ impl Window {
     pub(crate) fn barrier(&self, epoch: Epoch, since: Instant, is_last: bool) {
         // An epoch is longer than its interval only if the host stood still.
         let filled = clock::now().duration_since(since).min(self.context.settings.checkpoint.interval);
-        let mut cut = self.setup.watermark.advance(&self.setup.step, filled);
-        cut.is_last = is_last;
-        if let Ok(source) = self.context.replay.source.try_read() {
+        let source = self.context.replay.source.try_read().ok();
+        let blocked = source.iter().flat_map(|source| source.blocked()).map(|blocked| blocked.split).collect();
+        let mut cut = self.setup.watermark.advance(&self.setup.step, filled, &blocked);
+        // The records of a blocked split are left for a later run, so their windows stay open.
+        cut.is_last = is_last && blocked.is_empty();
+        if let Some(source) = source {
             let split = cut.held_back_by.as_ref().map(|split| source.describe(split, None));
             self.context.progress.update(|progress| progress.window.get_or_insert_default().held_back_by = split);
         }

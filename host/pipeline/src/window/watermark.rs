@@ -1,6 +1,6 @@
 //! Derives the time reached from the newest event time of each split. Only records move it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -107,15 +107,17 @@ impl Watermark {
     }
 
     /// Moves the time at a barrier. `filled` is how long the lanes were free to read, so a sink that
-    /// stalls them makes no split silent.
-    pub(super) fn advance(&self, step: &WindowStep, filled: Duration) -> BarrierTime {
+    /// stalls them makes no split silent. Neither is a `blocked` split silent.
+    pub(super) fn advance(&self, step: &WindowStep, filled: Duration, blocked: &BTreeSet<SplitId>) -> BarrierTime {
         let times = &mut *self.lock();
+        blocked.iter().for_each(|split| _ = times.seen.splits.entry(split.clone()).or_default());
         let mut holding = BTreeMap::new();
         for (split, known) in &mut times.seen.splits {
-            if !std::mem::take(&mut known.active) && !known.unread {
+            let has_unread = known.unread || blocked.contains(split);
+            if !std::mem::take(&mut known.active) && !has_unread {
                 known.quiet += filled;
             }
-            if known.unread || known.quiet < step.silence {
+            if has_unread || known.quiet < step.silence {
                 holding.insert(split.clone(), known.clone());
             }
         }

@@ -6,7 +6,7 @@ use serde::Serialize;
 use tokio::time::Instant;
 use weir_protocol::PipelineId;
 
-use weir_pipeline::progress::{PipelineState, Progress};
+use weir_pipeline::progress::{Blocked, PipelineState, Progress};
 
 /// Why a host is not healthy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -31,21 +31,35 @@ pub enum Kind {
     ExpiryNear,
     /// A sink's timer keeps failing, so committed records may stay hidden.
     TimerFailing,
+    /// A split has been blocked for so long that it is unlikely to go on by itself.
+    SplitStuck,
     /// This host runs nothing: another one holds the ledger's lease.
     StandingBy,
     /// A pipeline has been waiting for a target. No data is at risk yet, so the host counts as
     /// healthy.
     Stalled,
+    /// A split's records wait for a broker or a producer. That often passes, so the host counts as
+    /// healthy.
+    SplitBlocked,
+}
+
+impl Kind {
+    /// Whether the host can continue without an operator.
+    pub fn is_passing(self) -> bool {
+        matches!(self, Self::Stalled | Self::SplitBlocked)
+    }
 }
 
 /// How old a decided transaction is before its pipeline counts as stalled.
 const STALLED_AFTER: Duration = Duration::from_secs(10);
 /// How long a timer may fail before the host counts as unhealthy.
 const TIMER_FAILING_AFTER: Duration = Duration::from_secs(10);
+/// How long a split may be blocked before the host counts as unhealthy.
+const SPLIT_STUCK_AFTER: Duration = Duration::from_secs(300);
 
 /// Whether the host can continue without an operator.
 pub fn is_healthy(reasons: &[Reason]) -> bool {
-    reasons.iter().all(|reason| reason.reason == Kind::Stalled)
+    reasons.iter().all(|reason| reason.reason.is_passing())
 }
 
 /// All current reasons.
@@ -72,6 +86,12 @@ pub fn reasons(progress: &Progress, now: Instant) -> Vec<Reason> {
             if now.saturating_duration_since(*since) >= TIMER_FAILING_AFTER {
                 reasons.push(about(Kind::TimerFailing, error.clone()));
             }
+        }
+        let mut blocked: Vec<_> = pipeline.blocked.iter().collect();
+        blocked.sort_by_key(|blocked| blocked.since);
+        for Blocked { message, since, .. } in blocked {
+            let is_stuck = now.saturating_duration_since(*since) >= SPLIT_STUCK_AFTER;
+            reasons.push(about(if is_stuck { Kind::SplitStuck } else { Kind::SplitBlocked }, message.clone()));
         }
         if pipeline.state == PipelineState::Stalled && pipeline.prepared.is_some_and(|prepared| prepared.age(now) >= STALLED_AFTER) {
             let note = pipeline.note.clone().unwrap_or_else(|| "a target has not committed a decided transaction yet".to_owned());

@@ -12,7 +12,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use tokio::time::Instant;
 
-use weir_pipeline::progress::{PipelineProgress, PipelineState, Progress};
+use weir_pipeline::progress::{Blocked, PipelineProgress, PipelineState, Progress};
 
 pub(super) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
@@ -81,6 +81,13 @@ fn gauges(registry: &mut Registry, progress: &Progress) {
         pipeline.lag
     });
     add_if_known("source_lag_bytes", "Bytes of files that the source has not read yet", |pipeline| pipeline.unread_bytes);
+    let blocked: Family<Labels, Gauge> = Family::default();
+    for (labels, pipeline) in labels(progress) {
+        for Blocked { split, cause, .. } in &pipeline.blocked {
+            blocked.get_or_create(&[labels.clone(), vec![("split", split.clone()), ("cause", cause.name().to_owned())]].concat()).set(1);
+        }
+    }
+    registry.register("source_blocked", "1 for each split that cannot be read to its end now", blocked);
     let states: Family<Labels, Gauge> = Family::default();
     for (labels, pipeline) in labels(progress) {
         for state in PipelineState::ALL {
@@ -177,7 +184,25 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use weir_pipeline::window::WindowProgress;
 
+    use weir_records::source::BlockCause;
+
+    use super::super::health::{self, Kind};
     use super::*;
+
+    #[test]
+    fn a_blocked_split_is_named_at_once_and_makes_the_host_unhealthy_after_five_minutes() {
+        let (since, message) = (crate::clock::now(), "orders/1 has no leader".to_owned());
+        let blocked = vec![Blocked { split: "orders/1".to_owned(), cause: BlockCause::Unavailable, message, since }];
+        let pipelines = [("p".parse().unwrap(), PipelineProgress { blocked, ..PipelineProgress::default() })].into();
+        let progress = Progress { standing_by: None, pipelines };
+        let text = text(&progress, since).unwrap();
+        assert!(text.lines().any(|line| line == r#"weir_source_blocked{pipeline="p",split="orders/1",cause="unavailable"} 1"#), "{text}");
+        for (seconds, kind, is_healthy) in [(299, Kind::SplitBlocked, true), (300, Kind::SplitStuck, false)] {
+            let reasons = health::reasons(&progress, since + Duration::from_secs(seconds));
+            assert_eq!((reasons[0].reason, health::is_healthy(&reasons)), (kind, is_healthy));
+            assert_eq!(reasons[0].message, "orders/1 has no leader");
+        }
+    }
 
     #[test]
     fn the_name_of_a_split_stays_inside_its_label() {

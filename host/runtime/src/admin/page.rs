@@ -105,7 +105,7 @@ impl Page {
         let severity = |id, pipeline: &PipelineProgress| {
             let recent_error = pipeline.last_error.is_some_and(|(_, when)| (self.now - when).as_secs() < RECENT_SECONDS);
             match reasons.get(id) {
-                Some(Kind::Stalled) => Severity::Troubled,
+                Some(kind) if kind.is_passing() => Severity::Troubled,
                 Some(_) => Severity::Failed,
                 None if recent_error || pipeline.state == PipelineState::BackingOff => Severity::Troubled,
                 None => Severity::Fine,
@@ -143,6 +143,7 @@ impl Page {
                 @if let Some(window) = &pipeline.window {
                     ul .window { @for line in window_status::explain(id, window) { li { (with_code(&line)) } } }
                 }
+                @for blocked in &pipeline.blocked { p .waiting { (with_code(&blocked.message)) } }
                 @for waiting in &pipeline.waiting { (self.transaction(waiting)) }
                 (self.error(pipeline))
             }

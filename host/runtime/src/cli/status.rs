@@ -129,6 +129,7 @@ impl Pipeline {
         }
         if let Some(told) = &self.told {
             remarks.extend(told.lag.map(|lag| format!("{id}: lag: about {lag} records")));
+            remarks.extend(told.blocked.iter().map(|blocked| format!("{id}: {}", blocked.message)));
             let age = told.oldest_open_s.filter(|age| *age > 0).map(|age| time(Duration::from_secs(age)));
             remarks.extend(age.map(|age| format!("{id}: the oldest open transaction is {age} old")));
         }
@@ -161,6 +162,9 @@ impl Pipeline {
             "oldest_ms": self.owed.oldest_ms(), "left_ms": self.owed.left_ms(),
             "lag": self.told.as_ref().map(|told| told.lag), "oldest_open_s": self.told.as_ref().map(|told| told.oldest_open_s),
         });
+        if let Some((data, told)) = data.as_object_mut().zip(self.told.as_ref().filter(|told| !told.blocked.is_empty())) {
+            data.insert("blocked".to_owned(), json!(told.blocked));
+        }
         if let Some((data, window)) = data.as_object_mut().zip(self.window()) {
             data.insert("window".to_owned(), json!(window));
         }

@@ -14,6 +14,7 @@ use weir_pipeline::progress::{PipelineProgress, PipelineState, Progress};
 use weir_pipeline::settings::DEAD_LETTER_SINK;
 use weir_pipeline::stop::Stop;
 use weir_protocol::{Code, Delivery, PipelineFacts};
+use weir_records::source::SplitOrder;
 use weir_steps::WindowStep;
 use weir_steps::window::format_time;
 
@@ -101,7 +102,10 @@ impl Rig {
         world.calm.set(true);
         let mut settings = Ends { host: Host::new(&world, 0, 0) }.settings();
         settings.steps.window = Some(flow::window(Duration::from_secs(60)));
-        let (reading, splits) = (Reading { bounded: false, pace: 1, batch_records: 1_000 }, watch::Sender::default());
+        let (reading, splits) = (
+            Reading { bounded: false, pace: 1, batch_records: 1_000, order: SplitOrder::Interleaved, has_keys: false },
+            watch::Sender::default(),
+        );
         Self { world, settings, reading, clock_began_ms: LONG_AFTER_MS, other_ledger: None, splits, machine: 0, starts: 0, running: None }
     }
 
@@ -118,6 +122,11 @@ impl Rig {
             json!({ "id": record, "key": key, "at": seconds.map(|seconds| seconds * 1_000), "amount": seconds }).to_string()
         });
         self.splits.send_modify(|splits| splits.entry(split(to)).or_default().extend(lines));
+    }
+
+    /// Changes the lines of a split.
+    pub(super) fn edit(&self, name: &str, change: impl FnOnce(&mut Vec<String>)) {
+        self.splits.send_modify(|splits| change(splits.entry(split(name)).or_default()));
     }
 
     /// Appends records, and lets a few barriers pass.
@@ -243,9 +252,20 @@ impl Rig {
         self.world.folder.borrow().files.keys().cloned().collect()
     }
 
+    /// How many records a target shows. Cheap enough to wait for.
+    pub(super) fn visible(&self, sink: &str) -> usize {
+        self.world.sums.borrow().shown.iter().filter(|shown| shown.at.as_str() == sink).count()
+    }
+
     /// What a target shows. A dead letter appears as its record.
     pub(super) fn lines(&self, sink: &str) -> Vec<String> {
         self.world.sums.borrow().shown.iter().filter(|shown| shown.at.as_str() == sink).map(|shown| shown.record.json.clone()).collect()
+    }
+
+    /// The number of each record that a target shows, and the key in its dead letter.
+    pub(super) fn numbers(&self, sink: &str) -> Vec<(u64, Option<String>)> {
+        let sums = self.world.sums.borrow();
+        sums.shown.iter().filter(|shown| shown.at.as_str() == sink).map(|shown| (shown.record.number, shown.record.key.clone())).collect()
     }
 
     pub(super) fn rows(&self, sink: &str) -> Vec<Row> {

@@ -9,8 +9,8 @@ use weir_pipeline::clock::WallClock;
 use weir_pipeline::window::StateStore;
 use weir_pipeline::{Endpoints, Sink};
 use weir_protocol::{LedgerId, Position, Positions, SinkId, SplitId};
-use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader};
-use weir_records::{Format, Input};
+use weir_records::source::{BatchLimits, BlockCause, BlockedSplit, Read, Source, SourceError, SplitOrder, SplitReader};
+use weir_records::{Batch, Format, Input};
 use weir_steps::Inputs;
 
 use crate::endpoints::{Ends, batch};
@@ -18,7 +18,13 @@ use crate::time::{Clock, Millis, TimeOfDay};
 
 const JSON: Input = Input { format: Format::Json, columns: Vec::new() };
 
+/// The lines of each split.
 pub(super) type Splits = BTreeMap<SplitId, Vec<String>>;
+
+/// A line that readers do not pass, like a producer's open transaction.
+pub(super) const BLOCK: &str = "block";
+/// A line that is no record, and leaves a gap in the numbers.
+pub(super) const GAP: &str = "gap";
 
 #[derive(Clone, Copy)]
 pub(super) struct Reading {
@@ -26,6 +32,9 @@ pub(super) struct Reading {
     /// How long each read takes.
     pub(super) pace: Millis,
     pub(super) batch_records: u64,
+    pub(super) order: SplitOrder,
+    /// Whether each record has its number as its key.
+    pub(super) has_keys: bool,
 }
 
 /// The simulation's sinks and state folder, with a script's source and time of day.
@@ -80,6 +89,16 @@ impl Source for Scripted {
         self.reading.bounded
     }
 
+    fn order(&self) -> SplitOrder {
+        self.reading.order
+    }
+
+    fn blocked(&self) -> Vec<BlockedSplit> {
+        let blocked =
+            |split: &SplitId| BlockedSplit { split: split.clone(), cause: BlockCause::OpenTransaction, message: format!("{split} waits") };
+        self.splits.borrow().iter().filter(|(_, lines)| lines.iter().any(|line| line == BLOCK)).map(|(split, _)| blocked(split)).collect()
+    }
+
     async fn prepare(&mut self) -> Result<Input, SourceError> {
         Ok(JSON)
     }
@@ -124,8 +143,13 @@ impl SplitReader for Reader {
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
         self.clock.sleep(self.reading.pace).await;
         let (splits, most) = (self.splits.borrow(), self.reading.batch_records.min(limits.records.into()));
-        let lines = splits[&self.split].iter().skip(self.next as usize).take(most as usize).cloned();
+        let rest = splits[&self.split].iter().skip(self.next as usize);
+        let gap = rest.clone().take_while(|line| *line == GAP).count();
+        self.next += gap as u64;
+        let lines = rest.skip(gap).take(most as usize).take_while(|line| *line != GAP && *line != BLOCK).cloned();
         let batch = batch(&self.split, self.next, lines, limits.ends);
+        let keys: Vec<_> = (self.next..).take(batch.count as usize).map(|number| number.to_string()).collect();
+        let batch = Batch { keys: self.reading.has_keys.then(|| keys.iter().map(|key| Some(key.as_bytes())).collect()), ..batch };
         self.next += u64::from(batch.count);
         Ok(match batch.count {
             0 if self.reading.bounded => Read::End,
@@ -140,5 +164,9 @@ impl SplitReader for Reader {
 
     fn next_record(&self) -> u64 {
         self.next
+    }
+
+    fn skipped(&self) -> u64 {
+        self.splits.borrow()[&self.split][..self.next as usize].iter().rev().take_while(|line| *line == GAP).count() as u64
     }
 }
