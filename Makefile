@@ -30,6 +30,8 @@ RELEASE := $(CARGO_TARGET_DIR)/release
 LOCKED := $(if $(CI),--locked)
 WORK := --workspace $(LOCKED)
 SHIP := --release -p weir -p doris-emulator $(LOCKED)
+# In CI, clippy runs inside the builds for work, so that `make lint` compiles nothing again.
+WORK_CARGO := $(if $(CI),RUSTC_WORKSPACE_WRAPPER=clippy-driver) cargo
 
 SINKS := $(filter-out plugins/vrl/,$(dir $(wildcard plugins/*/Cargo.toml)))
 EXAMPLE_GUESTS := $(dir $(wildcard guest-examples/*/Cargo.toml))
@@ -50,7 +52,7 @@ build: objects ## Build the release binaries: build/weir and build/doris-emulato
 
 .PHONY: dev
 dev: objects ## Build the host and the Doris emulator without optimisation, into target/debug
-	@cargo build $(WORK) --bin weir --bin doris-emulator
+	@$(WORK_CARGO) build $(WORK) --bin weir --bin doris-emulator
 
 .PHONY: package
 package: build steps ## Make a tarball and a Debian package: build/package
@@ -62,11 +64,11 @@ test-install: package ## Install Weir by each method on a fresh Debian system, a
 
 .PHONY: demo
 demo: dev plugins ## Run the main job end to end, kill the host during the run, and verify the output's content
-	@cargo build $(WORK) --bin demo && "$(DEBUG)/demo"
+	@$(WORK_CARGO) build $(WORK) --bin demo && "$(DEBUG)/demo"
 
 .PHONY: demo-kafka
 demo-kafka: dev plugins ## Copy a million orders from Kafka to Kafka, and kill the host and the broker during the run
-	@cargo build $(WORK) --bin kafka && "$(DEBUG)/kafka" demo
+	@$(WORK_CARGO) build $(WORK) --bin kafka && "$(DEBUG)/kafka" demo
 
 .PHONY: all
 all: build ## Build the release binaries of the benchmarks and soak tests, too
@@ -90,7 +92,7 @@ real-doris: all plugins ## Run the main job against a real Doris; see docs/doris
 # only our own crates and `fail`.
 .PHONY: faults
 faults: objects
-	@cargo build $(WORK) --features weir/faults --bin weir-faults
+	@$(WORK_CARGO) build $(WORK) --features weir/faults --bin weir-faults
 
 .PHONY: servers
 servers:
@@ -99,11 +101,11 @@ servers:
 
 .PHONY: crash
 crash: servers dev faults plugins ## Crash and restart the host at every fault point, verify the output's content, and print a table
-	@cargo test $(WORK) --test crash
+	@$(WORK_CARGO) test $(WORK) --test crash
 
 .PHONY: test
 test: servers dev faults plugins steps guests test-plugins ## Run every test
-	@cargo test $(WORK) --no-fail-fast
+	@$(WORK_CARGO) test $(WORK) --no-fail-fast
 
 .PHONY: sim
 SEEDS ?= 10000
@@ -114,7 +116,7 @@ sim: objects ## Simulate runs with all kinds of faults: SEEDS=10000 runs, starti
 .PHONY: lint
 lint: objects lint-plugins lint-steps lint-scripts ## Check formatting and lint all code
 	@cargo fmt --check
-	@cargo clippy $(WORK) --all-targets -- -D warnings
+	@scripts/lint-host.sh $(WORK)
 
 .PHONY: bless
 bless: dev plugins steps ## Regenerate the expected outputs of the golden tests

@@ -1,0 +1,12 @@
+#!/usr/bin/env bash
+# Lints the host and its tests, and fails on any warning. Clippy runs inside a build of the tests, which
+# reuses the objects of `make test`. `cargo clippy` would check all dependencies again.
+#
+#   lint-host.sh CARGO_FLAG...
+set -euo pipefail
+. "$(dirname "$0")/common.sh"
+
+cd "$root"
+# Cargo repeats the warnings of crates that are up to date.
+messages=$(RUSTC_WORKSPACE_WRAPPER=clippy-driver cargo test --no-run --quiet --color never "$@" 2>&1) || die "$messages"
+! grep -q '^warning' <<< "$messages" || die "$messages"
