@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # How the folders beside this script came to be: an older Weir is ended in the middle of its work, and what it leaves is kept as it is.
 #
-#   WEIR=… PLUGINS=… EMULATOR=… tests/data/upgrade/write.sh sqlite|postgres
+#   WEIR=… PLUGINS=… EMULATOR=… tests/data/upgrade-0.1.0/write.sh sqlite|postgres
 #
 # WEIR: the binary; PLUGINS: the folder with its doris.wasm and file.wasm; EMULATOR: its doris-emulator. Needs curl, sqlite3, and PostgreSQL for `postgres`.
 # Doris takes loads and drops commits, so that the host waits with decided epochs that Doris does not show, and with prepared ones that are not decided. Another
