@@ -18,6 +18,7 @@ mod check;
 mod example;
 mod explain;
 mod node;
+mod own_output;
 mod raw;
 mod schema;
 mod sinks;

@@ -1,23 +1,38 @@
 //! Reads Apache Kafka topics. A split is a partition of a topic with a specific id, and a record's
 //! number is its offset. Positions come only from the ledger; Weir joins no consumer group.
 //!
-//! Modules in reading order: `config` holds the keys, and `place` is a position. `survey` tracks
-//! partitions and their ends. `reader` reads one partition, with `cursor` for one fetch and
-//! `columns` for one batch. `group` reports offsets for lag tools, `probe` serves
-//! `check --connect`, and `brokers` and `network` manage connections.
+//! Modules in reading order: `config` holds the keys, `place` is a position, and `marks` are other
+//! facts in the ledger. `survey` holds the state of the partitions, and `look` keeps it up to date,
+//! with `topics`, `start` and `holder`. `reader` reads one partition, with `fetch` and `cursor` for
+//! one fetch, `columns` for one batch, and `decode` and `metadata` for one record. `losses` handles
+//! `abandon`, `group` consumer groups, and `own_output` loops. `probe` serves `check --connect`, and
+//! `brokers` and `network` manage connections.
 
 mod brokers;
 pub mod codes;
 mod columns;
 mod config;
 mod cursor;
+mod decode;
+mod fetch;
 mod group;
+mod holder;
+mod look;
+mod losses;
+mod marks;
+mod metadata;
 mod network;
+mod own_output;
 mod place;
 mod probe;
 mod reader;
+mod start;
 mod survey;
+#[cfg(test)]
+mod tests;
+mod topics;
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -27,15 +42,17 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use weir_protocol::{Position, Positions, Slice, SplitId};
 use weir_records::Input;
-use weir_records::source::{Source, SourceError, SplitReader};
+use weir_records::source::{BlockedSplit, Source, SourceError, SplitReader};
 
 use crate::SourceKind as _;
 use brokers::Brokers;
 pub use config::KafkaSourceConfig;
+use decode::Decoder;
 pub use network::{Socket, Sockets};
+pub use own_output::Output;
 use place::Place;
-use reader::{KafkaReader, Purpose};
-use survey::Survey;
+use reader::{Fetching, KafkaReader, Purpose};
+use survey::{HELD_AFTER, Survey};
 
 /// The timeout for the first response. It is shorter than the source timeout of
 /// `weir check --connect`.
@@ -54,27 +71,38 @@ struct Shared {
     brokers: Arc<Brokers>,
     survey: Mutex<Survey>,
     surveyed: Notify,
+    /// Asks for a new list of the topics.
+    misses_a_topic: Notify,
+    decoder: Decoder,
+    /// Fetches that their lanes no longer wait for, each with its position.
+    slow_fetches: Mutex<BTreeMap<SplitId, (Place, Fetching)>>,
 }
 
 impl Shared {
     fn survey(&self) -> MutexGuard<'_, Survey> {
         self.survey.lock().unwrap_or_else(PoisonError::into_inner)
     }
+
+    fn slow_fetches(&self) -> MutexGuard<'_, BTreeMap<SplitId, (Place, Fetching)>> {
+        self.slow_fetches.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 impl KafkaSource {
     fn new(config: &KafkaSourceConfig, folder: &Path) -> Result<Self, SourceError> {
         let brokers = Brokers::new(config, folder)?;
-        let shared = Shared { config: config.clone(), brokers, survey: Mutex::default(), surveyed: Notify::new() };
+        let (survey, surveyed, misses_a_topic, slow_fetches) = Default::default();
+        let shared =
+            Shared { config: config.clone(), brokers, survey, surveyed, misses_a_topic, decoder: Decoder::new(config), slow_fetches };
         Ok(Self { shared: Arc::new(shared), tasks: JoinSet::new() })
     }
 
-    fn reader(&self, split: &SplitId, from: Option<&Position>, purpose: Purpose) -> Result<Box<dyn SplitReader>, SourceError> {
-        let place = match from {
-            Some(position) => Place::decode(split, position)?,
-            None => self.shared.survey().place(split)?,
-        };
-        Ok(Box::new(KafkaReader::new(self.shared.clone(), split.clone(), place, purpose)))
+    fn place(&self, split: &SplitId, from: Option<&Position>) -> Result<Place, SourceError> {
+        from.map_or_else(|| self.shared.survey().place(split), |position| Place::decode(split, position))
+    }
+
+    fn reader(&self, split: &SplitId, place: Place, purpose: Purpose) -> Box<dyn SplitReader> {
+        Box::new(KafkaReader::new(self.shared.clone(), split.clone(), place, purpose))
     }
 }
 
@@ -89,18 +117,34 @@ impl Source for KafkaSource {
         !self.shared.config.follow
     }
 
+    fn recall(&mut self, decided: &Positions, sighting: Option<&[u8]>) {
+        let survey = &mut *self.shared.survey();
+        // `discover` reports a position of another source.
+        drop(survey.take_decided(decided));
+        survey.memory = sighting.and_then(|bytes| serde_json::from_slice(bytes).ok()).unwrap_or_default();
+        survey.memory.handover = survey.memory.handover.take().or_else(|| survey.marks.handover());
+    }
+
+    fn sighting(&self) -> Option<Vec<u8>> {
+        Some(self.shared.survey().sighting())
+    }
+
     async fn prepare(&mut self) -> Result<Input, SourceError> {
         let Shared { config, brokers, .. } = &*self.shared;
         brokers.ask_within(PREPARE_LIMIT, |cluster| cluster.identify()).await?;
-        Ok(Input { format: config.format(), columns: config.columns.clone() })
+        let columns = match config.columns.as_slice() {
+            [] => Vec::new(),
+            columns => columns.iter().chain(config.metadata.fields().names()).cloned().collect(),
+        };
+        Ok(Input { format: config.format(), columns })
     }
 
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError> {
         if self.tasks.is_empty() {
             self.shared.survey().take_decided(known)?;
-            survey::first_look(&self.shared, known.is_empty()).await?;
+            look::first_look(&self.shared, known.is_empty()).await?;
             if self.shared.config.follow {
-                self.tasks.spawn(survey::keep_looking(self.shared.clone()));
+                self.tasks.spawn(look::keep_looking(self.shared.clone()));
             }
             self.tasks.spawn(group::keep_reporting(self.shared.clone()));
             // A window must know the empty partitions too, because they hold its time back.
@@ -117,11 +161,16 @@ impl Source for KafkaSource {
 
     async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
         let end = self.shared.survey().end(split).filter(|_| self.bounded());
-        self.reader(split, from, end.map_or(Purpose::Follow, Purpose::ReadTo))
+        Ok(self.reader(split, self.place(split, from)?, end.map_or(Purpose::Follow, Purpose::ReadTo)))
     }
 
     async fn replay(&self, slice: &Slice) -> Result<Box<dyn SplitReader>, SourceError> {
-        self.reader(&slice.split, slice.from.as_ref(), Purpose::Replay { records: slice.records })
+        let (from, to) = (self.place(&slice.split, slice.from.as_ref())?, Place::decode(&slice.split, &slice.to)?);
+        let began = self.shared.survey().watched.get(&slice.split).and_then(|watch| watch.began.as_ref().map(Place::number));
+        // In this generation, the settings are those of the first read.
+        let passes_all = began.is_none_or(|began| from.number() < began) && to.refused.is_none_or(|refused| refused < from.number());
+        let end = from.offset.saturating_add_unsigned(slice.end().saturating_sub(from.number()));
+        Ok(self.reader(&slice.split, from, Purpose::Replay { end, passes_all }))
     }
 
     fn decided(&self, positions: &Positions) {
@@ -131,6 +180,10 @@ impl Source for KafkaSource {
 
     fn lag(&self) -> Option<u64> {
         self.shared.survey().lag()
+    }
+
+    fn blocked(&self) -> Vec<BlockedSplit> {
+        self.shared.survey().blocked(if self.bounded() { Duration::ZERO } else { HELD_AFTER })
     }
 
     async fn close(&self) {

@@ -62,8 +62,9 @@ impl Brokers {
 pub(super) fn coded(error: Error) -> SourceError {
     match error.kind {
         _ if error.is_denial() => SourceError::stop(codes::NOT_AUTHORIZED, format!("{error}. {}", codes::NOT_AUTHORIZED.remedy)),
-        ErrorKind::Refused | ErrorKind::Unreadable { .. } => SourceError::stop(codes::REFUSED, error.message),
+        ErrorKind::Unreadable { .. } => SourceError::stop(codes::UNREADABLE, error.message),
+        _ if error.is_lasting() => SourceError::stop(codes::REFUSED, error.message),
         ErrorKind::Malformed => SourceError { code: codes::MALFORMED, message: error.message, retry: true },
-        ErrorKind::Unavailable | ErrorKind::Broker(_) => SourceError { code: codes::UNAVAILABLE, message: error.message, retry: true },
+        _ => SourceError { code: codes::UNAVAILABLE, message: error.message, retry: true },
     }
 }

@@ -25,4 +25,16 @@ weir_protocol::codes! {
     MALFORMED = "kafka-malformed", Target, Later,
         "Weir cannot read a broker's answer or a record batch.",
         "Weir retries. If the error persists, inspect the named offset with `kafka-dump-log`, and move the partition's leadership to a healthy replica.";
+    UNREADABLE = "kafka-unreadable", User, Never,
+        "A producer wrote a record batch that Weir cannot read, or that exceeds 256 MiB when decompressed.",
+        "Correct the producer. To go on without the batch's records, add the entry from the message to `abandon`.";
+    BAD_START = "kafka-bad-start", User, Never,
+        "The group or the offsets in `start` do not fit the topics.",
+        "Correct `start`, and check that `brokers` leads to the cluster that the offsets come from.";
+    NO_METADATA = "kafka-no-metadata", User, Never,
+        "Weir cannot add `metadata` to a record: its value is not a JSON object, or its key or a header is not UTF-8.",
+        "Use `key_base64` or `headers_base64` for bytes, or add a `dead_letter` sink for such records.";
+    OWN_OUTPUT = "kafka-own-output", User, Never,
+        "The source would read a topic that the pipeline writes, so each record would be copied for ever.",
+        "Narrow the source's `topics` or `pattern`, or write to another topic.";
 }

@@ -1,22 +1,37 @@
 //! Collects Kafka records into the columns of a batch, and detects undecodable records.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
-use serde::de::IgnoredAny;
 use weir_kafka::batch::Record;
-use weir_protocol::{Code, SplitId};
+use weir_protocol::SplitId;
 use weir_records::batch::UNKNOWN_TIMESTAMP;
 use weir_records::source::{BatchLimits, MAX_UNDECODABLE_BYTES, SourceError, Undecodable};
-use weir_records::{Batch, Column, Format, Framing, HeaderColumns};
+use weir_records::{Batch, Column, Envelope, Framing, HeaderColumns};
 
-use super::KafkaSourceConfig;
+use super::decode::{Decoder, Problem};
 use super::place::Place;
-use crate::{SourceKind as _, codes};
+use crate::codes;
+
+/// What became of a record.
+pub(super) enum Added {
+    Yes,
+    /// It does not belong to this batch.
+    No,
+    /// It would have been the first.
+    Undecodable(Box<Undecodable>),
+}
 
 pub(super) struct Columns<'a> {
     split: &'a SplitId,
     limits: &'a BatchLimits,
-    is_json: bool,
-    validate: bool,
+    decoder: &'a Decoder,
+    /// Whether a value that cannot be rewritten passes as it is.
+    passes_all: bool,
+    /// Whether each value needs a look.
+    examines: bool,
+    /// Holds a rewritten value.
+    scratch: Vec<u8>,
     /// The total size of all columns.
     bytes: usize,
     values: Growing,
@@ -54,63 +69,136 @@ impl Growing {
     }
 
     fn finish(self) -> Column {
-        Column { bytes: self.bytes.into(), ends: self.ends.into(), absent: self.absent.into() }
+        Column { bytes: self.bytes.into(), ends: share(self.ends), absent: share(self.absent) }
     }
 }
 
+/// An empty list needs no allocation, which counts where each batch has one record.
+fn share(list: Vec<u32>) -> Arc<[u32]> {
+    if list.is_empty() { Arc::default() } else { list.into() }
+}
+
 impl<'a> Columns<'a> {
-    pub(super) fn new(config: &KafkaSourceConfig, split: &'a SplitId, limits: &'a BatchLimits) -> Self {
-        let (is_json, validate) = (config.format() == Format::Json, config.validate);
-        let (values, keys, timestamps, header_ends, header_names, header_values) = Default::default();
-        Self { split, limits, is_json, validate, bytes: 0, values, keys, timestamps, header_ends, header_names, header_values }
+    pub(super) fn new(decoder: &'a Decoder, passes_all: bool, split: &'a SplitId, limits: &'a BatchLimits) -> Self {
+        let examines = decoder.is_json || decoder.rewrites || decoder.skips_tombstones;
+        let (scratch, values, keys, timestamps, header_ends, header_names, header_values) = Default::default();
+        Self {
+            split,
+            limits,
+            decoder,
+            passes_all,
+            examines,
+            scratch,
+            bytes: 0,
+            values,
+            keys,
+            timestamps,
+            header_ends,
+            header_names,
+            header_values,
+        }
     }
 
     pub(super) fn reserve(&mut self, bytes: usize) {
         self.values.bytes.reserve(bytes.min(self.limits.bytes));
     }
 
+    /// Whether the record is left out, like one that compaction has removed.
     #[inline(always)]
-    pub(super) fn has_room(&self, record: &Record<'_>) -> bool {
+    pub(super) fn skips(&self, record: &Record<'_>) -> bool {
+        self.decoder.skips_tombstones && record.value.is_none()
+    }
+
+    #[inline(always)]
+    fn has_room(&self, record: &Record<'_>) -> bool {
         let count = self.timestamps.len();
         count == 0 || count < self.limits.records as usize && self.bytes + record.size() <= self.limits.bytes
     }
 
-    /// Returns the record with its error if it cannot be decoded.
+    /// Adds the record at `place`, if it belongs to this batch.
     #[inline(always)]
-    pub(super) fn refusal(&self, record: &Record<'_>, place: &Place) -> Option<Box<Undecodable>> {
-        if self.is_json || record.size() > self.limits.bytes { self.examine(*record, place) } else { None }
+    pub(super) fn add(&mut self, record: &Record<'_>, place: &mut Place) -> Added {
+        if !self.has_room(record) {
+            return Added::No;
+        }
+        if (self.examines || record.size() > self.limits.bytes)
+            && let Some(added) = self.examine(*record, place)
+        {
+            return added;
+        }
+        self.push(record);
+        Added::Yes
     }
 
-    fn examine(&self, record: Record<'_>, place: &Place) -> Option<Box<Undecodable>> {
-        let longest = self.limits.record_bytes.max(self.limits.bytes);
-        let (code, what) = if record.size() > longest {
-            (codes::RECORD_TOO_LONG, format!("the record has {} bytes, and the sinks take at most {longest}", record.size()))
-        } else {
-            self.json_problem(record.value.filter(|_| self.is_json)?)?
+    /// `None`: the record can be added as it is.
+    fn examine(&mut self, record: Record<'_>, place: &mut Place) -> Option<Added> {
+        match record.value {
+            None if self.decoder.skips_tombstones => Some(Added::No),
+            Some(value) if self.decoder.rewrites || self.decoder.is_json && value.first() == Some(&0) => {
+                Some(self.add_rewritten(value, &record, place))
+            }
+            _ => self.check(&record).err().map(|problem| self.refuse(&record, place, problem)),
+        }
+    }
+
+    #[inline(never)]
+    fn add_rewritten(&mut self, value: &[u8], record: &Record<'_>, place: &mut Place) -> Added {
+        let (mut scratch, mut new) = (std::mem::take(&mut self.scratch), *record);
+        let rewritten = self.decoder.rewrite(value, record, &place.partition, &mut scratch);
+        let checked = rewritten.and_then(|value| {
+            new.value = Some(value);
+            self.check(&new)
+        });
+        let checked = checked.or_else(|problem| {
+            new = *record;
+            if self.passes_all { self.check(record) } else { Err(problem) }
+        });
+        let added = match checked {
+            Ok(()) if self.has_room(&new) => {
+                self.push(&new);
+                Added::Yes
+            }
+            Ok(()) => Added::No,
+            Err(problem) => self.refuse(record, place, problem),
         };
+        if matches!(added, Added::Undecodable(_)) {
+            place.refused = Some(place.number());
+        }
+        self.scratch = scratch;
+        added
+    }
+
+    #[inline(always)]
+    fn check(&self, record: &Record<'_>) -> Result<(), Problem> {
+        let longest = self.limits.record_bytes.max(self.limits.bytes);
+        if record.size() > longest {
+            return Err((codes::RECORD_TOO_LONG, format!("the record has {} bytes, and the sinks take at most {longest}", record.size())));
+        }
+        record.value.filter(|_| self.decoder.is_json).map_or(Ok(()), |value| self.decoder.check_json(value))
+    }
+
+    /// An undecodable record comes alone, with the bytes that Kafka holds.
+    #[cold]
+    fn refuse(&self, record: &Record<'_>, place: &Place, (code, what): Problem) -> Added {
+        if !self.timestamps.is_empty() {
+            return Added::No;
+        }
         let value = record.value.unwrap_or_default();
         let kept = value.get(..MAX_UNDECODABLE_BYTES).filter(|_| code == codes::RECORD_TOO_LONG).unwrap_or(value);
-        let (bytes, error) = (Bytes::copy_from_slice(kept), SourceError::stop(code, format!("{place}: {what}")));
-        Some(Box::new(Undecodable {
+        let copy = Bytes::copy_from_slice;
+        let headers = record.headers().map(|(name, value)| (copy(name), value.map(copy))).collect();
+        Added::Undecodable(Box::new(Undecodable {
             split: self.split.clone(),
             record: place.number(),
-            bytes,
+            bytes: copy(kept),
             is_cut: kept.len() < value.len(),
-            envelope: Default::default(),
-            error,
+            envelope: Envelope { key: record.key.map(copy), headers },
+            error: SourceError::stop(code, format!("{place}: {what}")),
         }))
     }
 
-    fn json_problem(&self, value: &[u8]) -> Option<(Code, String)> {
-        let Ok(text) = simdutf8::basic::from_utf8(value) else {
-            return Some((codes::BAD_UTF8, "the value is not UTF-8; `format: opaque` passes on any bytes".to_owned()));
-        };
-        let error = self.validate.then(|| serde_json::from_str::<IgnoredAny>(text))?.err()?;
-        Some((codes::BAD_JSON, format!("the value is not JSON: {error}")))
-    }
-
     #[inline(always)]
-    pub(super) fn push(&mut self, record: &Record<'_>) {
+    fn push(&mut self, record: &Record<'_>) {
         self.bytes += record.size();
         self.values.push(record.value);
         // Missing keys and headers are filled in later, many at a time.

@@ -1,16 +1,18 @@
 //! The keys of a Kafka source.
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use regex_lite::Regex;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
-use weir_kafka::{Address, Login, Mechanism, Moment, is_topic_name};
+use weir_kafka::{Address, Login, Mechanism, is_topic_name};
 use weir_records::Format;
 use weir_records::source::{Source, SourceError};
 
-use super::{KafkaSource, codes};
+use super::metadata::MetadataConfig;
+use super::start::{Origin, Start};
+use super::{KafkaSource, Output, codes};
 use crate::values::Time;
 use crate::{Contradiction, SourceKind};
 
@@ -31,11 +33,12 @@ pub struct KafkaSourceConfig {
     #[serde(default, skip_serializing)]
     #[schemars(with = "String", extend("examples" = ["orders-.*"]))]
     pattern: Option<String>,
-    /// Where the first run starts reading: `earliest`, `latest`, or a time in UTC such as
-    /// `2026-03-01T00:00:00Z`. This also applies to a topic that you add to `topics` later. Other
-    /// partitions that appear later start at their earliest offset.
+    /// Where the first run starts reading: `earliest`, `latest`, a time in UTC such as
+    /// `2026-03-01T00:00:00Z`, `{ group: NAME }` or `{ offsets: … }`. This also applies to a topic
+    /// that you add to `topics` later. Other partitions that appear later start at their earliest
+    /// offset.
     #[serde(default = "earliest")]
-    start: String,
+    pub(super) start: Start,
     /// Keep running and wait for new records. With `false`, the pipeline ends at the offsets that
     /// were the latest when it started.
     #[serde(default = "yes")]
@@ -51,8 +54,20 @@ pub struct KafkaSourceConfig {
     /// it is UTF-8.
     #[serde(default)]
     pub(super) validate: bool,
-    /// A consumer group to which Weir reports decided offsets, for tools that show lag. Weir never
-    /// reads them.
+    /// What becomes of records whose value is null. `keep`: they go to the sinks. `skip`: Weir drops
+    /// them before the steps.
+    #[serde(default)]
+    pub(super) tombstones: Tombstones,
+    /// For `format: json`: what becomes of a value with a schema registry's five-byte prefix.
+    /// `reject`: it cannot be decoded. `strip`: Weir reads the JSON behind the prefix.
+    #[serde(default)]
+    pub(super) schema_prefix: SchemaPrefix,
+    /// For `format: json` or `csv`: parts of the Kafka record to add to its value, each with the name
+    /// of its field, such as `{ topic: kafka_topic, offset: kafka_offset }`.
+    #[serde(default, skip_serializing)]
+    pub(super) metadata: MetadataConfig,
+    /// A consumer group to which Weir reports decided offsets, for tools that show lag. Weir does
+    /// not start at them, unless `start` names the group too.
     #[serde(default, skip_serializing)]
     #[schemars(with = "String", length(min = 1))]
     pub(super) group: Option<String>,
@@ -83,10 +98,38 @@ pub struct KafkaSourceConfig {
     #[serde(default = "seconds::<15>")]
     pub(super) timeout: Time,
     /// The data losses that you accept. Copy each entry from the error that reports the loss. An
-    /// entry covers only that loss.
+    /// entry covers only that loss. A pattern such as `day-*` covers the deletion of each matching
+    /// topic that was read to its last known end.
     #[serde(default)]
     #[schemars(extend("examples" = [["orders/3@1200"]]))]
     pub(super) abandon: Vec<String>,
+    /// The pipeline's Kafka sinks.
+    #[serde(skip)]
+    pub(super) outputs: Vec<Output>,
+}
+
+/// What becomes of records whose value is null.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub(super) enum Tombstones {
+    /// They go to the sinks.
+    #[default]
+    Keep,
+    /// They are dropped.
+    Skip,
+}
+
+/// What becomes of a value with a schema registry's prefix.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub(super) enum SchemaPrefix {
+    /// It cannot be decoded.
+    #[default]
+    Reject,
+    /// The prefix is removed.
+    Strip,
 }
 
 /// The format of the record values.
@@ -105,8 +148,8 @@ enum ValueFormat {
     Csv,
 }
 
-fn earliest() -> String {
-    "earliest".to_owned()
+fn earliest() -> Start {
+    Start::Moment("earliest".to_owned())
 }
 
 fn yes() -> bool {
@@ -143,22 +186,40 @@ impl KafkaSourceConfig {
         })
     }
 
-    pub(super) fn start(&self) -> Result<Moment, Box<Contradiction>> {
-        let millis = |time| i64::try_from(humantime::parse_rfc3339_weak(time).ok()?.duration_since(UNIX_EPOCH).ok()?.as_millis()).ok();
-        match self.start.as_str() {
-            "earliest" => Ok(Moment::Earliest),
-            "latest" => Ok(Moment::Latest),
-            time => millis(time).map(Moment::Time).ok_or_else(|| {
-                wrong("start", "`start` is not valid", "write `earliest`, `latest`, or a time in UTC such as `2026-03-01T00:00:00Z`")
-            }),
+    /// Whether `topics` or `pattern` selects a topic.
+    pub(super) fn reads(&self, topic: &str) -> bool {
+        self.topics.iter().any(|name| name == topic) || self.pattern().ok().flatten().is_some_and(|pattern| pattern.is_match(topic))
+    }
+
+    /// Whether a pattern in `abandon` matches a topic. The other entries have an `@`, which no name has.
+    pub(super) fn deletes_by_routine(&self, topic: &str) -> bool {
+        self.abandon.iter().any(|entry| glob::Pattern::new(entry).is_ok_and(|pattern| pattern.matches(topic)))
+    }
+
+    fn check_new_fields(&self) -> Result<(), Box<Contradiction>> {
+        let (fields, mut names) = (self.metadata.fields(), self.columns.iter().collect::<Vec<_>>());
+        if !fields.is_empty() && !matches!(self.format, ValueFormat::Json | ValueFormat::Csv) {
+            return Err(wrong("metadata", "only JSON and CSV have fields for `metadata`", "add `format: json` or `format: csv`"));
         }
+        for name in fields.names() {
+            if names.contains(&name) {
+                return Err(wrong(
+                    "metadata",
+                    "a name in `metadata` is used twice, or is one of `columns`",
+                    "give each field its own name",
+                ));
+            }
+            names.push(name);
+        }
+        Ok(())
     }
 
     fn check(&self) -> Result<(), Box<Contradiction>> {
         let refuse = |is_wrong: bool, key, message, help| if is_wrong { Err(wrong(key, message, help)) } else { Ok(()) };
         let has_files = self.ca_file.is_some() || self.cert_file.is_some() || self.key_file.is_some();
         self.brokers()?;
-        self.start()?;
+        self.check_new_fields()?;
+        let start = self.start.origin()?;
         refuse(
             self.topics.is_empty() == self.pattern()?.is_none(),
             "topics",
@@ -178,12 +239,20 @@ impl KafkaSourceConfig {
             "write both or neither",
         )?;
         refuse(self.validate && self.format != ValueFormat::Json, "validate", "only JSON can be validated", "add `format: json`")?;
+        let strips = self.schema_prefix == SchemaPrefix::Strip;
+        refuse(strips && self.format != ValueFormat::Json, "schema_prefix", "only JSON is read behind the prefix", "add `format: json`")?;
+        refuse(
+            matches!(start, Origin::Offsets(given) if !given.keys().all(|(topic, _)| self.reads(topic))),
+            "start",
+            "`start` has offsets for a topic that the source does not read",
+            "correct the topic's name, or remove its offsets",
+        )?;
         refuse(has_files && !self.tls, "tls", "certificate files are set, but TLS is off", "add `tls: true`")?;
         refuse(self.timeout.0 > LONGEST_TIMEOUT, "timeout", "`timeout` is too long", "write at most `1h`")
     }
 }
 
-fn wrong(key: &'static str, message: &str, help: &str) -> Box<Contradiction> {
+pub(super) fn wrong(key: &'static str, message: &str, help: &str) -> Box<Contradiction> {
     Box::new(Contradiction { key, code: None, message: message.to_owned(), help: help.to_owned(), is_about_value: false })
 }
 

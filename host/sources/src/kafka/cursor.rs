@@ -1,12 +1,12 @@
-//! Iterates over one fetch response. Markers, aborted transactions and compaction leave gaps
-//! between offsets, and each gap ends a batch for the sinks.
+//! Iterates over one fetch response. Markers, aborted transactions, compaction and skipped
+//! tombstones leave gaps between offsets, and each gap ends a batch for the sinks.
 
 use bytes::{Buf as _, Bytes};
 use weir_kafka::Error;
 use weir_kafka::batch::{Aborted, Batch};
 use weir_records::source::Read;
 
-use super::columns::Columns;
+use super::columns::{Added, Columns};
 use super::place::Place;
 
 #[derive(Default)]
@@ -14,39 +14,59 @@ pub(super) struct Cursor {
     batches: Bytes,
     aborted: Aborted,
     /// The current Kafka batch and its remaining records.
-    open: Option<Box<(Batch, Bytes)>>,
+    open: Option<(Batch, Bytes)>,
+    /// Why the next Kafka batch cannot be read. The records before it go out first.
+    failure: Option<Error>,
+    /// The size of the last batch for the sinks, once a gap has been seen.
+    between_gaps: Option<usize>,
 }
 
 impl Cursor {
     pub(super) fn new(batches: Bytes, aborted: Aborted) -> Self {
-        Self { batches, aborted, open: None }
+        Self { batches, aborted, ..Self::default() }
     }
 
-    /// Reads from `place` up to `end` (exclusive), and advances `place`. `None`: the response has
-    /// no more records.
+    /// Passes over a gap, reads up to the next one or to `end` (exclusive), and advances `place`.
+    /// `None`: the response has no more records.
     pub(super) fn read(&mut self, place: &mut Place, end: i64, mut columns: Columns<'_>) -> Result<Option<Read>, Error> {
-        if self.skip_gap(place, end)? {
-            return Ok(Some(Read::Skipped));
+        self.failure.take().map_or(Ok(()), Err)?;
+        if self.skip_gap(place, end, &columns)? {
+            self.between_gaps.get_or_insert(0);
         }
         let first = place.number();
-        columns.reserve(self.batches.len() + self.open.as_ref().map_or(0, |open| open.1.len()));
-        'batches: while let Some((batch, records)) = self.front()? {
+        let left = self.batches.len() + self.open.as_ref().map_or(0, |open| open.1.len());
+        columns.reserve(self.between_gaps.map_or(left, |bytes| left.min(bytes + bytes / 4)));
+        match self.collect(place, end, &mut columns) {
+            Ok(Some(bad)) => return Ok(Some(bad)),
+            Ok(None) => {}
+            Err(error) if place.number() == first => return Err(error),
+            Err(error) => self.failure = Some(error),
+        }
+        let batch = columns.finish(first);
+        self.between_gaps = self.between_gaps.and(batch.as_ref().map(|batch| batch.bytes.len()));
+        Ok(batch.map(Read::Batch))
+    }
+
+    /// Adds consecutive records. Returns the first one instead, if it cannot be decoded.
+    fn collect(&mut self, place: &mut Place, end: i64, columns: &mut Columns<'_>) -> Result<Option<Read>, Error> {
+        while place.offset < end
+            && let Some((batch, records)) = self.front()?
+        {
             while !records.is_empty() {
                 let mut rest = &**records;
                 let record = batch.record(&mut rest)?;
-                if record.offset != place.offset || record.offset >= end || !columns.has_room(&record) {
-                    break 'batches;
+                if record.offset != place.offset || record.offset >= end {
+                    return Ok(None);
                 }
-                match columns.refusal(&record, place) {
-                    None => columns.push(&record),
-                    Some(_) if place.number() > first => break 'batches,
-                    Some(bad) => {
+                match columns.add(&record, place) {
+                    Added::Yes => place.step(batch.leader_epoch),
+                    Added::No => return Ok(None),
+                    Added::Undecodable(bad) => {
                         // The next read drops this record, because it is then before the position.
                         place.step(batch.leader_epoch);
                         return Ok(Some(Read::Undecodable(*bad)));
                     }
                 }
-                place.step(batch.leader_epoch);
                 records.advance(records.len() - rest.len());
             }
             if batch.last_offset >= place.offset {
@@ -54,12 +74,12 @@ impl Cursor {
             }
             self.open = None;
         }
-        Ok(columns.finish(first).map(Read::Batch))
+        Ok(None)
     }
 
     /// Drops the records before `place`, and advances `place` to the next record. Returns true if
     /// it moved.
-    fn skip_gap(&mut self, place: &mut Place, end: i64) -> Result<bool, Error> {
+    fn skip_gap(&mut self, place: &mut Place, end: i64, columns: &Columns<'_>) -> Result<bool, Error> {
         let before = place.offset;
         while place.offset < end
             && let Some((batch, records)) = self.front()?
@@ -67,9 +87,9 @@ impl Cursor {
             let mut next = batch.last_offset.saturating_add(1);
             while !records.is_empty() {
                 let mut rest = &**records;
-                let offset = batch.record(&mut rest)?.offset;
-                if offset >= place.offset {
-                    next = offset;
+                let record = batch.record(&mut rest)?;
+                if record.offset >= place.offset && !columns.skips(&record) {
+                    next = record.offset;
                     break;
                 }
                 records.advance(records.len() - rest.len());
@@ -94,8 +114,8 @@ impl Cursor {
                 return Ok(None);
             };
             let records = if self.aborted.hides(&batch) { Bytes::new() } else { batch.records()? };
-            self.open = Some(Box::new((batch, records)));
+            self.open = Some((batch, records));
         }
-        Ok(self.open.as_deref_mut())
+        Ok(self.open.as_mut())
     }
 }

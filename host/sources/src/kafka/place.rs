@@ -25,19 +25,23 @@ pub(super) struct Place {
     pub(super) skipped: u64,
     /// Added to an offset to make a record's number. 0 unless the user has accepted a truncation.
     shift: u64,
+    /// The number of the last record whose value could not be rewritten. See `Purpose::Replay`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) refused: Option<u64>,
 }
 
 impl Place {
     pub(super) fn at(partition: Partition, offset: i64) -> Self {
-        Self { partition, offset, epoch: UNKNOWN_EPOCH, skipped: 0, shift: 0 }
+        Self { partition, offset, epoch: UNKNOWN_EPOCH, skipped: 0, shift: 0, refused: None }
     }
 
     pub(super) fn number(&self) -> u64 {
         self.offset.unsigned_abs() + self.shift
     }
 
-    pub(super) fn fetch(&self) -> Fetch {
-        Fetch { partition: self.partition.clone(), offset: self.offset, epoch: self.epoch }
+    /// `partition` is this one, as the brokers know it.
+    pub(super) fn fetch(&self, partition: Partition) -> Fetch {
+        Fetch { partition, offset: self.offset, epoch: self.epoch }
     }
 
     /// Moves past one record.
@@ -61,8 +65,7 @@ impl Place {
     }
 
     pub(super) fn encode(&self) -> Position {
-        // Numbers and strings cannot fail to serialize.
-        Position(serde_json::to_vec(self).unwrap_or_default())
+        super::survey::json(self)
     }
 
     pub(super) fn decode(split: &SplitId, position: &Position) -> Result<Self, SourceError> {

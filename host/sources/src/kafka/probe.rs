@@ -4,32 +4,56 @@ use std::time::Duration;
 
 use humantime::format_duration;
 use weir_kafka::batch::Batch;
-use weir_kafka::{Error, Fetch, Fetched, Isolation, Moment, Resource, Topic};
+use weir_kafka::{Error, Fetch, Fetched, Isolation, Moment, Partition, Resource, Topic};
 use weir_records::source::SourceError;
 
 use super::brokers::Client;
-use super::{Shared, survey};
+use super::config::{SchemaPrefix, unchecked};
+use super::start::Origin;
+use super::{Shared, group, topics};
 
 /// Enough to reach the first record after a few markers.
 const SAMPLE_BYTES: i32 = 64 * 1024;
+/// Leaves most of the time of the check to the topics.
+const GROUP_LIMIT: Duration = Duration::from_secs(2);
 
 /// Fails where a run would fail, and returns warnings.
 pub(super) async fn probe(shared: &Shared, replay_within: Option<Duration>) -> Result<Vec<String>, SourceError> {
-    let topics = survey::topics(shared).await?;
+    let topics: Vec<Topic> = topics::topics(shared).await?.into_iter().map(|(topic, _)| topic).collect();
     let mut all = Vec::from_iter(topics.is_empty().then(|| "no topic matches `pattern` yet".to_owned()));
+    all.extend(group_warnings(shared, topics.iter().flat_map(Topic::partitions).collect()).await?);
+    if topics.iter().any(|topic| topic.id.is_stand_in()) {
+        all.push("the brokers have no topic ids, so Weir may not notice a topic that is deleted and created again".to_owned());
+    }
+    let strips = shared.config.schema_prefix == SchemaPrefix::Strip;
     for topic in topics {
-        all.extend(shared.brokers.ask(move |cluster| warnings(cluster, &topic, replay_within)).await?);
+        all.extend(shared.brokers.ask(move |cluster| warnings(cluster, &topic, replay_within, strips)).await?);
     }
     Ok(all)
 }
 
-fn warnings(cluster: &mut Client, topic: &Topic, replay_within: Option<Duration>) -> Result<Vec<String>, Error> {
+/// Only warns, because a pipeline that has run before needs neither group.
+async fn group_warnings(shared: &Shared, partitions: Vec<Partition>) -> Result<Vec<String>, SourceError> {
+    let start = if let Origin::Group(name) = shared.config.start.origin().map_err(unchecked)? { Some(name) } else { None };
+    let mut all = Vec::new();
+    for name in start.into_iter().chain(shared.config.group.as_deref().filter(|name| Some(*name) != start)) {
+        let (group, partitions) = (name.to_owned(), partitions.clone());
+        all.extend(match shared.brokers.ask_within(GROUP_LIMIT, move |cluster| group::committed(cluster, &group, &partitions)).await {
+            Ok(found) if Some(name) == start => found.is_empty().then(|| format!("group {name} of `start` has no offset for the topics")),
+            Ok(found) => group::foreign(name, &found),
+            Err(error) => Some(format!("cannot read the offsets of group {name}: {error}")),
+        });
+    }
+    Ok(all)
+}
+
+fn warnings(cluster: &mut Client, topic: &Topic, replay_within: Option<Duration>, strips: bool) -> Result<Vec<String>, Error> {
     let (name, mut warnings) = (&topic.name, Vec::new());
     // A zero byte, followed by a four-byte schema id.
-    if let Some([0, _, _, _, _, ..]) = first_value(cluster, topic)?.as_deref() {
+    if !strips && let Some([0, _, _, _, _, ..]) = first_value(cluster, topic)?.as_deref() {
         warnings.push(format!(
             "the first record of topic {name} begins with the magic byte of a schema registry. Weir does not decode Avro or Protobuf; \
-             `format: opaque` passes such records on unchanged"
+             `format: opaque` passes such records on unchanged, and `schema_prefix: strip` reads JSON"
         ));
     }
     let settings = cluster.settings(Resource::Topic(name))?;

@@ -2,23 +2,30 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
-use weir_kafka::{Error, Fetch, Fetched, Isolation, Moment};
-use weir_protocol::{Code, Position, SplitId};
+use weir_kafka::{Error, ErrorKind};
+use weir_protocol::{Position, SplitId};
 use weir_records::source::{BatchLimits, Read, SourceError, SplitReader};
 
-use super::brokers::{Client, coded};
+use super::brokers::coded;
 use super::columns::Columns;
 use super::cursor::Cursor;
+use super::fetch::{Answer, fetch};
+use super::losses::{self, Loss};
 use super::place::Place;
-use super::{Shared, codes, survey};
+use super::survey::{Trouble, Watch};
+use super::topics::{self, Fate};
+use super::{Shared, codes};
 
 /// Bytes that the readers of all partitions hold together, unless single batches are larger than
 /// their share.
 const ALL_FETCH_BYTES: usize = 16 * 1024 * 1024;
 const MIN_FETCH_BYTES: usize = 64 * 1024;
 const MAX_FETCH_BYTES: usize = 2 * 1024 * 1024;
+/// How long a fetch keeps its lane from the other partitions. It then goes on without the lane.
+const LANE_PATIENCE: Duration = Duration::from_secs(2);
 
 /// How far a reader goes.
 #[derive(Clone, Copy, Debug)]
@@ -26,9 +33,12 @@ pub(super) enum Purpose {
     Follow,
     /// Up to this offset.
     ReadTo(i64),
-    /// Re-reads a given number of records.
+    /// Re-reads records up to this offset.
     Replay {
-        records: u64,
+        end: i64,
+        /// Whether the first read passed on the values that cannot be rewritten, as Weir 0.2.0 did,
+        /// or had other settings. Leaving them out now would lose them unnoticed.
+        passes_all: bool,
     },
 }
 
@@ -36,91 +46,140 @@ pub(super) struct KafkaReader {
     shared: Arc<Shared>,
     split: SplitId,
     place: Place,
-    /// The offset at which it ends.
-    end: Option<i64>,
-    is_replay: bool,
+    purpose: Purpose,
     cursor: Cursor,
     /// Stored here, so that a cancelled read loses nothing.
     fetching: Option<Fetching>,
 }
 
-type Fetching = Pin<Box<dyn Future<Output = Result<Answer, SourceError>> + Send>>;
-
-enum Answer {
-    Records(Cursor),
-    Nothing,
-    /// The log begins here now.
-    Overtaken(i64),
-    /// The log has diverged from this offset on.
-    Truncated(i64),
-    Deleted,
-}
+pub(super) type Fetching = Pin<Box<dyn Future<Output = Result<Answer, SourceError>> + Send>>;
 
 impl KafkaReader {
     pub(super) fn new(shared: Arc<Shared>, split: SplitId, place: Place, purpose: Purpose) -> Self {
-        let (end, is_replay) = match purpose {
-            Purpose::Follow => (None, false),
-            Purpose::ReadTo(end) => (Some(end), false),
-            Purpose::Replay { records } => (Some(place.offset.saturating_add_unsigned(records)), true),
-        };
-        Self { shared, split, place, end, is_replay, cursor: Cursor::default(), fetching: None }
+        Self { shared, split, place, purpose, cursor: Cursor::default(), fetching: None }
     }
 
-    async fn fetch(&mut self) -> Result<Answer, SourceError> {
+    /// The offset at which it ends.
+    fn end(&self) -> Option<i64> {
+        match self.purpose {
+            Purpose::Follow => None,
+            Purpose::ReadTo(end) | Purpose::Replay { end, .. } => Some(end),
+        }
+    }
+
+    fn watch<T>(&self, look: impl FnOnce(&mut Watch) -> T) -> Option<T> {
+        self.shared.survey().watched.get_mut(&self.split).map(look)
+    }
+
+    /// Reads from the last fetch.
+    fn read_fetched(&mut self, limits: &BatchLimits) -> Result<Option<Read>, Error> {
+        let (end, passes_all) = (self.end().unwrap_or(i64::MAX), matches!(self.purpose, Purpose::Replay { passes_all: true, .. }));
+        self.cursor.read(&mut self.place, end, Columns::new(&self.shared.decoder, passes_all, &self.split, limits))
+    }
+
+    /// Fetches once, and reads from that.
+    async fn read_on(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
+        let nothing = if self.end().is_some() { Read::End } else { Read::Idle };
+        let (before, end) = (self.place.offset, self.end().or_else(|| self.shared.survey().end(&self.split)));
+        if end == Some(before) {
+            self.watch(|watch| watch.failed_fetch = None);
+            return Ok(nothing);
+        }
+        let read = match self.fetch().await.transpose()? {
+            None => return Ok(nothing),
+            Some(Answer::Nothing) => Some(nothing),
+            Some(Answer::Lost(loss)) => return self.after_loss(loss).await,
+            Some(Answer::NoTopic) => return self.without_topic().await,
+            Some(Answer::Records(cursor)) => {
+                self.cursor = cursor;
+                match self.read_fetched(limits) {
+                    Ok(None) if end.is_some_and(|end| self.place.offset >= end) => Some(nothing),
+                    Ok(None) if self.place.offset > before => Some(Read::Skipped),
+                    Ok(read) => read,
+                    Err(error) => return self.after_bad_batch(error).await,
+                }
+            }
+        };
+        let read = read.ok_or_else(|| coded(Error::unavailable(format!("{}: the broker sent no complete batch", self.place))))?;
+        self.watch(|watch| watch.failed_fetch = None);
+        Ok(read)
+    }
+
+    /// `None`: the answer is not here yet, and the lane should read other partitions meanwhile.
+    async fn fetch(&mut self) -> Option<Result<Answer, SourceError>> {
+        let (follows, mut patience) = (self.end().is_none(), LANE_PATIENCE);
+        if follows && self.fetching.is_none() {
+            let slow = self.shared.slow_fetches().remove(&self.split).filter(|(place, _)| *place == self.place);
+            let (is_down, has_failed) = self.watch(|watch| (watch.is_down(), watch.failed_fetch.is_some()))?;
+            if is_down && slow.is_none() {
+                return None;
+            }
+            patience = if has_failed || slow.is_some() { Duration::ZERO } else { patience };
+            self.fetching = slow.map(|(_, fetching)| fetching);
+        }
+        let end = self.end();
         let fetching = self.fetching.get_or_insert_with(|| {
-            let (wanted, end) = (self.place.fetch(), self.end);
-            let share = (ALL_FETCH_BYTES / self.shared.survey().partitions().max(1)).clamp(MIN_FETCH_BYTES, MAX_FETCH_BYTES);
-            // Between two gaps a slice may have a single record.
+            let survey = self.shared.survey();
+            let wanted = self.place.fetch(survey.marks.real(&self.place.partition));
+            let share = (ALL_FETCH_BYTES / survey.watched.len().max(1)).clamp(MIN_FETCH_BYTES, MAX_FETCH_BYTES);
+            // A slice may have a single record.
             let is_short = end.is_some_and(|end| end - wanted.offset < 100);
             let bytes = if is_short { MIN_FETCH_BYTES } else { share } as i32;
             Box::pin(self.shared.brokers.ask(move |cluster| fetch(cluster, &wanted, end, bytes)))
         });
-        let answer = fetching.await;
-        self.fetching = None;
+        let answer = if follows { tokio::time::timeout(patience, fetching).await.ok() } else { Some(fetching.await) };
+        if let Some(slow) = self.fetching.take().filter(|_| answer.is_none()) {
+            // The lane may close this reader before the split's next turn.
+            self.shared.slow_fetches().insert(self.split.clone(), (self.place.clone(), slow));
+            let waiting = coded(Error::unavailable("the leader has not answered the last fetch"));
+            self.watch(|watch| Trouble::prolong(&mut watch.failed_fetch, waiting));
+        }
         answer
     }
 
-    /// Continues at `next` if `abandon` lists exactly this loss.
-    fn after_loss(&mut self, code: Code, what: &str, next: i64) -> Result<Read, SourceError> {
-        let partition = &self.place.partition;
-        let (what, entry) = (format!("{}: {what}", self.place), format!("{}/{}@{}", partition.topic, partition.index, self.place.number()));
-        if self.is_replay {
-            return Err(SourceError::stop(code, what));
+    /// Continues behind a loss if `abandon` lists exactly this one.
+    async fn after_loss(&mut self, loss: Loss) -> Result<Read, SourceError> {
+        let Loss { code, what, next } = &loss;
+        if matches!(self.purpose, Purpose::Replay { .. }) {
+            return Err(SourceError::stop(*code, format!("{}: {what}", self.place)));
         }
-        if !self.shared.config.abandon.contains(&entry) {
-            return Err(SourceError::stop(
-                code,
-                format!("{what}. To continue at offset {next}, add `abandon: [\"{entry}\"]` to the source"),
-            ));
+        if !self.shared.config.abandon.contains(&losses::entry_for_place(&self.place)) {
+            return Err(losses::error(&self.shared, &self.split, &self.place, loss).await);
         }
-        tracing::warn!(code = code.text, "{what}. Continuing at offset {next}, as configured in `abandon`");
-        self.place.jump_to(next);
+        tracing::warn!(code = code.text, "{}: {what}. Continuing at offset {next}, as configured in `abandon`", self.place);
+        self.place.jump_to(*next);
         Ok(Read::Skipped)
     }
-}
 
-fn fetch(cluster: &mut Client, wanted: &Fetch, end: Option<i64>, bytes: i32) -> Result<Answer, Error> {
-    let Fetch { partition, offset, .. } = wanted;
-    let behind = || Err(Error::unavailable(format!("the leader of {partition} has not caught up with offset {offset}")));
-    let mut fetched = cluster.fetch(wanted, Isolation::Committed, bytes)?;
-    if matches!(fetched, Fetched::Deleted) {
-        std::thread::sleep(survey::METADATA_DELAY);
-        fetched = cluster.fetch(wanted, Isolation::Committed, bytes)?;
-    }
-    match fetched {
-        Fetched::Records { bytes, aborted, .. } if !bytes.is_empty() => Ok(Answer::Records(Cursor::new(bytes, aborted))),
-        // A new leader briefly reports a lower stable offset. That is not the end.
-        Fetched::Records { stable, .. } if end.is_some_and(|end| stable < end) => behind(),
-        Fetched::Records { .. } => Ok(Answer::Nothing),
-        Fetched::Diverged { end } => Ok(Answer::Truncated(end.min(*offset))),
-        Fetched::Deleted => Ok(Answer::Deleted),
-        Fetched::OutOfRange => {
-            let mut ask = |moment| cluster.offsets(std::slice::from_ref(partition), moment).map(|found| found.get(partition).copied());
-            match (ask(Moment::Earliest)?, ask(Moment::Latest)?) {
-                (Some(start), _) if start > *offset => Ok(Answer::Overtaken(start)),
-                (_, Some(stable)) => Ok(Answer::Truncated(stable.min(*offset))),
-                (_, None) => behind(),
+    async fn after_bad_batch(&mut self, error: Error) -> Result<Read, SourceError> {
+        self.cursor = Cursor::default();
+        match error.kind {
+            ErrorKind::Unreadable { last_offset } => {
+                self.after_loss(Loss { code: codes::UNREADABLE, what: error.message, next: last_offset.saturating_add(1) }).await
             }
+            _ => Err(coded(Error { message: format!("{}: {error}", self.place.partition), ..error })),
+        }
+    }
+
+    /// No broker knew the topic. That may pass.
+    async fn without_topic(&mut self) -> Result<Read, SourceError> {
+        let (shared, partition) = (&*self.shared, &self.place.partition);
+        let is_gone = if self.end().is_some() {
+            let real = shared.survey().marks.real(partition);
+            !matches!(topics::fates(shared, vec![real]).await?.as_slice(), [Fate::Exists(_)])
+        } else {
+            shared.misses_a_topic.notify_one();
+            self.watch(|watch| watch.is_deleted) == Some(true)
+        };
+        if !is_gone {
+            return Err(coded(Error::unavailable(format!("the brokers do not show topic {}", partition.topic))));
+        }
+        let survey = shared.survey();
+        let is_read = survey.last_known_end(&self.split).is_some_and(|end| end <= self.place.offset);
+        match self.purpose {
+            Purpose::Follow if is_read => Ok(Read::Idle),
+            _ if shared.config.abandon.contains(&losses::entry_for_topic(&partition.topic, partition.id)) => Ok(Read::End),
+            _ => Err(losses::replaced(shared, &survey, &[(partition.topic.clone(), partition.id)])),
         }
     }
 }
@@ -128,41 +187,22 @@ fn fetch(cluster: &mut Client, wanted: &Fetch, end: Option<i64>, bytes: i32) -> 
 #[async_trait]
 impl SplitReader for KafkaReader {
     async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
-        let nothing = if self.end.is_some() { Read::End } else { Read::Idle };
-        for has_fetched in [false, true] {
-            let columns = Columns::new(&self.shared.config, &self.split, limits);
-            let read = self.cursor.read(&mut self.place, self.end.unwrap_or(i64::MAX), columns);
-            if let Some(read) = read.map_err(|error| coded(Error { message: format!("{}: {error}", self.place.partition), ..error }))? {
-                return Ok(read);
+        let read = match self.read_fetched(limits) {
+            Ok(Some(read)) => return Ok(read),
+            Ok(None) => {
+                self.cursor = Cursor::default();
+                Box::pin(self.read_on(limits)).await
             }
-            self.cursor = Cursor::default();
-            let end = self.end.or_else(|| self.shared.survey().end(&self.split));
-            if has_fetched && self.end.is_some_and(|end| self.place.offset < end) {
-                return Err(coded(Error::unavailable(format!("{}: the broker sent no complete batch", self.place))));
+            Err(error) => Box::pin(self.after_bad_batch(error)).await,
+        };
+        match read {
+            // The other partitions go on, and the survey shows this one.
+            Err(error) if error.retry && self.end().is_none() => {
+                self.watch(|watch| Trouble::note(&mut watch.failed_fetch, error));
+                Ok(Read::Idle)
             }
-            if has_fetched || end == Some(self.place.offset) {
-                break;
-            }
-            match self.fetch().await? {
-                Answer::Records(cursor) => self.cursor = cursor,
-                Answer::Nothing => break,
-                Answer::Overtaken(start) => {
-                    return self.after_loss(codes::RECORDS_GONE, &format!("Kafka has deleted the records before offset {start}"), start);
-                }
-                Answer::Truncated(end) => {
-                    return self.after_loss(
-                        codes::LOG_TRUNCATED,
-                        &format!("the log was truncated to offset {end} after Weir read it"),
-                        end,
-                    );
-                }
-                Answer::Deleted if self.shared.config.abandon.contains(&survey::entry_for_topic(&self.place.partition)) => {
-                    return Ok(Read::End);
-                }
-                Answer::Deleted => return Err(survey::replaced(&self.place.partition)),
-            }
+            read => read,
         }
-        Ok(nothing)
     }
 
     fn position(&self) -> Position {

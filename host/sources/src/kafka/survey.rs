@@ -1,196 +1,251 @@
-//! Tracks the partitions with their start, end and decided offsets. A task updates them, so the
-//! driver never waits for a broker.
+//! What the source knows of its partitions: their decided offsets, their ends, and why some cannot
+//! be read. The tasks of `look` update it, so the driver never waits for a broker.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
-use weir_kafka::{Moment, Partition, Topic};
-use weir_protocol::{Position, Positions, SplitId};
-use weir_records::source::SourceError;
+use weir_kafka::{Partition, TopicId};
+use weir_protocol::{Code, Position, Positions, SplitId};
+use weir_records::source::{BlockCause, BlockedSplit, SourceError};
 
-use super::config::unchecked;
+use super::marks::Marks;
 use super::place::{Place, foreign};
-use super::{Shared, codes};
+use super::start::Handover;
 
-/// How often the end offsets are fetched, with one request per leader.
-const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// Brokers learn of a new topic one after the other, so a topic counts as deleted only if it is
-/// still missing after this time.
-pub(super) const METADATA_DELAY: Duration = Duration::from_secs(2);
-/// A marker position that shows that the pipeline has started. Without it, a pattern that matched
-/// nothing at first would apply `start: latest` to its first topic after a restart.
-const STARTED: &str = "kafka:started";
+/// An election takes less time, so it raises no warning.
+const DOWN_AFTER: Duration = Duration::from_secs(3);
+/// A transaction that is open for this long holds its partition back.
+pub(super) const HELD_AFTER: Duration = Duration::from_secs(10);
+/// The pause after a fetch has failed.
+const FETCH_PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct Survey {
     /// The decided position of each split, or its beginning.
-    places: BTreeMap<SplitId, Place>,
+    pub(super) places: BTreeMap<SplitId, Place>,
     /// Splits whose beginning is not decided yet.
     undecided: BTreeSet<SplitId>,
-    /// The last stable offset of each partition that is read.
-    ends: BTreeMap<Partition, i64>,
+    /// The partitions to read. One that has never had a leader has no place yet.
+    pub(super) watched: BTreeMap<SplitId, Watch>,
+    pub(super) marks: Marks,
+    pub(super) memory: Memory,
     /// Why the task has ended.
     pub(super) failure: Option<SourceError>,
 }
 
+/// The source's sighting. Unlike positions, it outlasts a rewind.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Memory {
+    /// The last known end of each split with undecided records.
+    pub(super) ends: BTreeMap<SplitId, i64>,
+    pub(super) handover: Option<Handover>,
+}
+
+/// The state of one partition.
+pub(super) struct Watch {
+    /// With the id that the brokers know.
+    pub(super) partition: Partition,
+    /// The topic's id in positions.
+    pub(super) id: TopicId,
+    /// Its position when this generation first saw it.
+    pub(super) began: Option<Place>,
+    pub(super) ends: Option<Ends>,
+    /// Why its leader does not tell its ends.
+    pub(super) outage: Option<Trouble>,
+    /// Why its records cannot be fetched.
+    pub(super) failed_fetch: Option<Trouble>,
+    pub(super) held: Option<Held>,
+    /// Its topic was deleted, and records that were read may still wait for their decision.
+    pub(super) is_deleted: bool,
+    /// Whether Weir has looked for another program's offset in `group`, and may overwrite it.
+    pub(super) is_announced: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Ends {
+    /// Where the oldest open transaction begins, or else the end.
+    pub(super) stable: i64,
+    /// The high watermark.
+    pub(super) high: i64,
+}
+
+/// A failure that may pass.
+pub(super) struct Trouble {
+    since: Instant,
+    latest: Instant,
+    code: Code,
+    message: String,
+}
+
+/// The open transaction at the stable offset.
+pub(super) struct Held {
+    pub(super) since: Instant,
+    /// Its name for messages, once the brokers were asked.
+    pub(super) name: Option<String>,
+}
+
+impl Trouble {
+    /// Like [`Trouble::note`], but keeps an earlier cause.
+    pub(super) fn prolong(trouble: &mut Option<Self>, error: SourceError) {
+        match trouble {
+            Some(known) => known.latest = Instant::now(),
+            None => Self::note(trouble, error),
+        }
+    }
+
+    /// Begins or continues a trouble.
+    pub(super) fn note(trouble: &mut Option<Self>, SourceError { code, message, .. }: SourceError) {
+        let since = trouble.as_ref().map_or_else(Instant::now, |known| known.since);
+        *trouble = Some(Self { since, latest: Instant::now(), code, message });
+    }
+}
+
+impl Watch {
+    pub(super) fn new(partition: Partition, id: TopicId) -> Self {
+        Self {
+            partition,
+            id,
+            began: None,
+            ends: None,
+            outage: None,
+            failed_fetch: None,
+            held: None,
+            is_deleted: false,
+            is_announced: false,
+        }
+    }
+
+    fn trouble(&self) -> Option<&Trouble> {
+        self.outage.as_ref().or(self.failed_fetch.as_ref())
+    }
+
+    /// Its trouble, if that has lasted this long. A lane that waits for a sink does not fetch, so a
+    /// failed fetch counts only up to the last try.
+    fn troubled_for(&self, time: Duration) -> Option<&Trouble> {
+        let outage = self.outage.as_ref().filter(|outage| outage.since.elapsed() >= time);
+        outage.or(self.failed_fetch.as_ref().filter(|failed| failed.latest - failed.since >= time))
+    }
+
+    /// Whether a fetch would only keep the lane waiting.
+    pub(super) fn is_down(&self) -> bool {
+        self.outage.is_some() || self.failed_fetch.as_ref().is_some_and(|failed| failed.latest.elapsed() < FETCH_PAUSE)
+    }
+
+    fn blocked(&self, held_after: Duration) -> Option<(BlockCause, String)> {
+        let partition = &self.partition;
+        if let Some(Trouble { code, message, .. }) = self.troubled_for(DOWN_AFTER) {
+            return Some((BlockCause::Unavailable, format!("{partition} cannot be read, and Weir retries: {message} [{code}]")));
+        }
+        let (held, Ends { stable, high }) = self.held.as_ref().filter(|held| held.since.elapsed() >= held_after).zip(self.ends)?;
+        let message = format!(
+            "{partition} is held back by {}, which is open since offset {stable}; {} records wait behind it. If its producer has died, \
+             wait for the transaction's timeout, or abort it with `kafka-transactions.sh`",
+            held.name.as_ref()?,
+            high - stable
+        );
+        Some((BlockCause::OpenTransaction, message))
+    }
+}
+
 impl Survey {
     pub(super) fn take_decided(&mut self, positions: &Positions) -> Result<(), SourceError> {
-        for (split, position) in positions.iter().filter(|(split, _)| split.as_str() != STARTED) {
-            self.places.insert(split.clone(), Place::decode(split, position)?);
-            self.undecided.remove(split);
+        for (split, position) in positions {
+            if !self.marks.take_decided(split, position) {
+                self.places.insert(split.clone(), Place::decode(split, position)?);
+                self.undecided.remove(split);
+            }
         }
         Ok(())
     }
 
+    /// Gives a watched partition its first place.
+    pub(super) fn begin(&mut self, split: &SplitId, place: Place) {
+        if !self.places.contains_key(split) {
+            self.undecided.insert(split.clone());
+            self.places.insert(split.clone(), place);
+        }
+    }
+
+    pub(super) fn set_ends(&mut self, split: &SplitId, ends: Ends) {
+        let Some(watch) = self.watched.get_mut(split).filter(|watch| !watch.is_deleted) else { return };
+        let same = watch.held.take().filter(|_| watch.ends.is_some_and(|known| known.stable == ends.stable));
+        watch.held = (ends.stable < ends.high).then(|| same.unwrap_or_else(|| Held { since: Instant::now(), name: None }));
+        (watch.ends, watch.outage) = (Some(ends), None);
+        if watch.began.is_none() {
+            watch.began = self.places.get(split).cloned();
+        }
+    }
+
     pub(super) fn beginnings(&self) -> Positions {
-        let started = SplitId::try_from(STARTED.to_owned()).map(|split| (split, Position(b"{}".to_vec())));
-        self.undecided.iter().filter_map(|split| Some((split.clone(), self.places.get(split)?.encode()))).chain(started).collect()
+        let places = self.undecided.iter().filter_map(|split| Some((split.clone(), self.places.get(split)?.encode())));
+        places.chain(self.marks.undecided()).collect()
     }
 
     pub(super) fn place(&self, split: &SplitId) -> Result<Place, SourceError> {
         self.places.get(split).cloned().ok_or_else(|| foreign(split))
     }
 
+    /// The offset up to which a split can be read now.
     pub(super) fn end(&self, split: &SplitId) -> Option<i64> {
-        self.ends.get(&self.places.get(split)?.partition).copied()
+        Some(self.watched.get(split)?.ends?.stable)
     }
 
-    pub(super) fn partitions(&self) -> usize {
-        self.ends.len()
+    /// The furthest that a split is known to reach, also from an earlier generation.
+    pub(super) fn last_known_end(&self, split: &SplitId) -> Option<i64> {
+        self.watched.get(split).and_then(|watch| Some(watch.ends?.high)).or_else(|| self.memory.ends.get(split).copied())
     }
 
-    /// The splits being read, each with its position and end offset.
-    pub(super) fn splits(&self) -> impl Iterator<Item = (&SplitId, &Place, i64)> {
-        self.places.iter().filter_map(|(split, place)| Some((split, place, *self.ends.get(&place.partition)?)))
+    /// The splits being read.
+    pub(super) fn splits(&self) -> impl Iterator<Item = (&SplitId, &Place, &Watch)> {
+        self.watched.iter().filter_map(|(split, watch)| Some((split, self.places.get(split)?, watch)))
     }
 
-    /// The positions of the splits that a decision names.
-    pub(super) fn decided(&self) -> impl Iterator<Item = &Place> {
-        self.splits().filter(|(split, ..)| !self.undecided.contains(split)).map(|(_, place, _)| place)
+    /// The splits being read that a decision names.
+    pub(super) fn decided(&self) -> impl Iterator<Item = (&SplitId, &Place, &Watch)> {
+        self.splits().filter(|(split, ..)| !self.undecided.contains(split))
     }
 
     /// Includes a split whose end is before its position. Its reader checks whether the log was
     /// truncated.
     pub(super) fn unread(&self) -> Vec<SplitId> {
-        self.splits().filter(|(_, place, end)| place.offset != *end).map(|(split, ..)| split.clone()).collect()
+        let is_read =
+            |place: &Place, watch: &Watch| watch.trouble().is_none() && watch.ends.is_some_and(|ends| ends.stable == place.offset);
+        self.splits().filter(|(_, place, watch)| !is_read(place, watch)).map(|(split, ..)| split.clone()).collect()
     }
 
     pub(super) fn lag(&self) -> Option<u64> {
-        self.splits().map(|(_, place, end)| u64::try_from(end - place.offset).unwrap_or(0)).reduce(u64::saturating_add)
+        let behind = |(split, place, _): (_, &Place, _)| self.last_known_end(split).map_or(0, |end| end - place.offset);
+        self.splits().map(|split| u64::try_from(behind(split)).unwrap_or(0)).reduce(u64::saturating_add)
+    }
+
+    pub(super) fn blocked(&self, held_after: Duration) -> Vec<BlockedSplit> {
+        let blocked = self.watched.iter().filter_map(|(split, watch)| Some((split.clone(), watch.blocked(held_after)?)));
+        blocked.map(|(split, (cause, message))| BlockedSplit { split, cause, message }).collect()
+    }
+
+    /// The error to restart with, if no partition could be read for this long.
+    pub(super) fn total_outage(&self, limit: Duration) -> Option<SourceError> {
+        let is_total = self.watched.values().all(|watch| watch.troubled_for(limit).is_some());
+        is_total.then(|| self.first_trouble())?
+    }
+
+    pub(super) fn first_trouble(&self) -> Option<SourceError> {
+        let Trouble { code, message, .. } = self.watched.values().find_map(Watch::trouble)?;
+        Some(SourceError { code: *code, message: message.clone(), retry: true })
+    }
+
+    pub(super) fn sighting(&self) -> Vec<u8> {
+        let ends =
+            self.watched.keys().chain(self.memory.ends.keys()).filter_map(|split| Some((split.clone(), self.last_known_end(split)?)));
+        let is_ahead = |place: &Place, end: i64| place.offset < end && !self.marks.is_gone(place.partition.id);
+        let ends = ends.filter(|(split, end)| self.places.get(split).is_none_or(|place| is_ahead(place, *end))).collect();
+        json(&Memory { ends, handover: self.memory.handover.clone() }).0
     }
 }
 
-/// `is_first_run`: the ledger has no position of the pipeline.
-pub(super) async fn first_look(shared: &Shared, is_first_run: bool) -> Result<(), SourceError> {
-    let known: BTreeSet<String> = shared.survey().places.values().map(|place| place.partition.topic.clone()).collect();
-    // `start` also applies to a topic that the user has just added by name.
-    look_at_topics(shared, |topic| is_first_run || shared.config.topics.contains(topic) && !known.contains(topic)).await?;
-    if shared.survey().ends.is_empty() {
-        tracing::warn!("no Kafka topic matches `pattern` yet; waiting for one");
-    }
-    Ok(())
-}
-
-pub(super) async fn keep_looking(shared: Arc<Shared>) {
-    let mut discovered = Instant::now();
-    loop {
-        tokio::time::sleep(LOOK_EVERY).await;
-        let partitions: Vec<Partition> = shared.survey().ends.keys().cloned().collect();
-        let looked = match offsets(&shared, partitions.clone(), Moment::Latest).await {
-            Ok(ends) if ends.len() == partitions.len() && discovered.elapsed() < shared.config.discover_every.0 => {
-                shared.survey().ends = ends;
-                Ok(())
-            }
-            Ok(_) => {
-                discovered = Instant::now();
-                look_at_topics(&shared, |_| false).await
-            }
-            Err(error) => Err(error),
-        };
-        let has_failed = looked.is_err();
-        shared.survey().failure = looked.err();
-        shared.surveyed.notify_one();
-        if has_failed {
-            return;
-        }
-    }
-}
-
-/// Finds the partitions and their ends, and a beginning for each new one: at `start` if its topic
-/// `obeys_start`, else at its earliest.
-async fn look_at_topics(shared: &Shared, obeys_start: impl Fn(&String) -> bool) -> Result<(), SourceError> {
-    let mut found = topics(shared).await;
-    if found.as_ref().is_err_and(|error| error.code == codes::TOPIC_REPLACED) {
-        tokio::time::sleep(METADATA_DELAY).await;
-        found = topics(shared).await;
-    }
-    let partitions: Vec<Partition> = found?.iter().flat_map(Topic::partitions).collect();
-    let known: BTreeSet<Partition> = shared.survey().places.values().map(|place| place.partition.clone()).collect();
-    let new = partitions.iter().filter(|partition| !known.contains(partition)).cloned();
-    let (at_start, at_earliest): (Vec<_>, Vec<_>) = new.partition(|partition| obeys_start(&partition.topic));
-    // A partition with no record at or after the start time begins at its end. Fetch the end first,
-    // so that no record is missed between the requests.
-    let mut beginnings = offsets(shared, at_start.clone(), Moment::Latest).await?;
-    beginnings.extend(offsets(shared, at_start, shared.config.start().map_err(unchecked)?).await?);
-    beginnings.extend(offsets(shared, at_earliest, Moment::Earliest).await?);
-    let ends = offsets(shared, partitions.clone(), Moment::Latest).await?;
-    if let Some(missing) = partitions.iter().find(|one| !ends.contains_key(one) || !known.contains(one) && !beginnings.contains_key(one)) {
-        return Err(SourceError {
-            code: codes::UNAVAILABLE,
-            message: format!("the brokers returned no offset for {missing}"),
-            retry: true,
-        });
-    }
-    let mut survey = shared.survey();
-    for (partition, offset) in beginnings {
-        let split = SplitId::try_from(partition.split()).map_err(|_| foreign(&partition))?;
-        survey.undecided.insert(split.clone());
-        survey.places.insert(split, Place::at(partition, offset));
-    }
-    survey.ends = ends;
-    Ok(())
-}
-
-async fn offsets(shared: &Shared, partitions: Vec<Partition>, moment: Moment) -> Result<BTreeMap<Partition, i64>, SourceError> {
-    shared.brokers.ask(move |cluster| cluster.offsets(&partitions, moment)).await
-}
-
-/// The topics to read. An error if one is missing or forbidden, or is no longer the one that was
-/// read.
-pub(super) async fn topics(shared: &Shared) -> Result<Vec<Topic>, SourceError> {
-    let config = &shared.config;
-    let pattern = config.pattern().map_err(unchecked)?;
-    let is_wanted = |name: &String| pattern.as_ref().map_or_else(|| config.topics.contains(name), |pattern| pattern.is_match(name));
-    let names = pattern.is_none().then(|| config.topics.clone());
-    let mut topics = shared.brokers.ask(move |cluster| cluster.describe(names.as_deref())).await?;
-    topics.retain(|topic| is_wanted(&topic.name));
-    let ids: BTreeSet<_> = topics.iter().map(|topic| topic.id).collect();
-    for Place { partition, .. } in shared.survey().places.values() {
-        if is_wanted(&partition.topic) && !ids.contains(&partition.id) && !config.abandon.contains(&entry_for_topic(partition)) {
-            return Err(replaced(partition));
-        }
-    }
-    let stop = |code: weir_protocol::Code, what: &str| Err(SourceError::stop(code, format!("{what}. {}", code.remedy)));
-    if let Some(missing) = config.topics.iter().find(|name| topics.iter().all(|topic| topic.name != **name)) {
-        return stop(codes::NO_TOPIC, &format!("topic {missing} does not exist"));
-    }
-    if let Some(forbidden) = topics.iter().find(|topic| !topic.may_read()) {
-        return stop(codes::NOT_AUTHORIZED, &format!("the user may not read topic {}", forbidden.name));
-    }
-    if topics.is_empty() && !config.follow { stop(codes::NO_TOPIC, "no topic matches `pattern`") } else { Ok(topics) }
-}
-
-pub(super) fn entry_for_topic(partition: &Partition) -> String {
-    format!("{}@{}", partition.topic, partition.id)
-}
-
-pub(super) fn replaced(partition: &Partition) -> SourceError {
-    let (Partition { topic, id, .. }, entry) = (partition, entry_for_topic(partition));
-    let message = format!(
-        "topic {topic} with id {id} is gone: it was deleted, the user may no longer see it, or this is another cluster. To give up its unread \
-         records and read a new topic of that name from its earliest offset, add `abandon: [\"{entry}\"]` to the source"
-    );
-    SourceError::stop(codes::TOPIC_REPLACED, message)
+/// Numbers and strings cannot fail to serialize.
+pub(super) fn json(value: &impl Serialize) -> Position {
+    Position(serde_json::to_vec(value).unwrap_or_default())
 }

@@ -1,0 +1,81 @@
+//! Turns a Kafka record's value into the one that steps and sinks get, or says why it cannot.
+
+use serde::de::IgnoredAny;
+use weir_kafka::Partition;
+use weir_kafka::batch::Record;
+use weir_protocol::Code;
+use weir_records::Format;
+
+use super::KafkaSourceConfig;
+use super::config::{SchemaPrefix, Tombstones};
+use super::metadata::Fields;
+use crate::{SourceKind as _, codes};
+
+/// A schema registry's serializers write a zero byte and a four-byte schema id before each value.
+const PREFIX_BYTES: usize = 5;
+
+/// Why a record cannot be decoded.
+pub(super) type Problem = (Code, String);
+
+#[derive(Debug)]
+pub(super) struct Decoder {
+    pub(super) is_json: bool,
+    pub(super) skips_tombstones: bool,
+    /// Whether it may change a value.
+    pub(super) rewrites: bool,
+    validate: bool,
+    strips_prefix: bool,
+    fields: Fields,
+}
+
+impl Decoder {
+    pub(super) fn new(config: &KafkaSourceConfig) -> Self {
+        let (fields, strips_prefix) = (config.metadata.fields(), config.schema_prefix == SchemaPrefix::Strip);
+        Self {
+            is_json: config.format() == Format::Json,
+            skips_tombstones: config.tombstones == Tombstones::Skip,
+            rewrites: strips_prefix || !fields.is_empty(),
+            validate: config.validate,
+            strips_prefix,
+            fields,
+        }
+    }
+
+    /// The value without a registry's prefix and with the metadata, in `out` if it has to be copied.
+    pub(super) fn rewrite<'a>(
+        &self,
+        mut value: &'a [u8],
+        record: &Record<'_>,
+        partition: &Partition,
+        out: &'a mut Vec<u8>,
+    ) -> Result<&'a [u8], Problem> {
+        if self.is_json && value.first() == Some(&0) {
+            value = self.strip_prefix(value).map_err(|what| (codes::BAD_JSON, what.to_owned()))?;
+        }
+        if self.fields.is_empty() {
+            return Ok(value);
+        }
+        out.clear();
+        let add = if self.is_json { Fields::add_to_json } else { Fields::add_to_csv };
+        add(&self.fields, value, record, partition, out).map_err(|what| (super::codes::NO_METADATA, what))?;
+        Ok(out)
+    }
+
+    fn strip_prefix<'a>(&self, value: &'a [u8]) -> Result<&'a [u8], &'static str> {
+        // Avro and Protobuf have the same prefix, and may be valid UTF-8.
+        match value.get(PREFIX_BYTES..).filter(|rest| serde_json::from_slice::<IgnoredAny>(rest).is_ok()) {
+            Some(json) if self.strips_prefix => Ok(json),
+            Some(_) => Err("the value begins with the five bytes of a schema registry; add `schema_prefix: strip` to the source"),
+            None => Err("the value begins with a zero byte, as Avro and Protobuf from a schema registry do. Weir does not decode them; \
+                 `format: opaque` passes on any bytes"),
+        }
+    }
+
+    pub(super) fn check_json(&self, value: &[u8]) -> Result<(), Problem> {
+        let Ok(text) = simdutf8::basic::from_utf8(value) else {
+            return Err((codes::BAD_UTF8, "the value is not UTF-8; `format: opaque` passes on any bytes".to_owned()));
+        };
+        let checked = self.validate.then(|| serde_json::from_str::<IgnoredAny>(text)).transpose();
+        checked.map(drop).map_err(|error| (codes::BAD_JSON, format!("the value is not JSON: {error}")))
+    }
+}

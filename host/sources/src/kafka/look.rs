@@ -1,0 +1,230 @@
+//! The tasks that keep the survey up to date. Partitions with a leader, partitions without one, and
+//! the list of topics each have their own loop, so that a silent broker delays only its own
+//! partitions.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use weir_kafka::{Error, Moment, Offsets, Partition};
+use weir_protocol::SplitId;
+use weir_records::source::SourceError;
+
+use super::brokers::{Client, coded};
+use super::place::{Place, foreign};
+use super::survey::{Ends, HELD_AFTER, Trouble, Watch};
+use super::{Shared, holder, losses, start, topics};
+
+/// How often the end offsets are fetched, with one request per leader.
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// The shortest time between two lists of the topics.
+const DISCOVERY_PAUSE: Duration = Duration::from_secs(1);
+/// How long a leader may keep the others waiting.
+const LEADER_PATIENCE: Duration = Duration::from_secs(3);
+
+/// A partition to look at.
+struct Asked {
+    split: SplitId,
+    partition: Partition,
+    /// The known stable offset. If the log ends there, no transaction is open.
+    stable: Option<i64>,
+    has_place: bool,
+}
+
+/// A partition's ends, and its earliest offset if it has no place yet.
+type Looked = Result<(Ends, Option<i64>), Error>;
+
+/// `is_first_run`: the ledger has no position of the pipeline.
+pub(super) async fn first_look(shared: &Shared, is_first_run: bool) -> Result<(), SourceError> {
+    let (config, known) = (&shared.config, shared.survey().places.values().map(|place| place.partition.topic.clone()).collect::<Vec<_>>());
+    let mut new = look_at_topics(shared).await?;
+    // `start` also applies to a topic that the user has just added by name.
+    new.retain(|_, partition| is_first_run || config.topics.contains(&partition.topic) && !known.contains(&partition.topic));
+    start::begin(shared, &new, is_first_run).await?;
+    let started = tokio::time::Instant::now();
+    loop {
+        look_at_ends(shared, |watch| watch.ends.is_none(), LEADER_PATIENCE.max(config.timeout.0 / 2)).await?;
+        let (waiting, all, are_placed) = {
+            let survey = shared.survey();
+            let waiting = survey.watched.values().filter(|watch| watch.ends.is_none()).count();
+            (waiting, survey.watched.len(), survey.splits().count() == survey.watched.len())
+        };
+        // A bounded run needs every end. The partitions of a new topic get a moment for their elections.
+        if waiting == 0 || config.follow && waiting < all && (are_placed || started.elapsed() >= LEADER_PATIENCE.min(config.timeout.0)) {
+            break;
+        }
+        if started.elapsed() >= config.timeout.0 {
+            return shared.survey().first_trouble().map_or(Ok(()), Err);
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+    if !config.follow {
+        name_holders(shared, Duration::ZERO).await;
+    }
+    if shared.survey().watched.is_empty() {
+        tracing::warn!("no Kafka topic matches `pattern` yet; waiting for one");
+    }
+    Ok(())
+}
+
+pub(super) async fn keep_looking(shared: Arc<Shared>) {
+    let Err(error) = tokio::select! {
+        failed = watch_healthy(&shared) => failed,
+        failed = watch_troubled(&shared) => failed,
+        failed = watch_topics(&shared) => failed,
+    };
+    shared.survey().failure = Some(error);
+    shared.surveyed.notify_one();
+}
+
+async fn watch_healthy(shared: &Shared) -> Result<Infallible, SourceError> {
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        look_at_ends(shared, |watch| watch.outage.is_none(), LEADER_PATIENCE).await?;
+        losses::settle_deleted(&mut shared.survey());
+        shared.survey().total_outage(shared.config.timeout.0).map_or(Ok(()), Err)?;
+        shared.surveyed.notify_one();
+    }
+}
+
+async fn watch_troubled(shared: &Shared) -> Result<Infallible, SourceError> {
+    loop {
+        tokio::time::sleep(LOOK_EVERY).await;
+        look_at_ends(shared, |watch| watch.outage.is_some(), shared.config.timeout.0).await?;
+        name_holders(shared, HELD_AFTER).await;
+    }
+}
+
+async fn watch_topics(shared: &Shared) -> Result<Infallible, SourceError> {
+    loop {
+        let every = shared.config.discover_every.0.max(LOOK_EVERY);
+        let is_urgent = tokio::time::timeout(every, shared.misses_a_topic.notified()).await.is_ok();
+        match look_at_topics(shared).await {
+            // The other loops report an outage, as long as they have a partition to look at.
+            Err(error) if error.retry && !shared.survey().watched.is_empty() => tracing::debug!(%error, "the topics were not listed"),
+            looked => drop(looked?),
+        }
+        if is_urgent {
+            tokio::time::sleep(DISCOVERY_PAUSE).await;
+        }
+    }
+}
+
+/// Watches every partition of the topics to read, and returns those without a place.
+async fn look_at_topics(shared: &Shared) -> Result<BTreeMap<SplitId, Partition>, SourceError> {
+    let found = topics::topics(shared).await?;
+    let (survey, mut new) = (&mut *shared.survey(), BTreeMap::new());
+    let mut counts: BTreeMap<_, _> = found.iter().map(|(topic, id)| ((topic.name.clone(), *id), topic.leaders.len() as i32)).collect();
+    // A broker that lags behind may not know the newest partitions.
+    for Partition { topic, id, index } in survey.places.values().map(|place| &place.partition) {
+        counts.entry((topic.clone(), *id)).and_modify(|count| *count = (*count).max(index + 1));
+    }
+    for ((topic, id), count) in &counts {
+        for partition in (0..*count).map(|index| Partition { topic: topic.clone(), id: *id, index }) {
+            let (split, real) = (SplitId::try_from(partition.split()).map_err(|_| foreign(&partition))?, survey.marks.real(&partition));
+            let watch = survey.watched.entry(split.clone()).or_insert_with(|| Watch::new(real.clone(), *id));
+            (watch.partition, watch.is_deleted) = (real.clone(), false);
+            new.extend((!survey.places.contains_key(&split)).then_some((split, real)));
+        }
+    }
+    // Nothing is known to be lost with a topic that was deleted before it had a leader.
+    survey
+        .watched
+        .retain(|split, watch| survey.places.contains_key(split) || counts.contains_key(&(watch.partition.topic.clone(), watch.id)));
+    Ok(new)
+}
+
+/// Asks once for the ends of the chosen partitions. One without a place begins at its earliest
+/// offset. Fails only if a retry cannot help.
+async fn look_at_ends(shared: &Shared, is_chosen: impl Fn(&Watch) -> bool, patience: Duration) -> Result<(), SourceError> {
+    let (asked, has_failed): (Vec<Asked>, bool) = {
+        let survey = shared.survey();
+        let chosen = || survey.watched.iter().filter(|(_, watch)| !watch.is_deleted && is_chosen(watch));
+        let ask = |(split, watch): (&SplitId, &Watch)| Asked {
+            split: split.clone(),
+            partition: watch.partition.clone(),
+            stable: watch.ends.map(|ends| ends.stable),
+            has_place: survey.places.contains_key(split),
+        };
+        (chosen().map(ask).collect(), chosen().any(|(_, watch)| watch.outage.is_some()))
+    };
+    if asked.is_empty() {
+        return Ok(());
+    }
+    let looked = shared.brokers.ask(move |cluster| {
+        if has_failed {
+            cluster.ask_another();
+        }
+        Ok(asked.iter().map(|asked| asked.split.clone()).zip(ends(cluster, &asked, patience)).collect::<Vec<_>>())
+    });
+    let looked = looked.await?;
+    let mut survey = shared.survey();
+    for (split, looked) in looked {
+        let Some(watch) = survey.watched.get_mut(&split).filter(|watch| !watch.is_deleted) else { continue };
+        match looked {
+            Some(Ok((ends, earliest))) => {
+                let partition = Partition { id: watch.id, ..watch.partition.clone() };
+                earliest.into_iter().for_each(|offset| survey.begin(&split, Place::at(partition.clone(), offset)));
+                survey.set_ends(&split, ends);
+            }
+            Some(Err(error)) if !error.is_lasting() => Trouble::note(&mut watch.outage, coded(error)),
+            // The rights on a topic may be deleted with it. The list of topics tells.
+            Some(Err(error)) if !error.is_denial() || !shared.config.follow => return Err(coded(error)),
+            Some(Err(_)) | None => {
+                let error = Error::unavailable(format!("the brokers do not show topic {}", watch.partition.topic));
+                Trouble::note(&mut watch.outage, coded(error));
+                shared.misses_a_topic.notify_one();
+            }
+        }
+    }
+    Ok(())
+}
+
+/// `None` for a partition whose topic no broker knows.
+fn ends(cluster: &mut Client, asked: &[Asked], patience: Duration) -> Vec<Option<Looked>> {
+    let mut list = |moment, is_needed: &dyn Fn(&Asked) -> bool| {
+        let partitions: Vec<Partition> = asked.iter().filter(|asked| is_needed(asked)).map(|asked| asked.partition.clone()).collect();
+        cluster.offsets_of_each(&partitions, moment, patience)
+    };
+    let offset = |all: &Offsets, asked: &Asked| all.get(&asked.partition).cloned()?.transpose();
+    // In this order, a stable offset before the end proves an open transaction.
+    let high = list(Moment::End, &|_| true);
+    let has_moved = |asked: &Asked| offset(&high, asked).is_some_and(|high| high.is_ok_and(|high| Some(high) != asked.stable));
+    let stable = list(Moment::Latest, &has_moved);
+    let earliest = list(Moment::Earliest, &|asked| !asked.has_place && has_moved(asked));
+    let looked = |asked: &Asked| {
+        let high = offset(&high, asked)?;
+        let stable = if has_moved(asked) { offset(&stable, asked)? } else { high.clone() };
+        let earliest = if asked.has_place || high.is_err() { None } else { Some(offset(&earliest, asked)?) };
+        let ends = high.and_then(|high| stable.map(|stable| Ends { stable, high: high.max(stable) }));
+        Some(ends.and_then(|ends| Ok((ends, earliest.transpose()?))))
+    };
+    let all: Vec<_> = asked.iter().map(looked).collect();
+    if all.iter().any(|looked| !matches!(looked, Some(Ok(_)))) {
+        cluster.forget_topics();
+    }
+    all
+}
+
+/// Names the transactions that have been open for this long.
+async fn name_holders(shared: &Shared, after: Duration) {
+    let unnamed = |watch: &Watch| watch.held.as_ref().is_some_and(|held| held.name.is_none() && held.since.elapsed() >= after);
+    let held: Vec<_> = {
+        let survey = shared.survey();
+        let held = survey.watched.iter().filter(|(_, watch)| unnamed(watch));
+        held.filter_map(|(split, watch)| Some((split.clone(), watch.partition.clone(), watch.ends?.stable))).collect()
+    };
+    if held.is_empty() {
+        return;
+    }
+    let places: Vec<_> = held.iter().map(|(_, partition, stable)| (partition.clone(), *stable)).collect();
+    let names = shared.brokers.ask_within(LEADER_PATIENCE, move |cluster| Ok(holder::names(cluster, &places))).await.unwrap_or_default();
+    let mut survey = shared.survey();
+    for ((split, _, stable), name) in held.into_iter().zip(names) {
+        let watch = survey.watched.get_mut(&split).filter(|watch| watch.ends.is_some_and(|ends| ends.stable == stable));
+        if let Some(held) = watch.and_then(|watch| watch.held.as_mut()) {
+            held.name = Some(name);
+        }
+    }
+}
