@@ -15,7 +15,7 @@ use weir_records::source::Source;
 use weir_records::{PluginError, Profile};
 use weir_steps::Inputs;
 
-use crate::config::{Config, PipelineConfig, SinkConfig};
+use crate::config::{Config, SinkConfig};
 use crate::endpoints::{Configured, PluginSink, Plugins, pipelines};
 use crate::error::code;
 use crate::{ledger, sample};
@@ -57,7 +57,7 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
         let problem = |message| Problem { pipeline: Some(id.clone()), code: code::CONFIG_BAD_VALUE, message };
         found.problems.extend(source.too_much().map(problem));
         found.notes.extend(source.doubts().into_iter().map(|doubt| format!("pipeline {id}: {doubt}")));
-        let ends = configured(id, pipeline, config, plugins);
+        let ends = Configured::new(id, pipeline, config, plugins);
         let inputs = match pipeline.settings.steps.inputs(&source.input()).await {
             Ok(inputs) => inputs,
             Err(error) => {
@@ -89,7 +89,7 @@ pub async fn connect(config: &Config, plugins: &Plugins) -> Findings {
         }
     };
     for (id, pipeline) in &config.pipelines {
-        check_pipeline(&configured(id, pipeline, config, plugins), facts.get(id), &mut found).await;
+        check_pipeline(&Configured::new(id, pipeline, config, plugins), facts.get(id), &mut found).await;
     }
     found.problems.dedup();
     found
@@ -110,7 +110,7 @@ async fn read_ledger(
         None => Ok(None),
     };
     let known = reader.pipelines().await.map_err(Stop::from_ledger)?;
-    let configured = pipelines(config, plugins);
+    let configured = pipelines(config, plugins, &mut Default::default());
     for id in missing::names(&configured, &known) {
         let Some(judged) = missing::judge(id, look(id).await, &configured, &known) else { continue };
         match judged {
@@ -200,10 +200,6 @@ async fn probe(sink: PluginSink, config: &SinkConfig) -> Probed<'_> {
         (profile, entry)
     });
     (sink.id, config, answer)
-}
-
-fn configured(id: &PipelineId, pipeline: &PipelineConfig, config: &Config, plugins: &Plugins) -> Configured {
-    Configured { id: id.clone(), config: pipeline.clone(), folder: config.folder.clone(), plugins: plugins.clone() }
 }
 
 /// Checks the pipeline's timing against the lifetime of prepared transactions.

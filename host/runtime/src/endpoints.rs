@@ -15,6 +15,7 @@ use weir_pipeline::{Endpoints, Sink, dead_letters};
 use weir_protocol::{Lane, LedgerId, PipelineId, SinkId, SinkManifest};
 use weir_records::source::{Source, SourceError};
 use weir_records::{Committer, Format, Guarantee, Input, OpenRequest, PluginError, Profile, Writer};
+use weir_sources::SourceState;
 use weir_steps::Inputs;
 
 use crate::clock::SystemClock;
@@ -27,10 +28,14 @@ const UNORDERED_VARIABLE: &str = "WEIR_UNORDERED";
 /// The sink plugins that the config names, loaded, by the stem of their file.
 pub(crate) type Plugins = BTreeMap<String, Plugin>;
 
-/// Every pipeline of a configuration. Nothing is opened.
-pub(crate) fn pipelines(config: &Config, plugins: &Plugins) -> BTreeMap<PipelineId, Pipeline> {
+/// The state of each pipeline's source. It holds open files, which may have been deleted since.
+pub(crate) type SourceStates = BTreeMap<PipelineId, SourceState>;
+
+/// Every pipeline of a configuration. Nothing is opened. Missing states are added.
+pub(crate) fn pipelines(config: &Config, plugins: &Plugins, states: &mut SourceStates) -> BTreeMap<PipelineId, Pipeline> {
     let pipeline = |(id, pipeline): (&PipelineId, &PipelineConfig)| {
-        let endpoints = Configured { id: id.clone(), config: pipeline.clone(), folder: config.folder.clone(), plugins: plugins.clone() };
+        let source_state = states.entry(id.clone()).or_default().clone();
+        let endpoints = Configured { source_state, ..Configured::new(id, pipeline, config, plugins) };
         (id.clone(), Pipeline { settings: pipeline.settings.clone(), endpoints: Arc::new(endpoints) })
     };
     config.pipelines.iter().map(pipeline).collect()
@@ -43,9 +48,15 @@ pub(crate) struct Configured {
     /// Relative paths start here.
     pub(crate) folder: PathBuf,
     pub(crate) plugins: Plugins,
+    source_state: SourceState,
 }
 
 impl Configured {
+    pub(crate) fn new(id: &PipelineId, pipeline: &PipelineConfig, config: &Config, plugins: &Plugins) -> Self {
+        let (folder, source_state) = (config.folder.clone(), SourceState::default());
+        Self { id: id.clone(), config: pipeline.clone(), folder, plugins: plugins.clone(), source_state }
+    }
+
     /// `None` if the plugin is missing, which a checked configuration rules out.
     pub(crate) fn sink(&self, id: SinkId, config: &SinkConfig, inputs: &Inputs) -> Option<PluginSink> {
         let takes_dead_letters = id.as_str() == DEAD_LETTER_SINK;
@@ -69,7 +80,7 @@ impl Configured {
 
 impl Endpoints for Configured {
     fn source(&self) -> Result<Box<dyn Source>, SourceError> {
-        self.config.source.kind().open(&self.folder, self.config.settings.lanes)
+        self.config.source.kind().open(&self.folder, self.config.settings.lanes, &self.source_state)
     }
 
     fn input(&self) -> Input {

@@ -51,18 +51,28 @@ pub fn start(options: &LogOptions, display: &MultiProgress) -> Result<(), String
 /// Users name a part of Weir as `weir::driver` or `weir::source::file`, whichever crate holds it.
 /// This adds each such directive under that crate's name.
 fn in_every_crate(filter: &str) -> String {
+    // Each line also applies to the results of the lines above it.
     const MOVED: &[(&str, &str)] = &[
         ("weir::", "weir_pipeline::"),
         ("weir::source", "weir_sources"),
         ("weir::shutdown", "weir::signals"),
         ("weir::supervisor", "weir_pipeline::host"),
-        ("weir::driver::fill", "weir_pipeline::driver::lanes"),
         ("weir_pipeline::driver::fill", "weir_pipeline::driver::lanes"),
         ("weir::replay::letters", "weir_pipeline::dead_letters::again"),
+        ("weir_sources::file::discover", "weir_sources::file::scan::discover"),
+        ("weir_sources::file::forget", "weir_sources::file::scan::forget"),
+        ("weir_sources::file::judge", "weir_sources::file::scan::known_files"),
+        ("weir_sources::file::newcomers", "weir_sources::file::scan::new_files"),
+        ("weir_sources::file::spots", "weir_sources::file::scan::found"),
+        ("weir_sources::file::watch", "weir_sources::file::scan::watch"),
+        ("weir_sources::file::reader", "weir_sources::file::read::reader"),
     ];
-    let added =
-        filter.split(',').flat_map(|directive| MOVED.iter().filter_map(|(old, new)| Some([new, directive.strip_prefix(old)?].concat())));
-    added.chain([filter.to_owned()]).collect::<Vec<_>>().join(",")
+    let mut all: Vec<String> = filter.split(',').map(str::to_owned).collect();
+    for (old, new) in MOVED {
+        let added = all.iter().filter_map(|directive| Some([new, directive.strip_prefix(old)?].concat()));
+        all = added.chain(all.iter().cloned()).collect();
+    }
+    all.join(",")
 }
 
 /// Writes to stderr with the progress display suspended. It ignores errors, because the subscriber
@@ -100,14 +110,17 @@ mod tests {
 
     #[test]
     fn a_directive_finds_a_part_of_weir_in_the_crate_that_holds_it() {
-        let filter = in_every_crate("info,weir::driver=debug,weir::source::file=off,weir::plugin=error,weir::shutdown=off");
+        let filter = in_every_crate(
+            "info,weir::driver=debug,weir::source::file=off,weir::plugin=error,weir::shutdown=off,weir::source::file::judge=trace",
+        );
         tracing::subscriber::with_default(tracing_subscriber::fmt().with_env_filter(filter).finish(), || {
             assert!(enabled!(target: "weir_pipeline::driver::decide", Level::DEBUG));
             assert!(!enabled!(target: "weir_pipeline::lease", Level::DEBUG));
-            assert!(!enabled!(target: "weir_sources::file::reader", Level::WARN));
+            assert!(!enabled!(target: "weir_sources::file::read::reader", Level::WARN));
             assert!(enabled!(target: "weir_sources::kafka", Level::WARN));
             assert!(!enabled!(target: "weir::signals", Level::WARN));
             assert!(!enabled!(target: "weir::plugin", Level::WARN));
+            assert!(enabled!(target: "weir_sources::file::scan::known_files", Level::TRACE));
         });
     }
 }

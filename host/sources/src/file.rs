@@ -5,194 +5,136 @@
 //! or removed before it is fully read, the source stops with an error that names the missing data.
 //! docs/sources.md lists the outcome for every kind of bad input.
 //!
-//! Modules in reading order: [`config`] and `patience` hold settings and waiting times. `pattern`
-//! lists files. `identity`, `names`, `place`, `marks` and `contents` describe a file. `look` scans
-//! the files on disk (`spots`) and matches them to known files by `rank`. `judge` and `newcomers`
-//! act on the matches, and `discover` lists the splits to read. `memory`, `sighting`, `held` and
-//! `forget` keep state between scans. `ranges` splits large files. `open`, `reader`, `blocks` and
-//! `buffer` read bytes, and `cut` turns them into records. `separator` and `header` handle CSV,
-//! `kind` and `explain` build error messages, `watch` waits for changes, and `shared` holds common
-//! state.
+//! `scan` finds out which file is which, and `read` turns bytes into batches. Both use the
+//! [`config`], a file's `identity`, the `place` in it, and the common `errors`.
 
-mod blocks;
-mod buffer;
 pub mod config;
-mod contents;
-mod cut;
-mod discover;
-mod explain;
-mod forget;
-mod header;
-mod held;
+mod errors;
 mod identity;
-mod judge;
-mod kind;
-mod look;
-mod marks;
-mod memory;
-mod names;
-mod newcomers;
-mod open;
-mod patience;
-pub(crate) mod pattern;
 mod place;
-mod ranges;
-mod rank;
-mod reader;
-mod separator;
-mod shared;
-mod sighting;
-mod spots;
-mod watch;
+mod read;
+mod scan;
 
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use weir_protocol::{Position, Positions, SplitId};
 use weir_records::Input;
+use weir_records::source::{Source, SourceError, SplitReader};
 
 pub use config::{FileFormat, FileSourceConfig, Identity};
+pub use scan::FileState;
 
-use blocks::Compression;
-use discover::{Catalog, Discovery, Known};
-use open::Opening;
 use place::Place;
-use shared::Shared;
-use sighting::Sighting;
-use watch::FileWatch;
+use read::{Compression, Settings, header};
+use scan::{Decided, Discovery, FileWatch, Scanner, Tracker};
 
 use crate::{codes, cut_off};
-use weir_records::source::{Source, SourceError, SplitReader};
 
 /// Minimum time between two scans of one discovery.
 const SHORTEST_WAIT: Duration = Duration::from_millis(100);
 
 /// Reads the files that match a pattern.
 pub struct FileSource {
-    shared: Arc<Shared>,
-    catalog: Arc<Mutex<Catalog>>,
+    settings: Arc<Settings>,
+    scanner: Arc<Scanner>,
     /// The decided positions that the last discovery received.
-    known: Arc<Known>,
+    decided: Arc<Decided>,
     watch: Option<FileWatch>,
 }
 
 impl FileSource {
     /// Creates the source without opening any file. Relative patterns are resolved against
-    /// `base_folder`, the folder of the configuration file.
-    pub fn new(config: FileSourceConfig, base_folder: &Path) -> Result<Self, SourceError> {
-        let shared = Shared::new(config, base_folder)?;
-        Ok(Self { shared: Arc::new(shared), catalog: Arc::default(), known: Arc::default(), watch: None })
-    }
-
-    /// Sets the number of lanes. A large file is split into at most one range per lane.
-    #[must_use]
-    pub fn for_lanes(mut self, lanes: u32) -> Self {
-        self.shared = Arc::new(Shared { lanes, ..(*self.shared).clone() });
-        self
+    /// `folder`. A large file is split into at most `lanes` ranges.
+    pub fn new(config: FileSourceConfig, folder: &Path, lanes: u32, state: FileState) -> Result<Self, SourceError> {
+        let scanner = Arc::new(Scanner::new(config.clone(), folder, lanes, state)?);
+        Ok(Self { settings: Arc::new(Settings { config, header: Vec::new() }), scanner, decided: Arc::default(), watch: None })
     }
 
     /// Returns the first row of the first file that has one, and the column names for the sinks.
     async fn first_header(&self) -> Result<Option<(Vec<String>, Vec<String>)>, SourceError> {
-        let shared = self.shared.clone();
-        let look = move || {
-            for path in shared.paths()? {
-                if !path.is_file() {
-                    continue;
-                }
-                match header::read_header(&path, Compression::of(&path), &shared.config, shared.config.follow) {
+        let (settings, scanner) = (self.settings.clone(), self.scanner.clone());
+        blocking(move || {
+            let config = &settings.config;
+            for path in scanner.paths()?.into_iter().filter(|path| path.is_file()) {
+                match header::read(&path, Compression::of(&path), config, config.follow) {
                     Ok(Some(header)) => {
-                        if let Some(doubt) =
-                            header::doubt(&header.names, &shared.config).filter(|doubt| shared.config.memory.tell_once(doubt.clone()))
-                        {
+                        if let Some(doubt) = header::doubt(&header.names, config).filter(|doubt| scanner.first_time(doubt.clone())) {
                             tracing::warn!(file = %path.display(), "{doubt}");
                         }
-                        let columns = header::columns(&header.names, &shared.config, &path)?;
+                        let columns = header::columns(&header.names, config, &path)?;
                         return Ok(Some((header.names, columns)));
                     }
                     Ok(None) => {}
                     // The file may be complete or readable a moment later.
-                    Err(error) if shared.config.follow && (error.code == codes::UNREADABLE || error.code == codes::COMPRESSED_BROKEN) => {}
+                    Err(error) if config.follow && (error.code == codes::UNREADABLE || error.code == codes::COMPRESSED_BROKEN) => {}
                     Err(error) => return Err(error),
                 }
             }
             Ok(None)
-        };
-        tokio::task::spawn_blocking(look).await.map_err(|error| cut_off(&error))?
+        })
+        .await
     }
 }
 
 #[async_trait]
 impl Source for FileSource {
     fn identity(&self) -> String {
-        format!("file {}", self.shared.config.path)
+        format!("file {}", self.settings.config.path)
     }
 
     fn bounded(&self) -> bool {
-        !self.shared.config.follow
+        !self.settings.config.follow
     }
 
     fn recall(&mut self, decided: &Positions, sighting: Option<&[u8]>) {
         // The first discovery reports positions that cannot be decoded.
-        self.known = Arc::new(discover::decode(decided).unwrap_or_default());
-        let now = self.shared.config.patience.now();
-        let mut memory = self.shared.config.memory.lock();
-        memory.learn(&self.known, now);
-        match sighting.map(Sighting::decode) {
-            Some(Some(sighting)) => memory.recall(sighting, now),
-            Some(None) => tracing::warn!("cannot read the file observations that another version of Weir saved; continuing without them"),
-            None => {}
-        }
+        self.decided = Arc::new(scan::decode(decided).unwrap_or_default());
+        self.scanner.recall(&self.decided, sighting);
     }
 
     fn sighting(&self) -> Option<Vec<u8>> {
-        let memory = self.shared.config.memory.lock();
-        memory.looked.and_then(|_| Sighting::of(&memory, &self.known).encode())
+        self.scanner.sighting(&self.decided)
     }
 
     fn unread_bytes(&self) -> Option<u64> {
-        let memory = self.shared.config.memory.lock();
-        memory.has_looked.then(|| self.shared.progress.unread_bytes(&memory, &self.known))
+        self.scanner.unread_bytes(&self.decided)
     }
 
     fn forgettable(&self, decided: &Positions) -> BTreeSet<SplitId> {
-        forget::forgettable(&self.shared.config.memory, &self.catalog.lock().unwrap_or_else(PoisonError::into_inner), decided)
+        self.scanner.forgettable(decided)
     }
 
     async fn prepare(&mut self) -> Result<Input, SourceError> {
-        let follow = self.shared.config.follow;
-        if follow {
-            self.watch = Some(FileWatch::new(self.shared.patterns.iter().map(|pattern| &*pattern.text), self.shared.config.poll()));
-        }
+        let follow = self.settings.config.follow;
+        self.watch = follow.then(|| self.scanner.watch());
         let mut columns = Vec::new();
-        if self.shared.is_csv() {
-            let header;
-            (header, columns) = loop {
+        if self.settings.config.is_csv() {
+            (Arc::make_mut(&mut self.settings).header, columns) = loop {
                 match self.first_header().await? {
                     Some(found) => break found,
                     None if follow => self.changed().await?,
-                    None => break header::without_rows(&self.shared)?,
+                    None => break header::without_rows(&self.settings.config, &self.scanner.shown())?,
                 }
             };
-            self.shared = Arc::new(Shared { header, ..(*self.shared).clone() });
         }
-        Ok(Input { format: self.shared.config.format.into(), columns })
+        Ok(Input { format: self.settings.config.format.into(), columns })
     }
 
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError> {
-        self.known = Arc::new(discover::decode(known)?);
+        self.decided = Arc::new(scan::decode(known)?);
         loop {
-            let (shared, catalog, known) = (self.shared.clone(), self.catalog.clone(), self.known.clone());
-            let look = move || catalog.lock().unwrap_or_else(PoisonError::into_inner).discover(&shared, &known);
-            let Discovery { splits, wait } = tokio::task::spawn_blocking(look).await.map_err(|error| cut_off(&error))??;
+            let (scanner, decided) = (self.scanner.clone(), self.decided.clone());
+            let Discovery { splits, wait } = blocking(move || scanner.discover(&decided)).await?;
             // With `follow`, another scan comes anyway. Without it, this is the only chance to see
             // how a rotation ends.
-            match wait.filter(|_| !self.shared.config.follow) {
+            match wait.filter(|_| self.bounded()) {
                 Some(wait) => tokio::time::sleep(wait.max(SHORTEST_WAIT)).await,
                 None => return Ok(splits),
             }
@@ -200,35 +142,32 @@ impl Source for FileSource {
     }
 
     fn beginnings(&self) -> Positions {
-        self.catalog.lock().unwrap_or_else(PoisonError::into_inner).beginnings().clone()
+        self.scanner.beginnings()
     }
 
     async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
         let from = from.map(|position| Place::decode(split, position)).transpose()?;
-        let listing = self.catalog.lock().unwrap_or_else(PoisonError::into_inner).listing(split).cloned();
-        let farthest = self.shared.config.memory.place(split);
-        let (shared, catalog) = (self.shared.clone(), self.catalog.clone());
-        let opening = Opening { shared, catalog, split: split.clone(), from, listing, farthest };
-        let reader = tokio::task::spawn_blocking(|| opening.run()).await.map_err(|error| cut_off(&error))??;
-        Ok(Box::new(reader))
+        let (settings, tracker) = (self.settings.clone(), Tracker::new(self.scanner.clone(), split.clone())?);
+        blocking(|| read::open(settings, tracker, from)).await
     }
 
     async fn changed(&self) -> Result<(), SourceError> {
         match &self.watch {
             Some(watch) => watch.changed().await,
-            None => tokio::time::sleep(self.shared.config.poll()).await,
+            None => tokio::time::sleep(self.settings.config.poll()).await,
         }
         Ok(())
     }
 
     fn describe(&self, split: &SplitId, position: Option<&Position>) -> String {
-        let place = position.and_then(|position| Place::decode(split, position).ok());
-        let listing =
-            self.catalog.lock().unwrap_or_else(PoisonError::into_inner).listing(split).map(|listing| listing.path.display().to_string());
-        match (place, listing) {
-            (Some(place), _) => format!("{}, {}, byte {}", place.path, place.show_line(place.line + 1), place.offset),
-            (None, Some(path)) => path,
-            (None, None) => split.to_string(),
+        match position.and_then(|position| Place::decode(split, position).ok()) {
+            Some(place) => format!("{}, {}, byte {}", place.path, place.show_line(place.line + 1), place.offset),
+            None => self.scanner.path_of(split).map_or_else(|| split.to_string(), |path| path.display().to_string()),
         }
     }
+}
+
+/// Runs work that waits for the disk on a thread of its own.
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T, SourceError> + Send + 'static) -> Result<T, SourceError> {
+    tokio::task::spawn_blocking(work).await.map_err(|error| cut_off(&error))?
 }

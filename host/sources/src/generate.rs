@@ -98,7 +98,7 @@ impl GenerateSourceConfig {
 }
 
 impl SourceKind for GenerateSourceConfig {
-    fn open(&self, _folder: &Path, _lanes: u32) -> Result<Box<dyn Source>, SourceError> {
+    fn open(&self, _folder: &Path, _lanes: u32, _state: &crate::SourceState) -> Result<Box<dyn Source>, SourceError> {
         Ok(Box::new(GenerateSource::new(self.clone())))
     }
 

@@ -11,8 +11,8 @@ use weir_records::{Format, Input};
 /// The configuration of one kind of source.
 pub trait SourceKind: Debug + Send + Sync {
     /// Creates the source for `lanes` lanes, without opening its input. Relative paths are resolved
-    /// against `folder`.
-    fn open(&self, folder: &Path, lanes: u32) -> Result<Box<dyn Source>, SourceError>;
+    /// against `folder`. Each generation of a pipeline passes the same `state`.
+    fn open(&self, folder: &Path, lanes: u32, state: &SourceState) -> Result<Box<dyn Source>, SourceError>;
 
     /// The format of the source's records.
     fn format(&self) -> Format;
@@ -43,6 +43,12 @@ pub trait SourceKind: Debug + Send + Sync {
     fn doubts(&self) -> Vec<String> {
         Vec::new()
     }
+}
+
+/// What a pipeline's source keeps from one generation to the next. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub struct SourceState {
+    pub(crate) file: crate::file::FileState,
 }
 
 /// A configuration error at one of a source's keys.

@@ -15,7 +15,7 @@ pub mod kafka;
 mod kind;
 pub mod values;
 
-pub use kind::{Contradiction, SourceKind};
+pub use kind::{Contradiction, SourceKind, SourceState};
 
 kind::sources! {
     "file" File(file::FileSourceConfig) "Files that match a pattern.";

@@ -3,7 +3,8 @@
 //!
 //! In reading order: a [`Picker`] finds each wanted [`Field`] in a record, and gives its [`Value`].
 //! [`json`] and [`csv`] have the syntax, [`Number`] reads decimals exactly, and [`time`] reads times.
-//! An error in a record is a text: the reason for rejecting it.
+//! An error in a record is a text: the reason for rejecting it. With the feature `cut`, the module
+//! `cut` finds the records in the bytes of a file.
 //!
 //! ```
 //! use weir_formats::{Field, Picker, Value};
@@ -18,6 +19,8 @@
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
 pub mod csv;
+#[cfg(feature = "cut")]
+pub mod cut;
 mod field;
 pub mod json;
 mod number;

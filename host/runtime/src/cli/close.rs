@@ -33,7 +33,8 @@ pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failu
     let facts = async || history(look(&config.ledger).await?.as_ref(), id).await;
     let before = facts().await?;
 
-    let ((_reloads, pipelines), (progress, watched)) = (watch::channel(pipelines(&config, &plugins)), watch::channel(Progress::default()));
+    let ((_reloads, pipelines), (progress, watched)) =
+        (watch::channel(pipelines(&config, &plugins, &mut Default::default())), watch::channel(Progress::default()));
     let options = RunOptions { pipelines, checkpoints: Checkpoints::new(only.iter()), only, progress, wait: Wait::No };
     let ((stopper, shutdown), ignored_reload) = (shutdown::channel(), Notify::new());
     let hangups = Hangups::listen().map_err(run::no_signals)?;

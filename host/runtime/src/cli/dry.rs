@@ -50,7 +50,7 @@ struct Preview {
 
 impl Preview {
     async fn of(pipeline: &PipelineConfig, folder: &Path) -> Result<Self, SourceError> {
-        let mut source = pipeline.source.kind().open(folder, 1)?;
+        let mut source = pipeline.source.kind().open(folder, 1, &Default::default())?;
         let Some(input) = sample::prepare(source.as_mut()).await? else { return Ok(Self::default()) };
         let sample = Sample::read(source.as_mut(), &Wanted { records: RECORDS..=RECORDS, waits: true }).await?;
         let evaluation = evaluate(&pipeline.settings.steps, &input, &sample.decoded()).await?;

@@ -11,21 +11,23 @@ use super::Failure;
 use super::args::EngineArgs;
 use super::load::load;
 use crate::config::Config;
-use crate::endpoints::{Plugins, pipelines};
+use crate::endpoints::{Plugins, SourceStates, pipelines};
 use crate::error::code;
 
 /// Holds the configuration that is in force.
 pub(super) struct Reloader {
     config: Config,
     plugins: Plugins,
+    states: SourceStates,
     engine: EngineArgs,
     host: watch::Sender<Pipelines>,
 }
 
 impl Reloader {
     pub(super) fn new(config: Config, plugins: Plugins, engine: EngineArgs) -> (Self, watch::Receiver<Pipelines>) {
-        let (host, received) = watch::channel(pipelines(&config, &plugins));
-        (Self { config, plugins, engine, host }, received)
+        let mut states = SourceStates::new();
+        let (host, received) = watch::channel(pipelines(&config, &plugins, &mut states));
+        (Self { config, plugins, states, engine, host }, received)
     }
 
     pub(super) async fn run(mut self, asked: &Notify) -> Infallible {
@@ -46,19 +48,15 @@ impl Reloader {
         }
     }
 
-    fn apply(&mut self, mut config: Config, plugins: Plugins) {
+    fn apply(&mut self, config: Config, plugins: Plugins) {
         for (key, changed) in [("admin", config.admin != self.config.admin), ("lease", config.lease != self.config.lease)] {
             if changed {
                 tracing::warn!("a change of `{key}` needs a restart");
             }
         }
-        for (id, new) in &mut config.pipelines {
-            // The old value holds the source's open files, which may have been deleted since.
-            if let Some(old) = self.config.pipelines.get(id).filter(|old| old.source_digest == new.source_digest) {
-                new.source = old.source.clone();
-            }
-        }
-        let (mut before, mut after) = (self.host.borrow().clone(), pipelines(&config, &plugins));
+        let digest = |config: &Config, id: &PipelineId| config.pipelines.get(id).map(|pipeline| pipeline.source_digest);
+        self.states.retain(|id, _| digest(&self.config, id) == digest(&config, id));
+        let (mut before, mut after) = (self.host.borrow().clone(), pipelines(&config, &plugins, &mut self.states));
         let (mut added, mut changed) = (Vec::new(), Vec::new());
         for (id, pipeline) in &mut after {
             match before.remove(id) {

@@ -36,7 +36,6 @@ pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -
     let shown = !args.no_progress && io::stderr().is_terminal();
     let display = shown.then(|| tokio::spawn(display::show(watched.clone(), display)));
     let wait = if args.no_wait { Wait::No } else { Wait::StandBy };
-    // Only the reloader keeps the configuration, because it holds the sources' open files.
     let (ledger, lease_period) = (config.ledger.clone(), config.lease.period);
     let (reloader, pipelines) = Reloader::new(config, plugins, args.engine);
     let ((stopper, shutdown), reload) = (shutdown::channel(), Notify::new());

@@ -1,21 +1,23 @@
 //! The configuration of a file source.
 
+mod separator;
+
 use std::borrow::Cow;
 use std::path::Path;
 use std::time::Duration;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
+use weir_formats::cut::{Cutter, Dialect};
+use weir_protocol::SplitId;
 use weir_records::Format;
-
-use super::cut::Dialect;
-use super::memory::Memory;
-use super::patience::Patience;
-use super::separator::Separator;
-use super::{FileSource, pattern};
-use crate::values::{Size, Time};
-use crate::{Contradiction, SourceKind};
 use weir_records::source::{MAX_RECORD_BYTES, Source, SourceError};
+
+pub(super) use separator::Separator;
+
+use super::{FileSource, FileState, scan};
+use crate::values::{Size, Time};
+use crate::{Contradiction, SourceKind, SourceState};
 
 /// Reads the files that match a pattern, in name order.
 #[derive(Clone, Debug, Deserialize, Serialize, JsonSchema)]
@@ -92,11 +94,6 @@ pub struct FileSourceConfig {
     /// Weir gives up unread data only for the splits listed here.
     #[serde(default)]
     pub(crate) abandon: Vec<String>,
-    /// State that the pipeline's generations share for the life of the process.
-    #[serde(skip)]
-    pub(super) memory: Memory,
-    #[serde(skip)]
-    pub(super) patience: Patience,
 }
 
 /// One file pattern, or a list of them.
@@ -241,8 +238,6 @@ impl FileSourceConfig {
             complete_after: None,
             identity: Identity::Auto,
             abandon: Vec::new(),
-            memory: Memory::default(),
-            patience: Patience::default(),
         }
     }
 
@@ -264,7 +259,21 @@ impl FileSourceConfig {
     /// The configured part of the CSV dialect.
     pub(super) fn dialect(&self) -> Dialect {
         let usual = if self.format == FileFormat::Tsv { Separator::Tab } else { Separator::Comma };
-        Dialect::new(self.separator.unwrap_or(usual).byte(), self.null.as_deref())
+        let dialect = Dialect::new(self.separator.unwrap_or(usual).byte(), self.null.as_deref());
+        Dialect { header: self.header, multiline: self.multiline, ..dialect }
+    }
+
+    /// `fields` is the number of fields in a CSV row.
+    pub(super) fn cutter(&self, fields: usize) -> Cutter {
+        match self.format {
+            FileFormat::Lines => Cutter::lines(),
+            FileFormat::Json => Cutter::json(self.validate),
+            FileFormat::Csv | FileFormat::Tsv => Cutter::csv(self.dialect(), fields),
+        }
+    }
+
+    pub(super) fn abandons(&self, split: &SplitId) -> bool {
+        self.abandon.iter().any(|given_up| given_up == split.as_str())
     }
 
     pub(super) fn poll(&self) -> Duration {
@@ -273,8 +282,8 @@ impl FileSourceConfig {
 }
 
 impl SourceKind for FileSourceConfig {
-    fn open(&self, folder: &Path, lanes: u32) -> Result<Box<dyn Source>, SourceError> {
-        Ok(Box::new(FileSource::new(self.clone(), folder)?.for_lanes(lanes)))
+    fn open(&self, folder: &Path, lanes: u32, state: &SourceState) -> Result<Box<dyn Source>, SourceError> {
+        Ok(Box::new(FileSource::new(self.clone(), folder, lanes, state.file.clone())?))
     }
 
     fn format(&self) -> Format {
@@ -313,7 +322,7 @@ impl SourceKind for FileSourceConfig {
                 "write the text as it appears between two separators",
             );
         }
-        let no_pattern = FileSource::new(self.clone(), folder).err()?;
+        let no_pattern = FileSource::new(self.clone(), folder, 1, FileState::default()).err()?;
         Some(Contradiction {
             key: "path",
             code: Some(no_pattern.code),
@@ -331,7 +340,7 @@ impl SourceKind for FileSourceConfig {
     }
 
     fn doubts(&self) -> Vec<String> {
-        let doubt = |text: &String| Some(format!("in `{text}`, {}", pattern::doubt(text)?));
+        let doubt = |text: &String| Some(format!("in `{text}`, {}", scan::pattern_doubt(text)?));
         self.path.0.iter().filter_map(doubt).collect()
     }
 }

@@ -11,6 +11,11 @@ use std::time::UNIX_EPOCH;
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use weir_protocol::SplitId;
+use weir_records::source::SourceError;
+
+use super::errors::stop;
+use crate::codes;
 
 /// Maximum number of leading bytes in a file's identity hash.
 pub(super) const MAX_HEAD_BYTES: usize = 1024;
@@ -170,5 +175,60 @@ impl FromStr for FileId {
             return Err(NotAFileId);
         }
         Ok(Self { inode, head: Head { bytes, hash }, incarnation })
+    }
+}
+
+/// A parsed split id: `<file>` for a whole file, or `<file>@<from>-<to>` for a range. The last
+/// range omits `<to>`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct SplitName {
+    pub(super) file: FileId,
+    pub(super) range: ByteRange,
+}
+
+/// The bytes of a file that belong to one split, possibly all of them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct ByteRange {
+    pub(super) from: u64,
+    /// `None`: the end of the file.
+    pub(super) to: Option<u64>,
+}
+
+impl SplitName {
+    pub(super) fn of(split: &SplitId) -> Result<Self, SourceError> {
+        let what = "which is not a file split: this pipeline used another source before";
+        split.as_str().parse().map_err(|_| stop(codes::BAD_POSITION, format!("the ledger holds a position of split {split}, {what}")))
+    }
+}
+
+impl ByteRange {
+    pub(super) const WHOLE: Self = Self { from: 0, to: None };
+
+    /// Limits a file size to the range's end.
+    pub(super) fn clamp(self, size: u64) -> u64 {
+        self.to.map_or(size, |to| to.min(size))
+    }
+}
+
+impl fmt::Display for SplitName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.file)?;
+        match self.range {
+            ByteRange::WHOLE => Ok(()),
+            ByteRange { from, to: Some(to) } => write!(f, "@{from}-{to}"),
+            ByteRange { from, to: None } => write!(f, "@{from}-"),
+        }
+    }
+}
+
+impl FromStr for SplitName {
+    type Err = NotAFileId;
+
+    fn from_str(text: &str) -> Result<Self, NotAFileId> {
+        let Some((file, range)) = text.split_once('@') else { return Ok(Self { file: text.parse()?, range: ByteRange::WHOLE }) };
+        let (from, to) = range.split_once('-').ok_or(NotAFileId)?;
+        let number = |text: &str| text.parse().map_err(|_| NotAFileId);
+        let to = if to.is_empty() { None } else { Some(number(to)?) };
+        Ok(Self { file: file.parse()?, range: ByteRange { from: number(from)?, to } })
     }
 }

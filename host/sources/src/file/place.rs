@@ -5,16 +5,17 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use weir_protocol::{Position, SplitId};
 
+use super::errors::stop;
 use super::identity::{Head, MAX_TAIL_BYTES, short_hash};
 use crate::codes;
 use weir_records::source::SourceError;
 
 /// The version of the position format. Version 1 can still be read.
-const VERSION: u32 = 2;
+pub(super) const VERSION: u32 = 2;
 
 /// A position, stored as JSON to keep the ledger readable. In a compressed file, offsets refer to
 /// the decompressed data.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Place {
     pub(super) v: u32,
@@ -84,30 +85,7 @@ pub(super) struct Place {
 impl Place {
     /// The beginning of a file.
     pub(super) fn beginning(path: String, seen: u64, born: Option<u64>, compressed: bool) -> Self {
-        Self {
-            v: VERSION,
-            offset: 0,
-            record: 0,
-            line: 0,
-            tail: short_hash(&[]),
-            seen,
-            unterminated: false,
-            within: false,
-            held: 0,
-            whole: false,
-            compressed,
-            begins: 0,
-            born,
-            changed: None,
-            mark: None,
-            grew: false,
-            gone: false,
-            start: 0,
-            after: 0,
-            inode: None,
-            head: None,
-            path,
-        }
+        Self { v: VERSION, tail: short_hash(&[]), seen, compressed, born, path, ..Self::default() }
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -161,15 +139,8 @@ impl Place {
     }
 
     pub(super) fn decode(split: &SplitId, position: &Position) -> Result<Self, SourceError> {
-        let bad = |why: String| {
-            SourceError::stop(
-                codes::BAD_POSITION,
-                format!(
-                    "the position of split {split} was not written by this version of the file source: {why}. {}",
-                    codes::BAD_POSITION.remedy
-                ),
-            )
-        };
+        let what = "was not written by this version of the file source";
+        let bad = |why: String| stop(codes::BAD_POSITION, format!("the position of split {split} {what}: {why}"));
         let place: Self = serde_json::from_slice(&position.0).map_err(|error| bad(error.to_string()))?;
         if !(1..=VERSION).contains(&place.v) {
             return Err(bad(format!("it has version {}, and the newest supported version is {VERSION}", place.v)));

@@ -26,9 +26,8 @@ use tokio::time::timeout;
 use weir_protocol::{Position, Positions, SplitId};
 use weir_records::Batch;
 
-use super::memory::Memory;
-use super::patience::Patience;
-use super::{FileFormat, FileSource, FileSourceConfig, Identity};
+use super::scan::Timeouts;
+use super::{FileFormat, FileSource, FileSourceConfig, FileState, Identity};
 use crate::codes;
 use weir_protocol::Code;
 use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader};
@@ -41,6 +40,7 @@ const LIMITS: BatchLimits = BatchLimits { bytes: 1024 * 1024, record_bytes: 1024
 struct Folder {
     dir: TempDir,
     config: FileSourceConfig,
+    state: FileState,
     limits: BatchLimits,
     /// The decided positions.
     known: Positions,
@@ -61,9 +61,9 @@ type Records = BTreeMap<(SplitId, u64), Vec<u8>>;
 impl Folder {
     fn new(format: FileFormat) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let mut config = FileSourceConfig::new("in*", format);
-        config.patience = Patience::none();
-        Self { dir, config, limits: LIMITS, known: Positions::new() }
+        let mut state = FileState::default();
+        state.timeouts = Timeouts::none();
+        Self { dir, config: FileSourceConfig::new("in*", format), state, limits: LIMITS, known: Positions::new() }
     }
 
     fn followed(format: FileFormat) -> Self {
@@ -75,15 +75,15 @@ impl Folder {
     /// Uses a host's real waiting times.
     fn patient(format: FileFormat) -> Self {
         let mut folder = Self::followed(format);
-        folder.config.patience = Patience::default();
+        folder.state.timeouts = Timeouts::default();
         folder
     }
 
     /// Simulates a new process, which knows only the ledger's contents.
     fn forget(&mut self, run: &Run) {
         let sighting = run.source.sighting();
-        self.config.memory = Memory::default();
-        let mut source = FileSource::new(self.config.clone(), self.dir.path()).unwrap();
+        self.state.restart();
+        let mut source = FileSource::new(self.config.clone(), self.dir.path(), 1, self.state.clone()).unwrap();
         source.recall(&self.known, sighting.as_deref());
     }
 
@@ -109,7 +109,7 @@ impl Folder {
 
     /// A new generation: everything that was read and not decided is forgotten.
     async fn start(&self) -> Result<Run, SourceError> {
-        let mut source = FileSource::new(self.config.clone(), self.dir.path())?;
+        let mut source = FileSource::new(self.config.clone(), self.dir.path(), 1, self.state.clone())?;
         timeout(PATIENCE, source.prepare()).await.unwrap()?;
         Ok(Run { source, limits: self.limits, positions: self.known.clone(), readers: BTreeMap::new() })
     }

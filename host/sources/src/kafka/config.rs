@@ -263,7 +263,7 @@ pub(super) fn unchecked(wrong: impl AsRef<Contradiction>) -> SourceError {
 }
 
 impl SourceKind for KafkaSourceConfig {
-    fn open(&self, folder: &Path, _lanes: u32) -> Result<Box<dyn Source>, SourceError> {
+    fn open(&self, folder: &Path, _lanes: u32, _state: &crate::SourceState) -> Result<Box<dyn Source>, SourceError> {
         Ok(Box::new(KafkaSource::new(self, folder)?))
     }
 

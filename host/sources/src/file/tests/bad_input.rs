@@ -195,7 +195,7 @@ async fn a_position_of_another_source_is_refused() {
 #[test]
 fn a_pattern_that_is_none_is_refused() {
     let config = FileSourceConfig::new("in-[", FileFormat::Lines);
-    let Err(error) = FileSource::new(config, std::path::Path::new("/")) else { panic!("accepted") };
+    let Err(error) = FileSource::new(config, std::path::Path::new("/"), 1, FileState::default()) else { panic!("accepted") };
     assert_error(&error, codes::BAD_PATTERN, &["`in-[`"]);
 }
 
@@ -205,7 +205,7 @@ async fn a_folder_whose_name_looks_like_a_pattern_is_taken_literally() {
     let odd = folder.path("a[b]*");
     fs::create_dir(&odd).unwrap();
     fs::write(odd.join("in"), "1\n").unwrap();
-    let mut source = FileSource::new(folder.config.clone(), &odd).unwrap();
+    let mut source = FileSource::new(folder.config.clone(), &odd, 1, folder.state.clone()).unwrap();
     source.prepare().await.unwrap();
     assert_eq!(source.discover(&folder.known).await.unwrap().len(), 1);
 }

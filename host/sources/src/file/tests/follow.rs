@@ -87,7 +87,7 @@ async fn the_position_of_an_unfinished_line_survives_a_restart() {
 #[tokio::test]
 async fn a_followed_csv_source_waits_for_its_header() {
     let mut folder = Folder::followed(FileFormat::Csv);
-    let mut source = FileSource::new(folder.config.clone(), folder.dir.path()).unwrap();
+    let mut source = FileSource::new(folder.config.clone(), folder.dir.path(), 1, folder.state.clone()).unwrap();
     let waiting = tokio::spawn(async move { source.prepare().await.unwrap().columns });
     folder.write("in", "id,na");
     folder.append("in", "me\n1,a\n");

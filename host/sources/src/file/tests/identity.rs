@@ -6,10 +6,10 @@ use std::fs::{File, FileTimes};
 use super::*;
 
 /// A folder whose `app.log` is followed.
-fn log(patience: Patience) -> Folder {
+fn log(timeouts: Timeouts) -> Folder {
     let mut folder = Folder::followed(FileFormat::Lines);
     folder.config.path = "app.log".into();
-    folder.config.patience = patience;
+    folder.state.timeouts = timeouts;
     folder
 }
 
@@ -46,7 +46,7 @@ impl Folder {
 
 #[tokio::test]
 async fn what_was_written_and_compressed_while_no_host_ran_is_read() {
-    let mut folder = log(Patience::none());
+    let mut folder = log(Timeouts::none());
     folder.write("app.log", "one\n");
     assert_eq!(folder.day().await, ["one"]);
     folder.append("app.log", "two\n");
@@ -59,7 +59,7 @@ async fn what_was_written_and_compressed_while_no_host_ran_is_read() {
 
 #[tokio::test]
 async fn two_nights_without_a_host_are_read() {
-    let mut folder = log(Patience::none());
+    let mut folder = log(Timeouts::none());
     folder.write("app.log", "1\n");
     assert_eq!(folder.day().await, ["1"]);
     folder.append("app.log", "2\n");
@@ -135,7 +135,7 @@ async fn a_file_that_is_written_again_with_the_same_words_is_read_again_unless_t
 
 #[tokio::test]
 async fn a_copy_before_the_log_is_emptied_may_match_the_pattern() {
-    let mut folder = log(Patience::default());
+    let mut folder = log(Timeouts::default());
     folder.config.path = "app.log*".into();
     folder.write("app.log", "1\n2\n");
     let mut run = folder.start().await.unwrap();
@@ -147,7 +147,7 @@ async fn a_copy_before_the_log_is_emptied_may_match_the_pattern() {
     folder.write("app.log", "4\n");
     let mut lines = Vec::new();
     for _ in 0..4 {
-        folder.config.patience.advance(Duration::from_secs(20));
+        folder.state.timeouts.advance(Duration::from_secs(20));
         lines.extend(texts(&run.read(&folder.known).await.unwrap()));
     }
     assert_eq!(lines, ["4"]);
@@ -158,7 +158,7 @@ async fn a_copy_before_the_log_is_emptied_may_match_the_pattern() {
 
 #[tokio::test]
 async fn what_was_seen_and_lost_is_missed_by_each_later_process_until_it_is_given_up() {
-    let mut folder = log(Patience::none());
+    let mut folder = log(Timeouts::none());
     folder.write("app.log", "1\n");
     let mut run = folder.start().await.unwrap();
     run.read(&folder.known).await.unwrap();
@@ -182,7 +182,7 @@ async fn what_was_seen_and_lost_is_missed_by_each_later_process_until_it_is_give
 async fn a_file_that_was_mended_after_a_stop_is_read_anew() {
     for in_place in [true, false] {
         let mut folder = Folder::new(FileFormat::Json);
-        folder.config.patience = Patience::default();
+        folder.state.timeouts = Timeouts::default();
         folder.write("in", b"{\"a\":1}\n{\"a\":\"\xff\xfe\"}\n{\"a\":3}\n");
         let mut run = folder.start().await.unwrap();
         assert_error(&run.read(&folder.known).await.unwrap_err(), codes::BAD_UTF8, &["line 2"]);
@@ -199,7 +199,7 @@ async fn a_file_that_was_mended_after_a_stop_is_read_anew() {
 
 #[tokio::test]
 async fn a_log_that_is_moved_out_of_sight_is_read_while_its_program_writes_to_it() {
-    let mut folder = log(Patience::default());
+    let mut folder = log(Timeouts::default());
     let far = tempfile::tempdir_in(folder.dir.path().parent().unwrap()).unwrap();
     folder.write("app.log", "1\n");
     let mut program = File::options().append(true).open(folder.path("app.log")).unwrap();
@@ -211,14 +211,14 @@ async fn a_log_that_is_moved_out_of_sight_is_read_while_its_program_writes_to_it
     folder.write("app.log", "3\n");
     assert_eq!(texts(&run.read(&folder.known).await.unwrap()).len(), 2);
     program.write_all(b"4\n").unwrap();
-    folder.config.patience.advance(Duration::from_secs(30));
+    folder.state.timeouts.advance(Duration::from_secs(30));
     assert_eq!(texts(&run.read(&folder.known).await.unwrap()), ["4"]);
     folder.decide(&run);
     for _ in 0..3 {
-        folder.config.patience.advance(Duration::from_secs(61));
+        folder.state.timeouts.advance(Duration::from_secs(61));
         assert!(run.read(&folder.known).await.unwrap().is_empty());
     }
-    assert!(folder.config.memory.lock().held.len() <= 1, "the old file is closed");
+    assert!(folder.state.held_files() <= 1, "the old file is closed");
     assert!(run.readers.len() <= 1, "by its reader, too");
 }
 
@@ -240,7 +240,7 @@ async fn a_decided_stretch_is_read_again_from_a_file_that_was_brought_back() {
     assert!(folder.day().await.is_empty());
     folder.copy("backup", "in");
     // A repair may come before the first scan.
-    let mut source = FileSource::new(folder.config.clone(), folder.dir.path()).unwrap();
+    let mut source = FileSource::new(folder.config.clone(), folder.dir.path(), 1, folder.state.clone()).unwrap();
     source.recall(&folder.known, None);
     let mut again = source.open(&split, Some(&from)).await.unwrap();
     let Read::Batch(batch) = again.read(&folder.limits).await.unwrap() else { panic!("no batch") };
@@ -275,7 +275,7 @@ async fn positions_and_names_of_version_1_are_read_and_go_on() {
         (SplitId::try_from(name).unwrap(), Position(place.to_string().into_bytes()))
     });
     folder.known = old.collect();
-    folder.config.memory = Memory::default();
+    folder.state.restart();
     assert!(folder.day().await.is_empty(), "nothing twice");
     folder.append("in-a", "3\n");
     assert_eq!(folder.day().await, ["3"]);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::*;
-use crate::file::ranges::MIN_RANGE_BYTES;
+use crate::file::scan::MIN_RANGE_BYTES;
 
 /// Numbered lines of a few kilobytes each, slightly more than fill the given number of ranges.
 fn lines(ranges: u64) -> String {
@@ -20,7 +20,7 @@ fn folder(text: &str) -> Folder {
 
 async fn start(folder: &Folder, lanes: u32) -> Run {
     let mut run = folder.start().await.unwrap();
-    run.source = FileSource::new(folder.config.clone(), folder.dir.path()).unwrap().for_lanes(lanes);
+    run.source = FileSource::new(folder.config.clone(), folder.dir.path(), lanes, folder.state.clone()).unwrap();
     run.source.prepare().await.unwrap();
     run
 }
@@ -205,7 +205,7 @@ async fn a_position_of_some_ranges_only_is_refused() {
     let (split, begins) = run.source.beginnings().pop_first().unwrap();
     folder.known = [(split, begins)].into();
     // In another process, which remembers nothing of the other range.
-    folder.config.memory = Memory::default();
+    folder.state.restart();
     let error = start(&folder, 2).await.source.discover(&folder.known).await.unwrap_err();
     assert_error(&error, codes::BAD_POSITION, &["all ranges"]);
 }

@@ -33,7 +33,7 @@ async fn old_compressed_files_are_left_out_of_what_is_followed_and_new_ones_are_
     // A pattern that asks for compressed files reads them.
     folder.config.path = "in.*.gz".into();
     folder.known.clear();
-    folder.config.memory = Memory::default();
+    folder.state.restart();
     assert_eq!(folder.read().await.unwrap(), ["old"]);
 }
 
@@ -72,14 +72,14 @@ async fn a_closed_json_object_without_a_line_feed_is_delivered_after_a_rest() {
     folder.write("in-3", "{\"a\":1}\n{\"a\":2}");
     let mut run = folder.start().await.unwrap();
     assert_eq!(texts(&run.read(&folder.known).await.unwrap()), ["{\"a\":1}"]);
-    folder.config.patience.advance(Duration::from_secs(3));
+    folder.state.timeouts.advance(Duration::from_secs(3));
     let mut lines = texts(&run.read(&folder.known).await.unwrap());
     lines.sort();
     assert_eq!(lines, ["{\"a\":2}", "{\"order\":1}"]);
     folder.decide(&run);
     folder.append("in-1", "\n{\"order\":3}\n");
     folder.append("in-2", "2}\n");
-    folder.config.patience.advance(Duration::from_secs(3));
+    folder.state.timeouts.advance(Duration::from_secs(3));
     let mut lines = texts(&run.read(&folder.known).await.unwrap());
     lines.sort();
     assert_eq!(lines, ["{\"order\":2}", "{\"order\":3}"]);
@@ -91,14 +91,14 @@ async fn other_last_lines_wait_for_their_line_feed_unless_the_configuration_says
     folder.write("in", "1\nhalf");
     let mut run = folder.start().await.unwrap();
     assert_eq!(texts(&run.read(&folder.known).await.unwrap()), ["1"]);
-    folder.config.patience.advance(Duration::from_secs(3600));
+    folder.state.timeouts.advance(Duration::from_secs(3600));
     assert!(run.read(&folder.known).await.unwrap().is_empty());
     folder.config.complete_after = Some(Time(Duration::from_secs(10)));
     folder.decide(&run);
     let mut run = folder.start().await.unwrap();
     folder.append("in", " a ");
     assert!(run.read(&folder.known).await.unwrap().is_empty());
-    folder.config.patience.advance(Duration::from_secs(11));
+    folder.state.timeouts.advance(Duration::from_secs(11));
     assert_eq!(texts(&run.read(&folder.known).await.unwrap()), ["half a "]);
     folder.append("in", "line\n");
     assert_eq!(texts(&run.read(&folder.known).await.unwrap()), ["line"], "what comes later is a line of its own");

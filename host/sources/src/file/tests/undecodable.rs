@@ -3,7 +3,7 @@
 
 use proptest::prelude::*;
 
-use super::super::kind;
+use super::super::read::sniff;
 use super::*;
 use crate::values::Size;
 use weir_records::source::{MAX_UNDECODABLE_BYTES, Undecodable};
@@ -190,7 +190,7 @@ proptest! {
             folder.config.max_record_bytes = Size(16);
             folder.config.validate = true;
             let data = if format == FileFormat::Csv { [b"a,b\n", &data[..]].concat() } else { data };
-            if format == FileFormat::Json && kind::no_json_lines(&data).is_some() {
+            if format == FileFormat::Json && sniff::no_json_lines(&data).is_some() {
                 return;
             }
             folder.write("in", &data);

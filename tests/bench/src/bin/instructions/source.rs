@@ -9,7 +9,7 @@ use tokio::runtime::Runtime;
 use weir_protocol::{Positions, SplitId};
 use weir_records::source::{BatchLimits, Read, Source};
 use weir_records::{Batch, Framing};
-use weir_sources::file::{FileSource, FileSourceConfig};
+use weir_sources::file::{FileSource, FileSourceConfig, FileState};
 use weir_sources::generate::{GenerateFormat, GenerateSource, GenerateSourceConfig};
 
 /// Records of each piece of work.
@@ -43,7 +43,7 @@ pub(crate) fn read(times: u32, (format, record): Sample, validate: bool, ends: b
     for _ in 0..times {
         let config: FileSourceConfig =
             serde_json::from_value(serde_json::json!({ "path": "records", "format": format, "validate": validate }))?;
-        drain(&runtime, Box::new(FileSource::new(config, folder.path()).map_err(told)?), ends)?;
+        drain(&runtime, Box::new(FileSource::new(config, folder.path(), 1, FileState::default()).map_err(told)?), ends)?;
     }
     Ok(())
 }

@@ -10,13 +10,14 @@ use super::super::*;
 use super::folder::LogFolder;
 use super::warnings::Warnings;
 use crate::file::config::Patterns;
-use crate::file::discover;
+use crate::file::scan;
 
 /// A host and its ledger.
 pub(super) struct Host {
     runtime: Runtime,
     warnings: Warnings,
     config: FileSourceConfig,
+    state: FileState,
     /// The ledger.
     decided: Positions,
     sighting: Option<Vec<u8>>,
@@ -40,7 +41,8 @@ impl Host {
         config.path = Patterns(vec!["app.log".to_owned(), "*.json".to_owned()]);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let (decided, sighting, running, delivered) = (Positions::new(), None, None, Vec::new());
-        let mut host = Self { runtime, warnings: warnings.clone(), config, decided, sighting, running, delivered };
+        let mut host =
+            Self { runtime, warnings: warnings.clone(), config, state: FileState::default(), decided, sighting, running, delivered };
         host.start(folder);
         (host, warnings)
     }
@@ -61,20 +63,20 @@ impl Host {
     /// Starts a process from the ledger's state.
     pub(super) fn start(&mut self, folder: &mut LogFolder) {
         folder.note("  Start".to_owned());
-        self.config.memory = Memory::default();
+        self.state.restart();
         self.begin(folder);
     }
 
     /// Begins a generation.
     fn begin(&mut self, folder: &LogFolder) {
-        let mut source = FileSource::new(self.config.clone(), folder.path()).unwrap();
+        let mut source = FileSource::new(self.config.clone(), folder.path(), 1, self.state.clone()).unwrap();
         source.recall(&self.decided, self.sighting.as_deref());
         self.running = Some(Running { source, positions: self.decided.clone(), readers: BTreeMap::new(), pending: Vec::new() });
     }
 
     /// Scans the folder and reads the available data. Optionally saves the sighting in the ledger.
     pub(super) fn look(&mut self, folder: &mut LogFolder, keeps: bool) {
-        self.config.patience.advance(Duration::from_secs(1));
+        self.state.timeouts.advance(Duration::from_secs(1));
         if !self.is_up() {
             return;
         }
@@ -116,10 +118,9 @@ impl Host {
         let running = self.running.as_mut()?;
         let (warnings, runtime, decided) = (self.warnings.clone(), &self.runtime, &self.decided);
         tracing::subscriber::with_default(warnings, || {
-            running.source.known = std::sync::Arc::new(discover::decode(decided).unwrap());
-            let (shared, catalog) = (running.source.shared.clone(), running.source.catalog.clone());
+            running.source.decided = std::sync::Arc::new(scan::decode(decided).unwrap());
             // On this thread, whose warnings are collected.
-            let found = catalog.lock().unwrap().discover(&shared, &running.source.known);
+            let found = running.source.scanner.discover(&running.source.decided);
             let splits = match found {
                 Ok(found) => found.splits,
                 Err(error) => return Some(error),
@@ -174,7 +175,7 @@ impl Host {
             self.start(folder);
         }
         for wait in [0, 6, 6, 11, 11, 61, 61, 6, 6, 11, 11, 61, 61] {
-            self.config.patience.advance(Duration::from_secs(wait));
+            self.state.timeouts.advance(Duration::from_secs(wait));
             self.look(folder, true);
             self.decide(folder);
         }

@@ -1,0 +1,103 @@
+//! Opens a split's file at the read position.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use weir_formats::cut::{Encoding, TELLING_BYTES};
+use weir_records::source::{SourceError, SplitReader};
+
+use super::blocks::{Blocks, Compression, is_broken};
+use super::marks::Marks;
+use super::reader::FileReader;
+use super::{Settings, header};
+use crate::codes;
+use crate::file::config::FileFormat;
+use crate::file::errors::{broken, stop, unreadable};
+use crate::file::identity::{Stamp, read_at_most, short_hash};
+use crate::file::place::{Place, before};
+use crate::file::scan::Tracker;
+
+/// What a reader starts with.
+pub(crate) enum Start {
+    /// `size` is the size that the scan listed, and `farthest` the farthest position ever read.
+    File { file: SplitFile, size: Option<u64>, farthest: Option<Arc<Place>> },
+    /// The file was read to its end at this position, and is gone.
+    Ended(Place),
+}
+
+/// A split's file, open and identified.
+pub(crate) struct SplitFile {
+    pub(crate) path: PathBuf,
+    pub(crate) file: File,
+    pub(crate) stamp: Stamp,
+    pub(crate) compression: Compression,
+}
+
+/// Opens a split at `from`, or at its beginning for `None`. This call blocks.
+pub(crate) fn open(settings: Arc<Settings>, tracker: Tracker, from: Option<Place>) -> Result<Box<dyn SplitReader>, SourceError> {
+    let config = &settings.config;
+    let mut cutter = config.cutter(settings.header.len());
+    let (SplitFile { path, file, stamp, compression }, size, farthest) = match tracker.locate(from.as_ref())? {
+        Start::File { file, size, farthest } => (file, size, farthest),
+        Start::Ended(place) => return Ok(Box::new(FileReader::new(settings, tracker, cutter, place, None))),
+    };
+    let range = tracker.name.range;
+    let compressed = compression != Compression::None;
+    let on_disk = if compressed { stamp.size } else { range.clamp(stamp.size) };
+    // A followed file can grow, but a closed range cannot.
+    let end = if config.follow { range.to } else { Some(size.unwrap_or(on_disk)) }.filter(|_| !compressed);
+    let io = |error| unreadable(&path, &error);
+    let refresh = |place: Place| {
+        let seen = if place.compressed == compressed { place.seen.max(on_disk) } else { on_disk };
+        let inode = (stamp.inode != tracker.name.file.inode).then_some(stamp.inode);
+        let (born, changed) = (stamp.born, Some(stamp.changed));
+        Place { path: path.display().to_string(), seen, inode, born, changed, compressed, whole: false, gone: false, ..place }.renewed()
+    };
+    let known = farthest.map_or_else(|| Place::beginning(String::new(), 0, None, compressed), |place| place.at_beginning());
+    let beginning = refresh(Place { begins: range.from, ..known });
+    let beginning = Place { seen: on_disk, offset: beginning.first_byte(), ..beginning };
+    let from = from.filter(|place| place.offset > beginning.offset);
+    let wants_header = config.is_csv() && from.is_none() && range.from == 0 && beginning.after == 0;
+    let place = match from {
+        Some(from) => refresh(from),
+        None if beginning.offset > beginning.start => {
+            let bytes = before(beginning.start, beginning.offset);
+            let tail = read_at_most(&file, beginning.offset - bytes as u64, bytes).map_err(io)?;
+            Place { tail: short_hash(&tail), ..beginning }
+        }
+        None => beginning,
+    };
+    let marks = if compressed { Marks::noted(&place) } else { Marks::read(&file, place.start, place.offset).map_err(io)? };
+    let mut blocks = Blocks::open(file, compression, end).map_err(io)?;
+    let failed = |error| if is_broken(&error) { broken(&path, &error) } else { io(error) };
+    if place.offset > 0 && !blocks.go_to(place.offset, &place.tail, place.tail_bytes()).map_err(failed)? {
+        let Place { path, offset, record, .. } = place;
+        let what = format!("{path} no longer contains the data that was read from it before byte {offset}, record {record}");
+        return Err(stop(codes::CHANGED, what));
+    }
+    if config.is_csv()
+        && !wants_header
+        && let Some(header) = header::read(&path, compression, config, false)?
+    {
+        header::check_same(&header, &settings, &path)?;
+        cutter.set_dialect(header.dialect);
+    }
+    if config.format == FileFormat::Json && place.offset > 0 {
+        cutter.set_encoding(encoding(&path, compression).map_err(io)?);
+    }
+    Ok(Box::new(FileReader::new(settings, tracker, cutter, place, Some((blocks, marks, wants_header)))))
+}
+
+/// Detects the encoding of a file whose reading resumes in the middle.
+fn encoding(path: &Path, compression: Compression) -> std::io::Result<Encoding> {
+    let file = File::open(path)?;
+    let first = if compression == Compression::None {
+        read_at_most(&file, 0, TELLING_BYTES)?
+    } else {
+        let mut blocks = Blocks::open(file, compression, None)?;
+        blocks.fetch()?;
+        blocks.buffer.window().get(..TELLING_BYTES).unwrap_or_default().to_vec()
+    };
+    Ok(Encoding::of(&first).unwrap_or_default())
+}

@@ -1,0 +1,156 @@
+//! Finds out which file is which, and where each split's file is now.
+//!
+//! `discover` runs one scan. It lists the files on disk (`pattern`, `found`), and `matching` pairs
+//! them with the known files, by their `contents`, their `names` and the table in `rank`.
+//! `known_files` and `new_files` act on the pairs, and `ranges` divides large files. `history`
+//! outlives a generation, `sighting` stores it in the ledger, and `forget` bounds it. A reader
+//! reports its progress through a [`Tracker`].
+
+mod contents;
+mod discover;
+mod forget;
+mod found;
+mod history;
+mod known_files;
+mod matching;
+mod names;
+mod new_files;
+mod pattern;
+mod ranges;
+mod rank;
+mod sighting;
+mod timeouts;
+mod tracker;
+mod watch;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use glob::Pattern;
+use weir_protocol::{Positions, SplitId};
+use weir_records::source::SourceError;
+
+pub(super) use discover::{Decided, Discovery, decode};
+pub use history::FileState;
+pub(super) use pattern::doubt as pattern_doubt;
+pub(super) use tracker::Tracker;
+pub(super) use watch::FileWatch;
+#[cfg(test)]
+pub(super) use {ranges::MIN_RANGE_BYTES, timeouts::Timeouts};
+
+use discover::Catalog;
+use history::History;
+use pattern::{FilePattern, Listed};
+
+use super::config::FileSourceConfig;
+use super::errors::stop;
+use super::identity::FileId;
+use super::place::Place;
+use crate::codes;
+
+/// Scans the files for one generation.
+#[derive(Debug)]
+pub(super) struct Scanner {
+    config: FileSourceConfig,
+    patterns: Vec<FilePattern>,
+    excluded: Vec<FilePattern>,
+    /// A large file is split into at most one range per lane.
+    lanes: u32,
+    state: FileState,
+    /// Locked for the length of a scan.
+    catalog: Mutex<Catalog>,
+    /// How far each split has been read in this generation, decided or not.
+    progress: Mutex<BTreeMap<SplitId, Place>>,
+}
+
+impl Scanner {
+    pub(super) fn new(config: FileSourceConfig, folder: &Path, lanes: u32, state: FileState) -> Result<Self, SourceError> {
+        let bad = |text: &str, why: String| stop(codes::BAD_PATTERN, format!("the pattern `{text}` of a file source is not valid: {why}"));
+        let folder = std::path::absolute(folder).map_err(|error| bad("", error.to_string()))?;
+        let base = folder.to_str().ok_or_else(|| bad("", format!("its folder {} is not UTF-8", folder.display())))?;
+        let base = Pattern::escape(base);
+        let absolute = |pattern: &String, base: &str| {
+            let text = if Path::new(pattern).is_absolute() { pattern.clone() } else { format!("{base}/{pattern}") };
+            FilePattern::new(text).map_err(|error| bad(pattern, error.to_string()))
+        };
+        let patterns = config.path.0.iter().map(|pattern| absolute(pattern, &base)).collect::<Result<_, _>>()?;
+        let anywhere = |pattern: &&String| !pattern.contains('/');
+        let excluded = config.exclude.0.iter();
+        let excluded =
+            excluded.map(|pattern| absolute(pattern, if anywhere(&pattern) { "/**" } else { &base })).collect::<Result<_, _>>()?;
+        Ok(Self { config, patterns, excluded, lanes, state, catalog: Mutex::default(), progress: Mutex::default() })
+    }
+
+    /// The current matches of the patterns, without the excluded paths. Only with `follow` may a
+    /// folder be unreadable.
+    fn list(&self) -> Result<Listed, SourceError> {
+        let mut listed = Listed::default();
+        for pattern in &self.patterns {
+            pattern.list(&mut listed);
+        }
+        listed.paths.retain(|path, _| !self.excludes(path));
+        match listed.problems.first().filter(|_| !self.config.follow) {
+            Some((path, error)) => Err(SourceError::io(codes::UNREADABLE, &format!("cannot list {}", path.display()), error)),
+            None => Ok(listed),
+        }
+    }
+
+    /// The matching paths in name order.
+    pub(super) fn paths(&self) -> Result<Vec<PathBuf>, SourceError> {
+        Ok(self.list()?.paths.into_keys().collect())
+    }
+
+    pub(super) fn watch(&self) -> FileWatch {
+        FileWatch::new(self.patterns.iter().map(|pattern| &*pattern.text), self.config.poll())
+    }
+
+    /// Where the latest scan found a split.
+    pub(super) fn path_of(&self, split: &SplitId) -> Option<PathBuf> {
+        lock(&self.catalog).listings.get(split).map(|listing| listing.path.clone())
+    }
+
+    /// The start positions of listed ranges that have no decided position.
+    pub(super) fn beginnings(&self) -> Positions {
+        lock(&self.catalog).beginnings.clone()
+    }
+
+    /// Returns true only the first time for each key, so that a warning is logged once.
+    pub(super) fn first_time(&self, key: String) -> bool {
+        self.history().warned.insert(key)
+    }
+
+    fn history(&self) -> MutexGuard<'_, History> {
+        lock(&self.state.history)
+    }
+
+    /// The farthest position that any generation has reached in a split.
+    fn farthest_ever(&self, split: &SplitId) -> Option<Arc<Place>> {
+        self.history().files.get(split).map(|state| state.place.clone())
+    }
+
+    /// Whether the file is kept open.
+    fn holds(&self, file: &FileId) -> bool {
+        self.history().held.contains_key(file)
+    }
+
+    fn excludes(&self, path: &Path) -> bool {
+        self.excluded.iter().any(|pattern| pattern.names(path))
+    }
+
+    /// Whether files may be split into ranges. Followed files may not, because they grow. Multiline
+    /// CSV may not either, because only parsing from the beginning shows whether a line feed is
+    /// inside quotes.
+    fn may_cut(&self) -> bool {
+        self.lanes > 1 && !self.config.follow && !(self.config.is_csv() && self.config.multiline)
+    }
+
+    /// The patterns, formatted for a message.
+    pub(super) fn shown(&self) -> String {
+        self.patterns.iter().map(|pattern| &*pattern.text).collect::<Vec<_>>().join(", ")
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,67 @@
+//! Finds the splits that can be forgotten, because their files were fully read and are long gone.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use weir_protocol::{Positions, SplitId};
+
+use super::history::SplitState;
+use super::{Scanner, lock};
+use crate::file::identity::FileId;
+use crate::file::place::Place;
+
+/// Removed files are remembered for 30 days, in case they are restored.
+const REMEMBERED_NANOS: u64 = 30 * 24 * 3600 * 1_000_000_000;
+/// Maximum number of removed files to remember. A decision has room for about 48,000 file
+/// positions.
+const MAX_GONE: usize = 20_000;
+/// More existing files than this cause a warning.
+const MANY_FILES: usize = 25_000;
+
+impl Scanner {
+    /// The splits that a decision may omit when it lists every position.
+    pub(crate) fn forgettable(&self, decided: &Positions) -> BTreeSet<SplitId> {
+        let catalog = lock(&self.catalog);
+        // If there are no files, the disk may be unmounted.
+        if catalog.stamps.is_empty() {
+            return BTreeSet::new();
+        }
+        if catalog.stamps.len() > MANY_FILES && self.first_time("many files".to_owned()) {
+            let files = catalog.stamps.len();
+            tracing::warn!(
+                files,
+                "the pipeline stores a position for each existing file, and has room for about 48,000; remove files that it has finished reading"
+            );
+        }
+        let mut history = self.history();
+        let there: BTreeSet<u64> = catalog.stamps.values().map(|(stamp, ..)| stamp.inode).collect();
+        let mut files: BTreeMap<&FileId, Vec<(&SplitId, &SplitState)>> = BTreeMap::new();
+        let mut newest: BTreeMap<u64, u32> = BTreeMap::new();
+        for (split, state) in &history.files {
+            let id = &state.name.file;
+            let newest = newest.entry(id.inode).or_default();
+            *newest = id.incarnation.max(*newest);
+            files.entry(id).or_default().push((split, state));
+        }
+        // The split id must not be reused for another file with the same inode.
+        let may_return = |id: &FileId| there.contains(&id.inode) && newest.get(&id.inode) == Some(&id.incarnation);
+        let is_done = |(split, state): &(&SplitId, &SplitState)| {
+            let place = decided.get(*split).and_then(|position| Place::decode(split, position).ok());
+            let all_read = |place: Place| {
+                place.read_to_the_end() && place.offset >= state.place.offset && (place.compressed || place.offset >= state.place.seen)
+            };
+            state.place.gone && place.is_some_and(all_read)
+        };
+        let gone = files.into_iter().filter(|(id, parts)| !may_return(id) && parts.iter().all(is_done));
+        let changed =
+            |parts: &[(&SplitId, &SplitState)]| parts.iter().filter_map(|(_, state)| state.place.changed).max().unwrap_or_default();
+        let mut gone: Vec<(u64, Vec<SplitId>)> =
+            gone.map(|(_, parts)| (changed(&parts), parts.into_iter().map(|(split, _)| split.clone()).collect())).collect();
+        gone.sort_unstable();
+        let too_many = gone.len().saturating_sub(MAX_GONE);
+        let old = history.looked.unwrap_or_default().saturating_sub(REMEMBERED_NANOS);
+        let forgotten = gone.into_iter().enumerate().filter(|(number, (changed, _))| *number < too_many || *changed < old);
+        let forgotten: BTreeSet<SplitId> = forgotten.flat_map(|(_, (_, splits))| splits).collect();
+        history.offered.clone_from(&forgotten);
+        forgotten
+    }
+}

@@ -1,0 +1,201 @@
+//! Collects the files for a scan: those that match the patterns, and nearby files that rotation may
+//! have created from them.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::fs::{DirEntry, File, Metadata};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::{DirEntryExt, MetadataExt};
+use std::path::{Path, PathBuf};
+
+use weir_records::source::SourceError;
+
+use super::Scanner;
+use super::contents::Contents;
+use super::names::family;
+use super::pattern::Listed;
+use super::rank::{Doubt, Location};
+use crate::codes;
+use crate::file::errors::{stop, unreadable};
+use crate::file::identity::Stamp;
+use crate::file::read::Compression;
+
+/// The same limit as in Linux.
+const MAX_LINKS: usize = 40;
+/// Maximum number of direct subfolders to search for rotated files, per folder.
+const MAX_FOLDERS_BELOW: usize = 1000;
+
+/// A file found by a scan.
+#[derive(Debug)]
+pub(super) struct FoundFile {
+    pub(super) path: PathBuf,
+    pub(super) stamp: Stamp,
+    pub(super) device: u64,
+    pub(super) location: Location,
+    /// The number of trailing path components that identify the file.
+    pub(super) names: usize,
+    pub(super) compression: Compression,
+    /// The index of the matching known file.
+    pub(super) owner: Option<usize>,
+    /// The known files that may match.
+    pub(super) candidates: Vec<usize>,
+    pub(super) doubt: Option<(Doubt, usize)>,
+    /// Present while the scan has the file open.
+    pub(super) contents: Option<Contents>,
+    /// The length of the contents when the scan closed the file.
+    closed_length: Option<u64>,
+    /// This scan cannot examine the file, because it is unreadable or changing.
+    pub(super) waits: bool,
+    /// The file is compressed, and its uncompressed original still exists.
+    pub(super) is_twin: bool,
+}
+
+impl FoundFile {
+    fn new(path: PathBuf, meta: &Metadata, location: Location, names: usize) -> Self {
+        let compression = Compression::of(&path);
+        let (stamp, device) = (Stamp::of(meta), meta.dev());
+        let (candidates, contents, doubt) = (Vec::new(), None, None);
+        Self {
+            path,
+            stamp,
+            device,
+            location,
+            names,
+            compression,
+            owner: None,
+            candidates,
+            doubt,
+            contents,
+            closed_length: None,
+            waits: false,
+            is_twin: false,
+        }
+    }
+
+    /// The decompressed size, if the scan has opened the file.
+    pub(super) fn length(&self) -> Option<u64> {
+        self.contents.as_ref().map(|contents| contents.length).or(self.closed_length)
+    }
+
+    /// Opens the file, unless another one has its name by now. `ends` are the offsets at which a
+    /// compressed file is sampled.
+    pub(super) fn open(&mut self, ends: &BTreeSet<u64>) -> io::Result<()> {
+        let file = File::open(&self.path)?;
+        let meta = file.metadata()?;
+        if !meta.is_file() || meta.ino() != self.stamp.inode {
+            return Err(ErrorKind::NotFound.into());
+        }
+        self.stamp = Stamp::of(&meta);
+        self.contents = Some(Contents::new(file, self.stamp.size, self.compression, ends)?);
+        Ok(())
+    }
+
+    pub(super) fn close(&mut self) {
+        self.closed_length = self.length();
+        self.contents = None;
+    }
+
+    pub(super) fn is_compressed(&self) -> bool {
+        self.compression != Compression::None
+    }
+
+    /// The path that it had before it was compressed.
+    pub(super) fn plain_path(&self) -> Option<PathBuf> {
+        self.is_compressed().then(|| self.path.with_extension(""))
+    }
+}
+
+/// The regular files that match the patterns, in name order and without duplicates.
+pub(super) fn named(scanner: &Scanner, listed: &Listed) -> Result<Vec<FoundFile>, SourceError> {
+    let follow = scanner.config.follow;
+    let mut files = HashSet::new();
+    let mut found = Vec::new();
+    for (path, names) in &listed.paths {
+        match std::fs::metadata(path) {
+            Ok(meta) if meta.is_file() => {
+                if files.insert((meta.dev(), meta.ino())) {
+                    found.push(FoundFile::new(path.clone(), &meta, Location::Named, *names));
+                }
+            }
+            Ok(meta) => {
+                let what = if meta.is_dir() { "a folder" } else { "not a regular file" };
+                if !follow || scanner.patterns.iter().any(|pattern| pattern.is_one_path() && pattern.names(path)) {
+                    return Err(stop(codes::NOT_A_FILE, format!("{} is {what}", path.display())));
+                }
+                if scanner.first_time(format!("kind {}", path.display())) {
+                    tracing::warn!(path = %path.display(), "left out: it is {what}");
+                }
+            }
+            Err(error) if error.kind() == ErrorKind::NotFound && follow => {}
+            Err(error) if follow => warn_unreadable(scanner, path, &error),
+            Err(error) => return Err(unreadable(path, &error)),
+        }
+    }
+    Ok(found)
+}
+
+/// Search criteria for files outside the patterns.
+#[derive(Debug, Default)]
+pub(super) struct Wanted {
+    pub(super) inodes: HashSet<u64>,
+    pub(super) families: HashSet<String>,
+    /// Where to look.
+    pub(super) folders: BTreeMap<PathBuf, Location>,
+}
+
+impl Wanted {
+    /// Adds the folder of a path and the folders of its link targets, even if the link dangles.
+    pub(super) fn add_folders(&mut self, path: &Path, reached: &BTreeSet<PathBuf>) {
+        let mut location = Location::Beyond;
+        for at in links(path) {
+            let Some(folder) = at.parent() else { continue };
+            if reached.contains(folder) {
+                location = Location::Beside;
+            }
+            let entry = self.folders.entry(folder.to_owned()).or_insert(location);
+            if location == Location::Beside {
+                *entry = location;
+            }
+        }
+    }
+}
+
+/// The path, followed by its chain of link targets.
+pub(super) fn links(path: &Path) -> impl Iterator<Item = PathBuf> {
+    let next = |at: &PathBuf| Some(at.parent()?.join(std::fs::read_link(at).ok()?));
+    std::iter::successors(Some(path.to_owned()), next).take(MAX_LINKS)
+}
+
+/// Searches the wanted folders and their direct subfolders for files that are not in `named`.
+pub(super) fn beside(wanted: &Wanted, named: &[FoundFile]) -> Vec<FoundFile> {
+    let mut files: HashSet<(u64, u64)> = named.iter().map(|file| (file.device, file.stamp.inode)).collect();
+    let mut found = Vec::new();
+    for (folder, location) in &wanted.folders {
+        let entries = entries(folder);
+        let below = entries.iter().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir())).take(MAX_FOLDERS_BELOW);
+        let below: Vec<DirEntry> = below.flat_map(|entry| self::entries(&entry.path())).collect();
+        for entry in entries.iter().chain(&below) {
+            let path = entry.path();
+            if !wanted.inodes.contains(&entry.ino()) && !wanted.families.contains(&family(&path)) {
+                continue;
+            }
+            // Opening a pipe would block until it has a writer.
+            let Ok(meta) = std::fs::metadata(&path) else { continue };
+            if meta.is_file() && files.insert((meta.dev(), meta.ino())) {
+                found.push(FoundFile::new(path, &meta, *location, 1));
+            }
+        }
+    }
+    found
+}
+
+/// Lists a folder. An unreadable folder counts as empty.
+fn entries(folder: &Path) -> Vec<DirEntry> {
+    std::fs::read_dir(folder).into_iter().flatten().flatten().collect()
+}
+
+/// Warns once that a followed file is unreadable. Each scan retries it.
+pub(super) fn warn_unreadable(scanner: &Scanner, path: &Path, error: &io::Error) {
+    if scanner.first_time(format!("unreadable {} {:?}", path.display(), error.kind())) {
+        tracing::warn!(path = %path.display(), %error, "left out for now: it cannot be read. Weir retries at each scan");
+    }
+}

@@ -1,0 +1,229 @@
+//! File state beyond the ledger's positions: how far each file was ever read, and its state at the
+//! latest scan.
+//!
+//! Each split has two positions. Reading continues at the *decided* position. The *farthest*
+//! position ever seen, decided or not, identifies the file and shows how much data it had. The
+//! farthest position is kept here for the life of the process, and in the ledger as the
+//! [`Sighting`].
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::sync::{Arc, Mutex};
+
+use tokio::time::Instant;
+use weir_protocol::SplitId;
+
+use super::discover::{Decided, Listing};
+use super::sighting::{Partial, Sighting};
+use super::timeouts::Timeouts;
+use super::{Scanner, lock};
+use crate::file::identity::{FileId, SplitName, Stamp};
+use crate::file::place::{Place, VERSION};
+
+/// The part of a file source that outlives its generations. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub struct FileState {
+    pub(super) history: Arc<Mutex<History>>,
+    pub(crate) timeouts: Timeouts,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct History {
+    pub(super) files: BTreeMap<SplitId, SplitState>,
+    /// Files that have no whole line yet, by inode.
+    pub(super) partial: BTreeMap<u64, Partial>,
+    /// Changes at or after this time, in nanoseconds since 1970, may be unseen.
+    pub(super) looked: Option<u64>,
+    /// The newest modification time in the latest scan.
+    newest: u64,
+    /// Whether this process has completed a scan.
+    pub(super) has_scanned: bool,
+    /// Files kept open in case they are unlinked.
+    pub(super) held: BTreeMap<FileId, HeldFile>,
+    /// Keys of the warnings already logged.
+    pub(super) warned: BTreeSet<String>,
+    /// Splits whose positions the next decision may leave out.
+    pub(super) offered: BTreeSet<SplitId>,
+}
+
+/// The known state of a split's file.
+#[derive(Clone, Debug)]
+pub(super) struct SplitState {
+    pub(super) name: SplitName,
+    /// The farthest position, with the file's latest metadata.
+    pub(super) place: Arc<Place>,
+    /// When the file last grew.
+    pub(super) idle_since: Instant,
+    /// The offset of an incomplete last line.
+    pub(super) partial_line: Option<u64>,
+}
+
+impl SplitState {
+    pub(super) fn new(name: SplitName, place: Place, now: Instant) -> Self {
+        Self { name, place: Arc::new(place), idle_since: now, partial_line: None }
+    }
+
+    /// Records a size of the uncompressed file.
+    pub(super) fn saw(&mut self, size: u64, now: Instant) {
+        if self.place.seen < size {
+            let place = Arc::make_mut(&mut self.place);
+            (place.seen, place.grew, self.idle_since) = (size, true, now);
+        }
+    }
+
+    /// The bytes after the position `read`. A compressed file counts with its size on disk until it
+    /// is read to its end.
+    fn bytes_after(&self, read: Option<&Place>) -> u64 {
+        let (file, range) = (&self.place, self.name.range);
+        let offset = read.map_or(range.from.max(file.start).max(file.after), |read| read.offset);
+        if file.gone || file.whole && offset >= file.offset {
+            return 0;
+        }
+        if file.compressed { file.seen } else { range.clamp(file.seen).saturating_sub(offset) }
+    }
+}
+
+/// A followed file that is kept open, so that data written after it is unlinked can still be read.
+#[derive(Debug)]
+pub(super) struct HeldFile {
+    pub(super) file: File,
+    pub(super) size: u64,
+    /// When it was last seen to grow.
+    pub(super) grew: Instant,
+}
+
+impl HeldFile {
+    /// Refreshes and returns the size.
+    pub(super) fn refresh(&mut self, now: Instant) -> u64 {
+        let size = self.file.metadata().map_or(self.size, |meta| meta.len());
+        if size != self.size {
+            (self.size, self.grew) = (size, now);
+        }
+        size
+    }
+}
+
+impl History {
+    /// Merges the decided positions.
+    pub(super) fn learn(&mut self, decided: &Decided, now: Instant) {
+        let files = &mut self.files;
+        self.offered.retain(|split| decided.contains_key(split) || files.remove(split).is_none());
+        for (split, (name, place)) in decided {
+            match self.files.get_mut(split) {
+                // Another host may have read further.
+                Some(state) if state.place.offset < place.offset => state.place = Arc::new(place.clone()),
+                Some(_) => {}
+                None => {
+                    self.files.insert(split.clone(), SplitState::new(name.clone(), place.clone(), now));
+                }
+            }
+        }
+    }
+
+    /// Merges the observations of an earlier process.
+    fn recall(&mut self, sighting: Sighting, now: Instant) {
+        let is_newer = self.looked < sighting.looked;
+        for (split, place) in sighting.files {
+            let Ok(name) = split.as_str().parse() else { continue };
+            let known = self.files.get(&split).map(|state| state.place.offset);
+            if known.is_none_or(|offset| offset < place.offset || offset == place.offset && is_newer) {
+                self.files.insert(split, SplitState::new(name, place, now));
+            }
+        }
+        if is_newer {
+            sighting.gone.iter().for_each(|split| self.mark_gone(split));
+            self.looked = sighting.looked;
+            self.partial = sighting.partial.into_iter().map(|partial| (partial.inode, partial)).collect();
+        }
+    }
+
+    /// Records that a scan found the split's file.
+    pub(super) fn found(&mut self, split: &SplitId, name: &SplitName, listing: &Listing, stamp: Stamp, now: Instant) {
+        let (size, path) = (listing.size, listing.path.to_string_lossy());
+        let Some(state) = self.files.get_mut(split) else { return };
+        let is_same =
+            |place: &Place| place.changed == Some(stamp.changed) && place.path == path && place.seen == size && !place.gone && place.v > 1;
+        if is_same(&state.place) && listing.length.is_none() {
+            return;
+        }
+        let place = Arc::make_mut(&mut state.place);
+        place.v = VERSION;
+        place.path = path.into_owned();
+        place.inode = (stamp.inode != name.file.inode).then_some(stamp.inode);
+        place.born = stamp.born;
+        place.changed = Some(stamp.changed);
+        place.gone = false;
+        if listing.compressed {
+            place.whole = match listing.length {
+                Some(length) => place.offset >= length,
+                None => place.compressed && place.whole && place.seen == size,
+            };
+            place.seen = size;
+        } else if place.compressed {
+            place.whole = false;
+            place.seen = size;
+        } else if place.seen < size {
+            place.seen = size;
+            place.grew = true;
+            state.idle_since = now;
+        }
+        place.compressed = listing.compressed;
+    }
+
+    /// Records that a split's file is gone.
+    pub(super) fn mark_gone(&mut self, split: &SplitId) {
+        if let Some(state) = self.files.get_mut(split).filter(|state| !state.place.gone) {
+            Arc::make_mut(&mut state.place).gone = true;
+        }
+    }
+
+    /// Ends a scan. `newest` is the newest modification time that it saw, and `oldest_open` the
+    /// oldest among the files that it postponed.
+    pub(super) fn end_scan(&mut self, newest: u64, oldest_open: u64) {
+        // The previous scan may have missed changes made while it ran, so its newest time counts
+        // only now.
+        self.looked = Some(match self.looked {
+            Some(looked) => self.newest.min(oldest_open).max(looked),
+            None => newest + 1,
+        });
+        self.newest = newest;
+        self.has_scanned = true;
+    }
+}
+
+impl Scanner {
+    /// Restores the decided positions, and the sighting of an earlier generation.
+    pub(crate) fn recall(&self, decided: &Decided, sighting: Option<&[u8]>) {
+        let (mut history, now) = (self.history(), self.state.timeouts.now());
+        history.learn(decided, now);
+        match sighting.map(Sighting::decode) {
+            Some(Some(sighting)) => history.recall(sighting, now),
+            Some(None) => tracing::warn!("cannot read the file observations that another version of Weir saved; continuing without them"),
+            None => {}
+        }
+    }
+
+    pub(crate) fn sighting(&self, decided: &Decided) -> Option<Vec<u8>> {
+        let history = self.history();
+        history.looked.and_then(|_| Sighting::of(&history, decided).encode())
+    }
+
+    /// The bytes that this generation still has to read. Unknown before the first scan.
+    pub(crate) fn unread_bytes(&self, decided: &Decided) -> Option<u64> {
+        let (history, read) = (self.history(), lock(&self.progress));
+        let position = |split| read.get(split).or_else(|| decided.get(split).map(|(_, place)| place));
+        history.has_scanned.then(|| history.files.iter().map(|(split, state)| state.bytes_after(position(split))).sum())
+    }
+}
+
+#[cfg(test)]
+impl FileState {
+    /// Forgets everything, as a new process does.
+    pub(crate) fn restart(&mut self) {
+        self.history = Arc::default();
+    }
+
+    pub(crate) fn held_files(&self) -> usize {
+        lock(&self.history).held.len()
+    }
+}

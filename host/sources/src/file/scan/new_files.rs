@@ -1,0 +1,486 @@
+//! Handles files that belong to no known split: new files, old files to ignore, and copies of data
+//! already read.
+
+use std::collections::{HashMap, HashSet};
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::time::Duration;
+
+use weir_formats::cut::Encoding;
+use weir_protocol::SplitId;
+use weir_records::source::SourceError;
+
+use super::Scanner;
+use super::contents::{Contents, leading_nuls, packed_head};
+use super::found::{FoundFile, warn_unreadable};
+use super::history::SplitState;
+use super::known_files::Reconciler;
+use super::matching::{KnownFile, Part, Scan};
+use super::names::{family, is_derived};
+use super::ranges;
+use super::rank::{Doubt, Location, Rank};
+use super::sighting::Partial;
+use crate::codes;
+use crate::file::config::{FileFormat, Identity};
+use crate::file::errors::{broken, unreadable};
+use crate::file::identity::{ByteRange, FileId, Head, MAX_HEAD_BYTES, SplitName, Stamp, read_at_most, short_hash};
+use crate::file::place::{Place, before};
+use crate::file::read::{Compression, is_broken};
+
+/// With more equal-sized files per lane than this, files are not split. The lanes then finish at
+/// about the same time anyway, and one decision could not list all the ranges.
+const FILES_A_LANE: u64 = 4;
+
+/// The number of identical bytes that proves a copy.
+const COPY_BYTES: u64 = 256;
+
+/// Lookup tables over all files, used for each new file.
+#[derive(Debug, Default)]
+pub(super) struct Tables {
+    /// The known files, by the inode in their id.
+    inodes: HashMap<u64, Vec<usize>>,
+    /// The found files by name.
+    names: HashMap<OsString, Vec<usize>>,
+    /// The total size of the files that match the patterns.
+    bytes: u64,
+}
+
+impl Tables {
+    pub(super) fn of(scan: &Scan<'_>) -> Self {
+        let mut tables = Self::default();
+        for (number, group) in scan.known.iter().enumerate() {
+            tables.inodes.entry(group.id.inode).or_default().push(number);
+        }
+        for (at, found) in scan.found.iter().enumerate() {
+            if let Some(name) = found.path.file_name() {
+                tables.names.entry(name.to_owned()).or_default().push(at);
+            }
+            tables.bytes += if found.location == Location::Named { found.stamp.size } else { 0 };
+        }
+        tables
+    }
+}
+
+/// How to handle a file that belongs to no split.
+#[derive(Debug)]
+enum Treatment {
+    /// Read it from offset `after`. `start` is the number of leading NULs.
+    Read { after: u64, start: u64 },
+    /// Leave it for a later scan.
+    Later,
+    /// Ignore it permanently.
+    Old,
+}
+
+impl Reconciler<'_> {
+    /// Handles all files that belong to no known split.
+    pub(super) fn new_files(&mut self) -> Result<(), SourceError> {
+        if self.scan.found.iter().all(|found| found.owner.is_some()) {
+            self.forget_partial();
+            return Ok(());
+        }
+        self.tables = Tables::of(&self.scan);
+        let mut older = Vec::new();
+        for at in 0..self.scan.found.len() {
+            let Some(found) = self.scan.found.get(at).filter(|found| found.owner.is_none()) else { continue };
+            let file = (found.device, found.stamp.inode);
+            let treatment = self.classify(at)?;
+            if let Some(found) = self.scan.found.get(at) {
+                let (file, changed, size) = (found.path.display(), found.stamp.changed, found.stamp.size);
+                tracing::debug!(%file, changed, size, judged = ?treatment, "found a file that belongs to no known split");
+            }
+            match treatment {
+                Treatment::Read { after, start } => self.begin(at, after, start)?,
+                Treatment::Later => {
+                    let Some(found) = self.scan.found.get(at) else { continue };
+                    self.oldest_open = self.oldest_open.min(found.stamp.changed);
+                    let (inode, size, path) = (found.stamp.inode, found.stamp.size, found.path.display().to_string());
+                    if !found.is_twin {
+                        self.scan.scanner.history().partial.entry(inode).or_insert(Partial { inode, size, path });
+                    }
+                }
+                Treatment::Old => {
+                    let Some(found) = self.scan.found.get(at) else { continue };
+                    if self.catalog.passed_over.insert(file) && found.location == Location::Named {
+                        older.push(found.path.display().to_string());
+                    }
+                }
+            }
+            self.scan.put_aside(at);
+        }
+        let is_new = |path: &String| self.scan.scanner.first_time(format!("history {path}"));
+        older.retain(is_new);
+        if let Some(first) = older.first() {
+            tracing::warn!(
+                files = older.len(), %first,
+                "compressed files are left out: they are older than the followed data. To read them, use a pipeline without `follow`"
+            );
+        }
+        self.forget_partial();
+        Ok(())
+    }
+
+    fn classify(&mut self, at: usize) -> Result<Treatment, SourceError> {
+        let scanner = self.scan.scanner;
+        let follow = scanner.config.follow;
+        let Some(found) = self.scan.found.get(at) else { return Ok(Treatment::Later) };
+        let (looked, was_partial) = {
+            let history = scanner.history();
+            (history.looked, history.partial.contains_key(&found.stamp.inode))
+        };
+        let is_recent = looked.is_some_and(|looked| found.stamp.changed >= looked);
+        let was_passed = self.catalog.passed_over.contains(&(found.device, found.stamp.inode));
+        if found.location != Location::Named {
+            // The file may have been created and rotated between two scans.
+            let is_rotated = follow && found.location == Location::Beside && is_derived(&found.path) && !scanner.excludes(&found.path);
+            if !is_rotated || was_passed || !is_recent && !was_partial {
+                return Ok(Treatment::Old);
+            }
+        }
+        if self.withheld.0.contains(&found.path) || self.withheld.1.contains(&found.stamp.inode) {
+            return Ok(Treatment::Later);
+        }
+        if found.is_compressed() {
+            let is_wanted = || scanner.patterns.iter().any(|pattern| pattern.wants_compressed() && pattern.names(&found.path));
+            if follow && (was_passed || !is_recent && !is_wanted()) {
+                return Ok(Treatment::Old);
+            }
+            return self.classify_compressed(at);
+        }
+        if found.stamp.size == 0 {
+            self.note_partial(at, 0);
+            return Ok(Treatment::Later);
+        }
+        if !self.open(at)? {
+            return Ok(Treatment::Later);
+        }
+        if let Some(known) = self.classify_copy(at)? {
+            return Ok(known);
+        }
+        self.warn_doubt(at);
+        let Some(found) = self.scan.found.get(at) else { return Ok(Treatment::Later) };
+        let was_known = |number: &usize| self.scan.known.get(*number).is_some_and(|group| group.inode() == found.stamp.inode);
+        let mut start = 0;
+        if (follow || found.candidates.iter().any(was_known))
+            && let Some(contents) = &found.contents
+        {
+            start = leading_nuls(&contents.file, contents.length).map_err(|error| unreadable(&found.path, &error))?;
+            if start == contents.length {
+                return Ok(Treatment::Later);
+            }
+        }
+        let goes_on = found.doubt.is_some_and(|(doubt, _)| doubt == Doubt::OlderState) && scanner.config.identity == Identity::Content;
+        Ok(Treatment::Read { after: if goes_on { found.stamp.size } else { 0 }, start })
+    }
+
+    /// Opens a file unless the matching already did. Returns false if it is gone or currently
+    /// unreadable.
+    fn open(&mut self, at: usize) -> Result<bool, SourceError> {
+        let scanner = self.scan.scanner;
+        let Some(found) = self.scan.found.get_mut(at).filter(|found| !found.waits) else { return Ok(false) };
+        if found.contents.is_some() {
+            return Ok(true);
+        }
+        let opened = File::open(&found.path).and_then(|file| Ok((file.metadata()?, file)));
+        match opened {
+            Ok((meta, file)) if Stamp::of(&meta).inode == found.stamp.inode => {
+                found.stamp = Stamp::of(&meta);
+                found.contents = Some(Contents::plain(file, meta.len()));
+                Ok(true)
+            }
+            // Another file has its name by now.
+            Ok(_) => {
+                self.wait_for(Duration::ZERO);
+                Ok(false)
+            }
+            Err(error) if error.kind() == ErrorKind::NotFound && scanner.config.follow => Ok(false),
+            Err(error) if scanner.config.follow => {
+                warn_unreadable(scanner, &found.path, &error);
+                Ok(false)
+            }
+            Err(error) => Err(unreadable(&found.path, &error)),
+        }
+    }
+
+    /// Handles a new compressed file. With `follow`, it is read only once it is complete.
+    fn classify_compressed(&mut self, at: usize) -> Result<Treatment, SourceError> {
+        let scanner = self.scan.scanner;
+        let read = Ok(Treatment::Read { after: 0, start: 0 });
+        let Some(found) = self.scan.found.get(at) else { return read };
+        if found.is_twin {
+            if !scanner.config.follow && scanner.first_time(format!("twin {}", found.path.display())) {
+                tracing::warn!(file = %found.path.display(), "the compressed file is left out as long as its plain file is there");
+            }
+            return Ok(Treatment::Later);
+        }
+        if !scanner.config.follow {
+            self.warn_doubt(at);
+            if found.stamp.size == 0 {
+                return Err(broken(&found.path, &io::Error::new(ErrorKind::UnexpectedEof, "it is empty")));
+            }
+            return read;
+        }
+        if found.contents.is_none() {
+            let file = File::open(&found.path);
+            match file.and_then(|file| Contents::new(file, found.stamp.size, found.compression, &Default::default())) {
+                Ok(contents) => {
+                    if let Some(found) = self.scan.found.get_mut(at) {
+                        found.contents = Some(contents);
+                    }
+                }
+                Err(error) if is_broken(&error) => {}
+                Err(error) => {
+                    warn_unreadable(scanner, &found.path, &error);
+                    return Ok(Treatment::Later);
+                }
+            }
+        }
+        if let Some(contents) = self.scan.found.get(at).and_then(|found| found.contents.as_ref()) {
+            if contents.length == 0 {
+                return Ok(Treatment::Old);
+            }
+            let start = contents.packed_nuls();
+            self.warn_doubt(at);
+            return Ok(Treatment::Read { after: 0, start });
+        }
+        if self.still_waits(at, scanner.state.timeouts.packed) {
+            return Ok(Treatment::Later);
+        }
+        let Some(found) = self.scan.found.get(at) else { return read };
+        // A split whose file is missing may need this one.
+        let relative = |group: &KnownFile| {
+            group.matched.is_none() && !group.is_gone() && group.last().is_some_and(|part| family(part.place.path()) == family(&found.path))
+        };
+        if self.scan.known.iter().any(relative) {
+            return Err(broken(
+                &found.path,
+                &io::Error::new(ErrorKind::UnexpectedEof, "it ends too early, and has not changed for a while"),
+            ));
+        }
+        if scanner.first_time(format!("broken {}", found.path.display())) {
+            tracing::warn!(file = %found.path.display(), "left out: it cannot be decompressed to its end, and has not changed for a while");
+        }
+        Ok(Treatment::Later)
+    }
+
+    /// Whether the file has been unchanged for less than `patience`.
+    fn still_waits(&mut self, at: usize, timeouts: Duration) -> bool {
+        let now = self.scan.now;
+        let Some(found) = self.scan.found.get(at) else { return false };
+        let entry = self.catalog.waiting.entry(found.path.clone()).or_insert((found.stamp, now));
+        if entry.0 != found.stamp {
+            *entry = (found.stamp, now);
+        }
+        let left = timeouts.saturating_sub(now.duration_since(entry.1));
+        if !left.is_zero() {
+            self.wait_for(left);
+        }
+        !left.is_zero()
+    }
+
+    /// Checks for a copy of an existing log. Copy-and-truncate rotation empties the log soon after
+    /// the copy; a backup does not.
+    fn classify_copy(&mut self, at: usize) -> Result<Option<Treatment>, SourceError> {
+        let scanner = self.scan.scanner;
+        let Some(found) = self.scan.found.get(at).filter(|found| is_derived(&found.path)) else { return Ok(None) };
+        let size = found.stamp.size;
+        let originals = self.tables.names.get(&OsString::from(family(&found.path))).into_iter().flatten();
+        let original =
+            originals.filter_map(|other| self.scan.found.get(*other)).find(|other| !other.is_compressed() && other.stamp.size >= size);
+        // A copy is made after its original.
+        let is_younger = |original: &&FoundFile| found.stamp.born.is_none() || found.stamp.born > original.stamp.born;
+        let Some(original) = original.filter(is_younger) else { return Ok(None) };
+        let opened = File::open(&original.path).and_then(|file| Ok(Contents::plain(file.try_clone()?, file.metadata()?.len())));
+        let (Ok(whole), Some(copy)) = (opened, &found.contents) else { return Ok(None) };
+        if !copy.is_beginning_of(&whole).map_err(|error| unreadable(&found.path, &error))? {
+            return Ok(None);
+        }
+        let (file, has_birth) = (found.path.display().to_string(), found.stamp.born.is_some());
+        let from = original.path.display().to_string();
+        let is_copy = match scanner.config.identity {
+            Identity::File => return Ok(None),
+            Identity::Content => true,
+            Identity::Auto if self.still_waits(at, scanner.state.timeouts.copied) => return Ok(Some(Treatment::Later)),
+            Identity::Auto => size >= COPY_BYTES && has_birth,
+        };
+        let done = if is_copy { "it is not read" } else { "it is read as a new file" };
+        tracing::warn!(%file, "the file is identical to the beginning of {from}; {done}. Set `identity: content` to skip such files, or `identity: file` to read them");
+        Ok(is_copy.then_some(Treatment::Read { after: size, start: 0 }))
+    }
+
+    /// Logs the choice made for a file that resembles a known file without a certain match.
+    fn warn_doubt(&self, at: usize) {
+        let Some(found) = self.scan.found.get(at) else { return };
+        let Some((doubt, number)) = found.doubt else { return };
+        let Some(part) = self.scan.known.get(number).filter(|group| group.matched.is_none()).and_then(KnownFile::last) else { return };
+        let (file, split) = (found.path.display(), &part.split);
+        let content = "If it is the old one, set `identity: content`";
+        match doubt {
+            Doubt::SameWords => {
+                tracing::warn!(%file, %split, "the file was recreated with the same contents; it is read again as a new file. {content}");
+            }
+            Doubt::SameBanner => {
+                tracing::warn!(%file, %split, "the file is new and begins with all the data read from the previous file; it is read from its beginning. {content}");
+            }
+            Doubt::OlderState if self.scan.scanner.config.identity == Identity::Content => {
+                tracing::warn!(%file, %split, "an older state of the file is back; reading continues at its end");
+            }
+            Doubt::OlderState => {
+                tracing::warn!(%file, %split, "an older state of the file is back; it is read again as a new file. {content}");
+            }
+            Doubt::Edited => tracing::warn!(
+                %file, %split, read = part.place.offset,
+                "the file begins like one that was read, but differs from it before the read position; it is read from its beginning"
+            ),
+            Doubt::Rewritten => {}
+        }
+    }
+
+    /// Starts a new split at `after`. The earlier bytes were read as another split.
+    pub(super) fn begin_after(&mut self, at: usize, after: u64, start: u64) -> Result<(), SourceError> {
+        if self.open(at)? {
+            self.begin(at, after, start)?;
+            self.scan.put_aside(at);
+        }
+        Ok(())
+    }
+
+    /// Creates the splits of a new file.
+    fn begin(&mut self, at: usize, after: u64, start: u64) -> Result<(), SourceError> {
+        let scanner = self.scan.scanner;
+        let Some(head) = self.head(at, start)? else { return Ok(()) };
+        let Some(found) = self.scan.found.get(at) else { return Ok(()) };
+        let inode = found.stamp.inode;
+        let namesakes = self.tables.inodes.get(&inode).into_iter().flatten().filter_map(|number| self.scan.known.get(*number));
+        let namesakes = namesakes.filter(|group| group.id.head == head);
+        let free = namesakes.map(|group| group.id.incarnation.saturating_add(1)).max().unwrap_or(0);
+        let seconds = found.stamp.born.unwrap_or(found.stamp.changed) / 1_000_000_000;
+        let id = FileId { inode, head, incarnation: free.max(u32::try_from(seconds).unwrap_or(u32::MAX)) };
+        let mut ranges = vec![ByteRange::WHOLE];
+        let io = |error| unreadable(&found.path, &error);
+        if let Some(contents) = found.contents.as_ref().filter(|_| scanner.may_cut() && !found.is_compressed() && after == 0) {
+            let cut_from = self.tables.bytes / (u64::from(scanner.lanes) * FILES_A_LANE);
+            // In UTF-16, a line feed is two bytes, and each of them also occurs in other
+            // characters.
+            let has_line_feeds =
+                scanner.config.format == FileFormat::Lines || Encoding::of(&contents.first(0).map_err(io)?) == Some(Encoding::Utf8);
+            if found.stamp.size >= cut_from && has_line_feeds {
+                ranges = ranges::cut(&contents.file, found.stamp.size, scanner.lanes, scanner.config.max_record()).map_err(io)?;
+            }
+        }
+        let waited = self.catalog.waiting.get(&found.path).filter(|(stamp, _)| (stamp.inode, stamp.size) == (inode, found.stamp.size));
+        let idle_since = waited.map_or(self.scan.now, |(_, since)| *since);
+        let mut parts = Vec::new();
+        for range in ranges {
+            let name = SplitName { file: id.clone(), range };
+            let split = SplitId::try_from(name.to_string())
+                .map_err(|error| SourceError::stop(codes::UNREADABLE, format!("{}: {error}", found.path.display())))?;
+            let size = if found.is_compressed() { found.stamp.size } else { range.clamp(found.stamp.size) };
+            let beginning = Place::beginning(found.path.display().to_string(), size, found.stamp.born, found.is_compressed());
+            let mut place = Place { changed: Some(found.stamp.changed), start, after, begins: range.from, ..beginning };
+            place.offset = place.first_byte();
+            if let Some(contents) = found.contents.as_ref().filter(|_| place.offset > start && !place.compressed) {
+                let bytes = before(start, place.offset);
+                place.tail = short_hash(&read_at_most(&contents.file, place.offset - bytes as u64, bytes).map_err(io)?);
+            }
+            let state = SplitState::new(name.clone(), place.clone(), idle_since);
+            scanner.history().files.insert(split.clone(), state);
+            parts.push(Part { split, name, place: place.into() });
+        }
+        let number = self.scan.known.len();
+        self.tables.inodes.entry(inode).or_default().push(number);
+        self.scan.known.push(KnownFile { id, parts, matched: Some((at, Rank::Itself)), was_cut: false, is_hidden: false });
+        if let Some(found) = self.scan.found.get_mut(at) {
+            found.owner = Some(number);
+            found.doubt = None;
+        }
+        self.found(number, at)
+    }
+
+    /// The head of a new file. `None`: a followed file has no complete line yet.
+    fn head(&mut self, at: usize, start: u64) -> Result<Option<Head>, SourceError> {
+        let scanner = self.scan.scanner;
+        let Some(found) = self.scan.found.get(at) else { return Ok(None) };
+        let io = |error| unreadable(&found.path, &error);
+        if found.compression != Compression::None {
+            if let Some(contents) = &found.contents {
+                return Ok(Some(Head::of_whole(&contents.first(start).map_err(io)?)));
+            }
+            let file = File::open(&found.path).map_err(io)?;
+            let raw = read_at_most(&file, 0, MAX_HEAD_BYTES).map_err(io)?;
+            // A decompression error is reported when the file is read.
+            return Ok(Some(packed_head(file, found.compression).unwrap_or_else(|_| Head::of_whole(&raw))));
+        }
+        let Some(contents) = &found.contents else { return Ok(None) };
+        let first = contents.first(start).map_err(io)?;
+        let head = Head::first_line(&first);
+        if head.is_some() || !scanner.config.follow {
+            return Ok(Some(head.unwrap_or_else(|| Head::of_whole(&first))));
+        }
+        let path = found.path.clone();
+        let rested = self.note_partial(at, first.len() as u64);
+        Ok(scanner.is_complete(&first, &path, rested).then(|| Head::of_whole(&first)))
+    }
+
+    /// Records a file that has no complete line yet, and returns how long it has been unchanged.
+    fn note_partial(&mut self, at: usize, size: u64) -> Duration {
+        let now = self.scan.now;
+        let Some(found) = self.scan.found.get(at) else { return Duration::ZERO };
+        let partial = Partial { inode: found.stamp.inode, size, path: found.path.display().to_string() };
+        self.scan.scanner.history().partial.insert(partial.inode, partial);
+        let entry = self.catalog.waiting.entry(found.path.clone()).or_insert((found.stamp, now));
+        if (entry.0.inode, entry.0.size) != (found.stamp.inode, found.stamp.size) {
+            *entry = (found.stamp, now);
+        }
+        now.duration_since(entry.1)
+    }
+
+    /// Forgets postponed files that now have a split or are gone. Warns if a file disappeared with
+    /// unread data.
+    fn forget_partial(&mut self) {
+        let scanner = self.scan.scanner;
+        if !self.scan.listed.problems.is_empty() {
+            return;
+        }
+        let found = || self.scan.found.iter();
+        let there: HashMap<u64, bool> = found().map(|found| (found.stamp.inode, found.owner.is_none())).collect();
+        let mut lost = Vec::new();
+        scanner.history().partial.retain(|inode, partial| {
+            let found = there.get(inode);
+            if found.is_none() && partial.size > 0 {
+                lost.push(partial.clone());
+            }
+            found.is_some_and(|has_no_split| *has_no_split)
+        });
+        let is_packed = |path: &str| found().any(|found| found.is_compressed() && family(&found.path) == family(Path::new(path)));
+        for Partial { path, size, .. } in lost.into_iter().filter(|partial| !is_packed(&partial.path)) {
+            tracing::warn!(file = %path, bytes = size, "the file disappeared before it was read: it had no line feed yet, or had just been found");
+        }
+        let paths: HashSet<&Path> = found().map(|found| &*found.path).collect();
+        self.catalog.waiting.retain(|path, _| paths.contains(&**path));
+    }
+}
+
+impl Scanner {
+    /// Whether a last line without a line feed counts as complete after being idle for `rested`.
+    /// Warns once about a line that keeps waiting.
+    pub(super) fn is_complete(&self, line: &[u8], path: &Path, rested: Duration) -> bool {
+        let timeouts = &self.state.timeouts;
+        if let Some(after) = self.config.complete_after {
+            return rested >= after.0;
+        }
+        let is_closed = || {
+            let line = line.trim_ascii();
+            matches!(line.first(), Some(b'{' | b'[')) && serde_json::from_slice::<serde::de::IgnoredAny>(line).is_ok()
+        };
+        if self.config.format == FileFormat::Json && rested >= timeouts.closed && is_closed() {
+            return true;
+        }
+        if rested >= timeouts.unfinished && self.first_time(format!("unfinished {}", path.display())) {
+            tracing::warn!(file = %path.display(), "the last line has no line feed yet, so Weir waits for one. Set `complete_after` to accept such a line after an idle time");
+        }
+        false
+    }
+}

@@ -1,0 +1,265 @@
+//! Cuts bytes into records, without I/O. A cutter examines a window of bytes and reports how many
+//! it consumed.
+//!
+//! Each format has a module: `lines`, `json` and `csv`. `utf16` decodes UTF-16, `dialect` describes
+//! CSV variants, and `bad` locates undecodable records.
+
+mod bad;
+mod csv;
+mod dialect;
+mod json;
+mod lines;
+mod utf16;
+
+#[cfg(test)]
+mod tests;
+
+use std::ops::Range;
+
+pub use bad::{Bad, Ending};
+pub use csv::{Header, HeaderFound, find_header};
+pub use dialect::Dialect;
+pub use utf16::{Encoding, TELLING_BYTES};
+
+use csv::CsvCutter;
+use utf16::Decoded;
+
+/// How much one cut may take.
+#[derive(Clone, Copy, Debug)]
+pub struct CutLimits {
+    /// Total bytes of one cut.
+    pub bytes: usize,
+    /// Records in one cut.
+    pub records: u32,
+    /// Bytes of one record, with its line feed. Not more than `bytes`.
+    pub record_bytes: usize,
+    /// Bytes of a record that is alone in its batch.
+    pub longest: usize,
+    /// Whether to list the record ends even if line feeds mark them.
+    pub ends: bool,
+}
+
+/// The unconsumed bytes of a file.
+#[derive(Clone, Copy, Debug)]
+pub struct Window<'a> {
+    /// They start at a record boundary.
+    pub bytes: &'a [u8],
+    /// The window starts at the beginning of the file.
+    pub first: bool,
+    /// No more bytes follow the window.
+    pub last: bool,
+    /// The number of separator-only rows before the window that have not been emitted.
+    pub held: u64,
+}
+
+/// The result of a cut. If `taken` is 0, the window has no complete record yet.
+#[derive(Debug, Default)]
+pub struct Cut {
+    /// Bytes consumed, including those that belong to no record.
+    pub taken: usize,
+    /// Line feeds consumed.
+    pub lines: u64,
+    /// The number of records.
+    pub count: u32,
+    /// The records, each followed by one line feed.
+    pub records: Records,
+    /// Where each record ends.
+    pub ends: Option<Vec<u32>>,
+    /// The cutter added a line feed that the file lacks.
+    pub unterminated: bool,
+    /// Separator-only rows that were consumed but held back. They become records only if a row with
+    /// values follows.
+    pub held: u64,
+}
+
+/// The bytes of records.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Records {
+    /// An unchanged range of the window.
+    Window(Range<usize>),
+    /// A copy, because bytes were removed or added.
+    Copied(Vec<u8>),
+}
+
+impl Default for Records {
+    fn default() -> Self {
+        Records::Window(0..0)
+    }
+}
+
+/// Why the window cannot be cut.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Problem {
+    /// The offset in the window.
+    pub at: usize,
+    /// What is wrong there.
+    pub kind: ProblemKind,
+}
+
+/// What is wrong with a record or a header.
+#[derive(Debug, PartialEq, Eq)]
+#[allow(missing_docs, reason = "each variant explains its fields")]
+pub enum ProblemKind {
+    /// The record is longer than `limit` bytes.
+    TooLong { limit: usize },
+    /// The byte there is not UTF-8.
+    NotUtf8,
+    /// The line that begins there is not one JSON value.
+    NotJson { why: String },
+    /// The row and the header have different numbers of fields.
+    Fields { found: usize, expected: usize },
+    /// A quote in the row is never closed, or is closed too late.
+    OpenQuote,
+    /// The file's first line declares a separator that differs from the configured one.
+    OtherSeparator { said: char },
+}
+
+/// Cuts one file. The initial encoding is UTF-8.
+#[derive(Debug)]
+pub struct Cutter {
+    format: Format,
+    encoding: Encoding,
+}
+
+/// Cuts one format.
+#[derive(Debug)]
+enum Format {
+    Lines,
+    Json { validate: bool },
+    Csv(Box<CsvCutter>),
+}
+
+/// The result of checking for a line end that arrives after its record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LateEnd {
+    /// The line end, with its length in bytes.
+    Here(usize),
+    /// More bytes are needed.
+    Open,
+    /// Something else.
+    Other,
+}
+
+impl Cutter {
+    /// Cuts lines of any bytes.
+    pub fn lines() -> Self {
+        Self { format: Format::Lines, encoding: Encoding::Utf8 }
+    }
+
+    /// Cuts JSON lines. With `validate`, each line is parsed.
+    pub fn json(validate: bool) -> Self {
+        Self { format: Format::Json { validate }, ..Self::lines() }
+    }
+
+    /// Cuts CSV rows of `fields` fields.
+    pub fn csv(dialect: Dialect, fields: usize) -> Self {
+        Self { format: Format::Csv(Box::new(CsvCutter::new(fields, dialect))), ..Self::lines() }
+    }
+
+    /// Sets the detected encoding. The `lines` format ignores it, because lines are raw bytes.
+    pub fn set_encoding(&mut self, encoding: Encoding) {
+        if !matches!(self.format, Format::Lines) {
+            self.encoding = encoding;
+        }
+    }
+
+    /// Sets the dialect that [`find_header`] detected.
+    pub fn set_dialect(&mut self, dialect: Dialect) {
+        self.encoding = dialect.encoding;
+        if let Format::Csv(csv) = &mut self.format {
+            csv.set_dialect(dialect);
+        }
+    }
+
+    /// Cuts whole records off the front, as many as the limits allow.
+    pub fn cut(&mut self, window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem> {
+        let Encoding::Utf16 { big_endian } = self.encoding else { return self.format.cut(window, limits) };
+        let decoded = Decoded::new(window.bytes, big_endian, window.first, window.last);
+        let text = decoded.text.as_bytes();
+        let cut = self.format.cut(Window { bytes: text, first: false, ..window }, limits);
+        let cut = cut.map_err(|problem| Problem { at: decoded.outside(problem.at), ..problem })?;
+        let records = match cut.records {
+            Records::Window(range) => Records::Copied(text.get(range).unwrap_or_default().to_vec()),
+            copied => copied,
+        };
+        Ok(Cut { taken: decoded.outside(cut.taken), records, ..cut })
+    }
+
+    /// Emits held separator-only rows as records, up to the limits.
+    pub fn held_rows(&self, held: u64, limits: &CutLimits) -> Cut {
+        match &self.format {
+            Format::Csv(csv) => csv.held_rows(held, limits),
+            Format::Lines | Format::Json { .. } => Cut::default(),
+        }
+    }
+
+    /// Checks whether the window starts with the line end of a record that was taken without one at
+    /// the end of the file. `grows`: more bytes may arrive.
+    pub fn late_end(&self, window: &[u8], grows: bool) -> LateEnd {
+        let (text, width) = match self.encoding {
+            Encoding::Utf8 => (window.get(..2).unwrap_or(window).to_vec(), 1),
+            Encoding::Utf16 { big_endian } => {
+                (Decoded::new(window.get(..4).unwrap_or(window), big_endian, false, false).text.into_bytes(), 2)
+            }
+        };
+        match (&self.format, text.as_slice()) {
+            (Format::Csv(csv), [first, ..]) if csv.line_end() == *first => LateEnd::Here(width),
+            (Format::Lines | Format::Json { .. }, [b'\n', ..]) => LateEnd::Here(width),
+            (Format::Json { .. } | Format::Csv(_), [b'\r', b'\n']) => LateEnd::Here(2 * width),
+            (Format::Json { .. } | Format::Csv(_), [b'\r'] | []) if grows => LateEnd::Open,
+            _ => LateEnd::Other,
+        }
+    }
+
+    /// Returns how many bytes of the window belong to the current line, and whether the line ends
+    /// there.
+    pub fn rest_of_line(&self, window: &[u8], last: bool) -> (usize, bool) {
+        let line_end = self.format.line_end();
+        let end = match self.encoding {
+            Encoding::Utf8 => memchr::memchr(line_end, window).map(|end| end + 1),
+            Encoding::Utf16 { big_endian } => {
+                let unit = if big_endian { [0, line_end] } else { [line_end, 0] };
+                window.as_chunks().0.iter().position(|pair| *pair == unit).map(|at| 2 * at + 2)
+            }
+        };
+        let whole_units = if self.encoding == Encoding::Utf8 || last { window.len() } else { window.len() & !1 };
+        (end.unwrap_or(whole_units), end.is_some())
+    }
+}
+
+impl Format {
+    fn line_end(&self) -> u8 {
+        if let Self::Csv(csv) = self { csv.line_end() } else { b'\n' }
+    }
+
+    fn cut(&mut self, window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem> {
+        match self {
+            Self::Lines => lines::cut(window, limits),
+            Self::Json { validate } => json::cut(window, *validate, limits),
+            Self::Csv(csv) => csv.cut(window, limits),
+        }
+    }
+}
+
+/// The bytes of a UTF-8 byte order mark.
+pub const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+fn line_feeds(bytes: &[u8]) -> u64 {
+    bytecount::count(bytes, b'\n') as u64
+}
+
+/// Checks the length limit for a window in which no record ends.
+fn too_long(window: &[u8], limits: &CutLimits, last: bool) -> Option<Problem> {
+    let limit = limits.record_bytes.min(limits.bytes);
+    // At the end, a line feed is added and counts.
+    (window.len() + usize::from(last) > limit).then_some(Problem { at: 0, kind: ProblemKind::TooLong { limit } })
+}
+
+/// The last record of a file, which has no line feed.
+fn unterminated(record: &[u8], taken: usize, lines: u64, ends: bool) -> Cut {
+    let mut copy = Vec::with_capacity(record.len() + 1);
+    copy.extend_from_slice(record);
+    copy.push(b'\n');
+    let ends = ends.then(|| vec![copy.len() as u32]);
+    Cut { taken, lines, count: 1, records: Records::Copied(copy), ends, unterminated: true, held: 0 }
+}

@@ -1,0 +1,89 @@
+//! Parses a file's first row, and detects the dialect from it.
+
+use super::super::dialect::ends_in_returns;
+use super::super::utf16::Decoded;
+use super::super::{BYTE_ORDER_MARK, Dialect, Encoding, Problem, ProblemKind, line_feeds};
+use super::rows::{Row, Rows, fields};
+use super::{blank_lines, content};
+
+/// The first row of a file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Header {
+    /// Its fields.
+    pub names: Vec<String>,
+    /// Bytes from the beginning of the file to the first row of data.
+    pub length: usize,
+    /// Line feeds in those bytes.
+    pub lines: u64,
+    /// The dialect, with the detected encoding and line end.
+    pub dialect: Dialect,
+}
+
+/// The result of [`find_header`].
+#[derive(Debug, PartialEq, Eq)]
+pub enum HeaderFound {
+    /// The first row is complete.
+    Header(Header),
+    /// The file contains only empty lines.
+    Empty,
+    /// More bytes are needed.
+    Open,
+}
+
+/// Finds the first row within the first `limit` bytes. In a dialect without a header, it remains data.
+pub fn find_header(bytes: &[u8], last: bool, dialect: Dialect, limit: usize) -> Result<HeaderFound, Problem> {
+    let encoding = match Encoding::of(bytes) {
+        Some(encoding) => encoding,
+        None if last => Encoding::Utf8,
+        None => return Ok(HeaderFound::Open),
+    };
+    let dialect = Dialect { encoding, ..dialect };
+    let Encoding::Utf16 { big_endian } = encoding else {
+        let mark = if bytes.starts_with(BYTE_ORDER_MARK) { BYTE_ORDER_MARK.len() } else { 0 };
+        return find((bytes, mark), last, dialect, limit);
+    };
+    let decoded = Decoded::new(bytes, big_endian, true, last);
+    let found = find((decoded.text.as_bytes(), 0), last, dialect, limit);
+    match found.map_err(|problem| Problem { at: decoded.outside(problem.at), ..problem })? {
+        HeaderFound::Header(header) => Ok(HeaderFound::Header(Header { length: decoded.outside(header.length), ..header })),
+        other => Ok(other),
+    }
+}
+
+fn find((bytes, mark): (&[u8], usize), last: bool, dialect: Dialect, limit: usize) -> Result<HeaderFound, Problem> {
+    let dialect = Dialect { returns: ends_in_returns(bytes.get(mark..).unwrap_or_default()), ..dialect };
+    let mut start = mark;
+    loop {
+        start += blank_lines(bytes.get(start..).unwrap_or_default(), &dialect);
+        let rest = bytes.get(start..).unwrap_or_default();
+        if rest.is_empty() {
+            return Ok(if last { HeaderFound::Empty } else { HeaderFound::Open });
+        }
+        let mut rows = Rows::new(&dialect);
+        let length = match rows.next(rest, last) {
+            Row::Whole { length, .. } => length,
+            Row::Open { .. } if rest.len() >= limit => return Err(Problem { at: start, kind: ProblemKind::TooLong { limit } }),
+            Row::Open { quoted: true } if last => return Err(Problem { at: start, kind: ProblemKind::OpenQuote }),
+            Row::Open { .. } => return Ok(HeaderFound::Open),
+        };
+        let row = content(rest.get(..length).unwrap_or(rest), &dialect);
+        match said_separator(row) {
+            Some(said) if said == dialect.separator => start += length,
+            Some(said) => return Err(Problem { at: start, kind: ProblemKind::OtherSeparator { said: said.into() } }),
+            None => {
+                let names = fields(row, &dialect).map_err(|at| Problem { at: start + at, kind: ProblemKind::NotUtf8 })?;
+                let length = if dialect.header { start + length } else { start };
+                let lines = line_feeds(bytes.get(..length).unwrap_or(bytes));
+                return Ok(HeaderFound::Header(Header { names, length, lines, dialect }));
+            }
+        }
+    }
+}
+
+/// Parses a first line such as `sep=;`, which declares the separator for spreadsheets.
+fn said_separator(row: &[u8]) -> Option<u8> {
+    match row {
+        [b's' | b'S', b'e' | b'E', b'p' | b'P', b'=', separator] => Some(*separator),
+        _ => None,
+    }
+}

@@ -1,0 +1,52 @@
+//! The dialect of a CSV file, partly configured and partly detected from its first bytes.
+
+use super::utf16::Encoding;
+
+/// How a CSV file is written.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Dialect {
+    /// The byte between two fields.
+    pub separator: u8,
+    /// The unquoted field text that means NULL.
+    pub null: Option<Vec<u8>>,
+    /// The first row holds the column names.
+    pub header: bool,
+    /// A quoted field may hold line feeds.
+    pub multiline: bool,
+    /// Rows end in carriage returns alone, as the oldest Macintosh programs write them.
+    pub returns: bool,
+    /// Detected from the first bytes.
+    pub encoding: Encoding,
+}
+
+impl Dialect {
+    /// RFC 4180 with the configured separator and NULL text.
+    pub fn new(separator: u8, null: Option<&str>) -> Self {
+        let null = null.map(|text| text.as_bytes().to_vec());
+        Self { separator, null, header: true, multiline: true, returns: false, encoding: Encoding::Utf8 }
+    }
+
+    pub(super) fn line_end(&self) -> u8 {
+        if self.returns { b'\r' } else { b'\n' }
+    }
+
+    /// Whether rows can go to the sinks unchanged.
+    pub(super) fn is_plain(&self) -> bool {
+        self.separator == b',' && self.null.is_none() && !self.returns
+    }
+}
+
+/// Whether rows end in a lone carriage return, judging by the first row.
+pub(super) fn ends_in_returns(bytes: &[u8]) -> bool {
+    let mut quoted = false;
+    for (at, byte) in bytes.iter().enumerate() {
+        match byte {
+            b'"' => quoted = !quoted,
+            b'\n' if !quoted => return false,
+            // `\r\r\n` is a line feed that was converted twice.
+            b'\r' if !quoted => return bytes.get(at + 1).is_some_and(|next| !matches!(next, b'\r' | b'\n')),
+            _ => {}
+        }
+    }
+    false
+}
