@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use serde::de::DeserializeOwned;
 use weir_protocol::{
     Answer, AttemptRecord, Confirmation, Decision, Epoch, Generation, Hash, Head, Label, LedgerId, Manifest, PipelineFacts, PipelineId,
-    PipelineState, Replacement, Resolution, SweepDebt, Verdict,
+    Replacement, Resolution, SweepDebt, Verdict,
 };
 
 use crate::sql::{Columns, Sql, Value, signed};
@@ -47,7 +47,7 @@ pub(crate) async fn facts(
     let select = "SELECT p.generation AS generation, stepped_down, head_epoch, head_hash, g.manifest AS body, g.hash AS hash
          FROM pipeline p LEFT JOIN generation g ON g.pipeline = p.pipeline AND g.generation = p.generation WHERE p.pipeline = $1";
     let Some(row) = sql.row(select, &[pipeline.into()]).await? else { return Ok(None) };
-    let decisions = decisions(sql, pipeline, extent).await?;
+    let (decisions, hashes) = decisions(sql, pipeline, extent).await?;
     let epochs: BTreeSet<Epoch> = decisions.iter().map(|decision| decision.epoch).collect();
     let generation = Generation(row.unsigned("generation")?);
     let facts = PipelineFacts {
@@ -64,19 +64,20 @@ pub(crate) async fn facts(
         undecided_may_exist: !row.flag("stepped_down")?,
         attempts: attempts(sql, pipeline, generation).await?,
     };
-    PipelineState::from_facts(&facts).map_err(|error| LedgerError::corrupt(format!("pipeline {pipeline}: {error}")))?;
+    facts.check_chain(&hashes).map_err(|error| LedgerError::corrupt(format!("pipeline {pipeline}: {error}")))?;
     Ok(Some(facts))
 }
 
-async fn decisions(sql: &mut impl Sql, pipeline: &PipelineId, extent: Extent) -> Result<Vec<Decision>, LedgerError> {
+/// The decisions, and the hash of each.
+async fn decisions(sql: &mut impl Sql, pipeline: &PipelineId, extent: Extent) -> Result<(Vec<Decision>, Vec<Hash>), LedgerError> {
     let select = "SELECT epoch, snapshot, hash, body FROM decision d WHERE pipeline = $1 AND ($2
              OR epoch >= (SELECT coalesce(max(epoch), 0) FROM decision WHERE pipeline = $1 AND snapshot = TRUE)
              OR EXISTS (SELECT 1 FROM unconfirmed u WHERE u.pipeline = d.pipeline AND u.epoch = d.epoch))
          ORDER BY epoch";
     let rows = sql.rows(select, &[pipeline.into(), Value::Flag(extent == Extent::Kept)]).await?;
-    let mut decisions = Vec::with_capacity(rows.len());
-    for row in &rows {
-        let (decision, _) = body::<Decision>(row, "decision")?;
+    let (mut decisions, mut hashes) = (Vec::new(), Vec::new());
+    for row in rows {
+        let (decision, hash) = body::<Decision>(&row, "decision")?;
         let epoch = Epoch(row.unsigned("epoch")?);
         if decision.epoch != epoch || decision.pipeline != *pipeline || decision.snapshot != row.flag("snapshot")? {
             return Err(LedgerError::corrupt(format!(
@@ -84,8 +85,9 @@ async fn decisions(sql: &mut impl Sql, pipeline: &PipelineId, extent: Extent) ->
             )));
         }
         decisions.push(decision);
+        hashes.push(hash);
     }
-    Ok(decisions)
+    Ok((decisions, hashes))
 }
 
 async fn confirmations(sql: &mut impl Sql, pipeline: &PipelineId, epochs: &BTreeSet<Epoch>) -> Result<Vec<Confirmation>, LedgerError> {

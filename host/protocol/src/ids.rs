@@ -3,6 +3,7 @@
 
 use std::fmt;
 use std::str::FromStr;
+use std::sync::Arc;
 
 use data_encoding::{BASE32_NOPAD, HEXLOWER};
 use serde::{Deserialize, Serialize};
@@ -84,10 +85,10 @@ name!(
     SinkId, "sink"
 );
 
-/// A split's name. The source assigns it, and keeps it stable.
+/// A split's name. The source assigns it, and keeps it stable. Clones share the text.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub struct SplitId(String);
+pub struct SplitId(Arc<str>);
 
 impl SplitId {
     /// The id as text.
@@ -102,13 +103,13 @@ impl TryFrom<String> for SplitId {
         if text.is_empty() || text.len() > MAX_SPLIT_ID_BYTES || text.chars().any(char::is_control) {
             return Err(ProtocolError::BadName { what: "split", text });
         }
-        Ok(Self(text))
+        Ok(Self(text.into()))
     }
 }
 
 impl From<SplitId> for String {
     fn from(id: SplitId) -> String {
-        id.0
+        id.as_str().to_owned()
     }
 }
 

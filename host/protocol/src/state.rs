@@ -10,7 +10,7 @@ use crate::error::ProtocolError;
 use crate::facts::{
     Answer, Confirmation, Decision, Head, MAX_EPOCHS_IN_FLIGHT, PipelineFacts, Positions, PreparedHandle, Replacement, Resolution,
 };
-use crate::ids::{Epoch, Label, SinkId};
+use crate::ids::{Epoch, Hash, Label, SinkId};
 use crate::permit::{CommitPermit, Durable};
 use crate::window::WindowState;
 
@@ -28,8 +28,9 @@ pub struct PipelineState {
 }
 
 impl PipelineState {
-    /// Derives the state. Checks that the decisions form one chain up to the head (EO-4), and that
-    /// confirmations and replacements refer only to decided handles (EO-1).
+    /// Derives the state. Checks that the decisions lead up to the head, and that confirmations and
+    /// replacements refer only to decided handles (EO-1). It hashes nothing, because a decision can
+    /// have many megabytes: a ledger calls [`PipelineFacts::check_chain`] when it reads them.
     pub fn from_facts(facts: &PipelineFacts) -> Result<Self, ProtocolError> {
         let mut state = Self {
             head: Head::GENESIS,
@@ -39,15 +40,8 @@ impl PipelineState {
             lost: BTreeSet::new(),
             decisions_since_snapshot: 0,
         };
-        let mut before: Option<Head> = None;
         for decision in &facts.decisions {
-            if let Some(before) = before.filter(|before| before.epoch == decision.base)
-                && before.hash != decision.base_hash
-            {
-                return Err(ProtocolError::ChainBroken { epoch: decision.epoch, expected: before.hash, found: decision.base_hash });
-            }
-            state.absorb(decision)?;
-            before = Some(state.head);
+            state.absorb(decision, facts.head.hash)?;
         }
         if state.head != facts.head {
             return Err(ProtocolError::ChainBroken { epoch: facts.head.epoch, expected: state.head.hash, found: facts.head.hash });
@@ -73,7 +67,7 @@ impl PipelineState {
         if decision.base != self.head.epoch || decision.base_hash != self.head.hash {
             return Err(ProtocolError::ChainBroken { epoch: decision.epoch, expected: self.head.hash, found: decision.base_hash });
         }
-        self.absorb(decision)
+        self.absorb(decision, decision.head()?.hash)
     }
 
     /// Records that a handle is known to be visible.
@@ -171,7 +165,7 @@ impl PipelineState {
         self.head == Head::GENESIS || self.decisions_since_snapshot.saturating_add(1) >= DECISIONS_PER_SNAPSHOT
     }
 
-    fn absorb(&mut self, decision: &Decision) -> Result<(), ProtocolError> {
+    fn absorb(&mut self, decision: &Decision, hash: Hash) -> Result<(), ProtocolError> {
         if decision.epoch != decision.base.next() || decision.base < self.head.epoch {
             return Err(ProtocolError::OutOfTurn { expected: self.head.epoch.next(), found: decision.epoch });
         }
@@ -187,7 +181,7 @@ impl PipelineState {
             self.unconfirmed.insert(decision.epoch, handles);
         }
         self.window = decision.state.as_deref().map(WindowState::repeated);
-        self.head = decision.head()?;
+        self.head = Head { epoch: decision.epoch, hash };
         Ok(())
     }
 
@@ -214,6 +208,20 @@ impl PipelineState {
         handles.insert(replacement.handle.transaction.label.clone(), replacement.handle.clone());
         self.lost.remove(&replacement.lost);
         Ok(())
+    }
+}
+
+impl PipelineFacts {
+    /// Checks that the decisions form one chain up to the head (EO-4). `hashes` has the hash of each
+    /// decision's bytes.
+    pub fn check_chain(&self, hashes: &[Hash]) -> Result<(), ProtocolError> {
+        let bases = self.decisions.iter().skip(1).map(|next| (next.epoch, Head { epoch: next.base, hash: next.base_hash }));
+        for ((decision, hash), (epoch, base)) in self.decisions.iter().zip(hashes).zip(bases.chain([(self.head.epoch, self.head)])) {
+            if decision.epoch == base.epoch && *hash != base.hash {
+                return Err(ProtocolError::ChainBroken { epoch, expected: *hash, found: base.hash });
+            }
+        }
+        PipelineState::from_facts(self).map(drop)
     }
 }
 

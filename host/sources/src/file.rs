@@ -95,7 +95,7 @@ impl Source for FileSource {
 
     fn recall(&mut self, decided: &Positions, sighting: Option<&[u8]>) {
         // The first discovery reports positions that cannot be decoded.
-        self.decided = Arc::new(scan::decode(decided).unwrap_or_default());
+        let _ = scan::update(Arc::make_mut(&mut self.decided), decided);
         self.scanner.recall(&self.decided, sighting);
     }
 
@@ -128,7 +128,7 @@ impl Source for FileSource {
     }
 
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError> {
-        self.decided = Arc::new(scan::decode(known)?);
+        scan::update(Arc::make_mut(&mut self.decided), known)?;
         loop {
             let (scanner, decided) = (self.scanner.clone(), self.decided.clone());
             let Discovery { splits, wait } = blocking(move || scanner.discover(&decided)).await?;

@@ -12,6 +12,7 @@ mod lanes;
 mod null;
 mod pipelines;
 mod postgres;
+mod remembered;
 mod start;
 mod window;
 
@@ -60,6 +61,8 @@ pub(crate) enum Case {
     Pipelines,
     /// What a record takes when there are more of them, and in more files
     Growth,
+    /// A short run of a pipeline that remembers 20,000 deleted files
+    Remembered,
 }
 
 impl Case {
@@ -86,6 +89,7 @@ impl Case {
             Self::Start => start::measure(bench),
             Self::Pipelines => pipelines::measure(bench),
             Self::Growth => growth::measure(bench),
+            Self::Remembered => remembered::measure(bench),
         }
     }
 }

@@ -123,9 +123,12 @@ fn facts_that_contradict_each_other_are_refused() {
         confirm(&mut facts, &first);
         let handle = prepared(transaction("a", 1, 2, 2), second.handles[0].slices.clone());
         facts.replacements.push(Replacement { lost: second.handles[0].transaction.label.clone(), handle });
-        PipelineState::from_facts(&facts).unwrap();
+        let check = |facts: &PipelineFacts| {
+            facts.check_chain(&facts.decisions.iter().map(|decision| decision.head().unwrap().hash).collect::<Vec<_>>())
+        };
+        check(&facts).unwrap();
         break_it(&mut facts);
-        let found = words(PipelineState::from_facts(&facts));
+        let found = words(check(&facts));
         assert!(found.contains(expected), "{situation}: {found}");
     }
 }

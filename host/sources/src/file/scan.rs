@@ -31,7 +31,7 @@ use glob::Pattern;
 use weir_protocol::{Positions, SplitId};
 use weir_records::source::SourceError;
 
-pub(super) use discover::{Decided, Discovery, decode};
+pub(super) use discover::{Decided, Discovery, update};
 pub use history::FileState;
 pub(super) use pattern::doubt as pattern_doubt;
 pub(super) use tracker::Tracker;

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use weir_protocol::{Positions, SplitId};
+use weir_protocol::{Position, Positions, SplitId};
 use weir_records::source::SourceError;
 
 use super::found::FoundFile;
@@ -17,16 +18,28 @@ use crate::file::errors::stop;
 use crate::file::identity::{FileId, SplitName, Stamp};
 use crate::file::place::Place;
 
-/// The splits that have a decided position.
-pub(crate) type Decided = BTreeMap<SplitId, (SplitName, Place)>;
+/// The decoded position of each split that has a decided one.
+pub(crate) type Decided = BTreeMap<SplitId, DecidedPlace>;
 
-/// Decodes the ledger's positions.
-pub(crate) fn decode(positions: &Positions) -> Result<Decided, SourceError> {
-    let mut known = Decided::new();
-    for (split, position) in positions {
-        known.insert(split.clone(), (SplitName::of(split)?, Place::decode(split, position)?));
-    }
-    Ok(known)
+#[derive(Clone, Debug)]
+pub(crate) struct DecidedPlace {
+    encoded: Position,
+    pub(super) place: Arc<Place>,
+}
+
+/// Brings `decided` up to date with the ledger's positions. Decodes only those that have changed.
+pub(crate) fn update(decided: &mut Decided, positions: &Positions) -> Result<(), SourceError> {
+    let mut before = std::mem::take(decided).into_iter().peekable();
+    let decode = |(split, position): (&SplitId, &Position)| {
+        while before.next_if(|(known, _)| known < split).is_some() {}
+        if let Some(same) = before.next_if(|(known, place)| known == split && place.encoded == *position) {
+            return Ok(same);
+        }
+        SplitName::of(split)?;
+        Ok((split.clone(), DecidedPlace { encoded: position.clone(), place: Arc::new(Place::decode(split, position)?) }))
+    };
+    *decided = positions.iter().map(decode).collect::<Result<_, SourceError>>()?;
+    Ok(())
 }
 
 /// The results of earlier scans in this generation.
@@ -120,7 +133,7 @@ impl Scanner {
 
     /// The split's read position in this generation, or its decided position if that is farther.
     pub(super) fn current(&self, split: &SplitId, decided: &Decided) -> Option<Place> {
-        let decided = decided.get(split).map(|(_, place)| place);
+        let decided = decided.get(split).map(|decided| &*decided.place);
         let progress = lock(&self.progress);
         progress.get(split).filter(|read| decided.is_none_or(|decided| read.offset >= decided.offset)).or(decided).cloned()
     }

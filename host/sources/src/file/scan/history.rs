@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex};
 use tokio::time::Instant;
 use weir_protocol::SplitId;
 
-use super::discover::{Decided, Listing};
+use super::discover::{Decided, DecidedPlace, Listing};
 use super::sighting::{Partial, Sighting};
 use super::timeouts::Timeouts;
 use super::{Scanner, lock};
@@ -59,8 +59,8 @@ pub(super) struct SplitState {
 }
 
 impl SplitState {
-    pub(super) fn new(name: SplitName, place: Place, now: Instant) -> Self {
-        Self { name, place: Arc::new(place), idle_since: now, partial_line: None }
+    pub(super) fn new(name: SplitName, place: Arc<Place>, now: Instant) -> Self {
+        Self { name, place, idle_since: now, partial_line: None }
     }
 
     /// Records a size of the uncompressed file.
@@ -108,13 +108,14 @@ impl History {
     pub(super) fn learn(&mut self, decided: &Decided, now: Instant) {
         let files = &mut self.files;
         self.offered.retain(|split| decided.contains_key(split) || files.remove(split).is_none());
-        for (split, (name, place)) in decided {
+        for (split, DecidedPlace { place, .. }) in decided {
             match self.files.get_mut(split) {
                 // Another host may have read further.
-                Some(state) if state.place.offset < place.offset => state.place = Arc::new(place.clone()),
+                Some(state) if state.place.offset < place.offset => state.place = place.clone(),
                 Some(_) => {}
                 None => {
-                    self.files.insert(split.clone(), SplitState::new(name.clone(), place.clone(), now));
+                    let Ok(name) = split.as_str().parse() else { continue };
+                    self.files.insert(split.clone(), SplitState::new(name, place.clone(), now));
                 }
             }
         }
@@ -127,7 +128,7 @@ impl History {
             let Ok(name) = split.as_str().parse() else { continue };
             let known = self.files.get(&split).map(|state| state.place.offset);
             if known.is_none_or(|offset| offset < place.offset || offset == place.offset && is_newer) {
-                self.files.insert(split, SplitState::new(name, place, now));
+                self.files.insert(split, SplitState::new(name, place.into(), now));
             }
         }
         if is_newer {
@@ -211,7 +212,7 @@ impl Scanner {
     /// The bytes that this generation still has to read. Unknown before the first scan.
     pub(crate) fn unread_bytes(&self, decided: &Decided) -> Option<u64> {
         let (history, read) = (self.history(), lock(&self.progress));
-        let position = |split| read.get(split).or_else(|| decided.get(split).map(|(_, place)| place));
+        let position = |split| read.get(split).or_else(|| decided.get(split).map(|decided| &*decided.place));
         history.has_scanned.then(|| history.files.iter().map(|(split, state)| state.bytes_after(position(split))).sum())
     }
 }

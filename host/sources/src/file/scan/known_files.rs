@@ -370,7 +370,7 @@ impl<'a> Reconciler<'a> {
         let Some(group) = self.scan.known.get(number) else { return false };
         let Some(part) = group.last() else { return false };
         let mut history = scanner.history();
-        let decided = self.decided.get(&part.split).map_or(0, |(_, place)| place.offset);
+        let decided = self.decided.get(&part.split).map_or(0, |decided| decided.place.offset);
         // The remaining bytes may be a last line that will never be completed.
         let partial_line = history.files.get(&part.split).and_then(|state| state.partial_line);
         let Some(held) = history.held.get_mut(&group.id) else { return false };

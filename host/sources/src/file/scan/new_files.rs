@@ -385,7 +385,7 @@ impl Reconciler<'_> {
                 let bytes = before(start, place.offset);
                 place.tail = short_hash(&read_at_most(&contents.file, place.offset - bytes as u64, bytes).map_err(io)?);
             }
-            let state = SplitState::new(name.clone(), place.clone(), idle_since);
+            let state = SplitState::new(name.clone(), place.clone().into(), idle_since);
             scanner.history().files.insert(split.clone(), state);
             parts.push(Part { split, name, place: place.into() });
         }

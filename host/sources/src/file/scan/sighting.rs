@@ -47,7 +47,7 @@ impl Sighting {
         let mut room = MAX_SIGHTING_BYTES / 2;
         let mut lesser = Vec::new();
         for (split, state) in &history.files {
-            match decided.get(split).map(|(_, place)| place) {
+            match decided.get(split).map(|decided| &*decided.place) {
                 Some(place) if place.offset >= state.place.offset && place.seen >= state.place.seen => {
                     if state.place.gone && !place.gone {
                         sighting.gone.insert(split.clone());

@@ -118,7 +118,7 @@ impl Host {
         let running = self.running.as_mut()?;
         let (warnings, runtime, decided) = (self.warnings.clone(), &self.runtime, &self.decided);
         tracing::subscriber::with_default(warnings, || {
-            running.source.decided = std::sync::Arc::new(scan::decode(decided).unwrap());
+            scan::update(std::sync::Arc::make_mut(&mut running.source.decided), decided).unwrap();
             // On this thread, whose warnings are collected.
             let found = running.source.scanner.discover(&running.source.decided);
             let splits = match found {
