@@ -29,8 +29,11 @@ weir_protocol::codes! {
         "A CSV row has too few or too many fields.",
         "Correct the row or the header, or set `separator` to the character between the fields.";
     CSV_QUOTE = "source-csv-quote", User, Never,
-        "A quoted CSV field is never closed.",
-        "Close the quote. Inside a quoted field, write each quote twice.";
+        "A quoted CSV field is never closed, or continues after its closing quote.",
+        "Close the quote. Inside a quoted field, write each quote twice. If quotes are ordinary text in the file, write `quote: none`.";
+    CSV_ESCAPE = "source-csv-escape", User, Never,
+        "A row of a file with `quote: none` has a backslash that begins no escape.",
+        "Write each backslash of a value twice. If backslashes are ordinary text in the file, write `escape: none`.";
     CSV_HEADER = "source-csv-header", User, Never,
         "A CSV header is unusable, or differs from the first file's header.",
         "Give every file the same header with distinct names, or name the columns with `columns`. Read files with other columns in a separate pipeline.";

@@ -18,7 +18,7 @@ use std::ops::Range;
 
 pub use bad::{Bad, Ending};
 pub use csv::{Header, HeaderFound, find_header};
-pub use dialect::Dialect;
+pub use dialect::{Dialect, Quoting};
 pub use utf16::{Encoding, TELLING_BYTES};
 
 use csv::CsvCutter;
@@ -108,8 +108,13 @@ pub enum ProblemKind {
     NotJson { why: String },
     /// The row and the header have different numbers of fields.
     Fields { found: usize, expected: usize },
-    /// A quote in the row is never closed, or is closed too late.
+    /// A quote in the row is never closed, or is closed too late. Without quotes: a backslash
+    /// escapes the line end that should end the row.
     OpenQuote,
+    /// A value in the row continues after its closing quote.
+    MisplacedQuote,
+    /// A backslash in the row begins no known escape.
+    BadEscape,
     /// The file's first line declares a separator that differs from the configured one.
     OtherSeparator { said: char },
 }

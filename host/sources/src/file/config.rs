@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
-use weir_formats::cut::{Cutter, Dialect};
+use weir_formats::cut::{Cutter, Dialect, Quoting};
 use weir_protocol::SplitId;
 use weir_records::Format;
 use weir_records::source::{MAX_RECORD_BYTES, Source, SourceError};
@@ -53,6 +53,16 @@ pub struct FileSourceConfig {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Separator", extend("default" = ","))]
     pub(crate) separator: Option<Separator>,
+    /// For `csv`: how values are quoted. `double`: as in RFC 4180, and as spreadsheets do. `none`: a
+    /// quote is ordinary text, as in the TSV files that databases write.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Quote", extend("default" = "double"))]
+    pub(crate) quote: Option<Quote>,
+    /// For `quote: none`: what a backslash means. `backslash`: it begins an escape, such as `\t`,
+    /// `\n` or `\\`. `none`: it is ordinary text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Escape", extend("default" = "backslash"))]
+    pub(crate) escape: Option<Escape>,
     /// For `csv`: whether the first row of each file contains the column names. With `false`, the
     /// first row is an ordinary record.
     #[serde(default = "yes")]
@@ -94,6 +104,28 @@ pub struct FileSourceConfig {
     /// Weir gives up unread data only for the splits listed here.
     #[serde(default)]
     pub(crate) abandon: Vec<String>,
+}
+
+/// How the values of a CSV file are quoted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub(crate) enum Quote {
+    /// As in RFC 4180.
+    Double,
+    /// A quote is ordinary text.
+    None,
+}
+
+/// What a backslash means in a file without quoting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub(crate) enum Escape {
+    /// It begins an escape.
+    Backslash,
+    /// It is ordinary text.
+    None,
 }
 
 /// One file pattern, or a list of them.
@@ -229,6 +261,8 @@ impl FileSourceConfig {
             follow: false,
             validate: false,
             separator: None,
+            quote: None,
+            escape: None,
             header: true,
             columns: Vec::new(),
             null: None,
@@ -260,7 +294,12 @@ impl FileSourceConfig {
     pub(super) fn dialect(&self) -> Dialect {
         let usual = if self.format == FileFormat::Tsv { Separator::Tab } else { Separator::Comma };
         let dialect = Dialect::new(self.separator.unwrap_or(usual).byte(), self.null.as_deref());
-        Dialect { header: self.header, multiline: self.multiline, ..dialect }
+        let quoting = match (self.quote, self.escape) {
+            (None | Some(Quote::Double), _) => Quoting::Quotes,
+            (Some(Quote::None), None | Some(Escape::Backslash)) => Quoting::Backslashes,
+            (Some(Quote::None), Some(Escape::None)) => Quoting::None,
+        };
+        Dialect { quoting, header: self.header, multiline: self.multiline, ..dialect }
     }
 
     /// `fields` is the number of fields in a CSV row.
@@ -296,6 +335,7 @@ impl SourceKind for FileSourceConfig {
         };
         let csv_keys = [
             ("separator", self.separator.is_some()),
+            ("quote", self.quote.is_some()),
             ("header", !self.header),
             ("columns", !self.columns.is_empty()),
             ("null", self.null.is_some()),
@@ -309,6 +349,9 @@ impl SourceKind for FileSourceConfig {
         }
         if self.format == FileFormat::Tsv && self.separator.is_some_and(|separator| separator != Separator::Tab) {
             return wrong("separator", "`format: tsv` allows only tabs as the separator".to_owned(), "write `format: csv`");
+        }
+        if self.escape.is_some() && self.quote != Some(Quote::None) {
+            return wrong("escape", "`escape` applies only to files without quoting".to_owned(), "write `quote: none`, or remove it");
         }
         let twice = self.columns.iter().enumerate().find(|(at, name)| self.columns.iter().take(*at).any(|other| other == *name));
         if let Some((_, name)) = twice {

@@ -55,7 +55,9 @@ impl Format {
         let rest = window.bytes.get(start..).unwrap_or_default();
         let line_end = self.line_end();
         let length = match (&problem.kind, &mut *self) {
-            (ProblemKind::Fields { .. }, Self::Csv(csv)) => csv.row_length(rest, window.last),
+            (ProblemKind::Fields { .. } | ProblemKind::MisplacedQuote | ProblemKind::BadEscape, Self::Csv(csv)) => {
+                csv.row_length(rest, window.last)
+            }
             (_, Self::Lines | Self::Json { .. } | Self::Csv(_)) => memchr(line_end, rest).map(|end| end + 1),
         };
         let ended = rest.get(..length.unwrap_or(rest.len())).unwrap_or(rest);

@@ -1,12 +1,14 @@
 //! Cuts RFC 4180 rows, also with other separators or line ends; `row` normalizes them for the
 //! sinks. A quoted field may contain line feeds, so csv-core decides where a row ends. A carriage
 //! return before the final line feed is removed. Empty lines are skipped. So are separator-only
-//! rows after the last row with values, which spreadsheets often leave.
+//! rows after the last row with values, which spreadsheets often leave. `unquoted` has the rules for
+//! files without quoting, where those rows count.
 
 mod header;
 mod regular;
 mod row;
 mod rows;
+mod unquoted;
 
 use std::ops::Range;
 
@@ -56,7 +58,10 @@ impl CsvCutter {
                     break;
                 }
             }
-            start += blank_lines(bytes.get(start..).unwrap_or_default(), &self.dialect);
+            // Without quotes, an empty line is the only way to write one empty field.
+            if self.fields > 1 || self.dialect.has_quotes() {
+                start += blank_lines(bytes.get(start..).unwrap_or_default(), &self.dialect);
+            }
             let rest = bytes.get(start..).unwrap_or_default();
             if rest.is_empty() || rest == b"\r" && !window.last {
                 // A lone carriage return may still become an empty line.
@@ -100,7 +105,7 @@ impl CsvCutter {
             let is_plain = self.dialect.is_plain();
             if !is_plain {
                 self.written.clear();
-                push_row(&mut self.written, row, &self.dialect);
+                push_row(&mut self.written, row, &self.dialect).map_err(|kind| Problem { at: start, kind })?;
             }
             let size = if is_plain { row.len() } else { self.written.len() };
             if size + 1 > limit {
@@ -125,7 +130,7 @@ impl CsvCutter {
 
     /// Takes regular rows from `start`, up to the limits, and returns their end.
     fn take_regular(&mut self, found: &mut Taken, window: &[u8], start: usize, limits: &CutLimits) -> usize {
-        if self.dialect.returns {
+        if self.dialect.returns || !self.dialect.has_quotes() {
             return start;
         }
         let rest = window.get(start..).unwrap_or_default();
@@ -147,7 +152,9 @@ impl CsvCutter {
             let mut row = content(rest.get(taken..*end as usize).unwrap_or_default(), &self.dialect);
             if !is_plain {
                 self.written.clear();
-                push_row(&mut self.written, row, &self.dialect);
+                if push_row(&mut self.written, row, &self.dialect).is_err() {
+                    break;
+                }
                 row = &self.written;
             }
             if row.len() >= limits.record_bytes || found.length() + row.len() >= limits.bytes {
@@ -169,7 +176,8 @@ impl CsvCutter {
     /// Adds held rows, and returns how many remain.
     fn add_held(&self, found: &mut Taken, window: &[u8], held: u64, limits: &CutLimits) -> u64 {
         let mut row = Vec::new();
-        push_row(&mut row, &vec![self.dialect.separator; self.fields.saturating_sub(1)], &self.dialect);
+        // A row without quotes and backslashes cannot be refused.
+        let _ = push_row(&mut row, &vec![self.dialect.separator; self.fields.saturating_sub(1)], &self.dialect);
         let mut left = held;
         while left > 0 && found.ends.len() < limits.records as usize && found.length() + row.len() < limits.bytes {
             found.add_written(window, &row);
@@ -180,7 +188,10 @@ impl CsvCutter {
 
     /// Whether the row contains only separators.
     fn is_bare(&self, row: &[u8]) -> bool {
-        self.fields > 1 && row.len() == self.fields - 1 && row.iter().all(|byte| *byte == self.dialect.separator)
+        self.dialect.has_quotes()
+            && self.fields > 1
+            && row.len() == self.fields - 1
+            && row.iter().all(|byte| *byte == self.dialect.separator)
     }
 
     /// A row without its end.

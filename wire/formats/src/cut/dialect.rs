@@ -7,6 +7,8 @@ use super::utf16::Encoding;
 pub struct Dialect {
     /// The byte between two fields.
     pub separator: u8,
+    /// How a value can hold a separator or a line end.
+    pub quoting: Quoting,
     /// The unquoted field text that means NULL.
     pub null: Option<Vec<u8>>,
     /// The first row holds the column names.
@@ -19,11 +21,22 @@ pub struct Dialect {
     pub encoding: Encoding,
 }
 
+/// How a value can hold a separator or a line end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Quoting {
+    /// Between double quotes, as in RFC 4180.
+    Quotes,
+    /// After a backslash, as PostgreSQL, MySQL and ClickHouse write text. A quote is data.
+    Backslashes,
+    /// It cannot. Quotes and backslashes are data, as in `text/tab-separated-values`.
+    None,
+}
+
 impl Dialect {
     /// RFC 4180 with the configured separator and NULL text.
     pub fn new(separator: u8, null: Option<&str>) -> Self {
         let null = null.map(|text| text.as_bytes().to_vec());
-        Self { separator, null, header: true, multiline: true, returns: false, encoding: Encoding::Utf8 }
+        Self { separator, quoting: Quoting::Quotes, null, header: true, multiline: true, returns: false, encoding: Encoding::Utf8 }
     }
 
     pub(super) fn line_end(&self) -> u8 {
@@ -32,16 +45,20 @@ impl Dialect {
 
     /// Whether rows can go to the sinks unchanged.
     pub(super) fn is_plain(&self) -> bool {
-        self.separator == b',' && self.null.is_none() && !self.returns
+        self.separator == b',' && self.null.is_none() && !self.returns && self.has_quotes()
+    }
+
+    pub(super) fn has_quotes(&self) -> bool {
+        self.quoting == Quoting::Quotes
     }
 }
 
 /// Whether rows end in a lone carriage return, judging by the first row.
-pub(super) fn ends_in_returns(bytes: &[u8]) -> bool {
+pub(super) fn ends_in_returns(bytes: &[u8], has_quotes: bool) -> bool {
     let mut quoted = false;
     for (at, byte) in bytes.iter().enumerate() {
         match byte {
-            b'"' => quoted = !quoted,
+            b'"' if has_quotes => quoted = !quoted,
             b'\n' if !quoted => return false,
             // `\r\r\n` is a line feed that was converted twice.
             b'\r' if !quoted => return bytes.get(at + 1).is_some_and(|next| !matches!(next, b'\r' | b'\n')),

@@ -411,3 +411,64 @@ fn rows_of_separators_count_where_a_row_with_values_follows() {
     let dialect = Dialect { null: Some(Vec::new()), ..csv() };
     assert_eq!(records(&dialect, b"a,b\n,\n1,\n,\n"), ["\\N,\\N", "1,\\N"]);
 }
+
+fn tsv(quoting: Quoting) -> Dialect {
+    Dialect { quoting, ..Dialect::new(b'\t', None) }
+}
+
+#[test]
+fn without_quoting_rows_are_read_as_databases_write_them() {
+    for (row, expected) in [
+        ("1\t\"Blue Monday", r#"1,"""Blue Monday""#),
+        ("1\t\"Heroes\"", r#"1,"""Heroes""""#),
+        ("1\ta\\tb\\nc\\\\d\\r", "1,\"a\tb\nc\\d\r\""),
+        ("\\N\t\\\\N", r#"\N,"\N""#),
+        ("\\101\\x42\\0\tit\\'s", "AB\0,it's"),
+        ("a\\\tb\tc\\\nd", "a\tb,\"c\nd\""),
+        ("a,b\tc\\\\", r#""a,b",c\"#),
+        ("\t", ","),
+    ] {
+        for end in ["", "\n", "\r\n"] {
+            assert_eq!(records(&tsv(Quoting::Backslashes), format!("\"a\tb\n{row}{end}").as_bytes()), [expected], "{row:?} {end:?}");
+        }
+    }
+    assert_eq!(records(&tsv(Quoting::None), b"a\tb\nC:\\temp\\\t\\N\n"), [r"C:\temp\,\N"]);
+    assert_eq!(records(&tsv(Quoting::Backslashes), b"a\n\nx\n\n"), ["\"\"", "x", "\"\""]);
+    assert_eq!(records(&Dialect { header: false, ..tsv(Quoting::Backslashes) }, b"\nx\n"), ["\"\"", "x"]);
+    assert_eq!(names(find_header(b"\"a\"\tb\\\\c\n", true, tsv(Quoting::Backslashes), LIMIT).unwrap()).0, ["\"a\"", "b\\c"]);
+}
+
+#[test]
+fn a_backslash_that_escapes_nothing_is_refused() {
+    for (row, kind) in [
+        ("1\tC:\\Users\n", ProblemKind::BadEscape),
+        ("1\t\\xg\n", ProblemKind::BadEscape),
+        ("1\t\\777\n", ProblemKind::BadEscape),
+        ("1\ta\\", ProblemKind::OpenQuote),
+        ("1\ta\\\n", ProblemKind::OpenQuote),
+    ] {
+        let problem = Cutter::csv(tsv(Quoting::Backslashes), 2).cut(whole(row.as_bytes()), &limits(200, 100, false)).unwrap_err();
+        assert_eq!(problem, Problem { at: 0, kind }, "{row:?}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(7), ..ProptestConfig::with_cases(500) })]
+
+    #[test]
+    fn escaped_values_arrive_unchanged_however_they_are_read(
+        rows in prop::collection::vec(["[aN,\"\\\\\t\n]{0,5}", "[aN,\"\\\\\t\n]{0,5}"], 0..12),
+        as_mysql in any::<bool>(),
+        schedule in schedules(),
+    ) {
+        let (tab, feed) = if as_mysql { ("\\\t", "\\\n") } else { ("\\t", "\\n") };
+        let escaped = |value: &String| value.replace('\\', "\\\\").replace('\t', tab).replace('\n', feed);
+        let data: String = rows.iter().map(|row| row.each_ref().map(escaped).join("\t") + "\n").collect();
+        let quoted = |value: &String| match value == "\\N" || value.contains([',', '"', '\n']) {
+            true => format!("\"{}\"", value.replace('"', "\"\"")),
+            false => value.clone(),
+        };
+        let expected: Vec<_> = rows.iter().map(|row| row.each_ref().map(quoted).join(",").into_bytes()).collect();
+        prop_assert_eq!(cut_all_by(|| Cutter::csv(tsv(Quoting::Backslashes), 2), data.as_bytes(), &schedule).unwrap(), expected);
+    }
+}

@@ -2,11 +2,12 @@
 
 use std::io;
 
-use weir_formats::cut::{Problem, ProblemKind};
+use weir_formats::cut::{Problem, ProblemKind, Quoting};
 use weir_records::source::SourceError;
 
 use super::{Settings, header, sniff};
 use crate::codes;
+use crate::file::config::Quote;
 use crate::file::errors::stop;
 use crate::file::place::Place;
 
@@ -19,7 +20,7 @@ pub(super) fn problem(problem: &Problem, place: &Place, window: &[u8], settings:
     let (code, what) = match &problem.kind {
         ProblemKind::TooLong { limit } => {
             let by = if *limit < config.max_record() { "the largest record that the pipeline's sinks take" } else { "`max_record_bytes`" };
-            let or = if settings.config.is_csv() { ", or it has a quote that is never closed" } else { "" };
+            let or = if config.is_csv() && config.quote != Some(Quote::None) { ", or it has a quote that is never closed" } else { "" };
             (codes::RECORD_TOO_LONG, format!("the record that begins here is longer than {limit} bytes, the limit given by {by}{or}"))
         }
         ProblemKind::NotUtf8 => match sniff::no_text(window).filter(|_| place.offset == 0) {
@@ -34,11 +35,24 @@ pub(super) fn problem(problem: &Problem, place: &Place, window: &[u8], settings:
                 || if settings.header.len() == 1 { ". If there is a title above the header, remove it".to_owned() } else { String::new() },
                 |doubt| format!(": {doubt}"),
             );
+            let hint = match config.dialect().quoting {
+                Quoting::Backslashes if hint.is_empty() && window.get(problem.at..).is_some_and(first_line_has_backslash) => {
+                    ". If a backslash in it is ordinary text, write `escape: none`".to_owned()
+                }
+                _ => hint,
+            };
             let shown = header::show(&settings.header, config);
             let what = format!("the row that begins here has {many} fields: {found}, and the {first} `{shown}` has {expected}{hint}");
             (codes::CSV_FIELDS, what)
         }
         ProblemKind::OtherSeparator { said } => (codes::CSV_HEADER, format!("the file says `sep={said}` within its rows")),
+        ProblemKind::MisplacedQuote => {
+            (codes::CSV_QUOTE, "the row that begins here has a value that continues after its closing quote".to_owned())
+        }
+        ProblemKind::BadEscape => (codes::CSV_ESCAPE, "the row that begins here has a backslash that begins no escape".to_owned()),
+        ProblemKind::OpenQuote if config.quote == Some(Quote::None) => {
+            (codes::CSV_ESCAPE, "the row that begins here has a backslash where it should end".to_owned())
+        }
         ProblemKind::OpenQuote if !config.multiline => {
             let what = "the row that begins here has a quote that is not closed before its line ends, but `multiline: false` requires every row to be one line";
             (codes::CSV_QUOTE, what.to_owned())
@@ -48,6 +62,10 @@ pub(super) fn problem(problem: &Problem, place: &Place, window: &[u8], settings:
         }
     };
     stop(code, format!("{}, {}, byte {byte}: {what}", place.path, place.show_line(line)))
+}
+
+fn first_line_has_backslash(bytes: &[u8]) -> bool {
+    bytes.iter().take_while(|byte| **byte != b'\n').any(|byte| *byte == b'\\')
 }
 
 /// The error for a line that grew after it was read as the last line.

@@ -120,7 +120,10 @@ fn explain(path: &Path, first: &[u8], problem: &Problem) -> SourceError {
     }
     let (code, what) = match &problem.kind {
         ProblemKind::NotUtf8 => (codes::BAD_UTF8, "the header is not UTF-8".to_owned()),
-        ProblemKind::OpenQuote => (codes::CSV_QUOTE, "the header has a quote that is not closed before the file ends".to_owned()),
+        ProblemKind::BadEscape => (codes::CSV_ESCAPE, "the header has a backslash that begins no escape".to_owned()),
+        ProblemKind::OpenQuote | ProblemKind::MisplacedQuote => {
+            (codes::CSV_QUOTE, "the header has a quote that is not closed before the file ends".to_owned())
+        }
         ProblemKind::TooLong { limit } => (
             codes::RECORD_TOO_LONG,
             format!("the header is longer than {limit} bytes, the limit given by `max_record_bytes`, or a quote is never closed"),

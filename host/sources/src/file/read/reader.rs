@@ -398,10 +398,33 @@ impl FileReader {
         if cut.count == 0 {
             return None;
         }
+        if cut.lines > cut.count.into() {
+            self.warn_of_joined_rows(&bytes, cut.ends.as_deref().unwrap_or_default());
+        }
         let first = self.place.record;
         self.place.record += u64::from(cut.count);
         self.note_place();
         Some(Batch::new(self.tracker.split.clone(), first, cut.count, Framing::LineFeed, bytes, cut.ends.map(Arc::from)))
+    }
+
+    /// Warns if quotes in a TSV file enclose both a line feed and a tab. That is valid, but more
+    /// often two stray quotes have joined several rows.
+    fn warn_of_joined_rows(&self, records: &[u8], ends: &[u32]) {
+        let config = &self.settings.config;
+        if !config.is_csv() || config.quote.is_some() || config.dialect().separator != b'\t' {
+            return;
+        }
+        let starts = [&0].into_iter().chain(ends);
+        let mut rows = starts.zip(ends).filter_map(|(start, end)| records.get(*start as usize..*end as usize - 1));
+        if let Some(at) = rows.position(|row| row.contains(&b'\t') && row.contains(&b'\n'))
+            && self.tracker.first_time("joined rows".to_owned())
+        {
+            tracing::warn!(
+                file = %self.place.path, record = self.place.record + at as u64,
+                "quotes enclose tabs and line feeds, so several lines are read as one row. \
+                 If quotes are ordinary text in this file, write `quote: none`; if not, write `quote: double`"
+            );
+        }
     }
 
     /// Consumes bytes and advances the position.

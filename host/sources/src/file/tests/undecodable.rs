@@ -2,6 +2,7 @@
 //! is read.
 
 use proptest::prelude::*;
+use serde_json::json;
 
 use super::super::read::sniff;
 use super::*;
@@ -113,6 +114,43 @@ async fn where_every_row_is_one_line_a_quote_has_to_be_closed_in_it() {
     folder.write("in", b"a,b\n1,2\n3,\"4\n5\",6\n\"7,7\",8\n");
     let (found, _) = read_all(&folder).await;
     assert_eq!(shown(&found), ["1,2", "source-csv-quote: 3,\"4", "5\",6", "\"7,7\",8"]);
+}
+
+/// Reads a file with these keys in the source.
+async fn read_with(mut keys: serde_json::Value, data: &str) -> Vec<String> {
+    let mut folder = Folder::new(FileFormat::Csv);
+    keys["path"] = "in".into();
+    folder.config = serde_json::from_value(keys).unwrap();
+    folder.write("in", data);
+    shown(&read_all(&folder).await.0)
+}
+
+#[tokio::test]
+async fn rewriting_a_row_does_not_hide_a_misplaced_quote() {
+    // Long enough for the search with vector instructions.
+    let data = format!("id,title\n1,\"Blue\n2,Plain\n3,\"Green\n4,\"Weird\" Al\n{}", "5,\"Last\"\n".repeat(20));
+    for (keys, separator, line_end) in [
+        (json!({ "format": "csv", "null": "" }), ",", "\n"),
+        (json!({ "format": "csv", "separator": ";" }), ";", "\n"),
+        (json!({ "format": "tsv" }), "\t", "\n"),
+        (json!({ "format": "csv" }), ",", "\r"),
+    ] {
+        let written = |text: &str| text.replace(',', separator).replace('\n', line_end);
+        let mut expected =
+            ["1,\"Blue\n2,Plain\n3,\"Green", "4,\"Weird\" Al"].map(|row| format!("source-csv-quote: {}", written(row))).to_vec();
+        expected.extend(vec!["5,\"Last\"".to_owned(); 20]);
+        assert_eq!(read_with(keys.clone(), &written(&data)).await, expected, "{keys}");
+    }
+}
+
+#[tokio::test]
+async fn without_quoting_a_quote_is_text_and_an_unknown_escape_costs_its_row() {
+    let data = "id\ttitle\n1\t\"Blue\n2\tC:\\Users\n3\t12\"\n4\ta\\tb\n";
+    let (blue, inches) = (r#"1,"""Blue""#, r#"3,"12""""#);
+    let escaped = read_with(json!({ "format": "tsv", "quote": "none" }), data).await;
+    assert_eq!(escaped, [blue, "source-csv-escape: 2\tC:\\Users", inches, "4,a\tb"]);
+    let literal = read_with(json!({ "format": "tsv", "quote": "none", "escape": "none" }), data).await;
+    assert_eq!(literal, [blue, r"2,C:\Users", inches, r"4,a\tb"]);
 }
 
 #[tokio::test]

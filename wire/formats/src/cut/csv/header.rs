@@ -4,7 +4,7 @@ use super::super::dialect::ends_in_returns;
 use super::super::utf16::Decoded;
 use super::super::{BYTE_ORDER_MARK, Dialect, Encoding, Problem, ProblemKind, line_feeds};
 use super::rows::{Row, Rows, fields};
-use super::{blank_lines, content};
+use super::{blank_lines, content, unquoted};
 
 /// The first row of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,9 +51,10 @@ pub fn find_header(bytes: &[u8], last: bool, dialect: Dialect, limit: usize) -> 
 }
 
 fn find((bytes, mark): (&[u8], usize), last: bool, dialect: Dialect, limit: usize) -> Result<HeaderFound, Problem> {
-    let dialect = Dialect { returns: ends_in_returns(bytes.get(mark..).unwrap_or_default()), ..dialect };
+    let dialect = Dialect { returns: ends_in_returns(bytes.get(mark..).unwrap_or_default(), dialect.has_quotes()), ..dialect };
     let mut start = mark;
     loop {
+        let before = start;
         start += blank_lines(bytes.get(start..).unwrap_or_default(), &dialect);
         let rest = bytes.get(start..).unwrap_or_default();
         if rest.is_empty() {
@@ -71,13 +72,30 @@ fn find((bytes, mark): (&[u8], usize), last: bool, dialect: Dialect, limit: usiz
             Some(said) if said == dialect.separator => start += length,
             Some(said) => return Err(Problem { at: start, kind: ProblemKind::OtherSeparator { said: said.into() } }),
             None => {
-                let names = fields(row, &dialect).map_err(|at| Problem { at: start + at, kind: ProblemKind::NotUtf8 })?;
-                let length = if dialect.header { start + length } else { start };
+                let names = names(row, &dialect).map_err(|problem| Problem { at: start + problem.at, ..problem })?;
+                // Without quotes, empty lines are data too, if there is only one column.
+                let data = if dialect.has_quotes() { start } else { before };
+                let length = if dialect.header { start + length } else { data };
                 let lines = line_feeds(bytes.get(..length).unwrap_or(bytes));
                 return Ok(HeaderFound::Header(Header { names, length, lines, dialect }));
             }
         }
     }
+}
+
+/// The fields of the first row, as text.
+fn names(row: &[u8], dialect: &Dialect) -> Result<Vec<String>, Problem> {
+    std::str::from_utf8(row).map_err(|error| Problem { at: error.valid_up_to(), kind: ProblemKind::NotUtf8 })?;
+    if dialect.has_quotes() {
+        return Ok(fields(row, dialect));
+    }
+    // Without a header, the cutter reports a bad escape, so that the row can become a dead letter.
+    let name = |field: &[u8]| match unquoted::value(field, dialect) {
+        Ok(name) => Ok(String::from_utf8_lossy(&name).into_owned()),
+        Err(kind) if dialect.header => Err(Problem { at: 0, kind }),
+        Err(_) => Ok(String::from_utf8_lossy(field).into_owned()),
+    };
+    unquoted::fields(row, dialect).map(name).collect()
 }
 
 /// Parses a first line such as `sep=;`, which declares the separator for spreadsheets.

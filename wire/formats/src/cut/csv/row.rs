@@ -2,16 +2,20 @@
 
 use memchr::{memchr, memchr3};
 
-use super::super::Dialect;
+use super::super::{Dialect, ProblemKind};
 
 /// NULL, as databases write it.
-const NULL: &[u8] = b"\\N";
+pub(super) const NULL: &[u8] = b"\\N";
 
 /// Appends a row, without its end.
-pub(super) fn push_row(out: &mut Vec<u8>, row: &[u8], dialect: &Dialect) {
+pub(super) fn push_row(out: &mut Vec<u8>, row: &[u8], dialect: &Dialect) -> Result<(), ProblemKind> {
+    if !dialect.has_quotes() {
+        return super::unquoted::push_row(out, row, dialect);
+    }
     if dialect.null.is_none() && !row.iter().fold(false, |special, byte| special | matches!(byte, b'"' | b',' | b'\n' | b'\r')) {
         let separator = dialect.separator;
-        return out.extend(row.iter().map(|byte| if *byte == separator { b',' } else { *byte }));
+        out.extend(row.iter().map(|byte| if *byte == separator { b',' } else { *byte }));
+        return Ok(());
     }
     let mut rest = row;
     loop {
@@ -20,23 +24,15 @@ pub(super) fn push_row(out: &mut Vec<u8>, row: &[u8], dialect: &Dialect) {
         let (plain, next) = behind.split_at_checked(end).unwrap_or((behind, &[]));
         match quoted {
             Some(quoted) if plain.is_empty() => out.extend_from_slice(quoted),
-            // Text after the closing quote belongs to the value.
-            Some(quoted) => {
-                out.extend_from_slice(quoted.get(..quoted.len() - 1).unwrap_or_default());
-                push_doubled(out, plain);
-                out.push(b'"');
-            }
+            // Usually a stray quote, which has joined this row with the ones up to the next quote.
+            Some(_) => return Err(ProblemKind::MisplacedQuote),
             None if dialect.null.as_deref() == Some(plain) => out.extend_from_slice(NULL),
-            None if memchr3(b',', b'\n', b'\r', plain).is_some() => {
-                out.push(b'"');
-                push_doubled(out, plain);
-                out.push(b'"');
-            }
+            None if memchr3(b',', b'\n', b'\r', plain).is_some() => push_quoted(out, plain),
             None => out.extend_from_slice(plain),
         }
         match next.split_first() {
             Some((_, next)) => rest = next,
-            None => return,
+            None => return Ok(()),
         }
         out.push(b',');
     }
@@ -59,13 +55,15 @@ fn split_quoted(rest: &[u8]) -> (Option<&[u8]>, &[u8]) {
     (None, rest)
 }
 
-fn push_doubled(out: &mut Vec<u8>, text: &[u8]) {
+pub(super) fn push_quoted(out: &mut Vec<u8>, text: &[u8]) {
+    out.push(b'"');
     for byte in text {
         if *byte == b'"' {
             out.push(b'"');
         }
         out.push(*byte);
     }
+    out.push(b'"');
 }
 
 #[cfg(test)]
@@ -75,7 +73,7 @@ mod tests {
 
     fn row(separator: u8, null: Option<&str>, row: &str) -> String {
         let mut out = Vec::new();
-        push_row(&mut out, row.as_bytes(), &Dialect::new(separator, null));
+        push_row(&mut out, row.as_bytes(), &Dialect::new(separator, null)).unwrap();
         String::from_utf8(out).unwrap()
     }
 
@@ -86,7 +84,6 @@ mod tests {
             (r#"1;"a;b";"say ""hi""";"#, r#"1,"a;b","say ""hi""","#),
             (";\"\";5\" nail", ",\"\",5\" nail"),
             (r#"5" x 3", oak;2"#, r#""5"" x 3"", oak",2"#),
-            (r#""a"b,"c;2"#, r#""ab,""c",2"#),
             ("a\nb;c", "\"a\nb\",c"),
             ("", ""),
             (";;", ",,"),
@@ -94,6 +91,13 @@ mod tests {
             assert_eq!(row(b';', None, given), expected, "{given:?}");
         }
         assert_eq!(row(b'\t', None, "a\tb, c\t\"d\"\"\"\t"), "a,\"b, c\",\"d\"\"\",");
+    }
+
+    #[test]
+    fn text_after_a_closing_quote_is_refused() {
+        for row in [r#""a"b,"c;2"#, r#"1;"Weird" Al"#, "1;\"Blue\n2;\"Green"] {
+            assert_eq!(push_row(&mut Vec::new(), row.as_bytes(), &Dialect::new(b';', None)), Err(ProblemKind::MisplacedQuote), "{row}");
+        }
     }
 
     #[test]

@@ -20,18 +20,21 @@ pub(super) enum Row {
 #[derive(Debug)]
 pub(super) struct Rows {
     reader: Reader,
-    line_end: u8,
+    dialect: Dialect,
     fields: Vec<u8>,
     ends: Vec<usize>,
 }
 
 impl Rows {
     pub(super) fn new(dialect: &Dialect) -> Self {
-        Self { reader: reader(dialect), line_end: dialect.line_end(), fields: vec![0; FIELD_BYTES], ends: vec![0; FIELD_ENDS] }
+        Self { reader: reader(dialect), dialect: dialect.clone(), fields: vec![0; FIELD_BYTES], ends: vec![0; FIELD_ENDS] }
     }
 
     /// Parses the first row. At the end of a file, a row needs no line end.
     pub(super) fn next(&mut self, bytes: &[u8], last: bool) -> Row {
+        if !self.dialect.has_quotes() {
+            return super::unquoted::row(bytes, last, &self.dialect);
+        }
         self.reader.reset();
         let mut length = 0;
         let mut fields = 0;
@@ -50,7 +53,7 @@ impl Rows {
             }
         }
         // A line end ends the row, unless it is inside quotes.
-        let (result, _, _, ended) = self.reader.read_record(&[self.line_end], &mut self.fields, &mut self.ends);
+        let (result, _, _, ended) = self.reader.read_record(&[self.dialect.line_end()], &mut self.fields, &mut self.ends);
         let quoted = result != ReadRecordResult::Record;
         if last && !quoted { Row::Whole { length, fields: fields + ended } } else { Row::Open { quoted } }
     }
@@ -60,9 +63,8 @@ fn reader(dialect: &Dialect) -> Reader {
     ReaderBuilder::new().delimiter(dialect.separator).terminator(Terminator::Any(dialect.line_end())).build()
 }
 
-/// The fields of a row, as text. The error is the first byte that is not UTF-8.
-pub(super) fn fields(row: &[u8], dialect: &Dialect) -> Result<Vec<String>, usize> {
-    std::str::from_utf8(row).map_err(|error| error.valid_up_to())?;
+/// The fields of a row, as text.
+pub(super) fn fields(row: &[u8], dialect: &Dialect) -> Vec<String> {
     let mut reader = reader(dialect);
     let mut space = vec![0; row.len() + 1];
     let mut ends = vec![0; row.len() + 2];
@@ -75,5 +77,5 @@ pub(super) fn fields(row: &[u8], dialect: &Dialect) -> Result<Vec<String>, usize
         columns.push(String::from_utf8_lossy(space.get(start..*end).unwrap_or_default()).into_owned());
         start = *end;
     }
-    Ok(columns)
+    columns
 }
