@@ -26,7 +26,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use weir_protocol::{Position, Positions, SplitId};
 use weir_records::Input;
-use weir_records::source::{Source, SourceError, SplitReader};
+use weir_records::source::{Source, SourceError, SplitOrder, SplitReader};
 
 pub use config::{FileFormat, FileSourceConfig, Identity};
 pub use scan::FileState;
@@ -91,6 +91,14 @@ impl Source for FileSource {
 
     fn bounded(&self) -> bool {
         !self.settings.config.follow
+    }
+
+    fn order(&self) -> SplitOrder {
+        match self.settings.config {
+            FileSourceConfig { ordered: true, .. } => SplitOrder::Total,
+            FileSourceConfig { follow: false, .. } => SplitOrder::PerLane,
+            FileSourceConfig { .. } => SplitOrder::Interleaved,
+        }
     }
 
     fn recall(&mut self, decided: &Positions, sighting: Option<&[u8]>) {

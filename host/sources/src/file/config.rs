@@ -44,6 +44,10 @@ pub struct FileSourceConfig {
     /// ends.
     #[serde(default)]
     pub(crate) follow: bool,
+    /// Read all files in one lane, undivided and one after the other, also with `follow`. Set this
+    /// if the last change of a key must win, as in an upsert.
+    #[serde(default)]
+    pub(crate) ordered: bool,
     /// For `json`: parse every line, and stop at a line that is not a JSON value. With `false`,
     /// Weir checks only that the line is UTF-8, and leaves other checks to the sink.
     #[serde(default)]
@@ -259,6 +263,7 @@ impl FileSourceConfig {
             exclude: Patterns::default(),
             format,
             follow: false,
+            ordered: false,
             validate: false,
             separator: None,
             quote: None,
@@ -380,6 +385,11 @@ impl SourceKind for FileSourceConfig {
         (bytes > MAX_RECORD_BYTES as u64).then(|| {
             format!("`max_record_bytes` is {bytes} bytes, but a record can have at most {MAX_RECORD_BYTES}. Write at most `32MiB`")
         })
+    }
+
+    fn missing_order(&self, lanes: u32) -> Option<String> {
+        let cause = if lanes > 1 { "several lanes read files and ranges in no fixed order" } else { "followed files take turns" };
+        (!self.ordered && (lanes > 1 || self.follow)).then(|| format!("{cause}; add `ordered: true` to the file source"))
     }
 
     fn doubts(&self) -> Vec<String> {

@@ -142,7 +142,8 @@ impl Scanner {
     /// CSV may not either, because only parsing from the beginning shows whether a line feed is
     /// inside quotes.
     fn may_cut(&self) -> bool {
-        self.lanes > 1 && !self.config.follow && !(self.config.is_csv() && self.config.multiline)
+        let stays_whole = self.config.follow || self.config.ordered || self.config.is_csv() && self.config.multiline;
+        self.lanes > 1 && !stays_whole
     }
 
     /// The patterns, formatted for a message.

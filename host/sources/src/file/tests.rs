@@ -10,6 +10,7 @@ mod incarnations;
 mod life;
 mod many;
 mod names;
+mod order;
 mod ranges;
 mod reading;
 mod real_folders;

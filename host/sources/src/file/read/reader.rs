@@ -546,4 +546,8 @@ impl SplitReader for FileReader {
     fn next_record(&self) -> u64 {
         self.place.record
     }
+
+    fn is_costly_to_reopen(&self) -> bool {
+        self.place.compressed
+    }
 }

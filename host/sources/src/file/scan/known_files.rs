@@ -14,6 +14,7 @@ use super::contents::Contents;
 use super::discover::{Catalog, Decided, Discovery, Listing};
 use super::history::HeldFile;
 use super::matching::{Part, Scan};
+use super::names::live_log;
 use super::new_files::Tables;
 use super::ranges;
 use super::rank::{Doubt, Location, Rank};
@@ -151,8 +152,11 @@ impl<'a> Reconciler<'a> {
             );
         }
         let was_renamed = last.place.path().file_name() != found.path.file_name();
+        // `app.log.1` sorts after `app.log`, but is older.
+        let has_successor = || live_log(&found.path).is_some_and(|log| self.scan.listed.paths.contains_key(&log));
+        let is_rotated = was_renamed || scanner.config.ordered && has_successor();
         let order = match found.location {
-            Location::Named if !was_renamed => ReadOrder::InOrder { found: at },
+            Location::Named if !is_rotated => ReadOrder::InOrder { found: at },
             _ => ReadOrder::Rotated { changed: found.stamp.changed },
         };
         for part in &group.parts {

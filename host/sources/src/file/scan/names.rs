@@ -1,7 +1,7 @@
 //! Compares file names, to find the files of one log and to match paths after a folder has moved.
 
 use std::ffi::OsStr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// The name that a log had before it was rotated and compressed: without `.gz` or `.zst`, without
 /// numbers at its end, and without a date before its extension. `app.log.2.gz`, `app.log-20261224`
@@ -40,6 +40,12 @@ fn numbered(name: &str, at_least: usize) -> Option<usize> {
 /// Whether the file name differs from its family's name.
 pub(super) fn is_derived(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name.to_string_lossy() != family(path))
+}
+
+/// The log that a file was rotated from, if rotation has appended to its name.
+pub(super) fn live_log(path: &Path) -> Option<PathBuf> {
+    let log = family(path);
+    (!path.file_name()?.to_string_lossy().strip_prefix(&log)?.is_empty()).then(|| path.with_file_name(log))
 }
 
 /// Whether the last `names` components of both paths are equal.
