@@ -8,6 +8,8 @@
 //! `enclose`, every version splits at the separators and keeps the values unchanged, except that
 //! `\N` means NULL.
 
+use weir_sdk::formats::csv;
+
 /// NULL, as Doris reads it.
 const NULL: &[u8] = b"\\N";
 
@@ -36,17 +38,13 @@ pub(crate) const LINE_DELIMITER: &str = "\\x1e";
 const SEPARATOR: &str = "a value holds one of the control characters 0x1e and 0x1f, which separate values on their way to Doris";
 const QUOTED_NULL: &str = "a value is \\N in quotes, which is text, and Doris would read it as NULL";
 const NOTHING: &str = "the row is one empty value, and Doris skips such rows";
-const OPEN_QUOTE: &str = "a quote is not closed";
-const BEHIND_QUOTE: &str = "a value continues after its closing quote";
 const UNNAMED: &str = "a value is in a column that has no name in the header; name the columns with `columns` at the source";
 const LINE_FEED: &str = "a line feed is outside quotes, so the record is more than one row";
 
 /// Appends a record as a row. On failure, appends nothing and returns the reason.
 pub(crate) fn push_row(out: &mut Vec<u8>, record: &[u8], fields: &Fields) -> Result<(), &'static str> {
-    let row = record.strip_suffix(b"\n").unwrap_or(record);
-    let row = row.strip_suffix(b"\r").unwrap_or(row);
     let start = out.len();
-    let pushed = match push_values(out, row).and_then(|()| fit(out, start, fields)) {
+    let pushed = match push_values(out, csv::without_line_end(record)).and_then(|()| fit(out, start, fields)) {
         Ok(()) if out.len() == start => Err(NOTHING),
         pushed => pushed,
     };
@@ -104,79 +102,41 @@ fn has_empty_value(row: &[u8]) -> bool {
 }
 
 fn push_values(out: &mut Vec<u8>, row: &[u8]) -> Result<(), &'static str> {
-    let (start, mut rest) = (out.len(), row);
-    loop {
-        let Some(behind) = push_text::<PLAIN>(out, rest)?.strip_prefix(b"\"") else { return Ok(()) };
-        if out.len() > start && out.last() != Some(&VALUE_END) {
-            // A quote is special only at the beginning of a value.
-            out.push(b'"');
-            rest = behind;
-            continue;
-        }
-        match push_quoted(out, behind)?.split_first() {
-            None => return Ok(()),
-            Some((b',', next)) => rest = next,
-            Some(_) => return Err(BEHIND_QUOTE),
+    let start = out.len();
+    if push_plain(out, row) {
+        return Ok(());
+    }
+    out.truncate(start);
+    for written in csv::split(row) {
+        let written = written?;
+        let value = csv::decode(written).unwrap_or(NULL.into());
+        let is_quoted = written.starts_with(b"\"");
+        match value.iter().find(|byte| matches!(**byte, VALUE_END | ROW_END) || **byte == b'\n' && !is_quoted) {
+            Some(b'\n') => return Err(LINE_FEED),
+            Some(_) => return Err(SEPARATOR),
+            None if is_quoted && *value == *NULL => return Err(QUOTED_NULL),
+            None => out.extend_from_slice(&value),
         }
         out.push(VALUE_END);
     }
+    out.pop();
+    Ok(())
 }
 
-/// Appends a quoted value. `rest` starts after the opening quote. Returns the bytes after the
-/// closing quote.
-fn push_quoted<'a>(out: &mut Vec<u8>, mut rest: &'a [u8]) -> Result<&'a [u8], &'static str> {
-    let start = out.len();
-    loop {
-        let behind = push_text::<QUOTED>(out, rest)?.strip_prefix(b"\"").ok_or(OPEN_QUOTE)?;
-        let Some(more) = behind.strip_prefix(b"\"") else {
-            let null = out.get(start..) == Some(b"\\N");
-            return if null { Err(QUOTED_NULL) } else { Ok(behind) };
-        };
-        out.push(b'"');
-        rest = more;
-    }
-}
-
-/// Text outside of quotes: a comma ends a value.
-const PLAIN: bool = true;
-/// Text within quotes: commas and line feeds are ordinary characters.
-const QUOTED: bool = false;
-
-/// Appends text up to the next quote, and returns the rest. Processes eight bytes at a time,
-/// because every loaded byte passes through here.
-fn push_text<'a, const WHERE: bool>(out: &mut Vec<u8>, text: &'a [u8]) -> Result<&'a [u8], &'static str> {
-    let (words, rest) = text.as_chunks();
-    for (index, bytes) in words.iter().enumerate() {
+/// The fast path for most rows, which need only other separators. It takes eight bytes at a time, and
+/// gives up at a quote, a line feed or a separator.
+fn push_plain(out: &mut Vec<u8>, row: &[u8]) -> bool {
+    let (words, rest) = row.as_chunks();
+    for bytes in words {
         let word = u64::from_le_bytes(*bytes);
-        let commas = if WHERE == PLAIN { equal(word, b',') >> 7 } else { 0 };
-        let separated = word ^ (commas * u64::from(b',' ^ VALUE_END));
-        out.extend_from_slice(&separated.to_le_bytes());
         // The separators differ in their last bit.
-        let stops = equal(word, b'"') | equal(word | every(1), VALUE_END) | if WHERE == PLAIN { equal(word, b'\n') } else { 0 };
-        if stops != 0 {
-            let before = stops.trailing_zeros() as usize / 8;
-            out.truncate(out.len() - bytes.len() + before);
-            return from_stop(text.get(index * bytes.len() + before..).unwrap_or_default());
+        if equal(word, b'"') | equal(word | every(1), VALUE_END) | equal(word, b'\n') != 0 {
+            return false;
         }
+        out.extend_from_slice(&(word ^ ((equal(word, b',') >> 7) * u64::from(b',' ^ VALUE_END))).to_le_bytes());
     }
-    for (index, byte) in rest.iter().enumerate() {
-        match *byte {
-            b'"' | VALUE_END | ROW_END => return from_stop(rest.get(index..).unwrap_or_default()),
-            b'\n' if WHERE == PLAIN => return Err(LINE_FEED),
-            b',' if WHERE == PLAIN => out.push(VALUE_END),
-            other => out.push(other),
-        }
-    }
-    Ok(&[])
-}
-
-/// Handles the byte that stopped [`push_text`].
-fn from_stop(text: &[u8]) -> Result<&[u8], &'static str> {
-    match text.first() {
-        Some(b'"') => Ok(text),
-        Some(b'\n') => Err(LINE_FEED),
-        _ => Err(SEPARATOR),
-    }
+    out.extend(rest.iter().map(|byte| if *byte == b',' { VALUE_END } else { *byte }));
+    !rest.iter().any(|byte| matches!(*byte, b'"' | b'\n' | VALUE_END | ROW_END))
 }
 
 /// Repeats a byte eight times.
@@ -195,6 +155,7 @@ fn equal(word: u64, byte: u8) -> u64 {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
     use super::*;
+    use csv::{AFTER_QUOTE as BEHIND_QUOTE, OPEN_QUOTE};
 
     /// Parses a row as Doris does, by splitting only at the separators.
     fn values(record: &str) -> Result<Vec<String>, &'static str> {
@@ -301,6 +262,16 @@ mod tests {
                 assert_eq!(values(&format!("1,{quote}{text}{separator}{text}{quote},{text}")).unwrap_err(), SEPARATOR);
             }
             assert_eq!(values(&format!("1,{text}\n2{text}")).unwrap_err(), LINE_FEED);
+        }
+    }
+
+    #[test]
+    fn the_fast_path_agrees_with_the_shared_reader() {
+        // All rows of nine such letters, so that each place in a word and behind it is tried.
+        for number in 0..3_usize.pow(9) {
+            let row: String = (0..9).filter_map(|place| ['-', ',', '"'].get(number / 3_usize.pow(place) % 3)).collect();
+            let text = |field: csv::Field<'_>| String::from_utf8(field.unwrap().into_owned()).unwrap();
+            assert_eq!(values(&row), csv::fields(row.as_bytes()).map(|field| field.map(text)).collect(), "{row}");
         }
     }
 
