@@ -14,7 +14,7 @@ use crate::sample::{Sample, Wanted};
 /// Sets them as the columns of JSON inputs, and returns the steps' warnings about these records.
 /// Invalid records are left for `weir run` to report.
 pub(super) async fn add(inputs: &mut Inputs, source: &mut dyn Source, steps: &Steps) -> Vec<String> {
-    if inputs.source.format != Format::Json && steps.before.is_empty() && steps.window.is_none() {
+    if !has_json(inputs, steps).await {
         return Vec::new();
     }
     let sample = Sample::read(source, &Wanted { records: 1..=100, waits: false }).await.unwrap_or_default();
@@ -26,6 +26,22 @@ pub(super) async fn add(inputs: &mut Inputs, source: &mut dyn Source, steps: &St
         inputs.sinks.columns = keys(evaluation.output());
     }
     evaluation.warnings
+}
+
+/// Whether records are JSON anywhere on their way, as a window's rows are. A header names all other fields.
+async fn has_json(inputs: &Inputs, steps: &Steps) -> bool {
+    let mut input = inputs.source.clone();
+    if steps.window.is_some() || [&input, &inputs.sinks].iter().any(|end| end.format == Format::Json) {
+        return true;
+    }
+    // The last step's output is what the sinks get.
+    for step in steps.before.split_last().map_or(&[][..], |(_, others)| others) {
+        match step.open(&input).await {
+            Ok(open) if open.output().format != Format::Json => input = open.output().clone(),
+            _ => return true,
+        }
+    }
+    false
 }
 
 fn keys<'a>(records: impl Iterator<Item = &'a Record>) -> Vec<String> {
