@@ -1,13 +1,23 @@
 //! Builds TLS client settings from PEM files. This crate lets sources and the engine trust the same
 //! servers without depending on each other.
 
+mod explain;
+mod server;
+#[cfg(test)]
+mod tests;
+
 use std::fmt::Display;
 use std::path::Path;
 use std::sync::Arc;
 
+use rustls::client::WebPkiServerVerifier;
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, RootCertStore};
+
+pub use explain::explain;
 
 /// Which file cannot be used, and why.
 #[derive(Debug, thiserror::Error)]
@@ -23,24 +33,44 @@ pub enum TlsError {
 /// Trusts the public authorities and those in `ca_file`, and shows the client certificate to
 /// servers that ask for one.
 pub fn client(ca_file: Option<&Path>, cert_file: Option<&Path>, key_file: Option<&Path>) -> Result<Arc<ClientConfig>, TlsError> {
-    let mut roots = RootCertStore { roots: webpki_roots::TLS_SERVER_ROOTS.to_vec() };
-    if let Some(path) = ca_file {
-        for certificate in certificates(path).map_err(TlsError::Authorities)? {
-            roots.add(certificate).map_err(|error| TlsError::Authorities(about(path, error)))?;
-        }
-    }
-    let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
-    let builder = builder.with_safe_default_protocol_versions().map_err(|error| TlsError::Authorities(error.to_string()))?;
-    let builder = builder.with_root_certificates(roots);
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let verifier = verifier(ca_file, &provider).map_err(TlsError::Authorities)?;
+    let builder = ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
+    let builder = builder.map_err(|error| TlsError::Authorities(error.to_string()))?;
+    let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
     let config = match (cert_file, key_file) {
         (None, None) => Ok(builder.with_no_client_auth()),
-        (Some(chain), Some(path)) => certificates(chain).and_then(|chain| {
-            let key = PrivateKeyDer::from_pem_file(path).map_err(|_| about(path, "cannot be read as a PEM key without a passphrase"))?;
-            builder.with_client_auth_cert(chain, key).map_err(|error| about(path, format!("does not match the certificate: {error}")))
-        }),
+        (Some(chain), Some(key)) => identity(chain, key, &provider).map(|identity| builder.with_client_cert_resolver(Arc::new(identity))),
         _ => Err("give both `cert_file` and `key_file`".to_owned()),
     };
     config.map(Arc::new).map_err(TlsError::Identity)
+}
+
+fn verifier(ca_file: Option<&Path>, provider: &Arc<CryptoProvider>) -> Result<server::Verifier, String> {
+    let mut roots = RootCertStore { roots: webpki_roots::TLS_SERVER_ROOTS.to_vec() };
+    let mut listed = Vec::new();
+    if let Some(path) = ca_file {
+        listed = certificates(path)?;
+        listed.iter().try_for_each(|certificate| roots.add(certificate.clone())).map_err(|error| about(path, error))?;
+    }
+    let web = WebPkiServerVerifier::builder_with_provider(roots.into(), provider.clone()).build().map_err(|error| error.to_string())?;
+    Ok(server::Verifier { web, listed })
+}
+
+/// The server judges a client certificate, so only its key is checked here. The check of rustls would
+/// refuse version 1, which `openssl x509 -req` makes and servers accept.
+fn identity(cert_file: &Path, key_file: &Path, provider: &CryptoProvider) -> Result<SingleCertAndKey, String> {
+    let chain = certificates(cert_file)?;
+    let key = PrivateKeyDer::from_pem_file(key_file).map_err(|_| about(key_file, "cannot be read as a PEM key without a passphrase"))?;
+    let unsupported = |_| about(key_file, "has an unsupported key; use RSA of 2048 to 4096 bits, P-256, P-384 or Ed25519");
+    let key = provider.key_provider.load_private_key(key).map_err(unsupported)?;
+    let own = chain.first().and_then(|own| webpki::anchor_from_trusted_cert(own).ok());
+    let own = own.ok_or_else(|| about(cert_file, "does not begin with an X.509 certificate"))?;
+    // An anchor has the public key without its outer tag and length.
+    if key.public_key().is_some_and(|public| !public.ends_with(&own.subject_public_key_info)) {
+        return Err(about(key_file, format!("does not match the certificate, which must be the first in {}", cert_file.display())));
+    }
+    Ok(CertifiedKey::new(chain, key).into())
 }
 
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {

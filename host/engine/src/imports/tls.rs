@@ -60,7 +60,7 @@ async fn handshake(state: &mut State, (socket, input, output, name, timeout_ms):
     let (reader, writer) = match connected.unwrap_or_else(|late| Err(late.into())) {
         Ok(stream) => tokio::io::split(stream),
         // rustls's own errors have this kind.
-        Err(error) if error.kind() == std::io::ErrorKind::InvalidData => return Ok(Err(Failure::Refused(error.to_string()))),
+        Err(error) if error.kind() == std::io::ErrorKind::InvalidData => return Ok(Err(Failure::Refused(weir_tls::explain(&error)))),
         Err(error) => return Ok(Err(Failure::Unavailable(error.to_string()))),
     };
     let input: DynInputStream = Box::new(AsyncReadStream::new(reader));

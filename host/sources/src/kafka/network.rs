@@ -31,7 +31,7 @@ impl Network for Sockets {
             let name = ServerName::try_from(address.host.clone()).map_err(|error| Error::tls_refused(address, error))?;
             let mut tls = ClientConnection::new(config.clone(), name).map_err(|error| Error::tls_refused(address, error))?;
             tls.complete_io(&mut socket.tcp).map_err(|error| match error.kind() {
-                io::ErrorKind::InvalidData => Error::tls_refused(address, error),
+                io::ErrorKind::InvalidData => Error::tls_refused(address, weir_tls::explain(&error)),
                 _ => Error::tls_cut_off(address, error),
             })?;
             socket.tls = Some(tls);

@@ -47,7 +47,7 @@ pub(super) async fn connect(
         Failure::new(Error::TlsProtocolError, words)
     })?;
     let stream = tls.connect(name, stream).await.map_err(|error| {
-        let words = format!("no TLS with {address}: {error}");
+        let words = format!("no TLS with {address}: {}", weir_tls::explain(&error));
         Failure::new(tls_error(&error), words)
     })?;
     Ok((handshake(TokioIo::new(stream)).await?, reached.ip()))
