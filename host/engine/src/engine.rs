@@ -13,7 +13,7 @@ use crate::component::{self, Inspection, Location};
 use crate::error::EngineError;
 use crate::imports::{file, http, tcp, tls};
 use crate::kind::{AnyPlugin, Kind};
-use crate::limits::EPOCH_TICK;
+use crate::limits::{EPOCH_TICK, GUARD_BYTES, SPARE_ADDRESS_BYTES, address_space_limit};
 use crate::names::stem_of;
 use crate::native::Natives;
 use crate::plugin::Plugin;
@@ -146,6 +146,10 @@ fn config() -> wasmtime::Config {
     config.parallel_compilation(true);
     // WASI 0.2 plugins do not need it, and a call costs a quarter as much without it.
     config.concurrency_support(false);
+    // By default each memory reserves 4 GiB of addresses, which saves a check at each access.
+    if address_space_limit().is_some() {
+        config.memory_reservation(0).memory_reservation_for_growth(SPARE_ADDRESS_BYTES).memory_guard_size(GUARD_BYTES);
+    }
     config
 }
 

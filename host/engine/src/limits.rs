@@ -96,6 +96,16 @@ pub const HTTP_IDLE_LIMIT: Duration = Duration::from_secs(4);
 /// made.
 pub const HTTP_REUSE_LIMIT: Duration = Duration::from_millis(50);
 
+/// Under a limit on address space: how far a plugin's memory can grow before it is moved.
+pub(crate) const SPARE_ADDRESS_BYTES: u64 = 16 * 1024 * 1024;
+/// Under a limit on address space: the unusable addresses around a plugin's memory.
+pub(crate) const GUARD_BYTES: u64 = 64 * 1024;
+
+/// The bytes of address space that this process may use, as `ulimit -v` sets them.
+pub(crate) fn address_space_limit() -> Option<u64> {
+    rustix::process::getrlimit(rustix::process::Resource::As).current
+}
+
 /// The limits that an operator can set for each sink and step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {

@@ -6,7 +6,7 @@ use weir_protocol::Code;
 use weir_records::{Call, codes};
 
 use crate::kind::Kind;
-use crate::limits::MAX_MESSAGE_BYTES;
+use crate::limits::{MAX_MESSAGE_BYTES, address_space_limit};
 use crate::store::GrowthRefused;
 use weir_records::text::clean_line;
 
@@ -15,6 +15,9 @@ const FRAMES: usize = 4;
 /// wasmtime has no public type for this error, so its text identifies it. A test fails if the text
 /// changes.
 const TRANSFER_TEXT: &str = "fuel allocated for hostcalls has been exhausted";
+
+/// How the text of ENOMEM ends, whichever library reports it.
+const NO_MEMORY_TEXT: &str = "(os error 12)";
 
 /// The kind of a failure that is not the plugin's own answer, and a message.
 pub(crate) fn explain(error: &wasmtime::Error, call: Call, kind: Kind) -> (Code, String) {
@@ -38,6 +41,13 @@ pub(crate) fn explain(error: &wasmtime::Error, call: Call, kind: Kind) -> (Code,
             }
             _ => (codes::PLUGIN_TRANSFER, format!("it handed over more than {limit_mib} MiB in one call")),
         };
+    }
+    if cause.ends_with(NO_MEMORY_TEXT) {
+        let limit = match address_space_limit() {
+            Some(bytes) => format!("raise the limit on address space of {} MiB (`ulimit -v`, or `LimitAS` of systemd)", bytes >> 20),
+            None => "check its free memory, `vm.overcommit_memory` and `vm.max_map_count`".to_owned(),
+        };
+        return (codes::PLUGIN_START, format!("the system gives it no more memory; {limit}"));
     }
     if let Some(exit) = error.downcast_ref::<I32Exit>() {
         return (codes::PLUGIN_TRAP, format!("it ended with exit code {}{}", exit.0, at(backtrace)));
