@@ -34,6 +34,7 @@ use crate::imports::log::{Log, Origin};
 use crate::imports::tcp::Sockets;
 use crate::kind::Kind;
 use crate::limits::{CLOSE_LIMIT, Limits, MAX_BLOCKING_THREADS, MAX_MESSAGE_BYTES, MAX_RETRY_AFTER, MAX_TARGET_CODE_BYTES};
+use crate::secrets::hide;
 use crate::store::{Opened, State, new_store};
 use crate::trap;
 use weir_records::text::clean;
@@ -180,7 +181,7 @@ impl<G: Exports> Instance<G> {
             ErrorKind::Conflict => codes::PLUGIN_CONFLICT,
             ErrorKind::Broken => codes::PLUGIN_BROKEN,
         };
-        let message = match clean(&raw.message, MAX_MESSAGE_BYTES) {
+        let message = match clean(&hide(&raw.message), MAX_MESSAGE_BYTES) {
             empty if empty.trim().is_empty() => "no reason given".to_owned(),
             message => message,
         };
@@ -189,7 +190,7 @@ impl<G: Exports> Instance<G> {
         let retry_after = Duration::from_millis(u64::from(raw.retry_after_ms)).min(MAX_RETRY_AFTER);
         PluginError::new(&self.plugin, call, code, message)
             .usable()
-            .with_target(clean(&raw.code, MAX_TARGET_CODE_BYTES), (!retry_after.is_zero()).then_some(retry_after))
+            .with_target(clean(&hide(&raw.code), MAX_TARGET_CODE_BYTES), (!retry_after.is_zero()).then_some(retry_after))
             .with_log(self.log.tail())
     }
 
@@ -200,7 +201,7 @@ impl<G: Exports> Instance<G> {
             asked if asked.denied.is_some() => ("tcp", codes::TCP_NOT_GRANTED, asked),
             _ => ("http", codes::HTTP_NOT_GRANTED, self.client.take_asked()),
         };
-        let Some(address) = asked.denied else { return (code, message) };
+        let Some(address) = asked.denied.as_deref().map(hide) else { return (code, message) };
         if G::KIND == Kind::Step {
             return (code, format!("{message}; it tried to reach {address}, but a step cannot use the network"));
         }
@@ -260,7 +261,9 @@ impl SinkInstance for Instance {
     async fn invoke(&mut self, label: &Label, batch: &Batch, profile: &Profile) -> Result<Vec<Rejection>, PluginError> {
         let mut live = self.take(Call::Invoke)?;
         let outcome = self.run(&live.gate.clone(), live.guest.invoke(&mut live.store, label, batch, profile)).await;
-        self.conclude(Call::Invoke, live, outcome)
+        let mut rejections = self.conclude(Call::Invoke, live, outcome)?;
+        rejections.iter_mut().for_each(|rejection| rejection.reason = hide(&rejection.reason).into_owned());
+        Ok(rejections)
     }
 
     async fn precommit(&mut self, label: &Label) -> Result<Prepared, PluginError> {

@@ -5,7 +5,8 @@
 //! instances of `weir-records` under [`Grants`] and [`Limits`]. [`Unordered`] is an instance for
 //! conformance suites, and a [`NativeSink`] runs without a sandbox, for measurements. A
 //! [`StepPlugin`] opens steps in the same sandbox. A failure is
-//! a `PluginError` or an [`EngineError`], with a code for `weir explain <code>`.
+//! a `PluginError` or an [`EngineError`], with a code for `weir explain <code>`. All text of a
+//! plugin passes [`secrets`].
 //!
 //! A plugin cannot end the host. Each call is bounded in time, memory and transferred bytes, and a
 //! trap ends only its instance.
@@ -16,6 +17,7 @@ mod error;
 mod kind;
 pub mod limits;
 mod names;
+pub mod secrets;
 mod version;
 
 mod component;

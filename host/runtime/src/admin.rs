@@ -81,10 +81,19 @@ pub async fn serve(listener: TcpListener, progress: watch::Receiver<Progress>, c
         .route("/metrics", get(metrics))
         .route("/api/v1/status", get(status))
         .route("/api/v1/pipelines/{pipeline}/checkpoint", post(checkpoint))
+        .layer(axum::middleware::map_response(without_passwords))
         .with_state(host);
     if let Err(error) = axum::serve(listener, routes).await {
         tracing::error!(%error, "the admin server stopped; the pipelines keep running");
     }
+}
+
+/// Any message or name in an answer may quote the configuration.
+async fn without_passwords(response: Response) -> Response {
+    let (mut head, body) = response.into_parts();
+    let body = axum::body::to_bytes(body, usize::MAX).await.unwrap_or_default();
+    head.headers.remove(header::CONTENT_LENGTH);
+    Response::from_parts(head, weir_engine::secrets::hide(&String::from_utf8_lossy(&body)).into_owned().into())
 }
 
 async fn status_page(State(host): State<Arc<Host>>, RawQuery(query): RawQuery) -> Response {

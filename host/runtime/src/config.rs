@@ -9,7 +9,8 @@
 //! configs match their schemas, and its granted folders existed at the time of the check.
 //!
 //! Modules in reading order: [`report`] formats errors. `yaml` parses the file into a `node` tree,
-//! and `variables` expands it. `raw` defines the keys. `schema` validates a tree, and `explain`
+//! `variables` expands it, and `passwords` finds its secrets. `raw` defines the keys.
+//! `schema` validates a tree, and `explain`
 //! words the errors with `example` and `spelling`. [`catalog`] describes the plugins. `check`,
 //! `sinks`, `steps` and `state` hold the rules that a schema cannot express. [`verify`] reads the
 //! file of `weir verify`, and [`mod@reference`] generates the documentation.
@@ -19,6 +20,7 @@ mod example;
 mod explain;
 mod node;
 mod own_output;
+mod passwords;
 mod raw;
 mod schema;
 mod sinks;

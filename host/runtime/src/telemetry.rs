@@ -10,6 +10,7 @@ use clap::ValueEnum;
 use indicatif::MultiProgress;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::MakeWriter;
+use weir_engine::secrets::hide;
 
 /// The environment variable with the log filter. `--log` overrides it.
 pub const LOG_VARIABLE: &str = "WEIR_LOG";
@@ -84,7 +85,9 @@ struct BesideProgress {
 
 impl Write for BesideProgress {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let _ = self.display.suspend(|| io::stderr().lock().write_all(bytes));
+        // The subscriber writes each line in one piece.
+        let line = String::from_utf8_lossy(bytes);
+        let _ = self.display.suspend(|| io::stderr().lock().write_all(hide(&line).as_bytes()));
         Ok(bytes.len())
     }
 

@@ -14,6 +14,7 @@ use wasmtime_wasi::cli::{IsTerminal, StdoutStream};
 use wasmtime_wasi::p2::{OutputStream, Pollable, StreamResult};
 
 use crate::limits::{LOG_BYTES_PER_SECOND, LOG_LINES_PER_SECOND, LOG_TAIL_LINES, MAX_LOG_LINE_BYTES};
+use crate::secrets::hide;
 use weir_records::text::{clean, clean_line};
 
 /// How much a plugin is told that it may write at once. Nothing is buffered beyond a line, so the
@@ -123,7 +124,7 @@ impl Log {
 
     /// Adds a note of the host, which appears among the plugin's lines when a call fails.
     pub(crate) fn note(&self, text: &str) {
-        let text = clean_line(text, MAX_LOG_LINE_BYTES);
+        let text = clean_line(&hide(text), MAX_LOG_LINE_BYTES);
         let mut state = self.lock();
         // Rate-limited, because a plugin can trigger any number of notes.
         self.say(&mut state, "host", &text);
@@ -156,7 +157,7 @@ impl Log {
 
     fn end_line(&self, state: &mut State, stream: Stream) {
         let line = std::mem::take(state.line(stream));
-        let mut text = clean(String::from_utf8_lossy(&line.bytes).trim_end_matches('\r'), MAX_LOG_LINE_BYTES);
+        let mut text = clean(hide(&String::from_utf8_lossy(&line.bytes)).trim_end_matches('\r'), MAX_LOG_LINE_BYTES);
         if line.cut {
             text.push_str(" [cut]");
         }

@@ -103,6 +103,11 @@ impl Sockets {
         if let Ok(ip) = name.trim_matches(['[', ']']).parse() {
             return Ok(vec![ip]);
         }
+        // No grant can help with such a name, and a URL may hold a password.
+        if name.contains([':', '/', '@', '=', ' ']) {
+            self.log.note("a host name has a port, a login or other parts of a URL; write only the name");
+            return Err(ErrorCode::InvalidArgument);
+        }
         let name = normal(name);
         if !self.grants.iter().any(|grant| grant.covers_name(&name)) {
             self.deny(format!("{}:PORT", clean_line(&name, MAX_HOST_BYTES)));
@@ -164,6 +169,14 @@ mod tests {
     #[tokio::test]
     async fn a_name_without_a_grant_is_not_looked_up() {
         assert_eq!(sockets(&["127.0.0.0/8:9", "*.localhost:9"]).look_up("localhost").await, Err(ErrorCode::AccessDenied));
+    }
+
+    #[tokio::test]
+    async fn a_url_in_place_of_a_name_is_neither_shown_nor_offered_as_a_grant() {
+        let sockets = sockets(&["localhost:9"]);
+        assert_eq!(sockets.look_up("postgres://me:abc@localhost/shop").await, Err(ErrorCode::InvalidArgument));
+        let log = sockets.log.tail().concat();
+        assert!(log.contains("write only the name") && !log.contains("abc") && sockets.take_asked().denied.is_none(), "{log}");
     }
 
     #[tokio::test]

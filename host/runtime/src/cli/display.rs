@@ -6,6 +6,7 @@ use std::time::Duration;
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use tokio::sync::watch;
 use tokio::time::Instant;
+use weir_engine::secrets::hide;
 use weir_protocol::PipelineId;
 
 use crate::clock;
@@ -84,7 +85,7 @@ impl Line {
             self.per_second = read.saturating_mul(1000) / milliseconds;
             (self.since, self.records) = (now, pipeline.records);
         }
-        self.bar.set_message(message(pipeline, self.per_second));
+        self.bar.set_message(hide(&message(pipeline, self.per_second)).into_owned());
         self.bar.tick();
     }
 }

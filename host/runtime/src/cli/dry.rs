@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use serde_json::{Map, Value, json};
+use weir_engine::secrets::hide;
 use weir_protocol::PipelineId;
 use weir_records::source::SourceError;
 
@@ -26,15 +27,16 @@ pub(super) async fn dry_run(args: RunArgs, output: Output) -> Result<Exit, Failu
         let preview = Preview::of(pipeline, &config.folder).await.inspect_err(|_| exit = Exit::PipelineStopped);
         match preview {
             _ if output.json => {
-                let data = preview.map_or_else(|error| json!({ "code": error.code, "message": error.message }), |preview| preview.json());
+                let data =
+                    preview.map_or_else(|error| json!({ "code": error.code, "message": hide(&error.message) }), |preview| preview.json());
                 pipelines.insert(id.to_string(), data);
             }
-            Ok(preview) => output.data(&preview.text(id)),
+            Ok(preview) => output.records(&preview.text(id)),
             Err(error) => output.tell(&format!("error[{}]: pipeline {id}: {error}", error.code)),
         }
     }
     if output.json {
-        output.data(&json!({ "pipelines": pipelines }).to_string());
+        output.records(&json!({ "pipelines": pipelines }).to_string());
     } else {
         output.tell("dry run: nothing was written");
     }

@@ -4,6 +4,7 @@ use std::io::{self, IsTerminal, Write};
 use std::sync::OnceLock;
 
 use serde_json::json;
+use weir_engine::secrets::hide;
 
 use super::Failure;
 use crate::config::Report;
@@ -21,6 +22,11 @@ pub(super) struct Output {
 impl Output {
     /// Data, to stdout, with a line feed at its end.
     pub(super) fn data(self, text: &str) {
+        self.records(&hide(text));
+    }
+
+    /// Like [`Self::data`], for the user's own records, which are shown as they are.
+    pub(super) fn records(self, text: &str) {
         if let Err(error) = writeln!(io::stdout().lock(), "{text}").and_then(|()| io::stdout().flush()) {
             STDOUT_ERROR.get_or_init(|| error);
         }
@@ -36,7 +42,7 @@ impl Output {
 
     /// Text for people, to stderr.
     pub(super) fn tell(self, text: &str) {
-        let _ = writeln!(io::stderr().lock(), "{text}");
+        let _ = writeln!(io::stderr().lock(), "{}", hide(text));
     }
 
     /// Prints the error and returns its exit code.

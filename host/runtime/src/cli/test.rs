@@ -30,7 +30,7 @@ pub(super) async fn test(args: TestArgs, output: Output) -> Result<Exit, Failure
             if !output.json {
                 let name = if test.name.is_empty() { String::new() } else { format!(" ({})", test.name) };
                 output.data(&format!("{:<6}  {id}: test {number}{name}", if passed { "ok" } else { "FAILED" }));
-                differences.iter().for_each(|one| output.data(&labelled(one.kind, LABEL_WIDTH, one.text.as_deref())));
+                differences.iter().for_each(|one| output.records(&labelled(one.kind, LABEL_WIDTH, one.text.as_deref())));
             }
         }
     }
@@ -39,7 +39,7 @@ pub(super) async fn test(args: TestArgs, output: Output) -> Result<Exit, Failure
         return Err(Failure::Coded { code: code::CONFIG_MISSING_KEY, message, exit: Exit::NotConformant });
     }
     let passed = reports.len() - failed;
-    output.data(&match output.json {
+    output.records(&match output.json {
         true => json!({ "passed": passed, "failed": failed, "tests": reports }).to_string(),
         false => format!("{passed} passed, {failed} failed"),
     });

@@ -20,7 +20,7 @@ use super::report::{ConfigError, Report};
 use super::schema::{Owner, Schema, file_schema};
 use super::steps::{self, StepsReader};
 use super::variables::{Variables, resolve};
-use super::{Config, LeaseConfig, LedgerConfig, MAX_FILE_BYTES, PipelineConfig, SourceConfig, sinks, yaml};
+use super::{Config, LeaseConfig, LedgerConfig, MAX_FILE_BYTES, PipelineConfig, SourceConfig, passwords, sinks, yaml};
 use crate::error::code;
 
 /// A parsed file, with the errors found so far.
@@ -57,8 +57,9 @@ impl Draft {
         let mut errors = Vec::new();
         let Some(mut root) = yaml::parse(&text, &mut errors) else { return Err(Report::new(file, &text, errors)) };
         resolve(&mut root, variables, &folder, &mut Vec::new(), &mut errors);
+        passwords::register(&root);
         match Schema::new(schema) {
-            Ok(schema) => errors.extend(schema.check(Owner::File, &text, &root, &[])),
+            Ok(schema) => errors.extend(schema.check(Owner::File, &text, &mut root, &[])),
             Err(error) => errors.push(ConfigError {
                 code: code::INTERNAL,
                 message: format!("the schema of the configuration is broken: {error}"),

@@ -6,6 +6,8 @@ use std::ops::Range;
 use serde::Serialize;
 use serde_json::{Map, Number, Value as Json};
 
+use super::passwords;
+
 /// A span of the file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Place {
@@ -55,6 +57,16 @@ pub(crate) struct Replaced {
 }
 
 impl Text {
+    /// The number or boolean that a text from variables spells.
+    pub(crate) fn as_scalar(&self) -> Option<Value> {
+        match self.text.trim().to_ascii_lowercase().as_str() {
+            _ if self.origin != Origin::Variables => None,
+            "true" => Some(Value::Bool(true)),
+            "false" => Some(Value::Bool(false)),
+            number => number.replace('_', "").parse().ok().map(Value::Number),
+        }
+    }
+
     /// The bytes that came from variables.
     pub(crate) fn variables(&self) -> impl Iterator<Item = Range<usize>> {
         self.replaced.iter().filter(|replaced| replaced.written.starts_with("${")).map(|replaced| replaced.value.clone())
@@ -192,13 +204,17 @@ impl Node {
         }
     }
 
-    /// The value for an error message, shortened and with its variables unexpanded.
+    /// The value for an error message, shortened, without passwords and with its variables unexpanded.
     pub(crate) fn shown(&self, file: &str) -> String {
         const MAX_SHOWN_CHARS: usize = 60;
         if matches!(self.value, Value::Map(_) | Value::List(_) | Value::Null) {
             return self.kind().to_owned();
         }
-        let written = file.get(self.place.offset..self.place.offset.saturating_add(self.place.length)).unwrap_or_default();
+        // The key before the value says whether it is a password.
+        let Place { offset, length, .. } = self.place;
+        let start = file.get(..offset).and_then(|before| before.rfind('\n')).unwrap_or_default();
+        let line = passwords::masked(file.get(start..offset.saturating_add(length)).unwrap_or_default());
+        let written = line.get(offset - start..).unwrap_or_default();
         let first_line = written.lines().next().unwrap_or_default();
         let mut shown: String = first_line.chars().take(MAX_SHOWN_CHARS).collect();
         if shown.len() < written.trim_end().len() {
@@ -224,6 +240,15 @@ pub(crate) fn descend<'a>(root: &'a Node, segments: &[Segment]) -> Option<(&'a N
         };
     }
     Some(at)
+}
+
+/// Follows a path, to change its value.
+pub(crate) fn descend_mut<'a>(root: &'a mut Node, segments: &[Segment]) -> Option<&'a mut Node> {
+    segments.iter().try_fold(root, |node, segment| match (&mut node.value, segment) {
+        (Value::Map(entries), Segment::Key(key)) => entries.iter_mut().find(|entry| entry.key == *key).map(|entry| &mut entry.node),
+        (Value::List(items), Segment::Item(index)) => items.get_mut(*index),
+        _ => None,
+    })
 }
 
 /// A path for people: `pipelines.orders.sinks.doris.config.fe[0]`.

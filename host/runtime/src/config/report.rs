@@ -8,6 +8,8 @@ use serde::Serialize;
 use weir_protocol::Code;
 
 use super::node::Place;
+use super::passwords::masked;
+use crate::error::code;
 
 /// One error in a configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -37,7 +39,11 @@ impl Report {
     pub(crate) fn new(file: &Path, text: &str, mut errors: Vec<ConfigError>) -> Self {
         errors.sort_by(|a, b| (a.place, &a.path, a.code.text, &a.message).cmp(&(b.place, &b.path, b.code.text, &b.message)));
         errors.dedup();
-        Self { file: file.to_owned(), text: without_passwords(text), errors }
+        // Without a space after its colon, `password:text` is one key.
+        for error in errors.iter_mut().filter(|error| error.code == code::CONFIG_UNKNOWN_KEY) {
+            (error.message, error.path) = (masked(&error.message), masked(&error.path));
+        }
+        Self { file: file.to_owned(), text: masked(text), errors }
     }
 
     /// The errors, in file order.
@@ -88,26 +94,6 @@ impl Report {
         let errors = if count == 1 { "1 error" } else { &format!("{count} errors") };
         format!("{errors}. Nothing was opened. `weir explain CODE` says more about an error.")
     }
-}
-
-/// Masks the password of every URL byte for byte, so that offsets stay valid.
-fn without_passwords(text: &str) -> String {
-    let mut covered = String::with_capacity(text.len());
-    let mut pieces = text.split("://");
-    covered.push_str(pieces.next().unwrap_or_default());
-    for url in pieces {
-        let authority = url.split(|letter: char| letter.is_whitespace() || matches!(letter, '/' | '"' | '\'')).next().unwrap_or_default();
-        let password = authority.rsplit_once('@').and_then(|(user, _)| user.split_once(':'));
-        covered.push_str("://");
-        match password {
-            Some((user, password)) => {
-                let rest = url.get(user.len() + 1 + password.len()..).unwrap_or_default();
-                covered.extend([user, ":", &"*".repeat(password.len()), rest]);
-            }
-            None => covered.push_str(url),
-        }
-    }
-    covered
 }
 
 /// An error beside its file, as miette wants it.

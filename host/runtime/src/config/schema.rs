@@ -1,11 +1,12 @@
 //! Validates a tree against the file's JSON Schema or a plugin's.
 
-use jsonschema::Validator;
+use jsonschema::error::{TypeKind, ValidationErrorKind as Kind};
 use jsonschema::paths::LocationSegment;
+use jsonschema::{JsonType, ValidationError, Validator};
 use serde_json::Value as Json;
 
 use super::explain::{Explained, explain};
-use super::node::{Node, Place, Segment, Value, descend, path_text};
+use super::node::{Node, Place, Segment, Text, Value, descend, descend_mut, path_text};
 use super::raw;
 use super::report::ConfigError;
 use crate::error::code;
@@ -43,8 +44,12 @@ impl<'a> Schema<'a> {
         self.validator.iter_errors(&empty.to_json()).flat_map(|error| explain(self.schema, &error, &empty, "")).collect()
     }
 
-    /// Validates the node at the path `at` below `root`, the root of the file.
-    pub(crate) fn check(&self, owner: Owner<'_>, file: &str, root: &Node, at: &[Segment]) -> Vec<ConfigError> {
+    /// Validates the node at the path `at` below `root`, the root of the file. A variable's text first
+    /// becomes a number or a boolean, where the schema takes that and no string.
+    pub(crate) fn check(&self, owner: Owner<'_>, file: &str, root: &mut Node, at: &[Segment]) -> Vec<ConfigError> {
+        if let Some(node) = descend_mut(root, at).filter(|node| node.holds_variables()) {
+            self.validator.iter_errors(&node.to_json()).for_each(|error| convert_variables(node, &error));
+        }
         let Some((node, _)) = descend(root, at) else { return Vec::new() };
         let json = node.to_json();
         let mut found = Vec::new();
@@ -54,6 +59,28 @@ impl<'a> Schema<'a> {
             }
         }
         found
+    }
+}
+
+/// Converts the variables that an error refuses for being text.
+fn convert_variables(root: &mut Node, error: &ValidationError<'_>) {
+    if let Kind::AnyOf { context } | Kind::OneOfNotValid { context } = error.kind() {
+        return context.iter().flatten().for_each(|error| convert_variables(root, error));
+    }
+    let Some(node) = descend_mut(root, &segments(error.instance_path())) else { return };
+    let Some(value) = node.text().and_then(Text::as_scalar) else { return };
+    let converted = Node { place: node.place, value };
+    let json = converted.to_json();
+    let fits = |kind| if json.is_boolean() { kind == JsonType::Boolean } else { matches!(kind, JsonType::Integer | JsonType::Number) };
+    let is_wanted = match error.kind() {
+        Kind::Type { kind: TypeKind::Single(kind) } => fits(*kind),
+        Kind::Type { kind: TypeKind::Multiple(kinds) } => kinds.iter().any(fits),
+        Kind::Enum { options } => options.as_array().is_some_and(|options| options.contains(&json)),
+        Kind::Constant { expected_value } => *expected_value.as_ref() == json,
+        _ => false,
+    };
+    if is_wanted {
+        *node = converted;
     }
 }
 

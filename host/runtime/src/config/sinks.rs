@@ -13,10 +13,9 @@ use weir_sources::values::{Share, Size, Time};
 use super::catalog::{Catalog, PluginFacts, Unusable};
 use super::check::{Draft, keys, under};
 use super::node::{Node, Segment};
-use super::raw;
 use super::schema::{Owner, Schema};
 use super::spelling::{list, nearest};
-use super::{DEAD_LETTER_SINK, SinkConfig};
+use super::{DEAD_LETTER_SINK, SinkConfig, passwords, raw};
 use crate::error::code;
 
 /// Smallest `limits.memory`, in bytes: below it not even an empty plugin starts.
@@ -114,6 +113,15 @@ pub(super) fn read_config(draft: &mut Draft, at: &[Segment], plugin: &str, schem
     if !draft.node(at).is_none_or(Node::is_map) {
         return None; // reported by the file's own schema
     }
+    for entry in draft.node(at).map(Node::entries).unwrap_or_default() {
+        let is_secret = schema.pointer(&format!("/properties/{}/writeOnly", entry.key)).is_some_and(|mark| *mark == true);
+        if is_secret
+            && !passwords::is_secret_name(&entry.key)
+            && let Some(text) = entry.node.text()
+        {
+            passwords::add(&text.text);
+        }
+    }
     let schema = match Schema::new(schema) {
         Ok(schema) => schema,
         Err(error) => {
@@ -122,17 +130,17 @@ pub(super) fn read_config(draft: &mut Draft, at: &[Segment], plugin: &str, schem
             return draft.refuse(&at_plugin, code::CONFIG_PLUGIN_BROKEN, message, "report it to the plugin's author");
         }
     };
-    let Some(json) = draft.node(at).map(Node::to_json) else {
+    if draft.node(at).is_none() {
         let reasons: Vec<_> = schema.check_empty().into_iter().map(|explained| explained.message).collect();
         if reasons.is_empty() {
             return Some("{}".to_owned());
         }
         let message = format!("plugin {plugin} needs a `config`: {}", reasons.join(", "));
         return draft.refuse(at, code::CONFIG_PLUGIN_REFUSES, message, "add `config`; `weir plugins inspect` prints the schema");
-    };
-    let found = schema.check(Owner::Plugin(plugin), &draft.text, &draft.root, at);
+    }
+    let found = schema.check(Owner::Plugin(plugin), &draft.text, &mut draft.root, at);
     draft.errors.extend(found);
-    draft.clean(at).then(|| json.to_string())
+    draft.node(at).filter(|_| draft.clean(at)).map(|node| node.to_json().to_string())
 }
 
 pub(super) fn read_limits(draft: &mut Draft, at: &[Segment]) -> Option<Limits> {

@@ -1,11 +1,12 @@
-//! `${NAME}` and `${file:PATH}` in strings. A string that holds one stays a string whatever the
-//! variable's value looks like, and its value is never shown.
+//! `${NAME}` and `${file:PATH}` in strings. The result is a string, unless the schema takes only a number
+//! or a boolean there. A variable's value is never shown.
 
 mod secret;
 
 use std::path::{Path, PathBuf};
 
 use super::node::{Node, Origin, Replaced, Segment, Value, path_text};
+use super::passwords::is_secret_name;
 use super::report::ConfigError;
 use super::spelling::nearest;
 use crate::error::code;
@@ -102,6 +103,11 @@ impl Problem {
                 },
             ),
             Self::Secret { file, why } => (code::CONFIG_SECRET_FILE, format!("{} {why}", file.display()), why.help().to_owned()),
+            Self::Malformed { .. } if matches!(path.last(), Some(Segment::Key(key)) if is_secret_name(key)) => (
+                code::CONFIG_BAD_VARIABLE,
+                "a `${` in this password begins no variable".to_owned(),
+                "write `${NAME}` or `${file:PATH}`; there are no defaults. Write `$${` for a literal `${`".to_owned(),
+            ),
             Self::Malformed { written } if written.contains(FILE_PREFIX) => (
                 code::CONFIG_BAD_VARIABLE,
                 format!("`{written}` does not name a file"),

@@ -1,4 +1,4 @@
-# A string with a variable stays a string, and works where a string is allowed.
+# A string with a variable works where a string is allowed.
 ledger: sqlite://${NAME}.db
 pipelines:
   orders:
