@@ -134,6 +134,11 @@ pub struct Settings {
     /// The `host:port` under which the master FE is registered, if it is another than the one it
     /// listens at: then no follower reaches it.
     pub master: Option<String>,
+    /// The cluster's time zone: an offset, `UTC` or `Asia/Shanghai`.
+    pub time_zone: String,
+    /// Within one load, the first row of a key wins instead of the last. Doris promises an order there
+    /// only with a sequence column.
+    pub reorders_loads: bool,
 }
 
 impl Default for Settings {
@@ -154,6 +159,8 @@ impl Default for Settings {
             fe_early_window_ms: 50,
             redirect: RedirectTarget::default(),
             master: None,
+            time_zone: "UTC".to_owned(),
+            reorders_loads: false,
         }
     }
 }

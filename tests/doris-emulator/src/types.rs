@@ -76,14 +76,14 @@ impl TableSpec {
     /// The same table with one more column, which does not take NULL.
     #[must_use]
     pub fn column(mut self, name: impl Into<String>, kind: ColumnType) -> Self {
-        self.columns.push(Column { name: name.into(), kind, nullable: false });
+        self.columns.push(Column { name: name.into(), kind, nullable: false, length: None });
         self
     }
 
     /// The same table with one more column, which takes NULL.
     #[must_use]
     pub fn nullable(mut self, name: impl Into<String>, kind: ColumnType) -> Self {
-        self.columns.push(Column { name: name.into(), kind, nullable: true });
+        self.columns.push(Column { name: name.into(), kind, nullable: true, length: None });
         self
     }
 
@@ -117,6 +117,9 @@ pub struct Column {
     /// `NOT NULL` column.
     #[serde(default)]
     pub nullable: bool,
+    /// The most bytes of a text, as in `VARCHAR(10)`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub length: Option<usize>,
 }
 
 /// The types whose values the emulator checks.
@@ -132,7 +135,7 @@ pub enum ColumnType {
     /// Any text.
     #[default]
     String,
-    /// `YYYY-MM-DD HH:MM:SS`, also with `T`, a fraction, or without the time.
+    /// `YYYY-MM-DD HH:MM:SS`, also with `T`, a fraction and a zone, or without the time.
     Datetime,
 }
 

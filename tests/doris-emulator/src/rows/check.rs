@@ -5,9 +5,12 @@ use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
-use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, Visitor};
+use chrono::FixedOffset;
+use serde::Deserializer as _;
+use serde::de::{IgnoredAny, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
+use super::cast::{Cast, cast};
 use super::csv;
 use crate::types::{Column, ColumnType, CsvShape, Partition, RowFormat, TableSpec};
 
@@ -16,9 +19,21 @@ use crate::types::{Column, ColumnType, CsvShape, Partition, RowFormat, TableSpec
 pub(crate) struct Checker {
     spec: Arc<TableSpec>,
     format: RowFormat,
-    strict: bool,
-    /// For CSV: the column that each field goes to; `None` for a name that the table does not have.
+    rules: Rules,
+    /// The column that each field goes to; `None` for a name that the table does not have.
     fields: Vec<Option<usize>>,
+}
+
+/// The headers of a load that decide about its values.
+#[derive(Debug, Clone)]
+pub(crate) struct Rules {
+    /// Whether a value that does not convert, or is too long, filters its row. Otherwise it becomes NULL
+    /// in a nullable column, or is cut.
+    pub(crate) strict: bool,
+    /// The zone that times with a zone are moved to.
+    pub(crate) zone: FixedOffset,
+    /// The header `columns`. For JSON, it names the only keys that are read.
+    pub(crate) columns: Vec<String>,
 }
 
 /// The outcome for a valid row.
@@ -39,21 +54,17 @@ pub(crate) struct MissingColumn {
 }
 
 impl Checker {
-    /// For one load. In `strict` mode what does not convert is filtered in nullable columns too;
-    /// otherwise it becomes NULL.
-    pub(crate) fn new(spec: Arc<TableSpec>, format: RowFormat, strict: bool) -> Result<Self, MissingColumn> {
-        let fields = match &format {
-            RowFormat::Csv(shape) => csv_fields(&spec, shape)?,
-            RowFormat::Json => Vec::new(),
-        };
-        Ok(Self { spec, format, strict, fields })
+    /// For one load.
+    pub(crate) fn new(spec: Arc<TableSpec>, format: RowFormat, rules: Rules) -> Result<Self, MissingColumn> {
+        let fields = named_columns(&spec, &rules.columns)?;
+        Ok(Self { spec, format, rules, fields })
     }
 
     /// What becomes of the row; the error is why it is filtered, in the words of an error log.
     pub(crate) fn check<'a>(&self, row: &'a [u8]) -> Result<Fits<'a>, String> {
         match &self.format {
             RowFormat::Csv(shape) => self.check_csv(row, shape),
-            RowFormat::Json => Ok(if self.check_json(row)? { Fits::Kept(row.into()) } else { Fits::Unselected }),
+            RowFormat::Json => self.check_json(row),
         }
     }
 
@@ -61,56 +72,92 @@ impl Checker {
         if std::str::from_utf8(row).is_err() {
             return Err("only support csv data in utf8 codec".to_owned());
         }
-        let fields = csv::fields(row, shape);
-        let expected = if self.spec.columns.is_empty() { shape.columns.len() } else { self.fields.len() };
-        if expected > 0 {
-            check_field_count(fields.len(), expected)?;
+        let mut fields = csv::fields(row, shape);
+        if !self.fields.is_empty() {
+            check_field_count(fields.len(), self.fields.len())?;
         }
         let mut selected = true;
-        for (value, column) in fields.iter().zip(&self.fields) {
+        for (field, column) in fields.iter_mut().zip(&self.fields) {
             if let Some(column) = column.and_then(|at| self.spec.columns.get(at)) {
-                let value = value.as_deref().map_or(Value::Null, |bytes| Value::Text(String::from_utf8_lossy(bytes)));
-                selected &= self.check_value(column, &value)?;
+                let value = field.as_deref().map_or(Value::Null, |bytes| Value::Text(String::from_utf8_lossy(bytes)));
+                selected &= self.is_selected(column, &value);
+                if let Some(stored) = self.convert(column, &value)? {
+                    *field = stored.map(String::into_bytes);
+                }
             }
         }
         Ok(if selected { Fits::Kept(csv::shown(&fields).into()) } else { Fits::Unselected })
     }
 
-    /// Whether the row's partition takes loads.
-    fn check_json(&self, row: &[u8]) -> Result<bool, String> {
+    /// Doris reads the first object of a line and ignores the rest. Of equal keys, the first counts (BE
+    /// `new_json_reader.cpp`). The row is shown as sent, unless other values are stored.
+    fn check_json<'a>(&self, row: &'a [u8]) -> Result<Fits<'a>, String> {
         let failed = |error: serde_json::Error| format!("Parse json data for JsonDoc failed. error info: {error}");
-        let mut input = serde_json::Deserializer::from_slice(row);
-        if self.spec.columns.is_empty() {
-            // The shape alone: one object, well formed to its end.
-            AnyObject.deserialize(&mut input).map_err(failed)?;
-            return input.end().map(|()| true).map_err(failed);
+        // Tests send very many rows into tables without columns, where only the syntax matters.
+        if self.fields.is_empty() && row.starts_with(b"{") && serde_json::from_slice::<IgnoredAny>(row).is_ok() {
+            return Ok(Fits::Kept(row.into()));
         }
-        let (values, known) = Object { columns: &self.spec.columns }.deserialize(&mut input).map_err(failed)?;
-        input.end().map_err(failed)?;
-        if !known {
+        let mut input = serde_json::Deserializer::from_slice(row);
+        let members = input.deserialize_map(Members).map_err(failed)?;
+        let (mut is_changed, mut selected) = (input.end().is_err(), true);
+        let mut stored: Vec<(&str, Cow<'_, str>)> = Vec::with_capacity(members.len());
+        for (name, written) in &members {
+            let is_read = self.rules.columns.is_empty() || self.rules.columns.contains(name);
+            // The header spells the keys, and finds their columns as SQL does.
+            let is_its = |column: &&Column| column.name == *name || !self.rules.columns.is_empty() && is_same(name, &column.name);
+            let column = self.spec.columns.iter().find(is_its);
+            let name = column.map_or(name, |column| &column.name);
+            if !is_read || stored.iter().any(|(earlier, _)| earlier == name) {
+                is_changed = true;
+                continue;
+            }
+            let mut text = Cow::Borrowed(written.get());
+            if let Some(column) = column {
+                let value = value_of(written);
+                selected &= self.is_selected(column, &value);
+                if let Some(other) = self.convert(column, &value)? {
+                    (text, is_changed) = (as_json(other, column.kind).into(), true);
+                }
+            }
+            stored.push((name, text));
+        }
+        let has = |column: &Column| stored.iter().any(|(name, _)| column.name == *name);
+        if !self.spec.columns.is_empty() && !self.spec.columns.iter().any(has) {
             return Err("All fields is null, this is a invalid row.".to_owned());
         }
-        let mut pairs = self.spec.columns.iter().zip(&values);
-        pairs.try_fold(true, |selected, (column, value)| Ok(self.check_value(column, value)? && selected))
+        if let Some(column) = self.spec.columns.iter().find(|column| !column.nullable && !has(column)) {
+            return Err(null_reason(&column.name));
+        }
+        let members = stored.iter().map(|(name, text)| format!("{}:{text}", serde_json::Value::from(*name)));
+        let shown = if is_changed { format!("{{{}}}", members.collect::<Vec<_>>().join(",")).into_bytes().into() } else { row.into() };
+        Ok(if selected { Fits::Kept(shown) } else { Fits::Unselected })
     }
 
     /// Whether the value's partition takes loads, where the table is partitioned by this column.
-    fn check_value(&self, column: &Column, value: &Value<'_>) -> Result<bool, String> {
-        let text = match value {
-            Value::Null => {
-                return if column.nullable { Ok(true) } else { Err(null_reason(&column.name)) };
-            }
-            Value::Text(text) => text,
-            Value::Other(raw) => *raw,
-        };
-        let is_immutable = |partition: &Partition| partition.column == column.name && partition.value == text;
-        let selected = !self.spec.immutable.as_ref().is_some_and(is_immutable);
-        match (converts(text, column.kind), column.nullable) {
-            (true, _) => Ok(selected),
-            (false, true) if !self.strict => Ok(true),
-            (false, true) => Err(format!("column({}) value is incorrect while strict mode is true, src value is {value}", column.name)),
-            (false, false) => Err(format!("{}, src value is {value}", null_reason(&column.name))),
+    fn is_selected(&self, column: &Column, value: &Value<'_>) -> bool {
+        let is_immutable = |partition: &Partition| partition.column == column.name && Some(partition.value.as_str()) == value.text();
+        !self.spec.immutable.as_ref().is_some_and(is_immutable)
+    }
+
+    /// The stored value, if it differs from the one that was sent. The inner `None` is NULL.
+    fn convert(&self, column: &Column, value: &Value<'_>) -> Result<Option<Option<String>>, String> {
+        let (name, strict) = (&column.name, self.rules.strict);
+        let Some(text) = value.text() else { return if column.nullable { Ok(None) } else { Err(null_reason(name)) } };
+        match cast(text, matches!(value, Value::Text(_)), column, self.rules.zone) {
+            Cast::Same => Ok(None),
+            Cast::Cut(_) if strict => Err(format!("column_name[{name}], the length of input is too long than schema")),
+            Cast::Changed(stored) | Cast::Cut(stored) => Ok(Some(Some(stored))),
+            Cast::Invalid if !column.nullable => Err(format!("{}, src value is {text}", null_reason(name))),
+            Cast::Invalid if strict => Err(format!("column({name}) value is incorrect while strict mode is true, src value is {text}")),
+            Cast::Invalid => Ok(Some(None)),
         }
+    }
+}
+
+fn as_json(stored: Option<String>, kind: ColumnType) -> String {
+    match stored {
+        Some(number) if !matches!(kind, ColumnType::String | ColumnType::Datetime) => number,
+        other => serde_json::Value::from(other).to_string(),
     }
 }
 
@@ -130,16 +177,16 @@ fn check_field_count(found: usize, expected: usize) -> Result<(), String> {
     ))
 }
 
-fn csv_fields(spec: &TableSpec, shape: &CsvShape) -> Result<Vec<Option<usize>>, MissingColumn> {
-    if shape.columns.is_empty() {
+fn named_columns(spec: &TableSpec, names: &[String]) -> Result<Vec<Option<usize>>, MissingColumn> {
+    if names.is_empty() {
         return Ok((0..spec.columns.len()).map(Some).collect());
     }
-    let missing = spec.columns.iter().find(|column| !column.nullable && !shape.columns.iter().any(|name| is_same(name, &column.name)));
+    let missing = spec.columns.iter().find(|column| !column.nullable && !names.iter().any(|name| is_same(name, &column.name)));
     if let Some(column) = missing {
         return Err(MissingColumn { column: column.name.clone() });
     }
     let position = |name: &String| spec.columns.iter().position(|column| is_same(name, &column.name));
-    Ok(shape.columns.iter().map(position).collect())
+    Ok(names.iter().map(position).collect())
 }
 
 /// Names in the `columns` header are SQL, which does not look at their case.
@@ -156,87 +203,28 @@ enum Value<'a> {
     Other(&'a str),
 }
 
-impl fmt::Display for Value<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl Value<'_> {
+    fn text(&self) -> Option<&str> {
         match self {
-            Self::Null => f.write_str("null"),
-            Self::Text(text) => f.write_str(text),
-            Self::Other(raw) => f.write_str(raw),
+            Self::Null => None,
+            Self::Text(text) => Some(text),
+            Self::Other(raw) => Some(raw),
         }
     }
 }
 
-fn converts(text: &str, kind: ColumnType) -> bool {
-    match kind {
-        ColumnType::String => true,
-        ColumnType::Int => text.trim().parse::<i32>().is_ok(),
-        ColumnType::Bigint => text.trim().parse::<i64>().is_ok(),
-        ColumnType::Double => text.trim().parse::<f64>().is_ok(),
-        ColumnType::Datetime => is_datetime(text.trim().as_bytes()),
-    }
-}
+/// Reads all members of a JSON object in order, also those with equal names.
+struct Members;
 
-/// `YYYY-MM-DD`, then optionally a blank or `T`, `HH:MM:SS`, a fraction and `Z`. Doris also takes
-/// other zones (its regression test `test_tz_streamload`).
-fn is_datetime(text: &[u8]) -> bool {
-    let text = text.strip_suffix(b"Z").unwrap_or(text);
-    let number = |from: usize, to: usize| -> Option<u32> {
-        let digits = text.get(from..to).filter(|digits| digits.iter().all(u8::is_ascii_digit))?;
-        std::str::from_utf8(digits).ok()?.parse().ok()
-    };
-    let in_range = |from, to, range: std::ops::RangeInclusive<u32>| number(from, to).is_some_and(|it| range.contains(&it));
-    let at = |index: usize, one_of: &[u8]| text.get(index).is_some_and(|byte| one_of.contains(byte));
-    let days = match (number(0, 4), number(5, 7)) {
-        (Some(year), Some(2)) if year % 4 == 0 && (year % 100 != 0 || year % 400 == 0) => 29,
-        (_, Some(2)) => 28,
-        (_, Some(4 | 6 | 9 | 11)) => 30,
-        _ => 31,
-    };
-    let date = in_range(0, 4, 0..=9999) && at(4, b"-") && in_range(5, 7, 1..=12) && at(7, b"-") && in_range(8, 10, 1..=days);
-    let time = || {
-        at(10, b" T") && in_range(11, 13, 0..=23) && at(13, b":") && in_range(14, 16, 0..=59) && at(16, b":") && in_range(17, 19, 0..=59)
-    };
-    let fraction = || at(19, b".") && text.get(20..).is_some_and(|it| !it.is_empty() && it.iter().all(u8::is_ascii_digit));
-    date && (text.len() == 10 || time() && (text.len() == 19 || fraction()))
-}
-
-/// The values of a JSON object's columns, by position in the table, and whether it names any; the
-/// last of equal names wins.
-struct Object<'a> {
-    columns: &'a [Column],
-}
-
-impl<'de> DeserializeSeed<'de> for Object<'_> {
-    type Value = (Vec<Value<'de>>, bool);
-
-    fn deserialize<D: Deserializer<'de>>(self, input: D) -> Result<Self::Value, D::Error> {
-        input.deserialize_map(self)
-    }
-}
-
-impl<'de> Visitor<'de> for Object<'_> {
-    type Value = (Vec<Value<'de>>, bool);
+impl<'de> Visitor<'de> for Members {
+    type Value = Vec<(String, &'de RawValue)>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a JSON object")
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-        let mut values: Vec<Value<'de>> = self.columns.iter().map(|_| Value::Null).collect();
-        let mut known = false;
-        while let Some(name) = map.next_key::<Cow<'de, str>>()? {
-            let position = self.columns.iter().position(|column| column.name == name);
-            match position.and_then(|at| values.get_mut(at)) {
-                Some(value) => {
-                    *value = value_of(map.next_value()?);
-                    known = true;
-                }
-                None => {
-                    map.next_value::<IgnoredAny>()?;
-                }
-            }
-        }
-        Ok((values, known))
+        std::iter::from_fn(|| map.next_entry().transpose()).collect()
     }
 }
 
@@ -248,30 +236,6 @@ fn value_of(raw: &RawValue) -> Value<'_> {
             Err(_) => Value::Other(text),
         },
         other => Value::Other(other),
-    }
-}
-
-/// An object of which only the syntax matters.
-struct AnyObject;
-
-impl<'de> DeserializeSeed<'de> for AnyObject {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, input: D) -> Result<(), D::Error> {
-        input.deserialize_map(self)
-    }
-}
-
-impl<'de> Visitor<'de> for AnyObject {
-    type Value = ();
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a JSON object")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
-        while map.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {}
-        Ok(())
     }
 }
 
@@ -291,15 +255,9 @@ pub(crate) fn key(row: &[u8], spec: &TableSpec, format: &RowFormat) -> Key {
             spec.keys.iter().map(value).collect()
         }
         RowFormat::Json => {
-            let column = |key: &String| Column { name: key.clone(), kind: ColumnType::String, nullable: true };
-            let columns: Vec<Column> = spec.keys.iter().map(column).collect();
-            let mut input = serde_json::Deserializer::from_slice(row);
-            let (values, _) = Object { columns: &columns }.deserialize(&mut input).unwrap_or_default();
-            let bytes = |value: Value<'_>| match value {
-                Value::Null => None,
-                other => Some(other.to_string().into_bytes()),
-            };
-            values.into_iter().map(bytes).collect()
+            let members = serde_json::Deserializer::from_slice(row).deserialize_map(Members).unwrap_or_default();
+            let value = |key| value_of(members.iter().find(|(name, _)| name == key)?.1).text().map(Vec::from);
+            spec.keys.iter().map(value).collect()
         }
     }
 }

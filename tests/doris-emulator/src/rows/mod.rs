@@ -1,5 +1,6 @@
 //! Splits a body into rows, checks them against the table, stores them and reads them back.
 
+mod cast;
 mod check;
 mod csv;
 mod load;
@@ -7,7 +8,8 @@ mod split;
 mod store;
 mod view;
 
-pub(crate) use check::Checker;
+pub(crate) use cast::offset;
+pub(crate) use check::{Checker, Rules};
 pub(crate) use load::{LoadError, Loader, RowCounts};
 pub(crate) use split::Layout;
 pub(crate) use store::RowStore;

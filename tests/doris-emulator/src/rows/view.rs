@@ -31,6 +31,8 @@ pub(crate) struct View {
     pub(crate) spec: Arc<TableSpec>,
     pub(crate) loads: Vec<Load>,
     pub(crate) rows_as: RowsAs,
+    /// Whether the first row of a key wins within a load.
+    pub(crate) reorders_loads: bool,
 }
 
 impl View {
@@ -61,7 +63,10 @@ impl View {
     fn winners(&self) -> io::Result<HashMap<Key, Place>> {
         let mut winners = HashMap::new();
         self.walk(&mut |load, at, row| {
-            winners.insert(key(row, &self.spec, &load.format), (load.transaction, at));
+            let winner = winners.entry(key(row, &self.spec, &load.format)).or_insert((load.transaction, at));
+            if !self.reorders_loads || winner.0 != load.transaction {
+                *winner = (load.transaction, at);
+            }
             Ok(())
         })?;
         Ok(winners)

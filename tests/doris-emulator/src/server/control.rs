@@ -181,7 +181,7 @@ fn rows(state: &Arc<State>, head: &Head, db: &str, table: &str) -> Outcome {
     };
     let visible = state.decide(|manager, at| manager.visible(db, table, at));
     let (spec, loads) = visible.ok_or_else(|| no_table(db, table))?;
-    let view = View { store: state.store.clone(), spec, loads, rows_as };
+    let view = View { store: state.store.clone(), spec, loads, rows_as, reorders_loads: state.settings().reorders_loads };
     let (sender, body) = streamed();
     tokio::task::spawn_blocking(move || {
         let mut piece = Vec::with_capacity(PIECE_BYTES + 1024);

@@ -199,7 +199,7 @@ impl Load<'_> {
     }
 
     fn loader(&self, error_log: &str) -> Result<Loader, Failure> {
-        let checker = Checker::new(self.spec.clone(), self.request.format.clone(), self.request.strict);
+        let checker = Checker::new(self.spec.clone(), self.request.format.clone(), self.request.rules.clone());
         let checker =
             checker.map_err(|missing| Failure::Fail(format!("[ANALYSIS_ERROR]TStatus: errCode = 2, detailMessage = {missing}")))?;
         let zero_tolerance = self.request.max_filter_ratio <= 0.0;

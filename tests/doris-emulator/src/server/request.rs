@@ -10,11 +10,11 @@ use super::auth::Credentials;
 use super::listen::Head;
 use super::tap::Framing;
 use crate::options::{Dialect, Settings};
-use crate::rows::Layout;
+use crate::rows::{Layout, Rules, offset};
 use crate::types::{CsvShape, RowFormat};
 
 /// Headers that Doris knows and the emulator does not, unless they say `false`.
-const NOT_EMULATED: [&str; 18] = [
+const NOT_EMULATED: [&str; 17] = [
     "where",
     "jsonpaths",
     "json_root",
@@ -24,7 +24,6 @@ const NOT_EMULATED: [&str; 18] = [
     "partial_update_new_key_behavior",
     "delete",
     "function_column.sequence_col",
-    "hidden_columns",
     "compress_type",
     "partitions",
     "temporary_partitions",
@@ -45,7 +44,7 @@ pub(crate) struct LoadRequest {
     pub(crate) credentials: Credentials,
     pub(crate) format: RowFormat,
     pub(crate) layout: Layout,
-    pub(crate) strict: bool,
+    pub(crate) rules: Rules,
     pub(crate) max_filter_ratio: f64,
     pub(crate) timeout_s: Option<u64>,
 }
@@ -80,7 +79,7 @@ impl LoadRequest {
             credentials,
             format,
             layout,
-            strict: flag(head, "strict_mode")?.unwrap_or(false),
+            rules: read_rules(head, settings)?,
             max_filter_ratio: number(head, "max_filter_ratio")?.unwrap_or(0.0),
             timeout_s: number(head, "timeout")?,
         })
@@ -150,6 +149,20 @@ fn check_framing(framing: Framing, layout: &Layout, settings: &Settings) -> Resu
     Ok(())
 }
 
+fn read_rules(head: &Head, settings: &Settings) -> Result<Rules, String> {
+    let columns = read_columns(head)?;
+    // Doris ignores `hidden_columns` when `columns` names a field.
+    let has_hidden = columns.is_empty() && head.header("hidden_columns").is_some();
+    if has_hidden || columns.iter().any(|name| name.starts_with("__DORIS_")) {
+        return Err(not_emulated("hidden columns"));
+    }
+    // Before apache/doris#56365, a load did not use the cluster's zone.
+    let default = if matches!(settings.dialect, Dialect::V4_1 | Dialect::Cloud) { &settings.time_zone } else { "Asia/Shanghai" };
+    let zone = head.header("timezone").unwrap_or(default);
+    let zone = offset(zone).ok_or_else(|| not_emulated(&format!("the time zone {zone}")))?;
+    Ok(Rules { strict: flag(head, "strict_mode")?.unwrap_or(false), zone, columns })
+}
+
 fn read_format(head: &Head, settings: &Settings) -> Result<(RowFormat, Layout), String> {
     let format = head.header("format").unwrap_or("CSV").to_ascii_uppercase();
     match format.as_str() {
@@ -183,9 +196,6 @@ fn read_csv(head: &Head, settings: &Settings) -> Result<(RowFormat, Layout), Str
 }
 
 fn read_json(head: &Head, settings: &Settings) -> Result<(RowFormat, Layout), String> {
-    if !read_columns(head)?.is_empty() {
-        return Err(not_emulated("the header columns with JSON"));
-    }
     let by_line = flag(head, "read_json_by_line")?;
     let strip = flag(head, "strip_outer_array")?;
     let layout = match (by_line, strip) {

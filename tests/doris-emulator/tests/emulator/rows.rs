@@ -206,3 +206,36 @@ fn strictness_decides_about_bad_values_in_nullable_columns() {
     let strict = load(doris.be(), "typed", "strict", &["column_separator: ,", "strict_mode: true"], body);
     assert_eq!((strict["Status"].as_str(), counts(&strict)), (Some("Fail"), [1, 0, 1]));
 }
+
+#[test]
+fn values_are_stored_as_doris_casts_them() {
+    let doris = Doris::start();
+    let mut table = TableSpec::any("shop", "t").column("n", ColumnType::Int).nullable("at", ColumnType::Datetime);
+    table = table.nullable("text", ColumnType::String);
+    table.columns[2].length = Some(3);
+    doris.client.create_table(&table).unwrap();
+    let (json, strict) = ("format: json", "strict_mode: true");
+    let zoned = r#"{"n":1,"at":"2024-01-01T00:30:00.5+01:00"}"#;
+    for (headers, sent, stored) in [
+        (&[json, strict][..], r#"{"n":1}{"n":2} and more"#, r#"{"n":1}"#),
+        (&[json, strict], r#"{"n":1,"n":"x"}"#, r#"{"n":1}"#),
+        (&[json, strict], r#"{"n":2.9}"#, r#"{"n":2}"#),
+        (&[json, strict], r#"{"n":true}"#, r#"{"n":1}"#),
+        (&[json], r#"{"n":1,"at":"soon","text":"abüc"}"#, r#"{"n":1,"at":null,"text":"ab"}"#),
+        (&[json, strict], zoned, r#"{"n":1,"at":"2023-12-31 23:30:00.5"}"#),
+        (&[json, "timezone: +02:00"], zoned, r#"{"n":1,"at":"2024-01-01 01:30:00.5"}"#),
+        (&[json, "columns: N", "hidden_columns: __DORIS_DELETE_SIGN__"], r#"{"n":2,"N":1,"text":"a"}"#, r#"{"n":1}"#),
+        (&[], "-2.9\tsoon\tabcd", "-2,\\N,abc"),
+    ] {
+        assert_eq!(loaded(&doris, "t", headers, sent), [stored], "{sent}");
+    }
+    for (label, sent) in [("long", r#"{"n":1,"text":"abcd"}"#), ("word", r#"{"n":"true"}"#), ("large", r#"{"n":2147483648.5}"#)] {
+        assert_eq!(counts(&load(doris.be(), "t", label, &[json, strict], sent)), [1, 0, 1], "{sent}");
+    }
+    for (settings, stored) in
+        [(json!({ "time_zone": "-05:00" }), "2023-12-31 19:00:00"), (json!({ "dialect": "4.0" }), "2024-01-01 08:00:00")]
+    {
+        doris.client.change_settings(&settings).unwrap();
+        assert_eq!(loaded(&doris, "t", &[], "1\t2024-01-01T00:00:00Z\ta"), [format!("1,{stored},a")]);
+    }
+}

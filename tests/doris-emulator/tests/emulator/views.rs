@@ -44,6 +44,8 @@ fn a_unique_table_shows_the_last_row_of_each_key() {
     commit("b", &["format: json"], "{\"v\": \"new\", \"id\": 1}\n");
     assert_eq!(doris.client.rows("shop", "latest").unwrap(), ["2,new", "{\"v\": \"new\", \"id\": 1}"]);
     assert_eq!(doris.client.table_counts("shop", "latest").unwrap().rows, 4);
+    doris.client.change_settings(&serde_json::json!({ "reorders_loads": true })).unwrap();
+    assert_eq!(doris.client.rows("shop", "latest").unwrap(), ["2,old", "{\"v\": \"new\", \"id\": 1}"]);
 }
 
 #[test]

@@ -1,0 +1,81 @@
+//! What Doris stores for a value. Loads never use its strict casts, not even in strict mode, which only
+//! filters the rows in which a cast gives NULL (FE `NereidsLoadScanProvider.java`).
+
+use chrono::{FixedOffset, NaiveDate, NaiveDateTime, NaiveTime};
+
+use crate::types::{Column, ColumnType};
+
+/// The outcome of a cast.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Cast {
+    /// The value is stored as it was sent.
+    Same,
+    /// This other value is stored.
+    Changed(String),
+    /// The text is longer than its column, and this part fits.
+    Cut(String),
+    /// The cast gives NULL.
+    Invalid,
+}
+
+/// `is_quoted` is false for the numbers and booleans of JSON. A time with a zone is moved to `zone`.
+pub(super) fn cast(text: &str, is_quoted: bool, column: &Column, zone: FixedOffset) -> Cast {
+    let plain = text.trim();
+    let cast = match (column.kind, plain) {
+        (ColumnType::String, _) => return cut(text, column.length),
+        (ColumnType::Datetime, _) => datetime(plain, zone),
+        (_, "true" | "false") if !is_quoted => Some(Cast::Changed(u8::from(plain == "true").to_string())),
+        (ColumnType::Int, _) => integer::<i32>(plain),
+        (ColumnType::Bigint, _) => integer::<i64>(plain),
+        (ColumnType::Double, _) => plain.parse::<f64>().ok().map(|_| Cast::Same),
+    };
+    cast.unwrap_or(Cast::Invalid)
+}
+
+fn cut(text: &str, length: Option<usize>) -> Cast {
+    match length.filter(|length| text.len() > *length) {
+        Some(length) => Cast::Cut(text[..text.floor_char_boundary(length)].to_owned()),
+        None => Cast::Same,
+    }
+}
+
+/// Drops a fraction, without rounding.
+fn integer<T: std::str::FromStr + ToString>(text: &str) -> Option<Cast> {
+    match text.split_once('.') {
+        None => text.parse::<T>().ok().map(|_| Cast::Same),
+        Some((whole, fraction)) if is_digits(fraction) => Some(Cast::Changed(whole.parse::<T>().ok()?.to_string())),
+        Some(_) => None,
+    }
+}
+
+fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// `YYYY-MM-DD`, then optionally a blank or `T`, `HH:MM:SS`, a fraction and a zone (Doris's regression
+/// test `test_tz_streamload`).
+fn datetime(text: &str, zone: FixedOffset) -> Option<Cast> {
+    let (date, rest) = text.split_at_checked("YYYY-MM-DD".len())?;
+    let date: NaiveDate = date.parse().ok()?;
+    if rest.is_empty() {
+        return Some(Cast::Same);
+    }
+    let (time, rest) = rest.strip_prefix([' ', 'T'])?.split_at_checked("HH:MM:SS".len())?;
+    let time = NaiveTime::parse_from_str(time, "%H:%M:%S").ok()?;
+    let (fraction, given) = rest.split_at(rest.find(|mark: char| mark != '.' && !mark.is_ascii_digit()).unwrap_or(rest.len()));
+    if !fraction.is_empty() && !fraction.strip_prefix('.').is_some_and(is_digits) {
+        return None;
+    }
+    let given = if given.is_empty() { zone } else { offset(given.trim_start())? };
+    let moved: NaiveDateTime = date.and_time(time) - given + zone;
+    Some(if given == zone { Cast::Same } else { Cast::Changed(format!("{moved}{fraction}")) })
+}
+
+/// The emulator knows offsets, and only the names that Doris has as defaults.
+pub(crate) fn offset(zone: &str) -> Option<FixedOffset> {
+    match zone {
+        "Z" | "UTC" | "Etc/UTC" => FixedOffset::east_opt(0),
+        "Asia/Shanghai" => FixedOffset::east_opt(8 * 3_600),
+        other => other.parse().ok(),
+    }
+}
