@@ -88,8 +88,14 @@ pub(crate) struct Raw {
     /// or authentication.
     #[serde(default)]
     load_headers: BTreeMap<String, String>,
-    /// Doris's strict mode. A value that cannot be converted to its column's type fails the
-    /// transaction instead of becoming NULL.
+    /// What to do with a JSON key that no column takes: `warn` names it in the log once, `reject` rejects
+    /// the record, and `ignore` drops the value silently. An unknown CSV column stops the pipeline, except
+    /// with `ignore`. With `warn`, so does a key that differs from a column only in case.
+    #[serde(default)]
+    #[schemars(extend("default" = "warn"))]
+    unknown_fields: UnknownFields,
+    /// Doris's strict mode. A value that cannot be converted to its column's type, or is too long, fails
+    /// the transaction instead of becoming NULL or being cut. Doris still loads 2.9 into an INT as 2.
     #[serde(default = "yes")]
     strict: bool,
     /// The fraction of a transaction's rows that Doris may drop because they do not fit the table.
@@ -149,6 +155,16 @@ pub(crate) struct Raw {
     labels_kept: u32,
 }
 
+/// What becomes of a field that no column takes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum UnknownFields {
+    #[default]
+    Warn,
+    Reject,
+    Ignore,
+}
+
 fn yes() -> bool {
     true
 }
@@ -191,6 +207,7 @@ pub(crate) struct Config {
     pub(crate) authorization: String,
     pub(crate) columns: Option<String>,
     pub(crate) load_headers: Vec<(String, String)>,
+    pub(crate) unknown_fields: UnknownFields,
     pub(crate) strict: bool,
     pub(crate) max_filter_ratio: f64,
     pub(crate) load_timeout_s: u32,
@@ -233,6 +250,8 @@ pub(crate) enum ConfigError {
     HeaderValue(String),
     #[error("key `max_filter_ratio`: {0} is not between 0 and 1")]
     Ratio(f64),
+    #[error("key `unknown_fields`: with `jsonpaths` or `json_root`, the sink cannot tell which keys are unknown; remove `reject`")]
+    RejectWithPaths,
 }
 
 impl Config {
@@ -265,7 +284,7 @@ impl Config {
         if let Some(columns) = &raw.columns {
             check_value("columns", columns)?;
         }
-        Ok(Self {
+        let config = Self {
             fe: endpoints("fe", &raw.fe)?,
             be: endpoints("be", &raw.be)?,
             addresses: addresses(&raw.addresses)?,
@@ -274,6 +293,7 @@ impl Config {
             database: raw.database,
             table: raw.table,
             columns: raw.columns,
+            unknown_fields: raw.unknown_fields,
             strict: raw.strict,
             max_filter_ratio: raw.max_filter_ratio,
             load_timeout_s: raw.load_timeout.unwrap_or_else(|| default_load_timeout(raw.prepared_lifetime)),
@@ -283,7 +303,8 @@ impl Config {
             prepared_lifetime_s: raw.prepared_lifetime,
             labels_kept_s: raw.labels_kept,
             cluster: raw.cluster,
-        })
+        };
+        if config.unknown_fields == UnknownFields::Reject && config.maps_json() { Err(ConfigError::RejectWithPaths) } else { Ok(config) }
     }
 
     /// The rows that Doris may leave out.
@@ -293,7 +314,30 @@ impl Config {
 
     /// Whether `load_headers` has this header, in any case.
     pub(crate) fn gives_header(&self, name: &str) -> bool {
-        self.load_headers.iter().any(|(given, _)| given.eq_ignore_ascii_case(name))
+        self.header(name).is_some()
+    }
+
+    /// The value of a header in `load_headers`.
+    pub(crate) fn header(&self, name: &str) -> Option<&str> {
+        self.load_headers.iter().find(|(given, _)| given.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim())
+    }
+
+    /// Whether a header has this value, in any case.
+    pub(crate) fn has_header(&self, name: &str, value: &str) -> bool {
+        self.header(name).is_some_and(|given| given.eq_ignore_ascii_case(value))
+    }
+
+    /// Whether Doris finds JSON values by paths, instead of by their keys.
+    pub(crate) fn maps_json(&self) -> bool {
+        self.gives_header("jsonpaths") || self.gives_header("json_root")
+    }
+
+    /// Whether loads are partial updates of the columns that the header `columns` names.
+    pub(crate) fn updates_fixed_columns(&self) -> bool {
+        match self.header("unique_key_update_mode") {
+            Some(mode) => mode.eq_ignore_ascii_case("UPDATE_FIXED_COLUMNS"),
+            None => self.has_header("partial_columns", "true"),
+        }
     }
 
     /// The table's identity for the host:
@@ -388,6 +432,7 @@ mod tests {
         for (key, property) in schema["properties"].as_object().unwrap() {
             assert!(property["description"].as_str().is_some_and(|text| !text.is_empty()), "{key} is not documented");
             let value = match property["type"].as_str().unwrap() {
+                _ if key == "unknown_fields" => property["default"].clone(),
                 "array" => json!(["http://a:1"]),
                 "object" if key == "addresses" => json!({ "a:1": "http://a:1" }),
                 "object" => json!({}),
@@ -508,6 +553,10 @@ mod tests {
     fn what_a_schema_cannot_say_is_checked() {
         assert!(matches!(with("fe", json!([])), Err(ConfigError::NoFrontEnd)));
         assert!(matches!(with("fe", json!(["http://u:p@fe:8030"])), Err(ConfigError::Address { key: "fe", .. })));
+        for url in ["http://u:se/cret@fe:8030", "http://u:12/cret@fe", "http://u:se#cret@fe", "u:secret@fe"] {
+            let error = with("be", json!([url])).err().unwrap().to_string();
+            assert!(!error.contains("u:") && !error.contains("cret"), "{error}");
+        }
         assert!(matches!(with("addresses", json!({ "be": "be:8040" })), Err(ConfigError::Address { .. })));
         assert!(matches!(with("user", json!("a:b")), Err(ConfigError::Colon)));
         assert!(matches!(with("table", json!("")), Err(ConfigError::Empty("table"))));

@@ -10,6 +10,8 @@
 
 use weir_sdk::formats::csv;
 
+use crate::shape::every;
+
 /// NULL, as Doris reads it.
 const NULL: &[u8] = b"\\N";
 
@@ -137,11 +139,6 @@ fn push_plain(out: &mut Vec<u8>, row: &[u8]) -> bool {
     }
     out.extend(rest.iter().map(|byte| if *byte == b',' { VALUE_END } else { *byte }));
     !rest.iter().any(|byte| matches!(*byte, b'"' | b'\n' | VALUE_END | ROW_END))
-}
-
-/// Repeats a byte eight times.
-const fn every(byte: u8) -> u64 {
-    u64::from_le_bytes([byte; 8])
 }
 
 /// Sets the highest bit of each byte in `word` that equals `byte`.

@@ -38,6 +38,10 @@ pub(crate) enum EndpointError {
 /// Reads a base URL of the config, for example `http://fe1:8030`.
 pub(crate) fn parse(text: &str) -> Result<Endpoint, EndpointError> {
     let (plain, credentials) = strip_user_info(text).ok_or_else(|| EndpointError::NotAUrl(hide(text)))?;
+    // A password with `/`, `?` or `#` would pass as a port and a path.
+    if plain.contains('@') {
+        return Err(EndpointError::Credentials(hide(text)));
+    }
     let (endpoint, path, query) = split(&plain)?;
     if credentials {
         return Err(EndpointError::Credentials(endpoint.authority));

@@ -9,7 +9,7 @@ use weir_sdk::{Error, Format, Input};
 
 use crate::config::{Config, check_value};
 use crate::csv::{self, Fields};
-use crate::probe::Column;
+use crate::table::{Column, Table};
 
 /// The encoding of a record in the body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,11 +81,46 @@ pub(crate) fn load_headers(config: &Config, format: RowFormat, input: &Input) ->
             }
         }
     }
-    if let Some(columns) = columns(config, format, input)? {
-        headers.push(("columns".into(), columns));
-    }
+    let columns = columns(config, format, input)?;
+    refuse_ignored_headers(config, columns.as_deref())?;
+    headers.extend(columns.map(|columns| ("columns".into(), columns)));
     headers.extend(config.load_headers.iter().cloned());
     Ok(headers)
+}
+
+/// Refuses headers that Doris would ignore silently, and so store wrong rows (FE
+/// `NereidsStreamLoadPlanner.java`, `NereidsLoadScanProvider.java`).
+fn refuse_ignored_headers(config: &Config, columns: Option<&str>) -> Result<(), Error> {
+    if config.updates_fixed_columns() && columns.is_none() {
+        return Err(refused(
+            "a partial update needs the key `columns`; without it, Doris erases every column that a record lacks. List the key columns and \
+             the columns to update. If JSON records differ in their keys, use `unique_key_update_mode: UPDATE_FLEXIBLE_COLUMNS` instead",
+        ));
+    }
+    let lower = columns.unwrap_or_default().to_ascii_lowercase();
+    let hidden = field_names(config.header("hidden_columns").unwrap_or_default());
+    match hidden.iter().find(|name| !field_names(&lower).is_empty() && !lower.contains(&name.to_ascii_lowercase())) {
+        Some(name) => Err(refused(format!(
+            "Doris ignores `hidden_columns` when `columns` or a CSV header names the fields. Add {name} to those names"
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// The plain names in a list such as `a, b, c = f(a, b)`. They are the fields that Doris reads.
+pub(crate) fn field_names(list: &str) -> Vec<&str> {
+    let (mut depth, mut quote) = (0, None);
+    let entries = list.split(|mark| {
+        match (quote, mark) {
+            (Some(open), _) => quote = quote.filter(|_| open != mark),
+            (None, '\'' | '"' | '`') => quote = Some(mark),
+            (None, '(') => depth += 1,
+            (None, ')') => depth -= 1,
+            (None, _) => {}
+        }
+        mark == ',' && depth == 0 && quote.is_none()
+    });
+    entries.map(|entry| entry.trim().trim_matches('`')).filter(|entry| !entry.is_empty() && !entry.contains('=')).collect()
 }
 
 /// Drops trailing unnamed columns, which spreadsheets often leave.
@@ -96,7 +131,7 @@ pub(crate) fn named(columns: &[String]) -> &[String] {
 
 /// Derives the CSV field layout from the sink's `columns` if that is a list of names, else from the
 /// header, else from the table's column order.
-pub(crate) fn fields(header: &[String], config: &Config, table: &[Column]) -> Fields {
+pub(crate) fn fields(header: &[String], config: &Config, table: &Table) -> Fields {
     let mapped = config.columns.as_deref().map(|columns| columns.split(',').map(|name| name.trim().trim_matches('`')).collect::<Vec<_>>());
     let names = match &mapped {
         Some(names) if names.iter().any(|name| name.contains(['=', '(', ')'])) => return Fields::default(),
@@ -104,9 +139,9 @@ pub(crate) fn fields(header: &[String], config: &Config, table: &[Column]) -> Fi
         None => named(header).iter().map(String::as_str).collect(),
     };
     let unnamed = if mapped.is_some() { 0 } else { header.len() - named(header).len() };
-    let by_name = |name: &&str| table.iter().any(|column| column.name.eq_ignore_ascii_case(name) && column.is_no_text);
+    let by_name = |name: &&str| table.column(name).is_some_and(Column::is_no_text);
     let empty_is_null =
-        if names.is_empty() { table.iter().map(|column| column.is_no_text).collect() } else { names.iter().map(by_name).collect() };
+        if names.is_empty() { table.columns.iter().map(Column::is_no_text).collect() } else { names.iter().map(by_name).collect() };
     Fields { unnamed, empty_is_null }
 }
 

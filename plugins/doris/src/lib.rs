@@ -4,7 +4,8 @@
 //! Modules in reading order: `sink` is the lifecycle of an instance, `load` writes a transaction,
 //! `settle` commits and aborts it, and `probe` runs the checks before a run. They reach Doris
 //! through `client`, which handles servers, redirects and retries. `reply`, `verdict` and
-//! `prepared` interpret responses; `headers`, `rows` and `csv` build requests.
+//! `prepared` interpret responses; `headers`, `rows` and `csv` build requests. `writer` keeps the
+//! `table` up to date, and `objects` checks each JSON record against it, with `shape` as its fast path.
 
 mod client;
 mod config;
@@ -13,15 +14,19 @@ mod endpoint;
 mod error;
 mod headers;
 mod load;
+mod objects;
 mod prepared;
 mod probe;
 mod reply;
 mod rows;
 mod settle;
+mod shape;
 mod sink;
+mod table;
 #[cfg(test)]
 mod testing;
 mod verdict;
+mod writer;
 
 use weir_sdk::error::refused;
 use weir_sdk::http::WasiHttp;

@@ -22,6 +22,15 @@ const OLD_LOAD_LIMIT: u64 = 10_000_000_000;
 /// Lines of a list of bad rows that go into a message.
 const ERROR_LOG_LINES: usize = 3;
 
+/// A batch of fewer bytes is small. A topic with gaps in its offsets gives one for each record.
+const SMALL_BYTES: usize = 4 * 1024;
+/// After this many small batches in a row, further ones are collected, because each write is an HTTP chunk.
+const SMALL_IN_A_ROW: u32 = 4;
+/// Collected batches are sent when they have this size.
+const COLLECTED_BYTES: usize = 256 * 1024;
+/// They are also sent with a batch that comes this long after the last write, so a slow load does not look idle.
+const COLLECTED_MS: u64 = 100;
+
 /// A load under way.
 pub(crate) struct Load<U> {
     pub(crate) label: String,
@@ -29,6 +38,10 @@ pub(crate) struct Load<U> {
     upload: U,
     rows: u64,
     bytes: u64,
+    small_in_a_row: u32,
+    collected: Vec<u8>,
+    /// The deadline of the call that wrote last. Deadlines keep their distance from the clock.
+    written: Deadline,
 }
 
 impl<T: Transport> Client<T> {
@@ -61,7 +74,8 @@ impl<T: Transport> Client<T> {
         for _ in 0..2 {
             let upload = self.transport.upload(&request, self.load_limits()).map_err(|error| self.seen(error, label, deadline))?;
             if upload.accepted(deadline.work_until_ms()) {
-                return Ok(Load { label: label.to_owned(), server: request.server, upload, rows: 0, bytes: 0 });
+                let (label, server) = (label.to_owned(), request.server);
+                return Ok(Load { label, server, upload, rows: 0, bytes: 0, small_in_a_row: 0, collected: Vec::new(), written: deadline });
             }
             let response = upload.early_response(deadline.work_until_ms()).map_err(|error| self.seen(error, label, deadline))?;
             if !matches!(response.status, 307 | 308) {
@@ -77,7 +91,7 @@ impl<T: Transport> Client<T> {
         if error.nothing_sent() { Refusal::Unseen(error) } else { Refusal::Seen(self.unclear(label, &error.to_string(), true, deadline)) }
     }
 
-    /// Writes rows, and detects an early response. An error ends the load.
+    /// Writes rows, or collects them for a larger write. An error ends the load.
     pub(crate) fn write_rows(
         &mut self,
         mut load: Load<T::Upload>,
@@ -85,12 +99,30 @@ impl<T: Transport> Client<T> {
         rows: u32,
         deadline: Deadline,
     ) -> Result<Load<T::Upload>, Error> {
+        load.rows += u64::from(rows);
+        load.small_in_a_row = if bytes.len() < SMALL_BYTES { load.small_in_a_row.saturating_add(1) } else { 0 };
+        if load.small_in_a_row <= SMALL_IN_A_ROW {
+            load = self.write_collected(load, deadline)?;
+            return self.write(load, bytes, deadline);
+        }
+        load.collected.extend_from_slice(bytes);
+        let is_due = load.collected.len() >= COLLECTED_BYTES || deadline.work_until_ms() >= load.written.work_until_ms() + COLLECTED_MS;
+        if is_due { self.write_collected(load, deadline) } else { Ok(load) }
+    }
+
+    fn write_collected(&mut self, mut load: Load<T::Upload>, deadline: Deadline) -> Result<Load<T::Upload>, Error> {
+        let collected = std::mem::take(&mut load.collected);
+        if collected.is_empty() { Ok(load) } else { self.write(load, &collected, deadline) }
+    }
+
+    /// Sends bytes, and detects an early response.
+    fn write(&mut self, mut load: Load<T::Upload>, bytes: &[u8], deadline: Deadline) -> Result<Load<T::Upload>, Error> {
         if load.upload.ended() {
             return Err(self.early_end(load, deadline));
         }
         match load.upload.write(bytes, deadline.work_until_ms()) {
             Written::All => {
-                load.rows += u64::from(rows);
+                load.written = deadline;
                 load.bytes += bytes.len() as u64;
                 Ok(load)
             }
@@ -103,7 +135,7 @@ impl<T: Transport> Client<T> {
 
     /// Ends the body and checks the load's result.
     pub(crate) fn finish_load(&mut self, load: Load<T::Upload>, deadline: Deadline) -> Result<Prepared, Error> {
-        let Load { label, upload, rows, bytes, server } = load;
+        let Load { label, upload, rows, bytes, server, .. } = self.write_collected(load, deadline)?;
         let response = match upload.finish(deadline.work_until_ms()) {
             Ok(response) => response,
             Err(error) => return Err(self.unclear(&label, &broke_off(&error, bytes), false, deadline)),

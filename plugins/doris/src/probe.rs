@@ -1,6 +1,5 @@
 //! Checks that the target would accept this sink's loads, without writing anything.
 
-use serde_json::Value;
 use weir_sdk::error::refused;
 use weir_sdk::http::Transport;
 use weir_sdk::{Error, ErrorKind, Input};
@@ -9,6 +8,7 @@ use crate::client::{Client, Deadline};
 use crate::endpoint::encode;
 use crate::headers::{RowFormat, abort_headers, named};
 use crate::reply::Reply;
+use crate::table::Table;
 use crate::verdict::{AbortAnswer, abort_answer, is_success, refusal};
 
 /// The host never creates this label, because its labels end in generation, epoch, lane and
@@ -26,19 +26,16 @@ impl<T: Transport> Client<T> {
         load_headers: &[(String, String)],
         deadline: Deadline,
     ) -> Result<(), Error> {
-        let reply = self.schema(deadline)?;
-        match columns(&reply) {
-            Some(columns) if !self.maps_columns() && !input.columns.is_empty() => {
-                compare(format, named(&input.columns), &columns, &self.config.table)?
-            }
-            Some(_) => {}
-            None if lacks_select(&reply) => {
-                weir_sdk::info!(
-                    "the user may not read the table {} (SELECT), so the sink cannot compare its columns with the input",
-                    self.config.table
-                );
-            }
-            None => return Err(refusal(&reply).while_doing("Doris does not show the table's schema")),
+        let table = table_of(&self.schema(deadline)?)?;
+        table.check(format, named(&input.columns), &self.config)?;
+        if table.columns.is_empty() {
+            let table = &self.config.table;
+            weir_sdk::info!("the user may not read the table {table} (SELECT), so the sink cannot compare its columns with the input");
+        }
+        if self.config.strict && self.config.updates_fixed_columns() && !self.config.gives_header("partial_update_new_key_behavior") {
+            weir_sdk::warn!(
+                "in a strict partial update, older versions of Doris refuse each row with a new key; `strict: false` lets them insert such rows"
+            );
         }
         let path = format!("/api/{}/{}/_stream_load", encode(&self.config.database), encode(&self.config.table));
         let mut headers = self.identity();
@@ -49,19 +46,9 @@ impl<T: Transport> Client<T> {
         self.states_are_told(deadline)
     }
 
-    /// Fetches the table's columns to check the input's names before a load. Doris accepts unknown
-    /// names and fills the columns with NULL. Returns no columns if configured headers map the
-    /// names, or if the schema is unavailable; the load then gives a better error.
-    pub(crate) fn known_columns(&mut self, deadline: Deadline) -> Vec<Column> {
-        if self.config.gives_header("hidden_columns") || self.config.gives_header("jsonpaths") {
-            return Vec::new();
-        }
-        self.get_any(&self.schema_path(), deadline).ok().and_then(|reply| columns(&reply)).unwrap_or_default()
-    }
-
-    /// Whether the config says which field goes to which column.
-    fn maps_columns(&self) -> bool {
-        self.config.columns.is_some() || self.config.gives_header("hidden_columns") || self.config.gives_header("jsonpaths")
+    /// The table's schema, from any front end.
+    pub(crate) fn table(&mut self, deadline: Deadline) -> Result<Table, Error> {
+        table_of(&self.get_any(&self.schema_path(), deadline)?)
     }
 
     fn schema_path(&self) -> String {
@@ -128,6 +115,10 @@ impl<T: Transport> Client<T> {
     }
 }
 
+fn table_of(reply: &Reply) -> Result<Table, Error> {
+    Table::of(reply).ok_or_else(|| refusal(reply).while_doing("Doris does not show the table's schema"))
+}
+
 /// Where a cluster keeps its tables.
 pub(crate) enum Storage {
     /// On the back ends.
@@ -144,81 +135,4 @@ pub(crate) fn decoupled() -> Error {
         "this Doris runs in compute-storage decoupled mode, where it reports a prepared load as aborted without aborting it, so loads left by a crash could not be \
          cleaned up. Use a cluster whose back ends store the tables",
     )
-}
-
-/// A column in a `_schema` reply.
-pub(crate) struct Column {
-    pub(crate) name: String,
-    /// The column has a non-text type, such as a number or a time.
-    pub(crate) is_no_text: bool,
-    /// Versions before 2025 do not report this.
-    takes_null: Option<bool>,
-}
-
-/// A table's columns in a `_schema` reply.
-fn columns(reply: &Reply) -> Option<Vec<Column>> {
-    let Reply::Entity { code: 0, data, .. } = reply else { return None };
-    let text = |column: &Value, key: &str| column.get(key).and_then(Value::as_str).map(str::to_owned);
-    let is_text = |kind: &str| ["CHAR", "VARCHAR", "STRING", "TEXT"].iter().any(|text| kind.to_ascii_uppercase().starts_with(text));
-    let column = |column: &Value| {
-        Some(Column {
-            name: text(column, "name")?,
-            is_no_text: text(column, "type").is_some_and(|kind| !is_text(&kind)),
-            takes_null: text(column, "is_nullable").map(|word| !word.eq_ignore_ascii_case("no")),
-        })
-    };
-    Some(data.get("properties")?.as_array()?.iter().filter_map(column).collect())
-}
-
-/// A user who may load a table and not read it does not see its schema.
-fn lacks_select(reply: &Reply) -> bool {
-    let words = reply.words().to_ascii_lowercase();
-    words.contains("access denied; you need") && words.contains("select")
-}
-
-/// Compares the input's names with the table's columns. CSV names become SQL, so they are
-/// case-insensitive. JSON keys are case-sensitive, and Doris silently drops unknown keys (BE
-/// `new_json_reader.cpp`).
-pub(crate) fn compare(format: RowFormat, given: &[String], known: &[Column], table: &str) -> Result<(), Error> {
-    let is_same = |column: &Column, name: &str| if format.is_csv() { column.name.eq_ignore_ascii_case(name) } else { column.name == name };
-    let has = known.iter().map(|column| column.name.as_str()).collect::<Vec<_>>().join(", ");
-    let missing: Vec<&String> = given.iter().filter(|name| !known.iter().any(|column| is_same(column, name))).collect();
-    let is_filled = |column: &Column| given.iter().any(|name| is_same(column, name));
-    let like = |name: &str| known.iter().find(|column| column.name.eq_ignore_ascii_case(name) && !is_filled(column));
-    let of_another_case = missing.iter().find_map(|name| Some((*name, like(name)?)));
-    if let Some((name, column)) = of_another_case {
-        return Err(refused(format!(
-            "the key `{name}` differs from the column `{}` of the table {table} in case, and Doris would drop its values: rename one of them, or map it with \
-             `load_headers: {{ jsonpaths }}` and `columns`",
-            column.name
-        )));
-    }
-    let names = missing.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(", ");
-    match (missing.is_empty(), format.is_csv()) {
-        (true, _) => {}
-        (false, true) => {
-            let other_separator = missing.iter().any(|name| name.contains([';', '\t', '|']));
-            let hint = if other_separator {
-                ". If the fields are not separated by commas, set `separator` at the source"
-            } else if given.len() == 1 {
-                ". If that is a title above the header, remove it"
-            } else {
-                ""
-            };
-            return Err(refused(format!(
-                "the table {table} has no column {names}; it has {has}{hint}. Rename the columns in the CSV's header, or name them with `columns` at the source; for a file \
-                 without a header, write `header: false` there, too"
-            )));
-        }
-        (false, false) => {
-            weir_sdk::warn!("the table {table} has no column {names}, and Doris drops the values of these keys; it has {has}")
-        }
-    }
-    for column in known.iter().filter(|column| column.takes_null == Some(false) && !is_filled(column)) {
-        weir_sdk::info!(
-            "nothing in the input fills the column {} of the table {table}, which is NOT NULL: loads fail unless it has a default",
-            column.name
-        );
-    }
-    Ok(())
 }

@@ -1,6 +1,6 @@
 //! Encodes records for a load's body, either one row per line or as [`csv`] encodes them.
 //!
-//! A batch framed by line feeds can usually be sent unchanged, without checking each record. A
+//! A batch framed by line feeds can usually be sent unchanged, without a copy. A
 //! blank line may pass this way. It is detected at the end, because Doris skips it and the row
 //! counts differ.
 
@@ -19,6 +19,28 @@ pub(crate) struct Rows<'a> {
     /// Rows in `bytes`: the batch's records less the rejections.
     pub(crate) count: u32,
     pub(crate) rejections: Vec<Rejection>,
+}
+
+impl Rows<'_> {
+    /// Takes lines out again. Their numbers rise, and do not count the records that are rejected already.
+    pub(crate) fn reject_lines(&mut self, lines: Vec<(usize, String)>) -> Result<(), Error> {
+        if lines.is_empty() {
+            return Ok(());
+        }
+        let earlier: Vec<u32> = self.rejections.iter().map(|rejection| rejection.index).collect();
+        let mut indexes = (0..self.count + earlier.len() as u32).filter(|index| earlier.binary_search(index).is_err());
+        let (mut kept, mut rejected) = (Vec::with_capacity(self.bytes.len()), lines.into_iter().peekable());
+        for (number, line) in self.bytes.split_inclusive(|byte| *byte == b'\n').enumerate() {
+            let index = indexes.next().ok_or_else(|| broken("a batch has more lines than records"))?;
+            match rejected.next_if(|(bad, _)| *bad == number) {
+                Some((_, reason)) => self.rejections.push(Rejection { index, reason }),
+                None => kept.extend_from_slice(line),
+            }
+        }
+        self.count -= (self.rejections.len() - earlier.len()) as u32;
+        self.bytes = kept.into();
+        Ok(())
+    }
 }
 
 /// Reasons for rejecting a record.

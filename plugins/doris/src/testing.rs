@@ -31,6 +31,7 @@ struct Inner {
     steps: RefCell<VecDeque<Step>>,
     seen: RefCell<Vec<Request>>,
     body: RefCell<Vec<u8>>,
+    writes: Cell<u32>,
     finished: Cell<u32>,
     cut_off: Cell<u32>,
     now_ms: Cell<u64>,
@@ -75,6 +76,11 @@ impl Script {
     /// Bytes of all bodies so far.
     pub(crate) fn body(&self) -> String {
         String::from_utf8(self.0.body.borrow().clone()).expect("bodies are text")
+    }
+
+    /// Calls that wrote to a body.
+    pub(crate) fn writes(&self) -> u32 {
+        self.0.writes.get()
     }
 
     /// Bodies that were ended, and bodies that were cut off.
@@ -154,6 +160,7 @@ impl Upload for ScriptUpload {
 
     fn write(&mut self, bytes: &[u8], until_ms: u64) -> Written {
         self.written += bytes.len();
+        self.target.0.writes.update(|writes| writes + 1);
         self.target.0.body.borrow_mut().extend_from_slice(bytes);
         if self.written > self.script().stalls_after {
             self.target.0.now_ms.set(until_ms);

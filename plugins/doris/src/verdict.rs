@@ -241,6 +241,13 @@ const PERSON: &[&str] = &[
     "label format error",
     "invalid timeout",
     "merge type",
+    // Mistakes with unique-key tables (FE `NereidsStreamLoadPlanner.java`, BE `stream_load.cpp`).
+    "sequence column",
+    "load by merge or delete",
+    "delete on clause",
+    "partial update",
+    "is not sum aggregatetype",
+    "unknown or incorrect time zone",
     "e-1101",
     "e-217",
     "syntax error",

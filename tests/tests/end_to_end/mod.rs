@@ -12,6 +12,7 @@ mod clocks;
 mod dead_letters;
 mod delivery;
 mod delivery_letters;
+mod doris_warnings;
 mod first_minute;
 mod fixture;
 mod frozen_with_locks;

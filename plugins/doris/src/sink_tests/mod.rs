@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a failed unwrap is a failed test")]
 
+mod keys;
 mod probe;
 mod settle;
 mod write;
@@ -123,7 +124,7 @@ fn storage_that_is_a_service_of_its_own_is_refused_as_soon_as_somebody_tells() {
     let (mut sink, _) = instance(&setup(Role::Writer, Format::Json, ""), script.clone()).unwrap();
     script.then([decoupled()]);
     assert_eq!(sink.begin(transaction()).unwrap_err().kind, ErrorKind::Refused);
-    script.then([integrated(), to_be(), load(&success(0)), to_be(), load(&success(0))]);
+    script.then([integrated(), table_without_columns(), to_be(), load(&success(0)), to_be(), load(&success(0))]);
     for _ in 0..2 {
         sink.begin(transaction()).unwrap();
         sink.precommit(LABEL).unwrap();

@@ -49,6 +49,39 @@ fn one_load_streams_the_epoch_and_its_handle_commits() {
 }
 
 #[test]
+fn many_tiny_batches_go_out_in_order_and_in_large_writes() {
+    let mut records: Vec<String> = (0..30_000).map(|id| format!(r#"{{"id":{id}}}"#)).collect();
+    records.insert(25_000, format!(r#"{{"id":"{}"}}"#, "x".repeat(5_000)));
+    let (mut sink, script) = begun("", vec![load(&success(30_003))]);
+    for record in &records {
+        sink.invoke(LABEL, &lines(&[record])).unwrap();
+    }
+    assert!(script.writes() < 15, "{} writes", script.writes());
+    script.pause(100);
+    sink.invoke(LABEL, &lines(&["{}"])).unwrap();
+    assert!(script.body().ends_with("{}\n"), "a slow load holds its rows back");
+    sink.invoke(LABEL, &lines(&["{}"])).unwrap();
+    assert_eq!(sink.precommit(LABEL).unwrap().records, Some(30_003));
+    assert!(script.body() == records.join("\n") + "\n{}\n{}\n");
+}
+
+#[test]
+fn mistakes_with_unique_key_tables_are_not_retried() {
+    for text in [
+        "Table t has sequence column, need to specify the sequence column",
+        "There is no sequence column in the table t",
+        "load by MERGE or DELETE is only supported in unique tables.",
+        "Only unique key merge on write support partial update",
+        "Partial update should include all key columns, missing: id",
+        "Flexible partial update can only support table without variant columns.",
+    ] {
+        let reply = fail(&format!("[ANALYSIS_ERROR]TStatus: errCode = 2, detailMessage = {text}"));
+        let (mut sink, _) = open(Role::Writer, "", vec![to_be(), load_ended(0, Ok(ok(&reply)))]);
+        assert_eq!(sink.begin(transaction()).unwrap_err().kind, ErrorKind::Refused, "{text}");
+    }
+}
+
+#[test]
 fn a_front_end_that_is_down_is_passed_over_and_not_asked_first_again() {
     let (mut sink, script) = open(Role::Writer, "", vec![Step::Fail(unreachable("fe1:8030")), to_be(), load(&success(0))]);
     sink.begin(transaction()).unwrap();
@@ -283,7 +316,8 @@ fn a_json_key_that_differs_from_a_column_in_case_alone_is_refused_with_the_first
     let (kind, message) = written(&[r#"{"id":1,"Customer":"Anna"}"#]).unwrap_err();
     assert!(kind == ErrorKind::Refused && message.contains("the key `Customer` differs from the column `customer`"), "{message}");
     for good in [r#"{"id":1,"customer":"Anna","Customer":"x","more":{"a":[1]}}"#, r#"{"id":1}"#, "[1]", "no json"] {
-        assert_eq!(written(&[good, r#"{"ID":2}"#]).unwrap().len(), 0, "{good}");
+        assert_eq!(written(&[good, r#"{"id":2}"#]).unwrap().len(), 0, "{good}");
+        assert_eq!(written(&[good, r#"{"ID":2}"#]).unwrap_err().0, ErrorKind::Refused, "{good}");
     }
 }
 

@@ -1,0 +1,168 @@
+//! The fast path for JSON lines. Most lines differ from the one before only in their values, and then
+//! have the same keys and nothing behind their object. The shared reader also validates each value, which
+//! the benchmark cannot afford and Doris does anyway. A test compares the two.
+
+/// The text between the values of an object and up to its line feed, in pieces.
+#[derive(Debug, Default)]
+pub(crate) struct Shape(Vec<Piece>);
+
+#[derive(Debug)]
+struct Piece {
+    text: u128,
+    mask: u128,
+    length: usize,
+    is_before_value: bool,
+}
+
+impl Shape {
+    /// Takes a valid line with its line feed, and the values of its object as parts of that line.
+    pub(crate) fn learn<'a>(&mut self, line: &'a [u8], values: impl Iterator<Item = &'a str>) {
+        self.0.clear();
+        let mut done = 0;
+        for value in values {
+            let start = value.as_ptr().addr() - line.as_ptr().addr();
+            self.add(line.get(done..start).unwrap_or_default(), true);
+            done = start + value.len();
+        }
+        self.add(line.get(done..).unwrap_or_default(), false);
+    }
+
+    fn add(&mut self, gap: &[u8], is_before_value: bool) {
+        let mut pieces = gap.chunks(size_of::<u128>()).peekable();
+        while let Some(piece) = pieces.next() {
+            let mut text = [0; size_of::<u128>()];
+            text.iter_mut().zip(piece).for_each(|(to, from)| *to = *from);
+            let mask = u128::MAX >> (8 * (text.len() - piece.len()));
+            let is_before_value = is_before_value && pieces.peek().is_none();
+            self.0.push(Piece { text: u128::from_le_bytes(text), mask, length: piece.len(), is_before_value });
+        }
+    }
+
+    /// Skips the lines of this shape. Returns their number and the other bytes. It reads ahead, so it never
+    /// skips the last line.
+    #[inline(never)]
+    pub(crate) fn skip_lines<'a>(&self, mut lines: &'a [u8]) -> (usize, &'a [u8]) {
+        let mut count = 0;
+        while !self.0.is_empty()
+            && let Some(rest) = self.skip_line(lines)
+        {
+            (count, lines) = (count + 1, rest);
+        }
+        (count, lines)
+    }
+
+    #[inline(always)]
+    fn skip_line<'a>(&self, mut rest: &'a [u8]) -> Option<&'a [u8]> {
+        for piece in &self.0 {
+            if u128::from_le_bytes(*rest.first_chunk()?) & piece.mask != piece.text {
+                return None;
+            }
+            rest = rest.get(piece.length..)?;
+            if piece.is_before_value {
+                rest = match rest {
+                    [b'"', text @ ..] => skip_text(text)?,
+                    [b'{' | b'[', ..] => skip_nested(rest)?,
+                    // A number or a word ends at white space, a comma, a quote or a brace.
+                    _ => skip_until(rest, |word| below(word, b'-') | word.wrapping_add(every(0x80 - b'{')))?,
+                };
+            }
+        }
+        Some(rest)
+    }
+}
+
+/// Skips the rest of a string. It must not pass a line feed.
+#[inline(always)]
+fn skip_text(mut rest: &[u8]) -> Option<&[u8]> {
+    loop {
+        // Flipping one bit puts the quote directly above the control characters.
+        match skip_until(rest, |word| below(word ^ every(b'"' ^ b' '), b'!') | below(word ^ every(b'\\'), 1))? {
+            [b'"', after @ ..] => return Some(after),
+            [b'\\', b' '..=u8::MAX, after @ ..] => rest = after,
+            _ => return None,
+        }
+    }
+}
+
+#[inline(never)]
+fn skip_nested(mut rest: &[u8]) -> Option<&[u8]> {
+    let mut depth = 0_usize;
+    loop {
+        let (byte, after) = rest.split_first()?;
+        rest = after;
+        match byte {
+            b'"' => rest = skip_text(rest)?,
+            b'{' | b'[' => depth += 1,
+            b'}' | b']' if depth == 1 => return Some(rest),
+            b'}' | b']' => depth -= 1,
+            b'\n' => return None,
+            _ => {}
+        }
+    }
+}
+
+/// Skips to the first byte in which `marks` sets the top bit, eight bytes at a time.
+#[inline(always)]
+fn skip_until(mut rest: &[u8], marks: impl Fn(u64) -> u64) -> Option<&[u8]> {
+    loop {
+        let (word, after) = rest.split_first_chunk()?;
+        match marks(u64::from_le_bytes(*word)) & every(0x80) {
+            0 => rest = after,
+            found => return rest.get(found.trailing_zeros() as usize / 8..),
+        }
+    }
+}
+
+/// Sets the top bit of the first byte below `limit`. The borrow can mark only later bytes.
+#[inline(always)]
+fn below(word: u64, limit: u8) -> u64 {
+    word.wrapping_sub(every(limit)) & !word
+}
+
+/// Repeats a byte eight times.
+#[inline(always)]
+pub(crate) const fn every(byte: u8) -> u64 {
+    u64::from_le_bytes([byte; 8])
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a failed unwrap is a failed test")]
+    use serde::de::IgnoredAny;
+    use weir_sdk::formats::json;
+
+    use super::*;
+
+    const LINE: &str = r#"{"id":-17.5, "a key of more than sixteen bytes":"ü \"x\\","n":{"a":["}",{}]},"t":true}"#;
+
+    fn is_skipped(line: &[u8]) -> bool {
+        let (mut shape, learnt) = (Shape::default(), format!("{LINE}\n"));
+        shape.learn(learnt.as_bytes(), json::members(learnt.as_bytes()).unwrap().map(|(_, value)| value));
+        let lines = [line, b"\n", &[b' '; 16]].concat();
+        let (count, rest) = shape.skip_lines(&lines);
+        assert_eq!(count, lines.strip_suffix(rest).unwrap().iter().filter(|byte| **byte == b'\n').count());
+        count > 0 && rest.len() == 16
+    }
+
+    #[test]
+    fn other_values_keep_the_shape() {
+        for value in ["0", "null", "12345678901234567", r#""""#, r#""!#, {日本} \u00e4 \\""#, "[]", r#"[[1],{"x":"]"}]"#] {
+            assert!(is_skipped(LINE.replace("-17.5", value).replace("true", value).as_bytes()), "{value}");
+        }
+    }
+
+    #[test]
+    fn a_skipped_line_has_the_keys_that_the_shared_reader_finds_and_nothing_behind_them() {
+        let keys = |line: &[u8]| json::members(line).map(|all| all.map(|(key, _)| key.into_owned()).collect::<Vec<_>>());
+        let pieces = ["", "\"", "\\", ",", "{", "}", "[", "]", "\n", " ", "x", "}{", r#","z":1"#, r#"","z":""#, r#"}{"z":1"#, "\\\n"];
+        for (at, gone, piece) in (0..=LINE.len()).flat_map(|at| (0..3).flat_map(move |gone| pieces.map(|piece| (at, gone, piece)))) {
+            let (before, after) = LINE.as_bytes().split_at(at);
+            let line = [before, piece.as_bytes(), after.get(gone..).unwrap_or_default()].concat();
+            // A line that does not begin with valid JSON is left to Doris.
+            let begins_well = serde_json::Deserializer::from_slice(&line).into_iter::<IgnoredAny>().next().unwrap().is_ok();
+            if is_skipped(&line) && begins_well && json::utf8(&line).is_ok() {
+                assert_eq!(keys(&line), keys(LINE.as_bytes()), "{}", String::from_utf8_lossy(&line));
+            }
+        }
+    }
+}

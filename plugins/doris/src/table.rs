@@ -1,0 +1,151 @@
+//! The table's schema, and how the input's names fit it. Doris accepts any name in a load, drops the values
+//! of unknown ones, and fills the columns without a value with NULL or their default.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+use weir_sdk::Error;
+use weir_sdk::error::refused;
+
+use crate::config::{Config, UnknownFields};
+use crate::headers::{RowFormat, field_names};
+use crate::reply::Reply;
+
+/// Columns of a unique-key table that a load may name, and that `_schema` does not list.
+const HIDDEN_COLUMNS: [&str; 2] = ["__DORIS_DELETE_SIGN__", "__DORIS_SEQUENCE_COL__"];
+
+/// What a `_schema` reply says. It has no columns if the user may not read it.
+#[derive(Default, PartialEq, Eq)]
+pub(crate) struct Table {
+    pub(crate) columns: Vec<Column>,
+    is_unique: bool,
+}
+
+#[derive(PartialEq, Eq)]
+pub(crate) struct Column {
+    pub(crate) name: String,
+    /// The type in upper case, or empty.
+    kind: String,
+    /// Versions before 2025 do not report this.
+    is_not_null: bool,
+}
+
+impl Column {
+    /// Whether the column has a type such as a number or a time.
+    pub(crate) fn is_no_text(&self) -> bool {
+        !self.kind.is_empty() && !["CHAR", "VARCHAR", "STRING", "TEXT"].iter().any(|text| self.kind.starts_with(text))
+    }
+
+    /// Whether Doris moves a time with a zone to another zone, and stores no zone.
+    pub(crate) fn is_datetime(&self) -> bool {
+        self.kind.starts_with("DATETIME")
+    }
+}
+
+impl Table {
+    /// `None` if the reply is an error, other than a missing right to read the table.
+    pub(crate) fn of(reply: &Reply) -> Option<Self> {
+        let Reply::Entity { code: 0, data, .. } = reply else {
+            let words = reply.words().to_ascii_lowercase();
+            return (words.contains("access denied; you need") && words.contains("select")).then(Self::default);
+        };
+        let text = |object: &Value, key: &str| object.get(key).and_then(Value::as_str).unwrap_or_default().to_ascii_uppercase();
+        let column = |column: &Value| {
+            let name = column.get("name")?.as_str()?.to_owned();
+            Some(Column { name, kind: text(column, "type"), is_not_null: text(column, "is_nullable") == "NO" })
+        };
+        let columns = data.get("properties")?.as_array()?.iter().filter_map(column).collect();
+        Some(Self { columns, is_unique: text(data, "keysType") == "UNIQUE_KEYS" })
+    }
+
+    /// The column that SQL means by this name.
+    pub(crate) fn column(&self, name: &str) -> Option<&Column> {
+        self.columns.iter().find(|column| column.name.eq_ignore_ascii_case(name))
+    }
+
+    /// The names whose values Doris reads. Empty if the sink does not check names.
+    pub(crate) fn known_names(&self, format: RowFormat, config: &Config) -> BTreeSet<String> {
+        let is_mapped = if format.is_csv() { config.columns.is_some() } else { config.maps_json() };
+        if is_mapped || self.columns.is_empty() || config.unknown_fields == UnknownFields::Ignore {
+            return BTreeSet::new();
+        }
+        let listed = field_names(config.columns.as_deref().unwrap_or_default());
+        if !listed.is_empty() {
+            // Doris then reads the keys as the list spells them (FE `Load.java`, `initColumns`).
+            return listed.into_iter().map(str::to_owned).collect();
+        }
+        let has_hidden = self.is_unique && (format.is_csv() || config.has_header("unique_key_update_mode", "UPDATE_FLEXIBLE_COLUMNS"));
+        let hidden =
+            HIDDEN_COLUMNS.into_iter().filter(|_| has_hidden).chain(field_names(config.header("hidden_columns").unwrap_or_default()));
+        self.columns.iter().map(|column| column.name.as_str()).chain(hidden).map(str::to_owned).collect()
+    }
+
+    /// Checks the config against the table, and compares a CSV header or the keys of some JSON records with
+    /// it. CSV names become SQL, so their case does not matter.
+    pub(crate) fn check(&self, format: RowFormat, given: &[String], config: &Config) -> Result<(), Error> {
+        let table = &config.table;
+        if self.columns.is_empty() && config.unknown_fields == UnknownFields::Reject {
+            return Err(refused(format!("`unknown_fields: reject` needs the columns of the table {table}; grant the user SELECT on it")));
+        }
+        if self.is_unique && !config.gives_header("function_column.sequence_col") {
+            weir_sdk::log::warn_if_unordered(&format!("table {}.{table}", config.database));
+        }
+        let known = self.known_names(format, config);
+        if known.is_empty() || given.is_empty() {
+            return Ok(());
+        }
+        let is_same = |one: &str, other: &str| if format.is_csv() { one.eq_ignore_ascii_case(other) } else { one == other };
+        let is_filled = |column: &str| given.iter().any(|name| is_same(column, name));
+        let unknown: Vec<String> = given.iter().filter(|name| !known.iter().any(|column| is_same(column, name))).cloned().collect();
+        if format.is_csv() && !unknown.is_empty() {
+            return Err(self.unknown_csv_columns(&unknown, given.len(), table));
+        }
+        let like =
+            |key: &String| Some((key.clone(), known.iter().find(|column| column.eq_ignore_ascii_case(key) && !is_filled(column))?.clone()));
+        self.report_keys(&unknown, unknown.iter().find_map(like), config)?;
+        for column in self.columns.iter().filter(|column| column.is_not_null && config.columns.is_none() && !is_filled(&column.name)) {
+            let name = &column.name;
+            weir_sdk::info!(
+                "nothing in the input fills the column {name} of the table {table}, which is NOT NULL: loads fail unless it has a default"
+            );
+        }
+        Ok(())
+    }
+
+    /// Warns about unknown JSON keys. Fails for a key that differs from a column only in case, unless its
+    /// record is rejected.
+    pub(crate) fn report_keys(&self, unknown: &[String], other_case: Option<(String, String)>, config: &Config) -> Result<(), Error> {
+        let (table, rejects) = (&config.table, config.unknown_fields == UnknownFields::Reject);
+        if let Some((key, column)) = other_case.filter(|_| !rejects) {
+            return Err(refused(format!(
+                "the key `{key}` differs from the column `{column}` of the table {table} in case, and Doris would drop its values: rename one of \
+                 them, or map it with `load_headers: {{ jsonpaths }}` and `columns`"
+            )));
+        }
+        let effect = if rejects { "the sink rejects the records with" } else { "Doris drops the values of" };
+        match (unknown.join(", "), &config.columns) {
+            _ if unknown.is_empty() => {}
+            (names, Some(_)) => weir_sdk::warn!("`columns` does not name {names}, and {effect} these keys"),
+            (names, None) => weir_sdk::warn!("the table {table} has no column {names}, and {effect} these keys; it has {}", self.names()),
+        }
+        Ok(())
+    }
+
+    fn unknown_csv_columns(&self, unknown: &[String], given: usize, table: &str) -> Error {
+        let hint = match unknown.iter().any(|name| name.contains([';', '\t', '|'])) {
+            true => ". If the fields are not separated by commas, set `separator` at the source",
+            false if given == 1 => ". If that is a title above the header, remove it",
+            false => "",
+        };
+        refused(format!(
+            "the table {table} has no column {}; it has {}{hint}. Rename the columns in the CSV's header, or name them with `columns` at the \
+             source; for a file without a header, write `header: false` there, too. `unknown_fields: ignore` drops such columns",
+            unknown.join(", "),
+            self.names()
+        ))
+    }
+
+    fn names(&self) -> String {
+        self.columns.iter().map(|column| column.name.as_str()).collect::<Vec<_>>().join(", ")
+    }
+}
