@@ -42,7 +42,7 @@ pub(crate) struct Context {
 impl Context {
     /// Whether a lane's records must reach the sinks in the order of their splits.
     pub(crate) fn keeps_order(&self) -> bool {
-        self.order != SplitOrder::Interleaved
+        self.order != SplitOrder::Interleaved && self.settings.passes_records_on()
     }
 
     pub(crate) fn sink(&self, id: &SinkId) -> Result<&dyn Sink, Stop> {

@@ -46,6 +46,11 @@ impl Settings {
         self.steps.window.as_ref().is_none_or(|window| !window.close_only)
     }
 
+    /// Whether sinks get records in the order in which a lane reads them. A window collects them.
+    pub(crate) fn passes_records_on(&self) -> bool {
+        self.steps.window.is_none()
+    }
+
     /// Whether the steps need to know where each record of a batch ends.
     pub(crate) fn needs_record_ends(&self) -> bool {
         self.steps.window.is_some()

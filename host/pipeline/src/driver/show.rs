@@ -12,7 +12,7 @@ use crate::budget::Prepared;
 use crate::clock;
 use crate::context::Context;
 use crate::lane::EpochCounters;
-use crate::progress::{PipelineProgress, PipelineState as Shown, Waiting, records_in};
+use crate::progress::{PipelineState as Shown, Waiting, records_in};
 
 use super::phase::Phase;
 use super::{Driver, Purpose};
@@ -24,13 +24,14 @@ impl Driver<'_> {
     pub(super) fn publish(&mut self) {
         let (Context { manifest, committers, replay, settings, progress, .. }, state) = (&*self.context, self.decisions.state());
         // Skips a source that is busy with its first scan.
-        if let Ok(source) = replay.source.try_read() {
-            self.figures.ask(&self.context, source.as_ref(), state, self.phase.closing().is_some());
-            if self.lanes.are_open() {
-                progress.set_blocked(source.as_ref());
-            }
+        let source = replay.source.try_read().ok();
+        let is_closing = self.phase.closing().is_some();
+        let (lag, unread_bytes) =
+            source.as_ref().map(|source| self.figures.backlog(source.as_ref(), state, is_closing)).unwrap_or_default();
+        if let Some(source) = source.filter(|_| self.lanes.are_open()) {
+            progress.set_blocked(source.as_ref());
         }
-        progress.update(|progress| self.figures.count(self.lanes.counts(), progress));
+        let (records, bytes, letters) = self.figures.take_read(self.lanes.counts());
         let prepared = self.ages.look(state, manifest);
         let open_since = self.ages.oldest_open().filter(|(epoch, _)| self.lanes.counts().touched(*epoch)).map(|(_, since)| since);
         let waiting = state.unconfirmed().map(|handle| Waiting {
@@ -43,6 +44,11 @@ impl Driver<'_> {
             if let Some((code, note)) = committers.trouble.first().filter(|_| self.purpose == Purpose::Run) {
                 progress.note_error(code, note);
             }
+            progress.records += records;
+            progress.bytes += bytes;
+            progress.dead_letters += letters;
+            progress.lag = lag.or(progress.lag);
+            progress.unread_bytes = unread_bytes.or(progress.unread_bytes);
             progress.decided = state.head().epoch.0;
             progress.epoch = self.phase.filling().map_or_else(|| self.next_epoch(), |(epoch, _)| epoch).0;
             progress.unconfirmed = u32::try_from(state.unconfirmed().count() + self.deliveries.outstanding()).unwrap_or(u32::MAX);
@@ -98,27 +104,23 @@ impl SourceFigures {
         Self { intake, published: (0, 0, 0), source_knows: decided, unread_due: clock::now() }
     }
 
-    fn count(&mut self, counts: &EpochCounters, progress: &mut PipelineProgress) {
+    /// The records, bytes and dead letters since the last call.
+    fn take_read(&mut self, counts: &EpochCounters) -> (u64, u64, u64) {
         let (records, bytes, letters) = counts.totals();
         let (records, bytes) = self.intake.as_ref().map_or((records, bytes), |intake| intake.totals());
         let before = std::mem::replace(&mut self.published, (records, bytes, letters));
-        progress.records += records - before.0;
-        progress.bytes += bytes - before.1;
-        progress.dead_letters += letters - before.2;
+        (records - before.0, bytes - before.1, letters - before.2)
     }
 
-    /// Passes the decided positions to the source, and publishes what lies behind them.
-    fn ask(&mut self, context: &Context, source: &dyn Source, state: &PipelineState, is_closing: bool) {
+    /// Passes the decided positions to the source. Returns its lag, and its unread bytes if due.
+    fn backlog(&mut self, source: &dyn Source, state: &PipelineState, is_closing: bool) -> (Option<u64>, Option<u64>) {
         if std::mem::replace(&mut self.source_knows, state.head().epoch) != state.head().epoch {
             source.decided(state.positions());
         }
-        let (now, lag) = (clock::now(), source.lag());
-        let unread = if now >= self.unread_due || is_closing { source.unread_bytes() } else { None };
+        let unread = if clock::now() >= self.unread_due || is_closing { source.unread_bytes() } else { None };
         if unread.is_some() {
-            self.unread_due = now + ASK_UNREAD_EVERY;
+            self.unread_due = clock::now() + ASK_UNREAD_EVERY;
         }
-        context
-            .progress
-            .update(|progress| (progress.lag, progress.unread_bytes) = (lag.or(progress.lag), unread.or(progress.unread_bytes)));
+        (source.lag(), unread)
     }
 }
