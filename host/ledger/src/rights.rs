@@ -103,7 +103,7 @@ impl Rights {
             base: self.head.epoch,
             base_hash: self.head.hash,
             snapshot: true,
-            positions: [(SplitId::try_from("none".to_owned())?, Position(epoch.0.to_be_bytes().to_vec()))].into(),
+            positions: [(SplitId::try_from("none".to_owned())?, Position(epoch.0.to_be_bytes().into()))].into(),
             handles,
             once: Vec::new(),
             rewound_to: None,

@@ -1,6 +1,7 @@
 //! The durable facts of a pipeline. All other state is derived from them, and never stored.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use data_encoding::BASE64;
 use serde::{Deserialize, Serialize};
@@ -29,15 +30,16 @@ mod base64 {
         to.serialize_str(&super::BASE64.encode(bytes))
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<u8>, D::Error> {
-        super::BASE64.decode(String::deserialize(from)?.as_bytes()).map_err(D::Error::custom)
+    pub(super) fn deserialize<'de, D: Deserializer<'de>, T: From<Vec<u8>>>(from: D) -> Result<T, D::Error> {
+        super::BASE64.decode(String::deserialize(from)?.as_bytes()).map(T::from).map_err(D::Error::custom)
     }
 }
 
-/// Where reading a split resumes. Only the source interprets the bytes.
+/// Where reading a split resumes. Only the source interprets the bytes. Clones share them,
+/// because a pipeline can have 48,000 positions, and each lane has a copy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Position(#[serde(with = "base64")] pub Vec<u8>);
+pub struct Position(#[serde(with = "base64")] pub Arc<[u8]>);
 
 /// The position of every split that has one.
 pub type Positions = BTreeMap<SplitId, Position>;

@@ -41,7 +41,7 @@ fn split(name: &str) -> SplitId {
 }
 
 fn position(record: u64) -> Position {
-    Position(record.to_string().into_bytes())
+    Position(record.to_string().into_bytes().into())
 }
 
 fn labels() -> Labels {

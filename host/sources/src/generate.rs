@@ -307,7 +307,7 @@ impl SplitReader for GenerateReader {
     }
 
     fn position(&self) -> Position {
-        Position(self.next.to_string().into_bytes())
+        Position(self.next.to_string().into_bytes().into())
     }
 
     fn next_record(&self) -> u64 {

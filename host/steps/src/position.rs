@@ -16,7 +16,7 @@ pub(crate) struct Numbers {
 }
 
 pub(crate) fn join(numbers: Numbers, inner: &Position) -> Position {
-    Position([MAGIC, &numbers.input.to_le_bytes(), &numbers.output.to_le_bytes(), &inner.0].concat())
+    Position([MAGIC, &numbers.input.to_le_bytes(), &numbers.output.to_le_bytes(), &inner.0].concat().into())
 }
 
 fn split(position: &Position) -> Option<(Numbers, &[u8])> {
@@ -36,7 +36,7 @@ pub fn is_behind_steps(position: &Position) -> bool {
 
 /// The source's own position.
 pub fn of_source(position: &Position) -> Position {
-    split(position).map_or_else(|| position.clone(), |(_, inner)| Position(inner.to_vec()))
+    split(position).map_or_else(|| position.clone(), |(_, inner)| Position(inner.into()))
 }
 
 pub(crate) fn all_of_source(positions: &Positions) -> Positions {

@@ -191,7 +191,7 @@ impl Reader {
         let before: String = self.before.iter().map(Record::id).collect();
         let hash = Hash::of(before.as_bytes()).to_string();
         let end = if self.past_end { PAST_END } else { "" };
-        Position(format!("{} {} {end}", self.next, hash.get(..8).unwrap_or_default()).into_bytes())
+        Position(format!("{} {} {end}", self.next, hash.get(..8).unwrap_or_default()).into_bytes().into())
     }
 
     pub(crate) fn read(&mut self, records: &Records, most: u64) -> Reading {

@@ -42,7 +42,7 @@ async fn raise(ledger: &SqliteLedger, seen: u64) {
 /// The next decision of generation 1, which moves one split to `to`.
 async fn draft(ledger: &SqliteLedger, to: u8) -> Decision {
     let head = ledger.peek(&pipeline()).await.unwrap().unwrap().head;
-    let positions = Positions::from([(SplitId::try_from("a".to_owned()).unwrap(), Position(vec![to]))]);
+    let positions = Positions::from([(SplitId::try_from("a".to_owned()).unwrap(), Position(vec![to].into()))]);
     Decision {
         pipeline: pipeline(),
         generation: Generation(1),

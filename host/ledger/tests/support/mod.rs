@@ -27,7 +27,7 @@ pub fn split() -> SplitId {
 }
 
 pub fn position(record: u64) -> Position {
-    Position(record.to_string().into_bytes())
+    Position(record.to_string().into_bytes().into())
 }
 
 pub fn manifest() -> Manifest {
@@ -128,7 +128,7 @@ impl Host {
 
     pub fn draft_with(&self, attempt: u32) -> Decision {
         let epoch = self.state.head().epoch.next();
-        let first = self.state.positions().get(&split()).map_or(0, |at| String::from_utf8(at.0.clone()).unwrap().parse().unwrap());
+        let first = self.state.positions().get(&split()).map_or(0, |at| String::from_utf8(at.0.to_vec()).unwrap().parse().unwrap());
         let handle = handle(self.transaction(epoch, attempt), first);
         let lane = LaneEpoch {
             positions: [(split(), position(first + RECORDS))].into(),

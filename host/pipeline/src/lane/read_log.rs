@@ -218,7 +218,7 @@ mod tests {
     }
 
     fn position(record: u64) -> Position {
-        Position(record.to_string().into_bytes())
+        Position(record.to_string().into_bytes().into())
     }
 
     /// A turn with one read for each record. A record is its number as text, with a line feed.

@@ -116,7 +116,7 @@ impl SplitReader for Reader {
     }
 
     fn position(&self) -> Position {
-        Position(self.next.to_le_bytes().to_vec())
+        Position(self.next.to_le_bytes().into())
     }
 
     fn next_record(&self) -> u64 {

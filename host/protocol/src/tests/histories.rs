@@ -204,7 +204,7 @@ impl World {
     fn draft(&self, host: &Host) -> Decision {
         let epoch = host.state.head().epoch.next();
         let first =
-            host.state.positions().get(&split("s")).map_or(0, |at| String::from_utf8(at.0.clone()).unwrap().parse::<u64>().unwrap());
+            host.state.positions().get(&split("s")).map_or(0, |at| String::from_utf8(at.0.to_vec()).unwrap().parse::<u64>().unwrap());
         let first = if self.makes(Mistake::RewindsTooFar) { first.saturating_sub(1) } else { first };
         let read = vec![slice(first, first + 10)];
         let hold = |(sink, transaction): (&SinkId, &Transaction)| (sink.clone(), prepared(transaction.clone(), read.clone()));

@@ -37,7 +37,7 @@ pub(super) fn manifest() -> Manifest {
 pub(super) fn decision(ledger: &SqliteLedger, pipeline: &PipelineId, base: Head, records: u64) -> Decision {
     let labels = Labels::new(ledger.id(), pipeline.clone());
     let split = SplitId::try_from("s".to_owned()).unwrap();
-    let to = Position(records.to_be_bytes().to_vec());
+    let to = Position(records.to_be_bytes().into());
     let epoch = base.epoch.next();
     let slice = Slice {
         split: split.clone(),

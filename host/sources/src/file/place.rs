@@ -135,7 +135,7 @@ impl Place {
 
     pub(super) fn encode(&self) -> Position {
         // A struct of numbers and strings cannot fail to serialize.
-        Position(serde_json::to_vec(self).unwrap_or_default())
+        Position(serde_json::to_vec(self).unwrap_or_default().into())
     }
 
     pub(super) fn decode(split: &SplitId, position: &Position) -> Result<Self, SourceError> {
@@ -177,7 +177,7 @@ mod tests {
     fn a_position_of_version_1_is_read() {
         let split = SplitId::try_from("file:7:2:0123456789abcdef".to_owned()).unwrap();
         let old = br#"{"v":1,"offset":4,"record":2,"line":2,"tail":"0123456789abcdef","seen":6,"born":5,"path":"/in/a"}"#;
-        let place = Place::decode(&split, &Position(old.to_vec())).unwrap();
+        let place = Place::decode(&split, &Position(old.to_vec().into())).unwrap();
         assert_eq!((place.offset, place.seen, place.changed, place.mark.clone()), (4, 6, None, None));
         let again = Place::decode(&split, &place.clone().renewed().encode()).unwrap();
         assert_eq!(again, place.renewed());

@@ -140,10 +140,10 @@ async fn a_rate_is_kept() {
 #[tokio::test]
 async fn a_position_of_another_source_is_refused() {
     for split in ["generate:0/2", "generate:1/1", "file:1:2:0011223344556677"] {
-        let known = Positions::from([(SplitId::try_from(split.to_owned()).unwrap(), Position(b"5".to_vec()))]);
+        let known = Positions::from([(SplitId::try_from(split.to_owned()).unwrap(), Position(b"5".to_vec().into()))]);
         let error = GenerateSource::new(config(10, 1, GenerateFormat::Csv)).discover(&known).await.unwrap_err();
         assert_eq!(error.code, codes::BAD_POSITION);
     }
-    let known = Positions::from([(SplitId::try_from("generate:0/1".to_owned()).unwrap(), Position(b"x".to_vec()))]);
+    let known = Positions::from([(SplitId::try_from("generate:0/1".to_owned()).unwrap(), Position(b"x".to_vec().into()))]);
     assert!(GenerateSource::new(config(10, 1, GenerateFormat::Csv)).discover(&known).await.is_err());
 }

@@ -247,5 +247,5 @@ impl Survey {
 
 /// Numbers and strings cannot fail to serialize.
 pub(super) fn json(value: &impl Serialize) -> Position {
-    Position(serde_json::to_vec(value).unwrap_or_default())
+    Position(serde_json::to_vec(value).unwrap_or_default().into())
 }

@@ -25,7 +25,7 @@ pub(crate) struct Log {
 
 impl Log {
     fn reader(&self, from: Option<&Position>, numbers: u64) -> Box<dyn SplitReader> {
-        let next = from.map_or(0, |from| usize::from_le_bytes(from.0.as_slice().try_into().unwrap()));
+        let next = from.map_or(0, |from| usize::from_le_bytes(from.0[..].try_into().unwrap()));
         Box::new(Self { records: self.records.iter().copied().take(next.saturating_add(numbers as usize)).collect(), next })
     }
 }
@@ -94,7 +94,7 @@ impl SplitReader for Log {
     }
 
     fn position(&self) -> Position {
-        Position(self.next.to_le_bytes().to_vec())
+        Position(self.next.to_le_bytes().into())
     }
 
     fn next_record(&self) -> u64 {

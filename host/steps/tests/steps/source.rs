@@ -131,7 +131,10 @@ async fn a_slice_from_before_the_steps_is_replayed_without_them() {
 async fn the_durable_position_does_not_change() {
     let mut reader = open(&["a b"], &[words()], None).await;
     rest(reader.as_mut(), limits(1)).await;
-    assert_eq!(reader.position().0, [b"\0weir-steps-1\0\x01\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0".as_slice(), &1_usize.to_le_bytes()].concat());
+    assert_eq!(
+        reader.position().0.to_vec(),
+        [b"\0weir-steps-1\0\x01\0\0\0\0\0\0\0\x02\0\0\0\0\0\0\0".as_slice(), &1_usize.to_le_bytes()].concat()
+    );
 }
 
 #[tokio::test]
@@ -139,7 +142,7 @@ async fn a_filter_that_drops_everything_still_moves_position_and_time() {
     let mut reader = open(&[r#"{"t":2,"x":0}"#, r#"{"t":1,"x":0}"#, r#"{"t":3,"x":0}"#], &[filter()], None).await;
     assert!(matches!(reader.read(&limits(2)).await, Ok(Read::Skipped)));
     assert_eq!((reader.event_times().unwrap().of_read.iter().max(), reader.next_record()), (Some(&2000), 0));
-    assert_eq!(position::of_source(&reader.position()).0, 2_usize.to_le_bytes());
+    assert_eq!(position::of_source(&reader.position()).0.to_vec(), 2_usize.to_le_bytes());
 }
 
 #[tokio::test]

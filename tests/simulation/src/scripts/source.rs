@@ -159,7 +159,7 @@ impl SplitReader for Reader {
     }
 
     fn position(&self) -> Position {
-        Position(self.next.to_string().into_bytes())
+        Position(self.next.to_string().into_bytes().into())
     }
 
     fn next_record(&self) -> u64 {

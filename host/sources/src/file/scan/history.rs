@@ -76,7 +76,7 @@ impl SplitState {
     fn bytes_after(&self, read: Option<&Place>) -> u64 {
         let (file, range) = (&self.place, self.name.range);
         let offset = read.map_or(range.from.max(file.start).max(file.after), |read| read.offset);
-        if file.gone || file.whole && offset >= file.offset {
+        if file.whole && offset >= file.offset {
             return 0;
         }
         if file.compressed { file.seen } else { range.clamp(file.seen).saturating_sub(offset) }
@@ -213,7 +213,8 @@ impl Scanner {
     pub(crate) fn unread_bytes(&self, decided: &Decided) -> Option<u64> {
         let (history, read) = (self.history(), lock(&self.progress));
         let position = |split| read.get(split).or_else(|| decided.get(split).map(|decided| &*decided.place));
-        history.has_scanned.then(|| history.files.iter().map(|(split, state)| state.bytes_after(position(split))).sum())
+        let present = history.files.iter().filter(|(_, state)| !state.place.gone);
+        history.has_scanned.then(|| present.map(|(split, state)| state.bytes_after(position(split))).sum())
     }
 }
 

@@ -181,14 +181,14 @@ async fn a_bounded_file_that_shrinks_while_it_is_read_is_a_coded_stop() {
 async fn a_position_of_another_source_is_refused() {
     let mut folder = Folder::new(FileFormat::Lines);
     folder.write("in", "1\n");
-    folder.known.insert(SplitId::try_from("generate:0/1".to_owned()).unwrap(), Position(b"5".to_vec()));
+    folder.known.insert(SplitId::try_from("generate:0/1".to_owned()).unwrap(), Position(b"5".to_vec().into()));
     assert_error(&folder.refused().await, codes::BAD_POSITION, &["generate:0/1"]);
     folder.known.clear();
     folder.read().await.unwrap();
     let (split, position) = folder.known.pop_first().unwrap();
     let mut newer = place(&position);
     newer["v"] = 3.into();
-    folder.known.insert(split, Position(newer.to_string().into_bytes()));
+    folder.known.insert(split, Position(newer.to_string().into_bytes().into()));
     assert_error(&folder.refused().await, codes::BAD_POSITION, &["version 3"]);
 }
 

@@ -272,7 +272,7 @@ async fn positions_and_names_of_version_1_are_read_and_go_on() {
                 format!("file:{inode}:{}:{}", bytes.len(), crate::file::identity::short_hash(&bytes))
             }
         };
-        (SplitId::try_from(name).unwrap(), Position(place.to_string().into_bytes()))
+        (SplitId::try_from(name).unwrap(), Position(place.to_string().into_bytes().into()))
     });
     folder.known = old.collect();
     folder.state.restart();

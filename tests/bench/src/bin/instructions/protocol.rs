@@ -133,5 +133,7 @@ fn confirmation(handle: &PreparedHandle) -> Option<Confirmation> {
 }
 
 fn position(epoch: u64) -> Position {
-    Position(format!("{{\"offset\":{:012},\"line\":{:012},\"tail\":\"0123456789abcdef\"}}", epoch * 100_000, epoch * 1000).into_bytes())
+    Position(
+        format!("{{\"offset\":{:012},\"line\":{:012},\"tail\":\"0123456789abcdef\"}}", epoch * 100_000, epoch * 1000).into_bytes().into(),
+    )
 }
