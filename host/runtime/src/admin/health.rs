@@ -90,7 +90,8 @@ pub fn reasons(progress: &Progress, now: Instant) -> Vec<Reason> {
         let mut blocked: Vec<_> = pipeline.blocked.iter().collect();
         blocked.sort_by_key(|blocked| blocked.since);
         for Blocked { message, since, .. } in blocked {
-            let is_stuck = now.saturating_duration_since(*since) >= SPLIT_STUCK_AFTER;
+            // A pipeline that has ended no longer looks at its source.
+            let is_stuck = pipeline.state != PipelineState::Done && now.saturating_duration_since(*since) >= SPLIT_STUCK_AFTER;
             reasons.push(about(if is_stuck { Kind::SplitStuck } else { Kind::SplitBlocked }, message.clone()));
         }
         if pipeline.state == PipelineState::Stalled && pipeline.prepared.is_some_and(|prepared| prepared.age(now) >= STALLED_AFTER) {
