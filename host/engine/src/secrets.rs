@@ -51,7 +51,9 @@ pub fn hide(text: &str) -> Cow<'_, str> {
 
 /// A mask inside a longer word or number would damage it, and let a reader guess the password.
 fn is_part_of_a_word(text: &[u8], at: usize, found: &str) -> bool {
-    let neighbours = [at.wrapping_sub(1), at + found.len()].map(|place| text.get(place));
+    // In a log, the end of a colour and an escaped line feed end in a letter.
+    let before = text.get(..at).filter(|before| !before.ends_with(b"[0m") && !before.ends_with(b"\\n"));
+    let neighbours = [before.and_then(<[u8]>::last), text.get(at + found.len())];
     let continues = |is: fn(&u8) -> bool| found.as_bytes().iter().all(is) && neighbours.into_iter().flatten().any(is);
     continues(u8::is_ascii_alphabetic) || continues(u8::is_ascii_digit)
 }
@@ -73,6 +75,7 @@ mod tests {
             ("<td>Tr0ub&quot;ä&amp;dor</td>", "<td>***</td>"),
             ("<Tr0ub\"ä&dor-99x>", "<***>"),
             ("marmots of marmot:5432", "marmots of ***:5432"),
+            ("user=\x1b[0mmarmot", "user=\x1b[0m***"),
             ("120261999 rows of user 20261999", "120261999 rows of user ***"),
             ("q7 at db://me:Q7@host", "q7 at db://me:***@host"),
         ] {

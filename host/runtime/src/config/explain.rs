@@ -8,6 +8,7 @@ use weir_protocol::Code;
 
 use super::example::{example, flow};
 use super::node::{Node, Segment, Value, descend};
+use super::passwords::masked;
 use super::schema::segments;
 use super::spelling::{list, nearest};
 use crate::error::code;
@@ -99,7 +100,8 @@ impl Site<'_> {
         segments.push(Segment::Key(key.to_owned()));
         Explained {
             code: code::CONFIG_UNKNOWN_KEY,
-            message: format!("unknown key `{key}`"),
+            // Without a space after its colon, `password:text` is one key.
+            message: format!("unknown key `{}`", masked(key)),
             help,
             segments,
             at_key: true,

@@ -117,7 +117,8 @@ fn in_urls(text: &str) -> Vec<Range<usize>> {
         let start = scheme.map_or(word, |start| start + "://".len());
         let rest = after.get(..url_length(after)).unwrap_or_default().split("://").next().unwrap_or_default();
         let end = at + rest.split(['?', ' ']).next().and_then(|host| host.rfind('@')).unwrap_or_default();
-        places.extend(text.get(start..end).and_then(|login| login.find(':')).map(|colon| start + colon + 1..end));
+        // An `@` in the query belongs to a URL whose password is found already.
+        places.extend(text.get(start..end).filter(|_| start >= from).and_then(|login| login.find(':')).map(|colon| start + colon + 1..end));
         from = end + 1;
     }
     places

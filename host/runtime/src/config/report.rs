@@ -9,7 +9,6 @@ use weir_protocol::Code;
 
 use super::node::Place;
 use super::passwords::masked;
-use crate::error::code;
 
 /// One error in a configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -39,10 +38,7 @@ impl Report {
     pub(crate) fn new(file: &Path, text: &str, mut errors: Vec<ConfigError>) -> Self {
         errors.sort_by(|a, b| (a.place, &a.path, a.code.text, &a.message).cmp(&(b.place, &b.path, b.code.text, &b.message)));
         errors.dedup();
-        // Without a space after its colon, `password:text` is one key.
-        for error in errors.iter_mut().filter(|error| error.code == code::CONFIG_UNKNOWN_KEY) {
-            (error.message, error.path) = (masked(&error.message), masked(&error.path));
-        }
+        errors.iter_mut().for_each(|error| error.path = masked(&error.path));
         Self { file: file.to_owned(), text: masked(text), errors }
     }
 
