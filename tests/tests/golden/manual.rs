@@ -39,6 +39,14 @@ fn every_file_that_a_page_names_exists() {
     assert!(missing.is_empty(), "{missing:#?}");
 }
 
+/// The SDK's README is a doctest, so the copy compiles too.
+#[test]
+fn the_sink_of_the_readme_is_the_one_that_the_sdk_tests() {
+    let [readme, sdk] = ["README.md", "sdk/rust/README.md"].map(|page| fs::read_to_string(root().join(page)).unwrap());
+    let sink = readme.split("```").find(|block| block.starts_with("rust\n")).unwrap();
+    assert!(sdk.contains(sink), "{sink}");
+}
+
 #[test]
 fn a_broken_link_and_a_file_of_another_crate_are_found() {
     let text = "[a](src/lib.rs#L1), [b](gone.md), `lib.rs`, `driver.rs` and `pipeline/src/driver.rs`";
