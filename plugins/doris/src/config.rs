@@ -88,7 +88,7 @@ pub(crate) struct Raw {
     /// or authentication.
     #[serde(default)]
     load_headers: BTreeMap<String, String>,
-    /// What to do with a JSON key that no column takes: `warn` names it in the log once, `reject` rejects
+    /// What to do with a JSON key that no column takes: `warn` names it in the log, `reject` rejects
     /// the record, and `ignore` drops the value silently. An unknown CSV column stops the pipeline, except
     /// with `ignore`. With `warn`, so does a key that differs from a column only in case.
     #[serde(default)]

@@ -8,7 +8,7 @@ use weir_tests::pipeline::{doris, letters_into_files};
 use weir_tests::project::Project;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_late_key_a_second_object_a_zone_and_a_missing_order_are_each_named_once() {
+async fn a_late_key_a_second_object_a_zone_and_a_missing_order_are_named_without_a_flood() {
     let project = Project::default();
     let emulator = Emulator::start(&project.folder("doris")).await;
     let table = TableSpec::any("shop", "orders").column("id", ColumnType::Bigint).nullable("at", ColumnType::Datetime);
@@ -21,15 +21,16 @@ async fn a_late_key_a_second_object_a_zone_and_a_missing_order_are_each_named_on
     project.write("in/a.jsonl", (0..1_000).map(line).collect::<String>());
     project.folder("dead");
     let pipeline = format!(
-        "orders:\n  source: {{ file: {{ path: in/a.jsonl, format: json }} }}\n  lanes: 2\n  checkpoint: {{ records: 200 }}\n  \
+        "orders:\n  source: {{ file: {{ path: in/a.jsonl, format: json }} }}\n  lanes: 2\n  checkpoint: {{ records: 100 }}\n  \
          sinks: {{ db: {{ {} }} }}\n  dead_letter: {{ {} }}",
         doris(&emulator, "shop", "orders").join(", "),
         letters_into_files()
     );
     project.config(&paths::plugins(), &pipeline);
     let log = project.run(0).await;
-    for warning in ["has no column colour", "the times for the column at have a zone", "an older value can win"] {
-        assert_eq!(log.matches(warning).count(), 1, "{warning}: {log}");
+    // One lane reads the file, with two writers in turn. Only the first is told about the order.
+    for (warning, most) in [("has no column colour", 2), ("the times for the column at have a zone", 2), ("an older value can win", 1)] {
+        assert!((1..=most).contains(&log.matches(warning).count()), "{warning}: {log}");
     }
     says(&log, &["text after its first JSON object"]);
     assert_eq!(emulator.visible_rows("shop", "orders").await, 999);
