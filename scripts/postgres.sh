@@ -2,7 +2,7 @@
 # Runs a private PostgreSQL server for tests, on a free port of 127.0.0.1. Deletes its temporary
 # data folder on exit.
 #
-#   scripts/postgres.sh install            installs PostgreSQL and PgBouncer if they are missing
+#   scripts/postgres.sh install            installs PostgreSQL, its newest version and PgBouncer if they are missing
 #   scripts/postgres.sh serve [OPTION...]  starts a server and prints its URL. Then reads orders from
 #                                          stdin, and answers each with a line. Exits when stdin closes
 #   scripts/postgres.sh sql URL [ARG...]   runs psql on a server, and prints unformatted rows
@@ -10,6 +10,7 @@
 # Options of serve:
 #   --secure    offers TLS for the name `localhost`. The user `client` logs in by certificate. The
 #               data directory holds ca.pem, client.pem and client.key
+#   --newest    runs the newest PostgreSQL, with pgvector. WEIR_TEST_NEWEST_POSTGRES=1 does that for all
 #   KEY=VALUE   a server setting
 #
 # Orders:
@@ -31,6 +32,7 @@ programs() {
 install() {
   install_server
   pooler >/dev/null
+  "$root/scripts/postgres-newest.sh" >/dev/null
 }
 
 # Prints the path of PgBouncer, and installs it if necessary.
@@ -109,6 +111,7 @@ serve() {
   install_server
   poolers=()
   bin=$(programs)
+  if [[ " $* " = *" --newest "* || -n ${WEIR_TEST_NEWEST_POSTGRES:-} ]]; then bin=$("$root/scripts/postgres-newest.sh"); fi
   server_user=$(id -un)
   if [ "$server_user" = root ]; then server_user=$(id -un postgres 2>/dev/null || echo nobody); fi
   data=$(mktemp -d "${TMPDIR:-/tmp}/weir-postgres.XXXXXX")
@@ -130,6 +133,7 @@ CONF
   for option; do
     case $option in
       --secure) secure ;;
+      --newest) ;;
       *=*) echo "$option" >> "$data/cluster/postgresql.conf" ;;
       *) die "no such option: $option" ;;
     esac
