@@ -1,6 +1,7 @@
 //! Messages and simple queries on one socket.
 
-use std::io::{self, Read, Write};
+use std::collections::VecDeque;
+use std::io::{self, Read};
 
 use bytes::BytesMut;
 use fallible_iterator::FallibleIterator;
@@ -17,6 +18,8 @@ use crate::error::ServerError;
 pub(crate) struct Connection {
     socket: Socket,
     received: BytesMut,
+    /// Messages that arrived during a write.
+    early: VecDeque<Message>,
     queued: BytesMut,
 }
 
@@ -39,18 +42,28 @@ impl Reply {
 
 impl Connection {
     pub(crate) fn new(socket: Socket) -> Self {
-        Self { socket, received: BytesMut::new(), queued: BytesMut::new() }
+        Self { socket, received: BytesMut::new(), early: VecDeque::new(), queued: BytesMut::new() }
     }
 
     /// Takes one round trip. Outside a transaction block, the statements form one transaction.
     pub(crate) fn run(&mut self, sql: &str) -> Result<Reply, Error> {
-        self.queue(|out| frontend::query(sql, out))?;
+        self.queue_query(sql)?;
         Ok(self.reply()??)
+    }
+
+    pub(crate) fn queue_query(&mut self, sql: &str) -> Result<(), Error> {
+        self.queue(|out| frontend::query(sql, out))
     }
 
     pub(crate) fn rows<T: DeserializeOwned>(&mut self, query: &str) -> Result<Vec<T>, Error> {
         let reply = self.run(&format!("select to_json(answer) from ({query}) answer"))?;
         reply.values.iter().map(|row| serde_json::from_str(row).map_err(broken)).collect()
+    }
+
+    /// The values of a query with one column. `query` is the text after `select`.
+    pub(crate) fn list<T: DeserializeOwned>(&mut self, query: &str) -> Result<Vec<T>, Error> {
+        let reply = self.run(&format!("select coalesce(to_json(value), 'null') from (select {query}) answer(value)"))?;
+        reply.values.iter().map(|value| serde_json::from_str(value).map_err(broken)).collect()
     }
 
     pub(crate) fn value<T: DeserializeOwned>(&mut self, expression: &str) -> Result<T, Error> {
@@ -63,10 +76,22 @@ impl Connection {
         encode(&mut self.queued).map_err(refused)
     }
 
+    /// Drops the notices that arrive meanwhile. A trigger can send one for each row of a COPY, and no
+    /// setting turns off `RAISE INFO`.
     pub(crate) fn flush(&mut self) -> Result<(), Error> {
-        if !self.queued.is_empty() {
-            self.socket.write_all(&self.queued).and_then(|()| self.socket.flush()).map_err(cut_off)?;
-            self.queued.clear();
+        let Self { socket, received, early, queued } = self;
+        let take = |bytes: &[u8]| {
+            received.extend_from_slice(bytes);
+            while !is_foreign(received)
+                && let Some(message) = Message::parse(received)?
+            {
+                early.extend((!matches!(message, Message::NoticeResponse(_))).then_some(message));
+            }
+            Ok(())
+        };
+        if !queued.is_empty() {
+            socket.send(queued, take).map_err(cut_off)?;
+            queued.clear();
         }
         Ok(())
     }
@@ -95,10 +120,11 @@ impl Connection {
     /// Sends the queued messages first.
     pub(crate) fn receive(&mut self) -> Result<Message, Error> {
         self.flush()?;
+        if let Some(message) = self.early.pop_front() {
+            return Ok(message);
+        }
         loop {
-            // Every type of message is a letter or digit, and no answer here nears 128 MiB. The
-            // parser would reserve memory for any length.
-            if matches!(*self.received, [kind, length, ..] if !kind.is_ascii_alphanumeric() || length >= 8) {
+            if is_foreign(&self.received) {
                 return Err(refused("the server does not speak PostgreSQL's protocol; check `host` and `port`"));
             }
             if let Some(message) = Message::parse(&mut self.received).map_err(cut_off)? {
@@ -109,6 +135,12 @@ impl Connection {
             self.received.extend_from_slice(buffer.split_at(length).0);
         }
     }
+}
+
+/// Every type of message is a letter or digit, and no answer here nears 128 MiB. The parser would
+/// reserve memory for any length.
+fn is_foreign(received: &[u8]) -> bool {
+    matches!(*received, [kind, length, ..] if !kind.is_ascii_alphanumeric() || length >= 8)
 }
 
 pub(crate) fn cut_off(error: io::Error) -> Error {

@@ -1,4 +1,7 @@
-//! Sends each batch as one COPY, in one round trip, while it converts the records.
+//! Sends each batch as one COPY, in one round trip, while it converts the records. Small batches
+//! between many gaps share a COPY.
+
+mod gaps;
 
 use postgres_protocol::message::frontend;
 use weir_sdk::error::{broken, unavailable};
@@ -6,11 +9,15 @@ use weir_sdk::table::Converter;
 use weir_sdk::table::search::{Refusal, search};
 use weir_sdk::{Batch, Error, Rejection};
 
+use crate::config::{Config, Mode};
 use crate::connection::Connection;
+use crate::defaults::Defaults;
 use crate::error::{DEADLOCK, LOCK_TIMEOUT, advise};
 use crate::rows::CopyText;
 use crate::sql::{name, names};
-use crate::table::Mapping;
+use crate::table::Table;
+use crate::{labels, stage};
+use gaps::Gaps;
 
 /// More than 64 subtransactions slow down all sessions of the server. So batches share a savepoint
 /// up to this size, and are resent if a later one fails.
@@ -19,6 +26,8 @@ const SAVEPOINT_BYTES: usize = 4 << 20;
 const FIRST_PIECE_BYTES: usize = 8 << 10;
 /// The last piece should fill a TCP segment, or Nagle's algorithm may hold it back for 40 ms.
 const PIECE_BYTES: usize = 66 << 10;
+/// Batches that wait are sent when they reach this size.
+const SHARED_BYTES: usize = 256 << 10;
 
 // Each COPY begins with one of these, or with nothing. Deferred constraints would otherwise fail at
 // precommit, where no record can be rejected.
@@ -29,29 +38,73 @@ const UNDO: &str = "rollback to weir;";
 const LOCKED: &str = "another transaction holds a lock; if two lanes or epochs have the same unique key, use one lane or `mode: upsert`. \
     If a later epoch blocks a repair, end it with ROLLBACK PREPARED";
 
+/// A record's index in its batch, and the start of its row in the loader's text.
+type Row = (u32, usize);
+
 /// Writes the rows of one transaction.
 pub(crate) struct Loader {
     stream: Stream,
-    mapping: Mapping,
-    /// The rows since the savepoint, and their number.
+    target: Table,
+    /// The target's name in SQL.
+    relation: String,
+    defaults: Option<Defaults>,
+    gaps: Gaps,
+    /// The rows since the savepoint, and the number of those that the server has.
     text: Vec<u8>,
     unsaved: usize,
+    /// The start in `text` and the number of the rows that wait for a shared COPY.
+    waiting: Option<(usize, usize)>,
+    /// The server's count confirms this for each COPY.
     taken: u64,
 }
 
 impl Loader {
-    pub(crate) fn new(db: Connection, mapping: Mapping, schema: &str, table: &str) -> Self {
-        let statement = format!("copy {}.{} ({}) from stdin", name(schema), name(table), names(mapping.columns()));
-        Self { stream: Stream { db, statement, table: table.into(), prefix: START }, mapping, text: Vec::new(), unsaved: 0, taken: 0 }
+    pub(crate) fn new(db: Connection, target: Table, config: &Config, label: &str) -> Self {
+        let (schema, table) =
+            if config.mode == Mode::Prepared { (config.schema(), config.table.clone()) } else { ("weir", stage::table(label)) };
+        let defaults = Defaults::new(&target, config);
+        let missing = defaults.as_ref().is_some_and(Defaults::lists_missing_columns).then(|| stage::MISSING.to_owned());
+        let statement = format!("copy {}.{} ({}) from stdin", name(schema), name(&table), names(target.mapping.columns().chain(&missing)));
+        let (stream, relation) = (Stream { db, statement, table, prefix: START }, config.relation());
+        Self { stream, target, relation, defaults, gaps: Gaps::default(), text: Vec::new(), unsaved: 0, waiting: None, taken: 0 }
     }
 
     pub(crate) fn write(&mut self, batch: Batch<'_>) -> Result<Vec<Rejection>, Error> {
-        let mut converter = Converter::new(CopyText, &self.mapping);
-        // Each row's record, and its start in `text`.
+        let waits = self.gaps.may_wait(batch, || labels::is_careful(self.stream.idle()?, &self.relation).map(|careful| !careful))?;
+        if !waits || self.waiting.is_some_and(|(start, _)| self.text.len() - start >= SHARED_BYTES) {
+            self.send_waiting()?;
+        }
+        let (first, streams) = (self.text.len(), !waits && self.defaults.is_none());
+        let (mut rows, mut rejections) = self.convert(batch, streams)?;
+        if waits {
+            self.waiting.get_or_insert((first, 0)).1 += rows.len();
+        } else {
+            if !streams {
+                self.send_filled(first)?;
+                let ends = self.text.iter().enumerate().skip(first).filter(|(_, byte)| **byte == b'\n');
+                rows.iter_mut().skip(1).zip(ends).for_each(|((_, start), (end, _))| *start = end + 1);
+            }
+            if let Some(refusal) = self.finish(rows.len())? {
+                rejections.extend(self.recover(&rows, refusal)?);
+                self.gaps.stop_sharing();
+                self.text.clear();
+                self.unsaved = 0;
+            }
+        }
+        self.taken += u64::from(batch.count) - rejections.len() as u64;
+        rejections.sort_by_key(|rejection| rejection.index);
+        Ok(rejections)
+    }
+
+    /// Appends the batch's rows to `text`. With `streams`, it starts a COPY and sends them meanwhile.
+    fn convert(&mut self, batch: Batch<'_>, streams: bool) -> Result<(Vec<Row>, Vec<Rejection>), Error> {
+        let mut converter = Converter::new(CopyText, &self.target.mapping);
         let (mut rows, mut rejections) = (Vec::with_capacity(batch.count as usize), Vec::new());
         let first = self.text.len();
-        let (mut sent, mut piece) = (first, FIRST_PIECE_BYTES);
-        self.stream.start()?;
+        let (mut sent, mut piece) = (first, if streams { FIRST_PIECE_BYTES } else { usize::MAX });
+        if streams {
+            self.stream.start()?;
+        }
         for (index, record) in batch.values()? {
             let start = self.text.len();
             match converter.append(record, &mut self.text) {
@@ -65,25 +118,44 @@ impl Loader {
                 (sent, piece) = (self.text.len(), PIECE_BYTES.min(2 * piece));
             }
         }
-        self.stream.data(self.text.split_at(sent).1)?;
-        match self.stream.finish(rows.len())? {
-            None if self.text.len() < SAVEPOINT_BYTES => self.unsaved += rows.len(),
-            refusal => {
-                match refusal {
-                    Some(refusal) => rejections.extend(self.recover(&rows, refusal)?),
-                    None => self.stream.prefix = KEEP,
-                }
+        if streams {
+            self.stream.data(self.text.split_at(sent).1)?;
+        }
+        Ok((rows, rejections))
+    }
+
+    /// Starts a COPY of the rows from `start` on, with their defaults.
+    fn send_filled(&mut self, start: usize) -> Result<(), Error> {
+        if let Some(defaults) = &self.defaults {
+            defaults.fill(self.stream.idle()?, &mut self.text, start)?;
+        }
+        self.stream.start()?;
+        self.stream.data(self.text.split_at(start).1)
+    }
+
+    fn finish(&mut self, rows: usize) -> Result<Option<Refusal>, Error> {
+        let refusal = self.stream.finish(rows)?;
+        match refusal {
+            Some(_) => {}
+            None if self.text.len() < SAVEPOINT_BYTES => self.unsaved += rows,
+            None => {
+                (self.stream.prefix, self.unsaved) = (KEEP, 0);
                 self.text.clear();
-                self.unsaved = 0;
             }
         }
-        self.taken += u64::from(batch.count) - rejections.len() as u64;
-        rejections.sort_by_key(|rejection| rejection.index);
-        Ok(rejections)
+        Ok(refusal)
+    }
+
+    fn send_waiting(&mut self) -> Result<(), Error> {
+        let Some((start, rows)) = self.waiting.take() else { return Ok(()) };
+        self.send_filled(start)?;
+        let Some(Refusal { reason, .. }) = self.finish(rows)? else { return Ok(()) };
+        labels::become_careful(&mut self.stream.db, &self.relation)?;
+        Err(unavailable(format!("the server refused a record of an earlier batch, so the epoch is written again to find it: {reason}")))
     }
 
     /// Resends the earlier batches of the savepoint, and then the good rows of this one.
-    fn recover(&mut self, rows: &[(u32, usize)], refusal: Refusal) -> Result<Vec<Rejection>, Error> {
+    fn recover(&mut self, rows: &[Row], refusal: Refusal) -> Result<Vec<Rejection>, Error> {
         let start = |row: usize| rows.get(row).map_or(self.text.len(), |(_, start)| *start);
         let text = |from: usize, to: usize| self.text.split_at(to).0.split_at(from).1;
         if self.unsaved > 0
@@ -95,15 +167,24 @@ impl Loader {
         Ok(bad.into_iter().filter_map(|(row, reason)| Some(Rejection { index: rows.get(row)?.0, reason })).collect())
     }
 
-    /// Ends the transaction with a command. Returns the number of rows, which the server's count
-    /// has confirmed for each COPY.
-    pub(crate) fn end(self, command: &str) -> Result<(Connection, u64), Error> {
+    /// Sends the last rows, and returns the number of all.
+    pub(crate) fn flush(&mut self) -> Result<u64, Error> {
+        self.send_waiting().map(|()| self.taken)
+    }
+
+    /// For other statements in the transaction.
+    pub(crate) fn session(&mut self) -> Result<(&mut Connection, &Table), Error> {
+        Ok((self.stream.idle()?, &self.target))
+    }
+
+    /// Ends the transaction with a command. Call [`Loader::flush`] first.
+    pub(crate) fn end(self, command: &str) -> Result<Connection, Error> {
         let Stream { mut db, prefix, .. } = self.stream;
         // The end of a failed transaction is no error. Only its tag tells.
         if db.run(&format!("{prefix}{command}"))?.tag == "ROLLBACK" {
             return Err(broken("the server rolled the transaction back"));
         }
-        Ok((db, self.taken))
+        Ok(db)
     }
 }
 
@@ -117,10 +198,18 @@ struct Stream {
 }
 
 impl Stream {
+    /// The connection between two COPYs.
+    fn idle(&mut self) -> Result<&mut Connection, Error> {
+        if self.prefix == UNDO {
+            self.db.run(std::mem::take(&mut self.prefix))?;
+        }
+        Ok(&mut self.db)
+    }
+
     /// Does not wait for the server, which discards the data of a failed COPY.
     fn start(&mut self) -> Result<(), Error> {
         let sql = format!("{}{}", std::mem::take(&mut self.prefix), self.statement);
-        self.db.queue(|out| frontend::query(&sql, out))
+        self.db.queue_query(&sql)
     }
 
     /// Leaves the last piece in the queue. A large record is never copied as a whole.

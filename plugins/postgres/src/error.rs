@@ -16,7 +16,7 @@ pub(crate) const DEADLOCK: &str = "40P01";
 pub(crate) struct ServerError {
     pub(crate) code: String,
     /// The message, its detail and its hint.
-    words: String,
+    pub(crate) words: String,
     /// The call stack, with the outermost call in the last line.
     context: String,
     /// Comes from `RAISE`, which may use any code.
@@ -49,6 +49,12 @@ impl ServerError {
 
     fn is_temporary(&self) -> bool {
         self.is_in(&["08", "25006", "25P03", "40", "53", "55", "57", "58", "XX"])
+    }
+
+    /// Whether the server would refuse the same statement again. Class 55 also has a table without a
+    /// replica identity.
+    pub(crate) fn is_about_the_statement(&self) -> bool {
+        self.code == BUSY || !self.is_temporary()
     }
 
     /// Whether a row of a COPY caused the error.

@@ -12,6 +12,8 @@ use crate::stage;
 /// The row that says since when no label was deleted. It is in the same table, so that `TRUNCATE`
 /// and `DROP` remove it with the labels.
 const HORIZON: &str = "'(complete since)'";
+/// How long the writers of a table send each batch alone, after the server has refused a shared COPY.
+const CAREFUL_MINUTES: u32 = 10;
 /// Keeps one cleaning short.
 const MAX_CLEANED_ROWS: u32 = 50_000;
 /// "weir" in ASCII. `if not exists` alone fails when two sessions create at once.
@@ -96,7 +98,7 @@ pub(crate) fn begin(db: &mut Connection, config: &Config, label: &str) -> Result
     }
     // The row of a prepared transaction becomes visible only with its commit.
     let insert = insert(config, label, if config.mode == Mode::Prepared { "committed" } else { "prepared" });
-    // Nothing is read during a COPY, so many warnings from triggers would block the connection.
+    // The warnings of triggers would only be dropped.
     match db
         .run(&format!("begin; set local application_name = {writer}; set local client_min_messages = error; {insert} returning began_at"))
     {
@@ -153,6 +155,26 @@ pub(crate) fn begin_commit(db: &mut Connection, config: &Config, label: &str) ->
         text(label),
     ))?;
     Ok(reply.count()? == 1)
+}
+
+/// Whether the server has lately refused a COPY of several batches for this table.
+pub(crate) fn is_careful(db: &mut Connection, table: &str) -> Result<bool, Error> {
+    db.value(&format!("exists (select from weir.labels where label = {} and expires_at > clock_timestamp())", careful_row(table)))
+}
+
+/// Rolls the writer's transaction back, and notes such a refusal. The row has no state, so it is never
+/// cleaned and never moves the horizon.
+pub(crate) fn become_careful(db: &mut Connection, table: &str) -> Result<(), Error> {
+    db.run(&format!(
+        "rollback; insert into weir.labels values ({}, '', now(), now() + make_interval(mins => {CAREFUL_MINUTES}))
+         on conflict (label) do update set expires_at = excluded.expires_at",
+        careful_row(table)
+    ))
+    .map(drop)
+}
+
+fn careful_row(table: &str) -> String {
+    text(&format!("(careful with {table})"))
 }
 
 fn insert(config: &Config, label: &str, state: &str) -> String {

@@ -3,15 +3,18 @@
 //!
 //! Modules in reading order: `sink` is the lifecycle of an instance, and `probe` has its checks.
 //! `table` reads the catalogue, and the SDK's `table` matches fields with columns. `rows` and `value`
-//! convert values, and `copy` sends them. `settle` commits and
-//! aborts, using `labels` and `stage`. `session`, `login` and `connection` talk to the server.
+//! convert values, `defaults` fills in missing ones, and `copy` sends them. `settle` commits and
+//! aborts, using `labels` and `stage`. `locks` makes way for migrations. `session`, `login` and
+//! `connection` talk to the server.
 
 mod config;
 mod connection;
 mod copy;
+mod defaults;
 mod error;
 mod handle;
 mod labels;
+mod locks;
 mod login;
 mod probe;
 mod rows;
@@ -39,7 +42,6 @@ impl Plugin for sink::Sink {
     type Config = config::Config;
 
     fn open(config: Self::Config, setup: &Setup) -> Result<(Self, Profile), Error> {
-        config.check()?;
-        Self::new(config, setup)
+        Self::new(config.complete()?, setup)
     }
 }

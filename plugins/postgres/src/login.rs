@@ -14,7 +14,7 @@ use weir_sdk::tcp::{ErrorCode, Socket, TlsError};
 
 use crate::config::Config;
 use crate::connection::{Connection, cut_off};
-use crate::error::ServerError;
+use crate::error::{ServerError, advise};
 
 const CONNECT_LIMIT: Duration = Duration::from_secs(8);
 
@@ -23,19 +23,20 @@ pub(crate) fn log_in(config: &Config, call_limit: Duration) -> Result<(Connectio
     let mut socket = connect(config, CONNECT_LIMIT.min(call_limit / 4))?;
     socket.set_timeout(call_limit * 9 / 10);
     let mut db = Connection::new(socket);
-    let start = [("user", &*config.user), ("database", &config.database), ("client_encoding", "UTF8"), ("application_name", "weir")];
-    db.queue(|out| frontend::startup_message(start, out))?;
+    let keys = [("user", &*config.user), ("database", &config.database), ("client_encoding", "UTF8"), ("application_name", "weir")];
+    let options = config.server_options.as_deref().map(|options| ("options", options));
+    db.queue(|out| frontend::startup_message(keys.into_iter().chain(options), out))?;
     let password =
         || config.password.as_deref().map(str::as_bytes).ok_or_else(|| refused("the server asks for a password; set `password`"));
     let mut pid = 0;
     loop {
-        match next(&mut db)? {
+        match next(&mut db).map_err(|error| suggest_tls(error, config))? {
             Message::AuthenticationSasl(_) => scram(&mut db, password()?)?,
             Message::AuthenticationMd5Password(body) => {
                 let hash = md5_hash(config.user.as_bytes(), password()?, body.salt());
                 db.queue(|out| frontend::password_message(hash.as_bytes(), out))?;
             }
-            Message::AuthenticationCleartextPassword if config.tls => {
+            Message::AuthenticationCleartextPassword if config.tls() => {
                 let password = password()?;
                 db.queue(|out| frontend::password_message(password, out))?;
             }
@@ -48,12 +49,22 @@ pub(crate) fn log_in(config: &Config, call_limit: Duration) -> Result<(Connectio
     }
 }
 
-fn connect(Config { host, port, tls, .. }: &Config, limit: Duration) -> Result<Socket, Error> {
-    let mut socket = Socket::connect(host, *port, limit).map_err(|code| match code {
+/// PostgreSQL finds no rule for the login. Poolers and managed services have their own words.
+fn suggest_tls(error: Error, config: &Config) -> Error {
+    let may_demand_tls = ["pg_hba.conf", "SSL", "TLS", "sslmode"].iter().any(|word| error.message.contains(word));
+    if config.tls() || !may_demand_tls {
+        return error;
+    }
+    advise(error, "if the server demands TLS, set `tls: true`, or `sslmode=require` in `url`")
+}
+
+fn connect(config: &Config, limit: Duration) -> Result<Socket, Error> {
+    let (host, port) = (&config.host, config.port());
+    let mut socket = Socket::connect(host, port, limit).map_err(|code| match code {
         ErrorCode::AccessDenied => refused(format!("the sink may not connect to {host}:{port}; add it to `grant.tcp`")),
         _ => unavailable(format!("cannot connect to {host}:{port}: {}", code.name().replace('-', " "))),
     })?;
-    if !tls {
+    if !config.tls() {
         return Ok(socket);
     }
     // Read one byte only, so that no plain text can pass for an encrypted message.

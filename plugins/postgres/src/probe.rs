@@ -1,37 +1,87 @@
 //! The checks of `open`. They change nothing.
 
-use weir_sdk::error::refused;
+use std::time::Duration;
+
+use weir_sdk::error::{refused, unavailable};
 use weir_sdk::{Error, Role, Setup, warn};
 
 use crate::config::{Config, Mode};
 use crate::connection::Connection;
-use crate::{labels, table};
+use crate::stage::sequences;
+use crate::{labels, locks, table};
 
 /// Two epochs can be in flight.
 const SLOTS_PER_LANE: u32 = 2;
+const READ_ONLY: &str = "the login's transactions are read-only; turn off default_transaction_read_only for its role, its database \
+                         and the server. A managed server may turn it on when its disk is full";
 
-pub(crate) fn check(db: &mut Connection, config: &Config, setup: &Setup) -> Result<(), Error> {
+pub(crate) fn check(db: &mut Connection, config: &Config, setup: &Setup, patience: Duration) -> Result<(), Error> {
     let (slots, needed) = (db.value::<u32>("current_setting('max_prepared_transactions')::int")?, SLOTS_PER_LANE * setup.lanes);
-    if config.mode == Mode::Prepared && slots < needed {
+    let (stages, is_probe) = (config.mode != Mode::Prepared, setup.role == Role::Probe);
+    if !stages && slots < needed {
         return Err(refused(format!(
             "the server's max_prepared_transactions is {slots}, and this sink needs {needed}; raise it and restart the server, \
              or set `mode: staged`"
         )));
     }
-    let mapping = table::inspect(db, config, &setup.input)?;
+    if db.value("current_setting('transaction_read_only')::bool")? {
+        // A running pipeline waits, because the cause may pass.
+        return Err(if is_probe { refused(READ_ONLY) } else { unavailable(READ_ONLY) }.with_code("25006"));
+    }
+    table::check_name(db, config)?;
+    db.run("begin")?;
+    let table = locks::behind_migration(db, config, patience, |db| table::inspect(db, config, &setup.input))?;
+    if stages && is_probe {
+        sequences::check(db, config, &table, 1)?;
+    }
+    db.run("rollback")?;
     labels::check_rights(db, config)?;
+    if config.mode == Mode::Upsert {
+        weir_sdk::log::warn_if_unordered(&format!("table {}", config.relation()));
+    }
     if setup.lane == 0 && labels::are_beside_a_ledger(db)? {
         warn!(
             "the schema weir holds both a ledger and the sink's labels. If you restore that schema from a backup, Weir cannot notice \
              it, and writes the later records twice. Give the ledger its own schema, as docs/ledger.md shows"
         );
     }
-    if setup.role != Role::Probe {
-        return Ok(());
+    if is_probe || (stages && setup.lane == 0) {
+        warn_of_publications(db, stages)?;
     }
-    mapping.warn_of_misfit(&setup.input.columns);
+    if is_probe {
+        table.mapping.warn_of_misfit(&setup.input.columns);
+        warn_of_server(db, config)?;
+    }
+    Ok(())
+}
+
+/// A logical subscriber stops for all tables when it gets a row of a table that it lacks.
+fn warn_of_publications(db: &mut Connection, stages: bool) -> Result<(), Error> {
+    let mut query = "select pubname from pg_publication p where puballtables".to_owned();
+    // Since version 15.
+    if db.value("to_regclass('pg_publication_namespace') is not null")? {
+        query += " or exists (select from pg_publication_namespace where pnpubid = p.oid and pnnspid = to_regnamespace('weir'))";
+    }
+    for publication in db.run(&query)?.values {
+        let remedy = match stages {
+            true => "Each transaction has a new staging table there. Let the publication list its tables, or use `mode: prepared`",
+            false => "Create weir.labels at each subscriber, or let the publication list its tables",
+        };
+        warn!("the publication {publication} covers the schema weir, and a logical subscriber stops at a table that it lacks. {remedy}");
+    }
+    Ok(())
+}
+
+fn warn_of_server(db: &mut Connection, config: &Config) -> Result<(), Error> {
     if db.value("current_setting('fsync') = 'off'")? {
         warn!("the server's fsync is off, so a power failure can lose committed records");
+    }
+    let is_hiding = "current_user = 'weir' and (select reset_val from pg_settings where name = 'search_path') like '\"$user\",%'";
+    if config.schema() != "weir" && db.value(is_hiding)? {
+        warn!(
+            "the role weir has the name of the sink's schema, so its other sessions look for tables and create them there; \
+             run ALTER ROLE weir SET search_path = public"
+        );
     }
     let others = db.run(
         "select rolname from pg_roles where rolcanlogin and not rolsuper and pg_has_role(oid, current_user, 'member')

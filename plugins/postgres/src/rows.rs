@@ -8,6 +8,10 @@ use weir_sdk::table::{Dialect, Value};
 
 use crate::value::Type;
 
+pub(crate) const NULL: &[u8] = b"\\N";
+/// Stands for a column's default until `defaults` replaces it. No value contains NUL.
+pub(crate) const GAP: &[u8] = b"\0";
+
 pub(crate) struct CopyText;
 
 impl Dialect for CopyText {
@@ -19,13 +23,18 @@ impl Dialect for CopyText {
 
     #[inline(always)]
     fn value(&self, to: &Type, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+        let start = out.len();
         match value {
-            Value::Cell([]) if to.empty_is_null => out.extend_from_slice(b"\\N"),
-            Value::Null => out.extend_from_slice(b"\\N"),
-            Value::PlainText(text) | Value::Literal(text) => to.check(text).map(|()| out.extend_from_slice(text))?,
-            Value::Cell(text) | Value::Text(text) => to.check(text).and_then(|()| escape(text, out))?,
-            Value::Json(text) if to.is_json() => escape(text.as_bytes(), out)?,
-            Value::Json(_) => return Err("a nested value needs a column of type json or jsonb".into()),
+            Value::Cell([]) if to.empty_is_null => out.extend_from_slice(NULL),
+            Value::Null => out.extend_from_slice(NULL),
+            Value::Default => out.extend_from_slice(GAP),
+            Value::PlainText(text) | Value::Literal(text) | Value::Cell(text) | Value::Text(text) => {
+                to.write(text, out)?;
+                if matches!(value, Value::Cell(_) | Value::Text(_)) || to.adds_backslashes() {
+                    escape(out, start)?;
+                }
+            }
+            Value::Json(text) => to.write_json(text, out).and_then(|()| escape(out, start))?,
         }
         out.push(b'\t');
         Ok(())
@@ -37,20 +46,19 @@ impl Dialect for CopyText {
     }
 }
 
+/// Escapes the value that begins at `start`.
 #[inline]
-fn escape(mut value: &[u8], out: &mut Vec<u8>) -> Result<(), &'static str> {
-    loop {
-        let (plain, rest) = value.split_at(value.iter().position(|byte| *byte <= b'\r' || *byte == b'\\').unwrap_or(value.len()));
-        out.extend_from_slice(plain);
-        let Some((special, rest)) = rest.split_first() else { return Ok(()) };
-        match special {
+pub(crate) fn escape(out: &mut Vec<u8>, start: usize) -> Result<(), &'static str> {
+    let Some(plain) = out.split_at(start).1.iter().position(|byte| *byte <= b'\r' || *byte == b'\\') else { return Ok(()) };
+    for byte in out.split_off(start + plain) {
+        match byte {
             0 => return Err("PostgreSQL cannot store NUL"),
             b'\t' => out.extend_from_slice(b"\\t"),
             b'\n' => out.extend_from_slice(b"\\n"),
             b'\r' => out.extend_from_slice(b"\\r"),
             b'\\' => out.extend_from_slice(b"\\\\"),
-            other => out.push(*other),
+            other => out.push(other),
         }
-        value = rest;
     }
+    Ok(())
 }

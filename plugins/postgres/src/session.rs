@@ -15,13 +15,18 @@ const MAX_LOCK_WAIT: Duration = Duration::from_secs(20);
 /// A busy pooler may hand out the same sessions by chance, so its test is repeated.
 const POOLER_ROUNDS: usize = 4;
 
-/// A role's defaults must not change values, weaken a commit, or end a long epoch.
+/// A role's defaults must not change values, weaken a commit, or end a long epoch. The time zone, the
+/// order of dates and the currency stay, because defaults and triggers depend on them.
 const SETTINGS: &str = "
     set default_transaction_isolation = 'read committed'; set client_min_messages = warning; set jit = off;
-    set DateStyle = 'ISO, YMD'; set IntervalStyle = postgres; set TimeZone = 'UTC'; set lc_monetary = 'C';
+    set DateStyle = ISO; set IntervalStyle = postgres;
     set array_nulls = on; set extra_float_digits = 3; set statement_timeout = 0; set idle_in_transaction_session_timeout = 0;
     select set_config('transaction_timeout', '0', false) where current_setting('transaction_timeout', true) is not null;
     select set_config('synchronous_commit', 'on', false) where current_setting('synchronous_commit') <> 'remote_apply'";
+/// For a role named `weir`, `"$user"` is the sink's schema. It must not hide the tables that a trigger uses.
+const OWN_SCHEMA_LAST: &str = r#"
+    select set_config('search_path', regexp_replace(current_setting('search_path'), '^("[$]user"), *(.+)', E'\\2, \\1'), false)
+    where current_user = 'weir'"#;
 
 pub(crate) struct Sessions {
     /// The system identifier, which a primary shares with its physical standbys.
@@ -82,7 +87,8 @@ fn start(config: &Config, call_limit: Duration) -> Result<(Connection, String), 
         check_pooler(&mut db, pid, &mut log_in(config, call_limit)?.0)?;
     }
     let role = config.role.as_deref().map(|role| format!("set role {};", name(role))).unwrap_or_default();
-    db.run(&format!("{role} set lock_timeout = {}; {SETTINGS}", lock_wait(call_limit).as_millis().max(1)))?;
+    let path = if config.schema() == "weir" { "" } else { OWN_SCHEMA_LAST };
+    db.run(&format!("{role} set lock_timeout = {}; {SETTINGS}; {path}", lock_wait(call_limit).as_millis().max(1)))?;
     Ok((db, cluster))
 }
 

@@ -10,7 +10,8 @@ use crate::copy::Loader;
 use crate::handle::Handle;
 use crate::session::Sessions;
 use crate::sql::text;
-use crate::{labels, probe, settle, stage, table};
+use crate::stage::sequences;
+use crate::{labels, locks, probe, settle, stage, table};
 
 /// A bad record costs a round trip or more, and a batch of them must fit into one call. Within
 /// that limit, large batches are best: each COPY has a fixed cost in the server.
@@ -23,6 +24,7 @@ const CLEAN_EVERY_S: u32 = 60;
 pub(crate) struct Sink {
     config: Config,
     input: Input,
+    lanes: u32,
     sessions: Sessions,
     next_cleaning: Instant,
 }
@@ -30,7 +32,7 @@ pub(crate) struct Sink {
 impl Sink {
     pub(crate) fn new(config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         let sessions = Sessions::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
-        let target = format!("postgres://{}/{}/{}.{}", sessions.cluster, config.database, config.schema, config.table);
+        let target = format!("postgres://{}/{}/{}.{}", sessions.cluster, config.database, config.schema(), config.table);
         // `settle_ms` stays 0, because an abort leaves a row that stops every late request.
         let profile = Profile {
             ends: true,
@@ -39,12 +41,25 @@ impl Sink {
             labels_kept_s: Some(config.labels_kept_s),
             ..Profile::new(target)
         };
-        let mut sink = Self { config, input: setup.input.clone(), sessions, next_cleaning: Instant::now() };
+        let mut sink = Self { config, input: setup.input.clone(), lanes: setup.lanes, sessions, next_cleaning: Instant::now() };
         // A committer settles debts regardless of the input and the state of the table.
         if setup.role != Role::Committer {
-            sink.in_session(|db, config| probe::check(db, config, setup))?;
+            let patience = sink.sessions.patience();
+            sink.in_session(|db, config| probe::check(db, config, setup, patience))?;
         }
         Ok((sink, profile))
+    }
+
+    fn end_staging(&self, mut loader: Loader, handle: &Handle) -> Result<Connection, Error> {
+        let (db, target) = loader.session()?;
+        // Each lane can have two epochs in flight, which take their numbers first.
+        sequences::check(db, &self.config, target, handle.rows * 2 * u64::from(self.lanes))?;
+        let (closing, may_change) = (stage::closing(target, &handle.label), locks::is_awaited(db, &self.config)?);
+        let mut db = loader.end(&closing)?;
+        if may_change {
+            stage::rehearse(&mut db, &self.config, handle, self.sessions.patience())?;
+        }
+        Ok(db)
     }
 
     fn in_session<T>(&mut self, work: impl FnOnce(&mut Connection, &Config) -> Result<T, Error>) -> Result<T, Error> {
@@ -66,15 +81,12 @@ impl weir_sdk::Sink for Sink {
             self.next_cleaning = Instant::now() + Duration::from_secs(CLEAN_EVERY_S.min(config.labels_kept_s).into());
         }
         let began_at = labels::begin(&mut db, config, label)?;
-        // The lock keeps the table as `inspect` finds it.
-        db.run(&format!("lock {} in row exclusive mode", config.relation())).map_err(|error| error.while_doing("lock the table"))?;
-        let mapping = table::inspect(&mut db, config, &self.input)?;
-        let loader = if config.mode == Mode::Prepared {
-            Loader::new(db, mapping, &config.schema, &config.table)
-        } else {
-            stage::create(&mut db, config, &mapping, label)?;
-            Loader::new(db, mapping, "weir", &stage::table(label))
-        };
+        locks::hold(&mut db, config, self.sessions.patience())?;
+        let target = table::inspect(&mut db, config, &self.input)?;
+        if config.mode != Mode::Prepared {
+            stage::create(&mut db, config, &target, label)?;
+        }
+        let loader = Loader::new(db, target, config, label);
         Ok((loader, Handle { label: label.clone(), began_at, rows: 0, mode: config.mode, key: config.key.clone() }))
     }
 
@@ -83,13 +95,14 @@ impl weir_sdk::Sink for Sink {
         Ok(((loader, handle), rejections))
     }
 
-    fn precommit(&mut self, (loader, handle): Self::Open) -> Result<Prepared, Error> {
-        let (db, rows) = match handle.mode {
+    fn precommit(&mut self, (mut loader, handle): Self::Open) -> Result<Prepared, Error> {
+        let handle = Handle { rows: loader.flush()?, ..handle };
+        let db = match handle.mode {
             Mode::Prepared => loader.end(&format!("prepare transaction {}", text(&handle.label)))?,
-            Mode::Staged | Mode::Upsert => loader.end("commit")?,
+            Mode::Staged | Mode::Upsert => self.end_staging(loader, &handle)?,
         };
         self.sessions.put_back(db);
-        Ok(Prepared { handle: Handle { rows, ..handle }.encode()?, records: u32::try_from(rows).ok() })
+        Ok(Prepared { handle: handle.encode()?, records: u32::try_from(handle.rows).ok() })
     }
 
     fn commit(&mut self, Transaction { label, .. }: &Transaction, handle: &[u8]) -> Result<Verdict, Error> {

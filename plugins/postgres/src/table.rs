@@ -1,39 +1,72 @@
 //! Reads the target table from the catalogue, and refuses an unsafe one.
 
+use std::collections::BTreeMap;
+
 use serde::Deserialize;
 use weir_sdk::error::refused;
-use weir_sdk::{Error, Input};
+use weir_sdk::table::Missing;
+use weir_sdk::{Error, Format, Input};
 
 use crate::config::{Config, Mode};
 use crate::connection::Connection;
-use crate::sql::{name_array, text};
+use crate::error::advise;
+use crate::sql::{name, name_array, names, text};
 use crate::value::Type;
+
+const STAGED_HAZARD: &str = "change the table or use `mode: prepared`; a staged commit could fail for ever in";
 
 /// A row of `table/columns.sql`.
 pub(crate) type Column = weir_sdk::table::Column<Kind>;
 pub(crate) type Mapping = weir_sdk::table::Mapping<Type>;
 
-#[derive(Default, Deserialize)]
-pub(crate) struct Kind {
-    /// The innermost type, below domains, arrays and ranges.
-    pub(crate) base: String,
-    /// That type's `atttypmod`, or -1.
-    pub(crate) modifier: i32,
-    /// An array or a range.
-    pub(crate) is_list: bool,
+pub(crate) struct Table {
+    pub(crate) mapping: Mapping,
+    /// All columns, by name.
+    pub(crate) kinds: BTreeMap<String, Kind>,
 }
 
-/// Runs at `open` and in each transaction, because the table may change at any time.
-pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Result<Mapping, Error> {
-    let columns = db.rows(&format!("{}, {}", scope(config), include_str!("table/columns.sql")))?;
-    let mapping = Mapping::new(columns, Type::of, &config.options(), input)?;
+#[derive(Clone, Default, Deserialize)]
+pub(crate) struct Kind {
+    /// The column's `attnum`, which stays when it is renamed.
+    pub(crate) number: i32,
+    /// The innermost type, below domains, arrays and ranges.
+    pub(crate) base: String,
+    /// That type's `atttypmod`, or -1. For money, the scale.
+    pub(crate) modifier: i32,
+    /// The decimal point of money.
+    pub(crate) point: Option<char>,
+    pub(crate) is_array: bool,
+    pub(crate) is_range: bool,
+    /// Whether the empty string is a value of the innermost type.
+    pub(crate) has_empty: bool,
+    /// That type's name in SQL, if it comes from an extension.
+    pub(crate) extension: Option<String>,
+    /// The column's default, as SQL.
+    pub(crate) default: Option<String>,
+    /// Whether computing the default can use up a number, or change anything else.
+    pub(crate) default_has_effects: bool,
+    /// The name in SQL of the sequence that the default uses.
+    pub(crate) sequence: Option<String>,
+}
+
+/// Runs at `open` and in each transaction, because the table may change at any time. Call it in a
+/// transaction block. It leaves no lock behind.
+pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Result<Table, Error> {
+    db.run("savepoint inspect")?;
+    let mut columns: Vec<Column> = db.rows(&format!("{}, {}", scope(config), include_str!("table/columns.sql")))?;
+    for Column { kind, .. } in columns.iter_mut().filter(|column| input.format == Format::Csv && !column.kind.has_empty) {
+        kind.has_empty = kind.extension.as_ref().map_or(Ok(false), |name| takes_empty(db, name))?;
+    }
+    let kinds = columns.iter().map(|column| (column.name.clone(), column.kind.clone())).collect();
+    let mapping = Mapping::new(columns, |column| Type::of(column, config), &config.options(), input)?;
     let scope = format!(
-        "{}, sink as (select {} as written, {} as key, {} as stages, {} as trusts_triggers)",
+        "{}, sink as (select {} as written, {} as key, {} as stages, {} as trusts_triggers, {} as keeps_missing)",
         scope(config),
         name_array(mapping.columns()),
         name_array(&config.key),
         config.mode != Mode::Prepared,
         config.trust_triggers,
+        config.mode == Mode::Upsert && config.missing_fields == Missing::Default,
     );
     let mut refuse = |query: &str, why: &str| match db.run(&format!("{scope}\n{query} limit 5"))?.values.join("; ") {
         found if found.is_empty() => Ok(()),
@@ -41,24 +74,71 @@ pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Re
     };
     refuse(include_str!("table/hazards.sql"), "the sink cannot write to")?;
     if config.mode != Mode::Prepared {
-        refuse(
-            include_str!("table/staged_hazards.sql"),
-            "change the table or use `mode: prepared`; a staged commit could fail for ever in",
-        )?;
+        refuse(include_str!("table/staged_hazards.sql"), STAGED_HAZARD)?;
+        plan_commit(db, config, &mapping)?;
     }
-    Ok(mapping)
+    db.run("rollback to inspect; release inspect")?;
+    Ok(Table { mapping, kinds })
 }
 
-/// The definition of each index that can refuse a single row, from `USING` on.
+/// Only its own input function knows that about the type of an extension.
+fn takes_empty(db: &mut Connection, name: &str) -> Result<bool, Error> {
+    let block = format!(
+        "begin perform set_config('weir.empty', 'yes', true); perform ''::{name};
+         exception when insufficient_privilege then perform set_config('weir.empty', 'yes', true);
+                   when others then perform set_config('weir.empty', 'no', true); end"
+    );
+    Ok(db.run(&format!("do {}; show weir.empty", text(&block)))?.values == ["yes"])
+}
+
+/// Has the server prepare the statements of a staged commit, without running them. It then makes all
+/// checks that need no row, such as those of rights and of the replica identity.
+fn plan_commit(db: &mut Connection, config: &Config, mapping: &Mapping) -> Result<(), Error> {
+    let (table, list) = (config.relation(), names(mapping.columns()));
+    let mut sql = format!("explain insert into {table} ({list}) overriding system value select {list} from {table} where false");
+    let set: Vec<_> = mapping.columns().filter(|one| !config.key.contains(one)).map(|one| format!("{0} = t.{0}", name(one))).collect();
+    if !config.key.is_empty() {
+        sql += &format!(" on conflict ({}) do nothing", names(&config.key));
+    }
+    if !config.key.is_empty() && !set.is_empty() {
+        sql += &format!("; explain update {table} t set {}", set.join(", "));
+    }
+    db.queue_query(&sql)?;
+    db.reply()?.map(drop).map_err(|error| match error.is_about_the_statement() {
+        true => refused(format!("{STAGED_HAZARD} {table}: {}", error.words)).with_code(error.code),
+        false => error.into(),
+    })
+}
+
+/// Refuses a name that is no table, with its likely cause.
+pub(crate) fn check_name(db: &mut Connection, config: &Config) -> Result<(), Error> {
+    let (schema, table) = (config.schema(), &config.table);
+    if db.value(&format!("to_regclass({}) is not null", text(&config.relation())))? {
+        return Ok(());
+    }
+    let similar = format!("select relnamespace::regnamespace::text, relname from pg_class where lower(relname) = lower({})", text(table));
+    let similar: Vec<String> = db.list(&format!("format('`schema: %s, table: %s`', a, b) from ({similar} limit 3) similar_names(a, b)"))?;
+    let advice = match table.split_once('.') {
+        Some((schema, table)) => format!("`table` takes no schema, so write `schema: {schema}, table: {table}`"),
+        None if similar.is_empty() => "create it, or correct `database`, `schema` and `table`".into(),
+        None => format!("names are exact, so write {}", similar.join(" or ")),
+    };
+    Err(advise(refused(format!("the table {table:?} does not exist in schema {schema:?}")).with_code("42P01"), &advice))
+}
+
+/// The definition of each index that can refuse a single row, from `USING` or the columns on.
 pub(crate) fn fallible_indexes(db: &mut Connection, config: &Config) -> Result<Vec<String>, Error> {
     Ok(db.run(&format!("{}\n{}", scope(config), include_str!("table/fallible_indexes.sql")))?.values)
 }
 
-/// Defines `root`, the table, and `tree`, the table with all its partitions.
+/// Defines `root`, the table, and `tree`, the table with all its partitions. `pg_partition_tree` would
+/// lock each of them until the commit.
 fn scope(config: &Config) -> String {
-    let table = format!("{}::regclass", text(&config.relation()));
     format!(
-        "with recursive root as (select * from pg_class where oid = {table}),
-         tree as (select * from pg_class where oid = any((array(select relid from pg_partition_tree({table})) || {table})::oid[]))"
+        "with recursive root as (select * from pg_class where oid = {}::regclass),
+         parts(id) as (select oid from root union all select inhrelid from parts join pg_inherits on inhparent = id
+                       where (select relkind = 'p' from root)),
+         tree as (select * from pg_class where oid = any(array(select id from parts)))",
+        text(&config.relation())
     )
 }

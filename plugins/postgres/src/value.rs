@@ -1,14 +1,16 @@
-//! Finds values that the server would accept but change. It leaves invalid values to the server.
+//! Writes values as the server reads them, and finds those that it would accept but change. It
+//! leaves invalid values to the server.
 
+mod list;
 #[cfg(test)]
 mod tests;
-mod time;
 
+use data_encoding::{BASE64_NOPAD, BASE64URL_NOPAD, HEXLOWER};
 use weir_sdk::Error;
 use weir_sdk::error::refused;
-use weir_sdk::formats::Number;
-use weir_sdk::table::number;
+use weir_sdk::table::{number, time};
 
+use crate::config::{Bytea, Config};
 use crate::sql::MAX_NAME_BYTES;
 use crate::table::Column;
 
@@ -19,120 +21,183 @@ const HEADER: i32 = 4;
 /// The upper half of the modifier of an interval that keeps all its fields.
 const ALL_FIELDS: i32 = 0x7fff;
 const MAX_DECIMALS: usize = 6;
-/// Sessions use the C locale.
-const MONEY_SCALE: i64 = 2;
 const TOO_LONG: &str = "the value is too long for the column";
 
 pub(crate) struct Type {
     rule: Rule,
-    is_list: bool,
+    is_array: bool,
+    /// A range or a multirange, also as the element of an array.
+    is_range: bool,
     /// The type has no empty value, so an empty CSV field can only mean NULL.
     pub(crate) empty_is_null: bool,
 }
 
+/// How a single value is written.
 #[derive(Clone, Copy)]
 enum Rule {
     Any,
     Json,
+    Base64,
     Characters(usize),
     Bytes(usize),
+    Integer {
+        round: bool,
+    },
     Scale(i64),
-    Money,
+    /// The database's `lc_monetary` sets the scale and the point.
+    Money {
+        scale: usize,
+        point: char,
+        round: bool,
+    },
+    Float(Float),
+    /// A type of pgvector. `None` allows rounding.
+    Vector(Option<Float>),
+    Time(time::Shape),
+    Interval {
+        decimals: usize,
+    },
+}
+
+#[derive(Clone, Copy)]
+enum Float {
+    Half,
     Real,
     Double,
-    Time(time::Shape),
-    Interval { decimals: usize },
 }
 
 impl Type {
-    pub(crate) fn of(column: &Column) -> Result<Self, Error> {
-        let modifier = column.kind.modifier;
+    pub(crate) fn of(Column { name, kind, .. }: &Column, config: &Config) -> Result<Self, Error> {
+        let (modifier, round) = (kind.modifier, config.round.contains(name));
         let decimals = usize::from(modifier as u16).min(MAX_DECIMALS);
-        let rule = match column.kind.base.as_str() {
+        let rule = match kind.base.as_str() {
             "json" | "jsonb" => Rule::Json,
+            "bytea" if config.bytea == Bytea::Base64 => Rule::Base64,
             "varchar" | "bpchar" if modifier >= HEADER => Rule::Characters((modifier - HEADER) as usize),
             "name" => Rule::Bytes(MAX_NAME_BYTES),
             "char" => Rule::Bytes(1),
+            "int2" | "int4" | "int8" => Rule::Integer { round },
+            // The server rounds these as `round` promises.
+            "numeric" | "float4" | "float8" if round => Rule::Any,
             // The scale is a signed number in the lowest 11 bits.
             "numeric" if modifier >= HEADER => Rule::Scale(i64::from((modifier - HEADER) << 21 >> 21)),
-            "money" => Rule::Money,
-            "float4" => Rule::Real,
-            "float8" => Rule::Double,
+            "money" => Rule::Money { scale: modifier.max(0) as usize, point: kind.point.unwrap_or('.'), round },
+            "float4" => Rule::Float(Float::Real),
+            "float8" => Rule::Float(Float::Double),
+            "vector" => Rule::Vector((!round).then_some(Float::Real)),
+            "halfvec" => Rule::Vector((!round).then_some(Float::Half)),
             base @ ("date" | "time" | "timetz" | "timestamp" | "timestamptz") => Rule::Time(time::Shape {
                 date: !matches!(base, "time" | "timetz"),
-                time: base != "date",
+                clock: base != "date",
                 zone: base.ends_with("tz"),
                 decimals,
+                round,
+                unit: config.time_unit.map(Into::into),
             }),
+            "interval" if round => Rule::Any,
             "interval" if modifier < 0 || modifier >> 16 == ALL_FIELDS => Rule::Interval { decimals },
             "interval" | "record" => {
-                return Err(refused(format!("the type of column {:?} may change values unseen; use another type, or `omit`", column.name)));
+                return Err(refused(format!("the type of column {name:?} may change values unseen; use another type, or `omit`")));
             }
             _ => Rule::Any,
         };
-        let empty_is_null = match rule {
-            _ if column.kind.is_list => true,
-            Rule::Any => matches!(column.kind.base.as_str(), "int2" | "int4" | "int8" | "numeric" | "bool" | "uuid"),
-            Rule::Characters(_) | Rule::Bytes(_) => false,
-            Rule::Json | Rule::Scale(_) | Rule::Money | Rule::Real | Rule::Double | Rule::Time(_) | Rule::Interval { .. } => true,
-        };
-        Ok(Self { rule, is_list: column.kind.is_list, empty_is_null })
+        let empty_is_null = kind.is_array || kind.is_range || !kind.has_empty;
+        Ok(Self { rule, is_array: kind.is_array, is_range: kind.is_range, empty_is_null })
     }
 
     pub(crate) fn is_json(&self) -> bool {
-        matches!(self.rule, Rule::Json) && !self.is_list
+        matches!(self.rule, Rule::Json) && !self.is_array
     }
 
+    /// Whether text without a backslash can get one.
     #[inline]
-    pub(crate) fn check(&self, value: &[u8]) -> Checked {
-        match self.rule {
-            Rule::Any | Rule::Json => Ok(()),
-            rule if self.is_list => rule.check_list(value),
-            rule => rule.check(value),
-        }
+    pub(crate) fn adds_backslashes(&self) -> bool {
+        self.is_array || matches!(self.rule, Rule::Base64)
+    }
+
+    /// Appends a string, a number or a boolean, without COPY's escapes.
+    #[inline(always)]
+    pub(crate) fn write(&self, value: &[u8], out: &mut Vec<u8>) -> Checked {
+        if self.is_array || self.is_range { self.write_list(value, out) } else { self.rule.write(value, out) }
     }
 }
 
 impl Rule {
-    fn check(self, value: &[u8]) -> Checked {
+    /// Most values need no check. Only that case is inlined, to keep the plugin small.
+    #[inline(always)]
+    fn write(self, value: &[u8], out: &mut Vec<u8>) -> Checked {
+        match self {
+            Self::Any => {}
+            Self::Integer { .. } if value.iter().all(u8::is_ascii_digit) => {}
+            _ => return self.write_checked(value, out),
+        }
+        out.extend_from_slice(value);
+        Ok(())
+    }
+
+    #[inline(never)]
+    fn write_checked(self, value: &[u8], out: &mut Vec<u8>) -> Checked {
         match self {
             // The server itself refuses any excess but spaces.
             Self::Characters(most) if value.ends_with(b" ") && String::from_utf8_lossy(value).chars().count() > most => Err(TOO_LONG),
             Self::Bytes(most) if value.len() > most => Err(TOO_LONG),
-            Self::Any | Self::Json | Self::Characters(_) | Self::Bytes(_) => Ok(()),
+            Self::Integer { round } if value.iter().any(|byte| matches!(byte, b'.' | b'e' | b'E')) => return integer(value, round, out),
+            Self::Any | Self::Json | Self::Characters(_) | Self::Bytes(_) | Self::Integer { .. } | Self::Vector(_) => Ok(()),
+            Self::Base64 => return base64(value, out),
             Self::Scale(scale) => number::check_scale(value, scale),
-            // The server reads an empty amount as 0, and `1,5` as 15.
-            Self::Money if Number::parse(value.trim_ascii()).is_none() => Err("the amount is not a plain number, such as 1234.50"),
-            Self::Money => number::check_scale(value, MONEY_SCALE),
-            Self::Real => number::check_float::<f32>(value, f32::DIGITS),
-            Self::Double => number::check_float::<f64>(value, f64::DIGITS),
-            Self::Time(shape) => shape.check(value),
+            Self::Money { scale, point, round } => return money(value, scale, point, round, out),
+            Self::Float(float) => float.check(value),
+            Self::Time(shape) if shape.date && is_infinite(value) => Ok(()),
+            Self::Time(shape) => return shape.write(value, out),
             Self::Interval { decimals } => {
-                value.split(|byte| *byte == b'.').skip(1).try_for_each(|rest| time::fraction(rest, decimals).map(drop))
+                let mut fractions = value.split(|byte| *byte == b'.').skip(1);
+                fractions.try_for_each(|rest| time::skip_fraction(rest, decimals).map(drop)).ok_or(time::ROUNDED)
             }
-        }
-    }
-
-    /// Checks each element of an array or a range.
-    fn check_list(self, list: &[u8]) -> Checked {
-        let is_text = matches!(self, Self::Characters(_) | Self::Bytes(_));
-        let (mut element, mut quoted, mut bytes) = (Vec::new(), false, list.iter());
-        while let Some(byte) = bytes.next() {
-            match byte {
-                b'\\' if is_text => element.extend(bytes.next()),
-                b'"' if is_text => quoted = !quoted,
-                // In numbers and times these are never data, however deeply ranges are nested.
-                b'\\' | b'"' => {}
-                b' ' if !quoted && element.is_empty() => {}
-                _ if !quoted && (b"{},".contains(byte) || (!is_text && b"[]()".contains(byte))) => {
-                    if !["", "null", "empty"].iter().any(|word| element.eq_ignore_ascii_case(word.as_bytes())) {
-                        self.check(&element)?;
-                    }
-                    element.clear();
-                }
-                _ => element.push(*byte),
-            }
-        }
+        }?;
+        out.extend_from_slice(value);
         Ok(())
     }
+}
+
+impl Float {
+    fn check(self, value: &[u8]) -> Checked {
+        match self {
+            Self::Half => number::check_half(value),
+            Self::Real => number::check_float::<f32>(value, f32::DIGITS),
+            Self::Double => number::check_float::<f64>(value, f64::DIGITS),
+        }
+    }
+}
+
+#[inline]
+fn is_infinite(time: &[u8]) -> bool {
+    time.strip_prefix(b"-").unwrap_or(time).eq_ignore_ascii_case(b"infinity")
+}
+
+/// Takes `3.0` and `1e3`, which the server refuses. Data frames write them.
+fn integer(value: &[u8], round: bool, out: &mut Vec<u8>) -> Checked {
+    let whole = number::round(value, 0).filter(|_| round || number::check_scale(value, 0).is_ok());
+    out.extend_from_slice(whole.as_ref().map_or(value, String::as_bytes));
+    Ok(())
+}
+
+/// The server reads an empty amount as 0. It skips the mark for thousands, which is a point in some
+/// countries.
+fn money(value: &[u8], scale: usize, point: char, round: bool, out: &mut Vec<u8>) -> Checked {
+    let amount = number::round(value, scale).ok_or("the amount is not a plain number, such as 1234.50")?;
+    if !round {
+        number::check_scale(value, scale as i64)?;
+    }
+    out.extend_from_slice(amount.replace('.', point.encode_utf8(&mut [0; 4])).as_bytes());
+    Ok(())
+}
+
+/// Takes both alphabets, with or without padding and line ends.
+fn base64(value: &[u8], out: &mut Vec<u8>) -> Checked {
+    let mut digits: Vec<_> = value.iter().copied().filter(|byte| !b"\r\n".contains(byte)).collect();
+    while digits.pop_if(|digit| *digit == b'=').is_some() {}
+    let bytes = BASE64_NOPAD.decode(&digits).or_else(|_| BASE64URL_NOPAD.decode(&digits));
+    out.extend_from_slice(b"\\x");
+    out.extend_from_slice(HEXLOWER.encode(&bytes.map_err(|_| "the value is not base64, as `bytea: base64` demands")?).as_bytes());
+    Ok(())
 }

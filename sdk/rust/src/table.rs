@@ -1,21 +1,23 @@
 //! Turns JSON and CSV records into the rows of a SQL table. A sink reads its table's [`Column`]s, and
 //! supplies a [`Dialect`]. A [`Mapping`] then says which field fills which column, and a [`Converter`]
-//! writes the rows. [`number`] finds values that a column would change, and [`search`] finds the rows
-//! that the server refuses.
+//! writes the rows. [`number`] and [`time`] find values that a column would change, and [`search`]
+//! finds the rows that the server refuses.
 
 mod flat;
 mod mapping;
 pub mod number;
 mod rows;
 pub mod search;
+pub mod time;
 
 use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use weir_formats::time::Unit;
 
 pub use mapping::{Mapping, Written};
-pub use rows::Converter;
+pub use rows::{Converter, decode};
 
 /// How one database spells values and rows.
 pub trait Dialect {
@@ -37,6 +39,8 @@ pub trait Dialect {
 pub enum Value<'a> {
     /// JSON's `null`, or CSV's unquoted `\N`.
     Null,
+    /// The record lacks the field, and the config has `missing_fields: default`.
+    Default,
     /// A CSV field. An empty one may stand for NULL.
     Cell(&'a [u8]),
     /// A JSON string, decoded.
@@ -87,6 +91,8 @@ pub struct Options<'a> {
     pub columns: &'a BTreeMap<String, String>,
     /// `omit`: the columns that are not written.
     pub omit: &'a [String],
+    /// `round`: the columns whose numbers may be rounded, and whose times may be cut.
+    pub round: &'a [String],
     /// `missing_fields`
     pub missing: Missing,
     /// `unknown_fields`
@@ -108,6 +114,7 @@ pub enum Missing {
     #[default]
     Reject,
     SetNull,
+    Default,
 }
 
 /// What to do with a record that has a field without a written column.
@@ -118,4 +125,26 @@ pub enum Unknown {
     #[default]
     Reject,
     Ignore,
+}
+
+/// The unit of a number in a column for times.
+#[derive(Clone, Copy, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[expect(missing_docs, reason = "the key that has this type describes its words")]
+pub enum TimeUnit {
+    S,
+    Ms,
+    Us,
+    Ns,
+}
+
+impl From<TimeUnit> for Unit {
+    fn from(unit: TimeUnit) -> Self {
+        match unit {
+            TimeUnit::S => Self::Seconds,
+            TimeUnit::Ms => Self::Milliseconds,
+            TimeUnit::Us => Self::Microseconds,
+            TimeUnit::Ns => Self::Nanoseconds,
+        }
+    }
 }

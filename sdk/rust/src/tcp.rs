@@ -56,6 +56,23 @@ impl Socket {
         self.limit = limit;
     }
 
+    /// Writes all bytes, and hands on what arrives while it waits for room. Use it with a server that
+    /// may talk during a long request: that server would stop reading until it is heard.
+    pub fn send(&mut self, mut bytes: &[u8], mut received: impl FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
+        while !bytes.is_empty() {
+            if self.output.check_write().map_err(failed)? > 0 {
+                bytes = bytes.split_at(self.write(bytes)?).1;
+                continue;
+            }
+            let timer = monotonic_clock::subscribe_duration(self.limit.as_nanos() as u64);
+            if poll(&[&self.output.subscribe(), &self.input.subscribe(), &timer]) == [2] {
+                return Err(io::ErrorKind::TimedOut.into());
+            }
+            received(&self.input.read(64 << 10).map_err(failed)?)?;
+        }
+        self.flush()
+    }
+
     /// Turns the connection into TLS, at its start or after plain messages. The host checks the
     /// server's certificate against `host`, and takes certificate files from the sink's grant.
     #[cfg(feature = "tls")]

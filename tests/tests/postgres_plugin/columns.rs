@@ -110,10 +110,12 @@ async fn a_csv_header_that_does_not_fit_stops_the_pipeline() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_empty_csv_field_is_null_where_the_type_has_no_empty_value() {
     let db = Database::default();
-    let columns = "id int, note text, code varchar(3), price numeric, day date, paid bool, tags text[], extra jsonb";
+    let columns = "id int, note text, code varchar(3), price numeric, day date, paid bool, tags text[], extra jsonb, \
+                   size size, ip inet, place point, bytes bytea";
+    db.sql("create type size as enum ('s', 'm')");
     let mut rig = Rig::new(Table::of(&db, &db.table("orders", columns, "prepared"))).await;
     let names = columns.split(", ").map(|column| column.split(' ').next().unwrap().to_owned());
     rig.input = Input { format: Format::Csv, columns: names.collect() };
-    rig.write(&["1,,,,,,,", r#"2,"","","","","","","""#], &[]).await;
-    assert_eq!(rig.rows(), [r#"(1,"","",,,,,)"#, r#"(2,"","",,,,,)"#]);
+    rig.write(&["1,,,,,,,,,,,", r#"2,"","","","","","","","","","","""#], &[]).await;
+    assert_eq!(rig.rows(), [r#"(1,"","",,,,,,,,"\\x")"#, r#"(2,"","",,,,,,,,"\\x")"#]);
 }

@@ -2,10 +2,15 @@
 
 mod access;
 mod columns;
+mod defaults;
 mod example;
 mod fencing;
+mod gaps;
 mod keys;
 mod labels;
+mod messages;
+mod migrations;
+mod newest;
 mod pipelines;
 mod rejections;
 mod secrets;

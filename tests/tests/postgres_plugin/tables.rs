@@ -97,7 +97,7 @@ async fn a_staged_commit_waits_until_a_change_of_the_table_is_undone_and_says_so
     for (change, why, undo) in [
         ("alter table orders alter id type int", "would change values", "alter table orders alter id type numeric"),
         ("alter table orders alter note type varchar(2)", "would change values", "alter table orders alter note type text"),
-        ("alter table orders drop note", "does not exist", "alter table orders add note text"),
+        ("alter table orders rename to other", "does not exist", "alter table other rename to orders"),
         ("revoke insert on orders from current_user", "permission denied", "grant insert on orders to current_user"),
     ] {
         db.sql(change);
@@ -106,4 +106,33 @@ async fn a_staged_commit_waits_until_a_change_of_the_table_is_undone_and_says_so
     }
     assert_eq!(rig.commit().await, Committed);
     assert_eq!(rig.rows(), ["(1.5,one)"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upsert_is_refused_where_a_stored_row_could_stop_it() {
+    let db = Database::default();
+    for (sql, why) in [
+        (
+            "alter table orders add number serial, add unique (number, note);
+             create table t (n int, note text, foreign key (n, note) references orders (number, note))",
+            "refers to note",
+        ),
+        ("alter table orders add check (note <> '') not valid", "NOT VALID"),
+        ("alter table orders add other text, add check (note <> other)", "combines new and stored values"),
+    ] {
+        recreate(&db, &format!("create table orders ({NOTES}, unique (id)); {sql}"));
+        let rig = Rig::new(Table::of(&db, &json!({ "mode": "upsert", "key": ["id"], "missing_fields": "default" }))).await;
+        says(rig.begin().await.err().unwrap().message(), &["could fail for ever", why]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_staging_table_of_an_earlier_version_commits_and_loses_no_renamed_column() {
+    let db = Database::default();
+    let rig = Rig::prepared(Table::of(&db, &db.table("orders", NOTES, "upsert"))).await;
+    db.sql(&format!("comment on table {} is null; alter table orders rename note to remark", db.staged()[0]));
+    says(rig.try_commit().await.unwrap_err().message(), &["\"note\"", "does not exist", "the decided rows wait in"]);
+    db.sql("alter table orders rename remark to note");
+    assert_eq!(rig.commit().await, Committed);
+    assert_eq!(rig.rows(), ROWS);
 }

@@ -43,6 +43,18 @@ const CASES: &[(&str, &str, Result<&str, &str>)] = &[
     ("timestamptz", r#""2024-02-03T12:00:00.5+01:00""#, Ok("2024-02-03 11:00:00.5+00")),
     ("timestamptz", r#""2024-02-03 12:00""#, Ok("2024-02-03 12:00:00+00")),
     ("interval", r#""-1 2:00:00""#, Ok("-1 days +02:00:00")),
+    ("timestamptz", r#""2024-02-03 13:00:00 +0100""#, Ok("2024-02-03 12:00:00+00")),
+    ("timestamptz", r#""2024-02-03 12:00:00 UTC""#, Ok("2024-02-03 12:00:00+00")),
+    ("timestamptz", "1706961600", Err("`time_unit`")),
+    ("timestamp", r#""2024-02-03T12:00:00Z""#, Ok("2024-02-03 12:00:00")),
+    ("timetz", r#""12:00""#, Ok("12:00:00+00")),
+    ("date", r#""2024/02/03 00:00:00""#, Ok("2024-02-03")),
+    ("int", "3.0", Ok("3")),
+    ("money", "1234.5", Ok("$1,234.50")),
+    ("text[]", r#"["a,\"b\"\\", null, "NULL", "\t"]"#, Ok("{\"a,\\\"b\\\"\\\\\",NULL,\"NULL\",\"\t\"}")),
+    ("int[]", "[[1,2],[3,4]]", Ok("{{1,2},{3,4}}")),
+    ("int[]", "[]", Ok("{}")),
+    ("cents[]", "[1.235]", Err("rounded")),
     ("text[]", r#""{a,NULL}""#, Ok("{a,NULL}")),
     ("bytea", r#""\\x00ff""#, Ok(r"\x00ff")),
     ("json", r#"{"b": [1.10, "\n"], "a":null}"#, Ok(r#"{"b": [1.10, "\n"], "a":null}"#)),
@@ -63,7 +75,10 @@ const DEFAULTS: [&str; 7] = [
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_value_is_changed_whatever_the_defaults_of_the_login() {
-    let db = Database::default();
+    no_value_is_changed(&Database::default()).await;
+}
+
+pub(crate) async fn no_value_is_changed(db: &Database) {
     db.sql(&DEFAULTS.map(|setting| format!("alter role current_user set {setting};")).concat());
     db.sql("create domain cents as numeric(4,2); set TimeZone = UTC");
     // Each case has its own column and its own record.
@@ -74,7 +89,7 @@ async fn no_value_is_changed_whatever_the_defaults_of_the_login() {
     for mode in ["prepared", "staged"] {
         let mut keys = db.table(mode, &format!("id int{columns}"), mode);
         keys["missing_fields"] = json!("set_null");
-        Rig::new(Table::of(&db, &keys)).await.write(&records, &rejected).await;
+        Rig::new(Table::of(db, &keys)).await.write(&records, &rejected).await;
         for (id, (kind, value, outcome)) in cases() {
             let stored = db.sql(&format!("select to_json(c{id}::text) from {mode} where id = {id}"));
             let stored: Vec<Value> = stored.iter().map(|text| serde_json::from_str(text).unwrap()).collect();
@@ -98,4 +113,14 @@ async fn a_session_sets_its_own_isolation_durability_and_time_outs() {
         Rig::new(Table::of(&db, &keys)).await.write(&[r#"{"id":1}"#], &[]).await;
         assert_eq!(db.sql(&format!("select found from {setting}")), [expected]);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn keys_allow_rounding_numbers_as_times_and_base64() {
+    let db = Database::default();
+    let table = db.table("orders", "id int, price numeric(4,2), at timestamp(0), day date, bytes bytea", "prepared");
+    let keys = json!({ "table": table["table"], "round": ["id", "price", "at", "day"], "time_unit": "ms", "bytea": "base64" });
+    let mut rig = Rig::new(Table::of(&db, &keys)).await;
+    rig.write(&[r#"{"id":0.5,"price":-1.235,"at":1798761599999,"day":"2026-12-31T23:59:59-05:00","bytes":"AP8="}"#], &[]).await;
+    assert_eq!(db.sql("table orders"), [r"1|-1.24|2026-12-31 23:59:59|2026-12-31|\x00ff"]);
 }

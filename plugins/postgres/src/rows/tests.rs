@@ -10,14 +10,15 @@ fn convert(keys: &str, header: &str, record: &str) -> Result<String, String> {
     let columns = [("id", "int8", Fill::Sequence), ("a", "text", Fill::Null), ("j", "json", Fill::Default), ("g", "int4", Fill::Generated)];
     let columns = columns.map(|(name, base, fill)| Column {
         name: name.into(),
-        kind: Kind { base: base.into(), ..Kind::default() },
+        kind: Kind { base: base.into(), has_empty: base == "text", ..Kind::default() },
         fill,
         ..Column::default()
     });
     let format = if header.is_empty() { Format::Json } else { Format::Csv };
     let input = Input { format, columns: header.split(',').map(String::from).collect() };
-    let mapping =
-        config(keys).and_then(|config| Mapping::new(columns.into(), Type::of, &config.options(), &input)).map_err(|error| error.message)?;
+    let mapping = config(keys)
+        .and_then(|config| Mapping::new(columns.into(), |column| Type::of(column, &config), &config.options(), &input))
+        .map_err(|error| error.message)?;
     let mut out = Vec::new();
     Converter::new(CopyText, &mapping).append(Some(record.as_bytes()), &mut out).inspect_err(|_| assert_eq!(out, b""))?;
     Ok(String::from_utf8_lossy(&out).replace('\t', "|"))
@@ -31,6 +32,7 @@ fn values_arrive_unchanged() {
         ("", "", r#"{"a":"","j":null}"#, r"|\N"),
         (r#""columns":{"id":"n"},"omit":["j"],"#, "", r#"{"a":true,"n":7}"#, "7|true"),
         (r#""missing_fields":"set_null","unknown_fields":"ignore","#, "", r#"{"j":1,"x":2}"#, r"\N|1"),
+        (r#""missing_fields":"default","#, "", r#"{"a":null}"#, "\\N|\0"),
         ("", "j,a", r#"\N,"\N""#, r"\N|\\N"),
         (r#""columns":{"id":"id"},"#, "id,a,j", ",,", r"\N||\N"),
         ("", "a,", "\"x,\"\"\n\",", r#"x,"\n"#),
@@ -50,6 +52,12 @@ fn nothing_is_dropped_silently() {
         ("", r#"{"a":"\ud800","j":1}"#, "Unicode"),
         ("", r#"{"a":[],"j":1}"#, "nested"),
         ("", r#"{"a":1,"j":1}{}"#, "not a JSON object"),
+        (
+            "",
+            r#"{"a":1,"j":1,"id":1}"#,
+            "serial or an identity, so the rows get new numbers; to keep the given ones, set `columns: { id: id }`",
+        ),
+        ("", r#"{"A":1,"j":1}"#, "`columns: { a: A }`"),
         ("a,g", "1,2", "no written column"),
         ("j", "1", "\"a\" is missing"),
         ("a", "1,", "more fields"),
@@ -75,7 +83,13 @@ fn a_header_without_any_column_is_refused_with_its_likely_cause() {
 
 #[test]
 fn csv_without_column_names_is_refused() -> Result<(), Error> {
-    let mapping = Mapping::new(Vec::new(), Type::of, &config("")?.options(), &Input { format: Format::Csv, columns: Vec::new() });
+    let config = config("")?;
+    let mapping = Mapping::new(
+        Vec::new(),
+        |column| Type::of(column, &config),
+        &config.options(),
+        &Input { format: Format::Csv, columns: Vec::new() },
+    );
     assert!(mapping.is_err_and(|error| error.message.contains("set `columns` at the source")));
     Ok(())
 }

@@ -5,3 +5,6 @@ select distinct substr(pg_get_indexdef(indexrelid), 1 + length(format('CREATE %s
   tree.relnamespace::regnamespace, tree.relname)))
 from tree join pg_index on indrelid = tree.oid join pg_class i on i.oid = indexrelid
 where indexprs is not null or indpred is not null or exists (select from pg_attribute where attrelid = indexrelid and attlen < 0)
+union
+-- The expression of a partition key can fail, too.
+select substring(pg_get_partkeydef(partrelid) from '[(].*') from tree join pg_partitioned_table on partrelid = tree.oid where partexprs is not null

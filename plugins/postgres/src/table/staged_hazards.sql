@@ -59,3 +59,31 @@ join pg_depend on refclassid = 'pg_class'::regclass and refobjid = used.attrelid
 where made.attgenerated <> '' and used.attgenerated = ''
   and (classid, objid, objsubid) in (('pg_attrdef'::regclass, made.default_oid, 0), ('pg_class'::regclass, made.attrelid, made.attnum))
 group by made.attname having count(distinct used.omitted) = 2
+union
+-- A later version may bring a kind of constraint that the staging table does not get.
+select format('the sink does not know the kind of its constraint %I', conname)
+from tree join pg_constraint on conrelid = tree.oid where contype not in ('c', 'f', 'n', 'p', 't', 'u', 'x')
+union
+select format('the key %s is WITHOUT OVERLAPS', indexrelid::regclass)
+from tree join pg_index on indrelid = tree.oid where indisunique and indisexclusion
+union
+-- The upsert would meet one row twice, because it tells keys apart as their columns do.
+select format('the unique index %s compares %I in another way than the column does', indexrelid::regclass, attname)
+from uniques join pg_index using (indexrelid, indrelid), generate_series(0, indnkeyatts - 1) place, columns, pg_opclass class
+where is_key and (attrelid, attnum) = (indrelid, indkey[place]) and class.oid = indclass[place] and (
+  not opcdefault and opcnamespace <> 'pg_catalog'::regnamespace
+  or indcollation[place] <> attcollation and exists (select from pg_collation where oid = indcollation[place] and not collisdeterministic))
+union
+select format('the foreign key %I of %s refers to %I, which an upsert changes', conname, conrelid::regclass, attname)
+from sink, columns join pg_constraint on confrelid = attrelid and attnum = any(confkey)
+where key <> '{}' and contype = 'f' and not omitted and attname <> all(key)
+union
+-- An upsert checks the values that it leaves in a row, too.
+select format('stored rows may break the constraint %I, which is NOT VALID', conname)
+from sink, own join pg_constraint c on conrelid = attrelid and attnum = any(conkey)
+where key <> '{}' and contype in ('c', 'n') and not convalidated and to_json(c) ->> 'conenforced' is distinct from 'false'
+  and (omitted or keeps_missing)
+union
+select format('with `missing_fields: default`, the check %I combines new and stored values', conname)
+from sink, pg_constraint join own on conrelid = attrelid and attnum = any(conkey)
+where keeps_missing and contype = 'c' and not omitted and attname <> all(key) group by conname having count(*) > 1

@@ -1,11 +1,21 @@
 //! Decides which columns are written, and from which fields. Only the table, the config and the CSV
 //! header count, so a record gives the same row in any batch.
 
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Column, Fill, Missing, Options, Unknown};
+use super::{Column, Fill, Missing, Options, Unknown, Value};
 use crate::error::refused;
 use crate::{Error, Format, Input};
+
+/// How many dropped fields an instance names, and how much of each name.
+const MAX_NAMED: usize = 20;
+const MAX_NAME_BYTES: usize = 100;
+
+thread_local! {
+    /// The dropped fields that this instance has named. A mapping lasts only for one transaction.
+    static NAMED: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) };
+}
 
 /// The written columns of a table, and their fields. `T` is the dialect's type.
 pub struct Mapping<T> {
@@ -17,6 +27,8 @@ pub struct Mapping<T> {
     pub(super) places: BTreeMap<String, usize>,
     /// For CSV only.
     pub(super) header: Option<Vec<Use>>,
+    /// For the field of each column that is not written: why, and how to write it.
+    unwritten: BTreeMap<String, String>,
     missing: Missing,
     unknown: Unknown,
 }
@@ -52,17 +64,18 @@ impl<T> Mapping<T> {
             Format::Csv => Some(&input.columns),
             Format::Lines | Format::Opaque => return Err(refused("the sink needs fields; set the source's `format` to `json` or `csv`")),
         };
-        let mut named = config.columns.keys().chain(config.key).chain(config.omit);
+        let mut named = config.columns.keys().chain(config.key).chain(config.omit).chain(config.round);
         if let Some(name) = named.find(|name| columns.iter().all(|column| column.name != **name)) {
-            return Err(refused(format!("{} has no column {name:?}; correct `columns`, `key` or `omit`", config.table)));
+            return Err(refused(format!("{} has no column {name:?}; correct `columns`, `key`, `omit` or `round`", config.table)));
         }
-        let (mut written, mut defaulted) = (Vec::new(), Vec::new());
+        let (mut written, mut defaulted, mut unwritten) = (Vec::new(), Vec::new(), BTreeMap::new());
         for column in columns {
             let field = config.columns.get(&column.name).unwrap_or(&column.name).clone();
             if is_written(&column, config, header.is_none_or(|header| header.contains(&field)))? {
                 written.push(Written { kind: type_of(&column)?, column: column.name, field });
-            } else if column.fill != Fill::Generated {
-                defaulted.push(column.name);
+            } else {
+                unwritten.insert(field, why_unwritten(&column, config));
+                defaulted.extend((column.fill != Fill::Generated).then_some(column.name));
             }
         }
         written.sort_by_cached_key(|one| header.and_then(|all| all.iter().position(|field| *field == one.field)).unwrap_or(usize::MAX));
@@ -75,7 +88,7 @@ impl<T> Mapping<T> {
         if written.is_empty() {
             return Err(refused(format!("no column of {} would be written; name one in `columns`", config.table)));
         }
-        let mut mapping = Self { written, places, defaulted, header: None, missing: config.missing, unknown: config.unknown };
+        let mut mapping = Self { written, places, defaulted, unwritten, header: None, missing: config.missing, unknown: config.unknown };
         let fit = |header: &Vec<String>| {
             mapping.reads_any(header).and_then(|()| mapping.uses(header)).map_err(|why| refused(misfit(header, &why)))
         };
@@ -116,24 +129,56 @@ impl<T> Mapping<T> {
         });
         let uses = uses.collect::<Result<_, _>>()?;
         // A probe gets no JSON keys from an empty source.
-        self.written.iter().filter(|one| !fields.is_empty() && !fields.contains(&one.field)).try_for_each(|one| self.allow_missing(one))?;
+        self.written
+            .iter()
+            .filter(|one| !fields.is_empty() && !fields.contains(&one.field))
+            .try_for_each(|one| self.allow_missing(one).map(drop))?;
         Ok(uses)
     }
 
+    /// Fails, or names the dropped field once.
     pub(super) fn allow_unknown(&self, field: &str) -> Result<(), String> {
-        match self.unknown {
-            Unknown::Ignore => Ok(()),
-            Unknown::Reject => {
-                Err(format!("the field {field:?} has no written column; map it in `columns`, or set `unknown_fields: ignore`"))
-            }
+        if self.unknown == Unknown::Reject {
+            return Err(format!(
+                "the field {field:?} has no written column; {}, or set `unknown_fields: ignore` to drop it",
+                self.advice(field)
+            ));
+        }
+        let shown = field.split_at(field.floor_char_boundary(MAX_NAME_BYTES)).0;
+        if NAMED.with_borrow_mut(|named| named.len() < MAX_NAMED && !named.contains(shown) && named.insert(shown.into())) {
+            crate::warn!("the field {shown:?} is dropped, because it has no written column; {}", self.advice(field));
+        }
+        Ok(())
+    }
+
+    fn advice(&self, field: &str) -> String {
+        let similar = self.written.iter().find(|one| one.field.eq_ignore_ascii_case(field));
+        match (self.unwritten.get(field), similar) {
+            (Some(why), _) => why.clone(),
+            (_, Some(Written { column, .. })) => format!("names are exact, so set `columns: {{ {column}: {field} }}` to write it"),
+            _ => "to write it, add a column or map it in `columns`".into(),
         }
     }
 
-    pub(super) fn allow_missing(&self, Written { field, .. }: &Written<T>) -> Result<(), String> {
+    /// The value of a column whose field is missing.
+    pub(super) fn allow_missing(&self, Written { field, .. }: &Written<T>) -> Result<Value<'static>, String> {
         match self.missing {
-            Missing::SetNull => Ok(()),
-            Missing::Reject => Err(format!("the field {field:?} is missing; put its column in `omit`, or set `missing_fields: set_null`")),
+            Missing::SetNull => Ok(Value::Null),
+            Missing::Default => Ok(Value::Default),
+            Missing::Reject => {
+                Err(format!("the field {field:?} is missing; put its column in `omit`, or set `missing_fields` to `default` or `set_null`"))
+            }
         }
+    }
+}
+
+fn why_unwritten<K>(Column { name, fill, .. }: &Column<K>, config: &Options<'_>) -> String {
+    match fill {
+        Fill::Generated => "its column is generated".into(),
+        Fill::Sequence if !config.omit.contains(name) => format!(
+            "its column is serial or an identity, so the rows get new numbers; to keep the given ones, set `columns: {{ {name}: {name} }}`"
+        ),
+        Fill::Null | Fill::Default | Fill::Sequence => "to write it, remove its column from `omit`".into(),
     }
 }
 

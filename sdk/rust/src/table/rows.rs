@@ -48,7 +48,7 @@ impl<'a, D: Dialect> Converter<'a, D> {
                 Use::ExpectEmpty | Use::Ignore => {}
             }
         }
-        columns.try_for_each(|column| self.put(column, Value::Null, out))?;
+        columns.try_for_each(|to| self.put(to, self.mapping.allow_missing(to)?, out))?;
         fields.next().map_or(Ok(()), |_| Err(TOO_MANY.into()))
     }
 
@@ -69,7 +69,7 @@ impl<'a, D: Dialect> Converter<'a, D> {
             next = place + 1;
         }
         mapping.written.iter().zip(&self.fields).try_for_each(|(to, field)| match *field {
-            None => mapping.allow_missing(to).and_then(|()| self.put(to, Value::Null, out)),
+            None => self.put(to, mapping.allow_missing(to)?, out),
             Some(written) if written != "null" && self.dialect.takes_json(&to.kind) => self.put(to, Value::Json(written), out),
             Some(written) => decode(written, |value| self.dialect.value(&to.kind, value, out)).map_err(|why| blame(to, &why)),
         })
@@ -81,9 +81,9 @@ impl<'a, D: Dialect> Converter<'a, D> {
     }
 }
 
-/// Hands on the value of valid JSON.
+/// Hands on the value of valid JSON, such as an item of a list.
 #[inline]
-fn decode(written: &str, then: impl FnOnce(Value<'_>) -> Result<(), String>) -> Result<(), String> {
+pub fn decode<E: From<&'static str>>(written: &str, then: impl FnOnce(Value<'_>) -> Result<(), E>) -> Result<(), E> {
     use weir_formats::Value as Read;
     let read = json::value(written).ok_or("the string is not valid Unicode")?;
     then(match &read {

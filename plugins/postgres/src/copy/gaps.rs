@@ -1,0 +1,45 @@
+//! Decides when small batches share one COPY.
+//!
+//! A batch ends at each gap in a split, so a compacted topic can have one for each record. A round
+//! trip for each would be slow. But the sink can reject a record only in its own batch's call. So if the
+//! server refuses a shared COPY, the sink notes that in `weir.labels` and fails. The host reads the epoch
+//! again, and for some minutes all writers of the table send each batch alone.
+
+use weir_sdk::{Batch, Error};
+
+/// A transaction with fewer gaps sends each batch alone.
+const MANY_GAPS: u32 = 32;
+/// A larger batch is worth its own round trip.
+const SMALL_BYTES: usize = 64 << 10;
+
+#[derive(Default)]
+pub(super) struct Gaps {
+    /// The last batch's split, and the number after its last record.
+    split: String,
+    next: u64,
+    count: u32,
+    /// Asked once, when there are many gaps.
+    may_share: Option<bool>,
+}
+
+impl Gaps {
+    /// Whether the batch may wait for later ones.
+    pub(super) fn may_wait(&mut self, batch: Batch<'_>, may_share: impl FnOnce() -> Result<bool, Error>) -> Result<bool, Error> {
+        if self.split != batch.split {
+            batch.split.clone_into(&mut self.split);
+        } else if self.next != batch.first {
+            self.count = self.count.saturating_add(1);
+        }
+        self.next = batch.first.saturating_add(batch.count.into());
+        if self.count < MANY_GAPS || batch.bytes.len() >= SMALL_BYTES {
+            return Ok(false);
+        }
+        let answer = self.may_share.map_or_else(may_share, Ok)?;
+        Ok(*self.may_share.insert(answer))
+    }
+
+    /// More records are likely to be refused.
+    pub(super) fn stop_sharing(&mut self) {
+        self.may_share = Some(false);
+    }
+}

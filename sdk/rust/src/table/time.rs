@@ -1,0 +1,139 @@
+//! Writes times in ISO 8601, and finds those that a column would change. Servers guess at `01/02/03`,
+//! read `today`, and drop the parts that a column lacks.
+
+use weir_formats::Number;
+use weir_formats::time::{Clock, Parts, Unit};
+
+const BAD_DATE: &str = "the value is not spelled like 2024-01-31, with an optional time like 23:59:59.123 and a zone like Z or +01:00; \
+                        convert other spellings in a `map` step";
+const BAD_TIME: &str = "the time is not spelled like 23:59:59.123, with an optional zone like Z or +01:00";
+const NEEDS_UNIT: &str = "a number is a time only with a unit; set `time_unit` to s, ms, us or ns";
+const BAD_UNIT: &str = "the time is outside the years 1 to 9999; check `time_unit`";
+const NO_CLOCK: &str = "the column keeps only the date, and would drop the rest; to allow that, put it in `round`";
+const NO_ZONE: &str = "the column would drop the time zone; use a type with a time zone, or send the time in UTC";
+const LEAP_SECOND: &str = "the column cannot keep a leap second; to cut it, put the column in `round`";
+/// The reason for a fraction of a second that is too long.
+pub const ROUNDED: &str =
+    "the time has more decimals than the column keeps, and would be rounded; to allow that, put the column in `round`";
+
+/// The parts that a column keeps, and the keys that apply to it.
+#[derive(Clone, Copy)]
+pub struct Shape {
+    /// Whether it keeps the day.
+    pub date: bool,
+    /// Whether it keeps the time of day.
+    pub clock: bool,
+    /// Whether it needs a zone. A value without one gets UTC, whatever the session's zone is.
+    pub zone: bool,
+    /// The digits of a second's fraction, up to 9.
+    pub decimals: usize,
+    /// Cut what the column cannot keep. Unlike rounding, that never changes the date.
+    pub round: bool,
+    /// The unit of numbers, which count from 1970.
+    pub unit: Option<Unit>,
+}
+
+impl Shape {
+    /// Appends the time, or nothing if it returns the reason for a rejection. The server must still
+    /// check the ranges of its numbers.
+    #[inline]
+    pub fn write(self, value: &[u8], out: &mut Vec<u8>) -> Result<(), &'static str> {
+        match self.exact(value) {
+            Some((kept, added)) => {
+                out.extend_from_slice(kept);
+                out.extend_from_slice(added.as_bytes());
+            }
+            None => out.extend_from_slice(self.read(value)?.to_string().as_bytes()),
+        }
+        Ok(())
+    }
+
+    /// The fast path, for ISO 8601 that fits the column. Returns the text to keep, and what to add.
+    #[inline]
+    fn exact(self, value: &[u8]) -> Option<(&[u8], &'static str)> {
+        let clock = match if self.date { skip(value, b"9999-99-99")? } else { value } {
+            [] if self.date => return Some((value, if self.zone { "T00:00Z" } else { "" })),
+            [b'T' | b't' | b' ', clock @ ..] if self.date && self.clock => clock,
+            _ if self.date => return None,
+            clock => clock,
+        };
+        let rest = skip(clock, b"99:99")?;
+        let zone = match skip(rest, b":59") {
+            Some([b'.', digits @ ..]) => skip_fraction(digits, self.decimals)?,
+            after_seconds => after_seconds.unwrap_or(rest),
+        };
+        let is_offset = |offset| [&b"99:99"[..], b"99", b"9999"].iter().any(|form| matches!(skip(offset, form), Some([])));
+        match zone {
+            [] => Some((value, if self.zone { "Z" } else { "" })),
+            [b'Z' | b'z'] => Some((if self.zone { value } else { value.split_last()?.1 }, "")),
+            [b'+' | b'-', offset @ ..] if self.zone && is_offset(offset) => Some((value, "")),
+            _ => None,
+        }
+    }
+
+    /// Reads any spelling, and returns the parts that the column keeps.
+    fn read(self, value: &[u8]) -> Result<Parts, &'static str> {
+        let is_number = self.date && Number::parse(value.trim_ascii()).is_some();
+        let Parts { date, clock, zone } = match Parts::parse(value).filter(|parts| parts.date.is_some() == self.date) {
+            _ if is_number && self.unit.is_some() => Parts::from_number(value, self.unit).map_err(|_| BAD_UNIT)?,
+            Some(parts) => parts,
+            None if is_number => return Err(NEEDS_UNIT),
+            None => return Err(if self.date { BAD_DATE } else { BAD_TIME }),
+        };
+        let (clock, zone) = (clock.unwrap_or_default(), zone.unwrap_or_default());
+        let nanos = if clock.second > 59 { 999_999_999 } else { clock.nanos };
+        let step = 10_u32.pow(9_u32.saturating_sub(self.decimals as u32));
+        let kept = Clock { second: clock.second.min(59), nanos: nanos - nanos % step, is_cut: false, ..clock };
+        match () {
+            () if !self.clock && !self.round && (clock != Clock::default() || zone.minutes != 0) => Err(NO_CLOCK),
+            () if self.clock && !self.zone && zone.minutes != 0 => Err(NO_ZONE),
+            () if kept != clock && !self.round => Err(if clock.second > 59 { LEAP_SECOND } else { ROUNDED }),
+            () => Ok(Parts { date, clock: self.clock.then_some(kept), zone: self.zone.then_some(zone) }),
+        }
+    }
+}
+
+/// Skips the digits behind a point. `None` if the value needs more than `decimals` of them.
+#[inline]
+pub fn skip_fraction(text: &[u8], decimals: usize) -> Option<&[u8]> {
+    let (digits, rest) = text.split_at(text.iter().take_while(|byte| byte.is_ascii_digit()).count());
+    digits.iter().skip(decimals).all(|digit| *digit == b'0').then_some(rest)
+}
+
+/// Skips a prefix of that form. A digit in the form stands for any digit up to it.
+#[inline(always)]
+fn skip<'a>(text: &'a [u8], form: &[u8]) -> Option<&'a [u8]> {
+    let (start, rest) = text.split_at_checked(form.len())?;
+    start
+        .iter()
+        .zip(form)
+        .all(|(byte, most)| if most.is_ascii_digit() { (b'0'..=*most).contains(byte) } else { byte == most })
+        .then_some(rest)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_fast_path_agrees_with_the_shared_reader() {
+        let mut compared = 0;
+        for (date, clock, zone) in
+            [(true, false, false), (true, true, false), (true, true, true), (false, true, false), (false, true, true)]
+        {
+            let shape = Shape { date, clock, zone, decimals: 3, round: false, unit: None };
+            for day in ["", "2024-02-29", "2024-02-29T", "2024-02-29 "] {
+                for time in ["", "00:00", "23:59:59", "23:59:60", "10:00:00.1230", "10:00:00.1234"] {
+                    for offset in ["", "Z", "+01", "-0130", "+00:00", " UTC"] {
+                        let value = format!("{day}{time}{offset}");
+                        let Some((kept, added)) = shape.exact(value.as_bytes()) else { continue };
+                        let parts = shape.read(value.as_bytes());
+                        assert!(parts.is_ok() && parts == shape.read(&[kept, added.as_bytes()].concat()), "{value}");
+                        compared += 1;
+                    }
+                }
+            }
+        }
+        assert!(compared > 50);
+    }
+}
