@@ -42,6 +42,7 @@ case $name in
   window | queue) orders 1 600 json > in/orders.jsonl ;;
   steps) orders 1 600 json > in/a.jsonl && orders 601 1200 json > in/b.jsonl ;;
   csv) orders 1 600 csv > in/orders.csv ;;
+  quotes) orders 1 600 csv | sed '/^[0-9]*[048]0;/s/;plain$/;"Weird" Al/' > in/orders.csv ;;
   postgres)
     orders 1 600 csv > in/orders.csv
     coproc server { "$scripts/postgres.sh" serve max_prepared_transactions=8; }

@@ -140,6 +140,22 @@ async fn steps_give_the_same_bytes_in_a_repair() {
     }
 }
 
+/// That version delivered `"Weird" Al` as `Weird Al`. This one rejects the row.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repair_stops_at_a_misplaced_quote_and_writes_no_other_records() {
+    let left = Left::unpack("quotes", &[]);
+    left.lose_transactions().await;
+    let before = left.visible("out");
+    let config = fs::read_to_string(&left.config).unwrap();
+    // With a sink for dead letters, only the repair can stop the pipeline.
+    let letters = "    dead_letter: { plugin: file, config: { directory: /r, prefix: r }, grant: { folders: { /r: ./rejected } } }\n";
+    fs::write(&left.config, config + letters).unwrap();
+    let end = Host::start(&left.config, &[]).wait().await;
+    assert!(end.code == Some(5) && end.log.contains("range-changed"), "{}", end.log);
+    assert_eq!(left.visible("out"), before);
+    assert_ne!(left.owed().await["transactions"], Value::Array(Vec::new()));
+}
+
 /// The last records stay in the queue until the host stops.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_queue_of_a_file_sink_is_published() {
