@@ -1,13 +1,13 @@
 //! The sink's keys. Users read their doc comments in the schema.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize};
 use weir_kafka::Login;
 use weir_kafka::batch::Codec;
 use weir_sdk::Error;
+use weir_sdk::config::Duration;
 use weir_sdk::error::refused;
 
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -92,8 +92,7 @@ fn default_timeout_ms() -> i32 {
 }
 
 fn timeout_ms<'de, D: Deserializer<'de>>(from: D) -> Result<i32, D::Error> {
-    let time = humantime::parse_duration(&String::deserialize(from)?).ok().filter(|time| *time >= Duration::from_secs(1));
-    let millis = time.and_then(|time| i32::try_from(time.as_millis()).ok());
+    let millis = Duration::deserialize(from)?.ms(1000..);
     millis.ok_or_else(|| serde::de::Error::custom("`transaction_timeout` takes a time from `1s` to `24d`, such as `15m`"))
 }
 

@@ -1,77 +1,50 @@
 //! The fields of a record that name its topic, its key and its partition.
 
-use std::collections::BTreeMap;
+use std::borrow::Cow;
 
-use serde_json::value::RawValue;
 use weir_sdk::error::refused;
-use weir_sdk::{Error, Format, Input, csv};
+use weir_sdk::formats::{Field, Picker, Rows, Slot};
+use weir_sdk::{Error, Format, Input};
 
 use crate::config::Config;
 
 /// One for the topic, one for the key, one for the partition.
 type Three<T> = [Option<T>; 3];
 
-/// Which fields are read.
 #[derive(Debug)]
-pub(crate) enum Fields {
-    None,
-    Json(Three<String>),
-    Csv(Three<usize>),
+pub(crate) struct Fields {
+    picker: Picker,
+    slots: Three<Slot>,
 }
 
 impl Fields {
-    pub(crate) fn new(config: &Config, input: &Input) -> Result<Self, Error> {
+    /// `None` if the config names no field.
+    pub(crate) fn new(config: &Config, input: &Input) -> Result<Option<Self>, Error> {
         let names = [&config.topic_field, &config.key_field, &config.partition_field];
-        let column = |name: &String| input.columns.iter().position(|column| column.trim() == name);
-        match input.format {
-            _ if names.iter().all(|name| name.is_none()) => Ok(Self::None),
-            Format::Json => Ok(Self::Json(names.map(Clone::clone))),
-            Format::Csv => match names.into_iter().flatten().find(|name| column(name).is_none()) {
-                Some(missing) => Err(refused(format!("the source has no column {missing}; it has {}", input.columns.join(", ")))),
-                None => Ok(Self::Csv(names.map(|name| name.as_ref().and_then(column)))),
-            },
+        let mut picker = match input.format {
+            _ if names.iter().all(|name| name.is_none()) => return Ok(None),
+            Format::Json => Picker::json(),
+            Format::Csv => Picker::csv(input.columns.iter().map(|column| column.trim().to_owned()).collect(), Rows::Loose),
             Format::Opaque | Format::Lines => {
-                Err(refused("these records have no fields; set `format: json` or `format: csv` at the source"))
+                return Err(refused("these records have no fields; set `format: json` or `format: csv` at the source"));
             }
-        }
-    }
-
-    /// Their values as text, `None` for null. The error says why the record is rejected.
-    pub(crate) fn read(&self, record: Option<&[u8]>) -> Result<Three<Vec<u8>>, String> {
-        match (self, record) {
-            (Self::None, _) => Ok(Three::default()),
-            (_, None) => Err("a tombstone has no fields".to_owned()),
-            (Self::Json(names), Some(record)) => of_json(names, record),
-            (Self::Csv(columns), Some(record)) => of_csv(*columns, record),
-        }
-    }
-}
-
-/// A string counts without its quotes, and any other value as it is written.
-fn of_json(names: &Three<String>, record: &[u8]) -> Result<Three<Vec<u8>>, String> {
-    let invalid = |error| format!("the record is not a JSON object: {error}");
-    let object: BTreeMap<String, &RawValue> = serde_json::from_slice(record).map_err(invalid)?;
-    let mut values = Three::default();
-    for (value, name) in values.iter_mut().zip(names) {
-        let Some(name) = name else { continue };
-        *value = match object.get(name).ok_or_else(|| format!("the record has no field {name}"))?.get() {
-            "null" => None,
-            string if string.starts_with('"') => Some(serde_json::from_str::<String>(string).map_err(invalid)?.into_bytes()),
-            other => Some(other.into()),
         };
+        let [topic, key, partition] =
+            names.map(|name| name.as_ref().map(|name| picker.want(&Field::key(name))).transpose().map_err(refused));
+        Ok(Some(Self { slots: [topic?, key?, partition?], picker }))
     }
-    Ok(values)
-}
 
-fn of_csv(columns: Three<usize>, record: &[u8]) -> Result<Three<Vec<u8>>, String> {
-    let (mut fields, mut values) = (csv::fields(record), Three::default());
-    for index in 0..=columns.into_iter().flatten().max().unwrap_or(0) {
-        let text = fields.next().ok_or_else(|| format!("the row has only {index} fields"))??;
-        for (value, _) in values.iter_mut().zip(columns).filter(|(_, column)| *column == Some(index)) {
-            *value = text.as_deref().map(<[u8]>::to_vec);
-        }
+    /// A string counts without its quotes, and any other value as it is written. `None` is null. The
+    /// error says why the record is rejected.
+    pub(crate) fn read(&mut self, record: Option<&[u8]>) -> Result<Three<Vec<u8>>, String> {
+        let picked = self.picker.pick(record.ok_or("a tombstone has no fields")?)?;
+        let [topic, key, partition] = self.slots.each_ref().map(|slot| match slot {
+            None => Ok(None),
+            Some(slot) if picked.lacks(slot) => Err(format!("the record has no field {}", slot.field)),
+            Some(slot) => Ok(picked.bytes(slot)?.map(Cow::into_owned)),
+        });
+        Ok([topic?, key?, partition?])
     }
-    Ok(values)
 }
 
 #[cfg(test)]
@@ -92,10 +65,10 @@ mod tests {
             (Format::Csv, "a,", Ok(Some(""))),
             (Format::Csv, r"a,\N", Ok(None)),
             (Format::Csv, r#"a,"\N""#, Ok(Some(r"\N"))),
-            (Format::Csv, "a", Err("the row has only 1 fields")),
+            (Format::Csv, "a", Err("the record has no field id")),
         ] {
             let expected = key.map(|key| [None, key.map(Vec::from), None]).map_err(String::from);
-            assert_eq!(fields(format).unwrap().read(Some(record.as_bytes())), expected, "{record}");
+            assert_eq!(fields(format).unwrap().unwrap().read(Some(record.as_bytes())), expected, "{record}");
         }
         assert!(fields(Format::Opaque).is_err());
     }

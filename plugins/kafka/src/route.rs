@@ -34,7 +34,7 @@ impl Router {
         &mut self,
         client: &mut Client,
         config: &Config,
-        fields: &Fields,
+        fields: Option<&mut Fields>,
         records: &mut Records<'_>,
     ) -> Result<Routes, Error> {
         self.turn = self.turn.wrapping_add(1);
@@ -70,14 +70,15 @@ impl Router {
 /// Each topic's records: their index, and the number whose remainder is their partition.
 fn by_topic(
     config: &Config,
-    fields: &Fields,
+    fields: Option<&mut Fields>,
     records: &mut Records<'_>,
     number: impl Fn(Option<&[u8]>) -> u32,
 ) -> BTreeMap<String, Vec<(u32, u32)>> {
     let indexes = 0..records.batch.count;
-    if let (Fields::None, Some(topic)) = (fields, &config.topic) {
-        return BTreeMap::from([(topic.clone(), indexes.map(|index| (index, number(records.key(index)))).collect())]);
-    }
+    let Some(fields) = fields else {
+        let numbered = indexes.map(|index| (index, number(records.key(index)))).collect();
+        return BTreeMap::from([(config.topic.clone().unwrap_or_default(), numbered)]);
+    };
     let mut topics: BTreeMap<String, Vec<_>> = BTreeMap::new();
     for index in indexes {
         let mut values = fields.read(records.batch.value(index));

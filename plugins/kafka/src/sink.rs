@@ -31,14 +31,14 @@ pub(crate) struct Sink {
     client: Client,
     /// How long a call may retry.
     patience: Duration,
-    fields: Fields,
+    fields: Option<Fields>,
 }
 
 impl Sink {
     pub(crate) fn new(config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         // A committer settles debts regardless of the pipeline's current input and the state of the
         // topic.
-        let fields = if setup.role == Role::Committer { Fields::None } else { Fields::new(&config, &setup.input)? };
+        let fields = if setup.role == Role::Committer { None } else { Fields::new(&config, &setup.input)? };
         let brokers = config.brokers.iter().map(|broker| broker.parse()).collect::<Result<_, _>>().map_err(classify)?;
         let mut client = Client::new(Sockets { tls: config.tls }, brokers, config.sasl.clone());
         let patience = Duration::from_millis(u64::from(setup.call_limit_ms) / 2);
@@ -84,7 +84,7 @@ impl weir_sdk::Sink for Sink {
     fn invoke(&mut self, (mut open, mut router): Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
         self.client.allow(self.patience);
         let mut records = Records::new(batch, &self.config)?;
-        let routes = router.route(&mut self.client, &self.config, &self.fields, &mut records)?;
+        let routes = router.route(&mut self.client, &self.config, self.fields.as_mut(), &mut records)?;
         open.produce(&mut self.client, &mut records, routes)?;
         Ok(((open, router), records.rejections))
     }
