@@ -2,6 +2,7 @@
 //! `scripts/kafka.sh`. Tests do not share topics.
 
 mod admin;
+mod gaps;
 pub mod job;
 mod pipe;
 mod records;

@@ -137,6 +137,10 @@ pub enum Remedy {
 /// The linked WASI 0.2 packages. An interface without a grant refuses every use.
 const WASI_PACKAGES: &[&str] = &["wasi:io", "wasi:cli", "wasi:clocks", "wasi:random", "wasi:filesystem", "wasi:sockets", "wasi:http"];
 
+/// The need of a sink that sends records in its precommit and must keep their order. It is a promise
+/// of the host and no interface, so a host that does not know it refuses the sink.
+pub(crate) const ORDERED_EPOCHS: &str = "weir:sink/ordered-epochs";
+
 /// Whether an import can be satisfied at all.
 pub(crate) fn is_served(import: &str, contract: &str) -> bool {
     if import == format!("weir:sink/types@{contract}") || import == crate::imports::tls::INTERFACE {
@@ -179,6 +183,7 @@ pub(crate) fn missing(description: &Description, imports: &[String], grants: &Gr
 fn remedy(interface: &str, grants: &Grants) -> Option<Remedy> {
     let package = interface.split_once('/').map_or(interface, |(package, _)| package);
     match package {
+        _ if interface == ORDERED_EPOCHS => None,
         "wasi:http" if grants.http.is_empty() => Some(Remedy::Add("grant: { http: [\"HOST:PORT\"] }".to_owned())),
         "wasi:filesystem" if grants.folders.is_empty() => Some(Remedy::Add("grant: { folders: { /GUEST/PATH: ./HOST/PATH } }".to_owned())),
         "wasi:sockets" if interface.contains("udp") => Some(Remedy::NotSupported),

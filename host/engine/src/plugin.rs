@@ -81,6 +81,11 @@ impl Plugin {
         self.shared.inspection.digest
     }
 
+    /// Whether a lane's next epoch must get no batch until the precommit of this one has returned.
+    pub fn needs_ordered_epochs(&self) -> bool {
+        self.shared.description.needs.iter().any(|need| need.name == capabilities::ORDERED_EPOCHS)
+    }
+
     /// The interfaces that it needs or imports without a grant, each with a remedy.
     pub fn missing_grants(&self, grants: &Grants) -> Vec<MissingGrant> {
         capabilities::missing(&self.shared.description, &self.shared.inspection.imports, grants)

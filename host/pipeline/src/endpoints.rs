@@ -50,6 +50,12 @@ pub trait Sink: Send + Sync {
         false
     }
 
+    /// A lock that a lane holds from a transaction's begin until its precommit has returned. A sink
+    /// has one for each lane if the next epoch must not overtake a precommit.
+    fn epoch_lock(&self, _lane: Lane) -> Option<Arc<tokio::sync::Mutex<()>>> {
+        None
+    }
+
     /// Its entry in the pipeline's manifest, given an instance's profile.
     fn manifest(&self, profile: &Profile) -> SinkManifest;
 

@@ -65,6 +65,7 @@ impl Configured {
         // One lane writes a window's rows, and a dead letter replaces no other.
         let needs_order = !takes_dead_letters && self.config.settings.steps.window.is_none();
         Some(PluginSink {
+            epoch_locks: Default::default(),
             pipeline: self.id.clone(),
             id,
             plugin: self.plugins.get(&config.plugin)?.clone(),
@@ -114,6 +115,7 @@ pub(crate) struct PluginSink {
     missing_order: Option<String>,
     /// Whether an instance was told of the missing order.
     has_warned: AtomicBool,
+    epoch_locks: std::sync::Mutex<BTreeMap<Lane, Arc<tokio::sync::Mutex<()>>>>,
 }
 
 impl PluginSink {
@@ -177,6 +179,11 @@ impl Sink for PluginSink {
 
     fn exports_timer(&self) -> bool {
         self.plugin.exports_timer()
+    }
+
+    fn epoch_lock(&self, lane: Lane) -> Option<Arc<tokio::sync::Mutex<()>>> {
+        let mut locks = self.epoch_locks.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        self.plugin.needs_ordered_epochs().then(|| locks.entry(lane).or_default().clone())
     }
 
     fn manifest(&self, profile: &Profile) -> SinkManifest {

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use weir_kafka::batch::{Batch, Marker};
+use weir_kafka::messages::FetchRequest;
 use weir_kafka::{Error, Fetch, Fetched, Isolation, Moment, Partition};
 use weir_sdk::Verdict;
 
@@ -33,8 +34,13 @@ pub(crate) fn damage(client: &mut Client, handle: &Handle, seen: &mut Seen) -> R
     let wanted: Vec<Fetch> =
         handle.spans().map(|(partition, span)| Fetch { partition, offset: span.last + 1, epoch: span.epoch }).collect();
     for ((partition, span), mut fetched) in handle.spans().zip(client.fetch_all(&wanted, Isolation::Committed, 1)?) {
-        // The writer's leader epoch may just have been out of date.
-        if matches!(fetched, Fetched::Diverged { .. }) {
+        let is_doubtful = match fetched {
+            // The writer's leader epoch may just have been out of date.
+            Fetched::Diverged { .. } => true,
+            Fetched::Records { .. } => !sees_replaced_logs(client, &partition)?,
+            Fetched::OutOfRange | Fetched::Deleted => false,
+        };
+        if is_doubtful {
             fetched = last_batch(client, handle, &partition, span)?;
         }
         let what = match fetched {
@@ -57,8 +63,22 @@ pub(crate) fn damage(client: &mut Client, handle: &Handle, seen: &mut Seen) -> R
     Ok(None)
 }
 
+/// Whether a fetch fails if the log was truncated or its topic was created again. That takes topic
+/// ids, which `Fetch` has since version 13.
+fn sees_replaced_logs(client: &mut Client, partition: &Partition) -> Result<bool, Error> {
+    let Some((leader, _)) = client.leader(partition)? else { return Ok(false) };
+    Ok(!partition.id.is_stand_in() && client.agree::<FetchRequest>(&leader, 0..=13)? == 13)
+}
+
+/// Fails with a retriable error while a new leader hides acknowledged records, because its high
+/// watermark lags. A fetch would only come back empty, as if the records were gone.
+fn await_leaders(client: &mut Client, partitions: &[Partition]) -> Result<(), Error> {
+    client.offsets(partitions, Moment::Latest).map(drop)
+}
+
 /// Fetches the transaction's last batch. Any other batch in its place counts as out of range.
 fn last_batch(client: &mut Client, handle: &Handle, partition: &Partition, span: Span) -> Result<Fetched, Error> {
+    await_leaders(client, std::slice::from_ref(partition))?;
     let mut fetched = client.fetch(&Fetch { partition: partition.clone(), offset: span.last, epoch: -1 }, Isolation::Uncommitted, 1)?;
     if let Fetched::Records { bytes, .. } = &mut fetched
         && Batch::take(bytes)?.is_none_or(|batch| batch.producer_id != handle.producer.id)
@@ -71,6 +91,7 @@ fn last_batch(client: &mut Client, handle: &Handle, partition: &Partition, span:
 /// The verdict on a transaction that its coordinator has aborted or forgotten. Unknown if the
 /// partitions disagree or there is no evidence.
 pub(crate) fn verdict(client: &mut Client, handle: &Handle, is_aborted: bool) -> Result<Verdict, Error> {
+    await_leaders(client, &handle.spans().map(|(partition, _)| partition).collect::<Vec<_>>())?;
     let endings = endings(client, handle, &Seen::new())?;
     let [committed, aborted, open] =
         [Ending::Marked(Marker::Commit), Ending::Marked(Marker::Abort), Ending::Open].map(|one| endings.contains_key(&one));

@@ -43,6 +43,10 @@ pub(crate) struct Config {
     #[serde(default)]
     #[schemars(with = "String", extend("enum" = ["none", "gzip", "snappy", "lz4", "zstd"], "default" = "none"))]
     pub(crate) compression: Codec,
+    /// Join small batches, such as those of a compacted topic, into large requests. With false, each
+    /// batch waits for its own round trip.
+    #[serde(default = "yes")]
+    pub(crate) join_batches: bool,
     /// The time from a transaction's first record until the broker aborts it. It must not exceed
     /// the brokers' transaction.max.timeout.ms.
     #[serde(rename = "transaction_timeout", default = "default_timeout_ms", deserialize_with = "timeout_ms")]
@@ -84,6 +88,10 @@ fn login_schema(_: &mut SchemaGenerator) -> Schema {
             "password": { "type": "string", "writeOnly": true }
         }
     })
+}
+
+fn yes() -> bool {
+    true
 }
 
 /// The brokers' default maximum.

@@ -77,7 +77,7 @@ impl<'a> Coordinator<'a> {
     pub(crate) fn init(&self, client: &mut Client, timeout_ms: i32) -> Result<Producer, Error> {
         let request =
             InitProducerIdRequest::default().with_transactional_id(Some(text(self.label))).with_transaction_timeout_ms(timeout_ms);
-        let answer = client.call(&self.address, &request, 4)?;
+        let answer = client.call_within(&self.address, &request, 0..=4)?;
         self.check(answer.error_code).map(|()| Producer { id: answer.producer_id.0, epoch: answer.producer_epoch })
     }
 
@@ -106,7 +106,7 @@ impl<'a> Coordinator<'a> {
             .with_v3_and_below_producer_id(producer.id.into())
             .with_v3_and_below_producer_epoch(producer.epoch)
             .with_v3_and_below_topics(topics.into_values().collect());
-        let topics = client.call(&self.address, &request, 3)?.results_by_topic_v3_and_below;
+        let topics = client.call_within(&self.address, &request, 0..=3)?.results_by_topic_v3_and_below;
         let codes = topics.iter().flat_map(|topic| &topic.results_by_partition).map(|result| result.partition_error_code);
         // One partition's error is the reason why the others were not attempted.
         codes.filter(|code| *code != ResponseError::OperationNotAttempted.code()).try_for_each(|code| self.check(code))
@@ -122,7 +122,7 @@ impl<'a> Coordinator<'a> {
             .with_producer_id(producer.id.into())
             .with_producer_epoch(producer.epoch)
             .with_committed(end == End::Commit);
-        let code = client.call(&self.address, &request, if v2 { 5 } else { 3 })?.error_code;
+        let code = client.call_within(&self.address, &request, if v2 { 5..=5 } else { 0..=3 })?.error_code;
         match ResponseError::try_from_code(code) {
             Some(InvalidProducerEpoch | InvalidProducerIdMapping | InvalidTxnState | ProducerFenced) => Ok(false),
             _ => self.check(code).map(|()| true),

@@ -23,9 +23,16 @@ pub(crate) fn classify(from: weir_kafka::Error) -> Error {
         ResponseError::InvalidProducerEpoch | ResponseError::ProducerFenced => {
             unavailable(with("The transaction was aborted by `transaction_timeout`, by an operator or by another host"))
         }
-        ResponseError::InvalidTopicException | ResponseError::UnsupportedCompressionType | ResponseError::UnsupportedVersion => {
-            refused(from)
+        ResponseError::ClusterAuthorizationFailed => refused(with("Give the user the right IdempotentWrite on the cluster")),
+        ResponseError::UnsupportedForMessageFormat => refused(with("Transactions need a `message.format.version` of 0.11 or later")),
+        ResponseError::UnsupportedCompressionType => refused(with("Choose another `compression`")),
+        ResponseError::NotEnoughReplicas | ResponseError::NotEnoughReplicasAfterAppend => {
+            unavailable(with("Fewer replicas are in sync than the topic's `min.insync.replicas`"))
         }
+        ResponseError::CoordinatorNotAvailable => unavailable(with(
+            "If this goes on, check that the cluster has the brokers for `transaction.state.log.replication.factor` and `transaction.state.log.min.isr`",
+        )),
+        _ if from.is_lasting() => refused(from),
         _ => unavailable(from),
     };
     error.with_code(answer.code())

@@ -8,7 +8,10 @@ use crate::Client;
 
 /// Looks at one topic, or at all that the sink may use.
 pub(crate) fn partitions(client: &mut Client, producer_id: i64, topic: Option<&String>) -> Result<Vec<Partition>, Error> {
-    let topics = client.describe(topic.map(std::slice::from_ref))?;
+    let topics = match topic {
+        Some(name) => Vec::from_iter(client.topic(name)?.cloned()),
+        None => client.describe(None)?,
+    };
     let all: Vec<Partition> = topics.iter().filter(|topic| topic.may_write() && topic.may_read()).flat_map(Topic::partitions).collect();
     let wanted: Vec<Fetch> =
         client.offsets(&all, Moment::Latest)?.into_iter().map(|(partition, offset)| Fetch { partition, offset, epoch: -1 }).collect();
@@ -27,7 +30,8 @@ fn is_open(client: &mut Client, producer_id: i64, partition: &Partition) -> Resu
     let Some((leader, _)) = client.leader(partition)? else { return Ok(false) };
     let topic = TopicRequest::default().with_name(text(&partition.topic)).with_partition_indexes(vec![partition.index]);
     let topics = client.call(&leader, &DescribeProducersRequest::default().with_topics(vec![topic]), 0)?.topics;
-    let Some(answer) = topics.iter().flat_map(|topic| &topic.partitions).next() else { return Ok(false) };
+    let answer = topics.iter().flat_map(|topic| &topic.partitions).next();
+    let answer = answer.ok_or_else(|| Error::unavailable(format!("{leader} left {partition} out of its answer")))?;
     check(answer.error_code, partition)?;
     Ok(answer.active_producers.iter().any(|one| one.producer_id.0 == producer_id && one.current_txn_start_offset >= 0))
 }

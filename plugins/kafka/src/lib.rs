@@ -34,7 +34,10 @@ impl Plugin for sink::Sink {
         documentation: include_str!("../README.md"),
         guarantee: Guarantee::ExactlyOnce,
         handle_formats: &[handle::FORMAT],
-        needs: &[("wasi:sockets/tcp", "grant host:port of every broker, as the cluster advertises it")],
+        needs: &[
+            ("wasi:sockets/tcp", "grant host:port of every broker, as the cluster advertises it"),
+            ("weir:sink/ordered-epochs", "records that wait for a precommit must stay ahead of the next epoch"),
+        ],
     };
     type Config = config::Config;
 

@@ -1,7 +1,8 @@
 //! Checks that keep a decided commit from failing for ever. None of them writes anything.
 
 use weir_kafka::batch::Producer;
-use weir_kafka::{Resource, Topic};
+use weir_kafka::messages::{DescribeProducersRequest, DescribeTransactionsRequest};
+use weir_kafka::{Address, Resource, Topic};
 use weir_sdk::Error;
 use weir_sdk::error::refused;
 
@@ -36,7 +37,7 @@ pub(crate) fn check_all(client: &mut Client, config: &Config, pipeline: &str) ->
     check_topic(client, config)?;
     // Any broker may become a leader or a coordinator, so each must be granted.
     for broker in client.brokers() {
-        client.transaction_version(&broker).map_err(classify)?;
+        client.retry(|client| check_requests(client, &broker)).map_err(classify)?;
     }
     let prefix: String = pipeline.chars().filter(|letter| *letter != '_').take(STABLE_PREFIX).collect();
     let label = format!("{prefix}-probe");
@@ -59,6 +60,19 @@ pub(crate) fn check_all(client: &mut Client, config: &Config, pipeline: &str) ->
         }
     }
     Ok(())
+}
+
+/// Without these requests, another process could not tell how a transaction ended.
+fn check_requests(client: &mut Client, broker: &Address) -> Result<(), weir_kafka::Error> {
+    client.transaction_version(broker)?;
+    let agreed =
+        client.agree::<DescribeTransactionsRequest>(broker, 0..=0).and_then(|_| client.agree::<DescribeProducersRequest>(broker, 0..=0));
+    agreed.map(drop).map_err(|error| match error.is_lasting() {
+        true => {
+            weir_kafka::Error::refused(format!("{error}. The sink needs it to settle a transaction after a crash; Kafka has it since 3.0"))
+        }
+        false => error,
+    })
 }
 
 fn setting(client: &mut Client, resource: Resource<'_>, key: &str) -> Result<Option<i64>, Error> {

@@ -1,26 +1,37 @@
-//! Writing one transaction. Each partition has one batch in flight, and a call returns only when
-//! all are acknowledged. So the records of a key keep their order, also when another instance
-//! writes the next epoch.
+//! Writing one transaction. Each partition has one batch in flight, and a call that sends returns only
+//! when all are acknowledged. So the records of a key keep their order.
+//!
+//! A source with gaps makes a call for each run of records. Such calls are [`held`] until they fill a
+//! request, or until the precommit. The host lets no later epoch overtake them.
 
+mod held;
+mod limits;
 mod queue;
 
 use std::collections::BTreeMap;
 
-use weir_kafka::batch::Producer;
+use weir_kafka::batch::{Codec, Producer};
 use weir_kafka::messages::ProduceRequest;
-use weir_kafka::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use weir_kafka::messages::produce_request::TopicProduceData;
 use weir_kafka::{Address, ErrorKind, Partition, text};
 use weir_sdk::Error;
 use weir_sdk::error::{conflict, unavailable};
 
 use crate::Client;
+use crate::config::Config;
 use crate::coordinator::{Coordinator, State};
 use crate::error::classify;
 use crate::handle::Handle;
 use crate::records::Records;
 use crate::route::Routes;
+use held::Held;
+use limits::Limits;
 use queue::{Log, Queue};
 
+/// Records of this size, plus their framing, usually fit one Kafka batch and take one round trip.
+pub(crate) const REQUEST_BYTES: usize = 768 * 1024;
+/// For a call below this size, a round trip costs more than a copy.
+const SMALL_BYTES: usize = 256 * 1024;
 /// All replicas in sync must have a batch before it is acknowledged.
 const ACKS_ALL: i16 = -1;
 /// How long a leader waits for them.
@@ -35,6 +46,9 @@ pub(crate) struct Open {
     producer: Producer,
     v2: bool,
     logs: BTreeMap<Partition, Log>,
+    /// By topic.
+    limits: BTreeMap<String, Limits>,
+    held: Held,
 }
 
 impl Open {
@@ -61,7 +75,7 @@ impl Open {
             }
         });
         let (producer, v2) = begun.map_err(classify)??;
-        Ok(Self { label, producer, v2, logs: BTreeMap::new() })
+        Ok(Self { label, producer, v2, logs: BTreeMap::new(), limits: BTreeMap::new(), held: Held::default() })
     }
 
     /// Its handle, and how many records the brokers have acknowledged.
@@ -71,7 +85,40 @@ impl Open {
         (Handle::new(self.label, self.producer, self.v2, spans), records)
     }
 
-    pub(crate) fn produce(&mut self, client: &mut Client, records: &mut Records<'_>, routes: Routes) -> Result<(), Error> {
+    /// Holds or sends the records of one call.
+    pub(crate) fn write(&mut self, client: &mut Client, config: &Config, records: &mut Records<'_>, routes: Routes) -> Result<(), Error> {
+        let is_covered = |(partition, indexes): &(Partition, Vec<u32>)| {
+            let limits = self.limits.get(&partition.topic);
+            limits.is_some_and(|limits| indexes.iter().all(|index| limits.cover(records, *index, config.timeout_ms)))
+        };
+        if config.join_batches && records.bytes() < SMALL_BYTES && routes.iter().all(is_covered) {
+            self.held.add(records, routes);
+            return if self.held.bytes() < REQUEST_BYTES { Ok(()) } else { self.flush(client, config) };
+        }
+        self.flush(client, config)?;
+        self.produce(client, records, routes)
+    }
+
+    /// Sends the held records. Their calls have returned, so a refusal can only fail the transaction.
+    /// The next one knows nothing about the topic, and rejects such a record in its own call.
+    pub(crate) fn flush(&mut self, client: &mut Client, config: &Config) -> Result<(), Error> {
+        let mut held = std::mem::take(&mut self.held);
+        let (batch, routes) = held.take();
+        let mut records = Records::new(batch, config)?;
+        self.produce(client, &mut records, routes)?;
+        if let Some(refused) = records.rejections.first() {
+            return Err(unavailable(format!(
+                "a topic refuses a record like others that it has taken: {}. Weir writes the transaction again. \
+                 If this repeats, set `join_batches: false`",
+                refused.reason
+            )));
+        }
+        held.clear();
+        self.held = held;
+        Ok(())
+    }
+
+    fn produce(&mut self, client: &mut Client, records: &mut Records<'_>, routes: Routes) -> Result<(), Error> {
         let new: Vec<&Partition> =
             routes.iter().map(|(partition, _)| partition).filter(|partition| !self.logs.contains_key(partition)).collect();
         if !self.v2 && !new.is_empty() {
@@ -87,7 +134,7 @@ impl Open {
     }
 
     /// Sends the next batch of each partition, to all leaders at the same time.
-    fn round(&self, client: &mut Client, records: &mut Records<'_>, queues: &mut [Queue]) -> Tried<()> {
+    fn round(&mut self, client: &mut Client, records: &mut Records<'_>, queues: &mut [Queue]) -> Tried<()> {
         let mut by_leader: BTreeMap<Address, Vec<&mut Queue>> = BTreeMap::new();
         for queue in queues.iter_mut().filter(|queue| queue.has_more()) {
             let Some((leader, epoch)) = client.leader(&queue.partition)? else {
@@ -96,15 +143,21 @@ impl Open {
             queue.leader_epoch = epoch;
             by_leader.entry(leader).or_default().push(queue);
         }
-        // From version 12 on, the broker adds the partition to the transaction.
-        let version = if self.v2 { 12 } else { 9 };
+        // Version 3 brought transactions, and version 7 zstd. From version 12 on, the broker adds the
+        // partition to the transaction.
+        let versions = match records.codec {
+            _ if self.v2 => 12..=12,
+            Codec::Zstd => 7..=9,
+            _ => 3..=9,
+        };
         let mut sent = Vec::new();
         for (leader, queues) in &mut by_leader {
-            sent.push(client.send(leader, &self.request(records, queues)?, version));
+            let (request, version) = (self.request(records, queues)?, client.agree::<ProduceRequest>(leader, versions.clone()));
+            sent.push(version.and_then(|version| client.send(leader, &request, version).map(|()| version)));
         }
         let mut failure = None;
         for ((leader, queues), sent) in by_leader.into_iter().zip(sent) {
-            let response = sent.and_then(|()| client.receive::<ProduceRequest>(&leader, version));
+            let response = sent.and_then(|version| client.receive::<ProduceRequest>(&leader, version));
             let topics = response.iter().flat_map(|response| &response.responses);
             let answers: BTreeMap<_, _> =
                 topics.flat_map(|topic| topic.partition_responses.iter().map(|one| ((topic.name.as_str(), one.index), one))).collect();
@@ -113,7 +166,7 @@ impl Open {
             };
             for queue in queues {
                 let answer = answers.get(&(queue.partition.topic.as_str(), queue.partition.index)).copied().ok_or_else(silence);
-                match queue.answered(answer, records) {
+                match queue.answered(answer, records, self.limits.entry(queue.partition.topic.clone()).or_default()) {
                     Ok(Ok(())) => {}
                     Err(error) if error.is_retriable() => failure = Some(error),
                     end => return end,
@@ -126,10 +179,10 @@ impl Open {
     fn request(&self, records: &Records<'_>, queues: &mut [&mut Queue]) -> Result<ProduceRequest, weir_kafka::Error> {
         let mut topics = BTreeMap::new();
         for queue in queues {
-            let batch = queue.next_batch(records).finish(records.codec, Some((self.producer, queue.log.sequence())))?;
-            let Partition { topic, id, index } = &queue.partition;
+            let batch = queue.next_batch(records, self.producer)?;
+            let Partition { topic, id, .. } = &queue.partition;
             let topic = topics.entry(*id).or_insert_with(|| TopicProduceData::default().with_name(text(topic)));
-            topic.partition_data.push(PartitionProduceData::default().with_index(*index).with_records(Some(batch)));
+            topic.partition_data.push(batch);
         }
         let request = ProduceRequest::default().with_transactional_id(Some(text(&self.label))).with_acks(ACKS_ALL);
         Ok(request.with_timeout_ms(REPLICATION_LIMIT_MS).with_topic_data(topics.into_values().collect()))

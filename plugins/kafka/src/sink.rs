@@ -9,7 +9,7 @@ use crate::error::classify;
 use crate::fields::Fields;
 use crate::handle::Handle;
 use crate::network::Sockets;
-use crate::produce::Open;
+use crate::produce::{Open, REQUEST_BYTES};
 use crate::records::Records;
 use crate::route::Router;
 use crate::{Client, probe, settle};
@@ -17,9 +17,6 @@ use crate::{Client, probe, settle};
 /// How long `open` retries. After that, the host reports the error and reopens the sink after a
 /// pause.
 const OPEN_LIMIT: Duration = Duration::from_secs(8);
-/// A batch of this size, plus record framing, usually fits one Kafka batch and takes one round
-/// trip.
-const BATCH_BYTES: u32 = 768 * 1024;
 /// An abort fences the writer. Only a dead writer's `InitProducerId` can come later, and it leaves
 /// an id without records.
 const SETTLE_MS: u32 = 1000;
@@ -58,7 +55,7 @@ impl Sink {
             keys: config.key_field.is_none(),
             timestamps: config.timestamp == Timestamp::Source,
             headers: true,
-            max_batch_bytes: BATCH_BYTES,
+            max_batch_bytes: REQUEST_BYTES as u32,
             max_batch_records: 0,
             prepared_lifetime_s: Some(config.timeout_ms.unsigned_abs() / 1000),
             settle_ms: SETTLE_MS,
@@ -70,7 +67,7 @@ impl Sink {
 }
 
 impl weir_sdk::Sink for Sink {
-    type Open = (Open, Router);
+    type Open = (Box<Open>, Router);
     type Error = Error;
 
     fn begin(&mut self, transaction: &Transaction) -> Result<Self::Open, Error> {
@@ -78,20 +75,20 @@ impl weir_sdk::Sink for Sink {
         // Each transaction sees the topics as they are now, with new partitions.
         self.client.forget_topics();
         let router = Router::new(&transaction.label);
-        Ok((Open::begin(&mut self.client, transaction.label.clone(), self.config.timeout_ms)?, router))
+        Ok((Open::begin(&mut self.client, transaction.label.clone(), self.config.timeout_ms)?.into(), router))
     }
 
     fn invoke(&mut self, (mut open, mut router): Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
         self.client.allow(self.patience);
         let mut records = Records::new(batch, &self.config)?;
         let routes = router.route(&mut self.client, &self.config, self.fields.as_mut(), &mut records)?;
-        open.produce(&mut self.client, &mut records, routes)?;
+        open.write(&mut self.client, &self.config, &mut records, routes)?;
         Ok(((open, router), records.rejections))
     }
 
-    /// Every record is acknowledged by now, so there is nothing left to send.
-    fn precommit(&mut self, (open, _): Self::Open) -> Result<Prepared, Error> {
+    fn precommit(&mut self, (mut open, _): Self::Open) -> Result<Prepared, Error> {
         self.client.allow(self.patience);
+        open.flush(&mut self.client, &self.config)?;
         let (handle, records) = open.finish();
         if records == 0 {
             // A refused batch may have opened the transaction, and its commit will not ask the

@@ -1,7 +1,9 @@
 //! The Kafka source and the Kafka sink against real brokers.
 
 mod access;
+mod answers;
 mod examples;
+mod joining;
 mod losses;
 mod proxy;
 mod reading;

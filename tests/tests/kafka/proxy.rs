@@ -16,9 +16,13 @@ type Hook = Box<dyn FnOnce() -> bool + Send>;
 /// Runs on each answer to a kind of request.
 type Edit = Box<dyn Fn(&mut Vec<u8>) + Send + Sync>;
 
+/// Runs on each request of a kind, before it is passed on.
+type Watch = Box<dyn Fn(&[u8]) + Send + Sync>;
+
 struct Proxy {
     key: ApiKey,
     hook: Mutex<Option<Hook>>,
+    watch: Watch,
     edit: Edit,
     /// Each broker's address in an answer, and what the client reads instead.
     addresses: Vec<(Vec<u8>, Vec<u8>)>,
@@ -26,19 +30,24 @@ struct Proxy {
 
 /// Returns the addresses to use instead of the brokers'.
 pub(crate) fn start(kafka: &Kafka, key: ApiKey, hook: impl FnOnce() -> bool + Send + 'static) -> Vec<String> {
-    listen(kafka, key, Some(Box::new(hook)), Box::new(|_| ()))
+    listen(kafka, key, Some(Box::new(hook)), Box::new(|_| ()), Box::new(|_| ()))
 }
 
 /// The same for a proxy that changes answers.
 pub(crate) fn editing(kafka: &Kafka, key: ApiKey, edit: impl Fn(&mut Vec<u8>) + Send + Sync + 'static) -> Vec<String> {
-    listen(kafka, key, None, Box::new(edit))
+    listen(kafka, key, None, Box::new(|_| ()), Box::new(edit))
 }
 
-fn listen(kafka: &Kafka, key: ApiKey, hook: Option<Hook>, edit: Edit) -> Vec<String> {
+/// The same for a proxy that looks at requests, and may delay them.
+pub(crate) fn watching(kafka: &Kafka, key: ApiKey, watch: impl Fn(&[u8]) + Send + Sync + 'static) -> Vec<String> {
+    listen(kafka, key, None, Box::new(watch), Box::new(|_| ()))
+}
+
+fn listen(kafka: &Kafka, key: ApiKey, hook: Option<Hook>, watch: Watch, edit: Edit) -> Vec<String> {
     let listeners: Vec<_> = kafka.brokers.iter().map(|broker| (broker.clone(), TcpListener::bind("127.0.0.1:0").unwrap())).collect();
     let own: Vec<String> = listeners.iter().map(|(_, listener)| listener.local_addr().unwrap().to_string()).collect();
     let addresses = kafka.brokers.iter().zip(&own).map(|(broker, own)| (on_the_wire(broker), on_the_wire(own))).collect();
-    let proxy = Arc::new(Proxy { key, hook: Mutex::new(hook), edit, addresses });
+    let proxy = Arc::new(Proxy { key, hook: Mutex::new(hook), watch, edit, addresses });
     for (broker, listener) in listeners {
         let proxy = proxy.clone();
         std::thread::spawn(move || {
@@ -63,6 +72,9 @@ impl Proxy {
             let is_chosen = request[..2] == (self.key as i16).to_be_bytes();
             let hook = self.hook.lock().unwrap().take_if(|_| is_chosen);
             let answers = hook.is_none_or(|hook| hook());
+            if is_chosen {
+                (self.watch)(&request);
+            }
             write(&mut broker, &request)?;
             let mut answer = read(&mut broker)?;
             if !answers {

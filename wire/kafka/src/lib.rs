@@ -19,7 +19,8 @@ mod topic;
 
 pub use cluster::{Cluster, Coordinator, Resource};
 pub use error::{Error, ErrorKind, check};
-pub use kafka_protocol::{ResponseError, messages, protocol, protocol::Request};
+pub use kafka_protocol::protocol::{self, Request};
+pub use kafka_protocol::{ResponseError, messages};
 pub use log::{Fetch, Fetched, Isolation, Moment, Offsets};
 pub use network::{Address, Network, Stream};
 pub use sasl::{Login, Mechanism};

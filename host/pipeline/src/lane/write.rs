@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use tokio::sync::OwnedMutexGuard;
 use weir_protocol::{Attempt, Epoch, Position, PreparedHandle, SinkId, Slice, SplitId, Transaction};
 use weir_records::{Batch, OpenWriter, PluginError, Rejection, Writer, codes};
 
@@ -18,7 +19,8 @@ pub(crate) enum WriterState {
     /// None is open yet: the epoch has no record so far, or the one before is still being prepared.
     Unopened,
     Idle(Writer),
-    Open(Transaction, OpenWriter),
+    /// With the sink's [`Sink::epoch_lock`], if it has one.
+    Open(Transaction, OpenWriter, Option<OwnedMutexGuard<()>>),
     /// The target refused the transaction because of some records. The sink gets no more batches
     /// until the search at the barrier.
     Refused(Refused),
@@ -37,7 +39,7 @@ impl WriterState {
     pub(crate) async fn close(self, sink: &SinkId) {
         match self {
             WriterState::Idle(writer) => close(sink, writer.close().await),
-            WriterState::Open(_, writer) => close(sink, writer.close().await),
+            WriterState::Open(_, writer, _) => close(sink, writer.close().await),
             WriterState::Unopened | WriterState::Refused(_) | WriterState::Gone => {}
         }
     }
@@ -82,7 +84,7 @@ impl Invoke<'_> {
         if !matches!(writing, WriterState::Open(..) | WriterState::Refused(_)) {
             Box::pin(self.begin(id, writing)).await?;
         }
-        let WriterState::Open(_, writer) = writing else { return Ok(Vec::new()) };
+        let WriterState::Open(_, writer, _) = writing else { return Ok(Vec::new()) };
         match self.setup.context.effects.invoke(Fill::Epoch, writer, self.batch).await {
             Ok(rejected) => Ok(rejected.into_iter().map(|rejection| (id.clone(), rejection)).collect()),
             Err(error) => Box::pin(self.failed(id, writing, error)).await.map(|()| Vec::new()),
@@ -96,7 +98,11 @@ impl Invoke<'_> {
             WriterState::Open(..) | WriterState::Refused(_) | WriterState::Gone => return Err(no_writer(id)),
         };
         let (transaction, writer) = begin(self.setup, id, self.epoch, writer).await?;
-        *writing = WriterState::Open(transaction, writer);
+        let turn = match self.setup.context.sink(id)?.epoch_lock(self.setup.lane) {
+            Some(lock) => Some(lock.lock_owned().await),
+            None => None,
+        };
+        *writing = WriterState::Open(transaction, writer, turn);
         Ok(())
     }
 
@@ -104,7 +110,7 @@ impl Invoke<'_> {
     /// the barrier.
     async fn failed(&self, id: &SinkId, writing: &mut WriterState, error: EffectError) -> Result<(), Stop> {
         let Self { setup, batch, start, read, .. } = self;
-        let WriterState::Open(transaction, writer) = std::mem::replace(writing, WriterState::Gone) else { return Err(no_writer(id)) };
+        let WriterState::Open(transaction, writer, _) = std::mem::replace(writing, WriterState::Gone) else { return Err(no_writer(id)) };
         close(id, writer.close().await);
         let Some(words) = bad_data(setup, &error) else {
             let records = (batch.first + u64::from(batch.count)).saturating_sub(start.record);
@@ -135,9 +141,9 @@ pub(crate) async fn begin(setup: &LaneSetup, id: &SinkId, epoch: Epoch, writer: 
 /// Prepares one sink's transaction, if it has one. `read` is all that was read.
 pub(crate) async fn precommit(setup: &LaneSetup, id: SinkId, writing: WriterState, read: &[Slice]) -> (SinkId, Result<Prepared, Stop>) {
     let done = async {
-        let (transaction, writer) = match writing {
+        let (transaction, writer, _turn) = match writing {
             nothing @ (WriterState::Unopened | WriterState::Idle(_)) => return Ok(Prepared::All(Box::new(nothing), None)),
-            WriterState::Open(transaction, writer) => (transaction, writer),
+            WriterState::Open(transaction, writer, turn) => (transaction, writer, turn),
             WriterState::Refused(refused) => return Ok(Prepared::Refused(refused)),
             WriterState::Gone => return Err(no_writer(&id)),
         };

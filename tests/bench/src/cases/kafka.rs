@@ -23,8 +23,9 @@ struct Input {
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let records = (bench.arguments.records() * 3 / 20).max(3);
-    let kafka = Kafka::start(&["--optimised", "log.segment.delete.delay.ms=0"]);
+    let kafka = Kafka::start(&["--optimised", "log.segment.delete.delay.ms=0", "log.cleaner.dedupe.buffer.size=134217728"]);
     let (one, wide, short) = (fill(&kafka, records, 1), fill(&kafka, records, 100), fill(&kafka, records / 3, 100));
+    let [whole, sparse, holed] = [u64::MAX, 100, 1].map(|run| fill_with_gaps(&kafka, records / 3 + 2, run));
     let (project, classes, jars) = (bench.project("kafka"), bench.empty("classes")?, class_path());
     let program = paths::root().join("tests/bench/kafka/CopyLoop.java");
     measure::run(Command::new("javac").args(["-proc:none", "-cp", &jars, "-d"]).args([&classes, &program]), &bench.log())?;
@@ -52,10 +53,13 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         Contestant::new("into the null sink", records, || null::run(&project, Host::Weir, &source(&one), "", records)),
         Contestant::new("100 partitions, keys, 3 lanes", records, || weir(&wide, 3)),
         Contestant::new("the same, a third of the records", records / 3, || weir(&short, 3)),
+        Contestant::new("compacted, without gaps", records / 3 + 2, || weir(&whole, 1)),
+        Contestant::new("a gap after every hundred records", records / 3 + 2, || weir(&sparse, 1)),
+        Contestant::new("a gap after every record", records / 3 + 2, || weir(&holed, 1)),
     ];
     rehearse(&mut contestants)?;
     let series = rounds(bench.arguments.runs, contestants)?;
-    let [weir, again, java, null, wide, short] = series.as_slice() else { bail!("six series were expected") };
+    let [weir, again, java, null, wide, short, whole, sparse, holed] = series.as_slice() else { bail!("nine series were expected") };
     let rate = |runs: &Runs, least| {
         let rates = runs.usages.iter().map(|usage| runs.records as f64 / usage.cpu / 1e6);
         Row::value(&runs.what, rates, "million a CPU-second").held_to(Target::AtLeast(least))
@@ -70,6 +74,9 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         Row::of(wide),
         Row::value(&wide.what, wide.usages.iter().map(|usage| usage.peak as f64 / 1e6), "MB").held_to(Target::AtMost(150.0)),
         Row::of(short).against(short, wide, Figure::Peak, None),
+        Row::of(whole),
+        Row::of(sparse).against(sparse, whole, Figure::Wall, Some(Target::AtMost(1.3))),
+        Row::of(holed).against(holed, whole, Figure::Wall, Some(Target::AtMost(4.0))),
     ])
 }
 
@@ -84,6 +91,13 @@ fn fill(kafka: &Kafka, records: u64, partitions: i32) -> Input {
     };
     kafka.write(&topic, (0..records).map(record));
     Input { topic, partitions, content }
+}
+
+/// A gap follows each `run` of records.
+fn fill_with_gaps(kafka: &Kafka, records: u64, run: u64) -> Input {
+    let (value, mut content) = (|number| format!("{number:0100}"), Content::default());
+    (0..records).for_each(|number| content.add(value(number).as_bytes()));
+    Input { topic: kafka.with_gaps(records, run, value), partitions: 1, content }
 }
 
 /// Runs a copy into a new topic, and compares its committed records with the input.
