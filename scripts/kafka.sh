@@ -13,7 +13,8 @@
 #                   separately, so that a test can kill any broker
 #   --feature F=V   the level of a feature, such as transaction.version=0
 #   --secure        access control, a listener for client certificates, and one for SASL over TLS. The folder holds ca.pem, client.pem and
-#                   client.key. User `weir` may do everything, `guest` nothing; both have the password in the file `password`
+#                   client.key. User `weir` may do everything, `guest` nothing; both have the password in the file `password`.
+#                   OAUTHBEARER takes unsigned tokens with the scope `kafka`, until they expire
 #   --optimised     enables Java's optimising compiler: slower to start, faster for millions of records
 #   KEY=VALUE       a broker setting
 set -euo pipefail
@@ -64,7 +65,9 @@ secure() {
   done
   settings+=(
     ssl.keystore.type=PEM "ssl.keystore.location=$data/broker.pem" ssl.truststore.type=PEM "ssl.truststore.location=$data/ca.pem"
-    listener.name.ssl.ssl.client.auth=required "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"
+    listener.name.ssl.ssl.client.auth=required "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER"
+    "listener.name.sasl.oauthbearer.sasl.jaas.config=$modules.oauthbearer.OAuthBearerLoginModule required unsecuredLoginStringClaim_sub=\"broker\" unsecuredValidatorRequiredScope=\"kafka\";"
+    listener.name.sasl.oauthbearer.connections.max.reauth.ms=3600000
     "listener.name.sasl.plain.sasl.jaas.config=$modules.plain.PlainLoginModule required user_weir=\"$password\" user_guest=\"$password\";"
     authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer "super.users=User:ANONYMOUS;User:weir;User:CN=client"
   )

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Deserializer, Serialize};
 use weir_kafka::Login;
 use weir_kafka::batch::Codec;
@@ -52,6 +52,10 @@ pub(crate) struct Config {
     #[serde(rename = "transaction_timeout", default = "default_timeout_ms", deserialize_with = "timeout_ms")]
     #[schemars(with = "String", extend("default" = "15m"))]
     pub(crate) timeout_ms: i32,
+    /// The client's name in the brokers' logs, metrics and quotas.
+    #[serde(default = "weir")]
+    #[schemars(length(min = 1, max = 255))]
+    pub(crate) client_id: String,
     /// Encrypt the connections with TLS. Set certificate files under the sink's `grant`.
     #[serde(default)]
     pub(crate) tls: bool,
@@ -76,18 +80,12 @@ pub(crate) enum Timestamp {
     Now,
 }
 
-/// [`Login`] belongs to the protocol's crate, which has no schemas.
 fn login_schema(_: &mut SchemaGenerator) -> Schema {
-    json_schema!({
-        "type": "object",
-        "additionalProperties": false,
-        "required": ["mechanism", "user", "password"],
-        "properties": {
-            "mechanism": { "type": "string", "enum": ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"] },
-            "user": { "type": "string" },
-            "password": { "type": "string", "writeOnly": true }
-        }
-    })
+    Login::schema().try_into().unwrap_or_default()
+}
+
+fn weir() -> String {
+    "weir".to_owned()
 }
 
 fn yes() -> bool {
@@ -112,6 +110,6 @@ impl Config {
         if self.partition_field.is_some() && self.partition_by == PartitionBy::Source {
             return Err(refused("`partition_field` contradicts `partition_by: source`; remove one of them"));
         }
-        Ok(())
+        self.sasl.iter().try_for_each(Login::check).map_err(refused)
     }
 }

@@ -16,22 +16,30 @@ impl Network for Sockets {
     type Stream = Socket;
 
     fn connect(&self, address: &Address, limit: Duration) -> Result<Socket, Error> {
-        let socket = tcp::Socket::connect(&address.host, address.port, limit).map_err(|code| match code {
-            ErrorCode::AccessDenied => Error::refused(format!("the sink may not connect to broker {address}; add it to `grant.tcp`")),
-            _ => Error::unavailable(format!("cannot connect to {address}: {}", code.name().replace('-', " "))),
-        })?;
-        if !self.tls {
-            return Ok(Socket(socket));
-        }
-        match socket.start_tls(&address.host, limit) {
-            Ok(socket) => Ok(Socket(socket)),
-            Err(TlsError::Refused(why)) => Err(Error::tls_refused(address, why)),
-            Err(TlsError::Unavailable(why)) => Err(Error::tls_cut_off(address, why)),
-        }
+        connect(address, self.tls, limit)
+    }
+
+    fn connect_to_issuer(&self, address: &Address, tls: bool, limit: Duration) -> Result<Socket, Error> {
+        connect(address, tls, limit)
     }
 
     fn nonce(&self) -> Result<[u8; 24], Error> {
         wasip2::random::random::get_random_bytes(24).try_into().map_err(|_| Error::unavailable("the host gives no random bytes"))
+    }
+}
+
+fn connect(address: &Address, tls: bool, limit: Duration) -> Result<Socket, Error> {
+    let socket = tcp::Socket::connect(&address.host, address.port, limit).map_err(|code| match code {
+        ErrorCode::AccessDenied => Error::refused(format!("the sink may not connect to {address}; add it to `grant.tcp`")),
+        _ => Error::unavailable(format!("cannot connect to {address}: {}", code.name().replace('-', " "))),
+    })?;
+    if !tls {
+        return Ok(Socket(socket));
+    }
+    match socket.start_tls(&address.host, limit) {
+        Ok(socket) => Ok(Socket(socket)),
+        Err(TlsError::Refused(why)) => Err(Error::tls_refused(address, why)),
+        Err(TlsError::Unavailable(why)) => Err(Error::tls_cut_off(address, why)),
     }
 }
 

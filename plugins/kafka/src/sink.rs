@@ -37,7 +37,7 @@ impl Sink {
         // topic.
         let fields = if setup.role == Role::Committer { None } else { Fields::new(&config, &setup.input)? };
         let brokers = config.brokers.iter().map(|broker| broker.parse()).collect::<Result<_, _>>().map_err(classify)?;
-        let mut client = Client::new(Sockets { tls: config.tls }, brokers, config.sasl.clone());
+        let mut client = Client::new(Sockets { tls: config.tls }, brokers, config.sasl.clone()).with_client_id(&config.client_id);
         let patience = Duration::from_millis(u64::from(setup.call_limit_ms) / 2);
         client.allow(patience.min(OPEN_LIMIT));
         let cluster = client.retry(Client::identify).map_err(classify)?;

@@ -7,7 +7,7 @@ use weir_tests::kafka::{Kafka, Pipe, Record, unique_name};
 
 use crate::kafka::says;
 
-static SECURE: LazyLock<Kafka> = LazyLock::new(|| Kafka::start(&["--secure"]));
+pub(crate) static SECURE: LazyLock<Kafka> = LazyLock::new(|| Kafka::start(&["--secure"]));
 const CA: &str = "ca_file: ca.pem";
 const CERTIFICATE: &str = "ca_file: ca.pem, cert_file: client.pem, key_file: client.key";
 
@@ -19,7 +19,7 @@ fn login(mechanism: &str, user: &str, password: &str) -> String {
     format!("tls: true, sasl: {{ mechanism: {mechanism}, user: {user}, password: '{password}' }}")
 }
 
-fn secure_pipe() -> Pipe<'static> {
+pub(crate) fn secure_pipe() -> Pipe<'static> {
     let pipe = Pipe::new(&SECURE);
     for file in ["ca.pem", "client.pem", "client.key"] {
         std::fs::copy(SECURE.folder.join(file), pipe.project.join(file)).unwrap();
@@ -38,7 +38,7 @@ fn ends(pipe: &Pipe<'_>, broker: &str, keys: &str, files: &str) -> [String; 2] {
     ]
 }
 
-async fn check(pipe: &Pipe<'_>, source: &str, sink: &str, passes: bool) -> String {
+pub(crate) async fn check(pipe: &Pipe<'_>, source: &str, sink: &str, passes: bool) -> String {
     let end = weir(&pipe.config_of(source, sink, ""), &["check", "--connect"]).await;
     assert_eq!(end.code == Some(0), passes, "{end:?}");
     end.stdout + &end.stderr

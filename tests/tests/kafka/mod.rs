@@ -5,6 +5,7 @@ mod answers;
 mod examples;
 mod joining;
 mod losses;
+mod oauth;
 mod proxy;
 mod reading;
 mod steps;

@@ -12,10 +12,13 @@ use kafka_protocol::messages::{ApiVersionsRequest, DescribeConfigsRequest, FindC
 use kafka_protocol::protocol::Request;
 
 use crate::connection::{Connection, api_versions};
+use crate::sasl::Attempt;
 use crate::{Address, Error, ErrorKind, Leader, Login, Network, Partition, Topic, TopicId, check, text};
 
 /// Longest wait for a connection, so that a dead broker leaves time for the next one.
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
+/// Longest wait for an issuer of tokens.
+const TOKEN_LIMIT: Duration = Duration::from_secs(10);
 /// Longest wait for an answer.
 const ANSWER_LIMIT: Duration = Duration::from_secs(30);
 /// Shortest time limit, so that the last try before the deadline reports the real cause.
@@ -27,6 +30,7 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(500);
 pub struct Cluster<N: Network> {
     network: N,
     login: Option<Login>,
+    client_id: String,
     bootstrap: Vec<Address>,
     /// The cluster id from the first metadata response.
     id: Option<String>,
@@ -62,7 +66,24 @@ impl<N: Network> Cluster<N> {
     /// Does not connect yet. Call [`Cluster::allow`] before each operation.
     pub fn new(network: N, bootstrap: Vec<Address>, login: Option<Login>) -> Self {
         let (brokers, topics, connections) = Default::default();
-        Self { network, login, bootstrap, id: None, brokers, has_controller: false, topics, connections, turn: 0, deadline: Instant::now() }
+        Self {
+            network,
+            login,
+            client_id: "weir".to_owned(),
+            bootstrap,
+            id: None,
+            brokers,
+            has_controller: false,
+            topics,
+            connections,
+            turn: 0,
+            deadline: Instant::now(),
+        }
+    }
+
+    /// Names the client in the brokers' logs and quotas. The default is `weir`.
+    pub fn with_client_id(self, client_id: &str) -> Self {
+        Self { client_id: client_id.to_owned(), ..self }
     }
 
     /// Sets the deadline of all requests and retries that follow.
@@ -144,12 +165,17 @@ impl<N: Network> Cluster<N> {
         if self.connections.get(address).is_some_and(|connection| !connection.is_usable()) {
             self.connections.remove(address);
         }
-        let to_connect = self.limit(CONNECT_LIMIT);
+        let (to_connect, for_token) = (self.limit(CONNECT_LIMIT), self.limit(TOKEN_LIMIT));
         Ok(match self.connections.entry(address.clone()) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(place) => {
-                let login = self.login.as_ref().zip(Some(self.network.nonce()?));
-                place.insert(Connection::open(self.network.connect(address, to_connect)?, address, login, to_connect)?)
+                let open = |login: Option<&Attempt<'_>>| {
+                    Connection::open(self.network.connect(address, to_connect)?, address, &self.client_id, login, to_connect)
+                };
+                place.insert(match &self.login {
+                    Some(login) => login.attempt(&self.network, for_token, |attempt| open(Some(attempt)))?,
+                    None => open(None)?,
+                })
             }
         })
     }

@@ -9,9 +9,10 @@ use std::time::{Duration, Instant};
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{ApiVersionsRequest, RequestHeader, ResponseHeader, SaslAuthenticateRequest, SaslHandshakeRequest};
-use kafka_protocol::protocol::{Decodable as _, Encodable as _, HeaderVersion as _, Request};
+use kafka_protocol::protocol::{Decodable as _, Encodable as _, HeaderVersion as _, Request, StrBytes};
 
-use crate::{Address, Error, Login, Stream, check, text};
+use crate::sasl::Attempt;
+use crate::{Address, Error, Stream, check, text};
 
 /// Largest response. Equals a broker's default limit for one request.
 const MAX_RESPONSE_BYTES: usize = 100 * 1024 * 1024;
@@ -22,6 +23,7 @@ const IDLE_LIMIT: Duration = Duration::from_secs(120);
 pub(crate) struct Connection<S> {
     stream: S,
     address: Address,
+    client_id: StrBytes,
     /// By API key.
     versions: BTreeMap<i16, RangeInclusive<i16>>,
     correlation: i32,
@@ -31,7 +33,7 @@ pub(crate) struct Connection<S> {
     /// The likely cause if the broker hangs up now.
     hint: &'static str,
     used: Instant,
-    /// When the broker may ask for a new login.
+    /// Half-way to the end of the session. Then a new connection logs in, with a new token.
     expires: Option<Instant>,
 }
 
@@ -40,10 +42,11 @@ pub(crate) fn api_versions() -> ApiVersionsRequest {
 }
 
 impl<S: Stream> Connection<S> {
-    pub(crate) fn open(stream: S, address: &Address, login: Option<(&Login, [u8; 24])>, limit: Duration) -> Result<Self, Error> {
+    pub(crate) fn open(stream: S, address: &Address, client_id: &str, login: Option<&Attempt<'_>>, limit: Duration) -> Result<Self, Error> {
         let mut connection = Self {
             stream,
             address: address.clone(),
+            client_id: text(client_id),
             versions: BTreeMap::from([(ApiVersionsRequest::KEY, 0..=3)]),
             correlation: 0,
             buffer: Bytes::new(),
@@ -59,14 +62,14 @@ impl<S: Stream> Connection<S> {
         check(offered.error_code, address)?;
         connection.versions = offered.api_keys.iter().map(|api| (api.api_key, api.min_version..=api.max_version)).collect();
         match login {
-            Some((login, nonce)) => connection.log_in(login, &nonce, limit)?,
+            Some(login) => connection.log_in(login, limit)?,
             None => connection.hint = ". If this goes on, check whether the listener needs `sasl`",
         }
         Ok(connection)
     }
 
-    fn log_in(&mut self, login: &Login, nonce: &[u8], limit: Duration) -> Result<(), Error> {
-        let (address, mechanism) = (self.address.clone(), login.mechanism.name());
+    fn log_in(&mut self, login: &Attempt<'_>, limit: Duration) -> Result<(), Error> {
+        let (address, mechanism) = (self.address.clone(), login.mechanism());
         let handshake = self.call(&SaslHandshakeRequest::default().with_mechanism(text(mechanism)), 1, limit)?;
         if handshake.error_code != 0 {
             let offered: Vec<&str> = handshake.mechanisms.iter().map(|name| name.as_str()).collect();
@@ -76,11 +79,11 @@ impl<S: Stream> Connection<S> {
             )));
         }
         let version = self.agree::<SaslAuthenticateRequest>(0..=2)?;
-        login.authenticate(&data_encoding::BASE64.encode(nonce), |message| {
+        login.authenticate(|message| {
             let answer = self.call(&SaslAuthenticateRequest::default().with_auth_bytes(message.into()), version, limit)?;
             if answer.error_code != 0 {
                 let words = answer.error_message.unwrap_or_default();
-                return Err(Error::refused(format!("{address} refuses the login: {words}. Check `user` and `password` under `sasl`")));
+                return Err(Error::refused(format!("{address} refuses the login: {words}")));
             }
             let lifetime_ms = u64::try_from(answer.session_lifetime_ms).ok().filter(|lifetime| *lifetime > 0);
             self.expires = lifetime_ms.and_then(|lifetime| Instant::now().checked_add(Duration::from_millis(lifetime / 2)));
@@ -118,7 +121,7 @@ impl<S: Stream> Connection<S> {
             .with_request_api_key(R::KEY)
             .with_request_api_version(version)
             .with_correlation_id(self.correlation)
-            .with_client_id(Some(text("weir")));
+            .with_client_id(Some(self.client_id.clone()));
         let size = header.compute_size(R::header_version(version)).and_then(|size| Ok(size + request.compute_size(version)?));
         let size = size.map_err(Error::malformed)?;
         let mut frame = Vec::with_capacity(4 + size);

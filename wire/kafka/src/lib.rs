@@ -23,7 +23,7 @@ pub use kafka_protocol::protocol::{self, Request};
 pub use kafka_protocol::{ResponseError, messages};
 pub use log::{Fetch, Fetched, Isolation, Moment, Offsets};
 pub use network::{Address, Network, Stream};
-pub use sasl::{Login, Mechanism};
+pub use sasl::Login;
 pub use topic::{Leader, Partition, Topic, TopicId, is_topic_name};
 
 /// Converts text to the string type of requests.

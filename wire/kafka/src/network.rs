@@ -15,6 +15,9 @@ pub trait Network {
     /// Connects within the time limit.
     fn connect(&self, address: &Address, limit: Duration) -> Result<Self::Stream, Error>;
 
+    /// Connects to the issuer of tokens, whose URL says whether to encrypt.
+    fn connect_to_issuer(&self, address: &Address, tls: bool, limit: Duration) -> Result<Self::Stream, Error>;
+
     /// Bytes that an attacker cannot predict.
     fn nonce(&self) -> Result<[u8; 24], Error>;
 }

@@ -1,27 +1,56 @@
-//! Logins: SASL PLAIN (RFC 4616) and SCRAM (RFC 5802). Like Kafka, it does not normalise passwords.
+//! Logins: SASL PLAIN (RFC 4616), SCRAM (RFC 5802) and OAUTHBEARER. Like Kafka, it does not normalise
+//! passwords.
 
+mod bearer;
+mod issuer;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use data_encoding::BASE64;
 use hmac::{EagerHash, Hmac, KeyInit as _, Mac as _};
 use serde::Deserialize;
+use serde_json::{Value, json};
 use sha2::{Sha256, Sha512};
 
-use crate::Error;
+use crate::{Error, ErrorKind, Network};
+use issuer::Issuer;
 
 /// Kafka stores 4096 to 16384. Fewer would make the password cheap to guess, and many more would
 /// stall the client.
 const ITERATIONS: RangeInclusive<u32> = 4096..=65_536;
 
-/// The key `sasl` of a configuration.
+/// The key `sasl` of a configuration. [`Login::schema`] describes the keys, and [`Login::check`] their
+/// combinations. Clones share their token.
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Login {
-    /// The authentication method.
-    pub mechanism: Mechanism,
-    user: String,
-    password: String,
+    mechanism: Mechanism,
+    user: Option<String>,
+    password: Option<String>,
+    token_file: Option<PathBuf>,
+    token_url: Option<String>,
+    client_id: Option<String>,
+    client_secret: Option<String>,
+    scope: Option<String>,
+    audience: Option<String>,
+    #[serde(default)]
+    extensions: BTreeMap<String, String>,
+    #[serde(skip)]
+    shared: Arc<Mutex<bearer::Shared>>,
+}
+
+/// What one login shows a broker: a password or a token.
+pub(crate) struct Attempt<'a> {
+    login: &'a Login,
+    secret: String,
+    nonce: String,
 }
 
 impl fmt::Debug for Login {
@@ -32,7 +61,7 @@ impl fmt::Debug for Login {
 
 /// A SASL mechanism.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-pub enum Mechanism {
+enum Mechanism {
     /// Sends the password as it is.
     #[serde(rename = "PLAIN")]
     Plain,
@@ -42,33 +71,155 @@ pub enum Mechanism {
     /// SCRAM with SHA-512.
     #[serde(rename = "SCRAM-SHA-512")]
     ScramSha512,
+    /// Sends a token.
+    #[serde(rename = "OAUTHBEARER")]
+    Bearer,
 }
 
 impl Mechanism {
-    pub(crate) fn name(self) -> &'static str {
+    fn name(self) -> &'static str {
         match self {
             Self::Plain => "PLAIN",
             Self::ScramSha256 => "SCRAM-SHA-256",
             Self::ScramSha512 => "SCRAM-SHA-512",
+            Self::Bearer => "OAUTHBEARER",
         }
     }
 }
 
 impl Login {
-    /// Logs in. `exchange` sends one message and returns the server's.
-    pub(crate) fn authenticate(&self, nonce: &str, mut exchange: impl FnMut(String) -> Result<String, Error>) -> Result<(), Error> {
+    /// The JSON Schema of the key `sasl`.
+    pub fn schema() -> Value {
+        let text = |description: &str| json!({ "type": "string", "description": description });
+        let secret = |description: &str| json!({ "type": "string", "writeOnly": true, "description": description });
+        json!({
+            "type": "object",
+            "additionalProperties": false,
+            "required": ["mechanism"],
+            "if": { "properties": { "mechanism": { "const": "OAUTHBEARER" } } },
+            "else": { "required": ["user", "password"] },
+            "properties": {
+                "mechanism": {
+                    "type": "string",
+                    "enum": ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"],
+                    "description": "The SASL mechanism that the broker's listener uses."
+                },
+                "user": text("The user name. Required for PLAIN and SCRAM."),
+                "password": secret("The password. Required for PLAIN and SCRAM. Prefer an environment variable: `${KAFKA_PASSWORD}`."),
+                "token_file": text("For OAUTHBEARER: a file with the token, which another program renews. Weir reads it at each login."),
+                "token_url": text("For OAUTHBEARER, instead of `token_file`: the token endpoint of an OpenID Connect issuer."),
+                "client_id": text("The client's name at the issuer. Required with `token_url`."),
+                "client_secret": secret("The client's secret at the issuer. Required with `token_url`. Prefer an environment variable."),
+                "scope": text("The scopes to ask the issuer for, with spaces between them."),
+                "audience": text("The audience to ask the issuer for, if it needs one."),
+                "extensions": {
+                    "type": "object",
+                    "additionalProperties": { "type": "string" },
+                    "description": "For OAUTHBEARER: names and values that the broker gets with the token, such as `logicalCluster`."
+                },
+            },
+        })
+    }
+
+    /// Fails if the keys do not fit the mechanism.
+    pub fn check(&self) -> Result<(), Error> {
+        let refuse = |is_wrong: bool, message: &str| if is_wrong { Err(Error::refused(message)) } else { Ok(()) };
+        let has_client = [&self.client_id, &self.client_secret, &self.scope, &self.audience].iter().any(|key| key.is_some());
+        if self.mechanism != Mechanism::Bearer {
+            refuse(self.user.is_none() || self.password.is_none(), "PLAIN and SCRAM need `user` and `password`")?;
+            let has_token = has_client || self.token_file.is_some() || self.token_url.is_some() || !self.extensions.is_empty();
+            return refuse(has_token, "PLAIN and SCRAM take only `user` and `password`; for a token, write `mechanism: OAUTHBEARER`");
+        }
+        refuse(self.user.is_some() || self.password.is_some(), "OAUTHBEARER takes no `user` or `password`; remove them")?;
+        refuse(self.token_file.is_some() == self.token_url.is_some(), "OAUTHBEARER needs either `token_file` or `token_url`")?;
+        let is_extension = |(name, value): (&String, &String)| {
+            let is_name = !matches!(name.as_str(), "" | "auth") && name.bytes().all(|byte| byte.is_ascii_alphabetic());
+            is_name && !value.is_empty() && value.bytes().all(|byte| (b' '..=b'~').contains(&byte))
+        };
+        refuse(
+            !self.extensions.iter().all(is_extension),
+            "each of `extensions` needs a name of letters, other than `auth`, and a value in ASCII",
+        )?;
+        let Some(url) = &self.token_url else {
+            return refuse(
+                has_client,
+                "`token_file` takes no `client_id`, `client_secret`, `scope` or `audience` under `sasl`; remove them",
+            );
+        };
+        refuse(self.client_id.is_none() || self.client_secret.is_none(), "`token_url` needs `client_id` and `client_secret` under `sasl`")?;
+        Issuer::at(url).map(drop)
+    }
+
+    /// Warnings about secrets that travel unencrypted. `tls` is about the connections to brokers.
+    pub fn doubts(&self, tls: bool) -> Vec<String> {
+        let to_broker = match self.mechanism {
+            Mechanism::Plain if !tls => Some("SASL PLAIN sends the password unencrypted; add `tls: true`"),
+            Mechanism::Bearer if !tls => Some("SASL OAUTHBEARER sends the token unencrypted; add `tls: true`"),
+            _ => None,
+        };
+        let to_issuer = self.issuer().filter(|issuer| !issuer.tls).map(|_| "`token_url` gets the client's secret unencrypted; use `https`");
+        to_broker.into_iter().chain(to_issuer).map(str::to_owned).collect()
+    }
+
+    /// Whether tokens come over TLS.
+    pub fn has_tls_issuer(&self) -> bool {
+        self.issuer().is_some_and(|issuer| issuer.tls)
+    }
+
+    fn issuer(&self) -> Option<Issuer<'_>> {
+        Issuer::at(self.token_url.as_ref()?).ok()
+    }
+
+    /// Lets a relative `token_file` start at a folder.
+    pub fn in_folder(self, folder: &Path) -> Self {
+        Self { token_file: self.token_file.map(|file| folder.join(file)), ..self }
+    }
+
+    /// Gets the secret, and lets `connect` log in with it. A token may take `limit`.
+    pub(crate) fn attempt<T>(
+        &self,
+        network: &impl Network,
+        limit: Duration,
+        connect: impl FnOnce(&Attempt<'_>) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let nonce = BASE64.encode(&network.nonce()?);
+        let show = |secret| connect(&Attempt { login: self, secret, nonce });
         match self.mechanism {
-            Mechanism::Plain => exchange(format!("\0{}\0{}", self.user, self.password)).map(drop),
-            Mechanism::ScramSha256 => self.scram::<Sha256>(nonce, exchange),
-            Mechanism::ScramSha512 => self.scram::<Sha512>(nonce, exchange),
+            Mechanism::Bearer => self.judge(self.token(network, limit).and_then(show)),
+            _ => show(self.password.clone().unwrap_or_default()),
+        }
+    }
+}
+
+impl Attempt<'_> {
+    pub(crate) fn mechanism(&self) -> &'static str {
+        self.login.mechanism.name()
+    }
+
+    /// Logs in. `exchange` sends one message and returns the server's.
+    pub(crate) fn authenticate(&self, mut exchange: impl FnMut(String) -> Result<String, Error>) -> Result<(), Error> {
+        let advise = |error: Error| match error.kind {
+            ErrorKind::Refused => Error::refused(format!("{error}. Check `user` and `password` under `sasl`")),
+            _ => error,
+        };
+        match self.login.mechanism {
+            Mechanism::Plain => exchange(format!("\0{}\0{}", self.user(), self.secret)).map(drop).map_err(advise),
+            Mechanism::ScramSha256 => self.scram::<Sha256>(|message| exchange(message).map_err(advise)),
+            Mechanism::ScramSha512 => self.scram::<Sha512>(|message| exchange(message).map_err(advise)),
+            Mechanism::Bearer => self.login.bear(&self.secret, exchange),
         }
     }
 
-    fn scram<H: EagerHash>(&self, nonce: &str, mut exchange: impl FnMut(String) -> Result<String, Error>) -> Result<(), Error> {
+    fn user(&self) -> &str {
+        self.login.user.as_deref().unwrap_or_default()
+    }
+
+    fn scram<H: EagerHash>(&self, mut exchange: impl FnMut(String) -> Result<String, Error>) -> Result<(), Error> {
+        let nonce = &self.nonce;
         let sign = |key: &[u8], text: &str| {
             Hmac::<H>::new_from_slice(key).map(|mac| mac.chain_update(text).finalize().into_bytes().to_vec()).map_err(Error::malformed)
         };
-        let first = format!("n={},r={nonce}", self.user.replace('=', "=3D").replace(',', "=2C"));
+        let first = format!("n={},r={nonce}", self.user().replace('=', "=3D").replace(',', "=2C"));
         let challenge = exchange(format!("n,,{first}"))?;
         let (Some(nonces), Some(salt), Some(iterations)) = (
             attribute(&challenge, "r=").filter(|both| both.starts_with(nonce)),
@@ -78,7 +229,7 @@ impl Login {
             return Err(Error::refused("the broker's SCRAM challenge is not valid"));
         };
         let mut salted = H::digest([]).to_vec();
-        pbkdf2::pbkdf2_hmac::<H>(self.password.as_bytes(), &salt, iterations, &mut salted);
+        pbkdf2::pbkdf2_hmac::<H>(self.secret.as_bytes(), &salt, iterations, &mut salted);
         let last = format!("c=biws,r={nonces}");
         let transcript = format!("{first},{challenge},{last}");
         let key = sign(&salted, "Client Key")?;
@@ -93,24 +244,4 @@ impl Login {
 
 fn attribute<'a>(message: &'a str, prefix: &str) -> Option<&'a str> {
     message.split(',').find_map(|part| part.strip_prefix(prefix))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_server_with_a_weak_challenge_or_without_the_password_is_refused() {
-        let login = Login { mechanism: Mechanism::ScramSha256, user: "a,b=c".into(), password: "secret".into() };
-        for (challenge, messages) in [("r=ours+,s=c2FsdA==,i=1", 1), ("r=other,s=c2FsdA==,i=4096", 1), ("r=ours+,s=c2FsdA==,i=4096", 2)] {
-            let mut sent = Vec::new();
-            let result = login.authenticate("ours", |message| {
-                sent.push(message);
-                Ok(if sent.len() == 1 { challenge } else { "v=AAAA" }.to_owned())
-            });
-            assert!(result.is_err() && sent.len() == messages, "{challenge}");
-            assert_eq!(sent.first().map(String::as_str), Some("n,,n=a=2Cb=3Dc,r=ours"));
-        }
-        assert!(!format!("{login:?}").contains("secret"));
-    }
 }

@@ -17,6 +17,7 @@ pub(super) struct Brokers {
     sockets: Sockets,
     bootstrap: Vec<Address>,
     login: Option<Login>,
+    client_id: String,
     timeout: Duration,
     idle: Mutex<Vec<Client>>,
 }
@@ -25,10 +26,20 @@ impl Brokers {
     pub(super) fn new(config: &KafkaSourceConfig, folder: &Path) -> Result<Arc<Self>, SourceError> {
         let [ca, cert, key] =
             [&config.ca_file, &config.cert_file, &config.key_file].map(|file| file.as_ref().map(|file| folder.join(file)));
-        let tls = config.tls.then(|| weir_tls::client(ca.as_deref(), cert.as_deref(), key.as_deref())).transpose();
-        let sockets = Sockets { tls: tls.map_err(|error| SourceError::stop(codes::REFUSED, error.to_string()))? };
+        let login = config.sasl.clone().map(|login| login.in_folder(folder));
+        let needs_tls = config.tls || login.as_ref().is_some_and(Login::has_tls_issuer);
+        let tls = needs_tls.then(|| weir_tls::client(ca.as_deref(), cert.as_deref(), key.as_deref())).transpose();
+        let sockets =
+            Sockets { tls: tls.map_err(|error| SourceError::stop(codes::REFUSED, error.to_string()))?, has_tls_brokers: config.tls };
         let bootstrap = config.brokers().map_err(unchecked)?;
-        Ok(Arc::new(Self { sockets, bootstrap, login: config.sasl.clone(), timeout: config.timeout.0, idle: Mutex::default() }))
+        Ok(Arc::new(Self {
+            sockets,
+            bootstrap,
+            login,
+            client_id: config.client_id.clone(),
+            timeout: config.timeout.0,
+            idle: Mutex::default(),
+        }))
     }
 
     /// Starts the work at once on a thread that may block, and retries it for the configured time.
@@ -49,7 +60,9 @@ impl Brokers {
         let pool = self.clone();
         let job = tokio::task::spawn_blocking(move || {
             let idle = || pool.idle.lock().unwrap_or_else(PoisonError::into_inner);
-            let mut client = idle().pop().unwrap_or_else(|| Cluster::new(pool.sockets.clone(), pool.bootstrap.clone(), pool.login.clone()));
+            let mut client = idle().pop().unwrap_or_else(|| {
+                Cluster::new(pool.sockets.clone(), pool.bootstrap.clone(), pool.login.clone()).with_client_id(&pool.client_id)
+            });
             client.allow(limit.min(pool.timeout));
             let answer = client.retry(work);
             idle().push(client);

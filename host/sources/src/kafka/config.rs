@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use regex_lite::Regex;
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
-use weir_kafka::{Address, Login, Mechanism, is_topic_name};
+use weir_kafka::{Address, Login, is_topic_name};
 use weir_records::Format;
 use weir_records::source::{Source, SourceError};
 
@@ -71,6 +71,10 @@ pub struct KafkaSourceConfig {
     #[serde(default, skip_serializing)]
     #[schemars(with = "String", length(min = 1))]
     pub(super) group: Option<String>,
+    /// The client's name in the brokers' logs, metrics and quotas.
+    #[serde(default = "weir")]
+    #[schemars(length(min = 1, max = 255))]
+    pub(super) client_id: String,
     /// Encrypt the connections with TLS.
     #[serde(default)]
     pub(super) tls: bool,
@@ -161,16 +165,11 @@ fn seconds<const N: u64>() -> Time {
 }
 
 fn login_schema(_: &mut SchemaGenerator) -> Schema {
-    json_schema!({
-        "type": "object",
-        "additionalProperties": false,
-        "required": ["mechanism", "user", "password"],
-        "properties": {
-            "mechanism": { "type": "string", "enum": ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"], "description": "The SASL mechanism that the broker's listener uses." },
-            "user": { "type": "string", "description": "The user name." },
-            "password": { "type": "string", "writeOnly": true, "description": "The password. Prefer an environment variable: `${KAFKA_PASSWORD}`." },
-        },
-    })
+    Login::schema().try_into().unwrap_or_default()
+}
+
+fn weir() -> String {
+    "weir".to_owned()
 }
 
 impl KafkaSourceConfig {
@@ -247,7 +246,13 @@ impl KafkaSourceConfig {
             "`start` has offsets for a topic that the source does not read",
             "correct the topic's name, or remove its offsets",
         )?;
-        refuse(has_files && !self.tls, "tls", "certificate files are set, but TLS is off", "add `tls: true`")?;
+        self.sasl.iter().try_for_each(Login::check).map_err(|error| wrong("sasl", "the login is not valid", &error.message))?;
+        refuse(
+            has_files && !self.tls && !self.sasl.as_ref().is_some_and(Login::has_tls_issuer),
+            "tls",
+            "certificate files are set, but TLS is off",
+            "add `tls: true`",
+        )?;
         refuse(self.timeout.0 > LONGEST_TIMEOUT, "timeout", "`timeout` is too long", "write at most `1h`")
     }
 }
@@ -281,7 +286,6 @@ impl SourceKind for KafkaSourceConfig {
     }
 
     fn doubts(&self) -> Vec<String> {
-        let is_exposed = !self.tls && self.sasl.as_ref().is_some_and(|login| login.mechanism == Mechanism::Plain);
-        is_exposed.then(|| "SASL PLAIN sends the password unencrypted; add `tls: true`".to_owned()).into_iter().collect()
+        self.sasl.iter().flat_map(|login| login.doubts(self.tls)).collect()
     }
 }

@@ -12,7 +12,9 @@ use weir_kafka::{Address, Error, Network, Stream};
 /// Blocking sockets of this machine.
 #[derive(Clone, Debug, Default)]
 pub struct Sockets {
+    /// For brokers, and for an issuer of tokens.
     pub(super) tls: Option<Arc<ClientConfig>>,
+    pub(super) has_tls_brokers: bool,
 }
 
 /// A blocking connection to a broker, with optional TLS.
@@ -22,12 +24,11 @@ pub struct Socket {
     tls: Option<ClientConnection>,
 }
 
-impl Network for Sockets {
-    type Stream = Socket;
-
-    fn connect(&self, address: &Address, limit: Duration) -> Result<Socket, Error> {
+impl Sockets {
+    fn open(&self, address: &Address, tls: bool, limit: Duration) -> Result<Socket, Error> {
         let mut socket = connect(address, limit).map_err(|error| Error::unavailable(format!("cannot connect to {address}: {error}")))?;
-        if let Some(config) = &self.tls {
+        if tls {
+            let config = self.tls.as_ref().ok_or_else(|| Error::tls_refused(address, "TLS is not set up"))?;
             let name = ServerName::try_from(address.host.clone()).map_err(|error| Error::tls_refused(address, error))?;
             let mut tls = ClientConnection::new(config.clone(), name).map_err(|error| Error::tls_refused(address, error))?;
             tls.complete_io(&mut socket.tcp).map_err(|error| match error.kind() {
@@ -37,6 +38,18 @@ impl Network for Sockets {
             socket.tls = Some(tls);
         }
         Ok(socket)
+    }
+}
+
+impl Network for Sockets {
+    type Stream = Socket;
+
+    fn connect(&self, address: &Address, limit: Duration) -> Result<Socket, Error> {
+        self.open(address, self.has_tls_brokers, limit)
+    }
+
+    fn connect_to_issuer(&self, address: &Address, tls: bool, limit: Duration) -> Result<Socket, Error> {
+        self.open(address, tls, limit)
     }
 
     fn nonce(&self) -> Result<[u8; 24], Error> {
