@@ -5,7 +5,7 @@
 #   scripts/kafka.sh install             installs Java and Kafka's jars if missing, and prints the class path
 #   scripts/kafka.sh tool CLASS [ARG...] runs one of Kafka's tools, such as TopicCommand or consumer.ConsoleConsumer
 #   scripts/kafka.sh serve [OPTION...]   starts a cluster, and prints one line: its folder, its comma-separated brokers, and its
-#                                        secure listeners. Then reads `kill N` and `start N` from stdin,
+#                                        secure listeners. Then reads `kill N...`, `stop N...` and `start N...` from stdin,
 #                                        and answers each with a line. Exits when stdin closes
 #
 # Options of serve:
@@ -101,18 +101,19 @@ await() { # NODE
   done
 }
 
-end() { # NODE...
-  for node; do
-    { kill -9 "${pids[node]}" && wait "${pids[node]}"; } 2>/dev/null || true
+end() { # SIGNAL NODE...
+  for node in "${@:2}"; do kill "-$1" "${pids[node]}" 2>/dev/null || true; done
+  for node in "${@:2}"; do
+    wait "${pids[node]}" 2>/dev/null || true
     unset "pids[node]"
   done
-}
+} 2>/dev/null
 
 serve() {
   install >/dev/null
   brokers=1 settings=() format=() secure_ports=() addresses=() pids=()
   data=$(mktemp -d "${TMPDIR:-/tmp}/weir-kafka.XXXXXX")
-  trap 'end "${!pids[@]}"; rm -rf "$data"' EXIT
+  trap 'end KILL "${!pids[@]}"; rm -rf "$data"' EXIT
   while [ $# != 0 ]; do
     case $1 in
       --brokers) brokers=$2 && shift ;;
@@ -128,11 +129,16 @@ serve() {
   for node in $(seq "$controller" "$brokers"); do configure "$node"; launch "$node"; done
   for node in "${!pids[@]}"; do await "$node"; done
   echo "$data" "$(IFS=, && echo "${addresses[*]}")" "${secure_ports[@]/#/localhost:}"
-  while read -r order which; do
-    case $order in
-      kill) end "$which"; echo killed ;;
-      start) launch "$which"; await "$which"; echo started ;;
-      *) die "no such order: $order" ;;
+  while read -r -a order; do
+    case ${order[0]} in
+      kill) end KILL "${order[@]:1}"; echo killed ;;
+      stop) end TERM "${order[@]:1}"; echo stopped ;;
+      start)
+        for node in "${order[@]:1}"; do launch "$node"; done
+        for node in "${order[@]:1}"; do await "$node"; done
+        echo started
+        ;;
+      *) die "no such order: ${order[0]}" ;;
     esac
   done
 }

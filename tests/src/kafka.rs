@@ -6,6 +6,7 @@ mod gaps;
 pub mod job;
 mod pipe;
 mod records;
+pub mod restarts;
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::PathBuf;

@@ -13,6 +13,7 @@ async fn main() -> anyhow::Result<()> {
             for brokers in [1, 2] {
                 println!("soak: {}", Job { orders: 2_400_000, host_kills: 100, broker_kills: 20, brokers }.run().await);
             }
+            println!("soak: {}", tokio::task::spawn_blocking(|| weir_tests::kafka::restarts::run(10)).await?);
         }
         ["count", brokers, topic] => {
             let mut count = 0_u64;

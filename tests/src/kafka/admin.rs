@@ -4,6 +4,7 @@ use weir_kafka::messages::create_partitions_request::CreatePartitionsTopic;
 use weir_kafka::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use weir_kafka::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use weir_kafka::messages::describe_transactions_response::TransactionState;
+use weir_kafka::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use weir_kafka::messages::{self, MetadataRequest};
 use weir_kafka::{Coordinator, Error, Moment, Partition, check, text};
 
@@ -66,6 +67,17 @@ impl Kafka {
         self.ask(|client| {
             let (leader, _) = client.leader(&self.partitions(name)[0])?.unwrap();
             check(client.call(&leader, &request, 2)?.topics[0].partitions[0].error_code, name)
+        });
+    }
+
+    /// Sets a group's offset in partition 0, as another program would.
+    pub fn commit_offset(&self, group: &str, name: &str, offset: i64) {
+        let partitions = vec![OffsetCommitRequestPartition::default().with_committed_offset(offset)];
+        let topic = OffsetCommitRequestTopic::default().with_name(text(name)).with_partitions(partitions);
+        let request = messages::OffsetCommitRequest::default().with_group_id(text(group)).with_topics(vec![topic]);
+        self.ask(|client| {
+            let coordinator = client.coordinator(Coordinator::Group, group)?;
+            check(client.call(&coordinator, &request, 8)?.topics[0].partitions[0].error_code, group)
         });
     }
 

@@ -6,6 +6,7 @@ mod examples;
 mod joining;
 mod losses;
 mod oauth;
+mod production;
 mod proxy;
 mod reading;
 mod steps;
