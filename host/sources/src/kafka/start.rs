@@ -105,12 +105,14 @@ pub(super) async fn begin(shared: &Shared, new: &BTreeMap<SplitId, Partition>, i
         check_and_tell(new, &places, &by_split(offsets(Moment::End).await?))?;
     }
     let survey = &mut *shared.survey();
-    if let Origin::Group(group) = origin {
-        let earlier = survey.memory.handover.take().filter(|earlier| earlier.group == group).map(|earlier| earlier.offsets);
+    if let Origin::Group(group) = origin
+        && !places.is_empty()
+    {
+        let earlier = survey.memory.handover.clone().filter(|earlier| earlier.group == group).map(|earlier| earlier.offsets);
         let offsets = earlier.into_iter().flatten().chain(places.clone()).collect();
-        survey.memory.handover = Some(Handover { group: group.to_owned(), offsets });
+        survey.new_handover = Some(Handover { group: group.to_owned(), offsets });
     }
-    survey.marks.set_started(survey.memory.handover.as_ref());
+    survey.marks.set_started(survey.new_handover.as_ref());
     for (split, offset) in places {
         if let Some(partition) = survey.watched.get(&split).map(|watch| Partition { id: watch.id, ..watch.partition.clone() }) {
             survey.begin(&split, Place::at(partition, offset));
@@ -125,7 +127,7 @@ async fn of_group(
     new: &BTreeMap<SplitId, Partition>,
     is_first_run: bool,
 ) -> Result<BTreeMap<SplitId, i64>, SourceError> {
-    let earlier = shared.survey().memory.handover.clone().filter(|earlier| earlier.group == name && !earlier.offsets.is_empty());
+    let earlier = shared.survey().memory.handover.clone().filter(|earlier| earlier.group == name);
     let remembered = |split: &SplitId| earlier.as_ref()?.offsets.get(split).copied();
     let mut committed = BTreeMap::new();
     if new.keys().any(|split| remembered(split).is_none()) {

@@ -31,6 +31,9 @@ pub(super) struct Survey {
     pub(super) watched: BTreeMap<SplitId, Watch>,
     pub(super) marks: Marks,
     pub(super) memory: Memory,
+    /// It enters the memory once its offsets are decided. After a start that fails before that, the
+    /// old tool may run again and move them.
+    pub(super) new_handover: Option<Handover>,
     /// Why the task has ended.
     pub(super) failure: Option<SourceError>,
 }
@@ -156,6 +159,9 @@ impl Survey {
                 self.places.insert(split.clone(), Place::decode(split, position)?);
                 self.undecided.remove(split);
             }
+        }
+        if let Some(handover) = self.new_handover.take_if(|_| self.undecided.is_empty()) {
+            self.memory.handover = Some(handover);
         }
         Ok(())
     }
