@@ -2,6 +2,9 @@
 //! have the same keys and nothing behind their object. The shared reader also validates each value, which
 //! the benchmark cannot afford and Doris does anyway. A test compares the two.
 
+/// Room for a piece, a quote and three words of a value.
+const WINDOW_BYTES: usize = 48;
+
 /// The text between the values of an object and up to its line feed, in pieces.
 #[derive(Debug, Default)]
 pub(crate) struct Shape(Vec<Piece>);
@@ -41,33 +44,83 @@ impl Shape {
     /// Skips the lines of this shape. Returns their number and the other bytes. It reads ahead, so it never
     /// skips the last line.
     #[inline(never)]
-    pub(crate) fn skip_lines<'a>(&self, mut lines: &'a [u8]) -> (usize, &'a [u8]) {
-        let mut count = 0;
+    pub(crate) fn skip_lines<'a>(&self, lines: &'a [u8]) -> (usize, &'a [u8]) {
+        let (mut count, mut done) = (0, 0);
         while !self.0.is_empty()
-            && let Some(rest) = self.skip_line(lines)
+            && let Some(end) = self.line_end(lines, done)
         {
-            (count, lines) = (count + 1, rest);
+            (count, done) = (count + 1, end);
         }
-        (count, lines)
+        (count, lines.get(done..).unwrap_or_default())
     }
 
+    /// A short value needs no inner loop. In the sandbox, each turn of a loop also checks the time limit.
     #[inline(always)]
-    fn skip_line<'a>(&self, mut rest: &'a [u8]) -> Option<&'a [u8]> {
+    fn line_end(&self, lines: &[u8], mut at: usize) -> Option<usize> {
         for piece in &self.0 {
-            if u128::from_le_bytes(*rest.first_chunk()?) & piece.mask != piece.text {
+            let window: &[u8; WINDOW_BYTES] = lines.get(at..)?.first_chunk()?;
+            if u128::from_le_bytes(*window.first_chunk()?) & piece.mask != piece.text {
                 return None;
             }
-            rest = rest.get(piece.length..)?;
+            // The limit spares a check of the bounds.
+            let length = piece.length.min(size_of::<u128>());
+            at += length;
             if piece.is_before_value {
-                rest = match rest {
-                    [b'"', text @ ..] => skip_text(text)?,
-                    [b'{' | b'[', ..] => skip_nested(rest)?,
-                    // A number or a word ends at white space, a comma, a quote or a brace.
-                    _ => skip_until(rest, |word| below(word, b'-') | word.wrapping_add(every(0x80 - b'{')))?,
+                at = match short_value(window.get(length..)?) {
+                    0 => lines.len() - skip_value(lines.get(at..)?)?.len(),
+                    length => at + length,
                 };
             }
         }
-        Some(rest)
+        Some(at)
+    }
+}
+
+/// The length of a short number, word or string without escapes. 0 for any other value.
+#[inline(always)]
+fn short_value(value: &[u8]) -> usize {
+    let [b'"', text @ ..] = value else { return first_end::<false>(value).unwrap_or(0) };
+    match first_end::<true>(text) {
+        Some(end) if text.get(end) == Some(&b'"') => end + 2,
+        _ => 0,
+    }
+}
+
+/// Searches three words.
+#[inline(always)]
+fn first_end<const IS_TEXT: bool>(bytes: &[u8]) -> Option<usize> {
+    let ([one, two, three, ..], _) = bytes.as_chunks::<8>() else { return None };
+    if let Some(end) = end_in::<IS_TEXT>(one) {
+        return Some(end);
+    }
+    if let Some(end) = end_in::<IS_TEXT>(two) {
+        return Some(8 + end);
+    }
+    Some(16 + end_in::<IS_TEXT>(three)?)
+}
+
+/// Finds the first of eight bytes that interrupts a string, or that ends a number or a word.
+#[inline(always)]
+fn end_in<const IS_TEXT: bool>(bytes: &[u8; 8]) -> Option<usize> {
+    let word = u64::from_le_bytes(*bytes);
+    let marks = match IS_TEXT {
+        // A quote, a backslash or a control character. Flipping one bit puts the quote directly above those.
+        true => below(word ^ every(b'"' ^ b' '), b'!') | below(word ^ every(b'\\'), 1),
+        // White space, a comma, a quote, a brace or a bracket. Setting one bit makes braces of brackets.
+        false => below(word, b'-') | (word | every(b'{' ^ b'[')).wrapping_add(every(0x80 - b'{')),
+    };
+    match marks & every(0x80) {
+        0 => None,
+        found => Some(found.trailing_zeros() as usize / 8),
+    }
+}
+
+#[inline(never)]
+fn skip_value(value: &[u8]) -> Option<&[u8]> {
+    match value {
+        [b'"', text @ ..] => skip_text(text),
+        [b'{' | b'[', ..] => skip_nested(value),
+        _ => skip_to_end::<false>(value),
     }
 }
 
@@ -75,8 +128,7 @@ impl Shape {
 #[inline(always)]
 fn skip_text(mut rest: &[u8]) -> Option<&[u8]> {
     loop {
-        // Flipping one bit puts the quote directly above the control characters.
-        match skip_until(rest, |word| below(word ^ every(b'"' ^ b' '), b'!') | below(word ^ every(b'\\'), 1))? {
+        match skip_to_end::<true>(rest)? {
             [b'"', after @ ..] => return Some(after),
             [b'\\', b' '..=u8::MAX, after @ ..] => rest = after,
             _ => return None,
@@ -84,7 +136,6 @@ fn skip_text(mut rest: &[u8]) -> Option<&[u8]> {
     }
 }
 
-#[inline(never)]
 fn skip_nested(mut rest: &[u8]) -> Option<&[u8]> {
     let mut depth = 0_usize;
     loop {
@@ -101,14 +152,13 @@ fn skip_nested(mut rest: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// Skips to the first byte in which `marks` sets the top bit, eight bytes at a time.
 #[inline(always)]
-fn skip_until(mut rest: &[u8], marks: impl Fn(u64) -> u64) -> Option<&[u8]> {
+fn skip_to_end<const IS_TEXT: bool>(mut rest: &[u8]) -> Option<&[u8]> {
     loop {
-        let (word, after) = rest.split_first_chunk()?;
-        match marks(u64::from_le_bytes(*word)) & every(0x80) {
-            0 => rest = after,
-            found => return rest.get(found.trailing_zeros() as usize / 8..),
+        let (word, after) = rest.split_first_chunk::<8>()?;
+        match end_in::<IS_TEXT>(word) {
+            Some(end) => return rest.get(end..),
+            None => rest = after,
         }
     }
 }
@@ -138,14 +188,19 @@ mod tests {
     fn is_skipped(line: &[u8]) -> bool {
         let (mut shape, learnt) = (Shape::default(), format!("{LINE}\n"));
         shape.learn(learnt.as_bytes(), json::members(learnt.as_bytes()).unwrap().map(|(_, value)| value));
-        let lines = [line, b"\n", &[b' '; 16]].concat();
+        let lines = [line, b"\n", &[b' '; WINDOW_BYTES]].concat();
         let (count, rest) = shape.skip_lines(&lines);
         assert_eq!(count, lines.strip_suffix(rest).unwrap().iter().filter(|byte| **byte == b'\n').count());
-        count > 0 && rest.len() == 16
+        count > 0 && rest.len() == WINDOW_BYTES
     }
 
     #[test]
     fn other_values_keep_the_shape() {
+        for length in 1..40 {
+            for value in ["7".repeat(length), format!("\"{}\"", "x".repeat(length)), format!("\"{}\\\"\"", "x".repeat(length))] {
+                assert!(is_skipped(LINE.replace("-17.5", &value).as_bytes()), "{value}");
+            }
+        }
         for value in ["0", "null", "12345678901234567", r#""""#, r#""!#, {日本} \u00e4 \\""#, "[]", r#"[[1],{"x":"]"}]"#] {
             assert!(is_skipped(LINE.replace("-17.5", value).replace("true", value).as_bytes()), "{value}");
         }
