@@ -4,13 +4,15 @@ use std::fmt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use weir_formats::json::Depth;
+use weir_formats::{Field, Picker, Slot, Value, csv, json};
 use weir_records::source::SourceError;
 use weir_records::step::{Passed, Step, StepInstance};
 use weir_records::{Column, ColumnBuilder, Format, Input, Rejection};
 
 use crate::MissingFields;
 use crate::codes::STEP_INPUT;
-use crate::fields::{Field, Picker, Slot, Value, csv, json};
+use crate::fields::{picker, want};
 
 /// The one field of a line.
 const MESSAGE: &str = "message";
@@ -91,8 +93,8 @@ impl Convert {
 
     fn fields(&self, input: &Input) -> Result<Vec<Field>, SourceError> {
         if self.columns.is_empty() {
-            let named = input.columns.iter().filter(|name| !name.is_empty()).map(|name| Field::named(name));
-            return Ok(if input.format == Format::Csv { named.collect() } else { vec![Field::named(MESSAGE)] });
+            let named = input.columns.iter().filter(|name| !name.is_empty()).map(|name| Field::key(name));
+            return Ok(if input.format == Format::Csv { named.collect() } else { vec![Field::key(MESSAGE)] });
         }
         let mut fields: Vec<Field> = Vec::new();
         for column in &self.columns {
@@ -159,7 +161,7 @@ impl Conversion {
         match self {
             Self::Unchanged | Self::ToLine => out.extend_from_slice(record),
             Self::JsonToLine => {
-                json::check(record)?;
+                json::check(record, Depth::Limited)?;
                 json::write_compact(record, out);
                 if let Some(message) = only_message(out) {
                     *out = message.into_bytes();
@@ -169,7 +171,7 @@ impl Conversion {
                 out.push(b'{');
                 fields.visit(record, |name, value| {
                     json::write_name(name, out);
-                    value.write_json(out);
+                    json::write(value, out);
                 })?;
                 out.push(b'}');
             }
@@ -208,13 +210,14 @@ type Named = (String, [Slot; 2]);
 
 impl Fields {
     fn new(input: &Input, fields: &[Field]) -> Result<Self, SourceError> {
-        let Some(mut picker) = Picker::new(input) else {
+        let Some(mut picker) = picker(input) else {
             return match fields.iter().find(|field| field.name() != MESSAGE) {
                 Some(field) => Err(unfit(format!("a line has no field `{field}`, only `{MESSAGE}`. Parse it with a `map` step first"))),
                 None => Ok(Self::Message),
             };
         };
-        let slots = fields.iter().map(|field| Ok((field.name(), [picker.want(field)?, picker.want(&Field::named(&field.name()))?])));
+        let slots =
+            fields.iter().map(|field| Ok((field.name(), [want(&mut picker, field)?, want(&mut picker, &Field::key(&field.name()))?])));
         let slots = slots.collect::<Result<Vec<_>, SourceError>>()?;
         Ok(Self::Picked { picker, missing: slots.clone(), slots })
     }
@@ -223,11 +226,11 @@ impl Fields {
         match self {
             Self::Message => write(MESSAGE, &Value::Text(json::utf8(record)?.into())),
             Self::Picked { picker, slots, missing } => {
-                let record = picker.pick(Some(record))?;
+                let record = picker.pick(record)?;
                 missing.retain(|(_, slots)| slots.iter().all(|slot| record.lacks(slot)));
                 for (name, [path, dotted]) in slots {
                     let value = record.get(path)?;
-                    write(name, &if value == Value::Null { record.get(dotted)? } else { value });
+                    write(name, &if matches!(value, Value::Missing | Value::Null) { record.get(dotted)? } else { value });
                 }
             }
         }

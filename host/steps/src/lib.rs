@@ -3,8 +3,8 @@
 //!
 //! In reading order: [`Steps`] is a pipeline's list. `chain` applies stateless steps, and `source`
 //! makes their output a source, with the positions of `position`. [`output`] cuts records into
-//! batches. `fields` finds values in records, [`mod@format`] converts records, and [`window`] adds them up.
-//! [`MissingFields`] finds misspelt names in the last two.
+//! batches. [`mod@format`] converts records, and [`window`] adds them up. Both read fields with
+//! `weir-formats`, as `fields` sets it up, and [`MissingFields`] finds their misspelt names.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 

@@ -2,13 +2,12 @@
 //! their order, on lanes or on epochs.
 //!
 //! In reading order: [`Window`] is the definition. [`Adder`] reads each record's `time`, its key and
-//! the values of each `aggregate`, and adds them to [`Groups`]. `number` reads numbers, `total` adds
-//! them exactly, and `rows` writes the results.
+//! the values of each `aggregate`, and adds them to [`Groups`]. `total` adds numbers exactly,
+//! and `rows` writes the results.
 
 mod adder;
 mod aggregate;
 mod groups;
-mod number;
 mod rows;
 mod time;
 mod total;
@@ -17,11 +16,12 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
-pub use crate::fields::Field;
 pub use adder::{Added, Adder, TimeReader};
 pub use aggregate::Aggregate;
 pub use groups::{Closed, Groups};
-pub use time::{EventTime, Unit, Zone, format_time};
+pub use time::{EventTime, format_time};
+pub use weir_formats::Field;
+pub use weir_formats::time::{Unit, Zone};
 
 /// The longest window, in days.
 pub const MAX_DAYS: u64 = 366;
@@ -102,7 +102,7 @@ impl fmt::Display for Window {
         let units = [(DAY_MS, "d"), (3_600_000, "h"), (60_000, "m"), (1000, "s")];
         let (size, unit) = units.into_iter().find(|(size, _)| self.every_ms() % size == 0).unwrap_or((1, "ms"));
         let by = self.by.iter().map(Field::to_string).collect::<Vec<_>>().join(", ");
-        let rows = self.rows.iter().map(|(name, aggregate)| format!("{}: {aggregate}", Field::named(name))).collect::<Vec<_>>().join(", ");
+        let rows = self.rows.iter().map(|(name, aggregate)| format!("{}: {aggregate}", Field::key(name))).collect::<Vec<_>>().join(", ");
         write!(f, "time: {}, every: {}{unit}, by: [{by}], rows: {{ {rows} }}", self.time, self.every_ms() / size)
     }
 }

@@ -7,6 +7,7 @@ use serde_json::value::RawValue;
 use vrl::compiler::ProgramInfo;
 use vrl::path::{OwnedSegment, PathPrefix};
 use vrl::value::{KeyString, ObjectMap, Value};
+use weir_formats::csv;
 
 use crate::each::{Format, Shape};
 use crate::numbers;
@@ -63,39 +64,19 @@ fn uses(program: &ProgramInfo, name: &KeyString) -> bool {
     paths.any(|each| !matches!(each.path.segments.first(), Some(OwnedSegment::Field(first)) if first != name))
 }
 
-/// The crate `csv` does not say whether a field had quotes, and NULL depends on that.
 fn csv(row: &str, columns: &[String]) -> Result<ObjectMap, String> {
     if columns.is_empty() {
         return Err("the CSV columns have no names; set `columns` at the source".to_owned());
     }
     let mut values = Vec::with_capacity(columns.len());
-    let mut next = Some(row);
-    while let Some(text) = next {
-        let (value, rest) = csv_field(text).ok_or_else(|| format!("CSV field {} has a misplaced quote", values.len() + 1))?;
-        values.push(value);
-        next = rest.strip_prefix(',');
+    for written in csv::split(row.as_bytes()) {
+        let written = written.map_err(|_| format!("CSV field {} has a misplaced quote", values.len() + 1))?;
+        // The row is UTF-8, so nothing is replaced.
+        values.push(csv::decode(written).map_or(Value::Null, |text| Value::from(&*String::from_utf8_lossy(&text))));
     }
     if values.len() != columns.len() {
         return Err(format!("the row has {} fields, but the CSV input names {} columns", values.len(), columns.len()));
     }
     // Spreadsheets leave columns without a name.
     Ok(columns.iter().zip(values).filter(|(name, _)| !name.is_empty()).map(|(name, value)| (name.as_str().into(), value)).collect())
-}
-
-/// The first field, and the rest from its comma on.
-fn csv_field(text: &str) -> Option<(Value, &str)> {
-    let Some(mut inside) = text.strip_prefix('"') else {
-        let (field, rest) = text.split_at(text.find(',').unwrap_or(text.len()));
-        return Some((if field == r"\N" { Value::Null } else { field.into() }, rest));
-    };
-    let mut field = String::new();
-    loop {
-        let (part, rest) = inside.split_once('"')?;
-        field.push_str(part);
-        if rest.is_empty() || rest.starts_with(',') {
-            return Some((field.into(), rest));
-        }
-        inside = rest.strip_prefix('"')?;
-        field.push('"');
-    }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use weir_formats::{Picked, Picker, Slot, Value};
 use weir_records::source::SourceError;
 use weir_records::{Batch, Input, Rejection};
 
@@ -11,7 +12,9 @@ use super::groups::KEY_END;
 use super::{EventTime, Groups, Window};
 use crate::chain::in_step;
 use crate::codes::STEP_INPUT;
-use crate::fields::{Picked, Picker, Slot, Value};
+use crate::fields::{self, refuse};
+
+const TOMBSTONE: &str = "the record is null (a tombstone)";
 
 /// Adds the records of one lane.
 #[derive(Debug)]
@@ -45,7 +48,7 @@ impl Adder {
     /// time field, and each call of [`Adder::add`] must bring the times.
     pub fn new(window: Arc<Window>, input: &Input, times_given: bool) -> Result<Self, SourceError> {
         let mut picker = picker(input)?;
-        let mut want = |field| picker.want(field).map_err(|error| in_step("window", error));
+        let mut want = |field| fields::want(&mut picker, field).map_err(|error| in_step("window", error));
         let time = (!times_given).then(|| want(&window.time.field)).transpose()?;
         let by: Vec<_> = window.by.iter().map(&mut want).collect::<Result<_, _>>()?;
         let rows = window.rows.iter().map(|(_, row)| Ok((row.function, row.field.as_ref().map(&mut want).transpose()?)));
@@ -81,7 +84,7 @@ impl Adder {
 
     /// Sets the key and the cells, and returns the time.
     fn read(&mut self, record: Option<&[u8]>, given: Option<&Result<i64, String>>) -> Result<i64, String> {
-        let record = self.picker.pick(record)?;
+        let record = self.picker.pick(record.ok_or(TOMBSTONE)?)?;
         if !self.missing.is_empty() {
             self.missing.retain(|slot| record.lacks(slot));
         }
@@ -93,15 +96,15 @@ impl Adder {
         for slot in &self.by {
             let value = record.get(slot)?;
             if let Value::Nested(_) = value {
-                return Err(slot.refuse(&value, "but `by` cannot take an object or a list"));
+                return Err(refuse(slot, &value, "but `by` cannot take an object or a list"));
             }
-            write_canonical(&value, &mut self.key).map_err(|problem| slot.refuse(&value, &problem))?;
+            write_canonical(&value, &mut self.key).map_err(|problem| refuse(slot, &value, &problem))?;
             self.key.push(KEY_END);
         }
         for ((function, slot), cell) in self.rows.iter().zip(&mut self.cells) {
             let Some(slot) = slot else { continue };
             let value = record.get(slot)?;
-            cell.set(*function, &value, time).map_err(|problem| slot.refuse(&value, &problem))?;
+            cell.set(*function, &value, time).map_err(|problem| refuse(slot, &value, &problem))?;
         }
         Ok(time)
     }
@@ -122,21 +125,22 @@ impl TimeReader {
     pub fn new(time: &EventTime, input: &Input) -> Result<Self, SourceError> {
         let mut picker = picker(input)?;
         let explain = |error: SourceError| SourceError { message: format!("time: {error}. {}", Self::HINT), ..error };
-        Ok(Self { time: time.clone(), slot: picker.want(&time.field).map_err(explain)?, picker })
+        Ok(Self { time: time.clone(), slot: fields::want(&mut picker, &time.field).map_err(explain)?, picker })
     }
 
     /// A record's time in milliseconds since 1970 UTC, or the reason why it has none.
     pub fn read(&mut self, record: Option<&[u8]>) -> Result<i64, String> {
-        read_time(&self.time, &self.picker.pick(record)?, &self.slot).map_err(|reason| format!("{reason}. {}", Self::HINT))
+        read_time(&self.time, &self.picker.pick(record.ok_or(TOMBSTONE)?)?, &self.slot)
+            .map_err(|reason| format!("{reason}. {}", Self::HINT))
     }
 }
 
 fn picker(input: &Input) -> Result<Picker, SourceError> {
     let message = "a window needs JSON or CSV, and its input has no fields. Set the source's `format`, or put a `map` step first";
-    Picker::new(input).ok_or_else(|| SourceError::stop(STEP_INPUT, message.to_owned()))
+    fields::picker(input).ok_or_else(|| SourceError::stop(STEP_INPUT, message.to_owned()))
 }
 
 fn read_time(time: &EventTime, record: &Picked<'_>, slot: &Slot) -> Result<i64, String> {
     let value = record.get(slot)?;
-    time.read(&value).map_err(|problem| slot.refuse(&value, problem))
+    time.read(&value).map_err(|problem| refuse(slot, &value, problem))
 }

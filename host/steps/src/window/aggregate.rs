@@ -4,11 +4,10 @@ use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
+use weir_formats::{Field, Number, Value, json};
 
 use super::MAX_VALUE_BYTES;
-use super::number::{Number, small_billionths};
 use super::total::Total;
-use crate::fields::{Field, Value};
 
 /// One result in a row: `count`, or one of `count`, `sum`, `min`, `max`, `avg`, `first` and `last`
 /// with a field, such as `sum quantity`.
@@ -112,7 +111,7 @@ impl Cell {
     #[inline]
     pub(super) fn set(&mut self, function: Function, value: &Value<'_>, time: i64) -> Result<(), String> {
         *self = match (value, function) {
-            (Value::Null, _) => Self::Empty,
+            (Value::Missing | Value::Null, _) => Self::Empty,
             (Value::Text(text), _) if text.is_empty() => Self::Empty,
             (_, Function::Count) => Self::Count(1),
             (_, Function::Sum | Function::Avg) => Self::Total(Total::of(billionths(value)?)),
@@ -155,7 +154,7 @@ impl Cell {
     pub(super) fn write(&self, function: Function, out: &mut Vec<u8>) {
         match self {
             Self::Empty if function == Function::Count => out.push(b'0'),
-            Self::Empty => Value::Null.write_json(out),
+            Self::Empty => json::write(&Value::Null, out),
             Self::Count(count) => out.extend_from_slice(itoa::Buffer::new().format(*count).as_bytes()),
             Self::Total(total) if function == Function::Avg => total.write_average(out),
             Self::Total(total) => total.write_sum(out),
@@ -175,9 +174,28 @@ fn billionths(value: &Value<'_>) -> Result<i128, &'static str> {
     let number = match value {
         Value::Number(written) => Number::parse(written.as_bytes()),
         Value::Text(text) => Number::parse(text.as_bytes().trim_ascii()),
-        Value::Null | Value::Boolean(_) | Value::Nested(_) => None,
+        Value::Missing | Value::Null | Value::Boolean(_) | Value::Nested(_) => None,
     };
     number.ok_or("but it must be a number such as 12.5")?.billionths().ok_or("but a number can have at most 29 digits before the point")
+}
+
+/// Reads most prices and quantities in one pass: a valid JSON number of up to nine bytes, without a
+/// sign or an exponent.
+#[inline(always)]
+fn small_billionths(json: &[u8]) -> Option<u64> {
+    const UNITS: [u64; 9] = [1_000_000_000, 100_000_000, 10_000_000, 1_000_000, 100_000, 10_000, 1000, 100, 10];
+    if json.len() > UNITS.len() {
+        return None;
+    }
+    let (mut digits, mut places) = (0, 0);
+    for (index, byte) in json.iter().enumerate() {
+        match byte {
+            b'0'..=b'9' => digits = digits * 10 + u64::from(byte - b'0'),
+            b'.' => places = json.len() - 1 - index,
+            _ => return None,
+        }
+    }
+    Some(digits * UNITS.get(places)?)
 }
 
 /// Appends a value as JSON on one line. Equal numbers and equal texts give equal bytes.
@@ -186,7 +204,7 @@ pub(super) fn write_canonical(value: &Value<'_>, out: &mut Vec<u8>) -> Result<()
     let start = out.len();
     match value {
         Value::Number(written) => Number::parse(written.as_bytes()).ok_or("and its exponent is too large")?.write(out),
-        other => other.write_json(out),
+        other => json::write(other, out),
     }
     match out.len() - start {
         ..=MAX_VALUE_BYTES => Ok(()),

@@ -1,12 +1,12 @@
 //! Writes the groups of closed windows as JSON.
 
+use weir_formats::json;
 use weir_records::source::MAX_BATCH_BYTES;
 use weir_records::{Column, ColumnBuilder};
 
 use super::aggregate::Cell;
 use super::groups::KEY_END;
 use super::{BOUNDS, Window, format_time};
-use crate::fields::json;
 
 pub(super) struct Rows<'a> {
     window: &'a Window,

@@ -3,9 +3,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::number::PLACES;
+use weir_formats::Number;
 
-const BILLION: u64 = 10_u64.pow(PLACES);
+const BILLION: u64 = 10_u64.pow(Number::PLACES);
 
 /// The sum of `count` values: `high` × 2⁶⁴ + `low` billionths. The fields and their order are durable.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
