@@ -3,14 +3,14 @@
 use std::fmt;
 
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use weir_sdk::Format;
+use weir_sdk::config::Duration;
+use weir_sdk::files::lines::{self, Separator};
+use weir_sdk::files::{Compression, Template};
 
-use crate::batch;
-use crate::compression::Compression;
 use crate::error::Error;
 use crate::name::{Extension, Prefix};
-use crate::route::template::Template;
 
 /// An idle sink looks at its queue once in each interval.
 const MIN_ROLL_INTERVAL_MS: u32 = 100;
@@ -70,17 +70,6 @@ impl Naming {
     }
 }
 
-/// The ending for a record that arrives without a line feed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum Separator {
-    /// One line feed; a record that has one inside is rejected.
-    #[default]
-    LineFeed,
-    /// Nothing: the records' bytes back to back.
-    None,
-}
-
 /// The config as it is written. Users read the doc comments of its keys in the schema.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -122,7 +111,7 @@ pub struct Raw {
     /// lanes together, in fewer and larger files. From 100ms to 24h. By default, each commit
     /// publishes its own files.
     #[schemars(extend("examples" = ["10m"]))]
-    roll_interval: Option<String>,
+    roll_interval: Option<Duration>,
 }
 
 fn yes() -> bool {
@@ -155,7 +144,7 @@ impl Config {
             prefix,
             time_field: raw.time_field,
             compression: raw.compression,
-            roll_interval_ms: raw.roll_interval.as_deref().map(interval_ms).transpose()?,
+            roll_interval_ms: raw.roll_interval.as_ref().map(interval_ms).transpose()?,
             extension: extension.transpose()?,
             roll_bytes: raw.roll_bytes,
             header: raw.header,
@@ -179,14 +168,13 @@ impl Config {
 
     /// The first line of each file. Empty if the files have no header.
     pub(crate) fn header_for(&self, format: Format, columns: &[String]) -> Vec<u8> {
-        if self.header && format == Format::Csv && !columns.is_empty() { batch::header_line(columns) } else { Vec::new() }
+        if self.header && format == Format::Csv && !columns.is_empty() { lines::header_line(columns) } else { Vec::new() }
     }
 }
 
-fn interval_ms(text: &str) -> Result<u32, Error> {
-    let ms = humantime::parse_duration(text).ok().and_then(|interval| u32::try_from(interval.as_millis()).ok());
-    ms.filter(|ms| (MIN_ROLL_INTERVAL_MS..=MAX_ROLL_INTERVAL_MS).contains(ms))
-        .ok_or_else(|| Error::Config(format!("roll_interval cannot be {text:?}: write a time from 100ms to 24h, for example 10m")))
+fn interval_ms(interval: &Duration) -> Result<u32, Error> {
+    let invalid = || Error::Config(format!("roll_interval cannot be {:?}: write a time from 100ms to 24h, for example 10m", interval.0));
+    interval.ms(MIN_ROLL_INTERVAL_MS..=MAX_ROLL_INTERVAL_MS).ok_or_else(invalid)
 }
 
 fn checked<T>(key: &str, text: &str, parsed: Option<T>) -> Result<T, Error> {

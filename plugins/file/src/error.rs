@@ -160,9 +160,9 @@ pub enum Error {
         limit: u32,
     },
 
-    /// Null values that cannot be told from the others.
-    #[error("the batch has null values, which a text file cannot hold, and does not say where the values end")]
-    Nulls,
+    /// Records are invalid, and the batch does not say which.
+    #[error("{0}")]
+    BadData(String),
 
     /// A handle that no version of this plugin wrote.
     #[error("the handle is not valid for this plugin: {0}")]
@@ -195,7 +195,7 @@ impl Error {
             },
             Self::Disturbed { .. } => ErrorKind::Unavailable,
             Self::Taken { .. } | Self::Committed { .. } => ErrorKind::Conflict,
-            Self::Nulls => ErrorKind::BadData,
+            Self::BadData(_) => ErrorKind::BadData,
             Self::Encode(_) | Self::Handle(_) | Self::Contract(_) => ErrorKind::Broken,
         }
     }
@@ -215,10 +215,14 @@ impl From<Error> for weir_sdk::Error {
     }
 }
 
-/// This sink gets errors from the SDK only for calls out of order.
+/// The SDK finds fields that the input lacks, null values, and calls that break the contract.
 impl From<weir_sdk::Error> for Error {
     fn from(error: weir_sdk::Error) -> Self {
-        Self::Contract(error.message)
+        match error.kind {
+            ErrorKind::Refused => Self::Config(error.message),
+            ErrorKind::BadData => Self::BadData(error.message),
+            _ => Self::Contract(error.message),
+        }
     }
 }
 

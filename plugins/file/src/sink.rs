@@ -2,17 +2,15 @@
 
 use std::time::SystemTime;
 
+use weir_sdk::files::{Compression, Router, lines};
 use weir_sdk::{Batch, Format, Prepared, Rejection, Role, Timer, Transaction, Verdict};
 
-use crate::batch;
-use crate::compression::Compression;
 use crate::config::{Config, Naming};
 use crate::error::Error;
 use crate::folder::{Folder, steps};
 use crate::handle::Handle;
 use crate::name::{Label, Published};
 use crate::roll::Roller;
-use crate::route::Router;
 use crate::settle;
 use crate::staged::handle::StagedHandle;
 use crate::staged::{self, Staged, history};
@@ -141,7 +139,7 @@ impl<F: Folder> weir_sdk::Sink for Sink<F> {
     fn invoke(&mut self, mut transaction: Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
         let rejections = match &mut transaction.0 {
             Layout::Plain(open) => {
-                let rejections = batch::write(batch, self.format, self.config.separator, |bytes| open.append(&self.folder, bytes))?;
+                let rejections = lines::write(batch, self.format, self.config.separator, |bytes| open.append(&self.folder, bytes))?;
                 open.end_batch(u64::from(batch.count).saturating_sub(rejections.len() as u64))?;
                 rejections
             }

@@ -13,15 +13,15 @@ pub(crate) mod settle;
 
 use std::collections::BTreeMap;
 
-use crate::batch;
-use crate::config::{Config, Naming, Separator};
+use crate::config::{Config, Naming};
 use crate::error::{During, Error};
 use crate::folder::{Cause, Folder, steps};
 use crate::marker::FolderId;
 use crate::name::{Label, Prefix};
-use crate::route::Router;
 use files::{Files, Layout};
 use handle::StagedHandle;
+use weir_sdk::files::Router;
+use weir_sdk::files::lines::{self, Separator};
 use weir_sdk::{Batch, Format, Rejection};
 
 /// The most files of a transaction.
@@ -69,7 +69,7 @@ impl<F: Folder> Staged<F> {
         let layout = Layout {
             extension: compression.extend(config.extension_for(format).as_str()),
             compression,
-            header: compression.apply(config.header_for(format, columns))?,
+            header: compression.apply(config.header_for(format, columns)).map_err(not_packed)?,
             roll_bytes: config.roll_bytes,
         };
         let stage = label.stage();
@@ -96,12 +96,12 @@ impl<F: Folder> Staged<F> {
         let rejections = match &mut self.stems {
             Stems::Fixed(prefix) => {
                 let buffer = self.buffers.entry(prefix.as_str().to_owned()).or_default();
-                batch::write(batch, format, separator, |bytes| {
+                lines::write::<Error>(batch, format, separator, |bytes| {
                     buffer.extend_from_slice(bytes);
                     Ok(())
                 })?
             }
-            Stems::Routed(router) => batch::each_record(batch, format, separator, |index, record, ending| {
+            Stems::Routed(router) => lines::each_record::<Error>(batch, format, separator, |index, record, ending| {
                 let stem = match router.stem(record, batch.timestamp_ms(index).unwrap_or(now_ms)) {
                     Ok(stem) => stem,
                     Err(reason) => return Ok(Some(reason)),
@@ -140,7 +140,7 @@ impl<F: Folder> Staged<F> {
     fn flush(&mut self, folder: &F, least_bytes: usize) -> Result<(), Error> {
         let stems = self.buffers.len() as u64;
         for (stem, buffer) in self.buffers.iter_mut().filter(|(_, buffer)| buffer.len() >= least_bytes) {
-            let chunk = self.layout.compression.apply(std::mem::take(buffer))?;
+            let chunk = self.layout.compression.apply(std::mem::take(buffer)).map_err(not_packed)?;
             match &mut self.output {
                 Output::Files(files) => {
                     files.append(folder, &self.label, &self.layout, stem, &chunk)?;
@@ -154,6 +154,10 @@ impl<F: Folder> Staged<F> {
         }
         Ok(())
     }
+}
+
+fn not_packed(error: std::io::Error) -> Error {
+    Error::Encode(error.to_string())
 }
 
 fn check_files(count: u64) -> Result<(), Error> {

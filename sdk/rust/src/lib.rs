@@ -6,10 +6,13 @@ pub mod csv;
 pub mod error;
 #[doc(hidden)]
 pub mod export;
+#[cfg(feature = "files")]
+pub mod files;
 #[cfg(feature = "http")]
 pub mod http;
 mod instance;
 pub mod log;
+mod simple;
 mod sink;
 #[cfg(feature = "table")]
 pub mod table;
@@ -22,5 +25,6 @@ pub use export::sink::weir::sink::types::{
     Transaction, Verdict,
 };
 pub use instance::Instance;
+pub use simple::SimpleSink;
 pub use sink::{About, Plugin, Sink, Timer};
 pub use weir_formats as formats;

@@ -17,7 +17,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("weir-pipeline", &["weir-protocol", "weir-records", "weir-steps", "weir-ledger"]),
     ("weir", &["weir-protocol", "weir-records", "weir-sources", "weir-steps", "weir-ledger", "weir-engine", "weir-pipeline"]),
     ("doris-emulator", &[]),
-    ("weir-native-file", &["weir-formats"]),
+    ("weir-native-file", &[]),
     (
         "weir-bench",
         &[

@@ -8,7 +8,7 @@ use std::fmt;
 use crate::error::Error;
 use crate::folder::{Folder, steps};
 use crate::name::Label;
-use crate::route::template::escape;
+use weir_sdk::files::escape;
 
 /// The folder with the queues of all sinks.
 pub(crate) const NAME: &str = ".weir-queue";

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use weir_sdk::files::Compression;
 
 use super::manifest::{self, Entry, Manifest};
-use crate::compression::Compression;
 use crate::error::{During, Error};
 use crate::folder::{Folder, OutputFile, steps, write_all};
 use crate::name::{self, Label};

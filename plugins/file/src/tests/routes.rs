@@ -1,11 +1,10 @@
 //! The names that templates give to records.
 
 use serde_json::json;
+use weir_sdk::files::{Router, Template};
 
 use super::rig::config;
 use super::*;
-use crate::route::Router;
-use crate::route::template::Template;
 
 fn stem(template: &str, time_field: Option<&str>, record: &str) -> Result<String, String> {
     let mut router = Router::new(&Template::parse(template).unwrap(), time_field, Format::Json, &[]).unwrap();
@@ -102,7 +101,7 @@ fn csv_fields_are_found_by_the_header() {
     for (format, columns, words) in
         [(Format::Csv, &columns[..1], "no column `b`"), (Format::Csv, &[], "with a header"), (Format::Lines, &[], "needs JSON")]
     {
-        assert!(Router::new(&template, None, format, columns).err().unwrap().to_string().contains(words));
+        assert!(Router::new(&template, None, format, columns).err().unwrap().message.contains(words));
     }
 }
 

@@ -7,7 +7,7 @@ use super::crashes::crash_everywhere;
 use super::memory::{Memory, Plan};
 use super::rig::*;
 use super::*;
-use crate::compression::Compression;
+use weir_sdk::files::Compression;
 
 const RECORDS: [&str; 3] = [r#"{"k":1}"#, r#"{"k":2}"#, r#"{"k":1,"n":2}"#];
 

@@ -55,7 +55,7 @@ impl Template {
             }
         }
         let template = Self(parts);
-        template.render(DateTime::UNIX_EPOCH, &vec![Cow::from(b"x"); template.fields().count()], &mut String::new())?;
+        template.render(DateTime::UNIX_EPOCH, |_| Ok(Cow::from(b"x")), &mut String::new())?;
         Ok(template)
     }
 
@@ -69,15 +69,20 @@ impl Template {
         self.0.iter().any(|part| matches!(part, Part::Date { .. }))
     }
 
-    /// Replaces `stem` with the filled template. `values` are in the order of [`Self::fields`].
-    pub(super) fn render(&self, time: DateTime<Utc>, values: &[Cow<'_, [u8]>], stem: &mut String) -> Result<(), String> {
+    /// Replaces `stem` with the filled template. `value` gets the index of a field in [`Self::fields`].
+    pub(super) fn render<'a>(
+        &self,
+        time: DateTime<Utc>,
+        value: impl Fn(usize) -> Result<Cow<'a, [u8]>, String>,
+        stem: &mut String,
+    ) -> Result<(), String> {
         stem.clear();
-        let mut values = values.iter();
+        let mut fields = 0..;
         for part in &self.0 {
             match part {
                 Part::Text(text) => stem.push(*text),
                 Part::Date { digits, of } => write!(stem, "{:0digits$}", of(time)).map_err(|error| error.to_string())?,
-                Part::Field(_) => escape(values.next().map_or(&[], |value| value), stem),
+                Part::Field(_) => escape(&value(fields.next().unwrap_or_default())?, stem),
             }
         }
         let (folders, file) = stem.rsplit_once('/').unwrap_or(("", stem));
@@ -110,7 +115,7 @@ fn date_part(letter: char) -> Option<Part> {
 }
 
 /// Appends a value to a path, with percent escapes. Like Hive, it keeps text beyond ASCII.
-pub(crate) fn escape(value: &[u8], path: &mut String) {
+pub fn escape(value: &[u8], path: &mut String) {
     let at_start = |path: &str| path.is_empty() || path.ends_with('/');
     if value.is_empty() {
         path.push_str(if at_start(path) { NULL_AT_START } else { NULL });

@@ -1,9 +1,11 @@
 //! Turns a batch of records into the bytes of a file, and rejects records that a file cannot hold.
 
-use weir_sdk::{Batch, Format, Framing, Rejection};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use weir_formats::{Value, csv};
 
-use crate::config::Separator;
-use crate::error::Error;
+use crate::error::{bad_data, broken};
+use crate::{Batch, Error, Format, Framing, Rejection};
 
 /// The reason for a null value.
 pub const NULL_VALUE: &str = "a file cannot hold a null value";
@@ -11,20 +13,31 @@ pub const NULL_VALUE: &str = "a file cannot hold a null value";
 pub const LINE_FEED_INSIDE: &str =
     "the record has a line feed inside, so it would be read as two; with `separator: none` it is written as it is";
 
+/// The ending for a record that arrives without a line feed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Separator {
+    /// One line feed; a record that has one inside is rejected.
+    #[default]
+    LineFeed,
+    /// Nothing: the records' bytes back to back.
+    None,
+}
+
 /// Gives the batch's bytes to `out`, in as few pieces as possible, and returns the records that
 /// were left out.
-pub fn write(
+pub fn write<E: From<Error>>(
     batch: Batch<'_>,
     format: Format,
     separator: Separator,
-    mut out: impl FnMut(&[u8]) -> Result<(), Error>,
-) -> Result<Vec<Rejection>, Error> {
+    mut out: impl FnMut(&[u8]) -> Result<(), E>,
+) -> Result<Vec<Rejection>, E> {
     if batch.count == 0 {
         return Ok(Vec::new());
     }
     if batch.framing == Framing::LineFeed {
         if batch.bytes.last() != Some(&b'\n') {
-            return Err(Error::Contract("a batch with line feeds does not end in one".to_owned()));
+            return Err(broken("a batch with line feeds does not end in one").into());
         }
         if batch.absent.is_empty() {
             out(batch.bytes)?;
@@ -32,7 +45,7 @@ pub fn write(
         }
         // Without the ends a null value cannot be told from an empty one.
         if batch.ends.is_empty() {
-            return Err(Error::Nulls);
+            return Err(bad_data("the batch has null values, which a text file cannot hold, and does not say where the values end").into());
         }
     }
     each_record(batch, format, separator, |_, record, ending| {
@@ -46,19 +59,19 @@ pub fn write(
 
 /// Calls `take` with the index, the bytes and the added ending of each record that a file can hold.
 /// `take` may return a reason to reject the record. The batch must have its `ends`.
-pub fn each_record(
+pub fn each_record<E: From<Error>>(
     batch: Batch<'_>,
     format: Format,
     separator: Separator,
-    mut take: impl FnMut(u32, &[u8], &[u8]) -> Result<Option<String>, Error>,
-) -> Result<Vec<Rejection>, Error> {
-    check_ends(&batch)?;
+    mut take: impl FnMut(u32, &[u8], &[u8]) -> Result<Option<String>, E>,
+) -> Result<Vec<Rejection>, E> {
+    batch.check_ends()?;
     let ending: &[u8] = if batch.framing == Framing::LineFeed || separator == Separator::None { b"" } else { b"\n" };
     let mut rejections = Vec::new();
     let mut absent = batch.absent.iter().copied().peekable();
     let mut start = 0;
     for (index, end) in (0..batch.count).zip(batch.ends.iter().map(|&end| end as usize)) {
-        let record = batch.bytes.get(start..end).ok_or_else(|| Error::Contract("the ends of a batch do not rise".to_owned()))?;
+        let record = batch.bytes.get(start..end).ok_or_else(|| broken("the ends of a batch do not rise"))?;
         start = end;
         if absent.next_if_eq(&index).is_some() {
             rejections.push(Rejection { index, reason: NULL_VALUE.into() });
@@ -71,36 +84,24 @@ pub fn each_record(
     }
     match absent.next() {
         None => Ok(rejections),
-        Some(index) => Err(Error::Contract(format!("the null value {index} is out of order or not in the batch"))),
+        Some(index) => Err(broken(format!("the null value {index} is out of order or not in the batch")).into()),
     }
-}
-
-fn check_ends(batch: &Batch<'_>) -> Result<(), Error> {
-    let all = batch.ends.len() as u64 == u64::from(batch.count);
-    if all && batch.ends.last().map_or(0, |&end| end as usize) == batch.bytes.len() {
-        return Ok(());
-    }
-    Err(Error::Contract(format!("a batch of {} records has {} ends, and {} bytes", batch.count, batch.ends.len(), batch.bytes.len())))
 }
 
 /// The line with the names of the columns, quoted where CSV needs it (RFC 4180), with its line
 /// feed.
 pub fn header_line(columns: &[String]) -> Vec<u8> {
-    let mut writer = csv_core::Writer::new();
     let mut line = Vec::new();
-    // A field becomes at most its length twice and two quotes; delimiter and line feed come on top.
-    let mut space = vec![0; columns.iter().map(|name| 2 * name.len() + 3).sum::<usize>() + 3];
-    let mut keep = |written: usize, space: &[u8]| line.extend_from_slice(space.get(..written).unwrap_or_default());
-    for (index, name) in columns.iter().enumerate() {
-        if index > 0 {
-            let (_, written) = writer.delimiter(&mut space);
-            keep(written, &space);
+    for name in columns {
+        if name.contains([',', '"', '\r', '\n']) || columns == [""] {
+            csv::write(&Value::Text(name.into()), &mut line);
+        } else {
+            line.extend_from_slice(name.as_bytes());
         }
-        let (_, _, written) = writer.field(name.as_bytes(), &mut space);
-        keep(written, &space);
+        line.push(b',');
     }
-    let (_, written) = writer.terminator(&mut space);
-    keep(written, &space);
+    line.pop();
+    line.push(b'\n');
     line
 }
 
@@ -108,10 +109,11 @@ pub fn header_line(columns: &[String]) -> Vec<u8> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
+    use crate::ErrorKind;
 
     fn text(batch: Batch<'_>, format: Format, separator: Separator) -> Result<(String, Vec<Rejection>), Error> {
         let mut bytes = Vec::new();
-        let rejections = write(batch, format, separator, |piece| {
+        let rejections = write::<Error>(batch, format, separator, |piece| {
             bytes.extend_from_slice(piece);
             Ok(())
         })?;
@@ -128,7 +130,7 @@ mod tests {
         let batch = Batch { framing: Framing::LineFeed, count: 3, bytes: bytes.as_bytes(), ..Batch::EMPTY };
         let mut pieces = Vec::new();
         for separator in [Separator::LineFeed, Separator::None] {
-            write(batch, Format::Lines, separator, |piece| {
+            write::<Error>(batch, Format::Lines, separator, |piece| {
                 pieces.push(piece.to_vec());
                 Ok(())
             })
@@ -152,7 +154,7 @@ mod tests {
         let framed = Batch { framing: Framing::LineFeed, count: 3, bytes: b"a\n\nb\n", ends: &[2, 3, 5], absent: &[1], ..Batch::EMPTY };
         assert_eq!(text(framed, Format::Json, Separator::LineFeed).unwrap(), ("a\nb\n".to_owned(), rejected(1)));
         let blind = Batch { ends: &[], ..framed };
-        assert!(matches!(text(blind, Format::Json, Separator::LineFeed), Err(Error::Nulls)));
+        assert!(matches!(text(blind, Format::Json, Separator::LineFeed), Err(Error { kind: ErrorKind::BadData, .. })));
     }
 
     #[test]
@@ -179,7 +181,7 @@ mod tests {
         ];
         for batch in broken {
             let batch = if batch.framing == Framing::LineFeed { Batch { count: 2, ..batch } } else { batch };
-            assert!(matches!(text(batch, Format::Json, Separator::LineFeed), Err(Error::Contract(_))), "{batch:?}");
+            assert!(matches!(text(batch, Format::Json, Separator::LineFeed), Err(Error { kind: ErrorKind::Broken, .. })), "{batch:?}");
         }
         let nothing = Batch { framing: Framing::LineFeed, count: 0, bytes: b"", ..Batch::EMPTY };
         assert_eq!(text(nothing, Format::Json, Separator::LineFeed).unwrap(), (String::new(), Vec::new()));

@@ -3,14 +3,12 @@
 //! Each chunk becomes complete gzip members or zstd frames. Both formats allow these back to back.
 //! So no compressor stays in memory for an unfinished file, and a roll only has to copy bytes.
 
-use std::io::Write;
+use std::io::{self, Write};
 
 use flate2::write::GzEncoder;
 use ruzstd::encoding::{CompressionLevel, FrameCompressor};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-use crate::error::Error;
 
 /// Higher levels cost much more time than they save space.
 const GZIP_LEVEL: u32 = 3;
@@ -42,13 +40,13 @@ impl Compression {
     }
 
     /// Compresses one chunk. An empty chunk stays empty.
-    pub fn apply(self, bytes: Vec<u8>) -> Result<Vec<u8>, Error> {
+    pub fn apply(self, bytes: Vec<u8>) -> io::Result<Vec<u8>> {
         match self {
             _ if bytes.is_empty() => Ok(bytes),
             Self::None => Ok(bytes),
             Self::Gzip => {
                 let mut encoder = GzEncoder::new(Vec::new(), flate2::Compression::new(GZIP_LEVEL));
-                encoder.write_all(&bytes).and_then(|()| encoder.finish()).map_err(|error| Error::Encode(error.to_string()))
+                encoder.write_all(&bytes).and_then(|()| encoder.finish())
             }
             Self::Zstd => {
                 let mut frames = Vec::new();

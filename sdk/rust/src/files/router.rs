@@ -1,0 +1,70 @@
+//! Finds the *stem* of each record: the `prefix` template with the record's date and fields in it.
+
+use std::borrow::Cow;
+
+use chrono::{DateTime, Datelike};
+use weir_formats::time::{Times, Zone};
+use weir_formats::{Field, Picked, Picker, Rows, Slot};
+
+use super::Template;
+use crate::error::refused;
+use crate::{Error, Format};
+
+/// A template that is bound to the input's format and columns.
+pub struct Router {
+    template: Template,
+    /// `None` if no field is needed, so that no record is parsed.
+    picker: Option<Picker>,
+    /// The template's fields, in its order.
+    slots: Vec<Slot>,
+    time: Option<Slot>,
+    /// Reused for every record.
+    stem: String,
+}
+
+impl Router {
+    /// Fails if the input cannot have the fields.
+    pub fn new(template: &Template, time_field: Option<&str>, format: Format, columns: &[String]) -> Result<Self, Error> {
+        let mut picker = match (template.fields().chain(time_field).next(), format) {
+            (None, _) => None,
+            (_, Format::Json) => Some(Picker::json()),
+            (_, Format::Csv) if !columns.is_empty() => Some(Picker::csv(columns.to_vec(), Rows::Loose)),
+            (Some(first), _) => return Err(refused(format!("the field `{first}` needs JSON input, or CSV input with a header"))),
+        };
+        let mut want = |name| Some(picker.as_mut()?.want(&Field::key_or_path(name)).map_err(refused));
+        let slots = template.fields().filter_map(&mut want).collect::<Result<_, _>>()?;
+        let time = time_field.and_then(want).transpose()?;
+        Ok(Self { template: template.clone(), picker, slots, time, stem: String::new() })
+    }
+
+    /// Returns the record's stem, or the reason to reject the record. `time_ms` gives the date if
+    /// there is no time field.
+    pub fn stem(&mut self, record: &[u8], time_ms: i64) -> Result<&str, String> {
+        let record = self.picker.as_mut().map(|picker| picker.pick(record)).transpose()?;
+        let time_ms = record.as_ref().zip(self.time.as_ref()).map_or(Ok(time_ms), |(record, slot)| read_time(record, slot))?;
+        let time = DateTime::from_timestamp_millis(time_ms).filter(|time| (0..=9999).contains(&time.year()));
+        let time = time.ok_or_else(|| format!("the record's timestamp {time_ms} is outside the years 0 to 9999"))?;
+        let value = |index| record.as_ref().zip(self.slots.get(index)).map_or(Ok(Cow::default()), |(record, slot)| text(record, slot));
+        self.template.render(time, value, &mut self.stem)?;
+        Ok(&self.stem)
+    }
+}
+
+/// A missing or null field is empty.
+fn text<'a>(record: &Picked<'a>, slot: &Slot) -> Result<Cow<'a, [u8]>, String> {
+    let value = record.bytes(slot).ok().filter(|_| !record.is_nested(slot));
+    value
+        .map(Option::unwrap_or_default)
+        .ok_or_else(|| format!("the field `{}` is not a valid string, a number or a boolean", slot.field.name()))
+}
+
+fn read_time(record: &Picked<'_>, slot: &Slot) -> Result<i64, String> {
+    let text = text(record, slot)?;
+    Times::Lenient.read(&text, Zone::default(), None).map_err(|_| {
+        let problem = match *text {
+            [] => "is missing, null or empty",
+            _ => "has no readable time: use a form such as 2026-03-01T12:00:00Z, or seconds since 1970",
+        };
+        format!("the time field `{}` {problem}", slot.field.name())
+    })
+}
