@@ -6,7 +6,7 @@ use weir_records::source::{EventTimes, SourceError};
 use weir_records::step::Passed;
 use weir_records::{BatchBuilder, Column, Input, Rejection};
 use weir_steps::window::{Adder, Groups};
-use weir_steps::{MissingFields, Steps, WindowStep};
+use weir_steps::{Steps, WindowStep};
 
 use crate::error::code;
 
@@ -59,9 +59,8 @@ pub(crate) async fn evaluate(steps: &Steps, input: &Input, records: &Column) -> 
     for closed in closed {
         rows.extend(traces(&closed, &after.apply(&closed).await?.0, &[]));
     }
-    let missing = MissingFields::default();
-    missing.add(&adder.missing_fields(), passed.values.count().into());
-    let warnings = missing.take("the window", 1).map(|(_, warning)| warning).chain(steps.take_warnings(1)).collect();
+    step.missing.add(&adder.missing_fields(), || passed.values.count().into());
+    let warnings = step.take_warnings(1).chain(steps.take_warnings(1)).collect();
     Ok(Evaluation { records: traces(records, &passed, &rejected), rows: Some(rows), format: after.output().clone(), warnings })
 }
 

@@ -1,6 +1,5 @@
 //! The `format` step.
 
-use std::fmt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -29,19 +28,12 @@ const MAX_OUTPUT_BYTES: usize = 1024 * 1024 * 1024;
 ///   Numbers keep their digits, and objects and lists become JSON text. No header is written.
 /// * **To lines:** an object whose only field is the text `message` becomes that text. Other JSON is
 ///   written on one line, and a CSV row stays as it is. A result with a line feed is rejected.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub struct Convert {
     name: String,
     to: Format,
     columns: Vec<String>,
     missing: Arc<MissingFields>,
-}
-
-/// Shows only the settings, which do not change while the step runs.
-impl fmt::Debug for Convert {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Convert").field("name", &self.name).field("to", &self.to).field("columns", &self.columns).finish()
-    }
 }
 
 #[async_trait]
@@ -55,7 +47,7 @@ impl Step for Convert {
     }
 
     fn take_warnings(&self, min_records: u64) -> Vec<String> {
-        self.missing.take(&self.name, min_records).map(|(_, warning)| warning).collect()
+        self.missing.take(&self.name, min_records).collect()
     }
 
     async fn open(&self, input: &Input) -> Result<Box<dyn StepInstance>, SourceError> {
@@ -140,8 +132,7 @@ impl StepInstance for Converter {
         }
         let values = values.finish();
         if let Conversion::ToCsv(Fields::Picked { missing, .. }) = &self.conversion {
-            let converted = values.values().flatten().count();
-            self.missing.add(&missing.iter().map(|(name, _)| name.clone()).collect(), converted as u64);
+            self.missing.add(&missing.iter().map(|(name, _)| name.clone()).collect(), || values.values().flatten().count() as u64);
         }
         Ok(Passed { values, ..passed })
     }

@@ -8,6 +8,7 @@ use weir_records::source::SourceError;
 use weir_records::step::Step;
 use weir_records::{Format, Input};
 
+use crate::MissingFields;
 use crate::chain::Chain;
 use crate::window::{Adder, Window};
 
@@ -39,6 +40,8 @@ pub struct WindowStep {
     pub abandon: Option<String>,
     /// For `weir close`: read nothing, close the open windows, and end.
     pub close_only: bool,
+    /// The fields that no record has had. Generations share them, so that a warning comes once.
+    pub missing: Arc<MissingFields>,
 }
 
 /// The formats of a pipeline's records.
@@ -80,6 +83,11 @@ impl Steps {
 }
 
 impl WindowStep {
+    /// See [`Step::take_warnings`].
+    pub fn take_warnings(&self, min_records: u64) -> impl Iterator<Item = String> {
+        self.missing.take("the window", min_records)
+    }
+
     /// Opens the steps after the window.
     pub async fn open_after(&self) -> Result<Chain, SourceError> {
         Chain::open(&self.after, &Input { format: Format::Json, columns: Vec::new() }, None).await

@@ -192,5 +192,6 @@ pub(crate) fn window(every: Duration) -> WindowStep {
         memory: u64::MAX,
         abandon: None,
         close_only: false,
+        missing: Default::default(),
     }
 }

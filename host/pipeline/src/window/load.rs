@@ -49,7 +49,7 @@ pub(super) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState) -> Re
     let closed = state.closed_ms.max(state.open_until_ms.filter(|_| abandons));
     setup.watermark.restore(seen, state.time_ms.max(closed), closed);
     let after = step.open_after().await.map_err(Stop::from_discovery)?;
-    Ok(Merger { setup, groups, state, abandons, after, missing_fields: Default::default() })
+    Ok(Merger { setup, groups, state, abandons, after })
 }
 
 async fn read(setup: &WindowSetup, state: &WindowState) -> Result<(NewestTimes, Groups), Stop> {

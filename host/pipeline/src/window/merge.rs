@@ -12,7 +12,7 @@ use weir_protocol::window::{StateChange, WindowState};
 use weir_records::Column;
 use weir_steps::output::Entry;
 use weir_steps::window::{Groups, format_time};
-use weir_steps::{Chain, MissingFields, RECORDS_BEFORE_WARNING};
+use weir_steps::{Chain, RECORDS_BEFORE_WARNING};
 
 use super::adding::Sums;
 use super::clean::NeededFiles;
@@ -51,7 +51,6 @@ pub(super) struct Merger {
     /// Whether the records of that state are given up.
     pub(super) abandons: bool,
     pub(super) after: Chain,
-    pub(super) missing_fields: MissingFields,
 }
 
 /// An epoch's result, with its files written.
@@ -100,8 +99,7 @@ impl Merger {
             // A lane may have read on between the cut and its barrier.
             sums.newest.iter().for_each(|(split, time)| cut.seen.add(split, *time));
             if let Some(fields) = &sums.missing_fields {
-                // Counting visits every group, and only a warning needs the number.
-                self.missing_fields.add(fields, if fields.is_empty() { 0 } else { sums.groups.records() });
+                self.setup.step.missing.add(fields, || sums.groups.records());
             }
             late += sums.late;
             late_entries.append(&mut sums.late_entries);
@@ -111,7 +109,7 @@ impl Merger {
         let closed = closed_ms.map(|until| compute(|| self.groups.close(&step.window, until))).unwrap_or_default();
         self.state.time_ms = cut.time.max(closed_ms);
         self.warn(late, cut.is_last, progress);
-        self.warn_of_missing_fields(closed.records > 0, progress);
+        progress.warn(self.setup.step.take_warnings(if closed.records > 0 { 1 } else { RECORDS_BEFORE_WARNING }));
         if !has_input && closed.records == 0 && !self.abandons {
             return Ok(Merged::default());
         }
@@ -192,11 +190,6 @@ impl Merger {
         if let Some((start, _)) = self.groups.windows().next().filter(|_| is_last) {
             tracing::warn!(%pipeline, "windows from {} on stay open, because they are in the future", format_time(start));
         }
-    }
-
-    fn warn_of_missing_fields(&self, has_rows: bool, progress: &Publisher) {
-        let missing = self.missing_fields.take("the window", if has_rows { 1 } else { RECORDS_BEFORE_WARNING });
-        progress.warn(missing.filter(|(field, _)| progress.is_news(&format!("missing field {field}"))).map(|(_, warning)| warning));
     }
 
     fn publish(&self, progress: &Publisher) {

@@ -87,3 +87,12 @@ async fn columns_must_fit_the_input() {
     assert_eq!(step(Csv, &[".a"]).open(&csv(&[])).await.unwrap().output(), &csv(&["a"]));
     assert_eq!(step(Csv, &[]).open(&csv(&["a"])).await.unwrap().output(), &csv(&["a"]));
 }
+
+#[test]
+fn records_are_counted_only_while_a_warning_is_possible() {
+    let (missing, prize) = (weir_steps::MissingFields::default(), ["prize".to_owned()].into());
+    missing.add(&prize, || 2);
+    assert_eq!(missing.take("format", 2).count(), 1);
+    missing.add(&prize, || panic!("counted after the warning"));
+    weir_steps::MissingFields::default().add(&[].into(), || panic!("counted, and nothing is missing"));
+}

@@ -20,7 +20,17 @@ fn limits(records: u32) -> BatchLimits {
 /// The source after a start, with a window behind the steps.
 async fn start(records: &[&'static str], before: &[Arc<dyn Step>], decided: Option<&Position>) -> Box<dyn Source> {
     let (window, wait) = (Arc::new(window::window(&[], &["count"])), Duration::ZERO);
-    let window = WindowStep { window, wait, silence: wait, late: None, after: Vec::new(), memory: 0, abandon: None, close_only: false };
+    let window = WindowStep {
+        window,
+        wait,
+        silence: wait,
+        late: None,
+        after: Vec::new(),
+        memory: 0,
+        abandon: None,
+        close_only: false,
+        missing: Default::default(),
+    };
     let steps = Steps { before: before.to_vec(), window: Some(window) };
     let decided = decided.map(|position| (split(), position.clone())).into_iter().collect();
     Stepped::around(Box::new(Log { records: records.to_vec(), next: 0 }), &steps, &steps.inputs(&JSON).await.unwrap(), &decided).0

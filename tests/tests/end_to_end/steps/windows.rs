@@ -169,3 +169,14 @@ async fn a_misspelt_field_is_named_before_a_long_window_closes() {
     stop(host).await;
     assert_eq!(pipeline.lines("out"), [""; 0]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_format_behind_a_window_names_a_column_that_no_row_has() {
+    let pipeline = Pipeline::new(JSON, &format!("{COUNT}\n  - format: {{ to: csv, columns: [orders, total] }}"));
+    pipeline.append("a", orders_at(&["12:00:10", "12:00:20", "12:01:10"]));
+    for command in [&["check", "--connect"][..], &["run"]] {
+        let log =
+            pipeline.ends(command, 0, &["step 2 (format) reads the field `total`, but no record has it so far (2 read)"]).await.stderr;
+        assert_eq!(log.matches("reads the field").count(), 1, "{log}");
+    }
+}

@@ -42,6 +42,7 @@ impl StepsReader<'_> {
             memory: memory?.0,
             abandon,
             close_only: false,
+            missing: Arc::default(),
         })
     }
 
