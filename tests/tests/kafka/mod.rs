@@ -4,6 +4,7 @@ mod access;
 mod answers;
 mod examples;
 mod joining;
+mod fields;
 mod losses;
 mod oauth;
 mod production;

@@ -1,0 +1,51 @@
+//! The released differences in how a window, the file sink and the Kafka sink read the same records.
+
+use weir_tests::kafka::{Kafka, Pipe};
+use weir_tests::{letters, pipeline};
+
+const RECORDS: &str = r#"{"a":{"b":2},"t":"2026-03-01 12:00:00"}
+{"a.b":1,"t":"2026-03-01 12:00:00"}
+{"a.b":3,"t":"2026/03/01"}
+{"a.b":4,"t":1772366400}
+"#;
+
+/// Returns the reasons of the dead letters, in the order of the records.
+async fn run(pipe: &Pipe<'_>, sink: &str, keys: &str) -> Vec<String> {
+    let dead = pipe.project.folder("dead");
+    pipe.project.write("in.json", RECORDS);
+    let keys = format!("dead_letter: {{ {} }}\n  {keys}", pipeline::letters_into_files());
+    pipe.config_of("file: { path: in.json, format: json }", sink, &keys);
+    pipe.run_as_configured(0).await;
+    let mut letters = letters::in_folder(&dead);
+    letters.sort_by_key(letters::Letter::record);
+    letters.iter().map(|letter| letter.reason().to_owned()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_window_reads_paths_and_strict_times() {
+    let pipe = Pipe::new(Kafka::shared());
+    let reasons = run(&pipe, &pipe.sink(""), "time: t\n  steps: [window: { every: 1d, by: [a.b], wait: 1h, late: drop }]").await;
+    assert!(matches!(&reasons[..], [date, number] if date.contains("2026/03/01") && number.contains("needs a unit")), "{reasons:?}");
+    let rows = pipe.kafka.values(&pipe.output);
+    assert_eq!(rows.iter().filter_map(|row| row.rsplit(',').next()).collect::<Vec<_>>(), [r#""a.b":2}"#, r#""a.b":null}"#]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_file_sink_reads_keys_or_paths_and_lenient_times() {
+    let pipe = Pipe::new(Kafka::shared());
+    let out = pipe.project.folder("out");
+    let sink = "plugin: file, config: { directory: /out, prefix: '%F/{a.b}/o', time_field: t }, grant: { folders: { /out: ./out } }";
+    assert_eq!(run(&pipe, sink, "").await, [""; 0]);
+    for (value, record) in ["2", "1", "3", "4"].into_iter().zip(RECORDS.lines()) {
+        let file = out.join("2026-03-01").join(value).read_dir().unwrap().next().unwrap().unwrap();
+        assert_eq!(std::fs::read_to_string(file.path()).unwrap().trim_end(), record);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_kafka_sink_reads_keys() {
+    let pipe = Pipe::new(Kafka::shared());
+    let reasons = run(&pipe, &pipe.sink("key_field: a.b"), "").await;
+    assert!(matches!(&reasons[..], [nested] if nested.contains("no field a.b")), "{reasons:?}");
+    assert_eq!(pipe.kafka.read(&pipe.output).into_iter().filter_map(|record| record.key).collect::<Vec<_>>(), ["1", "3", "4"]);
+}
