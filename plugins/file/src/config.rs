@@ -7,7 +7,8 @@ use serde::Deserialize;
 use weir_sdk::Format;
 use weir_sdk::config::Duration;
 use weir_sdk::files::lines::{self, Separator};
-use weir_sdk::files::{Compression, Template};
+use weir_sdk::files::{Compression, Router, Template};
+use weir_sdk::formats::time::Unit;
 
 use crate::error::Error;
 use crate::name::{Extension, Prefix};
@@ -25,6 +26,8 @@ pub struct Config {
     pub prefix: Naming,
     /// The field that gives the date in a template.
     pub time_field: Option<String>,
+    /// The unit of numbers in that field.
+    pub time_unit: Option<Unit>,
     /// Applies to whole files, including the header.
     pub compression: Compression,
     /// How long committed records stay hidden, so that several epochs share a file.
@@ -104,6 +107,10 @@ pub struct Raw {
     /// timestamps.
     #[schemars(extend("examples" = ["created_at"]))]
     time_field: Option<String>,
+    /// The unit of a number in `time_field`, counted from 1970. By default, the number's size tells
+    /// its unit, and a number that is no plausible time is rejected.
+    #[schemars(extend("enum" = ["s", "ms", "us", "ns"]))]
+    time_unit: Option<String>,
     /// How to compress the files.
     #[serde(default)]
     compression: Compression,
@@ -139,10 +146,14 @@ impl Config {
         if raw.time_field.is_some() && !prefix.has_date() {
             return Err(Error::Config("time_field needs a date in prefix, for example dt=%Y-%m-%d/orders".to_owned()));
         }
+        if raw.time_unit.is_some() && raw.time_field.is_none() {
+            return Err(Error::Config("time_unit needs time_field".to_owned()));
+        }
         Ok(Self {
             directory: checked("directory", &raw.directory, Directory::parse(&raw.directory))?,
             prefix,
             time_field: raw.time_field,
+            time_unit: raw.time_unit.map(|text| checked("time_unit", &text, text.parse().ok())).transpose()?,
             compression: raw.compression,
             roll_interval_ms: raw.roll_interval.as_ref().map(interval_ms).transpose()?,
             extension: extension.transpose()?,
@@ -160,6 +171,10 @@ impl Config {
     /// Whether the date in the names comes from the records' timestamps.
     pub fn wants_timestamps(&self) -> bool {
         self.prefix.has_date() && self.time_field.is_none()
+    }
+
+    pub(crate) fn router(&self, template: &Template, format: Format, columns: &[String]) -> Result<Router, Error> {
+        Ok(Router::new(template, self.time_field.as_deref(), format, columns)?.with_unit(self.time_unit))
     }
 
     pub(crate) fn extension_for(&self, format: Format) -> Extension {
@@ -263,6 +278,7 @@ mod tests {
             with("roll_bytes", json!(-1)),
             with("roll_bytes", json!("1MiB")),
             with("compression", json!("lz4")),
+            with("time_unit", json!("days")),
             with("roll_interval", json!(10)),
             with("header", json!("yes")),
             with("separator", json!("tab")),

@@ -2,7 +2,7 @@
 
 use std::time::SystemTime;
 
-use weir_sdk::files::{Compression, Router, lines};
+use weir_sdk::files::{Compression, lines};
 use weir_sdk::{Batch, Format, Prepared, Rejection, Role, Timer, Transaction, Verdict};
 
 use crate::config::{Config, Naming};
@@ -66,7 +66,7 @@ impl<F: Folder> Sink<F> {
         // An empty source has no CSV header yet. `begin` checks the fields then.
         let knows_input = role != Role::Committer && (format != Format::Csv || !columns.is_empty());
         if knows_input && let Naming::Template(template) = &config.prefix {
-            Router::new(template, config.time_field.as_deref(), format, columns)?;
+            config.router(template, format, columns)?;
         }
         let roller = Roller::new(&instance, config.roll_interval_ms);
         let sink = Self { config, format, columns: columns.to_vec(), role, folder, instance, roller, may_have_history: true };

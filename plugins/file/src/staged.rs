@@ -63,7 +63,7 @@ impl<F: Folder> Staged<F> {
     ) -> Result<Self, Error> {
         let stems = match &config.prefix {
             Naming::Fixed(prefix) => Stems::Fixed(prefix.clone()),
-            Naming::Template(template) => Stems::Routed(Box::new(Router::new(template, config.time_field.as_deref(), format, columns)?)),
+            Naming::Template(template) => Stems::Routed(Box::new(config.router(template, format, columns)?)),
         };
         let compression = config.compression;
         let layout = Layout {

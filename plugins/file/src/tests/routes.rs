@@ -62,6 +62,22 @@ fn common_spellings_of_a_time_give_the_same_moment_in_utc() {
 }
 
 #[test]
+fn a_number_that_is_no_plausible_time_needs_a_unit() {
+    let stem = |unit: Option<&str>, number: &str| {
+        let config = Config::parse(&config(json!({ "prefix": "%F", "time_field": "t", "time_unit": unit }))).unwrap();
+        let mut router = config.router(&Template::parse("%F").unwrap(), Format::Csv, &["t".to_owned()]).unwrap();
+        router.stem(number.as_bytes(), 0).map(str::to_owned)
+    };
+    for number in ["45356", "45356.5", "0", "-1", "2024030", "63072000000"] {
+        assert!(stem(None, number).expect_err(number).contains("set `time_unit`"), "{number}");
+    }
+    assert_eq!(stem(Some("s"), "0").unwrap(), "1970-01-01");
+    assert_eq!(stem(Some("ms"), "63072000000").unwrap(), "1972-01-01");
+    assert_eq!(stem(Some("ms"), "2026-03-01").unwrap(), "2026-03-01");
+    assert!(stem(Some("s"), "1772366400000").unwrap_err().contains("Check `time_unit`"));
+}
+
+#[test]
 fn values_stay_text() {
     for (json, expected) in [
         (r#""DE""#, "k=DE/DE"),
@@ -108,9 +124,13 @@ fn csv_fields_are_found_by_the_header() {
 #[test]
 fn a_config_that_cannot_work_is_refused_with_its_key() {
     let prefixes = ["../%Y", "/%Y", "%Y/", "%Y//a", "%Y/.a", "%Q", "a%", "{a", "{}", "{{a}}", "%Y a"].map(|text| ("prefix", text));
-    for (key, value) in
-        prefixes.into_iter().chain([("time_field", "t"), ("roll_interval", "0s"), ("roll_interval", "25h"), ("roll_interval", "10")])
-    {
+    for (key, value) in prefixes.into_iter().chain([
+        ("time_field", "t"),
+        ("time_unit", "s"),
+        ("roll_interval", "0s"),
+        ("roll_interval", "25h"),
+        ("roll_interval", "10"),
+    ]) {
         assert!(Config::parse(&config(json!({ key: value }))).unwrap_err().to_string().contains(key), "{value}");
     }
 }

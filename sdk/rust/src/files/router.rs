@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use chrono::{DateTime, Datelike};
-use weir_formats::time::{Times, Zone};
+use weir_formats::time::{Problem, Times, Unit, Zone};
 use weir_formats::{Field, Picked, Picker, Rows, Slot};
 
 use super::Template;
@@ -18,6 +18,7 @@ pub struct Router {
     /// The template's fields, in its order.
     slots: Vec<Slot>,
     time: Option<Slot>,
+    unit: Option<Unit>,
     /// Reused for every record.
     stem: String,
 }
@@ -34,14 +35,19 @@ impl Router {
         let mut want = |name| Some(picker.as_mut()?.want(&Field::key_or_path(name)).map_err(refused));
         let slots = template.fields().filter_map(&mut want).collect::<Result<_, _>>()?;
         let time = time_field.and_then(want).transpose()?;
-        Ok(Self { template: template.clone(), picker, slots, time, stem: String::new() })
+        Ok(Self { template: template.clone(), picker, slots, time, unit: None, stem: String::new() })
+    }
+
+    /// Sets the unit of numbers in the time field. Without one, a number must be a plausible time.
+    pub fn with_unit(self, unit: Option<Unit>) -> Self {
+        Self { unit, ..self }
     }
 
     /// Returns the record's stem, or the reason to reject the record. `time_ms` gives the date if
     /// there is no time field.
     pub fn stem(&mut self, record: &[u8], time_ms: i64) -> Result<&str, String> {
         let record = self.picker.as_mut().map(|picker| picker.pick(record)).transpose()?;
-        let time_ms = record.as_ref().zip(self.time.as_ref()).map_or(Ok(time_ms), |(record, slot)| read_time(record, slot))?;
+        let time_ms = record.as_ref().zip(self.time.as_ref()).map_or(Ok(time_ms), |(record, slot)| read_time(record, slot, self.unit))?;
         let time = DateTime::from_timestamp_millis(time_ms).filter(|time| (0..=9999).contains(&time.year()));
         let time = time.ok_or_else(|| format!("the record's timestamp {time_ms} is outside the years 0 to 9999"))?;
         let value = |index| record.as_ref().zip(self.slots.get(index)).map_or(Ok(Cow::default()), |(record, slot)| text(record, slot));
@@ -58,12 +64,17 @@ fn text<'a>(record: &Picked<'a>, slot: &Slot) -> Result<Cow<'a, [u8]>, String> {
         .ok_or_else(|| format!("the field `{}` is not a valid string, a number or a boolean", slot.field.name()))
 }
 
-fn read_time(record: &Picked<'_>, slot: &Slot) -> Result<i64, String> {
+fn read_time(record: &Picked<'_>, slot: &Slot, unit: Option<Unit>) -> Result<i64, String> {
     let text = text(record, slot)?;
-    Times::Lenient.read(&text, Zone::default(), None).map_err(|_| {
-        let problem = match *text {
-            [] => "is missing, null or empty",
-            _ => "has no readable time: use a form such as 2026-03-01T12:00:00Z, or seconds since 1970",
+    Times::Lenient.read(&text, Zone::default(), unit).map_err(|problem| {
+        let problem = match problem {
+            _ if text.is_empty() => "is missing, null or empty",
+            Problem::Unreadable | Problem::Year => "has no readable time: use a form such as 2026-03-01T12:00:00Z, or seconds since 1970",
+            Problem::NeedsUnit => {
+                "is a number, and no plausible time. If it counts from 1970, set `time_unit`. If it is a spreadsheet's day number, \
+                 export the column as a date such as 2026-03-01"
+            }
+            Problem::YearInUnit => "is outside the years 1 to 9999. Check `time_unit`",
         };
         format!("the time field `{}` {problem}", slot.field.name())
     })
