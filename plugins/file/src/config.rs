@@ -99,7 +99,7 @@ pub struct Raw {
     #[serde(default = "yes")]
     header: bool,
     /// For records that arrive without line feeds. `line-feed` adds one to each record, and rejects
-    /// a record that contains one (except in CSV). `none` writes the records back to back.
+    /// a record that contains one (except in CSV and in valid JSON). `none` writes the records back to back.
     #[serde(default)]
     separator: Separator,
     /// The field that gives the date in `prefix`. A record without a readable time in it is

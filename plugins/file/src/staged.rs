@@ -26,7 +26,7 @@ use weir_sdk::{Batch, Format, Rejection};
 
 /// The most files of a transaction.
 pub const FILES: u32 = 50_000;
-/// A buffer of this size is written after the batch.
+/// A buffer of about this size is written.
 const CHUNK_BYTES: u64 = 1 << 20;
 /// If the buffers together hold more after a batch, the larger ones are written.
 const BUFFERS_BYTES: usize = 16 << 20;
@@ -37,6 +37,8 @@ pub(crate) struct Staged<F: Folder> {
     stems: Stems,
     layout: Layout,
     buffers: BTreeMap<String, Vec<u8>>,
+    /// The bytes taken since the last look at all buffers.
+    unseen_bytes: usize,
     output: Output<F>,
     records: u64,
 }
@@ -81,7 +83,7 @@ impl<F: Folder> Staged<F> {
             Some(interval_ms) => Output::Segment { writer: segment::Writer::create(folder, &stage, &layout)?, interval_ms },
             None => Output::Files(Files::new(manifest::of_stage(&stage))),
         };
-        Ok(Self { label, folder_id, stems, layout, buffers: BTreeMap::new(), output, records: 0 })
+        Ok(Self { label, folder_id, stems, layout, buffers: BTreeMap::new(), unseen_bytes: 0, output, records: 0 })
     }
 
     /// Takes a batch. `now_ms` is the time of records that have none.
@@ -117,7 +119,14 @@ impl<F: Folder> Staged<F> {
             })?,
         };
         self.records += u64::from(batch.count).saturating_sub(rejections.len() as u64);
-        self.flush(folder, self.layout.roll_bytes.unwrap_or(CHUNK_BYTES).min(CHUNK_BYTES) as usize)?;
+        let chunk_bytes = self.layout.roll_bytes.unwrap_or(CHUNK_BYTES).min(CHUNK_BYTES) as usize;
+        // A topic with gaps gives one record a batch, and there may be thousands of buffers.
+        self.unseen_bytes += batch.bytes.len() + batch.count as usize;
+        if self.unseen_bytes < chunk_bytes / 16 {
+            return Ok(rejections);
+        }
+        self.unseen_bytes = 0;
+        self.flush(folder, chunk_bytes)?;
         if self.buffers.values().map(Vec::len).sum::<usize>() > BUFFERS_BYTES {
             // The buffers that remain hold less than half of the limit.
             self.flush(folder, BUFFERS_BYTES / 2 / self.buffers.len())?;

@@ -13,7 +13,7 @@ const RECORDS: &str = r#"{"a":{"b":2},"t":"2026-03-01 12:00:00"}
 async fn run(pipe: &Pipe<'_>, sink: &str, keys: &str) -> Vec<String> {
     let dead = pipe.project.folder("dead");
     pipe.project.write("in.json", RECORDS);
-    let keys = format!("dead_letter: {{ {} }}\n  {keys}", pipeline::letters_into_files());
+    let keys = format!("dead_letter: {{ {} }}, {keys}", pipeline::letters_into_files());
     pipe.config_of("file: { path: in.json, format: json }", sink, &keys);
     pipe.run_as_configured(0).await;
     let mut letters = letters::in_folder(&dead);
@@ -24,7 +24,7 @@ async fn run(pipe: &Pipe<'_>, sink: &str, keys: &str) -> Vec<String> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_window_reads_paths_and_strict_times() {
     let pipe = Pipe::new(Kafka::shared());
-    let reasons = run(&pipe, &pipe.sink(""), "time: t\n  steps: [window: { every: 1d, by: [a.b], wait: 1h, late: drop }]").await;
+    let reasons = run(&pipe, &pipe.sink(""), "time: t, steps: [window: { every: 1d, by: [a.b], wait: 1h, late: drop }]").await;
     assert!(matches!(&reasons[..], [date, number] if date.contains("2026/03/01") && number.contains("needs a unit")), "{reasons:?}");
     let rows = pipe.kafka.values(&pipe.output);
     assert_eq!(rows.iter().filter_map(|row| row.rsplit(',').next()).collect::<Vec<_>>(), [r#""a.b":2}"#, r#""a.b":null}"#]);

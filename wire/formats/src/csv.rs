@@ -49,11 +49,17 @@ fn first_length(row: &[u8]) -> Result<usize, &'static str> {
     if row.first() != Some(&b'"') {
         return Ok(row.iter().position(|byte| *byte == b',').unwrap_or(row.len()));
     }
-    let mut rest = row;
+    let rest = skip_quoted(row)?;
+    if matches!(rest, [] | [b',', ..]) { Ok(row.len() - rest.len()) } else { Err(AFTER_QUOTE) }
+}
+
+/// Skips the quoted text that a field begins with, if any.
+#[inline(always)]
+fn skip_quoted(mut rest: &[u8]) -> Result<&[u8], &'static str> {
     while let [b'"', inside @ ..] = rest {
         rest = inside.iter().position(|byte| *byte == b'"').and_then(|quote| inside.get(quote + 1..)).ok_or(OPEN_QUOTE)?;
     }
-    if matches!(rest, [] | [b',', ..]) { Ok(row.len() - rest.len()) } else { Err(AFTER_QUOTE) }
+    Ok(rest)
 }
 
 /// Decodes a field that [`split`] found.
@@ -82,6 +88,22 @@ pub fn value(written: &[u8]) -> Option<Value<'_>> {
         Some(Cow::Borrowed(text)) => Value::Text(str::from_utf8(text).ok()?.into()),
         Some(Cow::Owned(text)) => Value::Text(String::from_utf8(text).ok()?.into()),
     })
+}
+
+/// Checks the quotes of a record that may hold several rows. In a file, a misplaced quote would join
+/// the record with those that follow it.
+#[inline]
+pub fn check_quotes(record: &[u8]) -> Result<(), &'static str> {
+    let mut rest = if record.contains(&b'"') { record } else { &[] };
+    while !rest.is_empty() {
+        rest = match skip_quoted(rest)? {
+            [b',' | b'\n', next @ ..] | [b'\r', b'\n', next @ ..] => next,
+            [] | [b'\r'] => break,
+            after if after.len() < rest.len() => return Err(AFTER_QUOTE),
+            plain => plain.splitn(2, |byte| matches!(byte, b',' | b'\n')).nth(1).unwrap_or_default(),
+        };
+    }
+    Ok(())
 }
 
 /// Sets the span of each field that has a column.

@@ -95,6 +95,18 @@ fn quotes_are_removed_and_tell_text_from_null() {
 }
 
 #[test]
+fn quotes_are_checked_in_every_row_of_a_record() {
+    for (record, expected) in [
+        ("5\" nail,\"a,\n\"\"\"\r\n\"b\",,\"\"\r", Ok(())),
+        ("1,2\n\"3", Err(csv::OPEN_QUOTE)),
+        ("1,\"Weird\" Al", Err(csv::AFTER_QUOTE)),
+        ("1,\"Blue\n2,\"Green\n", Err(csv::AFTER_QUOTE)),
+    ] {
+        assert_eq!(csv::check_quotes(record.as_bytes()), expected, "{record}");
+    }
+}
+
+#[test]
 fn members_and_items_come_in_order_and_as_written() {
     let members = json::members(br#" { "b" : 1.0 , "\"\u00e4":{"c": [1]},"":"x","b":null}"#).unwrap();
     assert_eq!(
@@ -166,6 +178,7 @@ fn parts_keep_what_was_written() {
         ("2026-03-01 13:00:00.5 +0100 CET", "2026-03-01T13:00:00.5+01:00"),
         ("2026-03-01T12:00:00.123456789000-03:30", "2026-03-01T12:00:00.123456789-03:30"),
         ("2026-03-01T12:00:00.0000000001", "2026-03-01T12:00:00 cut"),
+        ("2026-03-31T03:17:37.260514+00:00", "2026-03-31T03:17:37.260514+00:00"),
         ("2026.3.1  9:05:10,25", "2026-03-01T09:05:10.25"),
         ("20260301T120000Z", "2026-03-01T12:00:00+00:00"),
         ("20260301120000", "2026-03-01T12:00:00"),
@@ -181,6 +194,7 @@ fn parts_keep_what_was_written() {
     for (text, unit, expected) in [
         ("1772366400123456789", None, "2026-03-01T12:00:00.123456789+00:00"),
         ("1772366400.0000000001", None, "2026-03-01T12:00:00+00:00 cut"),
+        ("-6795364578871000", None, "1754-08-30T22:43:41.129+00:00"),
         ("-1", Some(Unit::Microseconds), "1969-12-31T23:59:59.999999+00:00"),
         ("1.5", Some(Unit::Nanoseconds), "1970-01-01T00:00:00.000000001+00:00 cut"),
     ] {

@@ -1,13 +1,13 @@
 //! Transactions with templates, compression or `roll_interval`, up to their commit.
 
 use serde_json::json;
+use weir_sdk::files::Compression;
 use weir_sdk::{ErrorKind, Verdict};
 
 use super::crashes::crash_everywhere;
 use super::memory::{Memory, Plan};
 use super::rig::*;
 use super::*;
-use weir_sdk::files::Compression;
 
 const RECORDS: [&str; 3] = [r#"{"k":1}"#, r#"{"k":2}"#, r#"{"k":1,"n":2}"#];
 
@@ -161,6 +161,22 @@ fn files_deleted_after_a_commit_failed_to_make_their_folders_are_never_a_success
         }
         crate::folder::steps::remove_with_files(&folder, ".l.stage").unwrap();
         assert_eq!(committer(&config, &folder).commit("l", &handle).unwrap(), Verdict::Unknown, "step {step}");
+    }
+}
+
+#[test]
+fn many_tiny_batches_take_no_more_steps_than_one() {
+    for keys in [json!({}), json!({ "compression": "gzip" }), json!({ "prefix": "{k}/o" }), json!({ "roll_interval": "1m" })] {
+        let (config, records) = (config(keys), [r#"{"k":1}"#, r#"{"k":2}"#].repeat(10_000));
+        let (whole, tiny) = (Memory::new(), Memory::new());
+        stage(&config, &whole, "a", &records).unwrap();
+        let mut writer = open(&config, Role::Writer, tiny.clone());
+        writer.begin("a").unwrap();
+        for record in &records {
+            assert_eq!(writer.invoke("a", Batch { framing: Framing::Bare, ends: &[7], ..lines(record) }).unwrap(), []);
+        }
+        assert_eq!(writer.precommit("a").unwrap().records, Some(20_000));
+        assert_eq!(tiny.steps(), whole.steps(), "{config}");
     }
 }
 

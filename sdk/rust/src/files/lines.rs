@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use weir_formats::{Value, csv};
+use weir_formats::{Value, csv, json};
 
 use crate::error::{bad_data, broken};
 use crate::{Batch, Error, Format, Framing, Rejection};
@@ -10,14 +10,14 @@ use crate::{Batch, Error, Format, Framing, Rejection};
 /// The reason for a null value.
 pub const NULL_VALUE: &str = "a file cannot hold a null value";
 /// The reason for a record that would become two.
-pub const LINE_FEED_INSIDE: &str =
-    "the record has a line feed inside, so it would be read as two; with `separator: none` it is written as it is";
+pub const LINE_FEED_INSIDE: &str = "the record has a line feed inside, so it would be read as two. Only valid JSON, with `format: json` \
+     at the source, becomes one line. `separator: none` writes records as they are, with nothing between them";
 
 /// The ending for a record that arrives without a line feed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Separator {
-    /// One line feed; a record that has one inside is rejected.
+    /// One line feed; a record that has one inside is rejected, unless it is CSV or valid JSON.
     #[default]
     LineFeed,
     /// Nothing: the records' bytes back to back.
@@ -69,18 +69,25 @@ pub fn each_record<E: From<Error>>(
     let ending: &[u8] = if batch.framing == Framing::LineFeed || separator == Separator::None { b"" } else { b"\n" };
     let mut rejections = Vec::new();
     let mut absent = batch.absent.iter().copied().peekable();
-    let mut start = 0;
+    let (mut start, mut line) = (0, Vec::new());
+    let checks_quotes = format == Format::Csv && (batch.framing == Framing::LineFeed || !ending.is_empty());
     for (index, end) in (0..batch.count).zip(batch.ends.iter().map(|&end| end as usize)) {
         let record = batch.bytes.get(start..end).ok_or_else(|| broken("the ends of a batch do not rise"))?;
         start = end;
-        if absent.next_if_eq(&index).is_some() {
-            rejections.push(Rejection { index, reason: NULL_VALUE.into() });
-        } else if !ending.is_empty() && format != Format::Csv && record.contains(&b'\n') {
+        let reason = if absent.next_if_eq(&index).is_some() {
+            Some(NULL_VALUE.into())
+        } else if checks_quotes && let Err(reason) = csv::check_quotes(record) {
+            Some(reason.into())
+        } else if ending.is_empty() || format == Format::Csv || !record.contains(&b'\n') {
             // A CSV row may have line feeds, inside quotes.
-            rejections.push(Rejection { index, reason: LINE_FEED_INSIDE.into() });
-        } else if let Some(reason) = take(index, record, ending)? {
-            rejections.push(Rejection { index, reason });
-        }
+            take(index, record, ending)?
+        } else if format == Format::Json && json::write_line(record, &mut line).is_ok() {
+            take(index, &line, ending)?
+        } else {
+            Some(LINE_FEED_INSIDE.into())
+        };
+        line.clear();
+        rejections.extend(reason.map(|reason| Rejection { index, reason }));
     }
     match absent.next() {
         None => Ok(rejections),
@@ -166,6 +173,21 @@ mod tests {
             assert_eq!(text(batch, format, Separator::None).unwrap(), ("a\nbc".to_owned(), Vec::new()));
         }
         assert_eq!(text(batch, Format::Csv, Separator::LineFeed).unwrap(), ("a\nb\nc\n".to_owned(), Vec::new()));
+    }
+
+    #[test]
+    fn valid_json_with_line_feeds_becomes_one_line() {
+        let batch = bare("[1]\n{\n \"a b\": 1.0\n}[ 3 ]{}\n{}", &[4, 19, 24, 29], &[]);
+        let rejections = vec![Rejection { index: 3, reason: LINE_FEED_INSIDE.into() }];
+        assert_eq!(text(batch, Format::Json, Separator::LineFeed).unwrap(), ("[1]\n{\"a b\":1.0}\n[ 3 ]\n".to_owned(), rejections));
+    }
+
+    #[test]
+    fn a_misplaced_quote_does_not_swallow_the_next_rows() {
+        let batch = bare("1,\"a2,\"b\"3,\"c\"d", &[4, 9, 15], &[]);
+        let rejections = [(0, csv::OPEN_QUOTE), (2, csv::AFTER_QUOTE)].map(|(index, reason)| Rejection { index, reason: reason.into() });
+        assert_eq!(text(batch, Format::Csv, Separator::LineFeed).unwrap(), ("2,\"b\"\n".to_owned(), rejections.into()));
+        assert_eq!(text(batch, Format::Csv, Separator::None).unwrap().1, []);
     }
 
     #[test]
