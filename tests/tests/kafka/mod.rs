@@ -3,8 +3,8 @@
 mod access;
 mod answers;
 mod examples;
-mod joining;
 mod fields;
+mod joining;
 mod losses;
 mod oauth;
 mod production;
