@@ -247,7 +247,7 @@ impl Survey {
             self.watched.keys().chain(self.memory.ends.keys()).filter_map(|split| Some((split.clone(), self.last_known_end(split)?)));
         let is_ahead = |place: &Place, end: i64| place.offset < end && !self.marks.is_gone(place.partition.id);
         let ends = ends.filter(|(split, end)| self.places.get(split).is_none_or(|place| is_ahead(place, *end))).collect();
-        json(&Memory { ends, handover: self.memory.handover.clone() }).0
+        json(&Memory { ends, handover: self.memory.handover.clone() }).0.to_vec()
     }
 }
 
