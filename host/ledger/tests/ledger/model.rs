@@ -1,8 +1,6 @@
 //! Random histories of two hosts. Each database must give the same answers as the memory ledger,
 //! which is the model.
 
-#[path = "../../../tests/src/postgres.rs"]
-#[allow(dead_code, unreachable_pub, reason = "other tests use more of it")]
 use std::sync::Arc;
 
 use proptest::prelude::*;

@@ -2,10 +2,6 @@
 //! "unavailable", and a retry finds out the outcome. The result must match a memory ledger that ran
 //! the same calls without an outage.
 
-#[path = "../../../tests/src/postgres.rs"]
-#[allow(dead_code, unreachable_pub, reason = "other tests use more of it")]
-#[path = "support/proxy.rs"]
-#[allow(dead_code, unreachable_pub, reason = "other tests use more of it")]
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

@@ -1,10 +1,6 @@
 //! Tests specific to PostgreSQL: refusals and their messages, session settings, and creating and
 //! replacing a ledger.
 
-#[path = "../../../tests/src/postgres.rs"]
-#[allow(dead_code, unreachable_pub, reason = "other tests use more of it")]
-#[path = "support/proxy.rs"]
-#[allow(dead_code, unreachable_pub, reason = "other tests use more of it")]
 use std::sync::Arc;
 
 use sqlx::postgres::{PgConnectOptions, PgConnection};

@@ -1,7 +1,5 @@
 //! The guarantees of a ledger, tested against every implementation.
 
-#[path = "../../../tests/src/postgres.rs"]
-#[allow(dead_code, unreachable_pub, reason = "other tests use more of it")]
 use std::sync::Arc;
 
 use tempfile::TempDir;
