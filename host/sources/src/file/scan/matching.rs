@@ -76,6 +76,7 @@ pub(super) struct Scan<'a> {
     pub(super) scanner: &'a Scanner,
     pub(super) now: Instant,
     pub(super) is_first: bool,
+    /// In the order of their ids. New files are appended after the matching.
     pub(super) known: Vec<KnownFile>,
     pub(super) found: Vec<FoundFile>,
     pub(super) listed: Listed,
@@ -98,7 +99,7 @@ impl<'a> Scan<'a> {
             let mut files: BTreeMap<&FileId, Vec<Part>> = BTreeMap::new();
             for (split, state) in &history.files {
                 let part = Part { split: split.clone(), name: state.name.clone(), place: state.place.clone() };
-                files.entry(&state.name.file).or_default().push(part);
+                files.entry(&state.name.file).or_insert_with(|| Vec::with_capacity(1)).push(part);
             }
             let group = |(id, mut parts): (&FileId, Vec<Part>)| {
                 parts.sort_by_key(|part| part.name.range);
@@ -123,23 +124,22 @@ impl<'a> Scan<'a> {
 
     /// Matches found files to known files. `before` holds the results of the previous scan.
     pub(super) fn match_all(&mut self, before: &Stamps) -> Result<(), SourceError> {
-        let numbers: BTreeMap<FileId, usize> = self.known.iter().enumerate().map(|(number, group)| (group.id.clone(), number)).collect();
-        self.match_unchanged(before, &numbers, 0);
+        self.match_unchanged(before, 0);
         let inodes = self.by_inode();
         self.match_own(&inodes, 0)?;
         let named = self.found.len();
         self.search_beside();
-        self.match_unchanged(before, &numbers, named);
+        self.match_unchanged(before, named);
         self.match_own(&inodes, named)?;
         self.match_others()
     }
 
     /// A file that is unchanged since the previous scan keeps its match.
-    fn match_unchanged(&mut self, before: &Stamps, numbers: &BTreeMap<FileId, usize>, from: usize) {
+    fn match_unchanged(&mut self, before: &Stamps, from: usize) {
         for (at, found) in self.found.iter_mut().enumerate().skip(from) {
             let Some((_, id, rank)) = before.get(&found.path).filter(|(stamp, ..)| *stamp == found.stamp) else { continue };
-            let Some((number, group)) = numbers.get(id).and_then(|number| Some((*number, self.known.get_mut(*number)?))) else { continue };
-            if group.matched.is_none() {
+            let Ok(number) = self.known.binary_search_by(|group| group.id.cmp(id)) else { continue };
+            if let Some(group) = self.known.get_mut(number).filter(|group| group.matched.is_none()) {
                 group.matched = Some((at, *rank));
                 found.owner = Some(number);
             }
@@ -211,7 +211,7 @@ impl<'a> Scan<'a> {
         if self.known.iter().all(|group| group.matched.is_some()) {
             return Ok(());
         }
-        let index = Index::of(&self.known);
+        let index = Index::of(&self.known, &self.found);
         let mut pairs = Vec::new();
         for at in 0..self.found.len() {
             let is_open = |found: &&mut FoundFile| found.owner.is_none() && found.stamp.size > 0 && !found.waits;
@@ -435,12 +435,14 @@ struct Index {
 }
 
 impl Index {
-    fn of(known: &[KnownFile]) -> Self {
-        let mut index = Self::default();
+    fn of(known: &[KnownFile], found: &[FoundFile]) -> Self {
+        // Most known files can be long gone, so only the names that are there get an entry.
+        let names = found.iter().filter(|found| found.owner.is_none()).filter_map(|found| found.path.file_name());
+        let mut index = Self { names: names.map(|name| (name.to_owned(), Vec::new())).collect(), ..Self::default() };
         for (number, group) in known.iter().enumerate().filter(|(_, group)| group.matched.is_none()) {
             let Some(place) = group.last().map(|part| &part.place) else { continue };
-            if let Some(name) = place.path().file_name() {
-                index.names.entry(name.to_owned()).or_default().push(number);
+            if let Some(namesakes) = place.path().file_name().and_then(|name| index.names.get_mut(name)) {
+                namesakes.push(number);
             }
             if let Some(changed) = place.changed {
                 index.seconds.entry(changed / 1_000_000_000).or_default().push(number);
