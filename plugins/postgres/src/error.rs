@@ -4,6 +4,7 @@ use fallible_iterator::FallibleIterator;
 use postgres_protocol::message::backend::ErrorFields;
 use weir_sdk::{Error, ErrorKind};
 
+const BAD_SPELLING: &str = "22P02";
 pub(crate) const UNIQUE_VIOLATION: &str = "23505";
 pub(crate) const NO_PRIVILEGE: &str = "42501";
 pub(crate) const UNDEFINED_OBJECT: &str = "42704";
@@ -80,7 +81,8 @@ impl ServerError {
     /// The words for a dead letter. They leave out the line, which means nothing to the user.
     pub(crate) fn reason(&self, table: &str) -> String {
         let column = self.place(table).and_then(|(_, rest)| rest.strip_prefix(", ")?.split_inclusive(": ").next());
-        format!("{}{} ({})", column.unwrap_or_default(), self.words, self.code)
+        let advice = if self.code == BAD_SPELLING { "; a `map` step can convert another spelling" } else { "" };
+        format!("{}{} ({}){advice}", column.unwrap_or_default(), self.words, self.code)
     }
 }
 
@@ -107,6 +109,7 @@ mod tests {
     fn the_line_is_that_of_the_copy() {
         assert_eq!(error("", "function f() line 3 at RAISE\nCOPY t2, Zeile 17: »9«").line("t2"), Some(17));
         assert_eq!(error("", "function f() line 3 at RAISE").line("t2"), None);
+        assert!(error(BAD_SPELLING, "").reason("t").contains("`map` step"));
         assert_eq!(error("22003", "COPY t, line 1, column c: \"9\"").reason("t"), "column c: bad (22003)");
     }
 

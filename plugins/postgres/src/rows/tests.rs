@@ -73,7 +73,9 @@ fn nothing_is_dropped_silently() {
 #[test]
 fn a_header_without_any_column_is_refused_with_its_likely_cause() {
     let lenient = r#""missing_fields":"set_null","unknown_fields":"ignore","#;
-    for (header, advice) in [("a;j", "`separator`"), ("a\tj", "`separator`"), ("a , j", "spaces"), ("1,2", "`header: false`")] {
+    for (header, advice) in
+        [("a;j", "`separator`"), ("a\tj", "`separator`"), ("a , j", "spaces"), ("1,2", "`header: false`"), ("A,J", "only in case")]
+    {
         for keys in ["", lenient] {
             let refusal = convert(keys, header, "1,2");
             assert!(refusal.as_ref().is_err_and(|why| why.contains(advice) && why.contains(&format!("{header:?}"))), "{refusal:?}");

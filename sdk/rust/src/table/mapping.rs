@@ -11,6 +11,7 @@ use crate::{Error, Format, Input};
 /// How many dropped fields an instance names, and how much of each name.
 const MAX_NAMED: usize = 20;
 const MAX_NAME_BYTES: usize = 100;
+const OTHER_CASE: &str = "differs from its column only in case";
 
 thread_local! {
     /// The dropped fields that this instance has named. A mapping lasts only for one transaction.
@@ -116,6 +117,9 @@ impl<T> Mapping<T> {
         if fields.is_empty() || fields.iter().any(|field| self.places.contains_key(field)) {
             return Ok(());
         }
+        if let Some(field) = fields.iter().find(|field| self.written.iter().any(|one| one.field.eq_ignore_ascii_case(field))) {
+            return Err(format!("the field {field:?} {OTHER_CASE}; {}", self.advice(field)));
+        }
         let wanted: Vec<_> = self.written.iter().map(|one| one.field.as_str()).collect();
         Err(format!("the record has none of the fields that the table takes: {}", wanted.join(", ")))
     }
@@ -185,6 +189,7 @@ fn why_unwritten<K>(Column { name, fill, .. }: &Column<K>, config: &Options<'_>)
 /// The message for a CSV header that does not fit the table. It names the likely cause.
 fn misfit(header: &[String], why: &str) -> String {
     let advice = match header {
+        _ if why.contains(OTHER_CASE) => "To rename all fields, set the source's `columns`",
         _ if header.iter().any(|name| name.contains([';', '\t', '|'])) => {
             "If the fields are not separated by commas, set the source's `separator`"
         }

@@ -8,6 +8,8 @@ const BAD_DATE: &str = "the value is not spelled like 2024-01-31, with an option
                         convert other spellings in a `map` step";
 const BAD_TIME: &str = "the time is not spelled like 23:59:59.123, with an optional zone like Z or +01:00";
 const NEEDS_UNIT: &str = "a number is a time only with a unit; set `time_unit` to s, ms, us or ns";
+const SMALL_NUMBER: &str = "the number is no plausible time; convert a spreadsheet's day number in a `map` step, \
+                            and set `time_unit` only for a count since 1970";
 const BAD_UNIT: &str = "the time is outside the years 1 to 9999; check `time_unit`";
 const NO_CLOCK: &str = "the column keeps only the date, and would drop the rest; to allow that, put it in `round`";
 const NO_ZONE: &str = "the column would drop the time zone; use a type with a time zone, or send the time in UTC";
@@ -77,7 +79,7 @@ impl Shape {
         let Parts { date, clock, zone } = match Parts::parse(value).filter(|parts| parts.date.is_some() == self.date) {
             _ if is_number && self.unit.is_some() => Parts::from_number(value, self.unit).map_err(|_| BAD_UNIT)?,
             Some(parts) => parts,
-            None if is_number => return Err(NEEDS_UNIT),
+            None if is_number => return Err(Parts::from_number(value, None).map_or(SMALL_NUMBER, |_| NEEDS_UNIT)),
             None => return Err(if self.date { BAD_DATE } else { BAD_TIME }),
         };
         let (clock, zone) = (clock.unwrap_or_default(), zone.unwrap_or_default());
