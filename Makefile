@@ -99,12 +99,18 @@ servers:
 	@scripts/postgres.sh install
 	@scripts/kafka.sh install >/dev/null
 
+# Fills the host's cache of compiled plugins. Otherwise parallel tests would each compile the same
+# plugin, which is slow in a host without optimisation.
+.PHONY: compiled
+compiled: dev plugins steps guests
+	@for folder in plugins steps guests; do "$(DEBUG)/weir" plugins --folder build/$$folder >/dev/null || exit; done
+
 .PHONY: crash
 crash: servers dev faults plugins ## Crash and restart the host at every fault point, verify the output's content, and print a table
 	@$(WORK_CARGO) test $(WORK) --test crash
 
 .PHONY: test
-test: servers dev faults plugins steps guests test-plugins ## Run every test
+test: servers faults compiled test-plugins ## Run every test
 	@$(WORK_CARGO) test $(WORK) --no-fail-fast
 
 .PHONY: sim

@@ -21,10 +21,8 @@ pub(crate) struct Verification {
 
 /// Runs it with these arguments.
 pub(crate) async fn verify(arguments: &[&str]) -> Verification {
-    // One folder for all tests of this binary, so that each plugin is compiled once.
-    let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("conformance-compiled");
     let mut command = Command::new(paths::binary("weir"));
-    command.arg("verify").arg("--cache").arg(cache).args(arguments);
+    command.arg("verify").args(arguments);
     command.env("NO_COLOR", "1").env_remove("WEIR_LOG").stdin(Stdio::null()).kill_on_drop(true);
     let output = tokio::time::timeout(PATIENCE, command.output()).await;
     let output = output.unwrap_or_else(|_| panic!("weir verify did not end within {PATIENCE:?}")).unwrap();

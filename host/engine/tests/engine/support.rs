@@ -18,10 +18,11 @@ pub(crate) fn component(path: &str) -> PathBuf {
     file
 }
 
-/// One engine for all tests of a binary, with a cache of compiled plugins that the binaries share.
+/// One engine for all tests. It uses the host's cache of compiled plugins, which `make test` fills.
 pub(crate) async fn engine() -> Engine {
     static ENGINE: OnceCell<Engine> = OnceCell::const_new();
-    let cache = Path::new(env!("CARGO_TARGET_TMPDIR")).join("compiled");
+    let folder = |variable| std::env::var_os(variable).map(PathBuf::from);
+    let cache = folder("XDG_CACHE_HOME").or_else(|| Some(folder("HOME")?.join(".cache"))).unwrap().join("weir/compiled");
     ENGINE.get_or_init(|| async { Engine::new(EngineOptions { cache: Some(cache), ..EngineOptions::default() }).unwrap() }).await.clone()
 }
 

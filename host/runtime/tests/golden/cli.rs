@@ -26,8 +26,6 @@ fn steps_are_checked_tested_and_tried_without_writing_anything() {
     assert!(plugins.is_dir(), "{} is not there; run `make steps` first", plugins.display());
     let text = |path: &Path| path.to_str().unwrap().to_owned();
     transcripts()
-        // Compiling the VRL plugin takes long, so the cache outlives the test.
-        .env("XDG_CACHE_HOME", env!("CARGO_TARGET_TMPDIR"))
         .env("PLUGINS", text(&plugins))
         .env("SCRATCH", text(scratch.path()))
         .env("SECRET", "hunter2")
@@ -54,7 +52,6 @@ async fn commands_on_a_ledger_answer_as_their_transcripts_say() {
     let text = |path: &Path| path.to_str().unwrap().to_owned();
     let cases = transcripts();
     cases
-        .env("XDG_CACHE_HOME", text(&folder.path().join("cache")))
         .env("LEDGERS", text(folder.path()))
         .env("PLUGINS", text(&plugins))
         .insert_var("[LEDGERS]", text(folder.path()))
