@@ -133,8 +133,8 @@ bless: dev plugins steps ## Regenerate the expected outputs of the golden tests
 ci: test instructions lint test-install ## Run all CI checks
 
 .PHONY: instructions bless-instructions
-instructions bless-instructions: build
-	@cargo build $(SHIP) -p weir-bench --bin instructions
+instructions bless-instructions: objects
+	@cargo build $(SHIP) -p weir-instructions --bin instructions
 	@scripts/instructions.sh "$(RELEASE)/instructions" $(if $(filter bless-%,$@),--bless)
 instructions: ## Count the instructions of the hot paths, and compare them with the committed figures
 bless-instructions: ## Regenerate the committed instruction counts

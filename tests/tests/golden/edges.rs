@@ -18,20 +18,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("weir", &["weir-protocol", "weir-records", "weir-sources", "weir-steps", "weir-ledger", "weir-engine", "weir-pipeline"]),
     ("doris-emulator", &[]),
     ("weir-native-file", &[]),
-    (
-        "weir-bench",
-        &[
-            "weir-protocol",
-            "weir-records",
-            "weir-sources",
-            "weir-ledger",
-            "weir-engine",
-            "weir",
-            "doris-emulator",
-            "weir-native-file",
-            "weir-tests",
-        ],
-    ),
+    ("weir-instructions", &["weir-protocol", "weir-records", "weir-sources", "weir-ledger"]),
+    ("weir-bench", &["weir-protocol", "weir-records", "weir-engine", "weir", "doris-emulator", "weir-native-file", "weir-tests"]),
     ("weir-simulation", &["weir-protocol", "weir-records", "weir-steps", "weir-ledger", "weir-pipeline"]),
     (
         "weir-tests",

@@ -21,8 +21,19 @@ fn the_demo_has_the_same_features_as_the_tests() {
 #[test]
 fn the_host_has_the_same_features_alone_as_beside_the_benchmark() {
     let alone = crates_with_features(&["-p", "weir", "--edges=normal,build"]);
-    let beside =
-        crates_with_features(&["-p", "weir", "-p", "doris-emulator", "-p", "weir-tests", "-p", "weir-bench", "--edges=normal,build"]);
+    let beside = crates_with_features(&[
+        "-p",
+        "weir",
+        "-p",
+        "doris-emulator",
+        "-p",
+        "weir-tests",
+        "-p",
+        "weir-bench",
+        "-p",
+        "weir-instructions",
+        "--edges=normal,build",
+    ]);
     assert_eq!(&alone - &beside, BTreeSet::new());
 }
 

@@ -71,7 +71,7 @@ impl Table {
 }
 
 fn path() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("instructions.json")
+    Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("instructions.json")
 }
 
 fn compiler() -> anyhow::Result<String> {
