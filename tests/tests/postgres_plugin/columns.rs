@@ -117,5 +117,5 @@ async fn an_empty_csv_field_is_null_where_the_type_has_no_empty_value() {
     let names = columns.split(", ").map(|column| column.split(' ').next().unwrap().to_owned());
     rig.input = Input { format: Format::Csv, columns: names.collect() };
     rig.write(&["1,,,,,,,,,,,", r#"2,"","","","","","","","","","","""#], &[]).await;
-    assert_eq!(rig.rows(), [r#"(1,"","",,,,,,,,"\\x")"#, r#"(2,"","",,,,,,,,"\\x")"#]);
+    assert_eq!(rig.rows(), [r#"(1,"","",,,,,,,,,"\\x")"#, r#"(2,"","",,,,,,,,,"\\x")"#]);
 }
