@@ -18,6 +18,7 @@ async fn a_late_key_a_second_object_a_zone_and_a_missing_order_are_named_without
         500.. => format!("{{\"id\":{id},\"colour\":\"blue\"}}\n"),
         _ => format!("{{\"id\":{id},\"at\":\"2024-01-01T00:00:00Z\"}}\n"),
     };
+    project.folder("in");
     project.write("in/a.jsonl", (0..1_000).map(line).collect::<String>());
     project.folder("dead");
     let pipeline = format!(

@@ -1,7 +1,7 @@
 //! What Doris stores for a value. Loads never use its strict casts, not even in strict mode, which only
 //! filters the rows in which a cast gives NULL (FE `NereidsLoadScanProvider.java`).
 
-use chrono::{FixedOffset, NaiveDate, NaiveDateTime, NaiveTime};
+use chrono::{FixedOffset, NaiveDate, NaiveTime};
 
 use crate::types::{Column, ColumnType};
 
@@ -56,19 +56,26 @@ fn is_digits(text: &str) -> bool {
 /// test `test_tz_streamload`).
 fn datetime(text: &str, zone: FixedOffset) -> Option<Cast> {
     let (date, rest) = text.split_at_checked("YYYY-MM-DD".len())?;
-    let date: NaiveDate = date.parse().ok()?;
+    let [year, month, day] = three_numbers(date, '-')?;
+    let date = NaiveDate::from_ymd_opt(year.try_into().ok()?, month, day)?;
     if rest.is_empty() {
         return Some(Cast::Same);
     }
     let (time, rest) = rest.strip_prefix([' ', 'T'])?.split_at_checked("HH:MM:SS".len())?;
-    let time = NaiveTime::parse_from_str(time, "%H:%M:%S").ok()?;
+    let [hour, minute, second] = three_numbers(time, ':')?;
+    let time = NaiveTime::from_hms_opt(hour, minute, second)?;
     let (fraction, given) = rest.split_at(rest.find(|mark: char| mark != '.' && !mark.is_ascii_digit()).unwrap_or(rest.len()));
     if !fraction.is_empty() && !fraction.strip_prefix('.').is_some_and(is_digits) {
         return None;
     }
     let given = if given.is_empty() { zone } else { offset(given.trim_start())? };
-    let moved: NaiveDateTime = date.and_time(time) - given + zone;
-    Some(if given == zone { Cast::Same } else { Cast::Changed(format!("{moved}{fraction}")) })
+    Some(if given == zone { Cast::Same } else { Cast::Changed(format!("{}{fraction}", date.and_time(time) - given + zone)) })
+}
+
+/// Tests load millions of times, and chrono's parser is slow without optimisation.
+fn three_numbers(text: &str, mark: char) -> Option<[u32; 3]> {
+    let mut numbers = text.split(mark).map(|part| part.parse::<u32>().ok().filter(|_| is_digits(part)));
+    Some([numbers.next()??, numbers.next()??, numbers.next()??])
 }
 
 /// The emulator knows offsets, and only the names that Doris has as defaults.
