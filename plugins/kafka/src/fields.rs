@@ -40,7 +40,7 @@ impl Fields {
         let picked = self.picker.pick(record.ok_or("a tombstone has no fields")?)?;
         let [topic, key, partition] = self.slots.each_ref().map(|slot| match slot {
             None => Ok(None),
-            Some(slot) if picked.lacks(slot) => Err(format!("the record has no field {}", slot.field)),
+            Some(slot) if picked.lacks(slot) => Err(format!("the record has no field {}", slot.field.name())),
             Some(slot) => Ok(picked.bytes(slot)?.map(Cow::into_owned)),
         });
         Ok([topic?, key?, partition?])
