@@ -20,11 +20,16 @@ use crate::kafka::target::Topic;
 
 /// How many batches a topic's first partition holds, markers included.
 fn batches(kafka: &Kafka, topic: &str) -> usize {
-    let wanted = Fetch { partition: kafka.partitions(topic).remove(0), offset: 0, epoch: -1 };
-    let Fetched::Records { mut bytes, .. } = kafka.ask(|client| client.fetch(&wanted, Isolation::Uncommitted, 8 << 20)) else {
-        panic!("the topic is gone")
-    };
-    std::iter::from_fn(|| Batch::take(&mut bytes).unwrap()).count()
+    let (mut wanted, mut count) = (Fetch { partition: kafka.partitions(topic).remove(0), offset: 0, epoch: -1 }, 0);
+    // A fetch ends with its segment.
+    while let Fetched::Records { mut bytes, .. } = kafka.ask(|client| client.fetch(&wanted, Isolation::Uncommitted, 8 << 20))
+        && !bytes.is_empty()
+    {
+        while let Some(batch) = Batch::take(&mut bytes).unwrap() {
+            (wanted.offset, count) = (batch.last_offset + 1, count + 1);
+        }
+    }
+    count
 }
 
 /// Large requests are slow here, so the first record of the next epoch would overtake them.
@@ -35,11 +40,15 @@ async fn a_compacted_topic_is_copied_in_few_requests_and_in_order_across_epochs(
     let slow = proxy::watching(kafka, ApiKey::Produce, |request| {
         std::thread::sleep(Duration::from_millis(if request.len() > 1000 { 500 } else { 0 }));
     });
-    pipe.config_of(&pipe.source("follow: false"), &Kafka::at(&slow.join(",")).sink(&format!("topic: {}", pipe.output)), "");
+    let (source, sink) = (pipe.source("follow: false"), Kafka::at(&slow.join(",")).sink(&format!("topic: {}", pipe.output)));
+    // Behind the proxy, a short interval would be over as soon as a transaction has begun.
+    let checkpoint = "checkpoint: { interval: 30s, records: 1000 }";
+    let keys = format!("orders: {{ source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }}, {checkpoint} }}");
+    pipe.project.config(&weir_tests::paths::plugins(), &keys);
     pipe.run_as_configured(0).await;
     assert_eq!(kafka.read(&pipe.output), kafka.read(&pipe.input));
     let (batches, epochs) = (batches(kafka, &pipe.output), pipe.project.epochs("orders").len());
-    assert!(epochs > 2 && batches <= 10 * epochs, "{batches} batches in {epochs} epochs");
+    assert!(epochs >= 4 && batches <= 40, "{batches} batches in {epochs} epochs");
 }
 
 #[tokio::test(flavor = "multi_thread")]
