@@ -24,10 +24,11 @@ async fn run(pipe: &Pipe<'_>, sink: &str, keys: &str) -> Vec<String> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_window_reads_paths_and_strict_times() {
     let pipe = Pipe::new(Kafka::shared());
-    let reasons = run(&pipe, &pipe.sink(""), "time: t, steps: [window: { every: 1d, by: [a.b], wait: 1h, late: drop }]").await;
+    let reasons =
+        run(&pipe, &pipe.sink(""), "time: t, steps: [window: { every: 1d, by: [a.b], rows: { n: count }, wait: 1h, late: drop }]").await;
     assert!(matches!(&reasons[..], [date, number] if date.contains("2026/03/01") && number.contains("needs a unit")), "{reasons:?}");
     let rows = pipe.kafka.values(&pipe.output);
-    assert_eq!(rows.iter().filter_map(|row| row.rsplit(',').next()).collect::<Vec<_>>(), [r#""a.b":2}"#, r#""a.b":null}"#]);
+    assert_eq!(rows.iter().filter_map(|row| row.split(',').nth(2)).collect::<Vec<_>>(), [r#""a.b":2"#, r#""a.b":null"#]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -46,6 +47,6 @@ async fn the_file_sink_reads_keys_or_paths_and_lenient_times() {
 async fn the_kafka_sink_reads_keys() {
     let pipe = Pipe::new(Kafka::shared());
     let reasons = run(&pipe, &pipe.sink("key_field: a.b"), "").await;
-    assert!(matches!(&reasons[..], [nested] if nested.contains("no field a.b")), "{reasons:?}");
+    assert!(matches!(&reasons[..], [nested] if nested.contains(r#"no field "a.b""#)), "{reasons:?}");
     assert_eq!(pipe.kafka.read(&pipe.output).into_iter().filter_map(|record| record.key).collect::<Vec<_>>(), ["1", "3", "4"]);
 }
