@@ -103,7 +103,7 @@ servers:
 # plugin, which is slow in a host without optimisation.
 .PHONY: compiled
 compiled: dev plugins steps guests
-	@for folder in plugins steps guests; do "$(DEBUG)/weir" plugins --folder build/$$folder >/dev/null || exit; done
+	@for folder in plugins steps guests; do "$(or $(WEIR_TEST_BINARIES),$(DEBUG))/weir" plugins --folder build/$$folder >/dev/null || exit; done
 
 .PHONY: crash
 crash: servers dev faults plugins ## Crash and restart the host at every fault point, verify the output's content, and print a table
@@ -130,7 +130,8 @@ bless: dev plugins steps ## Regenerate the expected outputs of the golden tests
 	@BLESS=1 cargo test $(WORK) --test system golden::
 
 .PHONY: ci
-ci: test instructions lint test-install ## Run all CI checks
+ci: build ## Run all CI checks; the system tests run the release binaries
+	@WEIR_TEST_BINARIES="$(CURDIR)/build" $(MAKE) --no-print-directory test instructions lint test-install
 
 .PHONY: instructions bless-instructions
 instructions bless-instructions: objects

@@ -7,8 +7,12 @@ pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
 }
 
-/// A binary of this workspace, as built beside the running one.
+/// A binary of this workspace: from the folder `WEIR_TEST_BINARIES` if that has it, or else as built
+/// beside the running one.
 pub fn binary(name: &str) -> PathBuf {
+    if let Some(chosen) = std::env::var_os("WEIR_TEST_BINARIES").map(|folder| Path::new(&folder).join(name)).filter(|path| path.is_file()) {
+        return chosen;
+    }
     let mut folder = std::env::current_exe().unwrap();
     while folder.pop() {
         let candidate = folder.join(name);
