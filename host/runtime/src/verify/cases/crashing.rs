@@ -8,8 +8,14 @@ use crate::verify::trial::{CutOff, RECORDS, Trial};
 use weir_ledger::Claim;
 
 /// Delays before a call is cut off. The exact values do not matter, only their variety.
-const MOMENTS: [Duration; 5] =
-    [Duration::ZERO, Duration::from_micros(300), Duration::from_millis(1), Duration::from_millis(4), Duration::from_millis(15)];
+const MOMENTS: [Duration; 6] = [
+    Duration::ZERO,
+    Duration::from_micros(300),
+    Duration::from_millis(1),
+    Duration::from_millis(4),
+    Duration::from_millis(15),
+    Duration::from_millis(40),
+];
 /// Batches of an epoch that is broken off.
 const BATCHES: usize = 3;
 
