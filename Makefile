@@ -99,19 +99,20 @@ servers:
 	@scripts/postgres.sh install
 	@scripts/kafka.sh install >/dev/null
 
-# Fills the host's cache of compiled plugins. Otherwise parallel tests would each compile the same
-# plugin, which is slow in a host without optimisation.
+# Fills the host's cache of compiled plugins. Otherwise parallel tests would each compile the same plugin.
 .PHONY: compiled
-compiled: dev plugins steps guests
-	@for folder in plugins steps guests; do "$(or $(WEIR_TEST_BINARIES),$(DEBUG))/weir" plugins --folder build/$$folder >/dev/null || exit; done
+compiled: build plugins steps guests
+	@for folder in plugins steps guests; do build/weir plugins --folder build/$$folder >/dev/null || exit; done
 
 .PHONY: crash
 crash: servers dev faults plugins ## Crash and restart the host at every fault point, verify the output's content, and print a table
 	@$(WORK_CARGO) test $(WORK) --test crash
 
+# The system tests run the release binaries. Some move millions of records, which takes too long
+# without optimisation.
 .PHONY: test
 test: servers faults compiled test-plugins ## Run every test
-	@$(WORK_CARGO) test $(WORK) --no-fail-fast
+	@WEIR_TEST_BINARIES="$(CURDIR)/build" $(WORK_CARGO) test $(WORK) --no-fail-fast
 
 .PHONY: sim
 SEEDS ?= 10000
@@ -130,8 +131,7 @@ bless: dev plugins steps ## Regenerate the expected outputs of the golden tests
 	@BLESS=1 cargo test $(WORK) --test system golden::
 
 .PHONY: ci
-ci: build ## Run all CI checks; the system tests run the release binaries
-	@WEIR_TEST_BINARIES="$(CURDIR)/build" $(MAKE) --no-print-directory test instructions lint test-install
+ci: test instructions lint test-install ## Run all CI checks
 
 .PHONY: instructions bless-instructions
 instructions bless-instructions: objects
