@@ -34,7 +34,9 @@ fn missing(page: &Path, text: &str, files: &[PathBuf]) -> Vec<String> {
 #[test]
 fn every_file_that_a_page_names_exists() {
     let files = files();
-    let pages = files.iter().filter(|file| file.extension().is_some_and(|extension| extension == "md"));
+    // Markdown among the sources is a part of a generated page, and its links start from there.
+    let is_source = |file: &Path| file.strip_prefix(root()).unwrap().iter().any(|part| part == "src");
+    let pages = files.iter().filter(|file| file.extension().is_some_and(|extension| extension == "md") && !is_source(file));
     let missing: Vec<String> = pages.flat_map(|page| missing(page, &fs::read_to_string(page).unwrap(), &files)).collect();
     assert!(missing.is_empty(), "{missing:#?}");
 }
