@@ -107,7 +107,8 @@ impl<'a> Issuer<'a> {
         let (mut bytes, mut piece) = (Vec::new(), [0; 8192]);
         while bytes.len() <= MAX_ANSWER_BYTES {
             let read = match stream.set_timeout(left()).and_then(|()| stream.read(&mut piece)) {
-                Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => 0,
+                // Some servers end TLS without a closing alert, which each stream reports in its own way.
+                Err(error) if error.kind() == io::ErrorKind::UnexpectedEof || is_whole(&bytes) => 0,
                 read => read.map_err(broken)?,
             };
             bytes.extend(piece.iter().take(read));
@@ -135,6 +136,11 @@ const CODES: [&str; 9] = [
     "invalid_resource",
     "access_denied",
 ];
+
+/// Whether the answer so far has a whole JSON body.
+fn is_whole(bytes: &[u8]) -> bool {
+    matches!(parse(bytes, true), Ok(Some((_, body))) if serde_json::from_slice::<Value>(&body).is_ok())
+}
 
 /// `None` while more must arrive.
 fn parse(bytes: &[u8], is_closed: bool) -> Result<Option<(u16, Vec<u8>)>, httparse::Error> {
