@@ -15,6 +15,9 @@ use weir_engine::secrets::hide;
 /// The environment variable with the log filter. `--log` overrides it.
 pub const LOG_VARIABLE: &str = "WEIR_LOG";
 
+/// At `debug`, this module prints all that a plugin writes to a TLS connection, logins included.
+const NEVER_LOGGED: &str = "wasmtime_wasi::p2::write_stream=off";
+
 /// The format of log lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum LogFormat {
@@ -38,6 +41,7 @@ pub struct LogOptions {
 /// garble it. The error names the bad directive.
 pub fn start(options: &LogOptions, display: &MultiProgress) -> Result<(), String> {
     let filter = EnvFilter::try_new(in_every_crate(&options.filter))
+        .and_then(|filter| Ok(filter.add_directive(NEVER_LOGGED.parse()?)))
         .map_err(|error| format!("`{}` is not a valid log filter: {error}", options.filter))?;
     let writer = BesideProgress { display: display.clone() };
     let colours = io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
