@@ -47,6 +47,6 @@ async fn the_file_sink_reads_keys_or_paths_and_lenient_times() {
 async fn the_kafka_sink_reads_keys() {
     let pipe = Pipe::new(Kafka::shared());
     let reasons = run(&pipe, &pipe.sink("key_field: a.b"), "").await;
-    assert!(matches!(&reasons[..], [nested] if nested.contains(r#"no field "a.b""#)), "{reasons:?}");
+    assert!(matches!(&reasons[..], [nested] if nested.contains("no field a.b")), "{reasons:?}");
     assert_eq!(pipe.kafka.read(&pipe.output).into_iter().filter_map(|record| record.key).collect::<Vec<_>>(), ["1", "3", "4"]);
 }
