@@ -71,6 +71,7 @@ fn in_every_crate(filter: &str) -> String {
         ("weir_sources::file::spots", "weir_sources::file::scan::found"),
         ("weir_sources::file::watch", "weir_sources::file::scan::watch"),
         ("weir_sources::file::reader", "weir_sources::file::read::reader"),
+        ("weir_sources::kafka::survey", "weir_sources::kafka::look"),
     ];
     let mut all: Vec<String> = filter.split(',').map(str::to_owned).collect();
     for (old, new) in MOVED {
