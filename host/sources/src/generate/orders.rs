@@ -86,6 +86,7 @@ impl Orders {
     }
 
     /// `2024-01-01 00:00:00`, and a second later for each order.
+    #[inline(always)]
     fn time(&mut self, id: u64, into: &mut Vec<u8>) {
         let day = (id / SECONDS_A_DAY) % DAYS;
         if day != self.day.number {
@@ -163,6 +164,7 @@ fn padded<const DIGITS: usize>(value: u64, into: &mut Vec<u8>) {
 }
 
 /// Cents with a point before the last two digits.
+#[inline(always)]
 fn price(cents: u64, into: &mut Vec<u8>) {
     number(cents / 100, into);
     into.push(b'.');
