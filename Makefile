@@ -36,6 +36,9 @@ WORK_CARGO := $(if $(CI),RUSTC_WORKSPACE_WRAPPER=clippy-driver) cargo
 SINKS := $(filter-out plugins/vrl/,$(dir $(wildcard plugins/*/Cargo.toml)))
 EXAMPLE_GUESTS := $(dir $(wildcard guest-examples/*/Cargo.toml))
 TEST_GUESTS := $(dir $(wildcard tests/guests/*/Cargo.toml))
+TEST_GUEST_NAMES := $(notdir $(TEST_GUESTS:/=))
+# The test plugins misbehave on purpose.
+MAY_PANIC := -A clippy::panic -A clippy::indexing_slicing -A clippy::string_slice
 IN_PLUGINS := cd plugins && CARGO_TARGET_DIR=$(WEIR_PLUGIN_TARGET_DIR)
 
 # Most tests wait for processes, leases and timeouts, so they use little CPU.
@@ -160,12 +163,13 @@ test-guests: setup objects
 
 .PHONY: test-plugins
 test-plugins: objects ## Run the tests of the SDK, the plugins and the examples, natively and without a host
-	@$(IN_PLUGINS) cargo test $(WORK) $(addprefix --exclude ,$(notdir $(TEST_GUESTS:/=)))
+	@$(IN_PLUGINS) cargo test $(WORK) $(addprefix --exclude ,$(TEST_GUEST_NAMES))
 
 .PHONY: lint-plugins
 lint-plugins: objects ## Check formatting and lint the SDK and all plugins
 	@cd plugins && cargo fmt --all --check
-	@$(IN_PLUGINS) cargo clippy $(WORK) --all-targets -- -D warnings
+	@$(IN_PLUGINS) cargo clippy $(WORK) $(addprefix --exclude ,$(TEST_GUEST_NAMES)) --all-targets -- -D warnings
+	@$(IN_PLUGINS) cargo clippy $(LOCKED) $(addprefix -p ,$(TEST_GUEST_NAMES)) --all-targets -- -D warnings $(MAY_PANIC)
 
 .PHONY: lint-steps
 lint-steps: setup-plugins objects
