@@ -99,14 +99,14 @@ async fn a_lost_answer_to_commit_is_told_apart_after_another_generation_came() {
 #[tokio::test]
 async fn a_decision_that_nobody_waited_for_is_found_made_or_can_still_be_made() {
     let (_folder, ledger) = ledger().await;
-    let mut abandoned = 0;
+    let (mut abandoned, mut polls) = (0, 0);
     for point in 0..200_u8 {
         let before = decisions(&ledger).await;
         let decision = draft(&ledger, point).await;
         {
             let mut call = pin!(ledger.decide(&decision, &[]));
             let mut finished = false;
-            for _ in 0..point {
+            for _ in 0..polls {
                 if let Poll::Ready(answer) = call.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
                     answer.unwrap();
                     finished = true;
@@ -116,6 +116,8 @@ async fn a_decision_that_nobody_waited_for_is_found_made_or_can_still_be_made() 
                 std::thread::yield_now();
             }
             abandoned += u32::from(!finished);
+            // The polls that a call needs depend on the machine. More of them would test nothing.
+            polls = if finished { 0 } else { polls + 1 };
         }
         assert!(matches!(ledger.decide(&decision, &[]).await.unwrap(), Decided::Made(_)), "point {point}");
         assert_eq!(decisions(&ledger).await, before + 1, "point {point}");
