@@ -30,8 +30,9 @@ RELEASE := $(CARGO_TARGET_DIR)/release
 LOCKED := $(if $(CI),--locked)
 WORK := --workspace $(LOCKED)
 SHIP := --release -p weir -p doris-emulator $(LOCKED)
-# In CI, clippy runs inside the builds for work, so that `make lint` compiles nothing again.
-WORK_CARGO := $(if $(CI),RUSTC_WORKSPACE_WRAPPER=clippy-driver) cargo
+# In CI, clippy runs inside the builds for work, so that `make lint` compiles nothing again. A variable
+# would also reach the tests that compare the compiler's messages.
+WORK_CARGO := cargo $(if $(CI),--config 'build.rustc-workspace-wrapper="clippy-driver"')
 
 SINKS := $(filter-out plugins/vrl/,$(dir $(wildcard plugins/*/Cargo.toml)))
 EXAMPLE_GUESTS := $(dir $(wildcard guest-examples/*/Cargo.toml))

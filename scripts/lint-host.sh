@@ -8,5 +8,5 @@ set -euo pipefail
 
 cd "$root"
 # Cargo repeats the warnings of crates that are up to date.
-messages=$(RUSTC_WORKSPACE_WRAPPER=clippy-driver cargo test --no-run --quiet --color never "$@" 2>&1) || die "$messages"
+messages=$(cargo --config 'build.rustc-workspace-wrapper="clippy-driver"' test --no-run --quiet --color never "$@" 2>&1) || die "$messages"
 ! grep -q '^warning' <<< "$messages" || die "$messages"
