@@ -49,10 +49,11 @@ export RUST_TEST_THREADS ?= $(shell echo $$((2 * $$(nproc))))
 objects: setup-host
 	@scripts/claim-objects.sh
 
+# weir.d lists the sources, so that the crash suite can refuse an outdated binary.
 .PHONY: build
 build: objects ## Build the release binaries: build/weir and build/doris-emulator
 	@cargo build $(SHIP)
-	@mkdir -p build && for name in weir doris-emulator; do ln -f "$(RELEASE)/$$name" build 2>/dev/null || cp -f "$(RELEASE)/$$name" build || exit; done
+	@mkdir -p build && for name in weir weir.d doris-emulator; do ln -f "$(RELEASE)/$$name" build 2>/dev/null || cp -f "$(RELEASE)/$$name" build || exit; done
 
 .PHONY: dev
 dev: objects ## Build the host and the Doris emulator without optimisation, into target/debug
