@@ -36,6 +36,9 @@ pub enum Problem {
     Unreadable,
     /// It is a number that needs a unit: any number in [`Times::Strict`], or else an implausible one.
     NeedsUnit,
+    /// It is a plausible count of this many milliseconds, but it also spells a date with an hour, as
+    /// `2026030112` and `202603011200` do.
+    Ambiguous(i64),
     /// It is a spelled time outside the years 1 to 9999.
     Year,
     /// It is a number that lies outside the years 1 to 9999 in the given unit.
@@ -65,7 +68,7 @@ impl Times {
             (None, _, Self::Strict) => Err(Problem::Unreadable),
             (number, _, Self::Lenient) => match (Parts::parse(text).and_then(|parts| parts.ms(zone)), number) {
                 (Some(ms), _) => Ok(ms),
-                (None, Some(number)) => Unit::guess(&number)?.ms(&number),
+                (None, Some(number)) => Unit::guess(text, &number)?.ms(&number),
                 (None, None) => spellings::rfc_2822(text).ok_or(Problem::Unreadable),
             },
         }
@@ -81,6 +84,15 @@ pub struct Parts {
     pub clock: Option<Clock>,
     /// Only after a clock.
     pub zone: Option<Zone>,
+}
+
+/// What comes first in a date of three numbers that ends with its year.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Order {
+    /// `31/01/2026`
+    DayFirst,
+    /// `01/31/2026`
+    MonthFirst,
 }
 
 /// A time of day. The default is midnight.
@@ -101,18 +113,25 @@ pub struct Clock {
 impl Parts {
     /// Reads the common spellings that mean the same in every country. `01/02/2026` and `CST` do not.
     ///
-    /// * A date is `2026-03-01`, `2026/3/1`, `2026.03.01`, `20260301` or `01/Mar/2026`.
-    /// * A clock is `12:00`, `12:00:00` or, after a date, `120000`. A fraction follows `.` or `,`.
+    /// * A date is `2026-03-01`, `2026/3/1`, `2026.03.01`, `20260301`, or has its month's English name:
+    ///   `01/Mar/2026`, `1 March 2026`, `Sun, Mar 1, 2026`.
+    /// * A clock is `12:00`, `12:00:00`, `1:00 PM` or, after a date, `120000`. A fraction follows `.` or `,`.
     /// * A zone is `Z`, `UTC`, `GMT`, `+01:00`, `+0100` or `+01`, also after a space.
     #[inline]
     pub fn parse(text: &[u8]) -> Option<Self> {
-        spellings::strict(text).or_else(|| spellings::common(text.trim_ascii()))
+        Self::parse_in(text, None)
+    }
+
+    /// With an order, this also reads `01/02/2026`, `1.2.2026` and `01-02-2026`.
+    #[inline]
+    pub fn parse_in(text: &[u8], order: Option<Order>) -> Option<Self> {
+        spellings::strict(text).or_else(|| spellings::common(text.trim_ascii(), order))
     }
 
     /// Reads a count since 1970, as a time in UTC. Without a unit, its size must tell a plausible one.
     pub fn from_number(text: &[u8], unit: Option<Unit>) -> Result<Self, Problem> {
         let number = Number::parse(text.trim_ascii()).ok_or(Problem::Unreadable)?;
-        let unit = unit.map_or_else(|| Unit::guess(&number), Ok)?;
+        let unit = unit.map_or_else(|| Unit::guess(text.trim_ascii(), &number), Ok)?;
         let time = DateTime::from_timestamp_millis(unit.ms(&number)?).ok_or(Problem::YearInUnit)?;
         let (count, per_nano) = (number.billionths().ok_or(Problem::YearInUnit)?, unit.per_second());
         let nanos = count.div_euclid(per_nano).rem_euclid(BILLION) as u32;
@@ -209,10 +228,11 @@ impl Unit {
     }
 
     /// The one unit in which the number is a plausible time.
-    fn guess(number: &Number<'_>) -> Result<Self, Problem> {
+    fn guess(text: &[u8], number: &Number<'_>) -> Result<Self, Problem> {
         let size = number.billionths().ok_or(Problem::NeedsUnit)?.unsigned_abs();
         let fits = |unit: &Self| PLAUSIBLE_SECONDS.contains(&(size / (unit.per_second() * BILLION).unsigned_abs()));
-        Self::ALL.into_iter().find(fits).ok_or(Problem::NeedsUnit)
+        let unit = Self::ALL.into_iter().find(fits).ok_or(Problem::NeedsUnit)?;
+        if spellings::is_date_with_hour(text) { Err(Problem::Ambiguous(unit.ms(number)?)) } else { Ok(unit) }
     }
 }
 

@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use weir_formats::json::Depth;
-use weir_formats::time::{Parts, Problem, Times, Unit, Zone};
+use weir_formats::time::{Order, Parts, Problem, Times, Unit, Zone};
 use weir_formats::{Field, Picker, Rows, csv, json};
 
 /// The value, or the reason. The second pass takes the shortcut for records of the same shape.
@@ -133,7 +133,7 @@ fn only_valid_json_loses_its_line_feeds() {
 
 #[test]
 fn the_kind_of_times_decides_which_spellings_count() {
-    use Problem::{NeedsUnit, Unreadable, Year, YearInUnit};
+    use Problem::{Ambiguous, NeedsUnit, Unreadable, Year, YearInUnit};
     const NOON: i64 = 1_772_366_400_000;
     const MIDNIGHT: i64 = NOON - 12 * 3_600_000;
     for (text, unit, strict, lenient) in [
@@ -158,6 +158,11 @@ fn the_kind_of_times_decides_which_spellings_count() {
         ("0", None, Err(NeedsUnit), Err(NeedsUnit)),
         ("20261301", None, Err(NeedsUnit), Err(NeedsUnit)),
         ("63072000000", None, Err(NeedsUnit), Err(NeedsUnit)),
+        ("202603011200", None, Err(NeedsUnit), Err(Ambiguous(202_603_011_200))),
+        ("2026030112", None, Err(NeedsUnit), Err(Ambiguous(2_026_030_112_000))),
+        ("202603011260", None, Err(NeedsUnit), Ok(202_603_011_260)),
+        ("1701011200", None, Err(NeedsUnit), Ok(1_701_011_200_000)),
+        ("202603011200", Some(Unit::Milliseconds), Ok(202_603_011_200), Ok(202_603_011_200)),
         ("-0.0001", Some(Unit::Seconds), Ok(-1), Ok(-1)),
         ("1772366400000", Some(Unit::Seconds), Err(YearInUnit), Err(YearInUnit)),
     ] {
@@ -185,12 +190,23 @@ fn parts_keep_what_was_written() {
         ("2026/03/01", "2026-03-01"),
         ("23:59:60+01", "23:59:60+01:00"),
         ("9:30", "09:30:00"),
+        ("31 Jan 2024", "2024-01-31"),
+        ("5-SEPT-2024 12:05 am", "2024-09-05T00:05:00"),
+        ("Wednesday, January 31, 2024, 1:05:09\u{202f}PM", "2024-01-31T13:05:09"),
+        ("Sun, 01 Mar 2026 12:00:00 GMT", "2026-03-01T12:00:00+00:00"),
+        ("12:30 PM", "12:30:00"),
     ] {
         assert_eq!(Parts::parse(text.as_bytes()).map(show).as_deref(), Some(expected), "{text}");
     }
     let bad =
-        ["", "2026", "2026-02-30", "2026-03/01", "26-03-01", "2026-03-01Z", "24:00", "12:00.5", "1:00 PM", "12:00 CST", "12:00 +0100 BC"];
+        ["", "2026", "2026-02-30", "2026-03/01", "26-03-01", "2026-03-01Z", "24:00", "12:00.5", "0:00 PM", "12:00 CST", "12:00 +0100 BC"];
     assert_eq!(bad.map(|text| Parts::parse(text.as_bytes())), [None; 11]);
+    let bad = ["31 Jan 24", "31 Ju 2024", "Jan 2024", "Mon, 31 Jan 2024", "30 Feb 2024", "31 Jan 20241:00", "31/01/2024", "13:00 PM"];
+    assert_eq!(bad.map(|text| Parts::parse(text.as_bytes())), [None; 8]);
+    let in_order = |text: &str| [Order::DayFirst, Order::MonthFirst].map(|order| Parts::parse_in(text.as_bytes(), Some(order)).map(show));
+    assert_eq!(in_order("1.2.2024"), [Some("2024-02-01".into()), Some("2024-01-02".into())]);
+    assert_eq!(in_order("1/31/2024 1:05 PM"), [None, Some("2024-01-31T13:05:00".into())]);
+    assert_eq!(["01/02/03", "1/122024"].map(in_order), [[None, None], [None, None]]);
     for (text, unit, expected) in [
         ("1772366400123456789", None, "2026-03-01T12:00:00.123456789+00:00"),
         ("1772366400.0000000001", None, "2026-03-01T12:00:00+00:00 cut"),

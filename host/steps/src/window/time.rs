@@ -34,7 +34,7 @@ impl EventTime {
         };
         Times::Strict.read(text, self.zone, self.unit).map_err(|problem| match problem {
             Problem::Unreadable => UNREADABLE,
-            Problem::NeedsUnit => "and a number needs a unit. Give `time` a `unit`: s, ms, us or ns",
+            Problem::NeedsUnit | Problem::Ambiguous(_) => "and a number needs a unit. Give `time` a `unit`: s, ms, us or ns",
             Problem::Year => "which is outside the years 1 to 9999",
             Problem::YearInUnit => "which is outside the years 1 to 9999. Check the `unit` of `time`",
         })

@@ -34,6 +34,7 @@ fn common_spellings_of_a_time_give_the_same_moment_in_utc() {
         "20260301120000",
         "01/Mar/2026:13:00:00 +0100",
         "Sun, 01 Mar 2026 12:00:00 GMT",
+        "March 1, 2026 12:00 PM",
         "1772366400",
     ] {
         assert_eq!(time(&format!("{text:?}")).as_deref(), Ok("2026-03-01_1200"), "{text}");
@@ -54,7 +55,7 @@ fn common_spellings_of_a_time_give_the_same_moment_in_utc() {
         "\"NaN\"",
         "\"01/02/03\"",
         "\"2026-02-30\"",
-        "\"2026-03-01 01:00 PM\"",
+        "\"2026-03-01 13:00 PM\"",
         "\"2026-03-01 12:00 CET\"",
     ] {
         assert!(time(bad).expect_err(bad).contains("`t`"), "{bad}");
@@ -68,13 +69,21 @@ fn a_number_that_is_no_plausible_time_needs_a_unit() {
         let mut router = config.router(&Template::parse("%F").unwrap(), Format::Csv, &["t".to_owned()]).unwrap();
         router.stem(number.as_bytes(), 0).map(str::to_owned)
     };
-    for number in ["45356", "45356.5", "0", "-1", "2024030", "63072000000"] {
+    for number in ["45356", "45356.5", "0", "-1", "2024030", "63072000000", "2026030112", "202603011200"] {
         assert!(stem(None, number).expect_err(number).contains("set `time_unit`"), "{number}");
     }
     assert_eq!(stem(Some("s"), "0").unwrap(), "1970-01-01");
     assert_eq!(stem(Some("ms"), "63072000000").unwrap(), "1972-01-01");
     assert_eq!(stem(Some("ms"), "2026-03-01").unwrap(), "2026-03-01");
     assert!(stem(Some("s"), "1772366400000").unwrap_err().contains("Check `time_unit`"));
+}
+
+#[test]
+fn seconds_that_spell_a_date_are_a_count_while_they_are_current() {
+    let config = Config::parse(&config(json!({ "prefix": "%F", "time_field": "t" }))).unwrap();
+    let mut router = config.router(&Template::parse("%F").unwrap(), Format::Csv, &["t".to_owned()]).unwrap();
+    assert_eq!(router.stem(b"2026030112", 2_026_100_000_000).unwrap(), "2034-03-15");
+    assert!(router.stem(b"2026030112", 1_772_366_400_000).unwrap_err().contains("a date with an hour"));
 }
 
 #[test]

@@ -47,7 +47,8 @@ impl Router {
     /// there is no time field.
     pub fn stem(&mut self, record: &[u8], time_ms: i64) -> Result<&str, String> {
         let record = self.picker.as_mut().map(|picker| picker.pick(record)).transpose()?;
-        let time_ms = record.as_ref().zip(self.time.as_ref()).map_or(Ok(time_ms), |(record, slot)| read_time(record, slot, self.unit))?;
+        let field = record.as_ref().zip(self.time.as_ref());
+        let time_ms = field.map_or(Ok(time_ms), |(record, slot)| read_time(record, slot, self.unit, time_ms))?;
         let time = DateTime::from_timestamp_millis(time_ms).filter(|time| (0..=9999).contains(&time.year()));
         let time = time.ok_or_else(|| format!("the record's timestamp {time_ms} is outside the years 0 to 9999"))?;
         let value = |index| record.as_ref().zip(self.slots.get(index)).map_or(Ok(Cow::default()), |(record, slot)| text(record, slot));
@@ -64,18 +65,25 @@ fn text<'a>(record: &Picked<'a>, slot: &Slot) -> Result<Cow<'a, [u8]>, String> {
         .ok_or_else(|| format!("the field `{}` is not a valid string, a number or a boolean", slot.field.name()))
 }
 
-fn read_time(record: &Picked<'_>, slot: &Slot, unit: Option<Unit>) -> Result<i64, String> {
+fn read_time(record: &Picked<'_>, slot: &Slot, unit: Option<Unit>, now_ms: i64) -> Result<i64, String> {
+    /// From 2032 to 2036, some counts of seconds also spell a date. A current one is still a count.
+    const CURRENT_MS: u64 = 30 * 86_400_000;
     let text = text(record, slot)?;
-    Times::Lenient.read(&text, Zone::default(), unit).map_err(|problem| {
+    Times::Lenient.read(&text, Zone::default(), unit).or_else(|problem| {
         let problem = match problem {
+            Problem::Ambiguous(ms) if ms.abs_diff(now_ms) < CURRENT_MS => return Ok(ms),
             _ if text.is_empty() => "is missing, null or empty",
             Problem::Unreadable | Problem::Year => "has no readable time: use a form such as 2026-03-01T12:00:00Z, or seconds since 1970",
             Problem::NeedsUnit => {
                 "is a number, and no plausible time. If it counts from 1970, set `time_unit`. If it is a spreadsheet's day number, \
                  export the column as a date such as 2026-03-01"
             }
+            Problem::Ambiguous(_) => {
+                "may be a date with an hour, or a count since 1970. If it is a count, set `time_unit`. If it is a date, \
+                 write it with minutes and seconds, such as 20260301120000"
+            }
             Problem::YearInUnit => "is outside the years 1 to 9999. Check `time_unit`",
         };
-        format!("the time field `{}` {problem}", slot.field.name())
+        Err(format!("the time field `{}` {problem}", slot.field.name()))
     })
 }

@@ -1,12 +1,18 @@
 //! The spellings of a time. The parser of `chrono` cannot say whether it cut a fraction, and it is
 //! slow for a value in every record.
 
-use chrono::{DateTime, NaiveDate};
+use std::ops::Range;
 
-use super::{Clock, Parts, Zone};
+use chrono::{DateTime, Datelike, NaiveDate};
+
+use super::{Clock, Order, Parts, Zone};
 use crate::number::split_digits;
 
-const MONTHS: [&[u8]; 12] = [b"jan", b"feb", b"mar", b"apr", b"may", b"jun", b"jul", b"aug", b"sep", b"oct", b"nov", b"dec"];
+const MONTHS: [&str; 12] =
+    ["january", "february", "march", "april", "may", "june", "july", "august", "september", "october", "november", "december"];
+const WEEKDAYS: [&str; 7] = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
+/// The years in which digits such as `2026030112` are likely to be a date.
+const USUAL_YEARS: Range<i32> = 1970..2100;
 
 /// The usual spelling, in which each digit has a fixed place.
 #[inline(always)]
@@ -57,21 +63,31 @@ fn fraction<'a>(text: &'a [u8], clock: &mut Clock) -> Option<&'a [u8]> {
 }
 
 /// The spellings that [`Parts::parse`] lists.
-pub(super) fn common(text: &[u8]) -> Option<Parts> {
+pub(super) fn common(text: &[u8], order: Option<Order>) -> Option<Parts> {
     let mut rest = Rest(text);
     let date = match split_digits(text) {
         ([_] | [_, _], [b':', ..]) => None,
-        ([_] | [_, _], _) => Some(rest.day_first()?),
+        ([] | [_] | [_, _], _) => Some(rest.year_last(order)?),
         (digits, _) if matches!(digits.len(), 4 | 8 | 14) => Some(rest.year_first()?),
         _ => return None,
     };
     if date.is_some() && rest.0.is_empty() {
         return Some(Parts { date, clock: None, zone: None });
     }
-    rest.skip(b"Tt :");
+    rest.skip(b"Tt :,");
     let clock = Some(rest.clock()?);
     let zone = if rest.0.is_empty() { None } else { Some(zone(rest.0.trim_ascii_start())?) };
     Some(Parts { date, clock, zone })
+}
+
+/// Whether the digits spell a date with an hour, or with an hour and a minute.
+pub(super) fn is_date_with_hour(text: &[u8]) -> bool {
+    let mut rest = Rest(text);
+    matches!(text.len(), 10 | 12)
+        && text.iter().all(u8::is_ascii_digit)
+        && rest.year_first().is_some_and(|date| USUAL_YEARS.contains(&date.year()))
+        && rest.number(2).is_some_and(|hour| hour < 24)
+        && rest.number(2).is_none_or(|minute| minute < 60)
 }
 
 fn zone(text: &[u8]) -> Option<Zone> {
@@ -102,13 +118,40 @@ impl Rest<'_> {
         NaiveDate::from_ymd_opt(year as i32, month, self.number(2)?)
     }
 
-    /// The date in the logs of web servers.
-    fn day_first(&mut self) -> Option<NaiveDate> {
-        let day = self.number(2)?;
-        let [b'/', a, b, c, b'/', rest @ ..] = self.0 else { return None };
-        let (month, _) = (1..).zip(MONTHS).find(|(_, name)| name.eq_ignore_ascii_case(&[*a, *b, *c]))?;
+    /// A weekday in front must be the right one. Two digits are no year.
+    fn year_last(&mut self, order: Option<Order>) -> Option<NaiveDate> {
+        let weekday = self.name(&WEEKDAYS);
+        self.skip(b",");
+        let (month, day) = match self.name(&MONTHS) {
+            Some(month) => {
+                self.skip(b"-/.");
+                (month, self.number(2)?)
+            }
+            None => {
+                let (first, mark) = (self.number(2)?, self.skip(b"-/."));
+                match (self.name(&MONTHS), order) {
+                    (Some(month), _) => (month, first),
+                    (None, Some(Order::DayFirst)) if mark.is_some() => (self.number(2)?, first),
+                    (None, Some(Order::MonthFirst)) if mark.is_some() => (first, self.number(2)?),
+                    (None, _) => return None,
+                }
+            }
+        };
+        // Without a mark, `1/12026` would be a date.
+        self.skip(b"-/., ")?;
+        let date = NaiveDate::from_ymd_opt(self.number(4).filter(|year| *year >= 1000)? as i32, month, day)?;
+        let goes_on = self.0.first().is_some_and(u8::is_ascii_digit);
+        (!goes_on && weekday.is_none_or(|weekday| weekday == date.weekday().number_from_monday())).then_some(date)
+    }
+
+    /// Reads one of the names, or three or more of its first letters. Returns its place, from 1.
+    fn name(&mut self, names: &[&str]) -> Option<u32> {
+        let text = self.0.trim_ascii_start();
+        let (word, rest) = text.split_at(text.iter().take_while(|byte| byte.is_ascii_alphabetic()).count());
+        let begins = |name: &str| name.as_bytes().get(..word.len()).is_some_and(|start| start.eq_ignore_ascii_case(word));
+        let (place, _) = (1..).zip(names).find(|(_, name)| word.len() >= 3 && begins(name))?;
         self.0 = rest;
-        NaiveDate::from_ymd_opt(self.number(4).filter(|year| *year >= 1000)? as i32, month, day)
+        Some(place)
     }
 
     fn clock(&mut self) -> Option<Clock> {
@@ -119,6 +162,13 @@ impl Rest<'_> {
             if self.skip(b".,").is_some() {
                 self.0 = fraction(self.0, &mut clock)?;
             }
+        }
+        // Programs that follow Unicode's locales put a narrow no-break space before `PM`.
+        let behind = self.0.strip_prefix("\u{202f}".as_bytes()).unwrap_or(self.0).trim_ascii_start();
+        if let [half @ (b'A' | b'a' | b'P' | b'p'), b'M' | b'm', rest @ ..] = behind {
+            (1..=12).contains(&clock.hour).then_some(())?;
+            clock.hour = clock.hour % 12 + if half.eq_ignore_ascii_case(&b'p') { 12 } else { 0 };
+            self.0 = rest;
         }
         (clock.hour < 24 && clock.minute < 60 && clock.second <= 60).then_some(clock)
     }
