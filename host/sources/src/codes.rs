@@ -23,8 +23,8 @@ weir_protocol::codes! {
         "A file's contents do not match its name or `format`.",
         "Convert or rename the file, or leave it out with `exclude`.";
     BAD_JSON = "source-bad-json", User, Never,
-        "A line is not exactly one JSON value, and `validate` is on.",
-        "Correct the line, or set `validate: false` to let the sink check it.";
+        "A line is not exactly one JSON value, and `validate` is on, or a JSON list is damaged.",
+        "Correct the JSON. For a line, `validate: false` leaves the check to the sink.";
     CSV_FIELDS = "source-csv-fields", User, Never,
         "A CSV row has too few or too many fields.",
         "Correct the row or the header, or set `separator` to the character between the fields.";

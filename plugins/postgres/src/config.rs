@@ -19,7 +19,7 @@ const DEFAULT_SCHEMA: &str = "public";
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[schemars(title = "PostgreSQL sink")]
+#[schemars(title = "PostgreSQL sink", extend("x-weir-needs-fields" = true))]
 #[schemars(extend("if" = { "required": ["url"] }, "else" = { "required": ["host", "database", "user"] }))]
 #[schemars(example = serde_json::json!({ "host": "db", "database": "shop", "user": "loader", "table": "orders" }))]
 pub(crate) struct Config {

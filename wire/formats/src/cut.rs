@@ -1,14 +1,15 @@
 //! Cuts bytes into records, without I/O. A cutter examines a window of bytes and reports how many
 //! it consumed.
 //!
-//! Each format has a module: `lines`, `json` and `csv`. `utf16` decodes UTF-16, `dialect` describes
-//! CSV variants, and `bad` locates undecodable records.
+//! Each format has a module: `lines`, `json`, `list` and `csv`. `utf16` decodes UTF-16, `dialect`
+//! describes CSV variants, and `bad` locates undecodable records.
 
 mod bad;
 mod csv;
 mod dialect;
 mod json;
 mod lines;
+mod list;
 mod utf16;
 
 #[cfg(test)]
@@ -19,7 +20,8 @@ use std::ops::Range;
 pub use bad::{Bad, Ending};
 pub use csv::{Header, HeaderFound, find_header};
 pub use dialect::{Dialect, Quoting};
-pub use utf16::{Encoding, TELLING_BYTES};
+pub use list::begins_list;
+pub use utf16::Encoding;
 
 use csv::CsvCutter;
 use utf16::Decoded;
@@ -106,6 +108,8 @@ pub enum ProblemKind {
     NotUtf8,
     /// The line that begins there is not one JSON value.
     NotJson { why: String },
+    /// A JSON list, or an object over several lines, is damaged there.
+    BadList { why: String },
     /// The row and the header have different numbers of fields.
     Fields { found: usize, expected: usize },
     /// A quote in the row is never closed, or is closed too late. Without quotes: a backslash
@@ -131,6 +135,7 @@ pub struct Cutter {
 enum Format {
     Lines,
     Json { validate: bool },
+    List,
     Csv(Box<CsvCutter>),
 }
 
@@ -176,6 +181,22 @@ impl Cutter {
         }
     }
 
+    /// Cuts the items of JSON lists from now on. Call it if [`begins_list`] says so.
+    pub fn set_list(&mut self) {
+        self.format = Format::List;
+    }
+
+    /// Whether it cuts the items of JSON lists. Reading cannot go on after a problem there, because
+    /// no line end tells where the next item begins.
+    pub fn is_list(&self) -> bool {
+        matches!(self.format, Format::List)
+    }
+
+    /// The separator of CSV fields.
+    pub fn separator(&self) -> Option<u8> {
+        if let Format::Csv(csv) = &self.format { Some(csv.separator()) } else { None }
+    }
+
     /// Cuts whole records off the front, as many as the limits allow.
     pub fn cut(&mut self, window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem> {
         let Encoding::Utf16 { big_endian } = self.encoding else { return self.format.cut(window, limits) };
@@ -194,7 +215,7 @@ impl Cutter {
     pub fn held_rows(&self, held: u64, limits: &CutLimits) -> Cut {
         match &self.format {
             Format::Csv(csv) => csv.held_rows(held, limits),
-            Format::Lines | Format::Json { .. } => Cut::default(),
+            Format::Lines | Format::Json { .. } | Format::List => Cut::default(),
         }
     }
 
@@ -209,7 +230,7 @@ impl Cutter {
         };
         match (&self.format, text.as_slice()) {
             (Format::Csv(csv), [first, ..]) if csv.line_end() == *first => LateEnd::Here(width),
-            (Format::Lines | Format::Json { .. }, [b'\n', ..]) => LateEnd::Here(width),
+            (Format::Lines | Format::Json { .. } | Format::List, [b'\n', ..]) => LateEnd::Here(width),
             (Format::Json { .. } | Format::Csv(_), [b'\r', b'\n']) => LateEnd::Here(2 * width),
             (Format::Json { .. } | Format::Csv(_), [b'\r'] | []) if grows => LateEnd::Open,
             _ => LateEnd::Other,
@@ -241,6 +262,7 @@ impl Format {
         match self {
             Self::Lines => lines::cut(window, limits),
             Self::Json { validate } => json::cut(window, *validate, limits),
+            Self::List => list::cut(window, limits),
             Self::Csv(csv) => csv.cut(window, limits),
         }
     }

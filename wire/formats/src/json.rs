@@ -238,7 +238,7 @@ fn is_same(one: &[u8], other: &[u8]) -> bool {
 }
 
 #[inline(always)]
-fn space(bytes: &[u8], mut at: usize) -> usize {
+pub(crate) fn space(bytes: &[u8], mut at: usize) -> usize {
     while matches!(bytes.get(at), Some(b' ' | b'\t' | b'\r' | b'\n')) {
         at += 1;
     }

@@ -246,6 +246,13 @@ impl Draft {
                 sinks.insert(id, sink);
             }
         }
+        if let Some(SourceConfig::File(file)) = &mut source
+            && steps.before.is_empty()
+            && steps.window.is_none()
+            && sinks.values().all(|sink| needs_fields(&sink.plugin, catalog))
+        {
+            file.detect_by_default();
+        }
         let dead_letter = sinks::read_dead_letter(self, at, delivery, catalog);
         let same_target: Option<Vec<raw::SameTarget>> = self.field(at, "same_target", Vec::new());
         let abandon: Option<Vec<raw::Abandoned>> = self.field(at, "abandon", Vec::new());
@@ -412,6 +419,13 @@ impl Draft {
 }
 
 /// The schema has already reported an invalid name.
+/// Whether the sink has no use for a record that it cannot divide into fields. Another sink may copy
+/// such records, so its pipeline must get them unchanged.
+fn needs_fields(plugin: &str, catalog: &dyn Catalog) -> bool {
+    let facts = catalog.facts(plugin).and_then(Result::ok);
+    facts.and_then(|facts| facts.config_schema().get("x-weir-needs-fields")?.as_bool()) == Some(true)
+}
+
 fn abandoned(gone: raw::Abandoned) -> Option<Abandoned> {
     let sink = SinkId::try_from(gone.sink).ok()?;
     Some(Abandoned { sink, target: gone.target, up_to: gone.up_to.map(|epoch| Epoch(epoch.0)) })

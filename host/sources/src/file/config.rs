@@ -52,6 +52,12 @@ pub struct FileSourceConfig {
     /// Weir checks only that the line is UTF-8, and leaves other checks to the sink.
     #[serde(default)]
     pub(crate) validate: bool,
+    /// Find each file's layout from its beginning. For `csv` without `separator`, the header tells
+    /// the separator. For `json`, each item of a list is a record. By default this is on if the
+    /// pipeline has no steps and all its sinks are PostgreSQL sinks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "bool")]
+    pub(crate) detect: Option<bool>,
     /// For `csv`: the field separator, one of `","`, `";"`, `"|"` or `tab`. Sinks always receive
     /// comma-separated rows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -67,6 +73,9 @@ pub struct FileSourceConfig {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Escape", extend("default" = "backslash"))]
     pub(crate) escape: Option<Escape>,
+    /// For `csv`: the number of lines before the first row of each file, such as a title.
+    #[serde(default)]
+    pub(crate) skip_lines: u32,
     /// For `csv`: whether the first row of each file contains the column names. With `false`, the
     /// first row is an ordinary record.
     #[serde(default = "yes")]
@@ -265,9 +274,11 @@ impl FileSourceConfig {
             follow: false,
             ordered: false,
             validate: false,
+            detect: None,
             separator: None,
             quote: None,
             escape: None,
+            skip_lines: 0,
             header: true,
             columns: Vec::new(),
             null: None,
@@ -287,6 +298,20 @@ impl FileSourceConfig {
         self
     }
 
+    /// Turns on `detect`, unless it is set. Call it if every sink needs the fields of each record.
+    pub fn detect_by_default(&mut self) {
+        self.detect.get_or_insert(true);
+    }
+
+    /// One name in `columns` says that the file has one column.
+    pub(super) fn detects_separator(&self) -> bool {
+        self.detect == Some(true) && self.format == FileFormat::Csv && self.separator.is_none() && self.header && self.columns.len() != 1
+    }
+
+    pub(super) fn detects_lists(&self) -> bool {
+        self.detect == Some(true) && self.format == FileFormat::Json
+    }
+
     pub(super) fn max_record(&self) -> usize {
         usize::try_from(self.max_record_bytes.0).unwrap_or(usize::MAX).min(MAX_RECORD_BYTES)
     }
@@ -304,7 +329,7 @@ impl FileSourceConfig {
             (Some(Quote::None), None | Some(Escape::Backslash)) => Quoting::Backslashes,
             (Some(Quote::None), Some(Escape::None)) => Quoting::None,
         };
-        Dialect { quoting, header: self.header, multiline: self.multiline, ..dialect }
+        Dialect { quoting, skip_lines: self.skip_lines, header: self.header, multiline: self.multiline, ..dialect }
     }
 
     /// `fields` is the number of fields in a CSV row.
@@ -341,6 +366,7 @@ impl SourceKind for FileSourceConfig {
         let csv_keys = [
             ("separator", self.separator.is_some()),
             ("quote", self.quote.is_some()),
+            ("skip_lines", self.skip_lines > 0),
             ("header", !self.header),
             ("columns", !self.columns.is_empty()),
             ("null", self.null.is_some()),

@@ -7,6 +7,7 @@ mod follow;
 mod histories;
 mod identity;
 mod incarnations;
+mod layouts;
 mod life;
 mod many;
 mod names;

@@ -42,6 +42,10 @@ impl CsvCutter {
         }
     }
 
+    pub(super) fn separator(&self) -> u8 {
+        self.dialect.separator
+    }
+
     pub(super) fn line_end(&self) -> u8 {
         self.dialect.line_end()
     }

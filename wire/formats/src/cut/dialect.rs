@@ -11,6 +11,8 @@ pub struct Dialect {
     pub quoting: Quoting,
     /// The unquoted field text that means NULL.
     pub null: Option<Vec<u8>>,
+    /// The number of lines before the first row.
+    pub skip_lines: u32,
     /// The first row holds the column names.
     pub header: bool,
     /// A quoted field may hold line feeds.
@@ -36,7 +38,8 @@ impl Dialect {
     /// RFC 4180 with the configured separator and NULL text.
     pub fn new(separator: u8, null: Option<&str>) -> Self {
         let null = null.map(|text| text.as_bytes().to_vec());
-        Self { separator, quoting: Quoting::Quotes, null, header: true, multiline: true, returns: false, encoding: Encoding::Utf8 }
+        let (quoting, encoding) = (Quoting::Quotes, Encoding::Utf8);
+        Self { separator, quoting, null, skip_lines: 0, header: true, multiline: true, returns: false, encoding }
     }
 
     pub(super) fn line_end(&self) -> u8 {

@@ -19,9 +19,6 @@ pub enum Encoding {
 const LITTLE_ENDIAN: Encoding = Encoding::Utf16 { big_endian: false };
 const BIG_ENDIAN: Encoding = Encoding::Utf16 { big_endian: true };
 
-/// The number of bytes needed to detect the encoding.
-pub const TELLING_BYTES: usize = 4;
-
 impl Encoding {
     /// Detects the encoding from a byte order mark or two ASCII characters. `None`: more bytes are
     /// needed.

@@ -28,11 +28,12 @@ pub(super) fn problem(problem: &Problem, place: &Place, window: &[u8], settings:
             None => (codes::BAD_UTF8, "this byte is not UTF-8, which `format: json` requires".to_owned()),
         },
         ProblemKind::NotJson { why } => (codes::BAD_JSON, format!("the line is not one JSON value: {why}")),
+        ProblemKind::BadList { why } => (codes::BAD_JSON, format!("the JSON is damaged: {why}")),
         ProblemKind::Fields { found, expected } => {
             let many = if found < expected { "too few" } else { "too many" };
             let first = if config.header { "header" } else { "first row" };
             let hint = header::doubt(&settings.header, config).map_or_else(
-                || if settings.header.len() == 1 { ". If there is a title above the header, remove it".to_owned() } else { String::new() },
+                || if settings.header.len() == 1 { ". If there is a title above the header, set `skip_lines`" } else { "" }.to_owned(),
                 |doubt| format!(": {doubt}"),
             );
             let hint = match config.dialect().quoting {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::path::Path;
 
-use weir_formats::cut::{Header, HeaderFound, Problem, ProblemKind, find_header};
+use weir_formats::cut::{Dialect, Header, HeaderFound, Problem, ProblemKind, find_header};
 use weir_records::source::SourceError;
 
 use super::blocks::{Blocks, Compression, Fetched};
@@ -86,7 +86,8 @@ pub(crate) fn doubt(names: &[String], config: &FileSourceConfig) -> Option<Strin
     let has_gaps = names.iter().skip_while(|name| !name.is_empty()).any(|name| !name.is_empty());
     let unnamed = names.iter().filter(|name| name.is_empty()).count();
     if config.header && names.len() > 2 && unnamed * 2 + usize::from(has_gaps) > names.len() {
-        return Some(format!("the header is `{}`, and {unnamed} columns have no name. If that is a title, remove it", show(names, config)));
+        let shown = show(names, config);
+        return Some(format!("the header is `{shown}`, and {unnamed} columns have no name. If that is a title, set `skip_lines`"));
     }
     let is_number = |name: &String| name.parse::<f64>().is_ok() && name.contains(|letter: char| letter.is_ascii_digit());
     (config.header && names.first().is_some_and(is_number))
@@ -110,7 +111,21 @@ pub(super) fn check_same(header: &Header, settings: &Settings, path: &Path) -> R
 
 /// Finds the first row in a file's first bytes.
 pub(super) fn find(path: &Path, first: &[u8], last: bool, config: &FileSourceConfig) -> Result<HeaderFound, SourceError> {
-    find_header(first, last, config.dialect(), config.max_record()).map_err(|problem| explain(path, first, &problem))
+    let with = |separator| find_header(first, last, Dialect { separator, ..config.dialect() }, config.max_record());
+    let is_single = |found: &HeaderFound| matches!(found, HeaderFound::Header(header) if header.names.len() == 1);
+    let found = with(config.dialect().separator);
+    let is_doubtful = found.as_ref().map_or_else(|problem| matches!(problem.kind, ProblemKind::OtherSeparator { .. }), is_single);
+    if is_doubtful && config.detects_separator() {
+        // Another separator counts only if no third one divides the header, too.
+        let mut others: Vec<_> = Separator::ALL.iter().filter_map(|other| with(other.byte()).ok()).filter(|one| !is_single(one)).collect();
+        if others.contains(&HeaderFound::Open) {
+            return Ok(HeaderFound::Open);
+        }
+        if let Some(only) = others.pop().filter(|_| others.is_empty()) {
+            return Ok(only);
+        }
+    }
+    found.map_err(|problem| explain(path, first, &problem))
 }
 
 /// The error for a bad header. `first` holds the file's first bytes.
@@ -131,7 +146,7 @@ fn explain(path: &Path, first: &[u8], problem: &Problem) -> SourceError {
         ProblemKind::OtherSeparator { said } => {
             (codes::CSV_HEADER, format!("the file says `sep={said}` in its first line, but the configured `separator` is different"))
         }
-        ProblemKind::NotJson { why } => (codes::CSV_HEADER, why.clone()),
+        ProblemKind::NotJson { why } | ProblemKind::BadList { why } => (codes::CSV_HEADER, why.clone()),
         ProblemKind::Fields { found, expected } => (codes::CSV_HEADER, format!("the header has {found} fields, not {expected}")),
     };
     stop(code, format!("{}, line 1, byte {}: {what}", path.display(), problem.at))

@@ -4,17 +4,17 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use weir_formats::cut::{Encoding, TELLING_BYTES};
+use weir_formats::cut::Encoding;
 use weir_records::source::{SourceError, SplitReader};
 
 use super::blocks::{Blocks, Compression, is_broken};
 use super::marks::Marks;
 use super::reader::FileReader;
-use super::{Settings, header};
+use super::{Settings, header, sniff};
 use crate::codes;
 use crate::file::config::FileFormat;
 use crate::file::errors::{broken, stop, unreadable};
-use crate::file::identity::{Stamp, read_at_most, short_hash};
+use crate::file::identity::{MAX_HEAD_BYTES, Stamp, read_at_most, short_hash};
 use crate::file::place::{Place, before};
 use crate::file::scan::Tracker;
 
@@ -84,20 +84,22 @@ pub(crate) fn open(settings: Arc<Settings>, tracker: Tracker, from: Option<Place
         cutter.set_dialect(header.dialect);
     }
     if config.format == FileFormat::Json && place.offset > 0 {
-        cutter.set_encoding(encoding(&path, compression).map_err(io)?);
+        let head = head(&path, compression).map_err(io)?;
+        cutter.set_encoding(Encoding::of(&head).unwrap_or_default());
+        if sniff::is_list(&head, config) == Some(true) {
+            cutter.set_list();
+        }
     }
     Ok(Box::new(FileReader::new(settings, tracker, cutter, place, Some((blocks, marks, wants_header)))))
 }
 
-/// Detects the encoding of a file whose reading resumes in the middle.
-fn encoding(path: &Path, compression: Compression) -> std::io::Result<Encoding> {
+/// The first bytes of a file whose reading resumes in the middle. They tell how it is written.
+fn head(path: &Path, compression: Compression) -> std::io::Result<Vec<u8>> {
     let file = File::open(path)?;
-    let first = if compression == Compression::None {
-        read_at_most(&file, 0, TELLING_BYTES)?
-    } else {
-        let mut blocks = Blocks::open(file, compression, None)?;
-        blocks.fetch()?;
-        blocks.buffer.window().get(..TELLING_BYTES).unwrap_or_default().to_vec()
-    };
-    Ok(Encoding::of(&first).unwrap_or_default())
+    if compression == Compression::None {
+        return read_at_most(&file, 0, MAX_HEAD_BYTES);
+    }
+    let mut blocks = Blocks::open(file, compression, None)?;
+    blocks.fetch()?;
+    Ok(blocks.buffer.window().iter().take(MAX_HEAD_BYTES).copied().collect())
 }

@@ -313,6 +313,7 @@ impl FileReader {
             Err(Problem { kind: ProblemKind::TooLong { .. }, .. }) if limits.longest > limits.record_bytes => {
                 return self.cut(&CutLimits { bytes: limits.longest, record_bytes: limits.longest, records: 1, ..*limits });
             }
+            Err(problem) if self.cutter.is_list() => return Err(explained(problem)),
             Err(problem) => problem,
         };
         let bad = self.cutter.bad_record(window, &problem, limits.record_bytes.min(limits.bytes).min(MAX_UNDECODABLE_BYTES));
@@ -345,6 +346,12 @@ impl FileReader {
             }
             FileFormat::Json => {
                 let Some(encoding) = Encoding::of(window).or(last.then_some(Encoding::Utf8)) else { return Ok(false) };
+                let Some(is_list) = sniff::is_list(window, &self.settings.config).or(last.then_some(false)) else { return Ok(false) };
+                if is_list {
+                    self.cutter.set_encoding(encoding);
+                    self.cutter.set_list();
+                    return Ok(true);
+                }
                 let text = encoding.to_utf8(window);
                 let is_seen = last || memchr::memchr(b'\n', &text).is_some();
                 if let Some(kind) = sniff::no_json_lines(&text).filter(|_| is_seen) {
@@ -352,7 +359,7 @@ impl FileReader {
                 }
                 let config = &self.settings.config;
                 if sniff::is_one_list(&text) && self.tracker.first_time("one list".to_owned()) {
-                    tracing::warn!(file = %path.display(), "the first line is a JSON list, which Weir reads as one record. For one record per element, convert the file: `jq -c '.[]' FILE`");
+                    tracing::warn!(file = %path.display(), "the first line is a JSON list, which Weir reads as one record. For one record per element, set `detect: true`");
                 }
                 if is_seen && !config.validate && !sniff::begins_with_json(&text) && self.tracker.first_time("no JSON".to_owned()) {
                     tracing::warn!(file = %path.display(), "the first line is not a JSON value. Lines go to the sinks unchanged; set `validate: true` to stop at invalid lines");
@@ -410,8 +417,7 @@ impl FileReader {
     /// Warns if quotes in a TSV file enclose both a line feed and a tab. That is valid, but more
     /// often two stray quotes have joined several rows.
     fn warn_of_joined_rows(&self, records: &[u8], ends: &[u32]) {
-        let config = &self.settings.config;
-        if !config.is_csv() || config.quote.is_some() || config.dialect().separator != b'\t' {
+        if self.settings.config.quote.is_some() || self.cutter.separator() != Some(b'\t') {
             return;
         }
         let starts = [&0].into_iter().chain(ends);

@@ -1,7 +1,10 @@
 //! Detects files of an unexpected type from their first bytes.
 
 use serde::de::IgnoredAny;
-use weir_formats::cut::BYTE_ORDER_MARK;
+use weir_formats::cut::{BYTE_ORDER_MARK, Encoding, begins_list};
+
+use crate::file::config::FileSourceConfig;
+use crate::file::identity::MAX_HEAD_BYTES;
 
 /// Magic bytes of binary formats, each with a description and a remedy.
 const NO_TEXT: [(&[u8], &str); 10] = [
@@ -30,7 +33,7 @@ pub(crate) fn no_json_lines(beginning: &[u8]) -> Option<&'static str> {
     let is_cut = || serde_json::from_slice::<IgnoredAny>(line).is_err_and(|error| error.is_eof());
     if matches!(line, b"[" | b"{") || line.first() == Some(&b'[') && is_cut() {
         return Some(
-            "it holds JSON that spans several lines, but a record must be one line. Write each value on a line: `jq -c '.[]' FILE` for a list, `jq -c . FILE` for other values",
+            "it holds JSON that spans several lines, but a record must be one line. For objects or a list of them, set `detect: true`. Or write each value on a line: `jq -c '.[]' FILE` for a list, `jq -c . FILE` for other values",
         );
     }
     let is_value = |text: &[u8]| text.starts_with(b"{") && serde_json::from_slice::<IgnoredAny>(text).is_ok();
@@ -38,6 +41,16 @@ pub(crate) fn no_json_lines(beginning: &[u8]) -> Option<&'static str> {
         return Some("its lines end in carriage returns alone. Convert them: `tr '\\r' '\\n' < FILE`");
     }
     None
+}
+
+/// Whether the file is cut as a JSON list. `None`: more bytes are needed. Only its head counts, so
+/// that every reader gets the same answer.
+pub(crate) fn is_list(beginning: &[u8], config: &FileSourceConfig) -> Option<bool> {
+    if !config.detects_lists() {
+        return Some(false);
+    }
+    let head = beginning.get(..MAX_HEAD_BYTES).unwrap_or(beginning);
+    begins_list(&Encoding::of(head)?.to_utf8(head)).or((head.len() == MAX_HEAD_BYTES).then_some(false))
 }
 
 /// Whether the only line so far begins a list of objects. The end of a long list may be unread.

@@ -27,7 +27,7 @@ use crate::file::config::{FileFormat, Identity};
 use crate::file::errors::{broken, unreadable};
 use crate::file::identity::{ByteRange, FileId, Head, MAX_HEAD_BYTES, SplitName, Stamp, read_at_most, short_hash};
 use crate::file::place::{Place, before};
-use crate::file::read::{Compression, is_broken};
+use crate::file::read::{Compression, is_broken, sniff};
 
 /// With more equal-sized files per lane than this, files are not split. The lanes then finish at
 /// about the same time anyway, and one decision could not list all the ranges.
@@ -364,9 +364,9 @@ impl Reconciler<'_> {
             let cut_from = self.tables.bytes / (u64::from(scanner.lanes) * FILES_A_LANE);
             // In UTF-16, a line feed is two bytes, and each of them also occurs in other
             // characters.
-            let has_line_feeds =
-                scanner.config.format == FileFormat::Lines || Encoding::of(&contents.first(0).map_err(io)?) == Some(Encoding::Utf8);
-            if found.stamp.size >= cut_from && has_line_feeds {
+            let first = contents.first(0).map_err(io)?;
+            let has_line_feeds = scanner.config.format == FileFormat::Lines || Encoding::of(&first) == Some(Encoding::Utf8);
+            if found.stamp.size >= cut_from && has_line_feeds && sniff::is_list(&first, &scanner.config) != Some(true) {
                 ranges = ranges::cut(&contents.file, found.stamp.size, scanner.lanes, scanner.config.max_record()).map_err(io)?;
             }
         }

@@ -53,6 +53,14 @@ pub fn find_header(bytes: &[u8], last: bool, dialect: Dialect, limit: usize) -> 
 fn find((bytes, mark): (&[u8], usize), last: bool, dialect: Dialect, limit: usize) -> Result<HeaderFound, Problem> {
     let dialect = Dialect { returns: ends_in_returns(bytes.get(mark..).unwrap_or_default(), dialect.has_quotes()), ..dialect };
     let mut start = mark;
+    for _ in 0..dialect.skip_lines {
+        let rest = bytes.get(start..).unwrap_or_default();
+        match memchr::memchr(dialect.line_end(), rest) {
+            Some(end) => start += end + 1,
+            None if rest.len() >= limit => return Err(Problem { at: start, kind: ProblemKind::TooLong { limit } }),
+            None => return Ok(if last { HeaderFound::Empty } else { HeaderFound::Open }),
+        }
+    }
     loop {
         let before = start;
         start += blank_lines(bytes.get(start..).unwrap_or_default(), &dialect);

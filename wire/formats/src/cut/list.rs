@@ -1,0 +1,135 @@
+//! Cuts JSON that is not one value a line. Each item of a list is a record, and so is each object
+//! outside a list. A record loses its white space, so it becomes one line.
+//!
+//! An item is taken only once the comma or bracket behind it is there, and the comma stays. So the
+//! next byte tells whether a list is open, and a cut needs no state.
+
+use super::{BYTE_ORDER_MARK, Cut, CutLimits, Problem, ProblemKind, Records, Window, line_feeds};
+use crate::json::{Depth, check, space, write_compact};
+
+/// Whether a file begins with a list of objects, or with an object over several lines. `None`: more
+/// bytes are needed.
+pub fn begins_list(text: &[u8]) -> Option<bool> {
+    match text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text).trim_ascii_start() {
+        [b'[', rest @ ..] => rest.trim_ascii_start().first().map(|next| b"{]".contains(next)),
+        [b'{', rest @ ..] => rest.first().map(|next| b"\r\n".contains(next)),
+        rest => (!BYTE_ORDER_MARK.starts_with(rest)).then_some(false),
+    }
+}
+
+pub(super) fn cut(window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem> {
+    let bytes = window.bytes;
+    let mut taken = if window.first && bytes.starts_with(BYTE_ORDER_MARK) { BYTE_ORDER_MARK.len() } else { 0 };
+    let (mut records, mut ends) = (Vec::new(), Vec::new());
+    while ends.len() < limits.records as usize {
+        taken = space(bytes, taken);
+        match next(window, taken, limits.record_bytes.min(limits.bytes)) {
+            Ok(Some(([], end))) => taken = end,
+            Ok(Some((value, end))) if records.len() + value.len() < limits.bytes => {
+                write_compact(value, &mut records);
+                records.push(b'\n');
+                ends.push(records.len() as u32);
+                taken = end;
+            }
+            Err(problem) if ends.is_empty() => return Err(problem),
+            Ok(_) | Err(_) => break,
+        }
+    }
+    let (lines, count) = (line_feeds(bytes.get(..taken).unwrap_or(bytes)), ends.len() as u32);
+    Ok(Cut { taken, lines, count, records: Records::Copied(records), ends: limits.ends.then_some(ends), ..Cut::default() })
+}
+
+/// The next value, and where the one after it is looked for. An empty list gives no bytes.
+fn next(Window { bytes, last, .. }: Window<'_>, at: usize, limit: usize) -> Result<Option<(&[u8], usize)>, Problem> {
+    let Some(first) = bytes.get(at) else { return Ok(None) };
+    let is_item = b"[,".contains(first);
+    let start = if is_item { space(bytes, at + 1) } else { at };
+    let rest = bytes.get(start..).unwrap_or_default();
+    if *first == b'[' && rest.starts_with(b"]") {
+        return Ok(Some((b"".as_slice(), start + 1)));
+    }
+    let bad = |at, why: &str| Problem { at, kind: ProblemKind::BadList { why: why.to_owned() } };
+    let open = || if last { Err(bad(start, "the file ends before its last closing bracket")) } else { Ok(None) };
+    let Some(value) = value(rest.get(..limit.saturating_sub(1)).unwrap_or(rest)) else {
+        return if rest.len() >= limit { Err(Problem { at: start, kind: ProblemKind::TooLong { limit } }) } else { open() };
+    };
+    if value.is_empty() {
+        return Err(bad(start, "a value is missing here, or a comma or a bracket is left over"));
+    }
+    check(value, Depth::Any).map_err(|why| bad(start, &why))?;
+    let behind = space(bytes, start + value.len());
+    match bytes.get(behind) {
+        _ if !is_item => Ok(Some((value, start + value.len()))),
+        Some(b',') => Ok(Some((value, behind))),
+        Some(b']') => Ok(Some((value, behind + 1))),
+        Some(_) => Err(bad(behind, "a comma or a closing bracket is missing here")),
+        None => open(),
+    }
+}
+
+/// The first value, unchecked. It ends with its closing bracket, or else before a comma or a bracket.
+fn value(bytes: &[u8]) -> Option<&[u8]> {
+    let (mut depth, mut is_text, mut is_escaped) = (0_usize, false, false);
+    for (at, byte) in bytes.iter().enumerate() {
+        match byte {
+            _ if is_escaped => is_escaped = false,
+            b'"' => is_text = !is_text,
+            _ if is_text => is_escaped = *byte == b'\\',
+            b',' | b']' | b'}' if depth == 0 => return bytes.get(..at),
+            b']' | b'}' if depth == 1 => return bytes.get(..=at),
+            b']' | b'}' => depth -= 1,
+            b'[' | b'{' => depth += 1,
+            _ => {}
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Reads `text` as it arrives, `step` bytes at a time.
+    fn read(text: &str, step: usize) -> Result<String, ProblemKind> {
+        let limits = CutLimits { bytes: 50, records: 2, record_bytes: 50, longest: 50, ends: false };
+        let (mut out, mut from, mut to) = (String::new(), 0, 0);
+        while from < text.len() {
+            to = text.len().min(to + step);
+            let bytes = text.as_bytes().get(from..to).unwrap_or_default();
+            let cut = cut(Window { bytes, first: from == 0, last: to == text.len(), held: 0 }, &limits).map_err(|problem| problem.kind)?;
+            if let Records::Copied(records) = &cut.records {
+                out += &String::from_utf8_lossy(records);
+            }
+            from += cut.taken;
+        }
+        Ok(out)
+    }
+
+    #[test]
+    fn items_are_the_same_however_the_bytes_arrive() {
+        for text in [
+            r#"[{"a":1.50},{"b":["], \"\\",{}]},{}]"#,
+            "\u{feff}[\r\n  {\r\n \"a\": 1.50 } ,\n{\"b\": [\"], \\\"\\\\\", {}]},\n{}\n]\n",
+            "{\n\"a\":1.50\n}\n[]\n[{\"b\":[\"], \\\"\\\\\",{}]}]{}",
+        ] {
+            assert_eq!(begins_list(text.as_bytes()), Some(true), "{text}");
+            for step in 1..=text.len() {
+                assert_eq!(read(text, step).as_deref(), Ok("{\"a\":1.50}\n{\"b\":[\"], \\\"\\\\\",{}]}\n{}\n"), "{text} {step}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_list_that_is_cut_off_or_damaged_is_a_problem() {
+        for text in ["[{}", "[{},", "[{},{\"a\"", "[{},]", "[{} {}]", "[{}]]", "[{\"a\":}]", "[{},,{}]"] {
+            assert!(matches!(read(text, 1), Err(ProblemKind::BadList { .. })), "{text}");
+        }
+        assert_eq!(read(&format!("[{{\"a\":\"{}\"}}]", "x".repeat(50)), 7), Err(ProblemKind::TooLong { limit: 50 }));
+    }
+
+    #[test]
+    fn json_lines_and_logs_begin_no_list() {
+        assert_eq!(["{\"a\":[{}]}", "{}", "[1,2]", "[INFO] x"].map(|text| begins_list(text.as_bytes())), [Some(false); 4]);
+        assert_eq!(["", "\u{feff}\n", "[ ", "{"].map(|text| begins_list(text.as_bytes())), [None; 4]);
+    }
+}
