@@ -1,10 +1,10 @@
 //! Compiled plugins, kept in a folder so that a start does not compile them again (a Python plugin
 //! takes five seconds).
 //!
-//! An entry's name has hashes of the component, the host's version and the engine's settings, so
-//! any change recompiles. A SHA-256 in the entry detects damage, but not tampering. Any user who
-//! can write to the folder can run machine code in the host, so the folder must belong to the
-//! host's user and have mode 0700.
+//! An entry's name has hashes of the plugin, the adapter if it needs one, the host's version and the
+//! engine's settings, so any change recompiles. A SHA-256 in the entry detects damage, but not
+//! tampering. Any user who can write to the folder can run machine code in the host, so the folder
+//! must belong to the host's user and have mode 0700.
 
 use std::fs::{self, File, OpenOptions};
 use std::hash::Hash as _;

@@ -1,6 +1,7 @@
 //! A plugin's access rights. It gets only the listed HTTP and TCP addresses, folders and
 //! environment variables, and has none by default. Clocks and random numbers need no grant.
 
+mod folder;
 mod tcp;
 
 use std::collections::BTreeMap;
@@ -15,6 +16,7 @@ use serde::Serialize;
 use crate::error::EngineError;
 use crate::limits::MAX_HOST_BYTES;
 
+pub(crate) use folder::missing_folder;
 pub use tcp::TcpGrant;
 
 /// The operator's grants for one sink.
@@ -185,7 +187,7 @@ fn remedy(interface: &str, grants: &Grants) -> Option<Remedy> {
     match package {
         _ if interface == ORDERED_EPOCHS => None,
         "wasi:http" if grants.http.is_empty() => Some(Remedy::Add("grant: { http: [\"HOST:PORT\"] }".to_owned())),
-        "wasi:filesystem" if grants.folders.is_empty() => Some(Remedy::Add("grant: { folders: { /GUEST/PATH: ./HOST/PATH } }".to_owned())),
+        "wasi:filesystem" if grants.folders.is_empty() => Some(Remedy::Add(folder::ANY.to_owned())),
         "wasi:sockets" if interface.contains("udp") => Some(Remedy::NotSupported),
         "wasi:sockets" | "weir:net" if grants.tcp.is_empty() => Some(Remedy::Add("grant: { tcp: [\"HOST:PORT\"] }".to_owned())),
         "wasi:sockets" | "weir:net" | "wasi:http" | "wasi:filesystem" | "wasi:io" | "wasi:cli" | "wasi:clocks" | "wasi:random" => None,

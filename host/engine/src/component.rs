@@ -8,15 +8,20 @@ use weir_protocol::Code;
 use weir_records::codes;
 
 use serde::Serialize;
-use wasmparser::{ComponentExternalKind, Encoding, Parser, Payload};
+use wasmparser::{ComponentExternalKind, Parser, Payload};
 use weir_protocol::Hash;
+use weir_records::text::clean_line;
 
 use crate::capabilities;
 use crate::error::EngineError;
 use crate::kind::Kind;
 use crate::limits::MAX_COMPONENT_BYTES;
 use crate::names::stem_of;
+use crate::preview1::Module;
 use crate::version;
+
+/// How many unknown imports an error names.
+const NAMED_IMPORTS: usize = 10;
 
 /// Where a plugin's component is.
 #[derive(Clone)]
@@ -43,7 +48,8 @@ pub struct Inspection {
     pub kind: Kind,
     /// The version of the contract that it was built against.
     pub contract: &'static str,
-    /// The interfaces that it imports, with their versions, as the component names them.
+    /// The interfaces that it imports, with their versions, as the file names them. Those of the
+    /// adapter around a preview 1 module are left out.
     pub imports: Vec<String>,
 }
 
@@ -58,22 +64,14 @@ pub(crate) fn read(Location { path, built_in }: &Location, wanted: Option<Kind>)
         Some(bytes) => Cow::Borrowed(bytes),
         None => Cow::Owned(read_bounded(path)?),
     };
-    let outline = outline(&bytes).map_err(|(code, message)| EngineError::load(code, subject.to_string(), message))?;
+    let refuse = |(code, message): (Code, String)| EngineError::load(code, &subject, message);
+    let outline = outline(&bytes).map_err(refuse)?;
     let kind = version::kind(&outline.exports, wanted.unwrap_or(Kind::Sink));
     if wanted.is_some_and(|wanted| wanted != kind) {
         return Err(kind.misplaced(path));
     }
-    let contract = version::contract(kind, outline.exports.iter().map(String::as_str))
-        .map_err(|(code, message)| EngineError::load(code, subject.to_string(), message))?;
-    let unknown: Vec<&str> =
-        outline.imports.iter().map(String::as_str).filter(|import| !capabilities::is_served(import, contract)).collect();
-    if !unknown.is_empty() {
-        let message = format!(
-            "it imports {}, which this host does not offer; a plugin may import the interfaces of WASI 0.2 and `weir:net/tls`",
-            unknown.iter().map(|name| format!("`{}`", weir_records::text::clean_line(name, 100))).collect::<Vec<_>>().join(", ")
-        );
-        return Err(EngineError::load(codes::PLUGIN_IMPORT, subject, message));
-    }
+    let contract = version::contract(kind, outline.exports.iter().map(String::as_str)).map_err(refuse)?;
+    outline.check(contract).map_err(refuse)?;
     let inspection = Inspection {
         path: path.clone(),
         built_in: built_in.is_some(),
@@ -102,26 +100,50 @@ fn read_bounded(path: &Path) -> Result<Vec<u8>, EngineError> {
     Ok(bytes)
 }
 
+/// The interfaces that a file imports and exports.
 struct Outline {
     imports: Vec<String>,
     exports: Vec<String>,
+    /// Present unless the file is a component.
+    module: Option<Module>,
 }
 
-/// A component's top-level imports and exports. The component satisfies nested imports itself.
+impl Outline {
+    /// Checks that the host can satisfy the imports, and call the exports.
+    fn check(&self, contract: &str) -> Result<(), (Code, String)> {
+        let is_served = |import: &str| capabilities::is_served(import, contract);
+        let unknown = match &self.module {
+            Some(module) => module.unknown_imports(is_served),
+            None => self.imports.iter().filter(|import| !is_served(import)).cloned().collect(),
+        };
+        if unknown.is_empty() {
+            return self.module.as_ref().map_or(Ok(()), Module::check_plumbing);
+        }
+        let mut names: Vec<String> = unknown.iter().take(NAMED_IMPORTS).map(|name| format!("`{}`", clean_line(name, 100))).collect();
+        names.extend((unknown.len() > NAMED_IMPORTS).then(|| format!("and {} more", unknown.len() - NAMED_IMPORTS)));
+        let advice = match self.module {
+            Some(_) => "link the library that defines such a function, or build without the code that calls it",
+            None => "a plugin may import the interfaces of WASI 0.2 and `weir:net/tls`",
+        };
+        Err((codes::PLUGIN_IMPORT, format!("it imports {}, which this host does not offer; {advice}", names.join(", "))))
+    }
+}
+
+/// Of a component, only the top level counts. It satisfies nested imports itself.
 fn outline(bytes: &[u8]) -> Result<Outline, (Code, String)> {
     if bytes.get(..4) != Some(b"\0asm") {
         return Err((codes::PLUGIN_NOT_WASM, "it is not a WebAssembly file".to_owned()));
     }
     let damaged = |error: wasmparser::BinaryReaderError| (codes::PLUGIN_NOT_WASM, format!("it is damaged: {error}"));
-    let mut outline = Outline { imports: Vec::new(), exports: Vec::new() };
+    if Parser::is_core_wasm(bytes) {
+        let module = Module::read(bytes).map_err(damaged)?;
+        module.check_is_library()?;
+        return Ok(Outline { imports: module.imported_interfaces(), exports: module.exported_interfaces(), module: Some(module) });
+    }
+    let mut outline = Outline { imports: Vec::new(), exports: Vec::new(), module: None };
     let mut depth = 0_usize;
     for payload in Parser::new(0).parse_all(bytes) {
         match payload.map_err(damaged)? {
-            Payload::Version { encoding: Encoding::Module, .. } if depth == 0 => {
-                let message = "it is a core module, and a plugin is a component; build it for `wasm32-wasip2`, \
-                               or make a component of it with `wasm-tools component new`";
-                return Err((codes::PLUGIN_CORE_MODULE, message.to_owned()));
-            }
             Payload::ModuleSection { .. } | Payload::ComponentSection { .. } => depth += 1,
             Payload::End(_) => depth = depth.saturating_sub(1),
             Payload::ComponentImportSection(section) if depth == 0 => {

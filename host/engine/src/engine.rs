@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use weir_protocol::Code;
 use weir_records::codes;
 
 use wasmtime::component::{Component, Linker};
@@ -19,6 +20,7 @@ use crate::native::Natives;
 use crate::plugin::Plugin;
 use crate::step::StepPlugin;
 use crate::store::State;
+use crate::{preview1, version};
 
 /// Loads plugins. Cheap to clone; every clone is the same engine.
 #[derive(Clone)]
@@ -127,14 +129,20 @@ impl Engine {
 
     fn compile(&self, location: &Location, wanted: Option<Kind>) -> Result<(Inspection, Component), EngineError> {
         let (inspection, bytes) = component::read(location, wanted)?;
-        if let Some(component) = self.shared.cache.as_ref().and_then(|cache| cache.load(&self.shared.wasm, &inspection.digest)) {
+        let is_module = wasmparser::Parser::is_core_wasm(&bytes);
+        let key = if is_module { preview1::cache_key(&inspection.digest) } else { inspection.digest };
+        if let Some(component) = self.shared.cache.as_ref().and_then(|cache| cache.load(&self.shared.wasm, &key)) {
             return Ok((inspection, component));
         }
-        let component = Component::from_binary(&self.shared.wasm, &bytes).map_err(|error| {
-            EngineError::load(codes::PLUGIN_COMPILE, location.path.display(), format!("it cannot be compiled: {error:#}"))
-        })?;
+        let refuse = |(code, message): (Code, String)| EngineError::load(code, location.path.display(), message);
+        let bytes = match is_module {
+            true => preview1::wrap(bytes.into_owned(), &version::export(inspection.kind, inspection.contract)).map_err(refuse)?.into(),
+            false => bytes,
+        };
+        let component = Component::from_binary(&self.shared.wasm, &bytes)
+            .map_err(|error| refuse((codes::PLUGIN_COMPILE, format!("it cannot be compiled: {error:#}"))))?;
         if let Some(cache) = &self.shared.cache {
-            cache.store(&inspection.digest, &component);
+            cache.store(&key, &component);
         }
         Ok((inspection, component))
     }
@@ -153,7 +161,7 @@ fn config() -> wasmtime::Config {
     config
 }
 
-fn linker(wasm: &wasmtime::Engine) -> wasmtime::Result<Linker<State>> {
+pub(crate) fn linker(wasm: &wasmtime::Engine) -> wasmtime::Result<Linker<State>> {
     let mut linker = Linker::new(wasm);
     wasmtime_wasi::p2::add_to_linker_async(&mut linker)?;
     wasmtime_wasi_http::p2::add_only_http_to_linker_async(&mut linker)?;

@@ -28,7 +28,7 @@ use weir_protocol::{Label, Transaction, Verdict};
 
 use crate::bindings::step::{self, StepGuest};
 use crate::bindings::{Answer, ErrorKind, Exports, Guest, RawDescription, RawError, StartError, Timer};
-use crate::capabilities::{Grants, not_granted};
+use crate::capabilities::{Folder, Grants, missing_folder, not_granted};
 use crate::imports::http::{Client, Gate};
 use crate::imports::log::{Log, Origin};
 use crate::imports::tcp::Sockets;
@@ -47,6 +47,7 @@ pub(crate) struct Instance<G = Guest> {
     timer: Option<Timer>,
     client: Arc<Client>,
     sockets: Arc<Sockets>,
+    folders: Vec<Folder>,
     log: Arc<Log>,
     plugin: String,
     limit: Duration,
@@ -110,13 +111,13 @@ impl<G: Exports> Instance<G> {
                 return Err(refuse(codes::CONTRACT_SHAPE, format!("its functions differ from the contract's: {error:#}")));
             }
             Ok(Err(StartError::Instantiate(error))) => {
-                let (code, message) = trap::explain(&error, Call::Start, kind);
+                let (code, message) = trap::explain(&error, Call::Start, kind, log.take_crash());
                 return Err(refuse(code, message).with_log(log.tail()));
             }
             Err(_) => return Err(refuse(codes::PLUGIN_TIMEOUT, out_of_time(limits.call, kind)).with_log(log.tail())),
         };
         let live = Some(Box::new(Live { store, guest, gate }));
-        Ok(Self { live, timer, client, sockets, log, plugin, limit: limits.call, runtime })
+        Ok(Self { live, timer, client, sockets, folders: grants.folders.clone(), log, plugin, limit: limits.call, runtime })
     }
 
     /// Ends an instance that broke the contract.
@@ -139,6 +140,7 @@ impl<G: Exports> Instance<G> {
     fn take(&mut self, call: Call) -> Result<Box<Live<G>>, PluginError> {
         self.client.take_asked();
         self.sockets.take_asked();
+        self.log.take_crash();
         self.live.take().ok_or_else(|| PluginError::new(&self.plugin, call, codes::PLUGIN_DEAD, "an earlier call ended the instance"))
     }
 
@@ -164,7 +166,7 @@ impl<G: Exports> Instance<G> {
                 self.live = Some(live);
                 return Err(self.answered(call, raw));
             }
-            Some(Err(error)) => trap::explain(&error, call, G::KIND),
+            Some(Err(error)) => trap::explain(&error, call, G::KIND, self.log.take_crash()),
             None => (codes::PLUGIN_TIMEOUT, out_of_time(self.limit, G::KIND)),
         };
         drop(live);
@@ -201,7 +203,10 @@ impl<G: Exports> Instance<G> {
             asked if asked.denied.is_some() => ("tcp", codes::TCP_NOT_GRANTED, asked),
             _ => ("http", codes::HTTP_NOT_GRANTED, self.client.take_asked()),
         };
-        let Some(address) = asked.denied.as_deref().map(hide) else { return (code, message) };
+        let Some(address) = asked.denied.as_deref().map(hide) else {
+            let advice = missing_folder(&message, &self.folders).filter(|_| G::KIND == Kind::Sink);
+            return (code, advice.map(|advice| format!("{message}; {advice}")).unwrap_or(message));
+        };
         if G::KIND == Kind::Step {
             return (code, format!("{message}; it tried to reach {address}, but a step cannot use the network"));
         }

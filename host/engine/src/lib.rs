@@ -21,6 +21,7 @@ pub mod secrets;
 mod version;
 
 mod component;
+mod preview1;
 
 mod cache;
 mod engine;
@@ -31,6 +32,7 @@ mod step;
 mod unordered;
 
 mod bindings;
+mod crash;
 mod imports;
 mod instance;
 mod native;

@@ -5,6 +5,7 @@ use wasmtime_wasi::I32Exit;
 use weir_protocol::Code;
 use weir_records::{Call, codes};
 
+use crate::crash::Crash;
 use crate::kind::Kind;
 use crate::limits::{MAX_MESSAGE_BYTES, address_space_limit};
 use crate::store::GrowthRefused;
@@ -19,8 +20,9 @@ const TRANSFER_TEXT: &str = "fuel allocated for hostcalls has been exhausted";
 /// How the text of ENOMEM ends, whichever library reports it.
 const NO_MEMORY_TEXT: &str = "(os error 12)";
 
-/// The kind of a failure that is not the plugin's own answer, and a message.
-pub(crate) fn explain(error: &wasmtime::Error, call: Call, kind: Kind) -> (Code, String) {
+/// The kind of a failure that is not the plugin's own answer, and a message. `crash` is what the
+/// plugin logged about it.
+pub(crate) fn explain(error: &wasmtime::Error, call: Call, kind: Kind, crash: Option<Crash>) -> (Code, String) {
     if let Some(refused) = error.downcast_ref::<GrowthRefused>() {
         return match refused {
             GrowthRefused::Memory { .. } => {
@@ -48,6 +50,15 @@ pub(crate) fn explain(error: &wasmtime::Error, call: Call, kind: Kind) -> (Code,
             None => "check its free memory, `vm.overcommit_memory` and `vm.max_map_count`".to_owned(),
         };
         return (codes::PLUGIN_START, format!("the system gives it no more memory; {limit}"));
+    }
+    // A language's runtime ends in one of these two ways after it has written its report.
+    let gave_up = error.is::<I32Exit>() || matches!(error.downcast_ref::<Trap>(), Some(Trap::UnreachableCodeReached));
+    if let Some(crash) = crash.filter(|_| gave_up) {
+        let (words, frames) = (clean_line(&crash.words, MAX_MESSAGE_BYTES / 2), at(backtrace));
+        return match crash.place {
+            Some(place) => (codes::PLUGIN_TRAP, format!("it crashed at {}: {words}", clean_line(&place, MAX_MESSAGE_BYTES / 4))),
+            None => (codes::PLUGIN_TRAP, format!("it crashed: {words}{frames}")),
+        };
     }
     if let Some(exit) = error.downcast_ref::<I32Exit>() {
         return (codes::PLUGIN_TRAP, format!("it ended with exit code {}{}", exit.0, at(backtrace)));

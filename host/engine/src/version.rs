@@ -9,6 +9,14 @@ use crate::kind::Kind;
 /// entry of its own.
 pub const SUPPORTED: &[&str] = &["0.1.0", "0.2.0"];
 
+/// The interface that a sink may export besides.
+pub(crate) const TIMER: &str = "weir:timer/timer@0.1.0";
+
+/// The name of a plugin's export, with its version.
+pub(crate) fn export(kind: Kind, contract: &str) -> String {
+    format!("{}@{contract}", interface(kind).0)
+}
+
 /// The interface that a plugin exports, and the versions served.
 fn interface(kind: Kind) -> (&'static str, &'static [&'static str]) {
     match kind {

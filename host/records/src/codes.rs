@@ -20,22 +20,22 @@ weir_protocol::codes! {
         "The file is not WebAssembly, or it is damaged.",
         "Build or copy the plugin again.";
     PLUGIN_CORE_MODULE = "plugin-core-module", User, Never,
-        "The file is a core module, but a plugin must be a component.",
-        "Build for `wasm32-wasip2`, or run `wasm-tools component new` with the WASI adapter.";
+        "The file is a WebAssembly program, but a plugin must be a library.",
+        "Build it as a WASI reactor: with `-buildmode=c-shared` in Go, `-mexec-model=reactor` in C and Zig, or as a `cdylib` in Rust.";
     CONTRACT_MISSING = "contract-missing", User, Never,
-        "The component does not export the sink interface.",
+        "The plugin does not export the sink interface.",
         "Build the plugin against a supported version of the contract in `wit/`.";
     CONTRACT_VERSION = "contract-version", User, Never,
         "The plugin was built for a version of the contract that this host does not support.",
         "Use a plugin built for a supported version, or a host that supports the plugin's version.";
     CONTRACT_SHAPE = "contract-shape", Plugin, Never,
-        "The component's sink interface has the right name but the wrong types.",
+        "The plugin's sink interface has the right name but the wrong types.",
         "Build the plugin against an unchanged copy of the released contract.";
     PLUGIN_IMPORT = "plugin-import", Plugin, Never,
         "The plugin imports an interface that Weir does not provide.",
-        "Build the plugin without that import. A plugin may import the interfaces of WASI 0.2 and `weir:net/tls`.";
+        "Build the plugin without that import. A plugin may import WASI preview 1, the interfaces of WASI 0.2 and `weir:net/tls`.";
     PLUGIN_COMPILE = "plugin-compile", Plugin, Never,
-        "Weir cannot compile the component.",
+        "Weir cannot compile the plugin.",
         "Build the plugin with a current toolchain and without experimental WebAssembly features.";
     PLUGIN_DESCRIPTION = "plugin-description", Plugin, Never,
         "The plugin's description is invalid.",

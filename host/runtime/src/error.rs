@@ -116,6 +116,9 @@ pub mod code {
         USAGE_UNKNOWN_CASE = "usage-unknown-case", User, Never, "The conformance suite has no such case.";
         USAGE_UNKNOWN_CODE = "usage-unknown-code", User, Never, "Weir has no such error code.";
         INIT_NOT_WRITTEN = "init-not-written", User, Never, "`weir init` cannot create its file or folder.";
+        USAGE_BAD_NAME = "usage-bad-name", User, Never, "The name of a new project is invalid.";
+        NEW_NOT_WRITTEN = "new-not-written", User, Never, "`weir new` cannot create the project.";
+        NEW_NOT_UPDATED = "new-not-updated", User, Never, "`weir new --update` cannot replace the project's SDK.";
         RELOAD_REFUSED = "reload-refused", User, Never, "The host refused a changed configuration, and keeps the old one.";
         VERIFY_TARGET = "verify-target", User, Never, "The plugin does not open with the config given to `weir verify`.";
         VERIFY_SAMPLE = "verify-sample", User, Never, "A record of the conformance suite is larger than the plugin takes in one batch.";

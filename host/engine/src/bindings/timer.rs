@@ -7,8 +7,7 @@ use wasmtime::component::{Instance, TypedFunc};
 
 use super::{Answer, ErrorKind, RawError};
 use crate::store::State;
-
-const INTERFACE: &str = "weir:timer/timer@0.1.0";
+use crate::version::TIMER as INTERFACE;
 
 type Ticked = Result<Option<u32>, String>;
 

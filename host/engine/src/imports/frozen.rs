@@ -14,6 +14,8 @@ pub(crate) fn lend(wasi: &mut WasiCtxBuilder) {
     let random = || Xoshiro256PlusPlus::seed_from_u64(SEED);
     wasi.secure_random(random()).insecure_random(random()).insecure_random_seed(SEED.into());
     wasi.wall_clock(Stopped).monotonic_clock(Stopped);
+    // A socket's port would differ between instances.
+    wasi.allow_tcp(false);
 }
 
 /// A clock that always shows zero, which is the start of 1970 on a wall clock.

@@ -13,6 +13,7 @@ use tokio::io::AsyncWrite;
 use wasmtime_wasi::cli::{IsTerminal, StdoutStream};
 use wasmtime_wasi::p2::{OutputStream, Pollable, StreamResult};
 
+use crate::crash::{Crash, CrashReader};
 use crate::limits::{LOG_BYTES_PER_SECOND, LOG_LINES_PER_SECOND, LOG_TAIL_LINES, MAX_LOG_LINE_BYTES};
 use crate::secrets::hide;
 use weir_records::text::{clean, clean_line};
@@ -66,6 +67,7 @@ struct State {
     stdout: Line,
     stderr: Line,
     tail: VecDeque<String>,
+    crash: CrashReader,
     lines: Bucket,
     bytes: Bucket,
     dropped: u64,
@@ -100,6 +102,7 @@ impl Log {
             stdout: Line::default(),
             stderr: Line::default(),
             tail: VecDeque::new(),
+            crash: CrashReader::default(),
             lines: Bucket::new(LOG_LINES_PER_SECOND),
             bytes: Bucket::new(LOG_BYTES_PER_SECOND),
             dropped: 0,
@@ -120,6 +123,11 @@ impl Log {
     pub(crate) fn tail(&self) -> Vec<String> {
         self.finish();
         self.lock().tail.iter().cloned().collect()
+    }
+
+    /// The crash that the plugin has reported since the last call.
+    pub(crate) fn take_crash(&self) -> Option<Crash> {
+        self.lock().crash.take()
     }
 
     /// Adds a note of the host, which appears among the plugin's lines when a call fails.
@@ -162,6 +170,7 @@ impl Log {
             text.push_str(" [cut]");
         }
         self.say(state, stream.name(), &text);
+        state.crash.read(&text);
         state.keep(text);
     }
 

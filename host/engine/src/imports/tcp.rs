@@ -34,10 +34,11 @@ impl Sockets {
         Arc::new(Self { grants, log, resolved: Mutex::default(), asked: Mutex::default() })
     }
 
-    /// Lets an instance connect to granted addresses. It can neither listen nor use UDP.
+    /// Lets an instance connect to granted addresses. It can neither listen nor use UDP. It gets a
+    /// socket even without a grant, so that the refusal of its connect can name the address.
     pub(crate) fn lend(self: &Arc<Self>, wasi: &mut WasiCtxBuilder) {
         let sockets = self.clone();
-        wasi.allow_tcp(!self.grants.is_empty()).allow_udp(false).allow_ip_name_lookup(false).socket_addr_check(move |address, purpose| {
+        wasi.allow_tcp(true).allow_udp(false).allow_ip_name_lookup(false).socket_addr_check(move |address, purpose| {
             let sockets = sockets.clone();
             Box::pin(async move {
                 match purpose {
@@ -131,8 +132,8 @@ impl Sockets {
         // `weir check` opens sinks without any grant, and expects that they reach nothing.
         if !self.grants.is_empty() {
             self.log.note(&not_granted("tcp", &address));
-            lock(&self.asked).denied = Some(address);
         }
+        lock(&self.asked).denied = Some(address);
     }
 }
 

@@ -65,7 +65,7 @@ fn assert_dead(error: &PluginError, code: Code, words: &[&str]) {
 async fn trap() {
     for call in ["open", "begin", "invoke", "precommit", "commit"] {
         let error = abused(json!({ "abuse": "trap", "in": call }), PATIENT).await;
-        assert_dead(&error, codes::PLUGIN_TRAP, &["crashed"]);
+        assert_dead(&error, codes::PLUGIN_TRAP, &["crashed at ", ".rs:", "it was asked to trap"]);
         assert_eq!((error.call().as_str(), error.fault(), error.retry()), (call, Fault::Plugin, Retry::Later));
         assert!(error.log().iter().any(|line| line.contains("it was asked to trap")), "no panic in the log: {:?}", error.log());
     }
@@ -212,7 +212,8 @@ async fn call_tcp() {
     grants.http = vec![address.parse().unwrap()];
     let config = json!({ "directory": "/out", "abuse": "call-tcp", "address": address });
     let error = life(config, &grants, PATIENT).await.unwrap_err();
-    assert_eq!(error.code(), codes::PLUGIN_REFUSED, "{error}");
+    assert_eq!(error.code(), codes::TCP_NOT_GRANTED, "{error}");
+    assert!(error.message().contains(&format!("add `grant: {{ tcp: [\"{address}\"] }}`")), "{error}");
     target.set_nonblocking(true).unwrap();
     assert_eq!(target.accept().unwrap_err().kind(), std::io::ErrorKind::WouldBlock, "nothing was connected");
 }

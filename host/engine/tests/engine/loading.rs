@@ -39,7 +39,7 @@ async fn what_is_no_plugin_is_said_to_be_what_it_is() {
         ("text.wasm", b"hello".to_vec(), codes::PLUGIN_NOT_WASM, "not a WebAssembly file"),
         ("empty.wasm", Vec::new(), codes::PLUGIN_NOT_WASM, "not a WebAssembly file"),
         ("half.wasm", damaged, codes::PLUGIN_NOT_WASM, "damaged"),
-        ("core.wasm", text("(module)"), codes::PLUGIN_CORE_MODULE, "wasm-tools component new"),
+        ("core.wasm", text("(module)"), codes::CONTRACT_MISSING, "weir:sink/sink"),
         ("other.wasm", text("(component)"), codes::CONTRACT_MISSING, "weir:sink/sink"),
         ("newer.wasm", sink("", "weir:sink/sink@0.3.0"), codes::CONTRACT_VERSION, "newer than what this host serves: 0.1.0, 0.2.0"),
         ("older.wasm", sink("", "weir:sink/sink@0.0.1"), codes::CONTRACT_VERSION, "older than what this host serves: 0.1.0, 0.2.0"),

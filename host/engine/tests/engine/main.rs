@@ -9,6 +9,7 @@ mod api;
 mod lifecycle;
 mod loading;
 mod native;
+mod preview1;
 mod sockets;
 mod steps;
 mod versions;
