@@ -1,11 +1,15 @@
-//! Builds the shipped sinks, and lists them and the pages of error codes for inclusion in the
-//! binary.
+//! Builds the shipped sinks, and lists them, the pages of error codes and the files of `weir new`
+//! for inclusion in the binary.
 
 use std::env;
 use std::error::Error;
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+#[path = "src/cli/new/products.rs"]
+mod products;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
@@ -41,6 +45,7 @@ fn build() -> Result<()> {
         sinks += &format!("({name:?}, include_bytes!({component:?})),");
     }
     fs::write(out.join("sinks.rs"), format!("&[{sinks}]"))?;
+    fs::write(out.join("sdk.rs"), sdk_files(&root.join("sdk"))?)?;
 
     let mut pages = Vec::new();
     for entry in fs::read_dir(root.join("docs/errors"))? {
@@ -51,6 +56,41 @@ fn build() -> Result<()> {
     }
     pages.sort();
     Ok(fs::write(out.join("error_pages.rs"), format!("&{pages:?}"))?)
+}
+
+/// Lists `template`, and each language's `weir` and `template`.
+fn sdk_files(sdk: &Path) -> Result<String> {
+    let mut files = Vec::new();
+    add_files(sdk, "template", &mut files)?;
+    for entry in fs::read_dir(sdk)? {
+        let language = entry?.file_name();
+        for part in ["weir", "template"].map(|part| format!("{}/{part}", language.display())) {
+            if sdk.join(&part).is_dir() {
+                add_files(sdk, &part, &mut files)?;
+            }
+        }
+    }
+    files.sort();
+    Ok(format!("&[{}]", files.concat()))
+}
+
+/// Adds each file at or below `path`: its path, whether it is executable, and its bytes. Follows
+/// links, and leaves out the products of builds and the tests of the Go SDK.
+fn add_files(sdk: &Path, path: &str, files: &mut Vec<String>) -> Result<()> {
+    let metadata = fs::metadata(sdk.join(path)).map_err(|error| format!("sdk/{path}: {error}"))?;
+    if metadata.is_file() {
+        let (is_executable, bytes) = (metadata.permissions().mode() & 0o100 != 0, fs::read(sdk.join(path))?);
+        files.push(format!("({path:?}, {is_executable}, b\"{}\"),", bytes.escape_ascii()));
+        return Ok(());
+    }
+    for entry in fs::read_dir(sdk.join(path))? {
+        let name = entry?.file_name().display().to_string();
+        let is_test = name.ends_with("_test.go") && path.split('/').nth(1) == Some("weir");
+        if !is_test && !products::is_product(&name) {
+            add_files(sdk, &format!("{path}/{name}"), files)?;
+        }
+    }
+    Ok(())
 }
 
 fn compile(workspace: &Path, target_folder: &Path) -> Result<()> {

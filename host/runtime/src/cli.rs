@@ -15,6 +15,7 @@ mod init;
 mod ledger;
 mod load;
 mod markdown;
+mod new;
 mod output;
 mod plugins;
 mod reload;
@@ -25,6 +26,7 @@ mod status;
 mod test;
 mod transactions;
 mod verify;
+mod watch;
 
 use std::process::ExitCode;
 
@@ -84,6 +86,7 @@ async fn main(cli: Cli) -> Exit {
 async fn command(command: Command, output: Output, display: MultiProgress) -> Result<Exit, Failure> {
     match command {
         Command::Init(args) => init::init(args.path(), output),
+        Command::New(args) => new::new(&args, output),
         Command::Explain { code } => explain::explain(code.as_deref(), output),
         Command::Run(args) if args.dry => dry::dry_run(args, output).await,
         Command::Run(args) => run::run(args, output, display).await,

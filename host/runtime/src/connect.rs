@@ -10,7 +10,7 @@ use weir_ledger::Times;
 use weir_pipeline::changes::{self, Changes};
 use weir_pipeline::stop::Stop;
 use weir_pipeline::{Endpoints as _, Settings, Sink as _, budget, missing};
-use weir_protocol::{Code, PipelineFacts, PipelineId, SinkId, SinkManifest};
+use weir_protocol::{Code, Fault, PipelineFacts, PipelineId, SinkId, SinkManifest};
 use weir_records::source::Source;
 use weir_records::{PluginError, Profile};
 use weir_steps::Inputs;
@@ -76,6 +76,18 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
         }
     }
     found
+}
+
+/// Opens and closes a committer of each sink of a pipeline, and returns the first failure. A target
+/// that is merely unavailable is none.
+pub(crate) async fn try_sinks(ends: &Configured) -> Result<(), Stop> {
+    let inputs = ends.config.settings.steps.inputs(&ends.input()).await.map_err(Stop::from_discovery)?;
+    let sinks = ends.config.all_sinks().filter_map(|(id, config)| ends.sink(id, config, &inputs));
+    let tried = sinks.map(async |sink| match async { sink.open_committer().await?.close().await }.await {
+        Err(error) if error.fault() != Fault::Target => Err(Stop::from_plugin(&sink.id, error)),
+        _ => Ok(()),
+    });
+    join_all(tried).await.into_iter().collect()
 }
 
 /// Connects to everything that a configuration names.

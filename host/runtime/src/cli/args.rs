@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Parser, Subcommand};
+use serde::{Deserialize, Serialize};
 use weir_engine::Natives;
 use weir_protocol::{Label, PipelineId, ProtocolError};
 
@@ -38,6 +39,9 @@ pub(super) enum Command {
     /// Write a weir.yaml that is ready to run
     #[command(after_help = "Example: weir init")]
     Init(FileArgs),
+    /// Write a project for a sink of your own, or renew its copy of the SDK
+    #[command(after_help = "Example: weir new orders --lang python")]
+    New(NewArgs),
     /// Run the pipelines until their sources end or a signal stops them
     #[command(after_help = "Example: weir run weir.yaml")]
     Run(RunArgs),
@@ -152,6 +156,45 @@ pub(super) struct RunArgs {
     /// Show what the first ten records of each source become; write nothing, and ignore the ledger
     #[arg(long)]
     pub(super) dry: bool,
+    /// Reload when the configuration or one of its plugins has changed and come to rest
+    #[arg(long, conflicts_with = "dry")]
+    pub(super) watch: bool,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct NewArgs {
+    /// The project's folder, which also names the sink. Default with --update: the current folder
+    #[arg(value_name = "NAME", required_unless_present = "update")]
+    pub(super) folder: Option<PathBuf>,
+    /// The sink's language
+    #[arg(long, value_name = "LANGUAGE", required_unless_present = "update")]
+    pub(super) lang: Option<Language>,
+    /// How the sink delivers each record once
+    #[arg(long, value_name = "PATTERN", default_value = "staged", conflicts_with = "update")]
+    pub(super) pattern: Pattern,
+    /// Replace the project's folder weir/ by the SDK of this version of Weir
+    #[arg(long)]
+    pub(super) update: bool,
+}
+
+/// A language with an SDK. Its name is that of its folder in `sdk/`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Language {
+    Rust,
+    Python,
+    Go,
+    Typescript,
+    C,
+}
+
+/// A kind of sink. Its name is that of its folder in a template.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(super) enum Pattern {
+    /// The target hides records until the commit, as a staging table does
+    Staged,
+    /// The target stores each record under its id, so a repeat overwrites it
+    Keyed,
 }
 
 #[derive(Debug, Args)]

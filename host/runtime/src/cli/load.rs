@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use weir_engine::{AnyPlugin, Engine, EngineError, EngineOptions, Plugin};
-use weir_protocol::PipelineId;
+use weir_protocol::{Hash, PipelineId};
 use weir_records::codes;
 
 use super::Failure;
@@ -18,7 +18,21 @@ use crate::error::Exit;
 
 /// Reads and checks a configuration, and loads the plugins that it names. Opens nothing else.
 pub(super) async fn load(file: &Path, engine: &EngineArgs) -> Result<(Config, BTreeMap<String, Plugin>), Failure> {
-    let draft = Draft::read(file, &ProcessVariables)?;
+    let Loaded { config, plugins, .. } = load_draft(Draft::read(file, &ProcessVariables)?, engine).await?;
+    Ok((config, plugins))
+}
+
+/// A checked configuration with its plugins.
+pub(super) struct Loaded {
+    pub(super) config: Config,
+    /// The plugins of its sinks.
+    pub(super) plugins: BTreeMap<String, Plugin>,
+    /// The SHA-256 of each plugin of its sinks and steps.
+    pub(super) digests: BTreeMap<String, Hash>,
+}
+
+/// Like [`load`], for a file that was read already.
+pub(super) async fn load_draft(draft: Draft, engine: &EngineArgs) -> Result<Loaded, Failure> {
     let folder = draft.plugins_folder();
     let files = folder.as_deref().map(names).unwrap_or_default();
     let mut catalog = LoadedPlugins::default();
@@ -38,7 +52,7 @@ pub(super) async fn load(file: &Path, engine: &EngineArgs) -> Result<(Config, BT
         }
     }
     let config = draft.check(&catalog).await?;
-    Ok((config, catalog.into_plugins()))
+    Ok(Loaded { config, digests: catalog.digests(), plugins: catalog.into_plugins() })
 }
 
 /// The pipelines that the command line names, or all if it names none.

@@ -1,79 +1,142 @@
-//! Reads the configuration again after SIGHUP, and sends the pipelines to the host.
+//! Reads the configuration again after SIGHUP or a change of its files, and sends the pipelines to
+//! the host.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 
 use tokio::sync::{Notify, watch};
-use weir_engine::Plugin;
 use weir_pipeline::host::Pipelines;
 use weir_protocol::PipelineId;
 
 use super::Failure;
 use super::args::EngineArgs;
-use super::load::load;
+use super::load::{Loaded, load_draft};
+use super::watch::Watcher;
 use crate::config::Config;
-use crate::endpoints::{Plugins, SourceStates, pipelines};
+use crate::connect::try_sinks;
+use crate::endpoints::{Configured, SourceStates, pipelines};
 use crate::error::code;
 
 /// Holds the configuration that is in force.
 pub(super) struct Reloader {
-    config: Config,
-    plugins: Plugins,
+    current: Loaded,
+    watcher: Watcher,
     states: SourceStates,
     engine: EngineArgs,
+    /// The pipelines that run; empty means all.
+    only: Vec<PipelineId>,
     host: watch::Sender<Pipelines>,
 }
 
 impl Reloader {
-    pub(super) fn new(config: Config, plugins: Plugins, engine: EngineArgs) -> (Self, watch::Receiver<Pipelines>) {
+    pub(super) fn new(current: Loaded, watcher: Watcher, engine: EngineArgs, only: Vec<PipelineId>) -> (Self, watch::Receiver<Pipelines>) {
         let mut states = SourceStates::new();
-        let (host, received) = watch::channel(pipelines(&config, &plugins, &mut states));
-        (Self { config, plugins, states, engine, host }, received)
+        let (host, received) = watch::channel(pipelines(&current.config, &current.plugins, &mut states));
+        (Self { current, watcher, states, engine, only, host }, received)
     }
 
-    pub(super) async fn run(mut self, asked: &Notify) -> Infallible {
+    /// With `follows_files`, a changed file causes a reload. Otherwise the log names it, once.
+    pub(super) async fn run(mut self, asked: &Notify, follows_files: bool) -> Infallible {
+        let mut told = BTreeSet::new();
         loop {
-            asked.notified().await;
-            let reason = match load(&self.config.file, &self.engine).await {
-                Ok((config, plugins)) if config.ledger == self.config.ledger => {
-                    self.apply(config, plugins);
-                    continue;
-                }
-                // A new pipeline would run under the old ledger now, and write everything again
-                // under the new one.
-                Ok(_) => "a change of `ledger` needs a restart".to_owned(),
-                Err(Failure::Config(report)) => report.plain(),
-                Err(Failure::Coded { message, .. }) => message,
+            let changed = tokio::select! {
+                biased;
+                () = asked.notified() => None,
+                files = self.watcher.changes() => Some(files),
             };
-            tracing::error!(code = code::RELOAD_REFUSED.text, "the old configuration stays in force: {}", reason.trim_end());
+            match changed {
+                None => {
+                    told.clear();
+                    let read = self.read().await;
+                    self.conclude(read);
+                }
+                Some(files) if follows_files => {
+                    tracing::info!(?files, "files have changed; reloading");
+                    self.follow_files().await;
+                }
+                Some(files) => {
+                    for file in files.into_iter().filter(|file| told.insert(file.clone())) {
+                        tracing::info!("{} has changed, and waits for SIGHUP; `weir run --watch` reloads by itself", file.display());
+                    }
+                    self.watcher.ignore_changes().await;
+                }
+            }
         }
     }
 
-    fn apply(&mut self, config: Config, plugins: Plugins) {
-        for (key, changed) in [("admin", config.admin != self.config.admin), ("lease", config.lease != self.config.lease)] {
+    /// No operator has checked such a change, so its sinks must open before it applies.
+    async fn follow_files(&mut self) {
+        let read = match self.read().await {
+            Ok(next) => self.try_changed_sinks(&next).await.map(|()| next),
+            refused => refused,
+        };
+        // Otherwise the read may have mixed two states. The next rest brings another reload.
+        if self.watcher.is_current().await {
+            self.conclude(read);
+        }
+    }
+
+    /// The error is the reason for a refusal.
+    async fn read(&mut self) -> Result<Loaded, String> {
+        match load_draft(self.watcher.read().map_err(|report| report.plain())?, &self.engine).await {
+            Ok(next) if next.config.ledger == self.current.config.ledger => Ok(next),
+            // A new pipeline would run under the old ledger now, and write everything again under
+            // the new one.
+            Ok(_) => Err("a change of `ledger` needs a restart".to_owned()),
+            Err(Failure::Config(report)) => Err(report.plain()),
+            Err(Failure::Coded { message, .. }) => Err(message),
+        }
+    }
+
+    async fn try_changed_sinks(&self, next: &Loaded) -> Result<(), String> {
+        for (id, pipeline) in &next.config.pipelines {
+            if (self.only.is_empty() || self.only.contains(id)) && !self.is_unchanged(id, next) {
+                let tried = try_sinks(&Configured::new(id, pipeline, &next.config, &next.plugins)).await;
+                tried.map_err(|stop| format!("error[{}]: pipeline {id}: {}", stop.code, stop.message))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn conclude(&mut self, read: Result<Loaded, String>) {
+        match read {
+            Ok(next) => self.apply(next),
+            Err(reason) => tracing::error!(code = code::RELOAD_REFUSED.text, "the old configuration stays in force: {}", reason.trim_end()),
+        }
+    }
+
+    fn apply(&mut self, next: Loaded) {
+        let (old, new) = (&self.current.config, &next.config);
+        for (key, changed) in [("admin", new.admin != old.admin), ("lease", new.lease != old.lease)] {
             if changed {
                 tracing::warn!("a change of `{key}` needs a restart");
             }
         }
         let digest = |config: &Config, id: &PipelineId| config.pipelines.get(id).map(|pipeline| pipeline.source_digest);
-        self.states.retain(|id, _| digest(&self.config, id) == digest(&config, id));
-        let (mut before, mut after) = (self.host.borrow().clone(), pipelines(&config, &plugins, &mut self.states));
+        self.states.retain(|id, _| digest(old, id) == digest(new, id));
+        let (mut before, mut after) = (self.host.borrow().clone(), pipelines(new, &next.plugins, &mut self.states));
         let (mut added, mut changed) = (Vec::new(), Vec::new());
         for (id, pipeline) in &mut after {
             match before.remove(id) {
-                Some(old) if self.is_unchanged(id, &config, &plugins) => *pipeline = old,
+                Some(old) if self.is_unchanged(id, &next) => *pipeline = old,
                 Some(_) => changed.push(id.as_str()),
                 None => added.push(id.as_str()),
             }
         }
         let removed: Vec<&str> = before.keys().map(PipelineId::as_str).collect();
-        tracing::info!(?added, ?changed, ?removed, "reloaded the configuration");
-        (self.config.pipelines, self.plugins) = (config.pipelines, plugins);
+        let changed_plugins: Vec<&String> = next.digests.keys().filter(|name| self.is_replaced(name, &next)).collect();
+        tracing::info!(?added, ?changed, ?removed, ?changed_plugins, "reloaded the configuration");
+        (self.current.config.pipelines, self.current.plugins, self.current.digests) = (next.config.pipelines, next.plugins, next.digests);
         self.host.send_replace(after);
     }
 
-    fn is_unchanged(&self, id: &PipelineId, config: &Config, plugins: &Plugins) -> bool {
-        let same_plugin = |name: &str| plugins.get(name).map(Plugin::digest) == self.plugins.get(name).map(Plugin::digest);
-        let both = self.config.pipelines.get(id).zip(config.pipelines.get(id));
-        both.is_some_and(|(old, new)| old.digest == new.digest && new.all_sinks().all(|(_, sink)| same_plugin(&sink.plugin)))
+    fn is_unchanged(&self, id: &PipelineId, next: &Loaded) -> bool {
+        let both = self.current.config.pipelines.get(id).zip(next.config.pipelines.get(id));
+        both.is_some_and(|(old, new)| old.digest == new.digest && !new.all_sinks().any(|(_, sink)| self.is_replaced(&sink.plugin, next)))
+    }
+
+    /// Whether both configurations use a plugin of this name, with different files.
+    fn is_replaced(&self, plugin: &str, next: &Loaded) -> bool {
+        self.current.digests.get(plugin).zip(next.digests.get(plugin)).is_some_and(|(old, new)| old != new)
     }
 }

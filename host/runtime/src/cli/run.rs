@@ -9,9 +9,10 @@ use tokio::sync::{Notify, watch};
 use super::Failure;
 use super::args::RunArgs;
 use super::display;
-use super::load::{load, selected};
+use super::load::{load_draft, selected};
 use super::output::Output;
 use super::reload::Reloader;
+use super::watch::Watcher;
 use crate::admin;
 use crate::error::{Exit, code};
 use crate::signals::{self, Hangups};
@@ -25,8 +26,10 @@ use weir_pipeline::shutdown;
 /// Runs the pipelines and reports their progress.
 pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -> Result<Exit, Failure> {
     let hangups = Hangups::listen().map_err(no_signals)?;
-    let (config, plugins) = load(args.config.path(), &args.engine).await?;
-    let checkpoints = Checkpoints::new(selected(&config, &args.pipeline)?.into_keys());
+    let mut watcher = Watcher::new(args.config.path());
+    let loaded = load_draft(watcher.read()?, &args.engine).await?;
+    let config = &loaded.config;
+    let checkpoints = Checkpoints::new(selected(config, &args.pipeline)?.into_keys());
     let listener = match config.admin {
         Some(address) => Some(admin::listen(address).await?),
         None => None,
@@ -37,7 +40,7 @@ pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -
     let display = shown.then(|| tokio::spawn(display::show(watched.clone(), display)));
     let wait = if args.no_wait { Wait::No } else { Wait::StandBy };
     let (ledger, lease_period) = (config.ledger.clone(), config.lease.period);
-    let (reloader, pipelines) = Reloader::new(config, plugins, args.engine);
+    let (reloader, pipelines) = Reloader::new(loaded, watcher, args.engine, args.pipeline.clone());
     let ((stopper, shutdown), reload) = (shutdown::channel(), Notify::new());
     let options = RunOptions { pipelines, only: args.pipeline, progress, checkpoints, wait };
     // The signal handlers are in place before the ledger opens.
@@ -45,7 +48,7 @@ pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -
         biased;
         error = signals::handle(hangups, stopper, &reload) => return Err(no_signals(error)),
         result = supervisor::run(&ledger, lease_period, options, shutdown) => result,
-        never = reloader.run(&reload) => match never {},
+        never = reloader.run(&reload, args.watch) => match never {},
     };
     if let Some(display) = display {
         // The sender is gone, so it draws the last state and ends.

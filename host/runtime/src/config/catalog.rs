@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
 use weir_engine::{EngineError, Grants, MissingGrant, Plugin, StepPlugin};
-use weir_protocol::Code;
+use weir_protocol::{Code, Hash};
 use weir_records::{Guarantee, codes};
 
 /// The available plugins.
@@ -82,6 +82,13 @@ impl<P> Default for Loaded<P> {
 }
 
 impl LoadedPlugins {
+    /// The SHA-256 of each plugin that could be loaded.
+    pub fn digests(&self) -> BTreeMap<String, Hash> {
+        let sinks = self.sinks.used.iter().filter_map(|(name, sink)| Some((name.clone(), sink.as_ref().ok()?.digest())));
+        let steps = self.steps.used.iter().filter_map(|(name, step)| Some((name.clone(), step.as_ref().ok()?.digest())));
+        sinks.chain(steps).collect()
+    }
+
     /// The sink plugins that could be loaded.
     pub fn into_plugins(self) -> BTreeMap<String, Plugin> {
         self.sinks.used.into_iter().filter_map(|(name, plugin)| plugin.ok().map(|plugin| (name, plugin))).collect()

@@ -19,7 +19,7 @@ use super::raw;
 use super::report::{ConfigError, Report};
 use super::schema::{Owner, Schema, file_schema};
 use super::steps::{self, StepsReader};
-use super::variables::{Variables, resolve};
+use super::variables::{Variables, resolve, secret_files};
 use super::{Config, LeaseConfig, LedgerConfig, MAX_FILE_BYTES, PipelineConfig, SourceConfig, passwords, sinks, yaml};
 use crate::error::code;
 
@@ -31,6 +31,7 @@ pub struct Draft {
     pub(super) text: String,
     pub(super) root: Node,
     pub(super) errors: Vec<ConfigError>,
+    secret_files: Vec<PathBuf>,
 }
 
 impl Draft {
@@ -56,6 +57,7 @@ impl Draft {
     ) -> Result<Self, Report> {
         let mut errors = Vec::new();
         let Some(mut root) = yaml::parse(&text, &mut errors) else { return Err(Report::new(file, &text, errors)) };
+        let secret_files = secret_files(&root).into_iter().map(|path| folder.join(path)).collect();
         resolve(&mut root, variables, &folder, &mut Vec::new(), &mut errors);
         passwords::register(&root);
         match Schema::new(schema) {
@@ -68,7 +70,7 @@ impl Draft {
                 path: String::new(),
             }),
         }
-        Ok(Self { file: file.to_owned(), folder, text, root, errors })
+        Ok(Self { file: file.to_owned(), folder, text, root, errors, secret_files })
     }
 
     /// The plugin folder, absolute. `None` if the value of `plugins` is invalid.
@@ -98,6 +100,16 @@ impl Draft {
         let pipelines = self.root.get("pipelines").map(Node::entries).unwrap_or_default();
         let all = pipelines.iter().filter_map(|pipeline| pipeline.node.get("steps")).flat_map(Node::list);
         all.filter_map(steps::plugin_name).map(str::to_owned).collect()
+    }
+
+    /// The other files that decide what runs: its secrets, and its plugins' places in the plugin
+    /// folder. A place may be empty, because the plugin is built in or missing.
+    pub fn files_used(&self) -> Vec<PathBuf> {
+        let mut files = self.secret_files.clone();
+        if let Some(folder) = self.plugins_folder() {
+            files.extend((&self.plugins_used() | &self.step_plugins_used()).iter().map(|name| folder.join(format!("{name}.wasm"))));
+        }
+        files
     }
 
     /// The ledger alone, for commands that need nothing else.

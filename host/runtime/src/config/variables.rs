@@ -72,6 +72,20 @@ pub(crate) fn resolve(node: &mut Node, variables: &dyn Variables, folder: &Path,
     }
 }
 
+/// The path of each `${file:PATH}` in a tree whose variables are not replaced yet.
+pub(crate) fn secret_files(node: &Node) -> Vec<&str> {
+    match &node.value {
+        Value::Text(text) => {
+            let starts = text.text.match_indices("${").filter_map(|(at, _)| text.text.split_at_checked(at));
+            let unescaped = starts.filter(|(before, _)| !before.ends_with('$'));
+            unescaped.filter_map(|(_, rest)| file_path(rest.get(2..)?.split_once('}')?.0)).collect()
+        }
+        Value::List(items) => items.iter().flat_map(secret_files).collect(),
+        Value::Map(entries) => entries.iter().flat_map(|entry| secret_files(&entry.node)).collect(),
+        Value::Null | Value::Bool(_) | Value::Number(_) => Vec::new(),
+    }
+}
+
 struct Expanded {
     text: String,
     replaced: Vec<Replaced>,

@@ -1,0 +1,87 @@
+//! `weir new`.
+
+mod files;
+mod products;
+mod receipt;
+mod update;
+
+use std::path::Path;
+
+use serde_json::json;
+use weir_engine::limits::MAX_NAME_BYTES;
+
+use super::Failure;
+use super::args::{Language, NewArgs, Pattern};
+use super::output::Output;
+use crate::config::list;
+use crate::error::{Exit, code};
+
+use files::{Files, name_of};
+
+/// The folder of a project that holds the SDK.
+const SDK_FOLDER: &str = "weir";
+
+const NEXT: &str = "  make test      # test the sink natively
+  make           # build the plugin
+  weir run       # move the records of in/ into out/
+  make verify    # test the plugin against the contract";
+
+/// Writes a project, or renews its SDK.
+pub(super) fn new(args: &NewArgs, output: Output) -> Result<Exit, Failure> {
+    let folder = args.folder.as_deref().unwrap_or(Path::new("."));
+    match args.lang {
+        Some(language) if !args.update => create(folder, language, args.pattern, output)?,
+        language => update::update(folder, language, output)?,
+    }
+    Ok(Exit::Done)
+}
+
+fn create(folder: &Path, language: Language, pattern: Pattern, output: Output) -> Result<(), Failure> {
+    let not_written = |message| Failure::Coded { code: code::NEW_NOT_WRITTEN, message, exit: Exit::NotPossible };
+    let name = sink_name(folder)?;
+    let mut files = Files::template(language, pattern, &name).map_err(not_written)?;
+    let in_the_way: Vec<&str> = files.paths().chain([SDK_FOLDER]).filter(|path| folder.join(path).symlink_metadata().is_ok()).collect();
+    if !in_the_way.is_empty() {
+        let advice = match in_the_way.contains(&SDK_FOLDER) {
+            true => "Choose another name, or renew the project's SDK with `weir new --update`",
+            false => "Choose another name, or move the files away",
+        };
+        return Err(not_written(format!("{} already has {}. {advice}", folder.display(), list(in_the_way))));
+    }
+    files.add_under(SDK_FOLDER, Files::sdk(language).map_err(not_written)?);
+    files.write(folder).map_err(not_written)?;
+
+    let (language, pattern) = (name_of(&language), name_of(&pattern));
+    if output.json {
+        output.data(&json!({ "folder": folder, "name": name, "language": language, "pattern": pattern }).to_string());
+    } else {
+        let enter = if folder == Path::new(".") { String::new() } else { format!("  cd {}\n", quoted(folder)) };
+        output.tell(&format!("Wrote {name}, a {pattern} sink in {language}. Its README.md says what to change. Next:\n\n{enter}{NEXT}"));
+    }
+    Ok(())
+}
+
+/// The last part of the folder's path. It names the plugin, and a package in some languages.
+fn sink_name(folder: &Path) -> Result<String, Failure> {
+    let path = std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned());
+    let name = path.file_name().unwrap_or_default().display().to_string();
+    let is_allowed = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == '-';
+    let rule = if !name.starts_with(|first: char| first.is_ascii_lowercase()) || !name.chars().all(is_allowed) {
+        "Begin with a lower-case letter, and use only those, digits and `-`, as in `my-sink`".to_owned()
+    } else if name.len() > MAX_NAME_BYTES {
+        format!("Use at most {MAX_NAME_BYTES} characters")
+    } else if ["weir", "weir-sdk"].contains(&name.as_str()) {
+        "The SDK has that name. Choose another one".to_owned()
+    } else {
+        return Ok(name);
+    };
+    let message = format!("`{}` cannot name a sink. {rule}", weir_records::text::clean_line(&name, 200));
+    Err(Failure::Coded { code: code::USAGE_BAD_NAME, message, exit: Exit::Usage })
+}
+
+/// A path as one word of a shell.
+fn quoted(path: &Path) -> String {
+    let text = path.display().to_string();
+    let is_plain = text.chars().all(|letter| letter.is_alphanumeric() || "/._-".contains(letter));
+    if is_plain { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
+}

@@ -1,0 +1,110 @@
+//! Notices changes to the files of a running configuration.
+//!
+//! It polls by path. That also sees a file that an editor replaces by a rename, a link that
+//! Kubernetes swaps, and a change on a network mount.
+
+mod writers;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use crate::clock;
+use crate::config::{Draft, ProcessVariables, Report};
+
+/// The time between two looks at the files.
+const POLL: Duration = Duration::from_millis(500);
+
+/// For how many looks changed files must stay the same.
+const LOOKS_AT_REST: u32 = 2;
+
+/// Compares the files with their state at the last read.
+pub(super) struct Watcher {
+    config: PathBuf,
+    /// `None` for a path without a file.
+    known: Stamps,
+}
+
+type Stamps = BTreeMap<PathBuf, Option<Stamp>>;
+
+/// Differs after any change of a file. Times are only compared, so a stepped clock does no harm.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Stamp {
+    device: u64,
+    inode: u64,
+    bytes: u64,
+    modified: (i64, i64),
+    /// Also moves when a copy restores the time of modification, and when permissions change.
+    changed: (i64, i64),
+}
+
+impl Watcher {
+    pub(super) fn new(config: &Path) -> Self {
+        Self { config: config.to_owned(), known: Stamps::new() }
+    }
+
+    /// Reads the configuration, and from now on watches it and the files that it names.
+    pub(super) fn read(&mut self) -> Result<Draft, Report> {
+        // Before the read, so that a write during the read counts as a change.
+        let config = stamps([self.config.clone()]);
+        let draft = Draft::read(&self.config, &ProcessVariables);
+        self.known = match &draft {
+            Ok(draft) => stamps(draft.files_used()),
+            Err(_) => stamps(self.known.keys().cloned()),
+        };
+        self.known.extend(config);
+        draft
+    }
+
+    /// Waits until files have changed and come to rest, and returns them.
+    pub(super) async fn changes(&self) -> Vec<PathBuf> {
+        let (mut last, mut at_rest, mut told) = (self.known.clone(), 0, BTreeSet::new());
+        loop {
+            clock::sleep(POLL).await;
+            let now = self.look().await;
+            at_rest = if now == last { LOOKS_AT_REST.min(at_rest + 1) } else { 0 };
+            last = now;
+            let changed: Vec<PathBuf> =
+                last.iter().filter(|(path, stamp)| self.known.get(*path) != Some(stamp)).map(|(path, _)| path.clone()).collect();
+            if changed.is_empty() || at_rest < LOOKS_AT_REST {
+                continue;
+            }
+            // A copy can pause for any time, and the beginning of a YAML file can be valid.
+            let files = changed.clone();
+            match tokio::task::spawn_blocking(move || writers::find(&files)).await.ok().flatten() {
+                None => return changed,
+                Some((file, process)) if told.insert((file.clone(), process)) => {
+                    tracing::info!("{} has changed, but process {process} still writes to it", file.display());
+                }
+                Some(_) => {}
+            }
+        }
+    }
+
+    /// Whether no file has changed since the last read.
+    pub(super) async fn is_current(&self) -> bool {
+        self.look().await == self.known
+    }
+
+    /// Takes the files as they are now for unchanged.
+    pub(super) async fn ignore_changes(&mut self) {
+        self.known = self.look().await;
+    }
+
+    /// Runs on another thread, since a network mount may not answer.
+    async fn look(&self) -> Stamps {
+        let paths: Vec<PathBuf> = self.known.keys().cloned().collect();
+        tokio::task::spawn_blocking(move || stamps(paths)).await.unwrap_or_else(|_| self.known.clone())
+    }
+}
+
+fn stamps(paths: impl IntoIterator<Item = PathBuf>) -> Stamps {
+    let stamp = |path: &Path| {
+        // A configuration that came through a pipe cannot be read again.
+        let file = path.metadata().ok().filter(|file| file.is_file())?;
+        let (modified, changed) = ((file.mtime(), file.mtime_nsec()), (file.ctime(), file.ctime_nsec()));
+        Some(Stamp { device: file.dev(), inode: file.ino(), bytes: file.len(), modified, changed })
+    };
+    paths.into_iter().map(|path| (path.clone(), stamp(&path))).collect()
+}
