@@ -1,5 +1,6 @@
 //! The host's replacements for some of wasmtime's imports.
 
+pub(crate) mod faults;
 pub(crate) mod file;
 pub(crate) mod frozen;
 pub(crate) mod http;

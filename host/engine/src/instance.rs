@@ -29,6 +29,7 @@ use weir_protocol::{Label, Transaction, Verdict};
 use crate::bindings::step::{self, StepGuest};
 use crate::bindings::{Answer, ErrorKind, Exports, Guest, RawDescription, RawError, StartError, Timer};
 use crate::capabilities::{Folder, Grants, missing_folder, not_granted};
+use crate::imports::faults::Faults;
 use crate::imports::http::{Client, Gate};
 use crate::imports::log::{Log, Origin};
 use crate::imports::tcp::Sockets;
@@ -129,6 +130,11 @@ impl<G: Exports> Instance<G> {
     /// How much memory it has, in bytes. 0 once it is dead.
     pub(crate) fn memory_bytes(&self) -> usize {
         self.live.as_ref().map_or(0, |live| live.store.data().memory_bytes())
+    }
+
+    /// The counters of its writes. Those of a dead instance stay at zero.
+    pub(crate) fn faults(&self) -> Faults {
+        self.live.as_ref().map(|live| live.store.data().faults.clone()).unwrap_or_default()
     }
 
     /// The last lines that the plugin wrote, oldest first.

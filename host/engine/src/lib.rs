@@ -44,6 +44,7 @@ pub use capabilities::{Folder, Grants, HostPort, MissingGrant, Remedy, TcpGrant}
 pub use component::Inspection;
 pub use engine::{Engine, EngineOptions};
 pub use error::EngineError;
+pub use imports::faults::{Activity, Fault};
 pub use kind::{AnyPlugin, Kind};
 pub use limits::Limits;
 pub use native::{NativeFactory, NativeSink, Natives};

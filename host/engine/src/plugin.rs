@@ -1,7 +1,7 @@
 //! A loaded sink plugin, which opens instances.
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use weir_records::sink::close_after;
 use weir_records::{Call, Committer, Description, Need, OpenRequest, PluginError, Profile, Role, SinkInstance, Writer, codes};
 
@@ -10,7 +10,9 @@ use weir_protocol::Hash;
 use crate::bindings::{Exports, Maker, RawDescription};
 use crate::capabilities::{self, Grants, MissingGrant};
 use crate::component::Inspection;
+use crate::engine::linker;
 use crate::error::EngineError;
+use crate::imports::faults;
 use crate::imports::log::Origin;
 use crate::instance::Instance;
 use crate::limits::{
@@ -30,6 +32,8 @@ struct Shared {
     inspection: Inspection,
     description: Description,
     maker: Maker,
+    /// Makes instances that can be interrupted. Only a conformance suite asks for it.
+    interruptible: OnceLock<Result<Maker, String>>,
     exports_timer: bool,
 }
 
@@ -46,7 +50,7 @@ impl Plugin {
         let description = described(&mut instance).await?;
         let exports_timer = instance.has_timer();
         drop(instance); // It was granted nothing, so it has nothing under way.
-        Ok(Self { shared: Arc::new(Shared { inspection, description, maker, exports_timer }) })
+        Ok(Self { shared: Arc::new(Shared { inspection, description, maker, interruptible: OnceLock::new(), exports_timer }) })
     }
 
     /// Calls `describe` twice in a new instance without grants. The contract requires both results
@@ -93,24 +97,25 @@ impl Plugin {
 
     /// Asks a probe whether the target would accept this sink. Writes nothing at the target.
     pub async fn probe(&self, request: &OpenRequest, grants: &Grants, limits: &Limits) -> Result<Profile, PluginError> {
-        let (instance, profile) = self.open(request, Role::Probe, grants, limits).await?;
+        let (instance, profile) = self.open(&self.shared.maker, request, Role::Probe, grants, limits).await?;
         Box::new(instance).close().await?;
         Ok(profile)
     }
 
     /// Opens a writer for one lane of one sink.
     pub async fn open_writer(&self, request: &OpenRequest, grants: &Grants, limits: &Limits) -> Result<Writer, PluginError> {
-        let (instance, profile) = self.open(request, Role::Writer, grants, limits).await?;
+        let (instance, profile) = self.open(&self.shared.maker, request, Role::Writer, grants, limits).await?;
         Ok(Writer::new(Box::new(instance), profile, request))
     }
 
     /// Opens a committer for one sink.
     pub async fn open_committer(&self, request: &OpenRequest, grants: &Grants, limits: &Limits) -> Result<Committer, PluginError> {
-        let (instance, profile) = self.open(request, Role::Committer, grants, limits).await?;
+        let (instance, profile) = self.open(&self.shared.maker, request, Role::Committer, grants, limits).await?;
         Ok(Committer::new(Box::new(instance), profile, request, self.shared.description.handle_formats.clone()))
     }
 
-    /// Opens an instance for a conformance suite: of any role, and to be called in any order.
+    /// Opens an instance for a conformance suite: of any role, to be called in any order, and to be
+    /// interrupted.
     pub async fn open_unordered(
         &self,
         request: &OpenRequest,
@@ -118,11 +123,20 @@ impl Plugin {
         grants: &Grants,
         limits: &Limits,
     ) -> Result<Unordered, PluginError> {
-        let (instance, profile) = self.open(request, role, grants, limits).await?;
+        let maker = self.shared.interruptible.get_or_init(|| interruptible(&self.shared.maker).map_err(|error| format!("{error:#}")));
+        let maker = maker.as_ref().map_err(|error| PluginError::new(self.name(), Call::Start, codes::PLUGIN_START, error.clone()))?;
+        let (instance, profile) = self.open(maker, request, role, grants, limits).await?;
         Ok(Unordered::new(instance, profile))
     }
 
-    async fn open(&self, request: &OpenRequest, role: Role, grants: &Grants, limits: &Limits) -> Result<(Instance, Profile), PluginError> {
+    async fn open(
+        &self,
+        maker: &Maker,
+        request: &OpenRequest,
+        role: Role,
+        grants: &Grants,
+        limits: &Limits,
+    ) -> Result<(Instance, Profile), PluginError> {
         let origin = Origin {
             plugin: self.name().to_owned(),
             pipeline: request.pipeline.to_string(),
@@ -130,7 +144,7 @@ impl Plugin {
             lane: if role == Role::Writer { request.lane.0 } else { 0 },
             role: role.as_str(),
         };
-        let mut instance: Instance = Instance::start(&self.shared.maker, origin, grants, limits).await?;
+        let mut instance: Instance = Instance::start(maker, origin, grants, limits).await?;
         let opened = instance.open(request, role).await;
         let checked = opened.and_then(|profile| {
             check_profile(&profile).map_err(|what| instance.broke(Call::Open, codes::PLUGIN_PROFILE, what))?;
@@ -141,6 +155,14 @@ impl Plugin {
             Err(error) => Err(close_after(Box::new(instance), error).await),
         }
     }
+}
+
+/// Links the same component to functions that count its writes.
+fn interruptible(maker: &Maker) -> wasmtime::Result<Maker> {
+    let Maker::Wasm(pre, contract) = maker else { return Ok(maker.clone()) };
+    let mut linker = linker(pre.engine())?;
+    faults::add_to_linker(&mut linker)?;
+    Ok(Maker::Wasm(linker.instantiate_pre(pre.component())?, contract))
 }
 
 /// Starts an instance without grants.

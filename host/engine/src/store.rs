@@ -13,6 +13,7 @@ use weir_tls::TlsError;
 use std::sync::Arc;
 
 use crate::capabilities::Grants;
+use crate::imports::faults::Faults;
 use crate::imports::file::is_local;
 use crate::imports::frozen;
 use crate::imports::http::{Client, Hooks};
@@ -28,6 +29,8 @@ pub(crate) struct State {
     hooks: Hooks,
     pub(crate) tls: TlsConnector,
     pub(crate) sockets: Arc<Sockets>,
+    /// Stays untouched unless a conformance suite has opened the instance.
+    pub(crate) faults: Faults,
     table: ResourceTable,
     limiter: Limiter,
     /// How many threads of the host's may wait for a write. One is always left, and a network mount
@@ -88,6 +91,7 @@ pub(crate) fn new_store(engine: &wasmtime::Engine, kind: Kind, opened: Opened, m
         hooks: Hooks(client.clone()),
         tls: opened.tls,
         sockets: opened.sockets,
+        faults: Faults::default(),
         table,
         limiter: Limiter { memory_limit: memory_bytes, memory: 0, table_elements: 0 },
         spare_threads: match Handle::try_current() {

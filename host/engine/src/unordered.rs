@@ -5,6 +5,7 @@
 use weir_protocol::{AbortPermit, CommitPermit, Transaction, Verdict};
 use weir_records::{AbortCall, Batch, CommitCall, PluginError, Prepared, Profile, Rejection, SinkInstance};
 
+use crate::imports::faults::{Activity, Fault, Faults};
 use crate::instance::Instance;
 use weir_records::sink::{check_batch, check_prepared, check_rejections};
 
@@ -12,16 +13,27 @@ use weir_records::sink::{check_batch, check_prepared, check_rejections};
 pub struct Unordered {
     instance: Box<Instance>,
     profile: Profile,
+    faults: Faults,
 }
 
 impl Unordered {
     pub(crate) fn new(instance: Instance, profile: Profile) -> Self {
-        Self { instance: Box::new(instance), profile }
+        Self { faults: instance.faults(), instance: Box::new(instance), profile }
     }
 
     /// The plugin's requirements and guarantees.
     pub fn profile(&self) -> &Profile {
         &self.profile
+    }
+
+    /// Counts writes and answers from zero again, and plans a fault for the following calls.
+    pub fn plan(&mut self, fault: Option<Fault>) {
+        self.faults.plan(fault);
+    }
+
+    /// What it has done since the last [`Unordered::plan`], even if it has ended.
+    pub fn activity(&self) -> Activity {
+        self.faults.activity()
     }
 
     /// `begin`, whatever is open.

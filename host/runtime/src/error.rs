@@ -123,6 +123,7 @@ pub mod code {
         VERIFY_TARGET = "verify-target", User, Never, "The plugin does not open with the config given to `weir verify`.";
         VERIFY_SAMPLE = "verify-sample", User, Never, "A record of the conformance suite is larger than the plugin takes in one batch.";
         VERIFY_COUNT = "verify-count", User, Never, "The command that counts the target's records for the conformance suite failed.";
+        VERIFY_READ = "verify-read", User, Never, "The command that prints the target's records for the conformance suite failed.";
         USAGE_NOT_CONFIRMED = "usage-not-confirmed", User, Never, "An irreversible action was not confirmed.";
         ADMIN_MISSING = "admin-missing", User, Never, "The configuration has no admin server, so the command cannot reach the host.";
         ADMIN_CANNOT_LISTEN = "admin-cannot-listen", User, Never, "The admin server cannot listen on its address.";

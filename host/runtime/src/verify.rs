@@ -3,24 +3,35 @@
 //! A [`Suite`] is a plugin with one config. Each [`Case`] tests one rule and gives a
 //! [`CaseReport`]. The suite does not know the target, so it infers visibility from the plugin's
 //! answers: for a committed transaction, an abort gives conflict and a commit gives
-//! already-committed. It also runs the user's count command, if there is one.
+//! already-committed. It also runs the user's `read` and `count` commands, if there are any.
 //!
 //! Modules in reading order: `cases` holds the tests, and `trial` runs one, with labels and permits
-//! from [`weir_ledger::Rights`]. `samples` supplies records. `target` inspects the target, `answer`
-//! judges the plugin's answers, and `bench` holds the state that all cases share. [`steps`] is
-//! the suite for step plugins.
+//! from [`weir_ledger::Rights`]. `subject` calls an instance, and `answer` judges its answers.
+//! `interrupt` repeats calls with a fault at each of their `points`. `samples` supplies records, and
+//! the `journal` says which must be visible. `target` inspects the target through a `program`, and
+//! `contents` compares its lines in their `canonical` form. `bench` holds the state that all cases
+//! share, and `unchecked` lists what they leave out. [`steps`] is the suite for step plugins.
 
 mod cases;
 
+mod subject;
 mod trial;
-
-mod samples;
-
-mod target;
 
 mod answer;
 
+mod interrupt;
+mod points;
+
+mod journal;
+mod samples;
+
+mod canonical;
+mod contents;
+mod program;
+mod target;
+
 mod bench;
+mod unchecked;
 
 pub mod steps;
 
@@ -38,6 +49,7 @@ use crate::config::verify::VerifyConfig;
 
 pub use answer::{Breach, Trouble};
 pub use cases::{Case, all};
+pub use unchecked::Unchecked;
 
 use answer::{Checked, Halt};
 use bench::Bench;
@@ -93,7 +105,17 @@ impl Suite {
 
     /// Whether the suite counts the target's records.
     pub fn counts(&self) -> bool {
-        self.bench.counter.is_some()
+        self.bench.target.is_seen()
+    }
+
+    /// Whether it compares their contents, too.
+    pub fn compares(&self) -> bool {
+        self.bench.target.is_read()
+    }
+
+    /// What a plugin may still get wrong if it has passed the cases so far.
+    pub fn unchecked(&self) -> Vec<Unchecked> {
+        [unchecked::of(&self.bench), self.bench.skipped()].concat()
     }
 
     /// Runs a case. Its transactions end up committed or aborted.
@@ -101,8 +123,8 @@ impl Suite {
         let began = clock::now();
         let mut trial = Trial::new(self.bench.clone()).await?;
         let mut ended = (case.run)(&mut trial).await;
-        if ended.is_ok() {
-            ended = trial.shows_exactly("at the end of the case").await;
+        if matches!(ended, Ok(()) | Err(Halt::NotApplicable(_))) {
+            ended = trial.finish().await.and(ended);
         }
         if ended.is_err() {
             trial.clean_up().await;

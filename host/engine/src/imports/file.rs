@@ -20,7 +20,7 @@ use wasmtime_wasi::p2::bindings::filesystem::types::ErrorCode;
 use crate::store::State;
 
 /// The interface, as wasmtime-wasi adds it to a linker.
-const INTERFACE: &str = "wasi:filesystem/types@0.2.12";
+pub(super) const INTERFACE: &str = "wasi:filesystem/types@0.2.12";
 
 /// Puts it into a linker that has wasmtime's already.
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
@@ -35,7 +35,7 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
     Ok(())
 }
 
-async fn write(
+pub(super) async fn write(
     mut store: StoreContextMut<'_, State>,
     descriptor: &Resource<Descriptor>,
     bytes: &WasmList<u8>,

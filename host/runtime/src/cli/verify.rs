@@ -12,7 +12,7 @@ use super::load::load_plugin;
 use super::output::Output;
 use crate::config::{ProcessVariables, list, nearest, verify};
 use crate::error::{Exit, code};
-use crate::verify::{CaseReport, Outcome, Suite, Trouble, all, steps};
+use crate::verify::{CaseReport, Outcome, Suite, Trouble, Unchecked, all, steps};
 
 /// Runs the conformance suite, and reports each case as it ends.
 pub(super) async fn verify(args: VerifyArgs, output: Output) -> Result<Exit, Failure> {
@@ -35,7 +35,9 @@ async fn sink(plugin: &Plugin, args: &VerifyArgs, output: Output) -> Result<Exit
         reports.push(shown(suite.run(case).await, output)?);
     }
     let about = plugin.description();
-    Ok(tell(&about.name, &about.version, plugin.digest(), Some(suite.counts()), &reports, output))
+    let unchecked = left_out(all().len(), cases.len()).into_iter().chain(suite.unchecked()).collect();
+    let reach = Reach { counted: Some(suite.counts()), compared: Some(suite.compares()), unchecked };
+    Ok(tell(&about.name, &about.version, plugin.digest(), &reach, &reports, output))
 }
 
 async fn step(plugin: &StepPlugin, args: &VerifyArgs, output: Output) -> Result<Exit, Failure> {
@@ -47,7 +49,19 @@ async fn step(plugin: &StepPlugin, args: &VerifyArgs, output: Output) -> Result<
         reports.push(shown(suite.run(case).await, output)?);
     }
     let about = plugin.description();
-    Ok(tell(&about.name, &about.version, plugin.digest(), None, &reports, output))
+    let reach = Reach { counted: None, compared: None, unchecked: left_out(steps::all().len(), cases.len()).into_iter().collect() };
+    Ok(tell(&about.name, &about.version, plugin.digest(), &reach, &reports, output))
+}
+
+/// How far a run has looked. A step has no target to count or compare.
+struct Reach {
+    counted: Option<bool>,
+    compared: Option<bool>,
+    unchecked: Vec<Unchecked>,
+}
+
+fn left_out(all: usize, chosen: usize) -> Option<Unchecked> {
+    (chosen < all).then(|| Unchecked::new(format!("{} of {all} cases", all - chosen), "`--only` left them out"))
 }
 
 fn shown(ended: Result<CaseReport, Trouble>, output: Output) -> Result<CaseReport, Failure> {
@@ -117,28 +131,32 @@ fn text(report: &CaseReport) -> String {
         Outcome::Failed(breach) => {
             let log: String = breach.log.iter().map(|line| format!("\n    log       {line}")).collect();
             let (called, expected, answered) = (&breach.called, &breach.expected, &breach.answered);
-            format!("FAILED          {case} ({millis} ms)\n    called    {called}\n    expected  {expected}\n    answered  {answered}{log}")
+            let after = breach.after.as_ref().map(|after| format!("\n    after     {after}")).unwrap_or_default();
+            format!(
+                "FAILED          {case} ({millis} ms){after}\n    called    {called}\n    expected  {expected}\n    answered  {answered}{log}"
+            )
         }
         Outcome::NotApplicable { reason } => format!("not applicable  {case}: {reason}"),
     }
 }
 
-/// Prints the summary and returns the exit code. `counted` is `None` for a step, which has no target.
-fn tell(name: &str, version: &str, digest: Hash, counted: Option<bool>, reports: &[CaseReport], output: Output) -> Exit {
+/// Prints the summary and returns the exit code.
+fn tell(name: &str, version: &str, digest: Hash, reach: &Reach, reports: &[CaseReport], output: Output) -> Exit {
     let number = |is: fn(&Outcome) -> bool| reports.iter().filter(|report| is(&report.outcome)).count();
     let passed = number(|outcome| matches!(outcome, Outcome::Passed { .. }));
     let failed = number(|outcome| matches!(outcome, Outcome::Failed(_)));
     let skipped = number(|outcome| matches!(outcome, Outcome::NotApplicable { .. }));
     if output.json {
         let all = json!({
-            "plugin": name, "version": version, "sha256": digest, "counted": counted,
-            "passed": passed, "failed": failed, "not_applicable": skipped, "cases": reports,
+            "plugin": name, "version": version, "sha256": digest, "counted": reach.counted, "compared": reach.compared,
+            "passed": passed, "failed": failed, "not_applicable": skipped, "cases": reports, "not_checked": reach.unchecked,
         });
         output.data(&all.to_string());
     } else {
-        let counted =
-            if counted.unwrap_or(true) { "" } else { "; the target's records were not counted, because the config has no `count`" };
-        output.tell(&format!("{name} {version}: {passed} passed, {failed} failed, {skipped} not applicable{counted}"));
+        output.tell(&format!("{name} {version}: {passed} passed, {failed} failed, {skipped} not applicable"));
+        for Unchecked { what, why } in &reach.unchecked {
+            output.tell(&format!("not checked: {what}, because {why}"));
+        }
     }
     if failed == 0 { Exit::Done } else { Exit::NotConformant }
 }

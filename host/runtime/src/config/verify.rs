@@ -1,5 +1,5 @@
-//! The file of `weir verify`: a plugin's settings, the records to write, and a command that counts
-//! the target's records. It is checked like `weir.yaml`.
+//! The file of `weir verify`: a plugin's settings, the records to write, and the commands that
+//! show the target's records. It is checked like `weir.yaml`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -36,7 +36,10 @@ pub struct VerifyConfig {
     /// A command, with arguments, that prints the number of visible records. If empty, the suite
     /// does not count.
     pub count: Vec<String>,
-    /// The file's folder, absolute. Relative paths start here, and the command runs here.
+    /// A command, with arguments, that prints the visible records, one on each line. If empty, the
+    /// suite does not compare contents.
+    pub read: Vec<String>,
+    /// The file's folder, absolute. Relative paths start here, and the commands run here.
     pub folder: PathBuf,
 }
 
@@ -92,6 +95,11 @@ struct File {
     #[serde(default)]
     #[schemars(length(min = 1), extend("examples" = [["sh", "-c", "cat out/*.jsonl | wc -l"]]))]
     count: Vec<String>,
+    /// A command that prints the records that the target shows now, one on each line, and its
+    /// arguments. It runs in the folder of this file.
+    #[serde(default)]
+    #[schemars(length(min = 1), extend("examples" = [["sh", "-c", "find out -name '*.jsonl' -exec cat {} +"]]))]
+    read: Vec<String>,
 }
 
 /// The records to write.
@@ -145,9 +153,10 @@ pub fn read(file: &Path, variables: &dyn Variables, plugin: &str, facts: &dyn Pl
     let sink = sinks::read_entry(&mut draft, &[], Some((plugin, facts)));
     let input = read_input(&mut draft);
     let count: Option<Vec<String>> = draft.field(&[], "count", Vec::new());
-    match (sink, input, count) {
-        (Some(sink), Some((Input { format, columns }, samples)), Some(count)) if draft.errors.is_empty() => {
-            Ok(VerifyConfig { sink, format, columns, samples, count, folder })
+    let read: Option<Vec<String>> = draft.field(&[], "read", Vec::new());
+    match (sink, input, count, read) {
+        (Some(sink), Some((Input { format, columns }, samples)), Some(count), Some(read)) if draft.errors.is_empty() => {
+            Ok(VerifyConfig { sink, format, columns, samples, count, read, folder })
         }
         _ => Err(draft.report()),
     }

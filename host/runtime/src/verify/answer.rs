@@ -13,6 +13,9 @@ pub struct Breach {
     pub expected: String,
     /// The actual result.
     pub answered: String,
+    /// The interruption that led to it, if any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub after: Option<String>,
     /// The last lines that the plugin wrote.
     pub log: Vec<String>,
 }
@@ -56,8 +59,15 @@ impl<T: Into<Trouble>> From<T> for Halt {
 impl Halt {
     /// A breach found by inspection.
     pub(crate) fn found(looked_at: impl Into<String>, expected: impl Into<String>, found: impl Into<String>) -> Self {
-        let breach = Breach { called: looked_at.into(), expected: expected.into(), answered: found.into(), log: Vec::new() };
-        Self::Breach(Box::new(breach))
+        breach(looked_at.into(), &expected.into(), found.into(), Vec::new())
+    }
+
+    /// Names the interruption that came before a breach.
+    pub(crate) fn after(mut self, interruption: &str) -> Self {
+        if let Self::Breach(breach) = &mut self {
+            breach.after = Some(interruption.to_owned());
+        }
+        self
     }
 
     /// A call that had to succeed.
@@ -127,10 +137,16 @@ impl<T: Shown> Said<T> {
         self.is(expected, holds).map(drop)
     }
 
-    /// Accepts any answer except a timeout. For calls that a real host never makes.
+    /// Accepts any answer except a timeout. For calls that a real host never makes, or that the
+    /// suite interrupts.
     pub(crate) fn in_time(self) -> Checked<Result<T, Kind>> {
+        self.in_time_and("any answer, within the limit of a call", |_| true)
+    }
+
+    /// Like `is`, but never accepts a timeout.
+    pub(crate) fn in_time_and(self, expected: &str, holds: impl FnOnce(&Result<T, Kind>) -> bool) -> Checked<Result<T, Kind>> {
         let timed_out = matches!(&self.answer, Err(error) if error.code() == codes::PLUGIN_TIMEOUT);
-        self.is("any answer, within the limit of a call", |_| !timed_out)
+        self.is(expected, |answer| !timed_out && holds(answer))
     }
 
     /// Whether trying again may help.
@@ -140,7 +156,7 @@ impl<T: Shown> Said<T> {
 }
 
 fn breach(called: String, expected: &str, answered: String, log: Vec<String>) -> Halt {
-    Halt::Breach(Box::new(Breach { called, expected: expected.to_owned(), answered, log }))
+    Halt::Breach(Box::new(Breach { called, expected: expected.to_owned(), answered, after: None, log }))
 }
 
 fn error_text(error: &PluginError) -> String {

@@ -10,7 +10,8 @@ use weir_records::{Call, OpenRequest, PluginError, Profile, Role, codes};
 
 use super::answer::Trouble;
 use super::samples::{Room, Samples};
-use super::target::Counter;
+use super::target::Target;
+use super::unchecked::Unchecked;
 use crate::config::SinkConfig;
 use crate::config::verify::VerifyConfig;
 use crate::error::code;
@@ -27,8 +28,9 @@ pub(crate) struct Bench {
     pub(crate) id: SinkId,
     pub(crate) profile: Profile,
     pub(crate) samples: Samples,
-    pub(crate) counter: Option<Counter>,
+    pub(crate) target: Target,
     calls: Mutex<Calls>,
+    skipped: Mutex<Vec<Unchecked>>,
 }
 
 /// How long calls took, by function.
@@ -42,7 +44,7 @@ impl Bench {
     /// Fails unless a probe confirms that the target accepts the sink.
     pub(crate) async fn new(plugin: Plugin, config: VerifyConfig) -> Result<Self, Trouble> {
         let samples = Samples::new(&config).await?;
-        let counter = Counter::new(&config.count, &config.folder);
+        let target = Target::new(&config, samples.input().clone());
         let internal = |error: weir_protocol::ProtocolError| Trouble { code: code::INTERNAL, message: error.to_string() };
         let id: SinkId = "sink".parse().map_err(internal)?;
         let pipeline: PipelineId = "verify".parse().map_err(internal)?;
@@ -59,7 +61,7 @@ impl Bench {
                 ),
             });
         }
-        Ok(Self { plugin, sink: config.sink, id, profile, samples, counter, calls: Mutex::default() })
+        Ok(Self { plugin, sink: config.sink, id, profile, samples, target, calls: Mutex::default(), skipped: Mutex::default() })
     }
 
     /// Opens an instance as a host would.
@@ -98,6 +100,15 @@ impl Bench {
             calls.timed_out.push(called.to_owned());
         }
         answer
+    }
+
+    /// Notes what a case left out, for the last lines of the report.
+    pub(crate) fn skip(&self, what: impl Into<String>, why: impl Into<String>) {
+        self.skipped.lock().unwrap_or_else(PoisonError::into_inner).push(Unchecked::new(what, why));
+    }
+
+    pub(crate) fn skipped(&self) -> Vec<Unchecked> {
+        self.skipped.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// The first call that did not return in its time, if any.

@@ -6,6 +6,7 @@ pub(super) mod describing;
 mod handles;
 mod limits;
 mod order;
+mod replaying;
 mod settling;
 mod writing;
 
@@ -56,7 +57,6 @@ cases! {
         an_epoch_of_several_batches_is_prepared_with_the_right_count
         an_epoch_of_one_record_is_prepared_and_committed
         many_small_batches_make_one_epoch
-        the_largest_batch_that_the_profile_allows_is_taken
         records_with_and_without_line_feeds_are_taken
         empty_and_null_values_are_taken_or_rejected
         two_lanes_write_at_the_same_time
@@ -80,11 +80,21 @@ cases! {
     order:
         a_call_out_of_order_is_refused_or_harmless
         a_call_to_an_instance_of_another_role_is_refused_or_harmless;
+    replaying:
+        a_replay_with_other_cuts_shows_each_record_once
+        records_of_two_splits_with_the_same_numbers_are_kept_apart
+        equal_records_with_other_numbers_are_kept_apart
+        a_replay_after_an_interrupted_write_shows_each_record_once;
     crashing:
         an_instance_that_dies_before_the_decision_leaves_nothing_that_an_abort_does_not_take_away
         a_call_that_is_cut_off_before_the_decision_leaves_nothing_either
+        a_dropped_answer_before_the_decision_loses_and_doubles_nothing
         a_prepared_transaction_outlives_every_instance
+        a_commit_whose_answer_was_dropped_succeeds_when_it_is_retried
         a_commit_whose_answer_was_lost_is_settled_by_another_instance;
+    // Large epochs come last, because every later `read` prints their records again.
+    writing:
+        the_largest_batch_that_the_profile_allows_is_taken;
     limits:
         memory_does_not_grow_with_the_number_of_epochs
         memory_does_not_grow_with_the_length_of_an_epoch

@@ -23,7 +23,6 @@ const FIRST_TIMESTAMP_MS: i64 = 1_700_000_000_000;
 pub(crate) struct Samples {
     input: Input,
     records: Vec<Bytes>,
-    split: SplitId,
 }
 
 /// How large a batch may be for one profile, in bytes and in records.
@@ -48,8 +47,7 @@ impl Samples {
     pub(crate) async fn new(config: &VerifyConfig) -> Result<Self, Trouble> {
         let (input, records) =
             or_generated(Input { format: config.format, columns: config.columns.clone() }, config.samples.clone()).await?;
-        let split = SplitId::try_from("verify".to_owned()).map_err(|error| internal(error.to_string()))?;
-        Ok(Self { input, records, split })
+        Ok(Self { input, records })
     }
 
     pub(crate) fn input(&self) -> &Input {
@@ -70,7 +68,7 @@ impl Samples {
     }
 
     /// A batch of up to `wanted` records that fits `room`, starting at number `first`.
-    pub(crate) fn batch(&self, first: u64, wanted: u32, room: Room, framing: Framing) -> Batch {
+    pub(crate) fn batch(&self, split: &SplitId, first: u64, wanted: u32, room: Room, framing: Framing) -> Batch {
         let numbers = first..first.saturating_add(u64::from(wanted.min(room.records)));
         let mut bytes = 0_usize;
         let fitting = numbers.map_while(|number| {
@@ -78,13 +76,13 @@ impl Samples {
             bytes += record.len() + 1;
             (bytes <= room.bytes).then_some(record)
         });
-        batch(&self.split, first, &fitting.collect::<Vec<_>>(), framing)
+        batch(split, first, &fitting.collect::<Vec<_>>(), framing)
     }
 
     /// A batch of these records without line feeds, of which the ones at `absent` are null.
-    pub(crate) fn batch_of(&self, first: u64, records: &[Bytes], absent: Arc<[u32]>) -> Batch {
-        let mut batch = batch(&self.split, first, records, Framing::Bare);
-        batch.absent = Some(absent);
+    pub(crate) fn batch_of(&self, split: &SplitId, first: u64, records: &[Bytes], absent: Option<Arc<[u32]>>) -> Batch {
+        let mut batch = batch(split, first, records, Framing::Bare);
+        batch.absent = absent;
         batch
     }
 

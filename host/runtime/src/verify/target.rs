@@ -1,19 +1,21 @@
-//! Inspects an unknown target through the user's count command and the granted folders.
+//! Inspects an unknown target through the user's commands and the granted folders.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use tokio::process::Command;
 use weir_engine::Grants;
+use weir_records::Input;
 
-use super::answer::Trouble;
+use super::answer::{Checked, Halt, Trouble};
+use super::contents::{self, Lines, Mismatch};
+use super::journal::Expected;
+use super::program::Program;
 use crate::clock;
+use crate::config::verify::VerifyConfig;
 use crate::error::code;
 
-/// The timeout of the count command.
-const COUNT_LIMIT: Duration = Duration::from_secs(60);
 /// How long records may take to become visible after a commit. Some targets publish with a delay.
 const PUBLISH_LIMIT: Duration = Duration::from_secs(10);
 /// The polling interval during that wait.
@@ -21,52 +23,86 @@ const PUBLISH_PAUSE: Duration = Duration::from_millis(100);
 /// A snapshot stops descending after this many files.
 const MAX_FILES: usize = 100_000;
 
-/// Counts the records that the target shows.
-#[derive(Clone, Debug)]
-pub(crate) struct Counter {
-    command: Vec<String>,
-    folder: PathBuf,
+/// The commands that show the target's records.
+#[derive(Debug)]
+pub(crate) struct Target {
+    count: Option<Program>,
+    read: Option<Program>,
+    input: Input,
+    /// The view at the end of the last case, if that case passed.
+    kept: Mutex<Option<View>>,
 }
 
-impl Counter {
-    /// From a command and its arguments; none where there is no command.
-    pub(crate) fn new(command: &[String], folder: &Path) -> Option<Self> {
-        (!command.is_empty()).then(|| Self { command: command.to_vec(), folder: folder.to_owned() })
+/// What the commands printed at one time.
+#[derive(Debug, Default)]
+pub(crate) struct View {
+    count: Option<u64>,
+    lines: Option<Lines>,
+}
+
+impl Target {
+    pub(crate) fn new(config: &VerifyConfig, input: Input) -> Self {
+        let count = Program::new(&config.count, &config.folder, code::VERIFY_COUNT);
+        Self { count, read: Program::new(&config.read, &config.folder, code::VERIFY_READ), input, kept: Mutex::default() }
     }
 
-    pub(crate) async fn count(&self) -> Result<u64, Trouble> {
-        let trouble =
-            |what: String| Trouble { code: code::VERIFY_COUNT, message: format!("the command `{}` {what}", self.command.join(" ")) };
-        let mut words = self.command.iter();
-        let mut command = Command::new(words.next().map(String::as_str).unwrap_or_default());
-        command.args(words).current_dir(&self.folder).stdin(Stdio::null()).kill_on_drop(true);
-        let output = match tokio::time::timeout(COUNT_LIMIT, command.output()).await {
-            Ok(Ok(output)) => output,
-            Ok(Err(error)) => return Err(trouble(format!("cannot be started: {error}"))),
-            Err(_) => return Err(trouble(format!("has not ended after {} s", COUNT_LIMIT.as_secs()))),
-        };
-        let said = String::from_utf8_lossy(&output.stdout).trim().to_owned();
-        match (output.status.success(), said.parse()) {
-            (true, Ok(count)) => Ok(count),
-            (true, Err(_)) => Err(trouble(format!("printed `{said}`, which is not a number of records"))),
-            (false, _) => {
-                let words = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-                Err(trouble(format!("ended with {}: {words}", output.status)))
-            }
+    /// Whether there is any command.
+    pub(crate) fn is_seen(&self) -> bool {
+        self.count.is_some() || self.is_read()
+    }
+
+    pub(crate) fn is_read(&self) -> bool {
+        self.read.is_some()
+    }
+
+    /// The view that a case starts from.
+    pub(crate) async fn at_start(&self) -> Result<View, Trouble> {
+        let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner).take();
+        match kept {
+            Some(view) => Ok(view),
+            None => self.view().await,
         }
     }
 
-    /// Polls until the count reaches `expected` or the time is up, and returns the last count.
-    pub(crate) async fn count_until(&self, expected: u64) -> Result<u64, Trouble> {
+    pub(crate) fn keep(&self, view: View) {
+        *self.kept.lock().unwrap_or_else(PoisonError::into_inner) = Some(view);
+    }
+
+    /// Requires that the target has gained these records. Waits while some are only missing.
+    pub(crate) async fn require(&self, before: &View, expected: &Expected, when: &str) -> Checked<View> {
         let deadline = clock::now() + PUBLISH_LIMIT;
         loop {
-            let found = self.count().await?;
-            if found >= expected || clock::now() >= deadline {
-                return Ok(found);
+            let (is_last, now) = (clock::now() >= deadline, self.view().await?);
+            let lines = before.lines.as_ref().zip(now.lines.as_ref());
+            let lines = lines.and_then(|(before, now)| contents::compare(&self.input, expected, before, now));
+            let count = before.count.zip(now.count).and_then(|(before, now)| compare_counts(expected, before, now));
+            let Some((what, mismatch)) = lines.map(|lines| ("records", lines)).or(count.map(|count| ("number of records", count))) else {
+                return Ok(now);
+            };
+            if is_last || !mismatch.may_heal {
+                return Err(Halt::found(format!("the {what} that the target shows {when}"), mismatch.expected, mismatch.found));
             }
             clock::sleep(PUBLISH_PAUSE).await;
         }
     }
+
+    async fn view(&self) -> Result<View, Trouble> {
+        let mut view = View::default();
+        if let Some(count) = &self.count {
+            view.count = Some(count.number().await?);
+        }
+        if let Some(read) = &self.read {
+            view.lines = Some(read.lines().await?);
+        }
+        Ok(view)
+    }
+}
+
+fn compare_counts(expected: &Expected, before: u64, now: u64) -> Option<Mismatch> {
+    let least = before.saturating_add(expected.must.len() as u64);
+    let most = if expected.may_repeat { u64::MAX } else { least.saturating_add(expected.may.len() as u64) };
+    let expected = format!("{least}: {before} from before, and {expected}");
+    (!(least..=most).contains(&now)).then(|| Mismatch { expected, found: now.to_string(), may_heal: now < least })
 }
 
 /// The files in the granted folders that may be written, with size and time of change.
@@ -113,18 +149,12 @@ mod tests {
 
     use super::*;
 
-    #[tokio::test]
-    async fn a_command_that_prints_no_number_or_fails_is_told_with_its_words() {
-        let count = async |script: &str| {
-            let command = ["sh", "-c", script].map(str::to_owned);
-            Counter::new(&command, Path::new("/")).unwrap().count().await.map_err(|trouble| trouble.message)
-        };
-        assert_eq!(count("echo ' 12 '").await, Ok(12));
-        assert!(count("echo many").await.unwrap_err().contains("printed `many`"));
-        assert!(count("echo down >&2; exit 3").await.unwrap_err().contains("exit status: 3: down"));
-        let absent = ["/nonexistent/count".to_owned()];
-        assert!(Counter::new(&absent, Path::new("/")).unwrap().count().await.unwrap_err().message.contains("cannot be started"));
-        assert!(Counter::new(&[], Path::new("/")).is_none());
+    #[test]
+    fn a_count_includes_the_committed_records_and_may_include_early_ones() {
+        let expected = Expected { must: vec![None; 2], may: vec![None], may_repeat: false };
+        let may_heal = [11, 12, 13, 14].map(|now| compare_counts(&expected, 10, now).map(|mismatch| mismatch.may_heal));
+        assert_eq!(may_heal, [Some(true), None, None, Some(false)]);
+        assert_eq!(compare_counts(&Expected { may_repeat: true, ..expected }, 10, 14), None);
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use weir_ledger::Rights;
-use weir_protocol::{LedgerId, SinkId};
+use weir_protocol::{LedgerId, SinkId, SplitId};
 use weir_records::{Format, Framing, Profile};
 
 use super::cases::{LONGEST_NAME, all};
@@ -58,6 +58,7 @@ fn config(format: Format, samples: &[&str]) -> VerifyConfig {
         columns: Vec::new(),
         samples: samples.iter().map(|sample| sample.as_bytes().to_vec().into()).collect(),
         count: Vec::new(),
+        read: Vec::new(),
         folder: "/".into(),
     }
 }
@@ -78,12 +79,13 @@ async fn records_are_made_up_for_every_format() {
 async fn a_batch_has_what_fits_and_says_where_each_record_ends() {
     let samples = Samples::new(&config(Format::Lines, &["a", "bcd"])).await.unwrap();
     let room = Room { bytes: 8, records: 10 };
-    let batch = samples.batch(1, 5, room, Framing::LineFeed);
+    let split = SplitId::try_from("split".to_owned()).unwrap();
+    let batch = samples.batch(&split, 1, 5, room, Framing::LineFeed);
     assert_eq!((batch.first, batch.count, &batch.bytes[..]), (1, 2, &b"bcd\na\n"[..]));
     assert_eq!(batch.ends.as_deref(), Some(&[4, 6][..]));
-    let batch = samples.batch(0, 2, room, Framing::Bare);
+    let batch = samples.batch(&split, 0, 2, room, Framing::Bare);
     assert_eq!((batch.count, &batch.bytes[..], batch.ends.as_deref()), (2, &b"abcd"[..], Some(&[1, 4][..])));
-    assert_eq!(samples.batch(0, 9, Room { bytes: 100, records: 3 }, Framing::Bare).count, 3);
+    assert_eq!(samples.batch(&split, 0, 9, Room { bytes: 100, records: 3 }, Framing::Bare).count, 3);
     assert_eq!(samples.largest(), 4);
 }
 

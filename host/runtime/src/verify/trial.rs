@@ -1,16 +1,18 @@
-//! A running case: its instances, its transactions, and the expected record count.
+//! A running case: its instances, its transactions, and the records that the target must show.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use weir_engine::Unordered;
 use weir_ledger::{Claim, Rights};
-use weir_protocol::{Label, Lane, LedgerId, PipelineId, Verdict};
-use weir_records::{Batch, Call, Framing, PluginError, Prepared, Profile, Rejection, Role};
+use weir_protocol::{Lane, LedgerId, PipelineId, SplitId, Verdict};
+use weir_records::{Batch, Framing, Guarantee, Role};
 
 use super::answer::{Checked, Halt, Kind, Said, Trouble};
 use super::bench::Bench;
+use super::journal::Journal;
 use super::samples::Room;
+use super::subject::Subject;
+use super::target::View;
 use crate::clock;
 use crate::error::code;
 
@@ -18,10 +20,10 @@ use crate::error::code;
 pub(crate) const BATCHES: u32 = 3;
 /// Records in such a batch.
 pub(crate) const RECORDS: u32 = 5;
-/// The maximum number of attempts for a call that answers `unavailable`.
-const TRIES: u32 = 20;
-/// The wait between two tries.
-const PAUSE: Duration = Duration::from_millis(250);
+/// Records of the epoch that shows how often a plugin waits for its target.
+const PROBE_RECORDS: u32 = 128;
+/// The syncs or round trips that a case with large epochs may cost such a plugin.
+const MAX_WAITS: u32 = 4096;
 /// The default pipeline name.
 const PIPELINE: &str = "verify";
 
@@ -30,10 +32,11 @@ pub(crate) struct Trial {
     pub(crate) bench: Arc<Bench>,
     pipeline: PipelineId,
     rights: Rights,
-    /// The target's record count before the case, if there is a count command.
-    before: Option<u64>,
-    /// How many of this case's records must be visible.
-    shown: u64,
+    /// New in each case and run, so that no record has the id of an earlier one.
+    split: SplitId,
+    /// What the target showed before the case.
+    before: View,
+    journal: Journal,
     next_record: u64,
     opened: u32,
     claims: Vec<Claim>,
@@ -45,29 +48,29 @@ pub(crate) struct Trial {
 pub(crate) struct Ready {
     pub(crate) claim: Claim,
     pub(crate) handle: Vec<u8>,
-    /// Records taken.
-    pub(crate) records: u64,
-    /// Whether the expected count includes these records.
+    /// Whether the journal has its commit.
     tallied: bool,
 }
 
-/// An instance, and its name in messages.
-pub(crate) struct Subject {
-    instance: Unordered,
-    bench: Arc<Bench>,
-    name: String,
-    format: String,
+impl Ready {
+    pub(crate) fn new(claim: &Claim, handle: Vec<u8>) -> Self {
+        Self { claim: claim.clone(), handle, tallied: false }
+    }
 }
 
 impl Trial {
-    /// Takes the target's initial record count.
+    /// Notes what the target shows.
     pub(crate) async fn new(bench: Arc<Bench>) -> Result<Self, Trouble> {
-        let before = match &bench.counter {
-            Some(counter) => Some(counter.count().await?),
-            None => None,
-        };
+        let before = bench.target.at_start().await?;
         let (pipeline, rights) = rights(&bench, PIPELINE)?;
-        Ok(Self { bench, pipeline, rights, before, shown: 0, next_record: 0, opened: 0, claims: Vec::new(), notes: Vec::new() })
+        let split = split(format!("verify-{:016x}", u64::from_be_bytes(random()?)))?;
+        let journal = Journal::default();
+        Ok(Self { bench, pipeline, rights, split, before, journal, next_record: 0, opened: 0, claims: Vec::new(), notes: Vec::new() })
+    }
+
+    /// The case's split, or with a suffix another one that no other case has.
+    pub(crate) fn split(&self, suffix: &str) -> Checked<SplitId> {
+        Ok(split(format!("{}{suffix}", self.split.as_str()))?)
     }
 
     /// Continues under another pipeline name.
@@ -87,13 +90,24 @@ impl Trial {
 
     /// Skips the case if the sink has no transactions.
     pub(crate) fn needs_transactions(&self) -> Checked {
-        match self.bench.plugin.description().guarantee {
-            weir_records::Guarantee::ExactlyOnce => Ok(()),
-            weir_records::Guarantee::Idempotent => {
-                Halt::not_applicable("the plugin promises no transactions, only that a replay overwrites")
-            }
-            weir_records::Guarantee::AtLeastOnce => Halt::not_applicable("the plugin promises no transactions, only at-least-once"),
+        match self.guarantee() {
+            Guarantee::ExactlyOnce => Ok(()),
+            Guarantee::Idempotent => Halt::not_applicable("the plugin promises no transactions, only that a replay overwrites"),
+            Guarantee::AtLeastOnce => Halt::not_applicable("the plugin promises no transactions, only at-least-once"),
         }
+    }
+
+    /// Skips the case unless the sink is idempotent, and the suite can see the effect of a replay.
+    pub(crate) fn needs_replays(&self) -> Checked {
+        match self.guarantee() {
+            Guarantee::Idempotent if self.counts() => Ok(()),
+            Guarantee::Idempotent => Halt::not_applicable("the suite cannot inspect the target; add a command under `read`"),
+            Guarantee::ExactlyOnce | Guarantee::AtLeastOnce => Halt::not_applicable("only for idempotent plugins"),
+        }
+    }
+
+    fn guarantee(&self) -> Guarantee {
+        self.bench.plugin.description().guarantee
     }
 
     pub(crate) async fn open(&mut self, role: Role, lane: Lane) -> Checked<Subject> {
@@ -103,8 +117,7 @@ impl Trial {
         let log = answer.as_ref().err().map(|error| error.log().to_vec()).unwrap_or_default();
         let said = Said { called: format!("open of {name}"), answer, log };
         let instance = said.ok("success: a probe was opened under the same config")?;
-        let format = self.bench.plugin.description().written_format().to_owned();
-        Ok(Subject { instance, bench: self.bench.clone(), name, format })
+        Ok(Subject::new(instance, self.bench.clone(), self.journal.clone(), name))
     }
 
     /// A writer of lane 0.
@@ -118,7 +131,11 @@ impl Trial {
 
     /// The transaction of the next epoch in lane 0.
     pub(crate) fn claim(&mut self) -> Checked<Claim> {
-        self.claims_of_all_lanes()?.into_iter().next().ok_or_else(|| bug("an epoch without lanes"))
+        self.claim_of(Lane(0))
+    }
+
+    pub(crate) fn claim_of(&mut self, lane: Lane) -> Checked<Claim> {
+        self.claims_of_all_lanes()?.into_iter().nth(lane.0 as usize).ok_or_else(|| bug("an epoch without this lane"))
     }
 
     /// The transactions of the next epoch, one per lane.
@@ -137,9 +154,23 @@ impl Trial {
     /// A batch of the next records, or fewer if they do not fit.
     pub(crate) fn batch(&mut self, records: u32, framing: Framing) -> Batch {
         let room = Room::of(&self.bench.profile);
-        let batch = self.bench.samples.batch(self.next_record, records, room, framing);
+        let batch = self.bench.samples.batch(&self.split, self.next_record, records, room, framing);
         self.next_record += u64::from(batch.count);
         batch
+    }
+
+    /// The most records in each of so many batches that keep a case quick. That is a full batch,
+    /// unless the plugin waits for its target after each record. It commits an epoch to find out.
+    pub(crate) async fn affordable(&mut self, batches: u32) -> Checked<u32> {
+        let (mut writer, mut committer) = (self.writer().await?, self.committer().await?);
+        let probe = self.batches(1, PROBE_RECORDS);
+        writer.plan(None);
+        let mut ready = self.prepare_these(&mut writer, &probe).await?;
+        let (waits, full) = (writer.activity().answers, Room::of(&self.bench.profile).records);
+        self.commit(&mut committer, &mut ready).await?;
+        writer.end().await?;
+        committer.end().await?;
+        Ok(if waits < PROBE_RECORDS { full } else { (MAX_WAITS * PROBE_RECORDS / waits / batches).max(1).min(full) })
     }
 
     /// Reserves `records` record numbers, and returns the first.
@@ -192,7 +223,7 @@ impl Trial {
     /// From now on the target has to show these records.
     pub(crate) fn tally(&mut self, ready: &mut Ready) {
         if !std::mem::replace(&mut ready.tallied, true) {
-            self.shown += ready.records;
+            self.journal.commit(&ready.claim.transaction().label);
         }
     }
 
@@ -228,29 +259,51 @@ impl Trial {
         clock::sleep(Duration::from_millis(u64::from(self.bench.profile.settle_ms))).await;
     }
 
-    /// Whether there is a count command.
+    /// Whether there is a `count` or a `read` command.
     pub(crate) fn counts(&self) -> bool {
-        self.bench.counter.is_some()
+        self.bench.target.is_seen()
     }
 
-    /// Checks that the target's count grew by exactly the committed records. Always passes without
-    /// a count command.
+    /// Checks that the target has gained the committed records, and only such others as the
+    /// plugin's guarantee allows. Always passes without a command.
     pub(crate) async fn shows_exactly(&self, when: &str) -> Checked {
-        let (Some(counter), Some(before)) = (&self.bench.counter, self.before) else { return Ok(()) };
-        let expected = before + self.shown;
-        let found = counter.count_until(expected).await?;
-        if found == expected {
+        self.view(when).await.map(drop)
+    }
+
+    async fn view(&self, when: &str) -> Checked<View> {
+        if !self.counts() {
+            return Ok(View::default());
+        }
+        self.bench.target.require(&self.before, &self.journal.expected(self.guarantee()), when).await
+    }
+
+    /// Writes and commits the aborted records of an idempotent sink again, as a host does.
+    /// Otherwise a slow target could show them in the middle of the next case.
+    pub(crate) async fn replay(&mut self) -> Checked {
+        let batches = self.journal.uncommitted();
+        if self.guarantee() != Guarantee::Idempotent || batches.is_empty() {
             return Ok(());
         }
-        Err(Halt::found(
-            format!("the number of records that the target shows {when}"),
-            format!("{expected}: {before} from before, and {} that were committed since", self.shown),
-            found.to_string(),
-        ))
+        let (mut writer, mut committer) = (self.writer().await?, self.committer().await?);
+        let mut ready = self.prepare_these(&mut writer, &batches).await?;
+        self.commit(&mut committer, &mut ready).await?;
+        writer.end().await?;
+        committer.end().await
+    }
+
+    /// Checks the target a last time. The next case starts from that view.
+    pub(crate) async fn finish(&mut self) -> Checked {
+        self.replay().await?;
+        let view = if self.opened == 0 { std::mem::take(&mut self.before) } else { self.view("at the end of the case").await? };
+        self.bench.target.keep(view);
+        Ok(())
     }
 
     /// Tries to abort the transactions of a failed case.
     pub(crate) async fn clean_up(&mut self) {
+        if self.claims.is_empty() {
+            return;
+        }
         let Ok(mut committer) = self.committer().await else { return };
         for claim in std::mem::take(&mut self.claims) {
             if !committer.usable() {
@@ -265,162 +318,20 @@ impl Trial {
 
 fn rights(bench: &Bench, pipeline: &str) -> Result<(PipelineId, Rights), Trouble> {
     let pipeline: PipelineId = pipeline.parse().map_err(|error| Trouble { code: code::INTERNAL, message: format!("{error}") })?;
-    let random = clock::random().map_err(|error| Trouble { code: code::INTERNAL, message: format!("no randomness: {error}") })?;
-    let rights = Rights::new(LedgerId::from_random(random), pipeline.clone(), bench.manifest())?;
+    let rights = Rights::new(LedgerId::from_random(random()?), pipeline.clone(), bench.manifest())?;
     Ok((pipeline, rights))
+}
+
+fn split(name: String) -> Result<SplitId, Trouble> {
+    SplitId::try_from(name).map_err(|error| Trouble { code: code::INTERNAL, message: error.to_string() })
+}
+
+pub(crate) fn random<const N: usize>() -> Result<[u8; N], Trouble> {
+    clock::random().map_err(|error| Trouble { code: code::INTERNAL, message: format!("no randomness: {error}") })
 }
 
 fn bug(what: &str) -> Halt {
     Halt::Trouble(Trouble { code: code::INTERNAL, message: format!("{what}; this is a bug in the suite, please report it") })
-}
-
-#[expect(clippy::disallowed_methods, reason = "the suite calls plugins out of order, under a ledger of its own, and without a pipeline")]
-impl Subject {
-    pub(crate) fn profile(&self) -> &Profile {
-        self.instance.profile()
-    }
-
-    /// Whether it can be called.
-    pub(crate) fn usable(&self) -> bool {
-        self.instance.usable()
-    }
-
-    pub(crate) fn memory_bytes(&self) -> usize {
-        self.instance.memory_bytes()
-    }
-
-    pub(crate) async fn begin(&mut self, claim: &Claim) -> Said<()> {
-        let called = self.called(Call::Begin, &claim.transaction().label);
-        let answer = self.bench.timed(Call::Begin, &called, self.instance.begin(claim.transaction())).await;
-        self.said(called, answer)
-    }
-
-    pub(crate) async fn invoke(&mut self, claim: &Claim, batch: &Batch) -> Said<Vec<Rejection>> {
-        let about = format!("{} with {} records in {} bytes", claim.transaction().label, batch.count, batch.bytes.len());
-        let called = format!("invoke of {about} in {}", self.name);
-        let answer = self.bench.timed(Call::Invoke, &called, self.instance.invoke(claim.transaction(), batch)).await;
-        self.said(called, answer)
-    }
-
-    pub(crate) async fn precommit(&mut self, claim: &Claim) -> Said<Prepared> {
-        let called = self.called(Call::Precommit, &claim.transaction().label);
-        let answer = self.bench.timed(Call::Precommit, &called, self.instance.precommit(claim.transaction())).await;
-        self.said(called, answer)
-    }
-
-    /// `commit`, once.
-    pub(crate) async fn commit(&mut self, claim: &Claim, handle: &[u8]) -> Checked<Said<Verdict>> {
-        let permit = claim.to_commit(&self.format, handle)?;
-        let called = self.called(Call::Commit, &claim.transaction().label);
-        let answer = self.bench.timed(Call::Commit, &called, self.instance.commit(permit)).await;
-        Ok(self.said(called, answer))
-    }
-
-    /// `abort`, once.
-    pub(crate) async fn abort(&mut self, claim: &Claim) -> Checked<Said<()>> {
-        let permit = claim.to_abort()?;
-        let called = self.called(Call::Abort, &claim.transaction().label);
-        let answer = self.bench.timed(Call::Abort, &called, self.instance.abort(&permit)).await;
-        Ok(self.said(called, answer))
-    }
-
-    /// Calls `commit`, and retries on `unavailable`.
-    pub(crate) async fn commit_at_last(&mut self, claim: &Claim, handle: &[u8]) -> Checked<Said<Verdict>> {
-        let mut said = self.commit(claim, handle).await?;
-        for _ in 1..TRIES {
-            if !said.is_unavailable() {
-                break;
-            }
-            clock::sleep(PAUSE).await;
-            said = self.commit(claim, handle).await?;
-        }
-        Ok(said)
-    }
-
-    /// Calls `abort`, and retries on `unavailable`.
-    pub(crate) async fn undo(&mut self, claim: &Claim) -> Checked<Said<()>> {
-        let mut said = self.abort(claim).await?;
-        for _ in 1..TRIES {
-            if !said.is_unavailable() {
-                break;
-            }
-            clock::sleep(PAUSE).await;
-            said = self.abort(claim).await?;
-        }
-        Ok(said)
-    }
-
-    /// Calls `begin`, then `invoke` for each batch. Returns the number of accepted records.
-    pub(crate) async fn write(&mut self, claim: &Claim, batches: &[Batch]) -> Checked<u64> {
-        self.begin(claim).await.ok("success: no transaction is open, and the label is new")?;
-        let mut taken = 0;
-        for batch in batches {
-            taken += self.take(claim, batch).await?;
-        }
-        Ok(taken)
-    }
-
-    /// Calls `invoke`. Returns the number of accepted records.
-    pub(crate) async fn take(&mut self, claim: &Claim, batch: &Batch) -> Checked<u64> {
-        let rejected = self.invoke(claim, batch).await.ok("success, and the records that the target can never take")?;
-        Ok(u64::from(batch.count).saturating_sub(rejected.len() as u64))
-    }
-
-    /// Calls `precommit`, and checks its count against `records`.
-    pub(crate) async fn prepared(&mut self, claim: &Claim, records: u64) -> Checked<Ready> {
-        let said = self.precommit(claim).await;
-        let expected = format!("a handle, and {records} records if it reports a count: that is the number sent and not rejected");
-        let counted = |prepared: &Prepared| prepared.records.is_none_or(|said| said == records);
-        let holds = matches!(&said.answer, Ok(prepared) if counted(prepared));
-        let handle = said.answer.as_ref().map(|prepared| prepared.handle.clone()).unwrap_or_default();
-        said.must(&expected, |_| holds)?;
-        Ok(Ready { claim: claim.clone(), handle, records, tallied: false })
-    }
-
-    /// Cancels a call after a delay, as if the host had died during it.
-    pub(crate) async fn cut_off(mut self, after: Duration, call: CutOff<'_>) -> Checked {
-        let Self { instance, format, .. } = &mut self;
-        match call {
-            CutOff::Begin(claim) => drop(tokio::time::timeout(after, instance.begin(claim.transaction())).await),
-            CutOff::Invoke(claim, batch) => drop(tokio::time::timeout(after, instance.invoke(claim.transaction(), batch)).await),
-            CutOff::Precommit(claim) => drop(tokio::time::timeout(after, instance.precommit(claim.transaction())).await),
-            CutOff::Commit(ready) => {
-                let permit = ready.claim.to_commit(format, &ready.handle)?;
-                drop(tokio::time::timeout(after, instance.commit(permit)).await);
-            }
-            CutOff::Abort(claim) => {
-                let permit = claim.to_abort()?;
-                drop(tokio::time::timeout(after, instance.abort(&permit)).await);
-            }
-        }
-        self.end().await
-    }
-
-    /// Ends the instance without another call, as a crash would.
-    pub(crate) async fn end(self) -> Checked {
-        let called = format!("the end of {}", self.name);
-        let answer = self.instance.close().await;
-        let log = answer.as_ref().err().map(|error: &PluginError| error.log().to_vec()).unwrap_or_default();
-        Said { called, answer, log }.ok("its pending local operations end")
-    }
-
-    fn called(&self, call: Call, label: &Label) -> String {
-        format!("{call} of {label} in {}", self.name)
-    }
-
-    fn said<T>(&self, called: String, answer: Result<T, PluginError>) -> Said<T> {
-        Said { called, answer, log: self.instance.log() }
-    }
-}
-
-/// A call to be cut off.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum CutOff<'c> {
-    Begin(&'c Claim),
-    Invoke(&'c Claim, &'c Batch),
-    Precommit(&'c Claim),
-    Commit(&'c Ready),
-    Abort(&'c Claim),
 }
 
 /// Whether an answer is the contract's error `conflict`.

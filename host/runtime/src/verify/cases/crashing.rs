@@ -1,21 +1,15 @@
-//! Instances die between calls and during them. Other instances must settle their transactions from
-//! the label and handle alone, and then continue.
+//! Instances die between calls and during them, and answers do not arrive. Other instances must
+//! settle the transactions from the label and handle alone, and then continue.
 
-use std::time::Duration;
-
-use crate::verify::answer::Checked;
-use crate::verify::trial::{CutOff, RECORDS, Trial};
 use weir_ledger::Claim;
 
-/// Delays before a call is cut off. The exact values do not matter, only their variety.
-const MOMENTS: [Duration; 6] = [
-    Duration::ZERO,
-    Duration::from_micros(300),
-    Duration::from_millis(1),
-    Duration::from_millis(4),
-    Duration::from_millis(15),
-    Duration::from_millis(40),
-];
+use crate::verify::answer::Checked;
+use crate::verify::interrupt::{Interrupter, Scene};
+use crate::verify::points::Mishap;
+use crate::verify::trial::{self, RECORDS, Trial};
+
+/// Records in each batch of a large transaction. Together they exceed the usual sizes of a part.
+const LARGE_RECORDS: u32 = 4_000;
 /// Batches of an epoch that is broken off.
 const BATCHES: usize = 3;
 
@@ -52,7 +46,7 @@ async fn after_invokes(trial: &mut Trial, invokes: usize) -> Checked<Claim> {
 
 /// Aborts the transactions, and again once no late request can arrive, as a host does. Then new
 /// instances write an epoch.
-async fn sweep(trial: &mut Trial, left: &[Claim]) -> Checked {
+pub(super) async fn sweep(trial: &mut Trial, left: &[Claim]) -> Checked {
     let mut committer = trial.committer().await?;
     for claim in left {
         trial.abort(&mut committer, claim, "its writer died, and no decision names it").await?;
@@ -67,37 +61,19 @@ async fn sweep(trial: &mut Trial, left: &[Claim]) -> Checked {
 }
 
 pub(super) async fn a_call_that_is_cut_off_before_the_decision_leaves_nothing_either(trial: &mut Trial) -> Checked {
+    before_the_decision(trial, Mishap::Death).await
+}
+
+pub(super) async fn a_dropped_answer_before_the_decision_loses_and_doubles_nothing(trial: &mut Trial) -> Checked {
+    before_the_decision(trial, Mishap::DroppedAnswer).await
+}
+
+async fn before_the_decision(trial: &mut Trial, mishap: Mishap) -> Checked {
     trial.needs_transactions()?;
-    let mut left = Vec::new();
-    for moment in MOMENTS {
-        let writer = trial.writer().await?;
-        let claim = trial.claim()?;
-        writer.cut_off(moment, CutOff::Begin(&claim)).await?;
-        left.push(claim);
-
-        let mut writer = trial.writer().await?;
-        let claim = trial.claim()?;
-        let batches = trial.batches(2, RECORDS);
-        writer.write(&claim, batches.get(..1).unwrap_or_default()).await?;
-        match batches.last() {
-            Some(batch) => writer.cut_off(moment, CutOff::Invoke(&claim, batch)).await?,
-            None => writer.end().await?,
-        }
-        left.push(claim);
-
-        let mut writer = trial.writer().await?;
-        let claim = trial.claim()?;
-        let batches = trial.batches(2, RECORDS);
-        writer.write(&claim, &batches).await?;
-        writer.cut_off(moment, CutOff::Precommit(&claim)).await?;
-        left.push(claim);
-
-        let mut writer = trial.writer().await?;
-        let ready = trial.prepare(&mut writer).await?;
-        writer.end().await?;
-        trial.committer().await?.cut_off(moment, CutOff::Abort(&ready.claim)).await?;
-        left.push(ready.claim);
-    }
+    let mut interrupter = Interrupter::new(trial, mishap).await?;
+    interrupter.at_each_point(Scene::Writing).await?;
+    interrupter.at_each_point(Scene::Abort).await?;
+    let left = interrupter.end().await?;
     sweep(trial, &left).await
 }
 
@@ -120,14 +96,18 @@ pub(super) async fn a_prepared_transaction_outlives_every_instance(trial: &mut T
 }
 
 pub(super) async fn a_commit_whose_answer_was_lost_is_settled_by_another_instance(trial: &mut Trial) -> Checked {
-    let mut writer = trial.writer().await?;
-    for moment in MOMENTS {
-        let mut ready = trial.prepare(&mut writer).await?;
-        trial.committer().await?.cut_off(moment, CutOff::Commit(&ready)).await?;
-        let mut committer = trial.committer().await?;
-        trial.commit(&mut committer, &mut ready).await?;
-        committer.end().await?;
-        trial.shows_exactly("after a commit that was cut off and made again").await?;
+    let large = trial.affordable(trial::BATCHES).await?.min(LARGE_RECORDS);
+    let mut interrupter = Interrupter::new(trial, Mishap::Death).await?;
+    let writes = interrupter.at_each_point(Scene::Commit).await?;
+    // A commit that writes nothing has no parts, and one that writes for each record has shown them.
+    if (1..trial::BATCHES * RECORDS).contains(&writes) {
+        interrupter.at_new_points(Scene::LargeCommit(large), writes).await?;
     }
-    writer.end().await
+    interrupter.end().await.map(drop)
+}
+
+pub(super) async fn a_commit_whose_answer_was_dropped_succeeds_when_it_is_retried(trial: &mut Trial) -> Checked {
+    let mut interrupter = Interrupter::new(trial, Mishap::DroppedAnswer).await?;
+    interrupter.at_each_point(Scene::Commit).await?;
+    interrupter.end().await.map(drop)
 }

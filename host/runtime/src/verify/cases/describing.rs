@@ -125,8 +125,8 @@ async fn unchanged_by(trial: &mut Trial, role: Role) -> Checked {
 }
 
 pub(super) async fn a_probe_writes_nothing(trial: &mut Trial) -> Checked {
-    if trial.bench.counter.is_none() && writable(&trial.bench.sink.grants).next().is_none() {
-        return Halt::not_applicable("the suite cannot inspect the target; add a command under `count`");
+    if !trial.counts() && writable(&trial.bench.sink.grants).next().is_none() {
+        return Halt::not_applicable("the suite cannot inspect the target; add a command under `read`");
     }
     unchanged_by(trial, Role::Probe).await?;
     unchanged_by(trial, Role::Probe).await

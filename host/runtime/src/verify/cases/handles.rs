@@ -2,10 +2,9 @@
 
 use weir_protocol::{MAX_HANDLE_BYTES, Verdict};
 
-use crate::clock;
-use crate::error::code;
-use crate::verify::answer::{Checked, Halt, Kind, Trouble};
-use crate::verify::trial::{RECORDS, Ready, Subject, Trial};
+use crate::verify::answer::{Checked, Halt, Kind};
+use crate::verify::subject::Subject;
+use crate::verify::trial::{RECORDS, Ready, Trial, random};
 
 /// Length of a handle of random bytes.
 const RANDOM_BYTES: usize = 48;
@@ -17,8 +16,7 @@ pub(super) async fn a_handle_that_is_not_the_transactions_own_commits_nothing(tr
     if own.handle.is_empty() {
         return Halt::not_applicable("the plugin's own handles are empty, so it uses only the label");
     }
-    let random: [u8; RANDOM_BYTES] =
-        clock::random().map_err(|error| Trouble { code: code::INTERNAL, message: format!("no randomness: {error}") })?;
+    let random: [u8; RANDOM_BYTES] = random()?;
     for number in 0..garbage(&own.handle, &random).len() {
         let ready = trial.prepare(&mut writer).await?;
         if let Some((what, handle)) = garbage(&ready.handle, &random).into_iter().nth(number) {

@@ -2,58 +2,59 @@
 
 use std::time::Duration;
 
-use weir_records::Batch;
-
 use crate::verify::answer::{Checked, Halt};
 use crate::verify::samples::Room;
-use crate::verify::trial::{Subject, Trial};
+use crate::verify::subject::Subject;
+use crate::verify::trial::Trial;
 
 /// Epochs before the first measurement, so that the plugin can allocate its buffers.
-const WARM_UP_EPOCHS: usize = 4;
+const WARM_UP_EPOCHS: u32 = 4;
 /// Epochs between the two measurements.
-const EPOCHS: usize = 12;
+const EPOCHS: u32 = 12;
 /// Full batches in each.
-const BATCHES: usize = 2;
+const BATCHES: u32 = 2;
 /// Full batches of a long epoch before the first measurement.
-const WARM_UP_BATCHES: usize = 8;
+const WARM_UP_BATCHES: u32 = 8;
 /// Batches between the two measurements.
-const LONG_BATCHES: usize = 24;
+const LONG_BATCHES: u32 = 24;
 /// Growth up to this size may be uncollected garbage.
 const NOISE_BYTES: usize = 2 * 1024 * 1024;
 
 pub(super) async fn memory_does_not_grow_with_the_number_of_epochs(trial: &mut Trial) -> Checked {
+    let records = batch_records(trial, (WARM_UP_EPOCHS + EPOCHS) * BATCHES, "memory over many large epochs").await?;
     let mut writer = trial.writer().await?;
     let mut committer = trial.committer().await?;
     for _ in 0..WARM_UP_EPOCHS {
-        epoch(trial, &mut writer, &mut committer).await?;
+        epoch(trial, &mut writer, &mut committer, records).await?;
     }
     let before = writer.memory_bytes();
     let mut written = 0;
     for _ in 0..EPOCHS {
-        written += epoch(trial, &mut writer, &mut committer).await?;
+        written += epoch(trial, &mut writer, &mut committer, records).await?;
     }
     flat(before, &writer, written, &format!("{EPOCHS} epochs of one writer"))?;
     writer.end().await?;
     committer.end().await
 }
 
-/// Commits one epoch of full batches, and returns its size in bytes.
-async fn epoch(trial: &mut Trial, writer: &mut Subject, committer: &mut Subject) -> Checked<usize> {
-    let batches = full(trial, BATCHES);
+/// Commits one epoch, and returns its size in bytes.
+async fn epoch(trial: &mut Trial, writer: &mut Subject, committer: &mut Subject, records: u32) -> Checked<usize> {
+    let batches = trial.batches(BATCHES, records);
     let mut ready = trial.prepare_these(writer, &batches).await?;
     trial.commit(committer, &mut ready).await?;
     Ok(batches.iter().map(|batch| batch.bytes.len()).sum())
 }
 
 pub(super) async fn memory_does_not_grow_with_the_length_of_an_epoch(trial: &mut Trial) -> Checked {
+    let records = batch_records(trial, WARM_UP_BATCHES + LONG_BATCHES, "memory in one long epoch").await?;
     let mut writer = trial.writer().await?;
     let claim = trial.claim()?;
-    let warm_up = full(trial, WARM_UP_BATCHES);
+    let warm_up = trial.batches(WARM_UP_BATCHES, records);
     let mut taken = writer.write(&claim, &warm_up).await?;
     let before = writer.memory_bytes();
     let mut written = 0;
     for _ in 0..LONG_BATCHES {
-        for batch in full(trial, 1) {
+        for batch in trial.batches(1, records) {
             taken += writer.take(&claim, &batch).await?;
             written += batch.bytes.len();
         }
@@ -66,10 +67,13 @@ pub(super) async fn memory_does_not_grow_with_the_length_of_an_epoch(trial: &mut
     committer.end().await
 }
 
-/// Batches as large as the profile allows.
-fn full(trial: &mut Trial, batches: usize) -> Vec<Batch> {
-    let room = Room::of(&trial.bench.profile);
-    trial.batches(u32::try_from(batches).unwrap_or(1), room.records)
+/// The records in each of so many batches: as many as the profile allows, if that is quick.
+async fn batch_records(trial: &mut Trial, batches: u32, what: &str) -> Checked<u32> {
+    let records = trial.affordable(batches).await?;
+    if records < Room::of(&trial.bench.profile).records {
+        trial.bench.skip(what, format!("the plugin waits for its target after each record, so each batch had only {records}"));
+    }
+    Ok(records)
 }
 
 /// Requires that memory grew by at most half of the bytes written, or by `NOISE_BYTES`.

@@ -6,7 +6,8 @@ use weir_protocol::{Lane, Verdict};
 use weir_records::Role;
 
 use crate::verify::answer::Checked;
-use crate::verify::trial::{RECORDS, Subject, Trial};
+use crate::verify::subject::Subject;
+use crate::verify::trial::{RECORDS, Trial};
 
 pub(super) async fn a_call_out_of_order_is_refused_or_harmless(trial: &mut Trial) -> Checked {
     trial.needs_transactions()?;

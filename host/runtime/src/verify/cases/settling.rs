@@ -6,7 +6,8 @@ use tokio::sync::Barrier;
 use weir_protocol::Verdict;
 
 use crate::verify::answer::{Checked, Halt, Kind, Said, Trouble};
-use crate::verify::trial::{BATCHES, RECORDS, Ready, Subject, Trial, is_conflict};
+use crate::verify::subject::Subject;
+use crate::verify::trial::{BATCHES, RECORDS, Ready, Trial, is_conflict};
 
 /// Rounds of concurrent commits. It takes several to hit an occasional race.
 const RACES: usize = 8;
@@ -15,7 +16,7 @@ pub(super) async fn a_prepared_transaction_is_invisible_until_its_commit(trial: 
     trial.needs_transactions()?;
     if !trial.counts() {
         trial.note(
-            "the suite did not inspect the target; add `count` to the configuration to count its records before and after the commit",
+            "the suite did not inspect the target; add `read` to the configuration to compare its records before and after the commit",
         );
     }
     let mut writer = trial.writer().await?;

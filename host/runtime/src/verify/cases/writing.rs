@@ -8,7 +8,8 @@ use weir_records::{Batch, Format, Framing, Role};
 
 use crate::verify::answer::{Checked, Halt, Kind};
 use crate::verify::samples::Room;
-use crate::verify::trial::{RECORDS, Ready, Subject, Trial};
+use crate::verify::subject::Subject;
+use crate::verify::trial::{RECORDS, Ready, Trial};
 
 /// A pipeline's longest name: it makes labels of 64 characters, which is the most.
 pub(crate) const LONGEST_NAME: &str = "a-pipeline-whose-name-is-as-long-as-the-name-of-a-pipeline-is-o";
@@ -64,7 +65,7 @@ pub(super) async fn empty_and_null_values_are_taken_or_rejected(trial: &mut Tria
     let records = [samples.clone(), odd, samples.clone(), Bytes::new()];
     let absent: Arc<[u32]> = Arc::from([3]);
     let first = trial.take_numbers(records.len() as u64);
-    let batch = trial.bench.samples.batch_of(first, &records, absent);
+    let batch = trial.bench.samples.batch_of(&trial.split("")?, first, &records, Some(absent));
     if Room::of(&trial.bench.profile).records < batch.count {
         return Halt::not_applicable(format!("the profile allows fewer than {} records in a batch", batch.count));
     }

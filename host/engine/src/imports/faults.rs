@@ -1,0 +1,211 @@
+//! Interrupts a call at a chosen write or answer, for the conformance suite.
+//!
+//! Only the suite's instances are linked to these functions, so a pipeline never runs them. Each
+//! one counts, and calls the function that it replaces. `files` and `network` say what counts.
+
+mod files;
+mod network;
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use wasmtime::component::{Linker, Resource, ResourceTable};
+use wasmtime_wasi::WasiView as _;
+use wasmtime_wasi::p2::bindings::io::streams::{self, HostOutputStream};
+use wasmtime_wasi::p2::{DynInputStream, DynOutputStream, StreamResult};
+
+use crate::store::State;
+
+/// The interface, as wasmtime-wasi adds it to a linker.
+const STREAMS: &str = "wasi:io/streams@0.2.12";
+/// The most pauses that one [`Activity`] lists.
+const MAX_PAUSES: usize = 4096;
+
+/// What happens to an instance. Writes and answers count from 1.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fault {
+    /// The instance ends when it attempts a further write. Until then it may wait for an answer, so
+    /// exactly this many writes have reached the target.
+    EndAfterWrite(u32),
+    /// The target has done the work, but the plugin gets an error in place of this answer.
+    DropAnswer(u32),
+}
+
+/// What an instance has done to its target.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Activity {
+    /// Changes to files and folders, writes to sockets, and HTTP requests.
+    pub writes: u32,
+    /// Replies on sockets, HTTP responses, and results of file operations that wait for the disk.
+    pub answers: u32,
+    /// The writes after which the plugin took an answer, or wrote elsewhere. A request that is sent
+    /// in many pieces ends at one of them.
+    pub pauses: Vec<u32>,
+    /// Whether the planned fault has happened.
+    pub struck: bool,
+}
+
+/// The counters of one instance. They outlive its store.
+#[derive(Clone, Default)]
+pub(crate) struct Faults(Arc<Mutex<Counters>>);
+
+#[derive(Default)]
+struct Counters {
+    planned: Option<Fault>,
+    activity: Activity,
+    /// The stream or file of the last write, until an answer follows.
+    writing_to: Option<u32>,
+    /// The table's indexes of sockets that have connected. Some may be closed by now.
+    sockets: BTreeSet<u32>,
+    /// Those that were written to since their last answer.
+    waiting: BTreeSet<u32>,
+    /// The index of the parent of all streams that write to files.
+    file_streams: Option<u32>,
+}
+
+impl Faults {
+    /// Counts from zero again.
+    pub(crate) fn plan(&self, fault: Option<Fault>) {
+        let mut counters = self.counters();
+        (counters.planned, counters.activity, counters.writing_to) = (fault, Activity::default(), None);
+    }
+
+    pub(crate) fn activity(&self) -> Activity {
+        self.counters().activity.clone()
+    }
+
+    /// Called before a write, with the index of its stream or file if it has one. The error is the
+    /// trap that ends the instance.
+    fn write(&self, to: Option<u32>) -> wasmtime::Result<()> {
+        let Counters { planned, activity, writing_to, .. } = &mut *self.counters();
+        if *planned == Some(Fault::EndAfterWrite(activity.writes)) {
+            activity.struck = true;
+            wasmtime::bail!("the conformance suite ended the instance");
+        }
+        let continues = to.is_some() && to == *writing_to;
+        if !continues && activity.writes > 0 && activity.pauses.len() < MAX_PAUSES {
+            activity.pauses.push(activity.writes);
+        }
+        activity.writes = activity.writes.saturating_add(1);
+        *writing_to = to;
+        Ok(())
+    }
+
+    /// Called when an answer is there. Returns whether the plugin must not get it.
+    fn drops_answer(&self) -> bool {
+        let Counters { planned, activity, writing_to, .. } = &mut *self.counters();
+        activity.answers = activity.answers.saturating_add(1);
+        *writing_to = None;
+        let drops = *planned == Some(Fault::DropAnswer(activity.answers));
+        activity.struck |= drops;
+        drops
+    }
+
+    fn counters(&self) -> MutexGuard<'_, Counters> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Puts the counting functions into a linker that has all others already.
+pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
+    linker.allow_shadowing(true);
+    files::add_to_linker(linker)?;
+    network::add_to_linker(linker)?;
+    add_stream_writes(linker)?;
+    linker.allow_shadowing(false);
+    Ok(())
+}
+
+fn add_stream_writes(linker: &mut Linker<State>) -> wasmtime::Result<()> {
+    let mut interface = linker.instance(STREAMS)?;
+    macro_rules! writes {
+        ($($name:literal $method:ident($($argument:ident: $kind:ty),*) $(.$wait:tt)?;)*) => {$(
+            interface.func_wrap_async(
+                concat!("[method]output-stream.", $name),
+                |mut store, (stream, $($argument,)*): (Resource<DynOutputStream>, $($kind,)*)| {
+                    Box::new(async move {
+                        count_write(store.data_mut(), &stream)?;
+                        let table = store.data_mut().ctx().table;
+                        let written = HostOutputStream::$method(table, stream, $($argument),*)$(.$wait)?;
+                        Ok((for_plugin(table, written)?,))
+                    })
+                },
+            )?;
+        )*};
+    }
+    writes! {
+        "write" write(bytes: Vec<u8>);
+        "write-zeroes" write_zeroes(length: u64);
+        "splice" splice(from: Resource<DynInputStream>, length: u64);
+        "blocking-write-and-flush" blocking_write_and_flush(bytes: Vec<u8>).await;
+        "blocking-write-zeroes-and-flush" blocking_write_zeroes_and_flush(length: u64).await;
+        "blocking-splice" blocking_splice(from: Resource<DynInputStream>, length: u64).await;
+    }
+    Ok(())
+}
+
+/// The log does not count, and the body of an HTTP request counts as a part of that request.
+fn count_write(state: &mut State, stream: &Resource<DynOutputStream>) -> wasmtime::Result<()> {
+    let faults = state.faults.clone();
+    let table = state.ctx().table;
+    let parent = {
+        let mut counters = faults.counters();
+        let socket = parent_of(table, stream, &counters.sockets);
+        counters.waiting.extend(socket);
+        socket.or_else(|| parent_of(table, stream, &counters.file_streams))
+    };
+    if parent.is_some() { faults.write(Some(stream.rep())) } else { Ok(()) }
+}
+
+/// Which of these entries of the table owns a stream. The streams of a TLS connection belong to its
+/// socket, too.
+fn parent_of<'c, T: 'static>(table: &ResourceTable, stream: &Resource<T>, candidates: impl IntoIterator<Item = &'c u32>) -> Option<u32> {
+    let wanted = table.get(stream).ok()?;
+    candidates.into_iter().copied().find(|parent| {
+        let parent = Resource::<()>::new_borrow(*parent);
+        let mut children = table.iter_children(&parent).into_iter().flatten();
+        children.any(|child| child.downcast_ref::<T>().is_some_and(|child| std::ptr::eq(child, wanted)))
+    })
+}
+
+fn for_plugin<T>(table: &mut ResourceTable, result: StreamResult<T>) -> wasmtime::Result<Result<T, streams::StreamError>> {
+    Ok(match result {
+        Ok(value) => Ok(value),
+        Err(error) => Err(streams::Host::convert_stream_error(table, error)?),
+    })
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_instance_gets_the_answer_to_its_last_write_and_makes_no_other() {
+        let faults = Faults::default();
+        faults.write(None).unwrap();
+        faults.plan(Some(Fault::EndAfterWrite(2)));
+        faults.write(None).unwrap();
+        faults.write(None).unwrap();
+        assert!(!faults.drops_answer() && !faults.activity().struck);
+        assert!(faults.write(None).is_err());
+        assert_eq!(faults.activity(), Activity { writes: 2, answers: 1, pauses: vec![1], struck: true });
+    }
+
+    #[test]
+    fn only_the_planned_answer_is_dropped() {
+        let faults = Faults::default();
+        faults.plan(Some(Fault::DropAnswer(2)));
+        assert_eq!([(); 3].map(|()| faults.drops_answer()), [false, true, false]);
+        assert!(faults.activity().struck);
+    }
+
+    #[test]
+    fn the_pieces_of_a_request_have_no_pause_between_them() {
+        let faults = Faults::default();
+        (0..3).for_each(|_| faults.write(Some(7)).unwrap());
+        faults.drops_answer();
+        [7, 7, 8].into_iter().for_each(|stream| faults.write(Some(stream)).unwrap());
+        assert_eq!(faults.activity().pauses, [3, 5]);
+    }
+}

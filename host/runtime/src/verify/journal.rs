@@ -1,0 +1,108 @@
+//! The records that a case has handed to the plugin. They say what the target must show.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use bytes::Bytes;
+use weir_protocol::Label;
+use weir_records::{Batch, Framing, Guarantee, PluginError, Rejection};
+
+use super::answer::{Kind, kind};
+
+/// All instances of a case write to one journal.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Journal(Arc<Mutex<Vec<Entry>>>);
+
+/// One call of `invoke`.
+#[derive(Debug)]
+struct Entry {
+    label: Label,
+    batch: Batch,
+    rejected: BTreeSet<u32>,
+    state: State,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    Offered,
+    /// Answered with `bad-data`, so a replay would fail, too.
+    Refused,
+    Committed,
+}
+
+/// The values that a target gains in a case. `None` is a null record.
+#[derive(Debug, Default)]
+pub(crate) struct Expected {
+    pub(crate) must: Vec<Option<Bytes>>,
+    /// Records that are not committed, of a sink that shows them early.
+    pub(crate) may: Vec<Option<Bytes>>,
+    /// Whether the sink promises only at-least-once.
+    pub(crate) may_repeat: bool,
+}
+
+impl Journal {
+    /// A call that failed may have written any of its records.
+    pub(crate) fn offer(&self, label: &Label, batch: &Batch, answer: &Result<Vec<Rejection>, PluginError>) {
+        let rejected = answer.iter().flatten().map(|rejection| rejection.index).collect();
+        let state = if answer.as_ref().is_err_and(|error| kind(error) == Kind::BadData) { State::Refused } else { State::Offered };
+        self.entries().push(Entry { label: label.clone(), batch: batch.clone(), rejected, state });
+    }
+
+    pub(crate) fn commit(&self, label: &Label) {
+        self.entries().iter_mut().filter(|entry| entry.label == *label).for_each(|entry| entry.state = State::Committed);
+    }
+
+    /// The batches that a host would read again, in the order of their splits.
+    pub(crate) fn uncommitted(&self) -> Vec<Batch> {
+        let mut batches = BTreeMap::new();
+        for Entry { batch, state, .. } in self.entries().iter() {
+            batches.insert((batch.split.clone(), batch.first), (*state == State::Offered).then(|| batch.clone()));
+        }
+        batches.into_values().flatten().collect()
+    }
+
+    pub(crate) fn expected(&self, guarantee: Guarantee) -> Expected {
+        let entries = self.entries();
+        let (committed, others): (Vec<_>, Vec<_>) = entries.iter().partition(|entry| entry.state == State::Committed);
+        let mut ids = BTreeSet::new();
+        let mut values = |entries: Vec<&Entry>| {
+            let mut values = Vec::new();
+            for entry in entries {
+                let is_new = |index: &u32| {
+                    guarantee == Guarantee::ExactlyOnce || ids.insert((entry.batch.first + u64::from(*index), entry.batch.split.clone()))
+                };
+                let taken = (0..entry.batch.count).filter(|index| !entry.rejected.contains(index));
+                values.extend(taken.filter(is_new).map(|index| value(&entry.batch, index)));
+            }
+            values
+        };
+        let must = values(committed);
+        let may = if guarantee == Guarantee::ExactlyOnce { Vec::new() } else { values(others) };
+        Expected { must, may, may_repeat: guarantee == Guarantee::AtLeastOnce }
+    }
+
+    fn entries(&self) -> MutexGuard<'_, Vec<Entry>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// A record without its line feed. The suite's batches always have `ends`.
+fn value(batch: &Batch, index: u32) -> Option<Bytes> {
+    if batch.absent.as_ref().is_some_and(|absent| absent.contains(&index)) {
+        return None;
+    }
+    let end_of = |index: u32| batch.ends.as_ref()?.get(index as usize).map(|end| *end as usize);
+    let start = index.checked_sub(1).map_or(Some(0), end_of)?;
+    Some(batch.bytes.slice(start..end_of(index)? - usize::from(batch.framing == Framing::LineFeed)))
+}
+
+impl fmt::Display for Expected {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the {} that were committed since, each {}", self.must.len(), if self.may_repeat { "at least once" } else { "once" })?;
+        match self.may.len() {
+            0 => Ok(()),
+            early => write!(f, "; {early} more may show before their commit"),
+        }
+    }
+}

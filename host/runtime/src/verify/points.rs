@@ -1,0 +1,78 @@
+//! Chooses the writes and answers at which a call is interrupted. The choice depends only on what
+//! the plugin did in an undisturbed call, and never on a clock.
+
+use std::collections::BTreeSet;
+
+use weir_engine::{Activity, Fault};
+
+/// Each point costs an instance and a transaction. Beyond this number, the suite takes a sample.
+pub(crate) const MAX_POINTS: usize = 32;
+
+/// What interrupts a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mishap {
+    /// The instance ends after a write.
+    Death,
+    /// The answer to a write does not arrive.
+    DroppedAnswer,
+}
+
+impl Mishap {
+    /// The number of points in the undisturbed call.
+    pub(crate) fn points(self, whole: &Activity) -> u32 {
+        match self {
+            Self::Death => whole.writes,
+            Self::DroppedAnswer => whole.answers,
+        }
+    }
+
+    /// At most `most` faults, in their order. A death after the last write is not among them: the
+    /// undisturbed call has shown that one.
+    pub(crate) fn faults(self, whole: &Activity, most: usize) -> Vec<Fault> {
+        match self {
+            Self::Death => {
+                // The ends of requests come first, because a half-sent request seldom has an effect.
+                let mut chosen = sample(&whole.pauses, most - most / 4);
+                let others: Vec<u32> = (1..whole.writes).filter(|write| !chosen.contains(write)).collect();
+                chosen.extend(sample(&others, most - chosen.len()));
+                chosen.into_iter().map(Fault::EndAfterWrite).collect()
+            }
+            Self::DroppedAnswer => sample(&(1..=whole.answers).collect::<Vec<_>>(), most).into_iter().map(Fault::DropAnswer).collect(),
+        }
+    }
+}
+
+/// The first and the last, where a call's steps differ, and some between them.
+fn sample(all: &[u32], most: usize) -> BTreeSet<u32> {
+    if all.len() <= most {
+        return all.iter().copied().collect();
+    }
+    let edge = most / 3;
+    let (between, span) = (most - 2 * edge, all.len() - 2 * edge);
+    let middle = (0..between).map(|step| edge + (2 * step + 1) * span / (2 * between));
+    (0..edge).chain(middle).chain(all.len() - edge..all.len()).filter_map(|index| all.get(index).copied()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_short_call_is_interrupted_at_every_point() {
+        for writes in 0..=33 {
+            let whole = Activity { writes, answers: writes.min(32), pauses: (1..writes).collect(), struck: false };
+            assert_eq!(Mishap::Death.faults(&whole, MAX_POINTS), (1..writes).map(Fault::EndAfterWrite).collect::<Vec<_>>());
+            assert_eq!(Mishap::DroppedAnswer.faults(&whole, MAX_POINTS), (1..=whole.answers).map(Fault::DropAnswer).collect::<Vec<_>>());
+        }
+    }
+
+    #[test]
+    fn a_long_call_is_interrupted_at_its_edges_and_between_its_requests() {
+        let whole = Activity { writes: 10_000, answers: 5_000, pauses: vec![4_321], struck: false };
+        let deaths = Mishap::Death.faults(&whole, MAX_POINTS);
+        assert!([1, 4_321, 9_999].iter().all(|write| deaths.contains(&Fault::EndAfterWrite(*write))), "{deaths:?}");
+        let drops = Mishap::DroppedAnswer.faults(&whole, MAX_POINTS);
+        assert!(drops.contains(&Fault::DropAnswer(1)) && drops.contains(&Fault::DropAnswer(5_000)), "{drops:?}");
+        assert_eq!((deaths.len(), drops.len()), (MAX_POINTS, MAX_POINTS));
+    }
+}

@@ -1,0 +1,165 @@
+//! An instance under test. It words and times each call, and notes the records in the journal.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use weir_engine::{Activity, Fault, Unordered};
+use weir_ledger::Claim;
+use weir_protocol::{Label, Verdict};
+use weir_records::{Batch, Call, PluginError, Prepared, Profile, Rejection};
+
+use super::answer::{Checked, Said};
+use super::bench::Bench;
+use super::journal::Journal;
+use super::trial::Ready;
+use crate::clock;
+
+/// The maximum number of attempts for a call that answers `unavailable`.
+const TRIES: u32 = 20;
+/// The wait between two tries.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// An instance, and its name in messages.
+pub(crate) struct Subject {
+    instance: Unordered,
+    bench: Arc<Bench>,
+    journal: Journal,
+    name: String,
+    format: String,
+}
+
+#[expect(clippy::disallowed_methods, reason = "the suite calls plugins out of order, under a ledger of its own, and without a pipeline")]
+impl Subject {
+    pub(crate) fn new(instance: Unordered, bench: Arc<Bench>, journal: Journal, name: String) -> Self {
+        let format = bench.plugin.description().written_format().to_owned();
+        Self { instance, bench, journal, name, format }
+    }
+
+    /// Counts writes and answers from zero again, and plans a fault for the following calls.
+    pub(crate) fn plan(&mut self, fault: Option<Fault>) {
+        self.instance.plan(fault);
+    }
+
+    /// What it has done since `plan`.
+    pub(crate) fn activity(&self) -> Activity {
+        self.instance.activity()
+    }
+
+    pub(crate) fn profile(&self) -> &Profile {
+        self.instance.profile()
+    }
+
+    /// Whether it can be called.
+    pub(crate) fn usable(&self) -> bool {
+        self.instance.usable()
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.instance.memory_bytes()
+    }
+
+    pub(crate) async fn begin(&mut self, claim: &Claim) -> Said<()> {
+        let called = self.called(Call::Begin, &claim.transaction().label);
+        let answer = self.bench.timed(Call::Begin, &called, self.instance.begin(claim.transaction())).await;
+        self.said(called, answer)
+    }
+
+    pub(crate) async fn invoke(&mut self, claim: &Claim, batch: &Batch) -> Said<Vec<Rejection>> {
+        let about = format!("{} with {} records in {} bytes", claim.transaction().label, batch.count, batch.bytes.len());
+        let called = format!("invoke of {about} in {}", self.name);
+        let answer = self.bench.timed(Call::Invoke, &called, self.instance.invoke(claim.transaction(), batch)).await;
+        self.journal.offer(&claim.transaction().label, batch, &answer);
+        self.said(called, answer)
+    }
+
+    pub(crate) async fn precommit(&mut self, claim: &Claim) -> Said<Prepared> {
+        let called = self.called(Call::Precommit, &claim.transaction().label);
+        let answer = self.bench.timed(Call::Precommit, &called, self.instance.precommit(claim.transaction())).await;
+        self.said(called, answer)
+    }
+
+    /// `commit`, once.
+    pub(crate) async fn commit(&mut self, claim: &Claim, handle: &[u8]) -> Checked<Said<Verdict>> {
+        let permit = claim.to_commit(&self.format, handle)?;
+        let called = self.called(Call::Commit, &claim.transaction().label);
+        let answer = self.bench.timed(Call::Commit, &called, self.instance.commit(permit)).await;
+        Ok(self.said(called, answer))
+    }
+
+    /// `abort`, once.
+    pub(crate) async fn abort(&mut self, claim: &Claim) -> Checked<Said<()>> {
+        let permit = claim.to_abort()?;
+        let called = self.called(Call::Abort, &claim.transaction().label);
+        let answer = self.bench.timed(Call::Abort, &called, self.instance.abort(&permit)).await;
+        Ok(self.said(called, answer))
+    }
+
+    /// Calls `commit`, and retries on `unavailable`.
+    pub(crate) async fn commit_at_last(&mut self, claim: &Claim, handle: &[u8]) -> Checked<Said<Verdict>> {
+        let mut said = self.commit(claim, handle).await?;
+        for _ in 1..TRIES {
+            if !said.is_unavailable() {
+                break;
+            }
+            clock::sleep(PAUSE).await;
+            said = self.commit(claim, handle).await?;
+        }
+        Ok(said)
+    }
+
+    /// Calls `abort`, and retries on `unavailable`.
+    pub(crate) async fn undo(&mut self, claim: &Claim) -> Checked<Said<()>> {
+        let mut said = self.abort(claim).await?;
+        for _ in 1..TRIES {
+            if !said.is_unavailable() {
+                break;
+            }
+            clock::sleep(PAUSE).await;
+            said = self.abort(claim).await?;
+        }
+        Ok(said)
+    }
+
+    /// Calls `begin`, then `invoke` for each batch. Returns the number of accepted records.
+    pub(crate) async fn write(&mut self, claim: &Claim, batches: &[Batch]) -> Checked<u64> {
+        self.begin(claim).await.ok("success: no transaction is open, and the label is new")?;
+        let mut taken = 0;
+        for batch in batches {
+            taken += self.take(claim, batch).await?;
+        }
+        Ok(taken)
+    }
+
+    /// Calls `invoke`. Returns the number of accepted records.
+    pub(crate) async fn take(&mut self, claim: &Claim, batch: &Batch) -> Checked<u64> {
+        let rejected = self.invoke(claim, batch).await.ok("success, and the records that the target can never take")?;
+        Ok(u64::from(batch.count).saturating_sub(rejected.len() as u64))
+    }
+
+    /// Calls `precommit`, and checks its count against `records`.
+    pub(crate) async fn prepared(&mut self, claim: &Claim, records: u64) -> Checked<Ready> {
+        let said = self.precommit(claim).await;
+        let expected = format!("a handle, and {records} records if it reports a count: that is the number sent and not rejected");
+        let counted = |prepared: &Prepared| prepared.records.is_none_or(|said| said == records);
+        let holds = matches!(&said.answer, Ok(prepared) if counted(prepared));
+        let handle = said.answer.as_ref().map(|prepared| prepared.handle.clone()).unwrap_or_default();
+        said.must(&expected, |_| holds)?;
+        Ok(Ready::new(claim, handle))
+    }
+
+    /// Ends the instance without another call, as a crash would.
+    pub(crate) async fn end(self) -> Checked {
+        let called = format!("the end of {}", self.name);
+        let answer = self.instance.close().await;
+        let log = answer.as_ref().err().map(|error: &PluginError| error.log().to_vec()).unwrap_or_default();
+        Said { called, answer, log }.ok("its pending local operations end")
+    }
+
+    fn called(&self, call: Call, label: &Label) -> String {
+        format!("{call} of {label} in {}", self.name)
+    }
+
+    fn said<T>(&self, called: String, answer: Result<T, PluginError>) -> Said<T> {
+        Said { called, answer, log: self.instance.log() }
+    }
+}

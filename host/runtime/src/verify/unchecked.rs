@@ -1,0 +1,49 @@
+//! The limits of a verification, for the last lines of its report.
+
+use serde::Serialize;
+use weir_records::Guarantee;
+
+use super::bench::Bench;
+
+/// Something that a passing plugin may still get wrong.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Unchecked {
+    /// The behaviour.
+    pub what: String,
+    /// The reason, and the remedy if there is one.
+    pub why: String,
+}
+
+impl Unchecked {
+    /// From the two halves of a sentence.
+    pub fn new(what: impl Into<String>, why: impl Into<String>) -> Self {
+        Self { what: what.into(), why: why.into() }
+    }
+}
+
+/// The limits that follow from the plugin and its config, whichever cases run.
+pub(super) fn of(bench: &Bench) -> Vec<Unchecked> {
+    let (profile, guarantee) = (&bench.profile, bench.plugin.description().guarantee);
+    let rows = [
+        (!bench.target.is_seen(), "missing, doubled or changed records", "the config has no `read`; add a command that prints the records"),
+        (
+            bench.target.is_seen() && !bench.target.is_read(),
+            "the contents of records",
+            "the config has only `count`; add a `read` command that prints the records",
+        ),
+        (
+            guarantee == Guarantee::Idempotent,
+            "that records stay hidden until their commit",
+            "the plugin is idempotent, and may show them early",
+        ),
+        (guarantee == Guarantee::AtLeastOnce, "doubled records, and crashes before a commit", "the plugin promises only at-least-once"),
+        (
+            profile.keys || profile.timestamps || profile.headers,
+            "keys, timestamps and headers at the target",
+            "the suite compares only values",
+        ),
+        (bench.plugin.exports_timer(), "the plugin's timer", "the suite does not call it"),
+        (true, "that records survive a crash of the target", "the suite interrupts only the plugin"),
+    ];
+    rows.into_iter().filter(|(applies, ..)| *applies).map(|(_, what, why)| Unchecked::new(what, why)).collect()
+}
