@@ -21,6 +21,7 @@ pub mod secrets;
 mod version;
 
 mod component;
+mod preview1;
 
 mod cache;
 mod engine;
@@ -31,6 +32,7 @@ mod step;
 mod unordered;
 
 mod bindings;
+mod crash;
 mod imports;
 mod instance;
 mod native;
@@ -42,6 +44,7 @@ pub use capabilities::{Folder, Grants, HostPort, MissingGrant, Remedy, TcpGrant}
 pub use component::Inspection;
 pub use engine::{Engine, EngineOptions};
 pub use error::EngineError;
+pub use imports::faults::{Activity, Fault};
 pub use kind::{AnyPlugin, Kind};
 pub use limits::Limits;
 pub use native::{NativeFactory, NativeSink, Natives};
