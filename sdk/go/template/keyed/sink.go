@@ -1,0 +1,61 @@
+// A keyed sink: each record has its own file, HASH.jsonl, which a replay replaces.
+package main
+
+import (
+	"crypto/rand"
+	"os"
+
+	"weir"
+)
+
+var plugin = weir.Keyed[Sink](weir.About{
+	Name:    "my-sink",
+	Summary: "Writes each record to a file that is named after its id.",
+	Needs:   []weir.Need{weir.NeedFolder("It writes the records to files.")},
+})
+
+func init() { weir.Export(plugin) }
+
+// The host never runs main.
+func main() {}
+
+// Sink gets its config from Folder.
+type Sink struct{ Folder }
+
+// Open asks for small batches, because each record waits for the disk.
+func (s *Sink) Open(setup weir.Setup) (weir.Profile, error) {
+	profile, err := s.Folder.Open(setup)
+	profile.MaxBatchRecords = 1000
+	return profile, err
+}
+
+// Put stores each record durably under its id, and rejects those that the target can never take.
+func (s *Sink) Put(batch *weir.Batch) ([]weir.Rejection, error) {
+	var rejections []weir.Rejection
+	var line []byte
+	for i, value := range batch.Values() {
+		if reason := whyNoLine(value); reason != "" {
+			rejections = append(rejections, weir.Rejection{Index: i, Reason: reason})
+			continue
+		}
+		line = append(append(line[:0], value...), '\n')
+		if err := s.replace(batch.Hash(i)+".jsonl", line); err != nil {
+			return nil, err
+		}
+	}
+	return rejections, s.sync()
+}
+
+// replace never shows half a file. The temporary name is random, because another instance may
+// write the same record.
+func (s *Sink) replace(name string, content []byte) error {
+	temporary := s.path("." + rand.Text() + ".tmp")
+	err := appendDurably(temporary, content)
+	if err == nil {
+		err = os.Rename(temporary, s.path(name))
+	}
+	if err != nil {
+		os.Remove(temporary)
+	}
+	return err
+}

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"testing"
+
+	"weir"
+	"weir/weirtest"
+)
+
+var first = weir.Transaction{Label: "first"}
+
+func wantCommit(t *testing.T, sink *weirtest.Sink, handle []byte, want weir.Verdict) {
+	t.Helper()
+	if got, err := sink.Commit(first, handle); got != want || err != nil {
+		t.Fatalf("got %s and the error %v, want %s", got, err, want)
+	}
+}
+
+func TestRecordsShowAtTheCommitAndOnlyOnce(t *testing.T) {
+	sink, directory := open(t)
+	handle, _ := sink.Prepare("first", weirtest.Batch("a", "b"), weirtest.Batch("c"))
+	wantFiles(t, directory, map[string]string{".first.staged": "a\nb\nc\n"})
+
+	wantCommit(t, sink, handle, weir.Committed)
+	wantCommit(t, sink, handle, weir.AlreadyCommitted)
+	weirtest.WantError(t, sink.Abort(first), weir.Conflict)
+	wantFiles(t, directory, map[string]string{"first.jsonl": "a\nb\nc\n"})
+}
+
+func TestAbortedRecordsNeverShow(t *testing.T) {
+	sink, directory := open(t)
+	handle, _ := sink.Prepare("first", weirtest.Batch("a"))
+	if err := sink.Abort(first); err != nil {
+		t.Fatal(err)
+	}
+	wantCommit(t, sink, handle, weir.Lost)
+	wantFiles(t, directory, map[string]string{".first.aborted": ""})
+}
+
+func TestATransactionWithoutRecordsCommits(t *testing.T) {
+	sink, directory := open(t)
+	sink.Deliver("first")
+	wantFiles(t, directory, map[string]string{"first.jsonl": ""})
+}
+
+func TestTheSlowerOfTwoCommittersKeepsTheRecords(t *testing.T) {
+	faster, directory := open(t)
+	faster.Deliver("first", weirtest.Batch("a"))
+
+	// This one looked for a note before the rename.
+	slower := Sink{Folder: Folder{Directory: directory}}
+	if err := slower.writeNote("first", weir.Commit); err != nil {
+		t.Fatal(err)
+	}
+	wantFiles(t, directory, map[string]string{"first.jsonl": "a\n"})
+}

@@ -1,0 +1,37 @@
+# Builds a sink on Weir's Go SDK. `weir new --update` replaces this file.
+
+OUT ?= plugins/$(NAME).wasm
+TOOLS ?= .tools
+WEIR ?= weir
+GO ?= go
+
+# The SDK's allocator calls a private function of Go's runtime, which any other release may change.
+GO_RELEASE := go1.26
+GO_TOOLCHAIN := go1.26.8
+
+export CGO_ENABLED ?= 0
+
+.PHONY: build test verify go-version
+
+# Go knows the inputs best, and leaves a current file alone. So it builds into a copy of the last
+# result, which replaces OUT only if it differs.
+build: go-version
+	@set -e; out="$(OUT)"; folder=$$(dirname "$$out"); new="$$folder/.$(NAME).$$$$.tmp"; \
+	mkdir -p "$$folder"; trap 'rm -f "$$new"' EXIT; \
+	if [ -f "$$out" ]; then cp "$$out" "$$new"; fi; \
+	GOOS=wasip1 GOARCH=wasm "$(GO)" build -buildmode=c-shared -trimpath -buildvcs=false \
+		-ldflags='-checklinkname=0 -s -w' -o "$$new" .; \
+	if ! cmp -s "$$new" "$$out"; then mv -f "$$new" "$$out"; echo "built $$out"; fi
+
+test: go-version
+	"$(GO)" test -vet=off ./...
+
+verify: build
+	"$(WEIR)" verify "$(OUT)" --config verify.yaml
+
+go-version:
+	@command -v "$(GO)" >/dev/null || { \
+		echo "Go is missing. Install it with 'brew install go' or 'sudo snap install go --classic'." >&2; exit 1; }
+	@found=$$("$(GO)" env GOVERSION) || exit 1; case "$$found" in $(GO_RELEASE).*) ;; *) \
+		echo "This SDK needs $(GO_RELEASE), but found $$found." \
+			"Run 'export GOTOOLCHAIN=$(GO_TOOLCHAIN)', and Go 1.21 or later installs it." >&2; exit 1;; esac

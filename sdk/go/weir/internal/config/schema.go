@@ -1,0 +1,73 @@
+package config
+
+import (
+	"encoding/json"
+	"strings"
+)
+
+// Schema returns a JSON Schema of draft 2020-12. Keys keep the order of the fields.
+func (s *Shape) Schema() string {
+	var schema object
+	schema.add("$schema", "https://json-schema.org/draft/2020-12/schema")
+	return string(append(schema, s.keywords()...).json())
+}
+
+func (s *Shape) keywords() (schema object) {
+	if s.kind != "" {
+		schema.add("type", s.kind)
+	}
+	if s.enum != nil {
+		schema.add("enum", s.enum)
+	}
+	if s.minimum != nil {
+		schema.add("minimum", s.minimum)
+	}
+	if s.maximum != nil {
+		schema.add("maximum", s.maximum)
+	}
+	switch {
+	case s.isStruct():
+		var properties object
+		for _, known := range s.keys {
+			properties.add(known.name, known.keywords().json())
+		}
+		schema.add("properties", properties.json())
+		if required := s.required(); required != nil {
+			schema.add("required", required)
+		}
+		schema.add("additionalProperties", false)
+	case s.kind == "object":
+		schema.add("additionalProperties", s.element.keywords().json())
+	case s.kind == "array":
+		schema.add("items", s.element.keywords().json())
+	}
+	return schema
+}
+
+func (k key) keywords() object {
+	schema := k.shape.keywords()
+	if k.doc != "" {
+		schema.add("description", k.doc)
+	}
+	if k.fallback != nil {
+		schema.add("default", k.fallback)
+	}
+	return schema
+}
+
+// An object holds the members of a JSON object in their order, which a map would lose.
+type object []string
+
+func (o *object) add(name string, value any) {
+	*o = append(*o, string(mustMarshal(name))+":"+string(mustMarshal(value)))
+}
+
+func (o object) json() json.RawMessage { return json.RawMessage("{" + strings.Join(o, ",") + "}") }
+
+func mustMarshal(value any) json.RawMessage {
+	text, err := json.Marshal(value)
+	if err != nil {
+		panic(err)
+	}
+	return text
+}
