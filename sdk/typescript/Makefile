@@ -1,0 +1,25 @@
+# make test     runs the tests of the SDK, the templates and the example under Node
+# make lint     checks the format, the lints and the types
+# make format   formats the code
+
+EXAMPLE := ../../guest-examples/valkey-typescript
+GUEST := ../../tests/guests/network-typescript
+TESTS := $(wildcard test/*.test.ts template/*/*.test.ts $(EXAMPLE)/*.test.ts)
+SINKS := $(wildcard template/*/sink.ts) $(EXAMPLE)/sink.ts $(GUEST)/sink.ts
+
+.DEFAULT_GOAL := test
+include weir/build.mk
+
+PINS += @biomejs/biome@2.6.11
+BIOME = $(TASK) run @biomejs/biome biome check --error-on-warnings --config-path=biome.json \
+  weir template test $(EXAMPLE) $(GUEST)
+
+.PHONY: lint format
+
+lint: node
+	@$(BIOME)
+	@$(TASK) check-sandbox $(SINKS)
+	@$(TASK) check-node $(TESTS) weir/tools/main.mjs
+
+format: node
+	@$(BIOME) --write

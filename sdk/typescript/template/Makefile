@@ -1,0 +1,6 @@
+NAME := my-sink
+
+# make          builds plugins/my-sink.wasm from sink.ts
+# make test     checks the types, and runs the tests under Node
+# make verify   builds the plugin, and runs `weir verify` on it
+include weir/build.mk

@@ -1,0 +1,30 @@
+# Builds, tests and verifies a sink in TypeScript. The project's Makefile sets NAME, and includes this file.
+
+OUT ?= plugins/$(NAME).wasm
+TOOLS ?= .tools
+WEIR ?= weir
+# The file whose default export is the plugin.
+SINK ?= sink.ts
+TESTS ?= $(wildcard *.test.ts test/*.test.ts)
+
+# npm packages. Each is installed into $(TOOLS) when it is first needed.
+PINS := componentize-qjs@0.5.0 esbuild@0.28.2 typescript@7.1.2 @types/node@20.19.43
+
+WEIR_SDK := $(dir $(lastword $(MAKEFILE_LIST)))
+TASK = WEIR_TOOLS="$(TOOLS)" WEIR_PINS="$(PINS)" node "$(WEIR_SDK)tools/main.mjs"
+
+.PHONY: build test verify node
+
+# The task compares the times itself: only the bundler knows all inputs.
+build: node
+	@$(TASK) build "$(SINK)" "$(OUT)"
+
+test: node
+	@$(TASK) test $(TESTS)
+
+verify: build
+	"$(WEIR)" verify "$(OUT)" --config verify.yaml
+
+node:
+	@command -v npm >/dev/null && node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' || { \
+	  echo "This needs Node.js 20 or later, with npm. Install it: sudo apt-get install nodejs npm" >&2; exit 1; }

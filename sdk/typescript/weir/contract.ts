@@ -1,0 +1,102 @@
+// The values of the contract `weir:sink@0.2.0`. `wit/deps/sink` has the full rules.
+
+/** One lane's writes to one sink in one epoch. */
+export interface Transaction {
+  /** Matches `[a-z0-9-]{1,64}`, and is used only once. */
+  label: string;
+  epoch: bigint;
+}
+
+/** What the host says when it opens an instance. */
+export interface Setup {
+  pipeline: string;
+  sink: string;
+  /** From 0 to `lanes - 1`. A committer and a probe get 0. */
+  lane: number;
+  lanes: number;
+  /** A probe only checks the target, and writes nothing. */
+  role: 'writer' | 'committer' | 'probe';
+  input: {
+    format: 'opaque' | 'lines' | 'json' | 'csv';
+    /** The names in a CSV header. A committer gets none. */
+    columns: string[];
+  };
+  /** The host ends a longer call. The SDK's network calls time out before that. */
+  callLimitMs: number;
+}
+
+/** What an opened sink asks for and promises. */
+export interface Profile {
+  /** Names the place that the sink writes to, without credentials. It must stay the same for the same place. */
+  target: string;
+  /** Set it to false if the sink reads only `Batch.bytes`. */
+  ends?: boolean;
+  /** Asks for the records' keys. */
+  keys?: boolean;
+  /** Asks for the records' timestamps. */
+  timestamps?: boolean;
+  /** Asks for the records' headers. */
+  headers?: boolean;
+  /** A longer record arrives in a batch of its own. */
+  maxBatchBytes?: number;
+  maxBatchRecords?: number;
+  /** How long the target keeps a prepared transaction. The default is for ever. */
+  preparedLifetimeS?: number;
+  /** How long a request can take effect after its sender is gone. The default is 1000 if staged, else 0. */
+  settleMs?: number;
+  /** Other values of `target` that name the same place. */
+  alsoKnownAs?: string[];
+  /** How long the target remembers a finished transaction's label. The default is for ever. */
+  labelsKeptS?: number;
+}
+
+export type Guarantee = 'exactly-once' | 'idempotent' | 'at-least-once';
+
+export interface Description {
+  name: string;
+  version: string;
+  summary: string;
+  documentation: string;
+  configSchema: string;
+  guarantee: Guarantee;
+  handleFormats: string[];
+  needs: { name: string; why: string }[];
+}
+
+/** Values back to back. `absent` has the rising indexes of the null values. */
+export interface Column {
+  bytes: Uint8Array;
+  ends: ArrayLike<number>;
+  absent: Iterable<number>;
+}
+
+/** Records as the host sends them. `Batch` reads them. */
+export interface RecordBatch {
+  split: string;
+  first: bigint;
+  count: number;
+  framing: 'bare' | 'line-feed';
+  values: Column;
+  keys: Column | null;
+  timestamps: ArrayLike<bigint> | null;
+  headers: { ends: ArrayLike<number>; names: Column; values: Column } | null;
+}
+
+/** A record that the target can never take. The host makes it a dead letter. */
+export interface Rejection {
+  /** The record's position in its batch. */
+  index: number;
+  reason: string;
+}
+
+export interface Prepared {
+  /** All that another process needs for the commit, in at most 64 KiB. */
+  handle: Uint8Array;
+  /** How many records the target holds, if it says so. */
+  records?: number;
+}
+
+/** `lost`: the records were never visible, and never will be. `unknown`: the target no longer remembers. */
+export type Verdict = 'committed' | 'already-committed' | 'lost' | 'unknown';
+
+export type ErrorKind = 'unavailable' | 'refused' | 'bad-data' | 'conflict' | 'broken';

@@ -1,0 +1,56 @@
+import type { ErrorKind } from './contract.ts';
+
+export interface ErrorDetails {
+  /** The target's own code, such as a SQLSTATE or an HTTP status. */
+  code?: string;
+  /** The earliest time for a retry. By default, the host decides. */
+  retryAfterMs?: number;
+}
+
+/**
+ * An error of the contract. Its kind says who must act. Keep credentials out of the message.
+ * The host gets any other exception as `broken`, with its stack trace.
+ */
+export class SinkError extends Error {
+  override readonly name = 'SinkError';
+  readonly kind: ErrorKind;
+  readonly code: string;
+  readonly retryAfterMs: number;
+
+  constructor(kind: ErrorKind, message: string, { code = '', retryAfterMs = 0 }: ErrorDetails = {}) {
+    super(message);
+    this.kind = kind;
+    this.code = code;
+    this.retryAfterMs = retryAfterMs;
+  }
+}
+
+const maker = (kind: ErrorKind) => (message: string, details?: ErrorDetails) => new SinkError(kind, message, details);
+
+/** The target is unreachable or temporarily failing. The host retries. */
+export const unavailable = maker('unavailable');
+/** The operator must change the config, the credentials, a grant or the target. */
+export const refused = maker('refused');
+/** Some of the transaction's records are invalid, and the target does not say which. */
+export const badData = maker('bad-data');
+/** `begin` found the label taken, or `abort` found it committed. */
+export const conflict = maker('conflict');
+/** The plugin has a bug. */
+export const broken = maker('broken');
+
+/** Names the failed operation in front of a `SinkError`'s message. */
+export function whileDoing<T>(what: string, work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    throw error instanceof SinkError ? new SinkError(error.kind, `${what}: ${error.message}`, error) : error;
+  }
+}
+
+/** Only the operator can fix these. Others, such as a full disk, may pass. */
+const PERMANENT = ['EACCES', 'EPERM', 'EROFS', 'ENOENT', 'ENOTDIR', 'EISDIR', 'ENAMETOOLONG', 'ELOOP'];
+
+/** The error of a file operation, from POSIX's name for it. */
+export function fileError(code: string): SinkError {
+  return new SinkError(PERMANENT.includes(code) ? 'refused' : 'unavailable', `the system answers ${code}`, { code });
+}

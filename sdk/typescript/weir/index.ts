@@ -1,0 +1,16 @@
+// The SDK for sinks in TypeScript. Every call blocks: the sandbox has no event loop.
+
+export { Batch, type Header, type SinkRecord } from './batch.ts';
+export { concat, type Data, decode, encode } from './bytes.ts';
+export { type Config, type Field, type Fields, field } from './config.ts';
+export type * from './contract.ts';
+export { env } from './env.ts';
+export { badData, broken, conflict, type ErrorDetails, refused, SinkError, unavailable } from './error.ts';
+export { Folder } from './folder.ts';
+export { type RequestOptions, Response, request } from './http.ts';
+export { log } from './log.ts';
+export { type About, bare, type Plugin, type Rejections, type Sink } from './plugin.ts';
+export { sha256 } from './sha256.ts';
+export { type KeyedSink, keyed, type SimpleSink, simple } from './simple.ts';
+export { Socket, type SocketOptions } from './socket.ts';
+export { type Outcome, type StagedSink, staged } from './staged.ts';

@@ -1,0 +1,123 @@
+// Drives a sink natively, as the host would. Import it as `weir/testing`.
+
+import { Batch, LINE_FEED, UNKNOWN_TIME } from './batch.ts';
+import { concat } from './bytes.ts';
+import type { Column, Prepared, Profile, Rejection, Setup, Verdict } from './contract.ts';
+import { Instance } from './instance.ts';
+import type { Plugin } from './plugin.ts';
+
+type Value = string | Uint8Array | null;
+
+export interface TestRecord {
+  value: Value;
+  key?: Value;
+  timestamp?: number;
+  headers?: [name: string, value: Value][];
+}
+
+/** Makes a batch of values or whole records. Its framing is `line-feed` if the values allow that. */
+export function batch(items: (Value | TestRecord)[], origin: { split?: string; first?: number | bigint } = {}): Batch {
+  const records = items.map((item): TestRecord => (isValue(item) ? { value: item } : item));
+  const values = records.map(({ value }) => value);
+  const lines = values.every((value) => !concat(value ?? '').includes(LINE_FEED));
+  const headers = records.flatMap((record) => record.headers ?? []);
+  return new Batch({
+    split: origin.split ?? 'test',
+    first: BigInt(origin.first ?? 0),
+    count: records.length,
+    framing: lines ? 'line-feed' : 'bare',
+    values: column(values, lines ? '\n' : ''),
+    keys: column(records.map(({ key }) => key ?? null)),
+    timestamps: records.map(({ timestamp }) => (timestamp === undefined ? UNKNOWN_TIME : BigInt(timestamp))),
+    headers: {
+      ends: ends(records.map((record) => record.headers ?? [])),
+      names: column(headers.map(([name]) => name)),
+      values: column(headers.map(([, value]) => value)),
+    },
+  });
+}
+
+/** Opens a sink, by default as a writer. It checks the config, and fills in the defaults. */
+export function open(plugin: Plugin, config: object, setup: Partial<Setup> = {}): Driver {
+  const input: Setup['input'] = { format: 'json', columns: [] };
+  const usual: Setup = {
+    pipeline: 'test',
+    sink: 'test',
+    lane: 0,
+    lanes: 1,
+    role: 'writer',
+    input,
+    callLimitMs: 30_000,
+  };
+  return new Driver(new Instance(plugin, config, { ...usual, ...setup }));
+}
+
+/** The calls of the contract, by label. A sink's exceptions pass through unchanged. */
+export class Driver {
+  readonly #instance: Instance;
+
+  constructor(instance: Instance) {
+    this.#instance = instance;
+  }
+
+  get profile(): Profile {
+    return this.#instance.profile;
+  }
+
+  begin(label: string, epoch = 1n): void {
+    this.#instance.begin({ label, epoch });
+  }
+
+  /** The sink gets only the columns that its profile asks for. */
+  invoke(label: string, { raw }: Batch): Rejection[] {
+    const { ends = true, keys, timestamps, headers } = this.profile;
+    const asked = new Batch({
+      ...raw,
+      values: ends || raw.framing === 'bare' ? raw.values : { ...raw.values, ends: [] },
+      keys: keys ? raw.keys : null,
+      timestamps: timestamps ? raw.timestamps : null,
+      headers: headers ? raw.headers : null,
+    });
+    return this.#instance.invoke(label, asked);
+  }
+
+  precommit(label: string): Prepared {
+    return this.#instance.precommit(label);
+  }
+
+  commit(label: string, handle: Uint8Array, epoch = 1n): Verdict {
+    return this.#instance.commit({ label, epoch }, handle);
+  }
+
+  abort(label: string, epoch = 1n): void {
+    this.#instance.abort({ label, epoch });
+  }
+
+  /** Calls `begin`, `invoke` and `precommit`. */
+  prepare(label: string, batch: Batch): Prepared & { rejections: Rejection[] } {
+    this.begin(label);
+    const rejections = this.invoke(label, batch);
+    return { ...this.precommit(label), rejections };
+  }
+
+  /** Runs a whole transaction. */
+  deliver(label: string, batch: Batch): { verdict: Verdict; rejections: Rejection[] } {
+    const { handle, rejections } = this.prepare(label, batch);
+    return { verdict: this.commit(label, handle), rejections };
+  }
+}
+
+const isValue = (item: Value | TestRecord): item is Value =>
+  item === null || typeof item === 'string' || item instanceof Uint8Array;
+
+function column(values: Value[], framing = ''): Column {
+  const parts = values.map((value) => concat([value ?? '', framing]));
+  const absent = values.flatMap((value, index) => (value === null ? [index] : []));
+  return { bytes: concat(parts), ends: ends(parts), absent };
+}
+
+function ends(parts: { length: number }[]): number[] {
+  const all: number[] = [];
+  for (const part of parts) all.push((all.at(-1) ?? 0) + part.length);
+  return all;
+}

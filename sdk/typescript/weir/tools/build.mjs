@@ -1,0 +1,80 @@
+import { spawnSync } from 'node:child_process';
+import * as fs from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import { ENTRY, origins, placesStatement } from './places.mjs';
+import { Failure, run, SDK, tool } from './run.mjs';
+import { bundling, checkTypes } from './types.mjs';
+
+/**
+ * Builds the plugin, unless it is newer than all its inputs.
+ * @param {string} sink
+ * @param {string} out
+ * @param {string} scratch
+ */
+export function build(sink, out, scratch) {
+  if (!fs.existsSync(sink)) throw new Failure(`${sink} is missing; set SINK in the Makefile to the sink's file`);
+  const started = new Date();
+  const script = join(scratch, 'bundle.js');
+  const inputs = [...bundle(sink, script), ...filesBelow(SDK), 'Makefile', 'tsconfig.json'];
+  if (inputs.every((input) => changed(input) <= changed(out))) return console.log(`${out} is up to date`);
+  checkTypes('sandbox', [sink], scratch);
+  const component = componentize(script);
+  // A host may watch the folder. It ignores this name, and then sees the whole file at once.
+  const partial = join(dirname(out), `.${basename(out)}.${process.pid}`);
+  fs.mkdirSync(dirname(out), { recursive: true });
+  fs.copyFileSync(component, partial);
+  // An input that was saved during the build must count as newer.
+  fs.utimesSync(partial, started, started);
+  fs.renameSync(partial, out);
+  console.log(`built ${out}`);
+}
+
+/** @param {string} file */
+const changed = (file) => fs.statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
+
+/**
+ * @param {string} path
+ * @returns {string[]}
+ */
+const filesBelow = (path) =>
+  fs.statSync(path).isDirectory() ? fs.readdirSync(path).flatMap((name) => filesBelow(join(path, name))) : [path];
+
+/**
+ * Joins the sink, its libraries and the SDK into one script.
+ * @param {string} sink
+ * @param {string} script
+ * @returns {string[]} the files that went into it
+ */
+function bundle(sink, script) {
+  const entry = [
+    `import ${JSON.stringify(`${SDK}wasi/globals.ts`)};`,
+    `import { exported } from ${JSON.stringify(`${SDK}wasi/export.ts`)};`,
+    `import plugin from ${JSON.stringify(resolve(sink))};`,
+    'export const sink = exported(plugin);',
+  ];
+  const sandbox = ['--platform=neutral', '--main-fields=browser,module,main', '--external:wasi:*', '--external:weir:*'];
+  const output = [`--outfile=${script}`, `--metafile=${script}.json`, '--sourcemap=external'];
+  const args = [...bundling(), ...sandbox, ...output, `--sourcefile=${ENTRY}`];
+  const failure = `esbuild cannot bundle ${sink}. It needs a default export, and cannot import the modules of Node`;
+  run(tool('esbuild'), args, failure, entry.join('\n'));
+  return Object.keys(JSON.parse(fs.readFileSync(`${script}.json`, 'utf8')).inputs);
+}
+
+/**
+ * Puts the script into QuickJS. That runs its top-level code, and saves the state.
+ * @param {string} script
+ * @returns {string} the component's file
+ */
+function componentize(script) {
+  const originOf = origins(script);
+  fs.appendFileSync(script, placesStatement(fs.readFileSync(script, 'utf8'), originOf));
+  const args = ['--sync', '--wit', `${SDK}wit`, '--world', 'sink', '--js', script, '--output', `${script}.wasm`];
+  const env = { ...process.env, RUST_BACKTRACE: '0' };
+  const done = spawnSync(tool('componentize-qjs'), args, { cwd: dirname(script), env, encoding: 'utf8' });
+  if (done.status === 0) return `${script}.wasm`;
+  const said = (done.stderr ?? `${done.error}`).replace(/^( +at .* \().*:(\d+):(\d+)\)\n/gm, (_, at, line, column) => {
+    const origin = originOf(line - 1, column - 1);
+    return origin?.file ? `${at}${origin.file}:${origin.line})\n` : '';
+  });
+  throw new Failure(`the sink's top-level code failed. It runs during the build, so do all I/O in \`open\`.\n${said}`);
+}

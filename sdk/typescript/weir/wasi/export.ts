@@ -1,0 +1,90 @@
+// Presents a plugin as the interface `weir:sink/sink`. componentize-qjs traps on a value of the wrong type, with
+// no hint at the cause. So every value is checked or converted here.
+
+import { Batch } from '../batch.ts';
+import type { Prepared, Profile, RecordBatch, Setup, Transaction, Verdict } from '../contract.ts';
+import { broken, SinkError } from '../error.ts';
+import { Instance } from '../instance.ts';
+import { show } from '../log.ts';
+import type { Plugin } from '../plugin.ts';
+import { renewRandom } from './globals.ts';
+
+const MAX_U32 = 2 ** 32 - 1;
+const VERDICTS: Verdict[] = ['committed', 'already-committed', 'lost', 'unknown'];
+
+export function exported(plugin: Plugin) {
+  if (!plugin?.description) throw new TypeError('the default export must come from staged, keyed, simple or bare');
+  let instance: Instance | undefined;
+  const opened = (): Instance => {
+    if (!instance) throw broken('the sink is not open');
+    return instance;
+  };
+  return {
+    describe: () => plugin.description,
+    open: reporting(({ config, ...setup }: Setup & { config: string }) => {
+      renewRandom();
+      instance = new Instance(plugin, JSON.parse(config), setup);
+      return profile(instance.profile);
+    }),
+    begin: reporting((transaction: Transaction) => opened().begin(transaction)),
+    invoke: reporting((label: string, batch: RecordBatch) =>
+      opened()
+        .invoke(label, new Batch(batch))
+        .map(({ index, reason }) => ({ index, reason: text(reason) })),
+    ),
+    precommit: reporting((label: string) => prepared(opened().precommit(label))),
+    commit: reporting((transaction: Transaction, handle: Uint8Array) => verdict(opened().commit(transaction, handle))),
+    abort: reporting((transaction: Transaction) => opened().abort(transaction)),
+  };
+}
+
+/** Throws each exception as the contract's error, which is a plain object. */
+function reporting<A extends unknown[], T>(call: (...given: A) => T): (...given: A) => T {
+  return (...given) => {
+    try {
+      return call(...given);
+    } catch (thrown) {
+      const error = thrown instanceof SinkError ? thrown : broken('');
+      throw {
+        kind: error.kind,
+        message: text(error.kind === 'broken' ? show(thrown) : error.message),
+        code: text(error.code),
+        retryAfterMs: error.retryAfterMs > 0 ? Math.min(Math.ceil(error.retryAfterMs), MAX_U32) : 0,
+      };
+    }
+  };
+}
+
+function profile(given: Profile) {
+  if (typeof given?.target !== 'string') throw broken('`open` must return a sink with `profile: { target }`');
+  return {
+    target: text(given.target),
+    ends: Boolean(given.ends ?? true),
+    keys: Boolean(given.keys),
+    timestamps: Boolean(given.timestamps),
+    headers: Boolean(given.headers),
+    maxBatchBytes: u32('maxBatchBytes', given.maxBatchBytes) ?? 0,
+    maxBatchRecords: u32('maxBatchRecords', given.maxBatchRecords) ?? 0,
+    preparedLifetimeS: u32('preparedLifetimeS', given.preparedLifetimeS),
+    settleMs: u32('settleMs', given.settleMs) ?? 0,
+    alsoKnownAs: (given.alsoKnownAs ?? []).map(text),
+    labelsKeptS: u32('labelsKeptS', given.labelsKeptS),
+  };
+}
+
+function prepared(given: Prepared) {
+  if (!(given?.handle instanceof Uint8Array)) throw broken('`precommit` must return a handle that is a Uint8Array');
+  return { handle: given.handle, records: u32('records', given.records) };
+}
+
+function verdict(given: Verdict): Verdict {
+  if (VERDICTS.includes(given)) return given;
+  throw broken(`\`commit\` must return one of ${VERDICTS.join(', ')}`);
+}
+
+function u32(name: string, given: number | undefined): number | null {
+  if (given === undefined || given >>> 0 === given) return given ?? null;
+  throw broken(`\`${name}\` must be a whole number from 0 to ${MAX_U32}, but is ${given}`);
+}
+
+const text = (given: unknown): string => String(given).toWellFormed();
