@@ -1,0 +1,44 @@
+# make test     runs the native tests of the SDK, the templates and the example
+# make lint     checks format, lints and types
+# make format   rewrites the files
+
+include weir/build.mk
+
+RUFF := ruff==0.17.8
+MYPY := mypy==2.5.0 ast-serialize==0.13.1 librt==0.17.0 mypy-extensions==1.2.0 pathspec==1.1.1 \
+	typing-extensions==4.16.0
+TESTED := template/staged template/keyed ../../guest-examples/valkey-python
+SINKS := $(TESTED) ../../tests/guests/network-python
+
+# The steps also run in the sinks' folders, so their paths are absolute.
+override TOOLS := $(shell mkdir -p "$(TOOLS)" && cd "$(TOOLS)" && pwd)
+SDK_PARENT := $(CURDIR)
+PYTEST_FLAGS := tests
+RUN_RUFF = $(STEP) --tool "$(RUFF)" run ruff
+RUFF_FLAGS := --no-cache --config pyproject.toml weir tests $(SINKS)
+RUN_MYPY = MYPYPATH="$(CURDIR):$(CURDIR)/.bindings"; export MYPYPATH; \
+	$(STEP) --tool "$(MYPY) $(PYTEST)" run mypy --config-file "$(CURDIR)/pyproject.toml" \
+	--cache-dir "$(TOOLS)/mypy-cache"
+
+.DEFAULT_GOAL := test
+.PHONY: test-sinks lint format bindings
+
+test: bindings test-sinks
+
+test-sinks: python
+	@for sink in $(TESTED); do \
+	(cd $$sink && $(STEP) --tool "$(PYTEST)" run pytest -q -p no:cacheprovider) || exit; done
+
+lint: bindings
+	@$(RUN_RUFF) format --check $(RUFF_FLAGS)
+	@$(RUN_RUFF) check $(RUFF_FLAGS)
+	@$(RUN_MYPY) weir tests
+	@for sink in $(SINKS); do (cd $$sink || exit; $(RUN_MYPY) *.py) || exit; done
+
+format: python
+	@$(RUN_RUFF) check --fix-only $(RUFF_FLAGS)
+	@$(RUN_RUFF) format $(RUFF_FLAGS)
+
+bindings: python
+	@rm -rf .bindings
+	@$(STEP) --tool "$(BUILDER)" bindings .bindings

@@ -1,0 +1,175 @@
+"""`socket`, `select` and `ssl` inside a plugin."""
+
+import errno
+import gc
+import http.client
+import socket
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from fake_host import Host
+from wit_world.imports import network, streams, tls
+
+import weir
+from weir._guest import addresses, ssl
+from weir._guest.sockets import Socket, select
+from weir._guest.streams import deadline
+
+
+@pytest.fixture(autouse=True)
+def host(monkeypatch: pytest.MonkeyPatch) -> Iterator[Host]:
+    host = Host()
+    host.install(monkeypatch)
+    deadline.restart(3_600_000)
+    yield host
+    if host.resources:
+        gc.collect()
+    assert host.resources == []
+
+
+def connected() -> Socket:
+    connection = Socket()
+    connection.connect(("server", 9))
+    return connection
+
+
+def encrypted(**options: Any) -> ssl.SSLSocket:
+    return ssl.SSLContext().wrap_socket(connected(), server_hostname="server", **options)
+
+
+def test_names_have_addresses_of_both_families() -> None:
+    found = [each[4] for each in addresses.getaddrinfo("server", "9")]
+    assert found == [("::1", 9, 0, 0), ("127.0.0.1", 9)]
+    assert [addresses.lift(addresses.lower(each)) for each in found] == found
+
+
+def test_a_missing_grant_shows_its_line(host: Host) -> None:
+    with pytest.raises(PermissionError, match=r'tcp: \["other:9"\]'):
+        addresses.getaddrinfo("other", 9)
+    host.connect_error = network.ErrorCode.ACCESS_DENIED
+    with pytest.raises(PermissionError, match=r'tcp: \["\[::1\]:9"\]'):
+        Socket(socket.AF_INET6).connect(("::1", 9))
+
+
+def test_a_connect_that_does_not_block_reports_its_error_later(host: Host) -> None:
+    host.connect_error = network.ErrorCode.CONNECTION_REFUSED
+    with Socket() as connection:
+        connection.setblocking(False)
+        assert connection.connect_ex(("server", 9)) == errno.EINPROGRESS
+        assert select([], [connection], []) == ([], [connection], [])
+        assert connection.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) == errno.ECONNREFUSED
+
+
+def test_a_long_message_sends_its_short_part_first(host: Host) -> None:
+    connected().sendall(bytearray(b"abc01234567890123456789"))
+    assert host.sent == [b"abc", b"0123456789", b"0123456789"]
+
+
+def test_a_file_outlives_its_socket(host: Host) -> None:
+    host.incoming, host.ending = b"one\ntwo", streams.StreamError_Closed()
+    with connected() as connection:
+        assert connection.recv(2, socket.MSG_PEEK) == b"on"
+        file = connection.makefile("rb")
+    with file:
+        assert list(file) == [b"one\n", b"two"]
+    with pytest.raises(OSError, match="closed"):
+        connection.recv(1)
+
+
+@pytest.mark.parametrize("timeout", [None, 10**6])
+def test_every_wait_ends_before_the_call_limit(host: Host, timeout: int | None) -> None:
+    with connected() as connection:
+        connection.settimeout(timeout)
+        host.is_reading = False
+        with pytest.raises(TimeoutError):
+            connection.recv(1)
+        with pytest.raises(TimeoutError):
+            connection.sendall(b"a")
+        with pytest.raises(TimeoutError):
+            select([connection], [], [], timeout)
+    assert max(host.waits_ns) < 3000 * 10**9
+
+
+def test_select_finds_the_ready_sockets(host: Host) -> None:
+    with connected() as connection:
+        number = connection.fileno()
+        assert select([connection], [number], [], 1) == ([], [number], [])
+        assert select([connection], [], [], 1) == ([], [], [])
+        host.incoming = b"a"
+        assert select([connection], [], []) == ([connection], [], [])
+
+
+def test_the_garbage_collector_drops_a_connection_in_order() -> None:
+    cycle: list[object] = [encrypted()]
+    cycle.append(cycle)
+
+
+def test_udp_is_not_supported() -> None:
+    with pytest.raises(OSError, match="cannot use"):
+        Socket(type=socket.SOCK_DGRAM)
+
+
+def test_tls_can_follow_plain_messages(host: Host) -> None:
+    with connected() as plain:
+        plain.sendall(b"STARTTLS")
+        secure = ssl.SSLContext().wrap_socket(plain, server_hostname="server")
+    secure.sendall(b"secret")
+    assert host.sent == [b"STARTTLS", "server", b"secret"]
+
+
+def test_a_late_handshake_still_precedes_the_first_byte(host: Host) -> None:
+    encrypted(do_handshake_on_connect=False).send(b"one")
+    with ssl.SSLContext().wrap_socket(Socket()) as unconnected:
+        unconnected.connect(("server", 9))
+        unconnected.send(b"two")
+    assert host.sent == ["server", b"one", "server", b"two"]
+
+
+@pytest.mark.parametrize(
+    ("failure", "kind"),
+    [
+        (tls.Failure_Refused("why"), ssl.SSLCertVerificationError),
+        (tls.Failure_Unavailable("why"), ConnectionError),
+    ],
+)
+def test_nothing_is_sent_after_a_failed_handshake(host: Host, failure: Any, kind: Any) -> None:
+    host.tls_failure = failure
+    with encrypted(do_handshake_on_connect=False) as secure:
+        with pytest.raises(kind, match="TLS with server: why"):
+            secure.sendall(b"secret")
+        with pytest.raises(OSError, match="has failed"):
+            secure.sendall(b"secret")
+    assert host.sent == []
+
+
+def test_tls_reads_raise_the_errors_of_ssl(host: Host) -> None:
+    with encrypted() as secure:
+        secure.setblocking(False)
+        with pytest.raises(ssl.SSLWantReadError):
+            secure.recv(1)
+        host.ending = "peer closed connection without sending TLS close_notify"
+        assert secure.recv(1) == b""
+        host.ending = "received fatal alert: CertificateRequired"
+        with pytest.raises(ssl.SSLCertVerificationError):
+            secure.recv(1)
+
+
+def test_settings_that_the_host_cannot_honour_are_refused() -> None:
+    with pytest.raises(weir.Refused, match=r"grant\.ca_file"):
+        ssl.create_default_context(cafile="ca.pem")
+    context = ssl.SSLContext()
+    with pytest.raises(weir.Refused, match=r"grant\.cert_file"):
+        context.load_cert_chain("client.pem")
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
+    with pytest.raises(weir.Refused, match=r"TLS 1\.2"):
+        context.wrap_socket(Socket())
+
+
+def test_http_client_works_over_tls(host: Host) -> None:
+    host.incoming = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
+    client = http.client.HTTPConnection("server")
+    client.sock = encrypted()
+    client.request("POST", "/", b"body")
+    assert client.getresponse().read() == b"ok"
+    assert host.sent[-1] == b"body"

@@ -1,0 +1,60 @@
+"""Turns a Python class into a sink plugin for Weir.
+
+Derive the class from `Staged`, `Keyed`, `Simple` or `Sink`, and mark it with `@weir.export` in
+`sink.py`. The same class runs under an ordinary Python, through `weir.testing`.
+"""
+
+from .batch import Batch, Column, Headers, Record
+from .contract import (
+    Format,
+    Framing,
+    Guarantee,
+    Need,
+    Prepared,
+    Profile,
+    Rejection,
+    Rejections,
+    Role,
+    Setup,
+    Transaction,
+    Verdict,
+)
+from .description import export
+from .errors import BadData, Broken, Conflict, Error, Refused, Unavailable
+from .log import info, warn
+from .simple import Keyed, Simple
+from .sink import Sink
+from .staged import Outcome, Staged
+
+__all__ = [
+    "BadData",
+    "Batch",
+    "Broken",
+    "Column",
+    "Conflict",
+    "Error",
+    "Format",
+    "Framing",
+    "Guarantee",
+    "Headers",
+    "Keyed",
+    "Need",
+    "Outcome",
+    "Prepared",
+    "Profile",
+    "Record",
+    "Refused",
+    "Rejection",
+    "Rejections",
+    "Role",
+    "Setup",
+    "Simple",
+    "Sink",
+    "Staged",
+    "Transaction",
+    "Unavailable",
+    "Verdict",
+    "export",
+    "info",
+    "warn",
+]

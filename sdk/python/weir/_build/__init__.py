@@ -1,0 +1,1 @@
+"""The steps of `build.mk`. They run on the developer's machine."""

@@ -1,0 +1,94 @@
+"""Builds the project in the current folder into a component, with componentize-py."""
+
+import hashlib
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from . import leak, packages, wasm
+
+SDK = Path(__file__).resolve().parent.parent
+
+
+def build(out: Path, files: list[Path], tools: Path, pins: list[str]) -> None:
+    """Does nothing if `out` was built from the same inputs. It ends in their hash."""
+    if not Path("sink.py").is_file():
+        raise packages.BuildError("there is no sink.py in this folder")
+    sources = project_files(files)
+    stamp = wasm.custom_section("weir-inputs", _digest(sources, pins))
+    if out.is_file() and out.read_bytes().endswith(stamp):
+        return
+    builder, requirements = packages.tool(tools, pins), packages.requirements(tools)
+    print(f"building {out}", file=sys.stderr)
+    with tempfile.TemporaryDirectory() as work:
+        component = _componentize(Path(work), sources, builder, requirements)
+    component = leak.repair(component, pins[0])
+    out.parent.mkdir(parents=True, exist_ok=True)
+    partial = out.with_name(f".{out.name}.{os.getpid()}")
+    try:
+        partial.write_bytes(component + stamp)
+        partial.replace(out)
+    finally:
+        partial.unlink(missing_ok=True)
+
+
+def project_files(more: list[Path]) -> list[Path]:
+    """The modules and packages at the project's top, without tests and the SDK."""
+    for path in more:
+        if not path.exists() or path.is_absolute() or ".." in path.parts:
+            raise packages.BuildError(f"FILES names {path}, which is not in the project")
+    modules = [path for path in Path().glob("[!.]*.py") if not path.match("test_*.py")]
+    folders = [path.parent for path in Path().glob("[!.]*/__init__.py")]
+    tops = [path for path in modules + folders if path.stem not in ("weir", "tests", "conftest")]
+    return sorted({file for top in tops + more for file in _files(top)})
+
+
+def _files(top: Path) -> list[Path]:
+    paths = [top, *top.rglob("*")]
+    return sorted(path for path in paths if path.is_file() and "__pycache__" not in path.parts)
+
+
+def _digest(sources: list[Path], pins: list[str]) -> bytes:
+    sdk = [*SDK.rglob("*.py"), *_files(SDK / "wit")]
+    named = {str(path): path for path in [*sources, *_files(packages.REQUIREMENTS)]}
+    named |= {f"weir/{path.relative_to(SDK)}": path for path in sdk}
+    hashes = [(name, hashlib.sha256(path.read_bytes()).digest()) for name, path in named.items()]
+    return hashlib.sha256(repr((pins, sorted(hashes))).encode()).digest()
+
+
+def _componentize(
+    work: Path, sources: list[Path], builder: Path, requirements: list[Path]
+) -> bytes:
+    # The builder writes files beside the modules, so it gets copies.
+    project, sdk, out = work / "project", work / "sdk", work / "out.wasm"
+    for source in sources:
+        (project / source).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copyfile(source, project / source)
+    shutil.copytree(SDK, sdk / "weir", ignore=shutil.ignore_patterns("wit", "__pycache__"))
+    paths = [f"--python-path={folder}" for folder in (project, sdk, *requirements)]
+    call_builder(builder, ["componentize", *paths, f"--output={out}", "weir._guest.app"])
+    return out.read_bytes()
+
+
+def call_builder(builder: Path, arguments: list[str]) -> None:
+    """Runs componentize-py on the SDK's world."""
+    command = [sys.executable, str(builder / "bin/componentize-py"), "--quiet"]
+    command += [f"--wit-path={SDK / 'wit'}", "--world=weir:guest/sink", *arguments]
+    # Without a virtual environment, the builder would add this machine's packages.
+    with tempfile.TemporaryDirectory() as empty:
+        Path(empty, "lib/site-packages").mkdir(parents=True)
+        environment = os.environ | {"VIRTUAL_ENV": empty, "PYTHONPATH": str(builder)}
+        done = subprocess.run(command, env=environment, stderr=subprocess.PIPE, text=True)
+    if done.returncode:
+        raise packages.BuildError(f"the build failed:\n{tidy(done.stderr)}")
+
+
+def tidy(report: str) -> str:
+    """Keeps the plugin's traceback, with the paths that the author knows."""
+    report = report.partition("AssertionError: ")[2].partition("\nCaused by:")[0] or report
+    machinery = r'(?m)^  File "(<frozen |/python/importlib/|/1/weir/_guest/app).*\n(    .*\n)*'
+    return re.sub(r'File "/\d+/', 'File "', re.sub(machinery, "", report)).strip()

@@ -1,0 +1,1 @@
+"""The parts that run only inside the plugin, on the generated bindings `wit_world`."""

@@ -1,0 +1,34 @@
+# Builds, tests and verifies a sink in Python. The project's Makefile sets NAME and includes this file.
+
+OUT ?= plugins/$(NAME).wasm
+TOOLS ?= .tools
+WEIR ?= weir
+PYTHON ?= python3
+# Files that sink.py reads while it is imported, besides modules and packages.
+FILES ?=
+
+# Each tool, followed by its dependencies.
+BUILDER := componentize-py==0.25.1
+PYTEST := pytest==9.2.0 iniconfig==2.3.1 packaging==26.4 pluggy==1.7.0 pygments==2.21.1
+
+# The folder that holds weir/. Include this file by a relative path, which needs no spaces.
+SDK_PARENT := $(dir $(lastword $(MAKEFILE_LIST)))..
+# Python keeps its compiled modules in TOOLS, and not in the project.
+STEP = mkdir -p "$(TOOLS)" && PYTHONPYCACHEPREFIX="$$(cd "$(TOOLS)" && pwd)/pycache" \
+	PYTHONPATH="$(SDK_PARENT)" $(PYTHON) -P -m weir._build --tools "$(TOOLS)"
+
+.PHONY: build test verify python
+
+build: python
+	@$(STEP) --tool "$(BUILDER)" build "$(OUT)" $(FILES)
+
+test: python
+	@$(STEP) --tool "$(PYTEST)" run pytest -q -p no:cacheprovider $(PYTEST_FLAGS)
+
+verify: build
+	$(WEIR) verify "$(OUT)" --config verify.yaml
+
+python:
+	@$(PYTHON) -c 'import sys, pip; sys.exit(sys.version_info < (3, 11))' 2>/dev/null || { \
+	echo "error: this needs Python 3.11 or later, with pip; on Debian: apt-get install python3 python3-pip" >&2; \
+	exit 1; }

@@ -1,0 +1,72 @@
+"""Reads a sink's description from its class, so that a mistake shows before the plugin runs."""
+
+import dataclasses
+import inspect
+import json
+import re
+from collections.abc import Sequence
+from typing import TypeVar, get_type_hints
+
+from .config import Shape, shape_of
+from .contract import Need
+from .sink import Sink
+
+S = TypeVar("S", bound=type[Sink])
+NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,63}")
+DRAFT = "https://json-schema.org/draft/2020-12/schema"
+
+
+@dataclasses.dataclass(frozen=True)
+class Description:
+    """The parts of a description that are no attributes of the class."""
+
+    summary: str
+    documentation: str
+    config: Shape
+    config_schema: str
+
+
+exported: list[type[Sink]] = []
+
+
+def export(sink: S) -> S:
+    """Marks the class that the plugin exports. Raises `TypeError` if the class is incomplete."""
+    describe(sink)
+    exported.append(sink)
+    return sink
+
+
+def describe(sink: type[Sink]) -> Description:
+    """Raises `TypeError` if the class is incomplete."""
+    _check(sink)
+    documentation = inspect.cleandoc(sink.__doc__ or "") or f"The sink {sink.name}."
+    summary = " ".join(documentation.split("\n\n")[0].split())
+    config = _config_of(sink)
+    schema = json.dumps({"$schema": DRAFT, **config.schema}, allow_nan=False)
+    return Description(summary, documentation, config, schema)
+
+
+def _check(sink: type[Sink]) -> None:
+    title = sink.__name__
+    if not issubclass(sink, Sink):
+        raise TypeError(f"derive {title} from weir.Staged, weir.Keyed, weir.Simple or weir.Sink")
+    if missing := sorted(sink.__abstractmethods__):
+        raise TypeError(f"{title} must implement {', '.join(missing)}")
+    if not NAME.fullmatch(getattr(sink, "name", "")):
+        raise TypeError(f"{title} needs a `name` of up to 64 lower-case letters, digits, - and _")
+    formats = getattr(sink, "handle_formats", ())
+    if not formats or isinstance(formats, str):
+        raise TypeError(f'{title} needs a list `handle_formats`, such as ["orders/1"]')
+    if not isinstance(sink.needs, Sequence) or not all(isinstance(n, Need) for n in sink.needs):
+        raise TypeError(f'{title}.needs must be a list, such as [weir.Need.tcp("The reason.")]')
+
+
+def _config_of(sink: type[Sink]) -> Shape:
+    parameters = list(inspect.signature(sink.open).parameters)
+    kind = get_type_hints(sink.open).get(parameters[1]) if len(parameters) == 3 else None
+    if not dataclasses.is_dataclass(kind):
+        raise TypeError(
+            f"write {sink.__name__}.open as `def open(self, config: Config, setup: weir.Setup)`, "
+            "where Config is a dataclass"
+        )
+    return shape_of(kind, "config")

@@ -1,0 +1,86 @@
+"""The bare contract, on which the patterns build."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Mapping, Sequence
+from typing import Any, ClassVar
+
+from .batch import Batch
+from .contract import (
+    Guarantee,
+    Need,
+    Prepared,
+    Profile,
+    Rejection,
+    Rejections,
+    Setup,
+    Transaction,
+    Verdict,
+)
+from .errors import Broken, Error
+
+
+class Plugin(ABC):
+    """What all patterns share.
+
+    The class's docstring is the plugin's documentation, and its first paragraph is the summary.
+    """
+
+    name: ClassVar[str]
+    """By convention, the plugin's file name without `.wasm`."""
+    version: ClassVar[str] = "0.1.0"
+    needs: ClassVar[Sequence[Need]] = ()
+    errors: ClassVar[Mapping[type[Exception], type[Error]]] = {}
+    """Gives a library's exceptions a kind. The entry for the nearest base class counts."""
+
+    @abstractmethod
+    def open(self, config: Any, setup: Setup) -> Profile:
+        """Starts an instance, in any role. It must change nothing at the target.
+
+        Annotate `config` with a dataclass, which declares the config's keys.
+        """
+
+
+class Sink(Plugin):
+    """A sink that implements the two-phase commit itself."""
+
+    guarantee: ClassVar[Guarantee] = Guarantee.EXACTLY_ONCE
+    handle_formats: ClassVar[Sequence[str]]
+    """The formats of handles that this version commits. It writes the first."""
+
+    @abstractmethod
+    def begin(self, transaction: Transaction) -> None:
+        """Starts a transaction. Raise `Conflict` if the target knows the label."""
+
+    @abstractmethod
+    def invoke(self, label: str, batch: Batch) -> Rejections:
+        """Writes a batch into the open transaction. An error ends the transaction."""
+
+    @abstractmethod
+    def precommit(self, label: str) -> Prepared:
+        """Makes the transaction's records durable, and keeps them invisible."""
+
+    @abstractmethod
+    def commit(self, transaction: Transaction, handle: bytes) -> Verdict:
+        """Makes the records visible. Any instance may do so, again, and two at once."""
+
+    @abstractmethod
+    def abort(self, transaction: Transaction) -> None:
+        """Makes sure that the records never show. Raise `Conflict` if they are committed."""
+
+    def _adopt(self, profile: Profile) -> Profile:
+        """Lets a pattern read and complete the profile that `open` returned."""
+        return profile
+
+
+def check_rejections(rejections: Rejections, batch: Batch) -> list[Rejection]:
+    """Returns the rejections in the order of their records."""
+    found: dict[int, Rejection] = {}
+    for rejection in () if rejections is None else rejections:
+        if not isinstance(rejection, Rejection):
+            raise Broken(f"a rejection must be a weir.Rejection, not {type(rejection).__name__}")
+        if rejection.index not in range(len(batch)):
+            raise Broken(f"record {rejection.index} is rejected in a batch of {len(batch)}")
+        if rejection.index in found:
+            raise Broken(f"record {rejection.index} of a batch is rejected twice")
+        found[rejection.index] = rejection
+    return [found[index] for index in sorted(found)]

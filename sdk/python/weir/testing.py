@@ -1,0 +1,112 @@
+"""Drives a sink under an ordinary Python, without a host.
+
+sink = testing.Driver(MySink, {"directory": "/tmp/out"})
+rejections = sink.deliver(testing.batch([b"one", b"two"]))
+"""
+
+import uuid
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from itertools import accumulate
+
+from .batch import UNKNOWN_TIME, Batch, Column, Header, Headers
+from .contract import Framing, Prepared, Rejection, Setup, Transaction, Verdict
+from .description import describe
+from .instance import Instance
+from .sink import Sink
+
+
+def batch(
+    values: Sequence[bytes | None],
+    *,
+    split: str = "split",
+    first: int = 0,
+    keys: Sequence[bytes | None] | None = None,
+    timestamps: Sequence[int | None] | None = None,
+    headers: Sequence[Sequence[Header]] | None = None,
+    framing: Framing = Framing.BARE,
+) -> Batch:
+    """Makes a batch. By default, the records have null keys, unknown times and no headers."""
+    count = len(values)
+    keys = [None] * count if keys is None else keys
+    timestamps = [None] * count if timestamps is None else timestamps
+    headers = [()] * count if headers is None else headers
+    if not count == len(keys) == len(timestamps) == len(headers):
+        raise ValueError("give keys, timestamps and headers for each value, or for none")
+    end = b"\n" if framing is Framing.LINE_FEED else b""
+    if end and any(end in value for value in values if value):
+        raise ValueError("with line-feed framing, a value cannot hold a line feed")
+    entries = [entry for record in headers for entry in record]
+    return Batch(
+        split,
+        first,
+        count,
+        framing,
+        _column(values, end),
+        _column(keys),
+        [UNKNOWN_TIME if time is None else time for time in timestamps],
+        Headers(
+            list(accumulate(map(len, headers))),
+            _column([name for name, _ in entries]),
+            _column([value for _, value in entries]),
+        ),
+    )
+
+
+def _column(values: Sequence[bytes | None], end: bytes = b"") -> Column:
+    cells = [(value or b"") + end for value in values]
+    absent = [index for index, value in enumerate(values) if value is None]
+    return Column(b"".join(cells), list(accumulate(map(len, cells))), absent)
+
+
+class Driver:
+    """Opens a sink, and calls it as a host would. Failures are raised as `weir.Error`."""
+
+    def __init__(
+        self, sink: type[Sink], config: Mapping[str, object], setup: Setup | None = None
+    ) -> None:
+        self._instance = Instance(sink, describe(sink).config, dict(config), setup or Setup())
+        self.sink = self._instance.sink
+        self.profile = self._instance.profile
+
+    def deliver(self, *batches: Batch) -> list[Rejection]:
+        """Writes and commits one transaction under a new label. Returns all rejections."""
+        label = str(uuid.uuid4())
+        self.begin(label)
+        rejections = [rejection for each in batches for rejection in self.invoke(label, each)]
+        verdict = self.commit(label, self.precommit(label).handle)
+        if verdict not in (Verdict.COMMITTED, Verdict.ALREADY_COMMITTED):
+            raise AssertionError(f"the commit answered {verdict}")
+        return rejections
+
+    def prepare(self, label: str, *batches: Batch) -> bytes:
+        """Calls `begin`, `invoke` and `precommit`. Returns the handle."""
+        self.begin(label)
+        for each in batches:
+            self.invoke(label, each)
+        return self.precommit(label).handle
+
+    def begin(self, label: str, epoch: int = 0) -> None:
+        self._instance.begin(Transaction(label, epoch))
+
+    def invoke(self, label: str, batch: Batch) -> list[Rejection]:
+        """Like the host, it passes only the columns that the profile asks for."""
+        profile = self.profile
+        has_ends = profile.ends or batch.framing is Framing.BARE
+        asked = replace(
+            batch,
+            column=batch.column if has_ends else replace(batch.column, ends=()),
+            key_column=batch.key_column if profile.keys else None,
+            timestamp_column=batch.timestamp_column if profile.timestamps else None,
+            header_columns=batch.header_columns if profile.headers else None,
+        )
+        return self._instance.invoke(label, asked)
+
+    def precommit(self, label: str) -> Prepared:
+        return self._instance.precommit(label)
+
+    def commit(self, label: str, handle: bytes, epoch: int = 0) -> Verdict:
+        return self._instance.commit(Transaction(label, epoch), handle)
+
+    def abort(self, label: str, epoch: int = 0) -> None:
+        self._instance.abort(Transaction(label, epoch))
