@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use crate::error::broken;
-use crate::{Column, Error, Framing, HeaderColumns, RecordBatch};
+use crate::{Column, Error, Framing, HeaderColumns, RecordBatch, Rejection};
 
 /// Records of one split. The profile says which optional columns are filled.
 #[derive(Debug, Clone, Copy)]
@@ -83,6 +83,11 @@ impl<'a> Batch<'a> {
         let all = self.headers;
         let entries = all.map_or(0..0, |all| range(&all.ends, index as usize));
         entries.filter_map(move |entry| all.map(|all| (all.names.get(entry).unwrap_or_default(), all.values.get(entry))))
+    }
+
+    /// The number of records that a sink did not reject.
+    pub(crate) fn taken(&self, rejections: &[Rejection]) -> u64 {
+        u64::from(self.count).saturating_sub(rejections.len() as u64)
     }
 }
 

@@ -1,5 +1,8 @@
 //! Creates the contract's errors. The kind says who must act. Keep credentials out of messages.
 
+#[cfg(feature = "patterns")]
+mod convert;
+
 use std::fmt::Display;
 
 use crate::{Error, ErrorKind};

@@ -33,6 +33,10 @@ macro_rules! export {
         const _: () = {
             use ::std::{cell::RefCell, result::Result};
 
+            // Cargo confuses two projects of one name that share a target folder. Their Makefiles set
+            // this variable, and cargo compiles again when it changes.
+            const _: ::std::option::Option<&str> = ::std::option_env!("WEIR_PROJECT_FOLDER");
+
             struct $exports;
             ::std::thread_local!(static $slot: RefCell<Option<$crate::Instance<$sink>>> = const { RefCell::new(None) });
 

@@ -10,14 +10,24 @@ pub mod export;
 pub mod files;
 #[cfg(feature = "http")]
 pub mod http;
+#[cfg(feature = "patterns")]
+pub mod id;
 mod instance;
+#[cfg(feature = "patterns")]
+pub mod keyed;
 pub mod log;
+#[cfg(all(feature = "patterns", feature = "tcp"))]
+pub mod net;
 mod simple;
 mod sink;
+#[cfg(feature = "patterns")]
+pub mod staged;
 #[cfg(feature = "table")]
 pub mod table;
 #[cfg(feature = "tcp")]
 pub mod tcp;
+#[cfg(feature = "patterns")]
+pub mod testing;
 
 pub use batch::Batch;
 pub use export::sink::weir::sink::types::{

@@ -64,7 +64,7 @@ impl<S: SimpleSink> Sink for S {
 
     fn invoke(&mut self, records: u64, batch: Batch<'_>) -> Result<(u64, Vec<Rejection>), Error> {
         let rejections = self.write(batch)?;
-        Ok((records + u64::from(batch.count).saturating_sub(rejections.len() as u64), rejections))
+        Ok((records + batch.taken(&rejections), rejections))
     }
 
     fn precommit(&mut self, records: u64) -> Result<Prepared, Error> {
