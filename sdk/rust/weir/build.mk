@@ -1,0 +1,44 @@
+# Builds and tests a sink in Rust. `weir new --update` replaces this file.
+#
+# Cargo.toml names the oldest compiler, and Cargo.lock pins the crates. Cargo keeps its own files, in
+# target/ or CARGO_TARGET_DIR, so nothing is installed into TOOLS.
+OUT ?= plugins/$(NAME).wasm
+WEIR ?= weir
+CARGO ?= cargo
+RUSTC ?= rustc
+WASM_TARGET := wasm32-wasip2
+
+# Keeps projects of one name apart if they share a target folder. See the macro `export!`.
+export WEIR_PROJECT_FOLDER := $(CURDIR)
+
+# Macros take most of a first build. `make` and `make test` share them, because both use the release
+# profile, and give macros the same settings. The tests turn optimisation off, and checks on.
+MACROS := $(foreach check,debug-assertions overflow-checks,--config profile.release.build-override.$(check)=false)
+CHECKED := $(foreach setting,opt-level=0 debug-assertions=true overflow-checks=true,--config profile.release.$(setting))
+
+.PHONY: build test verify rust wasm-target
+
+# Cargo knows whether an input has changed, and where the component is. A host may be watching the
+# folder, so OUT changes only if its content does, and by a rename.
+build: wasm-target
+	@set -e; \
+	messages=$$($(CARGO) build --release --lib --target $(WASM_TARGET) $(MACROS) --message-format json-render-diagnostics); \
+	built=$$(printf '%s\n' "$$messages" | sed -n 's/.*"\([^"]*\.wasm\)".*/\1/p' | tail -n 1); \
+	[ -n "$$built" ] || { echo 'cargo built no component: put crate-type = ["cdylib"] under [lib] in Cargo.toml' >&2; exit 1; }; \
+	if ! cmp -s "$$built" "$(OUT)"; then \
+	  mkdir -p "$$(dirname "$(OUT)")"; cp "$$built" "$(OUT).partial"; mv "$(OUT).partial" "$(OUT)"; echo "built $(OUT)"; \
+	fi
+
+test: rust
+	@$(CARGO) test --release $(MACROS) $(CHECKED)
+
+verify: build
+	$(WEIR) verify "$(OUT)" --config verify.yaml
+
+rust:
+	@$(CARGO) --version >/dev/null 2>&1 || \
+	  { echo 'cargo is missing: install rustup (`apt install rustup` on Debian), and run `rustup default stable`' >&2; exit 1; }
+
+wasm-target: rust
+	@[ -d "$$($(RUSTC) --print target-libdir --target $(WASM_TARGET))" ] || rustup target add $(WASM_TARGET) || \
+	  { echo 'Rust lacks the target $(WASM_TARGET): run `rustup target add $(WASM_TARGET)`' >&2; exit 1; }
