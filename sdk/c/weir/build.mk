@@ -1,0 +1,54 @@
+# Builds, tests and verifies a sink in C. A project's Makefile sets NAME, and includes this file.
+# It may also set the variables with `?=`, and CFLAGS and LDLIBS.
+
+WEIR_SDK := $(patsubst %/,%,$(dir $(lastword $(MAKEFILE_LIST))))
+
+ZIG_VERSION := 0.17.1
+
+OUT ?= plugins/$(NAME).wasm
+TOOLS ?= .tools
+WEIR ?= weir
+PYTHON ?= python3
+# Each test is a program of its own, and is linked with the sources.
+TESTS ?= $(wildcard *_test.c)
+SOURCES ?= $(filter-out %_test.c,$(wildcard *.c))
+HEADERS ?= $(wildcard *.h)
+
+WEIR_FLAGS := -std=gnu17 -Wall -Wextra -I$(WEIR_SDK)/include
+WEIR_COMMON := $(wildcard $(WEIR_SDK)/src/*.c)
+WEIR_WASI := $(WEIR_COMMON) $(wildcard $(WEIR_SDK)/src/wasi/*.c)
+WEIR_NATIVE := $(WEIR_COMMON) $(wildcard $(WEIR_SDK)/src/native/*.c)
+WEIR_HEADERS := $(wildcard $(WEIR_SDK)/*/*.h $(WEIR_SDK)/*/*/*.h)
+
+# Zig would turn `assert` off at -O2. src/wasi/checks.c reports what -fsanitize finds.
+WASM_FLAGS := -target wasm32-wasi -mexec-model=reactor -O2 -g0 -UNDEBUG -Wl,-z,stack-size=1048576 \
+	-Xclang -fsanitize=null,array-bounds,integer-divide-by-zero
+
+INSTALL_TOOL = PYTHON='$(PYTHON)' sh $(WEIR_SDK)/scripts/install-tool.sh '$(TOOLS)'
+ZIG_HOME = $(TOOLS)/ziglang-$(ZIG_VERSION)
+ZIG = ZIG_GLOBAL_CACHE_DIR='$(ZIG_HOME)/cache' ZIG_LOCAL_CACHE_DIR='$(ZIG_HOME)/cache' '$(ZIG_HOME)/ziglang/zig'
+
+# Make would split a target's name at its spaces.
+WEIR_SPACE := $(subst ,, )
+WEIR_OUT := $(subst $(WEIR_SPACE),\ ,$(OUT))
+
+.PHONY: build test verify clean
+
+build: $(WEIR_OUT)
+
+# A running host may watch the folder, so the finished file arrives there by a rename.
+$(WEIR_OUT): $(SOURCES) $(HEADERS) $(WEIR_WASI) $(WEIR_HEADERS) $(MAKEFILE_LIST)
+	@$(INSTALL_TOOL) ziglang $(ZIG_VERSION)
+	@echo 'building $(OUT)'
+	@set -e; mkdir -p "$$(dirname '$(OUT)')"; work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
+	$(ZIG) cc $(WASM_FLAGS) $(WEIR_FLAGS) $(CFLAGS) $(SOURCES) $(WEIR_WASI) $(LDLIBS) -o "$$work/sink.wasm"; \
+	$(PYTHON) $(WEIR_SDK)/scripts/strip-dwarf.py "$$work/sink.wasm" '$(OUT)'
+
+test:
+	@CC='$(CC)' sh $(WEIR_SDK)/scripts/run-tests.sh '$(TESTS)' '$(WEIR_FLAGS) $(CFLAGS)' '$(SOURCES) $(WEIR_NATIVE)' '$(LDLIBS)'
+
+verify: build
+	$(WEIR) verify '$(OUT)' --config verify.yaml
+
+clean:
+	rm -f '$(OUT)'

@@ -1,0 +1,53 @@
+// A sink as the host calls it. Native tests call it in the same way. Calls that the contract
+// forbids fail as WEIR_BROKEN.
+#pragma once
+
+#include "error.h"
+#include "plugin.h"
+
+typedef struct {
+    uint32_t index;
+    char *reason;
+} weir_rejection;
+
+typedef struct weir_rejections {
+    weir_rejection *items;
+    size_t count;
+    size_t reason_bytes; ///< Private.
+    bool *is_rejected;   ///< Private.
+} weir_rejections;
+
+/// Start with `{0}`. Callers may read its members.
+typedef struct {
+    const weir_plugin *plugin;
+    weir_sink *sink; ///< NULL unless the instance is open.
+    const weir_setup *setup;
+    weir_profile profile;
+    weir_rejections rejections; ///< Those of the last `invoke`.
+    weir_prepared prepared;     ///< The answer of the last `precommit`.
+    weir_buffer label;          ///< The open transaction, or empty.
+    int64_t taken;              ///< Its records so far, without the rejected ones.
+    weir_json *config;          ///< The sink's members point into this tree and the next.
+    weir_json *defaults;
+} weir_instance;
+
+/// Reads the config, and opens the sink. `plugin` and `setup` must outlive the instance.
+int weir_open(weir_instance *instance, const weir_plugin *plugin, const weir_setup *setup);
+
+int weir_begin(weir_instance *instance, weir_transaction transaction);
+
+/// An error ends the transaction, because an unknown part of the batch was written.
+int weir_invoke(weir_instance *instance, const char *label, const weir_batch *batch);
+
+int weir_precommit(weir_instance *instance, const char *label);
+
+/// Returns a weir_verdict. It works in a writer too, so that a test needs only one instance.
+int weir_commit(weir_instance *instance, weir_transaction transaction, weir_bytes handle);
+
+int weir_abort(weir_instance *instance, weir_transaction transaction);
+
+/// Closes the sink if it is open, and frees everything.
+void weir_close(weir_instance *instance);
+
+/// Appends the JSON Schema of a plugin's config.
+void weir_append_schema(weir_buffer *buffer, const weir_plugin *plugin);

@@ -1,0 +1,148 @@
+// Describes a sink. Define `struct weir_sink`, the functions of one pattern, and `weir_export`.
+//
+// Unless its comment says otherwise, a function returns 0 or WEIR_FAILED (see error.h). A label
+// names one transaction for ever, and matches `[a-z0-9-]{1,64}`.
+#pragma once
+
+#include "batch.h"
+#include "bytes.h"
+#include "config.h"
+
+/// A time in the profile that never ends.
+#define WEIR_FOREVER UINT32_MAX
+
+typedef enum {
+    WEIR_WRITER,    ///< Fills transactions.
+    WEIR_COMMITTER, ///< Commits and aborts them.
+    WEIR_PROBE,     ///< Only opens, to check the target.
+} weir_role;
+
+typedef enum { WEIR_OPAQUE, WEIR_LINES, WEIR_JSON, WEIR_CSV } weir_format;
+
+/// What the host tells an instance. It is valid for the life of the instance.
+typedef struct {
+    const char *pipeline;
+    const char *sink;
+    uint32_t lane; ///< From 0 to `lanes - 1`.
+    uint32_t lanes;
+    weir_role role;
+    weir_format format;
+    weir_strings columns;   ///< The names in a CSV header. A committer gets none.
+    const char *config;     ///< As JSON.
+    uint32_t call_limit_ms; ///< The host ends an instance whose call takes longer.
+} weir_setup;
+
+/// What an instance asks for and promises. `open` changes what it needs to. The SDK frees it.
+typedef struct {
+    weir_buffer target;           ///< A stable name of the place, without credentials. Default: the plugin's name.
+    weir_strings also_known_as;   ///< Other names of the same place.
+    bool ends;                    ///< Default true. weir_value needs them, but `values.bytes` does not.
+    bool keys;                    ///< Asks for the records' keys.
+    bool timestamps;              ///< Asks for their timestamps.
+    bool headers;                 ///< Asks for their headers.
+    uint32_t max_batch_bytes;     ///< 0 leaves it to the host. A longer record comes alone.
+    uint32_t max_batch_records;   ///< 0 leaves it to the host.
+    uint32_t settle_ms;           ///< How late a sent request can take effect. Default 1000 if staged, else 0.
+    uint32_t prepared_lifetime_s; ///< How long the target keeps a prepared transaction. Default WEIR_FOREVER.
+    uint32_t labels_kept_s;       ///< How long it remembers a label's outcome. Default WEIR_FOREVER.
+} weir_profile;
+
+/// The note that a target keeps about a label.
+typedef enum { WEIR_NO_NOTE, WEIR_COMMIT, WEIR_ABORT } weir_outcome;
+
+/// Exactly once, for a target that can hide records and later show them in one atomic step.
+typedef struct {
+    /// Durably adds the records to the label's hidden records.
+    int (*stage)(weir_sink *sink, const char *label, const weir_batch *batch);
+    /// Returns the number of the label's hidden records.
+    int64_t (*staged)(weir_sink *sink, const char *label);
+    /// Must be atomic. Unless the label has a note, it shows the records on WEIR_COMMIT, and then
+    /// notes the outcome. It always removes the hidden records.
+    int (*settle)(weir_sink *sink, const char *label, weir_outcome outcome);
+    /// Returns the label's note, a weir_outcome.
+    int (*outcome)(weir_sink *sink, const char *label);
+} weir_staged;
+
+/// Idempotent, for a target that stores records under keys.
+typedef struct {
+    /// Durably stores each record under its id, so that a replay overwrites it.
+    int (*put)(weir_sink *sink, const weir_batch *batch);
+} weir_keyed;
+
+/// At least once, for any target.
+typedef struct {
+    /// The records must be durable when it returns, unless `flush` makes them so.
+    int (*write)(weir_sink *sink, const weir_batch *batch);
+    /// Optional. The host completes a checkpoint only after it succeeds.
+    int (*flush)(weir_sink *sink);
+} weir_simple;
+
+typedef enum { WEIR_EXACTLY_ONCE, WEIR_IDEMPOTENT, WEIR_AT_LEAST_ONCE } weir_guarantee;
+
+typedef enum {
+    WEIR_COMMITTED,
+    WEIR_ALREADY_COMMITTED,
+    WEIR_LOST,    ///< It was never visible, and never can be.
+    WEIR_UNKNOWN, ///< The target no longer remembers.
+} weir_verdict;
+
+typedef struct {
+    const char *label;
+    uint64_t epoch;
+} weir_transaction;
+
+/// The answer of `precommit`. The SDK frees it.
+typedef struct {
+    weir_buffer handle; ///< All that another process needs to commit, in at most 64 KiB.
+    int64_t records;    ///< How many records the target says that it holds. Default -1: it does not say.
+} weir_prepared;
+
+/// The calls of the contract, for a target that fits no pattern. The contract has their rules.
+typedef struct {
+    weir_guarantee guarantee;
+    /// The formats of the handles that it commits, as a WEIR_LIST. It writes the first.
+    const char *const *handle_formats;
+    int (*begin)(weir_sink *sink, weir_transaction transaction);
+    int (*invoke)(weir_sink *sink, const char *label, const weir_batch *batch);
+    int (*precommit)(weir_sink *sink, const char *label, weir_prepared *prepared);
+    /// Returns a weir_verdict.
+    int (*commit)(weir_sink *sink, weir_transaction transaction, weir_bytes handle);
+    int (*abort)(weir_sink *sink, weir_transaction transaction);
+} weir_bare;
+
+/// An interface that the sink cannot work without. The host names the grant if it is missing.
+typedef struct {
+    const char *name; ///< Such as WEIR_NEED_TCP.
+    const char *why;  ///< For the operator.
+} weir_need;
+
+#define WEIR_NEED_TCP "wasi:sockets/tcp"
+#define WEIR_NEED_HTTP "wasi:http/outgoing-handler"
+#define WEIR_NEED_FOLDER "wasi:filesystem/preopens"
+#define WEIR_MAX_NEEDS 8
+
+typedef struct {
+    const char *name;          ///< By convention, the file's name without `.wasm`.
+    const char *version;       ///< Default "0.1.0".
+    const char *summary;       ///< One line.
+    const char *documentation; ///< Markdown. Default: the summary.
+    weir_need needs[WEIR_MAX_NEEDS];
+    size_t size;              ///< `sizeof(weir_sink)`. The SDK allocates the struct, and zeroes it.
+    const weir_field *config; ///< Ends in `{0}`. NULL if there are no keys.
+
+    /// Optional. Runs once in each instance, after the config is filled in. It must change nothing
+    /// at the target.
+    int (*open)(weir_sink *sink, const weir_setup *setup, weir_profile *profile);
+    /// Optional. Frees what the sink holds, in native tests and after a failed `open`. The host
+    /// drops an instance without it.
+    void (*close)(weir_sink *sink);
+
+    // Fill in exactly one of these. Only `bare` gets empty batches.
+    weir_staged staged;
+    weir_keyed keyed;
+    weir_simple simple;
+    weir_bare bare;
+} weir_plugin;
+
+/// The sink that the module exports. The sink's author defines it.
+extern const weir_plugin weir_export;

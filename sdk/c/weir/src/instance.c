@@ -1,0 +1,131 @@
+// Holds the open transaction between calls, and refuses calls that the contract forbids.
+#include <stdlib.h>
+
+#include "internal.h"
+
+#define MAX_LABEL 64
+
+// An error of an earlier call must not pass for one of this call.
+static void enter(const weir_instance *instance) {
+    weir_last_error.message[0] = '\0';
+    weir_call_begins(instance->setup->call_limit_ms);
+}
+
+// Gives 0 for any success, so that a sink may return a count.
+static int leave(int result) {
+    weir_call_ends();
+    return result < 0 ? WEIR_FAILED : 0;
+}
+
+static int check_call(const weir_instance *instance, const char *call, const char *label) {
+    if (!instance->sink) return FAIL(WEIR_BROKEN, "%s before a successful open", call);
+    if (instance->setup->role == WEIR_PROBE) return FAIL(WEIR_BROKEN, "%s in a probe", call);
+    const size_t length = strspn(label, "abcdefghijklmnopqrstuvwxyz0123456789-");
+    if (length == 0 || length > MAX_LABEL || label[length]) {
+        return FAIL(WEIR_BROKEN, "%s of a label that does not match [a-z0-9-]{1,64}", call);
+    }
+    return 0;
+}
+
+static bool is_open(const weir_instance *instance, const char *label) {
+    return weir_equals(weir_contents(&instance->label), label);
+}
+
+static int check_open(const weir_instance *instance, const char *call, const char *label) {
+    TRY(check_call(instance, call, label));
+    return is_open(instance, label) ? 0 : FAIL(WEIR_BROKEN, "%s of %s, which is not open", call, label);
+}
+
+static void release(weir_instance *instance) {
+    weir_config_free(instance);
+    weir_buffer_free(&instance->profile.target);
+    weir_strings_free(&instance->profile.also_known_as);
+    weir_rejections_free(&instance->rejections);
+    weir_buffer_free(&instance->prepared.handle);
+    weir_buffer_free(&instance->label);
+    free(instance->sink);
+    *instance = (weir_instance){0};
+}
+
+int weir_open(weir_instance *instance, const weir_plugin *plugin, const weir_setup *setup) {
+    if (instance->sink) return FAIL(WEIR_BROKEN, "open of an instance that is open");
+    *instance = (weir_instance){.plugin = plugin, .setup = setup};
+    instance->profile = (weir_profile){
+        .ends = true,
+        .settle_ms = weir_pattern_of(plugin).settle_ms,
+        .prepared_lifetime_s = WEIR_FOREVER,
+        .labels_kept_s = WEIR_FOREVER,
+    };
+    instance->sink = weir_allocate(1, plugin->size);
+    if (weir_config_read(instance) < 0) {
+        release(instance);
+        return WEIR_FAILED;
+    }
+    enter(instance);
+    if (leave(plugin->open ? (int)weir_checked(plugin->open(instance->sink, setup, &instance->profile), "open") : 0) <
+        0) {
+        weir_close(instance);
+        return WEIR_FAILED;
+    }
+    if (instance->profile.target.size == 0) weir_printf(&instance->profile.target, "%s", plugin->name);
+    return 0;
+}
+
+int weir_begin(weir_instance *instance, weir_transaction transaction) {
+    TRY(check_call(instance, "begin", transaction.label));
+    if (instance->setup->role != WEIR_WRITER) return FAIL(WEIR_BROKEN, "begin in a committer");
+    if (instance->label.size > 0) {
+        return FAIL(WEIR_BROKEN, "begin of %s while %s is open", transaction.label, instance->label.data);
+    }
+    enter(instance);
+    TRY(leave(weir_pattern_of(instance->plugin).begin(instance, transaction)));
+    weir_printf(&instance->label, "%s", transaction.label);
+    instance->taken = 0;
+    return 0;
+}
+
+int weir_invoke(weir_instance *instance, const char *label, const weir_batch *batch) {
+    TRY(check_open(instance, "invoke", label));
+    weir_rejections_free(&instance->rejections);
+    weir_batch own = *batch;
+    own.rejections = &instance->rejections;
+    enter(instance);
+    if (leave(weir_pattern_of(instance->plugin).invoke(instance, label, &own)) < 0) {
+        weir_clear(&instance->label);
+        return WEIR_FAILED;
+    }
+    instance->taken += (int64_t)(batch->count - instance->rejections.count);
+    return 0;
+}
+
+int weir_precommit(weir_instance *instance, const char *label) {
+    TRY(check_open(instance, "precommit", label));
+    weir_clear(&instance->prepared.handle);
+    instance->prepared.records = -1;
+    enter(instance);
+    const int result = weir_pattern_of(instance->plugin).precommit(instance, label);
+    weir_clear(&instance->label);
+    return leave(result);
+}
+
+int weir_commit(weir_instance *instance, weir_transaction transaction, weir_bytes handle) {
+    TRY(check_call(instance, "commit", transaction.label));
+    enter(instance);
+    const int verdict = weir_pattern_of(instance->plugin).commit(instance, transaction, handle);
+    TRY(leave(verdict));
+    return verdict;
+}
+
+int weir_abort(weir_instance *instance, weir_transaction transaction) {
+    TRY(check_call(instance, "abort", transaction.label));
+    enter(instance);
+    const int result = weir_pattern_of(instance->plugin).abort(instance, transaction);
+    if (is_open(instance, transaction.label)) weir_clear(&instance->label);
+    return leave(result);
+}
+
+void weir_close(weir_instance *instance) {
+    if (!instance->sink) return;
+    if (instance->plugin->close) instance->plugin->close(instance->sink);
+    release(instance);
+}

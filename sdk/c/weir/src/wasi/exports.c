@@ -1,0 +1,179 @@
+// Exports `weir_export` as the interface `weir:sink/sink@0.2.0`.
+#include <stdio.h>
+
+#include "types.h"
+
+/// Starts the definition of an export. The host calls its `cabi_post_` function after it has read
+/// the answer.
+#define EXPORT(name)                                                                                             \
+    __attribute__((export_name("cabi_post_weir:sink/sink@0.2.0#" #name))) void weir_after_##name(void *answer) { \
+        (void)answer;                                                                                            \
+        weir_release(NULL);                                                                                      \
+    }                                                                                                            \
+    __attribute__((export_name("weir:sink/sink@0.2.0#" #name)))
+
+static weir_instance instance;
+
+// Lends a copy as a C string.
+static char *lend_text(const char *data, size_t size) {
+    char *copy = weir_lend(size + 1);
+    if (size > 0) memcpy(copy, data, size);
+    copy[size] = '\0';
+    return copy;
+}
+
+// The host would trap on a string that is not UTF-8.
+static weir_bytes lend_string(const char *text) {
+    const weir_bytes bytes = weir_text(text);
+    char *copy = lend_text(bytes.data, bytes.size);
+    for (size_t at = 0; at < bytes.size;) {
+        const size_t length = weir_utf8_length(copy + at, bytes.size - at);
+        if (length == 0) copy[at++] = '?';
+        at += length;
+    }
+    return (weir_bytes){copy, bytes.size};
+}
+
+static abi_list lend_strings(const char *const *texts) {
+    size_t count = 0;
+    while (texts && texts[count]) count++;
+    weir_bytes *strings = weir_lend(count * sizeof *strings);
+    for (size_t i = 0; i < count; i++) strings[i] = lend_string(texts[i]);
+    return (abi_list){strings, count};
+}
+
+// Returns an empty success, or the last error.
+static abi_answer *answer_for(int result) {
+    abi_answer *answer = weir_lend(sizeof *answer);
+    *answer = (abi_answer){.failed = result < 0};
+    if (result >= 0) return answer;
+    weir_buffer message = {0};
+    weir_append_error(&message);
+    answer->error = (abi_error){
+        .kind = (uint8_t)weir_last_error.kind,
+        .message = lend_string(message.data),
+        .code = lend_string(weir_last_error.code),
+        .retry_after_ms = weir_last_error.retry_after_ms,
+    };
+    weir_buffer_free(&message);
+    return answer;
+}
+
+static abi_list lend_needs(const weir_need *needs) {
+    abi_need *items = weir_lend(WEIR_MAX_NEEDS * sizeof *items);
+    size_t count = 0;
+    for (; count < WEIR_MAX_NEEDS && needs[count].name; count++) {
+        items[count] = (abi_need){lend_string(needs[count].name), lend_string(needs[count].why)};
+    }
+    return (abi_list){items, count};
+}
+
+EXPORT(describe) abi_description *weir_export_describe(void) {
+    const weir_plugin *plugin = &weir_export;
+    const weir_pattern pattern = weir_pattern_of(plugin);
+    weir_buffer schema = {0};
+    weir_append_schema(&schema, plugin);
+    abi_description *description = weir_lend(sizeof *description);
+    *description = (abi_description){
+        .name = lend_string(plugin->name),
+        .version = lend_string(plugin->version ? plugin->version : "0.1.0"),
+        .summary = lend_string(plugin->summary),
+        .documentation = lend_string(plugin->documentation ? plugin->documentation : plugin->summary),
+        .config_schema = lend_string(schema.data),
+        .guarantee = (uint8_t)pattern.guarantee,
+        .handle_formats = lend_strings(pattern.handle_formats),
+        .needs = lend_needs(plugin->needs),
+    };
+    weir_buffer_free(&schema);
+    return description;
+}
+
+static abi_profile lend_profile(const weir_profile *profile) {
+    return (abi_profile){
+        .target = lend_string(profile->target.data),
+        .ends = profile->ends,
+        .keys = profile->keys,
+        .timestamps = profile->timestamps,
+        .headers = profile->headers,
+        .max_batch_bytes = profile->max_batch_bytes,
+        .max_batch_records = profile->max_batch_records,
+        .prepared_lifetime_s = {profile->prepared_lifetime_s != WEIR_FOREVER, profile->prepared_lifetime_s},
+        .settle_ms = profile->settle_ms,
+        .also_known_as = lend_strings(profile->also_known_as.items),
+        .labels_kept_s = {profile->labels_kept_s != WEIR_FOREVER, profile->labels_kept_s},
+    };
+}
+
+EXPORT(open)
+abi_answer *weir_export_open(const char *pipeline, size_t pipeline_size, const char *sink, size_t sink_size,
+                             uint32_t lane, uint32_t lanes, weir_role role, weir_format format,
+                             const weir_bytes *columns, size_t column_count, const char *config, size_t config_size,
+                             uint32_t call_limit_ms) {
+    // Otherwise the output of printf would wait in a buffer, and be lost with the instance.
+    (void)setvbuf(stdout, NULL, _IOLBF, 0);
+    weir_setup *setup = weir_allocate(1, sizeof *setup);
+    *setup = (weir_setup){
+        .pipeline = weir_copy((weir_bytes){pipeline, pipeline_size}),
+        .sink = weir_copy((weir_bytes){sink, sink_size}),
+        .lane = lane,
+        .lanes = lanes,
+        .role = role,
+        .format = format,
+        .config = weir_copy((weir_bytes){config, config_size}),
+        .call_limit_ms = call_limit_ms,
+    };
+    for (size_t i = 0; i < column_count; i++)
+        weir_strings_add(&setup->columns, "%.*s", (int)columns[i].size, columns[i].data);
+    abi_answer *answer = answer_for(weir_open(&instance, &weir_export, setup));
+    if (!answer->failed) answer->profile = lend_profile(&instance.profile);
+    return answer;
+}
+
+EXPORT(begin) abi_answer *weir_export_begin(const char *label, size_t size, uint64_t epoch) {
+    return answer_for(weir_begin(&instance, (weir_transaction){lend_text(label, size), epoch}));
+}
+
+EXPORT(invoke) abi_answer *weir_export_invoke(const abi_invocation *call) {
+    const weir_batch batch = {
+        .split = call->split,
+        .first = call->first,
+        .count = call->count,
+        .line_feeds = call->line_feeds,
+        .values = call->values,
+        .keys = call->has_keys ? &call->keys : NULL,
+        .timestamps = call->has_timestamps ? call->timestamps.items : NULL,
+        .headers = call->has_headers ? &call->headers : NULL,
+    };
+    abi_answer *answer = answer_for(weir_invoke(&instance, lend_text(call->label.data, call->label.size), &batch));
+    if (answer->failed) return answer;
+    const weir_rejections *rejected = &instance.rejections;
+    abi_rejection *items = weir_lend(rejected->count * sizeof *items);
+    for (size_t i = 0; i < rejected->count; i++) {
+        items[i] = (abi_rejection){rejected->items[i].index, lend_string(rejected->items[i].reason)};
+    }
+    answer->rejections = (abi_list){items, rejected->count};
+    return answer;
+}
+
+EXPORT(precommit) abi_answer *weir_export_precommit(const char *label, size_t size) {
+    abi_answer *answer = answer_for(weir_precommit(&instance, lend_text(label, size)));
+    if (answer->failed) return answer;
+    const int64_t records = instance.prepared.records;
+    answer->prepared.handle = weir_contents(&instance.prepared.handle);
+    answer->prepared.records = (abi_optional){records >= 0 && records <= UINT32_MAX, (uint32_t)records};
+    return answer;
+}
+
+EXPORT(commit)
+abi_answer *weir_export_commit(const char *label, size_t size, uint64_t epoch, const char *handle_data,
+                               size_t handle_size) {
+    const weir_transaction transaction = {lend_text(label, size), epoch};
+    const int verdict = weir_commit(&instance, transaction, (weir_bytes){handle_data, handle_size});
+    abi_answer *answer = answer_for(verdict);
+    if (!answer->failed) answer->verdict = (uint8_t)verdict;
+    return answer;
+}
+
+EXPORT(abort) abi_answer *weir_export_abort(const char *label, size_t size, uint64_t epoch) {
+    return answer_for(weir_abort(&instance, (weir_transaction){lend_text(label, size), epoch}));
+}

@@ -1,0 +1,81 @@
+// The layouts of the values in `weir:sink/types@0.2.0`. An enum is one byte, and a variant starts
+// with one byte that says which case it is.
+#pragma once
+
+#include "abi.h"
+
+typedef struct {
+    const void *items;
+    size_t count;
+} abi_list;
+
+typedef struct {
+    bool is_some;
+    uint32_t value;
+} abi_optional;
+
+typedef struct {
+    weir_bytes name, why;
+} abi_need;
+
+typedef struct {
+    weir_bytes name, version, summary, documentation, config_schema;
+    uint8_t guarantee;
+    abi_list handle_formats, needs;
+} abi_description;
+
+typedef struct {
+    weir_bytes target;
+    bool ends, keys, timestamps, headers;
+    uint32_t max_batch_bytes, max_batch_records;
+    abi_optional prepared_lifetime_s;
+    uint32_t settle_ms;
+    abi_list also_known_as;
+    abi_optional labels_kept_s;
+} abi_profile;
+
+/// The arguments of `invoke`. They are too many to be passed one by one.
+typedef struct {
+    weir_bytes label;
+    weir_bytes split;
+    uint64_t first;
+    uint32_t count;
+    bool line_feeds;
+    weir_column values;
+    bool has_keys;
+    weir_column keys;
+    bool has_timestamps;
+    abi_list timestamps;
+    bool has_headers;
+    weir_header_columns headers;
+} abi_invocation;
+
+_Static_assert(sizeof(weir_column) == 24 && sizeof(abi_invocation) == 160, "the layout is that of the contract");
+
+typedef struct {
+    uint32_t index;
+    weir_bytes reason;
+} abi_rejection;
+
+typedef struct {
+    weir_bytes handle;
+    abi_optional records;
+} abi_prepared;
+
+typedef struct {
+    uint8_t kind;
+    weir_bytes message, code;
+    uint32_t retry_after_ms;
+} abi_error;
+
+/// The result of every call but `describe`.
+typedef struct {
+    bool failed;
+    union {
+        abi_profile profile;
+        abi_list rejections;
+        abi_prepared prepared;
+        uint8_t verdict;
+        abi_error error;
+    };
+} abi_answer;
