@@ -1,0 +1,6 @@
+NAME := my-sink
+
+# make         builds plugins/my-sink.wasm from all *.c files
+# make test    runs each *_test.c natively
+# make verify  tests the plugin against the contract
+include weir/build.mk

@@ -1,0 +1,69 @@
+// A keyed sink. Each record has a file that is named after its id, so a replay overwrites it.
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/random.h>
+#include <unistd.h>
+#include <weir.h>
+
+#include "folder.h"
+
+struct weir_sink {
+    const char *directory;
+    int folder;
+    weir_buffer line;
+};
+
+static const weir_field config[] = {
+    WEIR_FIELD(directory, "The folder for the records, by the name that the grant gives it.", .required = true),
+    {0},
+};
+
+static int open_sink(weir_sink *sink, const weir_setup *setup, weir_profile *profile) {
+    (void)setup;
+    weir_printf(&profile->target, "folder:%s", sink->directory);
+    profile->max_batch_records = 1000;
+    sink->folder = folder_open(sink->directory);
+    return sink->folder < 0 ? WEIR_FAILED : 0;
+}
+
+static void close_sink(weir_sink *sink) {
+    if (sink->folder >= 0) close(sink->folder);
+    weir_buffer_free(&sink->line);
+}
+
+// The temporary file has a random name, because another instance may write the same record.
+static int replace_file(int folder, const char *name, weir_bytes contents) {
+    uint64_t unique;
+    WEIR_TRY(getentropy(&unique, sizeof unique));
+    char temporary[32];
+    (void)snprintf(temporary, sizeof temporary, ".%016" PRIx64 ".tmp", unique);
+    int result = folder_append(folder, temporary, contents);
+    if (result == 0 && renameat(folder, temporary, folder, name) < 0) result = weir_fail_errno("cannot write %s", name);
+    if (result < 0) unlinkat(folder, temporary, 0);
+    return result;
+}
+
+// Durably stores each record under its id.
+static int put(weir_sink *sink, const weir_batch *batch) {
+    for (uint32_t i = 0; i < batch->count; i++) {
+        weir_clear(&sink->line);
+        if (!take_line(&sink->line, batch, i)) continue;
+        char hash[WEIR_HASH_SIZE], name[80];
+        weir_id_hash(batch, i, hash);
+        (void)snprintf(name, sizeof name, "%s.jsonl", hash);
+        WEIR_TRY(replace_file(sink->folder, name, weir_contents(&sink->line)));
+    }
+    WEIR_TRY(fsync(sink->folder));
+    return 0;
+}
+
+const weir_plugin weir_export = {
+    .name = "my-sink",
+    .summary = "Writes each record to a file of its own.",
+    .needs = {{WEIR_NEED_FOLDER, "It writes the records to files."}},
+    .size = sizeof(weir_sink),
+    .config = config,
+    .open = open_sink,
+    .close = close_sink,
+    .keyed = {put},
+};
