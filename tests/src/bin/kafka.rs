@@ -1,5 +1,7 @@
-//! Jobs on a real Kafka: `kafka demo`, `kafka soak`, and `kafka count BROKERS TOPIC` for
+//! Jobs on a real Kafka: `kafka demo`, `kafka soak`, and `kafka read BROKERS TOPIC` for
 //! `weir verify`.
+
+use std::io::Write as _;
 
 use weir_tests::kafka::Kafka;
 use weir_tests::kafka::job::Job;
@@ -15,12 +17,15 @@ async fn main() -> anyhow::Result<()> {
             }
             println!("soak: {}", tokio::task::spawn_blocking(|| weir_tests::kafka::restarts::run(10)).await?);
         }
-        ["count", brokers, topic] => {
-            let mut count = 0_u64;
-            Kafka::at(brokers).scan(topic, |_, _| count += 1);
-            println!("{count}");
+        ["read", brokers, topic] => {
+            let mut lines = Vec::new();
+            Kafka::at(brokers).scan(topic, |_, record| {
+                lines.extend_from_slice(record.value.unwrap_or_default());
+                lines.push(b'\n');
+            });
+            std::io::stdout().write_all(&lines)?;
         }
-        _ => anyhow::bail!("say `demo`, `soak`, or `count BROKERS TOPIC`"),
+        _ => anyhow::bail!("say `demo`, `soak`, or `read BROKERS TOPIC`"),
     }
     Ok(())
 }

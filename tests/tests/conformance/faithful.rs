@@ -10,16 +10,14 @@ use weir_tests::kafka::Kafka;
 use weir_tests::paths;
 use weir_tests::project::Project;
 
-use crate::conformance::verification::{components, sink_cases, verify};
+use crate::conformance::verification::{REPLAYS, components, sink_cases, verify};
 
 /// What this file and `steps.rs` test. A component that is missing here fails a test below.
 const PLUGINS: &[&str] = &["doris", "file", "kafka", "postgres"];
-const EXAMPLES: &[&str] = &["count-js", "count-python", "count-rust", "words-python", "words-rust"];
+const EXAMPLES: &[&str] = &["count-rust", "words-python", "words-rust"];
 
-/// Counts the lines of the files that readers may look at.
-const COUNT_LINES: &str = r#"count: ["sh", "-c", "cat out/orders-* 2>/dev/null | wc -l"]"#;
-/// The same without the headers of CSV.
-const COUNT_ROWS: &str = r#"count: ["sh", "-c", "cat out/orders-* 2>/dev/null | grep -vc '^id,customer,' || true"]"#;
+/// Prints the files that readers may look at.
+const READ_FILES: &str = r#"read: [find, out, -name, "orders-*", -exec, cat, "{}", +]"#;
 
 #[test]
 fn every_plugin_and_every_example_is_put_to_the_test() {
@@ -27,24 +25,34 @@ fn every_plugin_and_every_example_is_put_to_the_test() {
     assert_eq!(components(&paths::guests()), EXAMPLES, "an example is not in this file's lists");
 }
 
-/// The plugin passes, and only these cases have nothing to say.
+/// The plugin passes, and only these cases and those for idempotent sinks have nothing to say.
 async fn passes(plugin: &Path, project: &Project, config: &str, not_applicable: &[&str]) {
+    let reads = config.lines().any(|line| line.starts_with("read:"));
     let config = project.write("verify.yaml", config);
     let run = verify(&[plugin.to_str().unwrap(), "--config", config.to_str().unwrap(), "--json"]).await;
     let skipped = run.cases("not-applicable");
     assert_eq!(run.cases("failed"), [""; 0], "{run:#?}");
-    assert_eq!(skipped, not_applicable, "{run:#?}");
+    let others: Vec<&str> = skipped.iter().map(String::as_str).filter(|case| !REPLAYS.contains(case)).collect();
+    assert_eq!(others, not_applicable, "{run:#?}");
     let all = sink_cases().await;
     assert_eq!(run.cases("passed").len() + skipped.len(), all.len(), "{run:#?}");
     assert_eq!((run.code, run.report()["counted"].as_bool()), (Some(0), Some(true)), "{run:#?}");
+    assert_eq!(run.report()["compared"], reads, "{run:#?}");
+    // The suite has seen the plugin's way to its target, be it files, sockets or HTTP.
+    for points in ["writes", "answers"] {
+        let report = run.report();
+        let notes = report["cases"].as_array().unwrap().iter().filter_map(|case| case["notes"].as_array()).flatten();
+        let mut notes = notes.map(|note| note.as_str().unwrap());
+        assert!(notes.any(|note| note.starts_with("interrupted commit at") && note.ends_with(points)), "{run:#?}");
+    }
 }
 
-async fn file(input: &str, more: &str, count: &str, not_applicable: &[&str]) {
+async fn file(input: &str, more: &str, not_applicable: &[&str]) {
     let project = Project::default();
     project.folder("out");
     let config = format!(
         "config: {{ directory: /out, prefix: orders{more} }}\ngrant: {{ folders: {{ /out: ./out }} }}\nlimits: {{ memory: 64MiB, call: 30s }}\n\
-         input: {input}\n{count}\n"
+         input: {input}\n{READ_FILES}\n"
     );
     passes(&paths::plugins().join("file.wasm"), &project, &config, not_applicable).await;
     let left: Vec<String> = weir_tests::compare::temporary_files(&project.join("out"));
@@ -53,22 +61,22 @@ async fn file(input: &str, more: &str, count: &str, not_applicable: &[&str]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_file_sink_with_json() {
-    file("{ format: json }", "", COUNT_LINES, &[]).await;
+    file("{ format: json }", "", &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_file_sink_with_csv_in_files_of_limited_size() {
-    file("{ format: csv }", ", roll_bytes: 1000", COUNT_ROWS, &[]).await;
+    file("{ format: csv }", ", roll_bytes: 1000", &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_file_sink_with_lines() {
-    file("{ format: lines }", "", COUNT_LINES, &[]).await;
+    file("{ format: lines }", "", &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_file_sink_with_bytes() {
-    file("{ format: opaque }", "", COUNT_LINES, &["records-with-and-without-line-feeds-are-taken"]).await;
+    file("{ format: opaque }", "", &["records-with-and-without-line-feeds-are-taken"]).await;
 }
 
 /// In every dialect of Doris that the sink writes to.
@@ -86,11 +94,11 @@ async fn doris_of(dialect: &str, input: &str, columns: &[(&str, ColumnType)]) {
 grant: {{ http: {grants} }}
 limits: {{ memory: 64MiB, call: 30s }}
 input: {input}
-count: ["{count}", "{control}", shop, orders]
+read: ["{read}", "{control}", shop, orders]
 "#,
         fe = emulator.fe(),
         grants = emulator.grants(),
-        count = paths::binary("count_rows").display(),
+        read = paths::binary("read_rows").display(),
         control = emulator.control(),
     );
     passes(&paths::plugins().join("doris.wasm"), &project, &config, &[]).await;
@@ -108,67 +116,58 @@ async fn the_doris_sink_with_csv_of_ones_own() {
     doris(r#"{ format: csv, columns: [id, note], records: ["1,one", "2,\"two, and more\"", "3,"] }"#, &columns).await;
 }
 
-async fn counts(language: &str) {
+/// It stores no records, so it can only be counted.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_example_that_counts() {
     let project = Project::default();
     project.folder("out");
     let config = "config: { directory: /out }\ngrant: { folders: { /out: ./out } }\nlimits: { memory: 128MiB, call: 30s }\n\
                   count: [\"sh\", \"-c\", \"cat out/*.count 2>/dev/null | awk '{ sum += $1 } END { print sum + 0 }'\"]\n";
-    passes(&paths::guests().join(format!("count-{language}.wasm")), &project, config, &[]).await;
+    passes(&paths::guests().join("count-rust.wasm"), &project, config, &[]).await;
     let left: Vec<String> = weir_tests::compare::temporary_files(&project.join("out"));
     assert_eq!(left, [""; 0], "the suite leaves transactions behind");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_example_in_rust() {
-    counts("rust").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_example_in_python() {
-    counts("python").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_example_in_javascript() {
-    counts("js").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_kafka_sink() {
     let kafka = Kafka::shared();
     let (brokers, topic) = (&kafka.brokers, kafka.topic(3));
-    let count = [env!("CARGO_BIN_EXE_kafka"), "count", &brokers.join(","), &topic].map(str::to_owned);
+    let read = [env!("CARGO_BIN_EXE_kafka"), "read", &brokers.join(","), &topic].map(str::to_owned);
     let config =
-        format!("config: {{ brokers: {brokers:?}, topic: {topic}, timestamp: now }}\ngrant: {{ tcp: {brokers:?} }}\ncount: {count:?}\n");
+        format!("config: {{ brokers: {brokers:?}, topic: {topic}, timestamp: now }}\ngrant: {{ tcp: {brokers:?} }}\nread: {read:?}\n");
     passes(&paths::plugins().join("kafka.wasm"), &Project::default(), &config, &[]).await;
     assert_eq!(kafka.open_labels(&topic), [""; 0], "the suite leaves transactions behind");
 }
 
-/// The suite repeats keys, so the rows of an upsert say little. This counts the staged rows of each
+/// The suite repeats keys, so the rows of an upsert say little. This copies the staged rows of each
 /// commit, in the commit's own transaction.
-const COUNT_MOVES: &str = "
-    create table moves (rows bigint);
-    create function count_move() returns trigger language plpgsql as $$ begin
-        execute 'insert into moves select count(*) from weir.' || (
+const COPY_MOVES: &str = "
+    create table moves (like orders);
+    create function copy_move() returns trigger language plpgsql as $$ begin
+        execute 'insert into moves select id, customer, product, quantity, price, created from weir.' || (
             select distinct relname from pg_locks join pg_class on oid = relation
             where pid = pg_backend_pid() and relname ~ '^stage_' and relkind = 'r');
         return null;
     end $$;
-    create trigger count_move after insert on orders execute function count_move()";
+    create trigger copy_move after insert on orders execute function copy_move()";
 
 async fn postgres(mode: &str, format: &str) {
     let db = Database::default();
     let mut keys = db.table("orders", ORDERS, mode);
-    let query = if mode == "upsert" {
-        db.sql(COUNT_MOVES);
+    let table = if mode == "upsert" {
+        db.sql(COPY_MOVES);
         keys["trust_triggers"] = true.into();
-        "select coalesce(sum(rows), 0) from moves"
+        "moves"
     } else {
-        "select count(*) from orders"
+        "orders"
+    };
+    let query = match format {
+        "csv" => format!("copy {table} to stdout csv"),
+        _ => format!("select to_jsonb(o) from (select id, customer, product, quantity, price, created::text from {table}) o"),
     };
     let ((config, address), script) = (db.config(&keys), paths::root().join("scripts/postgres.sh"));
-    let count = [script.to_str().unwrap(), "sql", &db.url, "-c", query];
-    let config = format!("config: {config}\ngrant: {{ tcp: ['{address}'] }}\ninput: {{ format: {format} }}\ncount: {count:?}\n");
+    let read = [script.to_str().unwrap(), "sql", &db.url, "-c", &query];
+    let config = format!("config: {config}\ngrant: {{ tcp: ['{address}'] }}\ninput: {{ format: {format} }}\nread: {read:?}\n");
     passes(&paths::plugins().join("postgres.wasm"), &Project::default(), &config, &[]).await;
     assert_eq!(db.unfinished(), 0, "the suite leaves transactions behind");
 }

@@ -5,16 +5,27 @@ use std::collections::BTreeSet;
 use weir_tests::paths;
 use weir_tests::project::Project;
 
-use crate::conformance::verification::{Verification, sink_cases, verify};
+use crate::conformance::server::Server;
+use crate::conformance::verification::{REPLAYS, Verification, sink_cases, verify};
+
+const SEVERAL_BATCHES: &str = "an-epoch-of-several-batches-is-prepared-with-the-right-count";
+const ENDED_COMMIT: &str = "a-commit-whose-answer-was-lost-is-settled-by-another-instance";
+const DROPPED_COMMIT: &str = "a-commit-whose-answer-was-dropped-succeeds-when-it-is-retried";
+const DROPPED_EARLIER: &str = "a-dropped-answer-before-the-decision-loses-and-doubles-nothing";
+
+const READ: &str = r#"read: [find, out, -name, "*.data", -exec, cat, "{}", +]"#;
+const COUNT: &str = r#"count: [sh, -c, "find out -name '*.data' -exec cat {} + | wc -l"]"#;
 
 /// What is broken, as `tests/guests/README.md` names it, and the cases that must notice. Every case
-/// of the suite is in here.
+/// of the suite is in one of these tables.
 const BREACHES: &[(&str, &[&str])] = &[
     ("open-cleans", &["open-changes-nothing-at-the-target", "a-prepared-transaction-outlives-every-instance"]),
     ("probe-writes", &["a-probe-writes-nothing"]),
     ("target-by-role", &["every-instance-names-the-same-target"]),
-    ("counts-wrongly", &["an-epoch-of-several-batches-is-prepared-with-the-right-count"]),
-    ("drops-records", &["an-epoch-of-several-batches-is-prepared-with-the-right-count"]),
+    ("counts-wrongly", &[SEVERAL_BATCHES]),
+    ("drops-records", &[SEVERAL_BATCHES]),
+    ("changes-bytes", &[SEVERAL_BATCHES]),
+    ("repeats-a-record", &[SEVERAL_BATCHES]),
     ("refuses-one-record", &["an-epoch-of-one-record-is-prepared-and-committed"]),
     ("refuses-many-batches", &["many-small-batches-make-one-epoch"]),
     ("refuses-large-batches", &["the-largest-batch-that-the-profile-allows-is-taken"]),
@@ -32,7 +43,11 @@ const BREACHES: &[(&str, &[&str])] = &[
     ),
     ("writes-through", &["an-abort-of-a-transaction-under-way-succeeds"]),
     ("prepares-in-two-steps", &["a-call-that-is-cut-off-before-the-decision-leaves-nothing-either"]),
-    ("commits-in-two-steps", &["a-commit-whose-answer-was-lost-is-settled-by-another-instance"]),
+    ("commits-in-two-steps", &[ENDED_COMMIT]),
+    ("commits-large-in-parts", &[ENDED_COMMIT]),
+    ("shows-then-notes", &[ENDED_COMMIT]),
+    ("notes-then-shows", &[ENDED_COMMIT]),
+    ("lost-on-errors", &[DROPPED_COMMIT]),
     ("commits-each-time", &["a-commit-again-from-the-same-instance-is-already-committed"]),
     ("forgets-what-others-committed", &["a-commit-again-from-a-fresh-instance-is-already-committed"]),
     ("loses-races", &["commits-from-two-instances-at-once-both-succeed"]),
@@ -56,6 +71,28 @@ const BREACHES: &[(&str, &[&str])] = &[
     ("never-returns", &["every-call-ends-within-its-limit"]),
 ];
 
+/// The breaches of `faithless-keyed`.
+const KEYED: &[(&str, &str)] = &[
+    ("appends", REPLAYS[0]),
+    ("ids-by-batch", REPLAYS[0]),
+    ("ids-ignore-the-split", REPLAYS[1]),
+    ("ids-without-separator", REPLAYS[1]),
+    ("cuts-long-ids", REPLAYS[1]),
+    ("ids-by-content", REPLAYS[2]),
+    ("cuts-large-numbers", REPLAYS[2]),
+    ("trusts-existing-files", REPLAYS[3]),
+];
+
+/// The breaches of `faithless-remote`.
+const REMOTE: &[(&str, &str)] = &[
+    ("commits-in-two-requests", ENDED_COMMIT),
+    ("commits-in-two-requests", DROPPED_COMMIT),
+    ("resends", DROPPED_EARLIER),
+    ("rejects-on-errors", DROPPED_EARLIER),
+    ("conflict-on-errors", DROPPED_EARLIER),
+    ("lost-on-errors", DROPPED_COMMIT),
+];
+
 /// Components of their own, because `describe` knows no config.
 const DESCRIPTIONS: &[(&str, &str)] =
     &[("describe-changes", "a-repeated-describe-gives-the-same-answer"), ("describe-unsound", "the-description-is-sound")];
@@ -66,13 +103,20 @@ const PROFILES: &[(&str, &str)] =
 
 /// Runs the suite, or some of its cases, on a test component in a new folder.
 async fn run(component: &str, breach: Option<&str>, only: &[&str]) -> Verification {
-    let project = Project::default();
-    project.folder("out");
-    let breach = breach.map(|breach| format!(", breach: {breach}")).unwrap_or_default();
-    let config = format!(
-        "config: {{ directory: /out{breach} }}\ngrant: {{ folders: {{ /out: ./out }} }}\nlimits: {{ memory: 128MiB, call: 5s }}\n\
-         input: {{ format: lines }}\ncount: [\"sh\", \"-c\", \"cat out/*.data 2>/dev/null | wc -l\"]\n"
-    );
+    let keys = breach.map(|breach| format!(", breach: {breach}")).unwrap_or_default();
+    run_in(&Project::default(), component, &keys, READ, only).await
+}
+
+/// The same with more keys for the plugin's config, and the line that inspects the target.
+async fn run_in(project: &Project, component: &str, keys: &str, command: &str, only: &[&str]) -> Verification {
+    let server = Server::start(&project.folder("out").join("server.data")).await;
+    let sink = match component {
+        "faithless-remote" => format!("config: {{ server: '{0}'{keys} }}\ngrant: {{ tcp: ['{0}'] }}", server.address),
+        _ => format!("config: {{ directory: /out{keys} }}\ngrant: {{ folders: {{ /out: ./out }} }}"),
+    };
+    // Only a sink that never returns needs a short limit.
+    let call = if keys.contains("never-returns") { "5s" } else { "60s" };
+    let config = format!("{sink}\nlimits: {{ memory: 128MiB, call: {call} }}\ninput: {{ format: lines }}\n{command}\n");
     let config = project.write("verify.yaml", config);
     let plugin = paths::test_guests().join(format!("{component}.wasm"));
     let mut arguments = vec![plugin.to_str().unwrap(), "--config", config.to_str().unwrap(), "--json"];
@@ -85,7 +129,68 @@ async fn run(component: &str, breach: Option<&str>, only: &[&str]) -> Verificati
 #[tokio::test(flavor = "multi_thread")]
 async fn the_faithless_sink_is_faithful_where_nothing_is_asked_of_it() {
     let run = run("faithless", None, &[]).await;
-    assert_eq!((run.cases("failed"), run.cases("not-applicable"), run.code), (vec![], vec![], Some(0)), "{run:#?}");
+    assert_eq!((run.cases("failed"), run.code), (vec![], Some(0)), "{run:#?}");
+    assert_eq!(run.cases("not-applicable"), REPLAYS, "{run:#?}");
+    assert_eq!(run.not_checked(), ["that records survive a crash of the target"], "{run:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn so_is_the_one_with_a_server() {
+    let run = run("faithless-remote", None, &[]).await;
+    assert_eq!((run.cases("failed"), run.code), (vec![], Some(0)), "{run:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_right_idempotent_sink_passes_again_in_the_same_target_and_at_a_bounded_cost() {
+    let project = Project::default();
+    for command in [READ, COUNT] {
+        let run = run_in(&project, "faithless-keyed", "", command, &[]).await;
+        assert_eq!((run.cases("failed"), run.code), (vec![], Some(0)), "{run:#?}");
+        assert!(REPLAYS.iter().all(|case| run.cases("passed").contains(&(*case).to_owned())), "{run:#?}");
+        assert!(run.not_checked().contains(&"memory in one long epoch".to_owned()), "{run:#?}");
+    }
+    let files = std::fs::read_dir(project.join("out")).unwrap().count();
+    assert!(files < 20_000, "two runs wrote {files} files");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_count_alone_finds_missing_and_doubled_records() {
+    for (component, breach, case) in [
+        ("faithless", "drops-records", SEVERAL_BATCHES),
+        ("faithless", "shows-then-notes", ENDED_COMMIT),
+        ("faithless-keyed", "appends", REPLAYS[0]),
+    ] {
+        let run = run_in(&Project::default(), component, &format!(", breach: {breach}"), COUNT, &[case]).await;
+        assert_eq!(run.cases("failed"), [case], "{breach}: {run:#?}");
+        assert!(run.not_checked().contains(&"the contents of records".to_owned()), "{run:#?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_idempotent_sink_does_not_pass_the_replays_unseen() {
+    let run = run_in(&Project::default(), "faithless-keyed", ", breach: appends", "", &REPLAYS).await;
+    assert_eq!(run.cases("not-applicable"), REPLAYS, "{run:#?}");
+    assert!(run.not_checked().contains(&"missing, doubled or changed records".to_owned()), "{run:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_that_writes_byte_by_byte_is_interrupted_between_its_requests() {
+    let bytewise = async |keys: &str| run_in(&Project::default(), "faithless-remote", keys, READ, &[ENDED_COMMIT]).await;
+    let right = bytewise(", bytewise: true").await;
+    assert_eq!(right.code, Some(0), "{right:#?}");
+    assert!(right.not_checked().iter().any(|what| what.ends_with("writes in commit")), "{right:#?}");
+    let wrong = bytewise(", bytewise: true, breach: commits-in-two-requests").await;
+    assert_eq!(wrong.cases("failed"), [ENDED_COMMIT], "{wrong:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_commit_in_two_requests_fails_at_the_same_write_in_every_run() {
+    for _ in 0..8 {
+        let run = run("faithless-remote", Some("commits-in-two-requests"), &[ENDED_COMMIT]).await;
+        let case = &run.report()["cases"][0];
+        assert_eq!(case["after"], "an instance ended after write 2 of 3 in commit", "{run:#?}");
+        assert!(case["answered"].as_str().unwrap().starts_with("15 too many, such as `record "), "{run:#?}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -118,8 +223,10 @@ async fn each_broken_promise_is_caught_by_the_case_that_is_meant_for_it() {
 /// Component, breach, cases.
 fn rows() -> Vec<(&'static str, Option<&'static str>, Vec<&'static str>)> {
     let breaches = BREACHES.iter().map(|(breach, cases)| ("faithless", Some(*breach), cases.to_vec()));
-    let profiles = PROFILES.iter().map(|(breach, case)| ("profile", Some(*breach), vec![*case]));
-    breaches.chain(DESCRIPTIONS.iter().map(|(component, case)| (*component, None, vec![*case]))).chain(profiles).collect()
+    let tables = [("profile", PROFILES), ("faithless-keyed", KEYED), ("faithless-remote", REMOTE)];
+    let others =
+        tables.into_iter().flat_map(|(component, table)| table.iter().map(move |(breach, case)| (component, Some(*breach), vec![*case])));
+    breaches.chain(DESCRIPTIONS.iter().map(|(component, case)| (*component, None, vec![*case]))).chain(others).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,6 +3,7 @@
 
 mod faithful;
 mod faithless;
+mod server;
 mod steps;
 mod using;
 mod verification;

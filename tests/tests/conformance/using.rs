@@ -25,7 +25,11 @@ async fn the_report_for_people_has_a_line_for_each_case_and_a_sum_on_stderr() {
     let lines: Vec<&str> = run.stdout.lines().collect();
     let passed = lines.iter().filter(|line| line.starts_with("passed          a-")).count();
     assert!(passed == 2 && lines.len() == 3 && run.stdout.contains("    note      the suite did not inspect the target"), "{run:#?}");
-    assert!(run.stderr.contains("2 passed, 0 failed, 0 not applicable; the target's records were not counted"), "{run:#?}");
+    let last: Vec<&str> = run.stderr.lines().skip_while(|line| !line.ends_with(": 2 passed, 0 failed, 0 not applicable")).skip(1).collect();
+    assert!(last.iter().all(|line| line.starts_with("not checked: ")), "{run:#?}");
+    for said in [" cases, because `--only` left them out", "missing, doubled or changed records, because the config has no `read`"] {
+        assert!(last.iter().any(|line| line.contains(said)), "{said}: {run:#?}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -72,6 +76,8 @@ async fn bad_use_is_told_with_a_code_and_its_place() {
         (&format!("{GOOD}input: {{ file: ./none.jsonl }}\n"), &[], 3, "error[config-path-missing]: the file of records"),
         (&format!("{GOOD}limits: {{ call: 0s }}\n"), &[], 3, "verify.yaml:3:17: error[config-bad-value]: `call` is out of range"),
         (&format!("{GOOD}count: [\"false\"]\n"), &[], 7, "error[verify-count]: the command `false` ended with exit status: 1"),
+        (&format!("{GOOD}read: [\"false\"]\n"), &[], 7, "error[verify-read]: the command `false` ended with exit status: 1"),
+        (&format!("{GOOD}read: cat out/*\n"), &[], 3, "verify.yaml:3:7: error[config-"),
         (&GOOD.replace("directory: /out", "directory: /out/missing"), &[], 7, "error[verify-target]: the probe failed"),
     ];
     let mut wrong = Vec::new();

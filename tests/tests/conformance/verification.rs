@@ -11,6 +11,14 @@ use weir_tests::paths;
 /// Longest run of the whole suite on a machine that is busy with other tests.
 const PATIENCE: Duration = Duration::from_secs(600);
 
+/// The cases that apply only to idempotent sinks.
+pub(crate) const REPLAYS: [&str; 4] = [
+    "a-replay-with-other-cuts-shows-each-record-once",
+    "records-of-two-splits-with-the-same-numbers-are-kept-apart",
+    "equal-records-with-other-numbers-are-kept-apart",
+    "a-replay-after-an-interrupted-write-shows-each-record-once",
+];
+
 /// How a run of `weir verify` ended.
 #[derive(Debug)]
 pub(crate) struct Verification {
@@ -41,6 +49,11 @@ impl Verification {
         let report = self.report();
         let cases = report["cases"].as_array().unwrap_or_else(|| panic!("{self:?}")).iter();
         cases.filter(|case| case["outcome"] == outcome).map(|case| case["case"].as_str().unwrap().to_owned()).collect()
+    }
+
+    /// The behaviours that the report lists as not checked.
+    pub(crate) fn not_checked(&self) -> Vec<String> {
+        self.report()["not_checked"].as_array().unwrap().iter().map(|entry| entry["what"].as_str().unwrap().to_owned()).collect()
     }
 }
 

@@ -20,8 +20,10 @@ use contract::types::{Error, ErrorKind, Verdict};
 use crate::config::{Breach, Config};
 use crate::{broken, conflict, error, io};
 
-/// The duration of a step that a test must interrupt.
+/// How long `loses-races` leaves the other commit to overtake it.
 const HALF_WAY: Duration = Duration::from_millis(10);
+/// The lines that `commits-large-in-parts` publishes in one step.
+const PART_LINES: usize = 5_000;
 
 #[derive(Clone)]
 pub(crate) struct Folder {
@@ -77,8 +79,8 @@ impl Folder {
         if self.data(label).exists() {
             return Ok(false);
         }
-        if self.is(Breach::CommitsInTwoSteps) {
-            return self.copy(label);
+        if self.publish_in_steps(label).map_err(|found| io("commit", &found))? {
+            return Ok(true);
         }
         if self.is(Breach::LosesRaces) && self.part(label).exists() {
             std::thread::sleep(HALF_WAY);
@@ -91,21 +93,26 @@ impl Folder {
         }
     }
 
-    /// Publishes line by line, so that an interrupted call leaves a partial transaction.
-    fn copy(&self, label: &str) -> Result<bool, Error> {
-        let lines = match fs::read(self.part(label)) {
-            Ok(lines) => lines,
-            Err(found) if found.kind() == Found::NotFound => return Ok(false),
-            Err(found) => return Err(io("commit", &found)),
+    /// The breaches that need several writes for a commit. Returns whether one of them applied.
+    fn publish_in_steps(&self, label: &str) -> std_io::Result<bool> {
+        use Breach::{CommitsInTwoSteps, CommitsLargeInParts, NotesThenShows, ShowsThenNotes};
+        let Some(breach @ (CommitsInTwoSteps | CommitsLargeInParts | NotesThenShows | ShowsThenNotes)) = self.breach else {
+            return Ok(false);
         };
-        let copied = File::create(self.data(label)).and_then(|mut file| {
-            for line in lines.split_inclusive(|byte| *byte == b'\n') {
-                file.write_all(line)?;
-                std::thread::sleep(HALF_WAY / 10);
-            }
-            fs::remove_file(self.part(label))
-        });
-        copied.map(|()| true).map_err(|found| io("commit", &found))
+        let Ok(text) = fs::read(self.part(label)) else { return Ok(false) };
+        let lines: Vec<&[u8]> = text.split_inclusive(|byte| *byte == b'\n').collect();
+        // An empty file serves as the note of a commit, and one file shows all records.
+        let note = || File::create(self.data(label));
+        let show = || File::options().append(true).create(true).open(self.path.join("all.data"))?.write_all(&text);
+        let copy = |step: usize| note().and_then(|mut file| lines.chunks(step).try_for_each(|part| file.write_all(&part.concat())));
+        match breach {
+            ShowsThenNotes => show().and_then(|()| note()).map(drop)?,
+            NotesThenShows => note().and_then(|_| show())?,
+            CommitsInTwoSteps => copy(1)?,
+            _ if lines.len() > PART_LINES => copy(PART_LINES)?,
+            _ => return Ok(false),
+        }
+        fs::remove_file(self.part(label)).map(|()| true)
     }
 
     pub(crate) fn abort(&self, label: &str) -> Result<(), Error> {

@@ -88,7 +88,10 @@ pub fn commit(transaction: Transaction, handle: Vec<u8>) -> Result<Verdict, Erro
         if sink.breach == Some(Breach::NeverReturns) {
             std::thread::sleep(std::time::Duration::from_secs(1_000_000));
         }
-        sink.folder.commit(&transaction.label, &handle)
+        match sink.folder.commit(&transaction.label, &handle) {
+            Err(Error { kind: ErrorKind::Unavailable, .. }) if sink.breach == Some(Breach::LostOnErrors) => Ok(Verdict::Lost),
+            answer => answer,
+        }
     })
 }
 

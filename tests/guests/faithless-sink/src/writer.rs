@@ -2,7 +2,6 @@
 
 use std::fs::File;
 use std::io::Write as _;
-use std::time::Duration;
 
 use contract::types::{Error, ErrorKind, Framing, Prepared, RecordBatch, Rejection, Role};
 
@@ -10,8 +9,6 @@ use crate::config::Breach;
 use crate::folder::Folder;
 use crate::{broken, conflict, error, io};
 
-/// The duration of a step that a test must interrupt.
-const HALF_WAY: Duration = Duration::from_millis(100);
 /// More batches than `refuses-many-batches` takes.
 const MANY_BATCHES: u32 = 100;
 /// A larger batch than `refuses-large-batches` takes, in bytes.
@@ -78,7 +75,7 @@ impl Writer {
 
     pub(crate) fn invoke(&mut self, label: &str, batch: &RecordBatch) -> Result<Vec<Rejection>, Error> {
         self.expect_writer()?;
-        let lines = lines(batch)?;
+        let lines = self.changed(lines(batch)?);
         let (rejections, taken) = self.judge(batch)?;
         if self.open.is_none() && self.is(Breach::WritesWithoutBegin) {
             self.folder.show(label, &lines)?;
@@ -102,6 +99,16 @@ impl Writer {
             open.file.write_all(&lines).map_err(|found| io("write", &found))?;
         }
         Ok(rejections)
+    }
+
+    /// Both breaches keep the number of lines.
+    fn changed(&self, lines: Vec<u8>) -> Vec<u8> {
+        let mut each = lines.split_inclusive(|byte| *byte == b'\n');
+        match self.breach {
+            Some(Breach::ChangesBytes) => lines.to_ascii_uppercase(),
+            Some(Breach::RepeatsARecord) => each.next().unwrap_or_default().repeat(1 + each.count()),
+            _ => lines,
+        }
     }
 
     /// The records that are not taken: those without a value.
@@ -130,10 +137,7 @@ impl Writer {
             return Err(broken(format!("precommit of {label}, which is not open")));
         };
         if self.is(Breach::PreparesInTwoSteps) {
-            // Before anything is synced: that can take longer than a call has had when it is cut
-            // off.
             self.folder.publish(label)?;
-            std::thread::sleep(HALF_WAY);
             self.folder.hide(label)?;
         }
         open.file.write_all(&open.buffer).and_then(|()| open.file.sync_all()).map_err(|found| io("prepare", &found))?;
