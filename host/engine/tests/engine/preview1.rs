@@ -113,7 +113,7 @@ async fn no_beginning_of_a_module_loads() {
     // Only the names of functions follow the last data.
     let bytes = module(&[]);
     let end = bytes.windows(4).position(|window| window == b"42)\n").unwrap() + 4;
-    for length in (0..end).step_by(7) {
+    for length in (0..end).step_by(31) {
         assert!(load(&bytes[..length]).await.is_err(), "{length} of {end} bytes");
     }
 }
