@@ -4,14 +4,22 @@ use fallible_iterator::FallibleIterator;
 use postgres_protocol::message::backend::ErrorFields;
 use weir_sdk::{Error, ErrorKind};
 
+/// An upsert has two rows whose keys the table takes for one.
+const SAME_KEY: &str = "21000";
+const SEQUENCE_ENDED: &str = "2200H";
 const BAD_SPELLING: &str = "22P02";
 pub(crate) const UNIQUE_VIOLATION: &str = "23505";
 pub(crate) const NO_PRIVILEGE: &str = "42501";
 pub(crate) const UNDEFINED_OBJECT: &str = "42704";
+pub(crate) const GENERATED_ALWAYS: &str = "428C9";
+/// The key of an upsert has no unique index.
+pub(crate) const NO_SUCH_KEY: &str = "42P10";
 /// Another session is ending the prepared transaction.
 pub(crate) const BUSY: &str = "55000";
 pub(crate) const LOCK_TIMEOUT: &str = "55P03";
 pub(crate) const DEADLOCK: &str = "40P01";
+
+const RESPELL: &str = "; a `map` step can convert another spelling, and a CSV source's `null` names a word for NULL";
 
 #[derive(Default)]
 pub(crate) struct ServerError {
@@ -65,6 +73,16 @@ impl ServerError {
         self.is_in(&["22", "23", "54", "P0"]) || bad_syntax || (self.raised && !self.is_temporary())
     }
 
+    /// The same for the move of a staged commit.
+    pub(crate) fn blames_a_staged_row(&self) -> bool {
+        self.code == SAME_KEY || (self.blames_a_row() && self.code != SEQUENCE_ENDED)
+    }
+
+    /// Outside a COPY, only a function, such as a trigger's, leaves a call stack.
+    pub(crate) fn is_from_a_function(&self) -> bool {
+        !self.context.is_empty()
+    }
+
     /// Splits `COPY t, line 3, column c: "x"` into 3 and the rest. The words may be translated.
     fn place(&self, table: &str) -> Option<(usize, &str)> {
         let (_, rest) = self.context.split_once(&format!("COPY {table}"))?;
@@ -81,7 +99,7 @@ impl ServerError {
     /// The words for a dead letter. They leave out the line, which means nothing to the user.
     pub(crate) fn reason(&self, table: &str) -> String {
         let column = self.place(table).and_then(|(_, rest)| rest.strip_prefix(", ")?.split_inclusive(": ").next());
-        let advice = if self.code == BAD_SPELLING { "; a `map` step can convert another spelling" } else { "" };
+        let advice = if self.code == BAD_SPELLING { RESPELL } else { "" };
         format!("{}{} ({}){advice}", column.unwrap_or_default(), self.words, self.code)
     }
 }

@@ -157,6 +157,11 @@ pub(crate) fn begin_commit(db: &mut Connection, config: &Config, label: &str) ->
     Ok(reply.count()? == 1)
 }
 
+/// Ends the transaction of [`begin_commit`], and leaves the label waiting for its commit.
+pub(crate) fn postpone_commit(db: &mut Connection, label: &str) -> Result<(), Error> {
+    db.run(&format!("update weir.labels set state = 'prepared' where label = {}; commit", text(label))).map(drop)
+}
+
 /// Whether the server has lately refused a COPY of several batches for this table.
 pub(crate) fn is_careful(db: &mut Connection, table: &str) -> Result<bool, Error> {
     db.value(&format!("exists (select from weir.labels where label = {} and expires_at > clock_timestamp())", careful_row(table)))

@@ -7,7 +7,7 @@ use weir_sdk::{Error, Role, Setup, warn};
 
 use crate::config::{Config, Mode};
 use crate::connection::Connection;
-use crate::stage::sequences;
+use crate::stage::{sequences, sift};
 use crate::{labels, locks, table};
 
 /// Two epochs can be in flight.
@@ -48,9 +48,20 @@ pub(crate) fn check(db: &mut Connection, config: &Config, setup: &Setup, patienc
     if is_probe || (stages && setup.lane == 0) {
         warn_of_publications(db, stages)?;
     }
+    if is_probe || setup.lane == 0 {
+        warn_of_refused_rows(db, config)?;
+    }
     if is_probe {
         table.mapping.warn_of_misfit(&setup.input.columns);
         warn_of_server(db, config)?;
+    }
+    Ok(())
+}
+
+fn warn_of_refused_rows(db: &mut Connection, config: &Config) -> Result<(), Error> {
+    let (tables, target) = (sift::tables(db, config)?.join(", "), config.relation());
+    if !tables.is_empty() {
+        warn!("rows that {target} refused after their decision are in {tables}; correct and insert them, and drop those tables");
     }
     Ok(())
 }

@@ -19,7 +19,7 @@ pub(crate) fn commit(db: &mut Connection, config: &Config, handle: &Handle, pati
     let (label, deadline) = (&handle.label, Instant::now() + patience);
     let committed = match handle.mode {
         Mode::Prepared => retry(deadline, || end_prepared(db, "commit", label))?,
-        Mode::Staged | Mode::Upsert => commit_staged(db, config, handle)?,
+        Mode::Staged | Mode::Upsert => commit_staged(db, config, handle, deadline)?,
     };
     if committed.as_ref().is_some_and(|reply| !reply.warned) {
         return Ok(Verdict::Committed);
@@ -66,12 +66,12 @@ fn end_prepared(db: &mut Connection, verb: &str, label: &str) -> Result<Option<R
 }
 
 /// `None` if there is nothing to move.
-fn commit_staged(db: &mut Connection, config: &Config, handle: &Handle) -> Result<Option<Reply>, Error> {
+fn commit_staged(db: &mut Connection, config: &Config, handle: &Handle, deadline: Instant) -> Result<Option<Reply>, Error> {
     if !labels::exists(db)? {
         return Ok(None);
     }
     if labels::begin_commit(db, config, &handle.label)? && stage::is_whole(db, handle)? {
-        return stage::move_and_commit(db, config, handle).map(Some);
+        return stage::move_and_commit(db, config, handle, deadline).map(Some);
     }
     db.run("rollback").map(|_| None)
 }

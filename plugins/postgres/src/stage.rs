@@ -1,13 +1,15 @@
 //! Staging tables. One holds a transaction's rows from precommit to commit.
 //!
 //! No record can be rejected after the decision. So a staging table refuses every row that the target
-//! would refuse, and `precommit` looks for what else could stop the commit.
+//! would refuse, and `precommit` looks for what else could stop the commit. If the target refuses rows
+//! all the same, `sift` sets them aside.
 
 mod fit;
 mod rows;
 pub(crate) mod sequences;
+pub(crate) mod sift;
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use weir_sdk::error::{broken, unavailable};
 use weir_sdk::table::{Missing, Unknown};
@@ -21,11 +23,14 @@ use crate::locks;
 use crate::sql::{hash, name, text};
 use crate::table::{self, Table};
 use fit::{Fit, Note};
+use rows::Mover;
 
 /// Numbers the rows of an upsert, so that the last one of a key wins.
 const ORDER: &str = "weir_record_order";
 /// In an upsert with `missing_fields: default`, the names of the columns that the record lacked.
 pub(crate) const MISSING: &str = "weir_missing_columns";
+/// Why the target refuses the row. Only a commit that meets such rows adds this column.
+const REASON: &str = "weir_refusal";
 
 /// The name in schema `weir`. It needs no quotes.
 pub(crate) fn table(label: &str) -> String {
@@ -75,7 +80,7 @@ pub(crate) fn rehearse(db: &mut Connection, config: &Config, handle: &Handle, pa
     locks::hold(db, config, patience)?;
     let tried = Fit::find(db, &stage, &target).and_then(|fit| match fit.dropped.first() {
         Some(column) if config.unknown_fields == Unknown::Reject => Err(unavailable(format!("column {column:?} was dropped"))),
-        _ => rows::move_all(db, &stage, &target, &fit, handle),
+        _ => Mover::new(db, config, handle, &fit)?.run(db, None)?,
     });
     tried.map_err(|error| Error {
         kind: ErrorKind::Unavailable,
@@ -94,15 +99,18 @@ pub(crate) fn is_whole(db: &mut Connection, handle: &Handle) -> Result<bool, Err
 }
 
 /// Ends the transaction that has marked the label as committed.
-pub(crate) fn move_and_commit(db: &mut Connection, config: &Config, handle: &Handle) -> Result<Reply, Error> {
+pub(crate) fn move_and_commit(db: &mut Connection, config: &Config, handle: &Handle, deadline: Instant) -> Result<Reply, Error> {
     let (stage, target) = (relation(&handle.label), config.relation());
     let mut commit = || {
         db.run(&format!("lock only {target} in row exclusive mode"))?;
         let fit = Fit::find(db, &stage, &target)?;
-        rows::move_all(db, &stage, &target, &fit, handle)?;
+        let refusals = sift::move_fitting(db, config, handle, &fit, deadline)?;
         let reply = db.run(&format!("drop table {stage}; commit"))?;
+        if let Some(refusals) = refusals {
+            warn!("{refusals}");
+        }
         for column in fit.dropped {
-            warn!("column {column:?} of {target} was dropped, so the {} rows of {} are committed without it", handle.rows, handle.label);
+            warn!("column {column:?} of {target} was dropped, so the rows of {} are committed without it", handle.label);
         }
         Ok(reply)
     };

@@ -10,7 +10,7 @@ use weir_tests::postgres::Server;
 use weir_tests::rig::{RECORDS, Rig};
 
 use crate::postgres_plugin::target::{NOTES, Table};
-use crate::postgres_plugin::{defaults, migrations, values};
+use crate::postgres_plugin::{defaults, migrations, refused_rows, values};
 
 fn database() -> Database {
     static SERVER: LazyLock<Server> = LazyLock::new(|| Server::start_with(&["--newest", PREPARED_SLOTS]));
@@ -24,6 +24,7 @@ async fn values_defaults_and_migrations_work_as_in_older_versions() {
     values::no_value_is_changed(&database()).await;
     defaults::missing_fields_get_defaults(&database()).await;
     migrations::decided_rows_follow_migrations(&database()).await;
+    refused_rows::narrowing_sets_rows_aside(&database()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

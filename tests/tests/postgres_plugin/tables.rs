@@ -90,13 +90,11 @@ async fn a_staged_commit_finds_its_columns_by_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_staged_commit_waits_until_a_change_of_the_table_is_undone_and_says_so() {
+async fn a_staged_commit_waits_for_its_table_and_its_rights_and_says_so() {
     let db = Database::default();
     let mut rig = Rig::new(Table::of(&db, &db.table("orders", "id numeric, note text", "staged"))).await;
     rig.prepare(&[r#"{"id":1.5,"note":"one"}"#]).await;
     for (change, why, undo) in [
-        ("alter table orders alter id type int", "would change values", "alter table orders alter id type numeric"),
-        ("alter table orders alter note type varchar(2)", "would change values", "alter table orders alter note type text"),
         ("alter table orders rename to other", "does not exist", "alter table other rename to orders"),
         ("revoke insert on orders from current_user", "permission denied", "grant insert on orders to current_user"),
     ] {

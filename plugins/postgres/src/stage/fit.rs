@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use weir_sdk::Error;
 use weir_sdk::error::refused;
 
-use super::MISSING;
+use super::{MISSING, ORDER, REASON};
 use crate::connection::Connection;
 use crate::sql::{name, text};
 
@@ -28,6 +28,10 @@ pub(super) struct Fit {
     pub(super) added: Vec<(String, String)>,
     /// Whether the staging table has [`MISSING`].
     pub(super) lists_missing: bool,
+    /// Whether it has [`REASON`], because an earlier attempt has begun to sift its rows.
+    pub(super) is_numbered: bool,
+    /// Its comment.
+    pub(super) note: Option<String>,
 }
 
 /// A written column's name in each table, and the casts between its types, such as `::bigint`.
@@ -37,6 +41,8 @@ pub(super) struct Pair {
     pub(super) to: String,
     pub(super) cast: String,
     pub(super) cast_back: String,
+    /// For a new type: the condition that a row's value would change, and the words for that.
+    pub(super) change: Option<(String, String)>,
 }
 
 #[derive(Deserialize)]
@@ -53,17 +59,17 @@ pub(super) fn id(db: &mut Connection, table: &str) -> Result<i64, Error> {
 }
 
 impl Fit {
-    /// Fails if a column has a new type that would change a value.
     pub(super) fn find(db: &mut Connection, stage: &str, target: &str) -> Result<Self, Error> {
         let (staged, now, id) = (columns(db, stage)?, columns(db, target)?, id(db, target)?);
-        let note: Option<String> = db.value(&format!("obj_description('{stage}'::regclass, 'pg_class')"))?;
-        let note = note.and_then(|note| serde_json::from_str::<Note>(&note).ok()).filter(|note| note.table == id);
+        let comment: Option<String> = db.value(&format!("obj_description('{stage}'::regclass, 'pg_class')"))?;
+        let note = comment.as_ref().and_then(|note| serde_json::from_str::<Note>(note).ok()).filter(|note| note.table == id);
         let was = |old: &Column, new: &Column| note.as_ref().is_some_and(|note| note.numbers.get(&old.name) == Some(&new.number));
-        let mut fit = Self { lists_missing: staged.iter().any(|column| column.name == MISSING), ..Self::default() };
-        for old in staged.iter().filter(|column| !column.is_made && column.name != MISSING) {
+        let has = |name: &str| staged.iter().any(|column| column.name == name);
+        let mut fit = Self { lists_missing: has(MISSING), is_numbered: has(REASON), note: comment, ..Self::default() };
+        for old in staged.iter().filter(|column| !column.is_made && ![MISSING, ORDER, REASON].contains(&&*column.name)) {
             let namesake = |new: &&Column| new.name == old.name && !staged.iter().any(|other| was(other, new));
             match now.iter().find(|new| was(old, new)).or_else(|| now.iter().find(namesake)) {
-                Some(new) => fit.pairs.push(pair(db, stage, old, new)?),
+                Some(new) => fit.pairs.push(pair(db, old, new)?),
                 None if note.is_some() => fit.dropped.push(old.name.clone()),
                 None => return Err(refused(format!("column {:?} of {target} does not exist", old.name))),
             }
@@ -84,7 +90,7 @@ fn columns(db: &mut Connection, table: &str) -> Result<Vec<Column>, Error> {
     ))
 }
 
-fn pair(db: &mut Connection, stage: &str, from: &Column, to: &Column) -> Result<Pair, Error> {
+fn pair(db: &mut Connection, from: &Column, to: &Column) -> Result<Pair, Error> {
     let pair = Pair { from: from.name.clone(), to: to.name.clone(), ..Pair::default() };
     let (column, old, new) = (name(&from.name), &from.kind, &to.kind);
     if old == new {
@@ -103,8 +109,7 @@ fn pair(db: &mut Connection, stage: &str, from: &Column, to: &Column) -> Result<
         _ if new == "jsonb" => "::text::jsonb",
         _ => "::text",
     };
-    if db.value(&format!("exists (select from {stage} where {column}{cast}{cast_back}{compared} <> {column}{compared})"))? {
-        return Err(refused(format!("column {column} went from {old} to {new}, which would change values")));
-    }
-    Ok(Pair { cast, cast_back, ..pair })
+    let is_changed = format!("{column}{cast}{cast_back}{compared} is distinct from {column}{compared}");
+    let why = format!("column {column} went from {old} to {new}, which would change values");
+    Ok(Pair { cast, cast_back, change: Some((is_changed, why)), ..pair })
 }

@@ -1,74 +1,143 @@
 //! Moves the rows of a staging table into the target.
 
+use std::ops::Range;
+
 use weir_sdk::Error;
 use weir_sdk::error::refused;
 
 use super::fit::{Fit, Pair};
-use super::{MISSING, ORDER};
-use crate::connection::Connection;
+use super::{MISSING, ORDER, REASON};
+use crate::config::Config;
+use crate::connection::{Connection, Reply};
+use crate::error::NO_SUCH_KEY;
 use crate::handle::Handle;
 use crate::sql::{name, names, text};
 
-pub(super) fn move_all(db: &mut Connection, stage: &str, target: &str, fit: &Fit, handle: &Handle) -> Result<(), Error> {
-    let all_moved = if handle.key.is_empty() {
-        db.run(&format!("{} from {stage}", insert(target, fit, |pair| name(&pair.from))))?.count()? == handle.rows
-    } else {
-        upsert(db, stage, target, fit, &handle.key)?
-    };
-    if all_moved { Ok(()) } else { Err(refused(format!("a trigger or a rule of {target} skips rows"))) }
+/// The outcome of a move. The inner error says why the target refuses one of the rows.
+pub(super) type Moved<T = ()> = Result<Result<T, Error>, Error>;
+
+pub(super) struct Mover<'a> {
+    stage: String,
+    target: String,
+    fit: &'a Fit,
+    handle: &'a Handle,
+    /// Then a trigger's refusal is not blamed on a row, or every later epoch could be set aside, too.
+    trusts_triggers: bool,
+    /// The columns that some records of an upsert lack.
+    partial: Vec<String>,
 }
 
-/// The statement up to its `from`.
-fn insert(target: &str, fit: &Fit, value: impl Fn(&Pair) -> String) -> String {
-    let written = fit.pairs.iter().map(|pair| (name(&pair.to), format!("({}){}", value(pair), pair.cast)));
-    let (columns, values): (Vec<_>, Vec<_>) = written.chain(fit.added.iter().map(|(column, value)| (name(column), value.clone()))).unzip();
-    let columns = if columns.is_empty() { String::new() } else { format!("({})", columns.join(", ")) };
-    format!("insert into {target} as stored {columns} overriding system value select {}", values.join(", "))
-}
+impl<'a> Mover<'a> {
+    pub(super) fn new(db: &mut Connection, config: &Config, handle: &'a Handle, fit: &'a Fit) -> Result<Self, Error> {
+        let (stage, target) = (super::relation(&handle.label), config.relation());
+        if fit.dropped.iter().any(|column| handle.key.contains(column)) {
+            return Err(refused(format!("a column of `key` does not exist in {target}")).with_code(NO_SUCH_KEY));
+        }
+        // A deferred constraint would fail at the end, where no row can be blamed.
+        let mut sql = "set constraints all immediate;".to_owned();
+        sql.extend(fit.lists_missing.then(|| format!("select distinct unnest({MISSING}) from {stage}")));
+        let partial = db.run(&sql)?.values;
+        if !partial.is_empty() {
+            db.run(&format!("create index if not exists {}_key on {stage} ({})", super::table(&handle.label), names(&handle.key)))?;
+        }
+        Ok(Self { stage, target, fit, handle, trusts_triggers: config.trust_triggers, partial })
+    }
 
-/// The last record of a key wins. A column that it lacks comes from the last record that has it, or
-/// else keeps its stored value. The staging table holds the default, for a new row.
-fn upsert(db: &mut Connection, stage: &str, target: &str, fit: &Fit, key: &[String]) -> Result<bool, Error> {
-    let (keys, others): (Vec<_>, Vec<_>) = fit.pairs.iter().partition(|pair| key.contains(&pair.from));
-    if keys.len() < key.len() && fit.dropped.iter().any(|column| key.contains(column)) {
-        return Err(refused(format!("a column of `key` does not exist in {target}")));
+    /// Moves all rows, or those with these numbers that have no [`REASON`] yet. After a refusal, roll back.
+    pub(super) fn run(&self, db: &mut Connection, numbers: Option<Range<usize>>) -> Moved {
+        let rows = numbers.as_ref().map_or(self.stage.clone(), |Range { start, end }| {
+            format!("(select * from {} where {ORDER} >= {start} and {ORDER} < {end} and {REASON} is null)", self.stage)
+        });
+        for (is_changed, why) in self.fit.pairs.iter().filter_map(|pair| pair.change.as_ref()) {
+            match self.send(db, &format!("select exists (select from {rows} staged where {is_changed})"))? {
+                Ok(reply) if reply.values == ["f"] => {}
+                answer => return Ok(Err(answer.err().unwrap_or_else(|| refused(why)))),
+            }
+        }
+        let sql = if self.handle.key.is_empty() {
+            let count = numbers.map(|_| format!("select count(*) from {rows} staged;")).unwrap_or_default();
+            format!("{count} {} from {rows} staged", self.insert(|pair| name(&pair.from)))
+        } else {
+            self.upsert(&rows)
+        };
+        let reply = match self.send(db, &sql)? {
+            Ok(reply) => reply,
+            Err(refusal) => return Ok(Err(refusal)),
+        };
+        let skips = || refused(format!("a trigger or a rule of {} skips rows", self.target));
+        match self.is_complete(&reply)? {
+            true => Ok(Ok(())),
+            false if self.trusts_triggers => Err(skips()),
+            false => Ok(Err(skips())),
+        }
     }
-    let (key, conflict) = (names(key), names(keys.iter().map(|pair| &pair.to)));
-    let partial = if fit.lists_missing { db.run(&format!("select distinct unnest({MISSING}) from {stage}"))?.values } else { Vec::new() };
-    if !partial.is_empty() {
-        db.run(&format!("create index on {stage} ({key})"))?;
+
+    fn send(&self, db: &mut Connection, sql: &str) -> Moved<Reply> {
+        db.queue_query(sql)?;
+        match db.reply()? {
+            Ok(reply) => Ok(Ok(reply)),
+            Err(error) if error.blames_a_staged_row() && !(self.trusts_triggers && error.is_from_a_function()) => Ok(Err(error.into())),
+            Err(error) => Err(error.into()),
+        }
     }
-    let records_of = |key: &dyn Fn(&Pair) -> String| {
-        let same: Vec<_> = keys.iter().map(|pair| format!("record.{} = {}", name(&pair.from), key(pair))).collect();
-        format!("from {stage} record where {}", same.join(" and "))
-    };
-    let (of_latest, of_excluded) = (
-        records_of(&|pair| format!("latest.{}", name(&pair.from))),
-        records_of(&|pair| format!("excluded.{}{}", name(&pair.to), pair.cast_back)),
-    );
-    let lacks = |row: &str, pair: &Pair| format!("({} = any({row}.{MISSING}))", text(&pair.from));
-    let insert = insert(target, fit, |pair| match name(&pair.from) {
-        column if partial.contains(&pair.from) => format!(
-            "case when {} then (select record.{column} {of_latest} order by {}, record.{ORDER} desc limit 1) else latest.{column} end",
-            lacks("latest", pair),
-            lacks("record", pair),
-        ),
-        column => column,
-    });
-    let set = others.iter().map(|pair| match name(&pair.to) {
-        column if partial.contains(&pair.from) => format!(
-            "{column} = case when exists (select {of_excluded} and not {}) then excluded.{column} else stored.{column} end",
-            lacks("record", pair),
-        ),
-        column => format!("{column} = excluded.{column}"),
-    });
-    let action = if others.is_empty() { "nothing".into() } else { format!("update set {}", set.collect::<Vec<_>>().join(", ")) };
-    let list = names(fit.pairs.iter().map(|pair| &pair.from)) + &if fit.lists_missing { format!(", {MISSING}") } else { String::new() };
-    // All commits lock keys in the same order, so they cannot deadlock.
-    let reply = db.run(&format!(
-        "with latest as (select distinct on ({key}) {list} from {stage} order by {key}, {ORDER} desc),
-              moved as ({insert} from latest on conflict ({conflict}) do {action} returning 1)
-         select (select count(*) from moved) = (select count(*) from latest)"
-    ))?;
-    Ok(others.is_empty() || reply.values == ["t"])
+
+    fn is_complete(&self, reply: &Reply) -> Result<bool, Error> {
+        if !self.handle.key.is_empty() {
+            return Ok(reply.values == ["t"]);
+        }
+        let expected = reply.values.first().map_or(Some(self.handle.rows), |count| count.parse().ok());
+        Ok(Some(reply.count()?) == expected)
+    }
+
+    /// The statement up to its `from`.
+    fn insert(&self, value: impl Fn(&Pair) -> String) -> String {
+        let written = self.fit.pairs.iter().map(|pair| (name(&pair.to), format!("({}){}", value(pair), pair.cast)));
+        let added = self.fit.added.iter().map(|(column, value)| (name(column), value.clone()));
+        let (columns, values): (Vec<_>, Vec<_>) = written.chain(added).unzip();
+        let columns = if columns.is_empty() { String::new() } else { format!("({})", columns.join(", ")) };
+        format!("insert into {} as stored {columns} overriding system value select {}", self.target, values.join(", "))
+    }
+
+    /// The last record of a key wins. A column that it lacks comes from the last record that has it, or
+    /// else keeps its stored value. The staging table holds the default, for a new row. The statement
+    /// answers whether every key has arrived.
+    fn upsert(&self, rows: &str) -> String {
+        let Self { fit, partial, .. } = self;
+        let (keys, others): (Vec<_>, Vec<_>) = fit.pairs.iter().partition(|pair| self.handle.key.contains(&pair.from));
+        let (key, conflict) = (names(&self.handle.key), names(keys.iter().map(|pair| &pair.to)));
+        let records_of = |key: &dyn Fn(&Pair) -> String| {
+            let same: Vec<_> = keys.iter().map(|pair| format!("record.{} = {}", name(&pair.from), key(pair))).collect();
+            format!("from {rows} record where {}", same.join(" and "))
+        };
+        let (of_latest, of_excluded) = (
+            records_of(&|pair| format!("latest.{}", name(&pair.from))),
+            records_of(&|pair| format!("excluded.{}{}", name(&pair.to), pair.cast_back)),
+        );
+        let lacks = |row: &str, pair: &Pair| format!("({} = any({row}.{MISSING}))", text(&pair.from));
+        let insert = self.insert(|pair| match name(&pair.from) {
+            column if partial.contains(&pair.from) => format!(
+                "case when {} then (select record.{column} {of_latest} order by {}, record.{ORDER} desc limit 1) else latest.{column} end",
+                lacks("latest", pair),
+                lacks("record", pair),
+            ),
+            column => column,
+        });
+        let set = others.iter().map(|pair| match name(&pair.to) {
+            column if partial.contains(&pair.from) => format!(
+                "{column} = case when exists (select {of_excluded} and not {}) then excluded.{column} else stored.{column} end",
+                lacks("record", pair),
+            ),
+            column => format!("{column} = excluded.{column}"),
+        });
+        let action = if others.is_empty() { "nothing".into() } else { format!("update set {}", set.collect::<Vec<_>>().join(", ")) };
+        let missing = if fit.lists_missing { format!(", {MISSING}") } else { String::new() };
+        // Commits that move all rows at once lock their keys in the same order, so they cannot deadlock.
+        format!(
+            "with latest as (select distinct on ({key}) {}{missing} from {rows} staged order by {key}, {ORDER} desc),
+                  moved as ({insert} from latest on conflict ({conflict}) do {action} returning 1)
+             select {} or (select count(*) from moved) = (select count(*) from latest)",
+            names(fit.pairs.iter().map(|pair| &pair.from)),
+            others.is_empty(),
+        )
+    }
 }
