@@ -9,9 +9,11 @@ use super::Config;
 
 const FORM: &str = "write it like postgres://user:password@host:5432/database, and percent-encode special characters, such as %2F for /";
 const PARAMETERS: &str = "it takes host, port, dbname, user, password, sslmode, options and schema";
-/// Settings that the sink chooses by itself.
-const IGNORED: [&str; 7] =
-    ["application_name", "connect_timeout", "client_encoding", "target_session_attrs", "gssencmode", "sslnegotiation", "connection_limit"];
+/// Settings that the sink chooses by itself, and those that only tune another driver or its pool.
+const IGNORED: &str = "application_name fallback_application_name ApplicationName connect_timeout client_encoding target_session_attrs \
+    gssencmode sslnegotiation keepalives keepalives_idle keepalives_interval keepalives_count tcp_user_timeout connection_limit \
+    pool_timeout pool_max_conns pool_min_conns pgbouncer supa statement_cache_mode default_query_exec_mode prepareThreshold \
+    reWriteBatchedInserts";
 
 #[derive(Default)]
 struct Url {
@@ -86,6 +88,12 @@ impl Url {
             ("options", _) => self.options = Some(value),
             ("sslmode", "disable" | "allow" | "prefer") | ("ssl", "false") => self.tls = Some(false),
             ("sslmode", "require" | "verify-ca" | "verify-full") | ("ssl", "true") | ("sslrootcert", "system") => self.tls = Some(true),
+            ("sslmode", "") => {}
+            ("sslmode" | "ssl", "no-verify") => {
+                return Err(
+                    "asks not to verify the server, which the sink always does; write `sslmode=require`, and set `grant.ca_file`".into()
+                );
+            }
             ("sslmode" | "ssl", _) => return Err("has an unknown `sslmode`; write disable, require or verify-full".into()),
             ("sslrootcert" | "sslcert" | "sslkey", _) => {
                 return Err(format!("has `{name}`; remove it, and set `ca_file`, `cert_file` or `key_file` under the sink's `grant`"));
@@ -95,7 +103,7 @@ impl Url {
                 self.tls = Some(true);
             }
             ("channel_binding", _) => {}
-            _ if IGNORED.contains(&name) => {}
+            _ if IGNORED.split(' ').any(|ignored| ignored == name) => {}
             _ => return Err(format!("has a parameter that the sink does not know; {PARAMETERS}")),
         }
         Ok(())
@@ -125,6 +133,7 @@ mod tests {
             ("postgres://u:p@h/d", "u p h 5432 d public false"),
             ("postgresql://u.ref:p%2F%40+%@h:6543/d?sslmode=require&channel_binding=require", "u.ref p/@+% h 6543 d public true"),
             ("postgresql+psycopg2://u@x:$p:@#[]@[::1]:1?schema=s", "u@x $p:@#[] ::1 1 u@x s false"),
+            ("postgres://u:@h/d?sslmode=&supa=base-pooler.x&pgbouncer=true&keepalives_idle=30", "u  h 5432 d public false"),
             ("jdbc:postgresql://h/d?user=u&password=p&ssl=true&application_name=a", "u p h 5432 d public true"),
         ] {
             assert_eq!(read(&format!(r#""url":"{url}\n""#)), Ok(expected.into()));
@@ -145,6 +154,9 @@ mod tests {
             ("url", "postgres://u@h/d?password=a&secret=b", "does not know"),
             ("url", "postgres://u:secret@h/d?sslrootcert=ca.pem", "`grant`"),
             ("url", "postgres://u:secret@/d", "set `url`, or `host`"),
+            ("url", "postgres://u:secret@h/d?sslmode=no-verify", "`grant.ca_file`"),
+            ("url", "postgres://u:secret@/d?host=%2Ftmp", "Unix socket"),
+            ("url", "postgres://u:secret@%2Fvar%2Frun/d", "Unix socket"),
             ("host", "postgres://u:secret@h/d", "into `url`"),
             ("host", "u:secret@h", "into `url`"),
             ("host", "secret:5432", "into `port`"),
