@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use weir_sdk::Error;
 use weir_sdk::config::Duration;
 use weir_sdk::error::refused;
-use weir_sdk::table::{Missing, Options, TimeUnit, Unknown};
+use weir_sdk::table::{DateOrder, DecimalMark, Missing, Options, TimeUnit, Unknown};
 
 use crate::sql::{MAX_NAME_BYTES, name};
 
@@ -80,11 +80,16 @@ pub(crate) struct Config {
     pub(crate) round: Vec<String>,
     /// The unit of a number in a date or timestamp column. It counts from 1970 in UTC.
     pub(crate) time_unit: Option<TimeUnit>,
+    /// The order of dates such as 01/02/2024. dmy: the day is first. mdy: the month is first.
+    pub(crate) date_order: Option<DateOrder>,
+    /// The mark before the decimals of numbers in CSV fields and JSON strings. With it, numbers may have
+    /// marks between their thousands. comma: 1.234,5. point: 1,234.5.
+    pub(crate) decimal_mark: Option<DecimalMark>,
     /// How values of bytea columns are spelled. text: in PostgreSQL's syntax, such as \x00ff.
     #[serde(default)]
     pub(crate) bytea: Bytea,
     /// For staged and upsert: accept a table with triggers. A trigger that fails or skips a row
-    /// blocks the commit until you change the trigger.
+    /// then blocks the commit until you change the trigger.
     #[serde(default)]
     pub(crate) trust_triggers: bool,
     /// How long a label's row stays in weir.labels. Keep it above the longest outage.
@@ -142,6 +147,9 @@ impl Config {
         let Self { host, database, user, table, .. } = self;
         if [host, database, user].iter().any(|name| name.is_empty()) {
             return Err(refused("the server or the login is missing; set `url`, or `host`, `database` and `user`"));
+        }
+        if host.starts_with('/') {
+            return Err(refused("a plugin cannot use a Unix socket; name the server's TCP address in `host`, such as `localhost`"));
         }
         if host.contains(|mark: char| ":/@=,".contains(mark) || mark.is_whitespace())
             && host.trim_matches(['[', ']']).parse::<Ipv6Addr>().is_err()

@@ -28,6 +28,9 @@ impl Dialect for CopyText {
             Value::Cell([]) if to.empty_is_null => out.extend_from_slice(NULL),
             Value::Null => out.extend_from_slice(NULL),
             Value::Default => out.extend_from_slice(GAP),
+            Value::PlainText(text) | Value::Cell(text) | Value::Text(text) if to.has_marks(text) => {
+                to.write_marked(text, out).and_then(|()| escape(out, start))?;
+            }
             Value::PlainText(text) | Value::Literal(text) | Value::Cell(text) | Value::Text(text) => {
                 to.write(text, out)?;
                 if matches!(value, Value::Cell(_) | Value::Text(_)) || to.adds_backslashes() {

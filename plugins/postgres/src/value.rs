@@ -8,7 +8,7 @@ mod tests;
 use data_encoding::{BASE64_NOPAD, BASE64URL_NOPAD, HEXLOWER};
 use weir_sdk::Error;
 use weir_sdk::error::refused;
-use weir_sdk::table::{number, time};
+use weir_sdk::table::{DecimalMark, number, time};
 
 use crate::config::{Bytea, Config};
 use crate::sql::MAX_NAME_BYTES;
@@ -21,6 +21,7 @@ const HEADER: i32 = 4;
 /// The upper half of the modifier of an interval that keeps all its fields.
 const ALL_FIELDS: i32 = 0x7fff;
 const MAX_DECIMALS: usize = 6;
+const NUMBERS: [&str; 7] = ["int2", "int4", "int8", "numeric", "float4", "float8", "money"];
 const TOO_LONG: &str = "the value is too long for the column";
 
 pub(crate) struct Type {
@@ -30,6 +31,9 @@ pub(crate) struct Type {
     is_range: bool,
     /// The type has no empty value, so an empty CSV field can only mean NULL.
     pub(crate) empty_is_null: bool,
+    /// A single number, and not a list of them.
+    is_number: bool,
+    decimal_mark: Option<DecimalMark>,
 }
 
 /// How a single value is written.
@@ -93,6 +97,7 @@ impl Type {
                 decimals,
                 round,
                 unit: config.time_unit.map(Into::into),
+                order: config.date_order.map(Into::into),
             }),
             "interval" if round => Rule::Any,
             "interval" if modifier < 0 || modifier >> 16 == ALL_FIELDS => Rule::Interval { decimals },
@@ -102,7 +107,8 @@ impl Type {
             _ => Rule::Any,
         };
         let empty_is_null = kind.is_array || kind.is_range || !kind.has_empty;
-        Ok(Self { rule, is_array: kind.is_array, is_range: kind.is_range, empty_is_null })
+        let is_number = !kind.is_array && !kind.is_range && NUMBERS.contains(&kind.base.as_str());
+        Ok(Self { rule, is_array: kind.is_array, is_range: kind.is_range, empty_is_null, is_number, decimal_mark: config.decimal_mark })
     }
 
     pub(crate) fn is_json(&self) -> bool {
@@ -113,6 +119,18 @@ impl Type {
     #[inline]
     pub(crate) fn adds_backslashes(&self) -> bool {
         self.is_array || matches!(self.rule, Rule::Base64)
+    }
+
+    /// Whether the text is a number whose meaning depends on `decimal_mark`.
+    #[inline(always)]
+    pub(crate) fn has_marks(&self, text: &[u8]) -> bool {
+        self.is_number && (self.decimal_mark.is_some() || text.contains(&b','))
+    }
+
+    /// Like [`Type::write`], for such a number.
+    #[inline(never)]
+    pub(crate) fn write_marked(&self, text: &[u8], out: &mut Vec<u8>) -> Checked {
+        self.rule.write(number::with_point(text, self.decimal_mark)?.as_bytes(), out)
     }
 
     /// Appends a string, a number or a boolean, without COPY's escapes.

@@ -5,6 +5,7 @@
 
 mod flat;
 mod mapping;
+mod names;
 pub mod number;
 mod rows;
 pub mod search;
@@ -14,7 +15,7 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use weir_formats::time::Unit;
+use weir_formats::time::{Order, Unit};
 
 pub use mapping::{Mapping, Written};
 pub use rows::{Converter, decode};
@@ -147,4 +148,31 @@ impl From<TimeUnit> for Unit {
             TimeUnit::Ns => Self::Nanoseconds,
         }
     }
+}
+
+/// The order of day and month in a date that ends with its year.
+#[derive(Clone, Copy, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[expect(missing_docs, reason = "the key that has this type describes its words")]
+pub enum DateOrder {
+    Dmy,
+    Mdy,
+}
+
+impl From<DateOrder> for Order {
+    fn from(order: DateOrder) -> Self {
+        match order {
+            DateOrder::Dmy => Self::DayFirst,
+            DateOrder::Mdy => Self::MonthFirst,
+        }
+    }
+}
+
+/// The mark before the decimals of a number that is written as text.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[expect(missing_docs, reason = "the key that has this type describes its words")]
+pub enum DecimalMark {
+    Point,
+    Comma,
 }

@@ -1,6 +1,7 @@
 //! The PostgreSQL sink against real servers.
 
 mod access;
+mod as_saved;
 mod columns;
 mod defaults;
 mod example;
@@ -12,6 +13,7 @@ mod messages;
 mod migrations;
 mod newest;
 mod pipelines;
+mod refused_rows;
 mod rejections;
 mod secrets;
 mod tables;

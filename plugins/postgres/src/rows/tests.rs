@@ -33,12 +33,39 @@ fn values_arrive_unchanged() {
         (r#""columns":{"id":"n"},"omit":["j"],"#, "", r#"{"a":true,"n":7}"#, "7|true"),
         (r#""missing_fields":"set_null","unknown_fields":"ignore","#, "", r#"{"j":1,"x":2}"#, r"\N|1"),
         (r#""missing_fields":"default","#, "", r#"{"a":null}"#, "\\N|\0"),
+        ("", "J ,A", "1,x", "1|x"),
+        (r#""missing_fields":"set_null","unknown_fields":"ignore","#, "A,J", "x,1", "x|1"),
+        (r#""unknown_fields":"ignore","#, "a,J", "x,1", "x"),
         ("", "j,a", r#"\N,"\N""#, r"\N|\\N"),
         (r#""columns":{"id":"id"},"#, "id,a,j", ",,", r"\N||\N"),
         ("", "a,", "\"x,\"\"\n\",", r#"x,"\n"#),
         (r#""missing_fields":"set_null","unknown_fields":"ignore","#, "x,j", "1,2", r"2|\N"),
     ] {
         assert_eq!(convert(keys, header, record), Ok(format!("{row}\n")));
+    }
+}
+
+#[test]
+fn marks_in_numbers_count_only_as_the_key_says() {
+    let with = |mark: &str| format!(r#""columns":{{"id":"id"}},"omit":["a","j"],{mark}"#);
+    let (none, comma, point) = (with(""), with(r#""decimal_mark":"comma","#), with(r#""decimal_mark":"point","#));
+    for (keys, value, expected) in [
+        (&comma, r#""-1.234.567,0""#, Ok("-1234567")),
+        (&comma, "\"1\u{a0}234\"", Ok("1234")),
+        (&comma, "1.000", Ok("1")),
+        (&comma, r#""1.000""#, Ok("1000")),
+        (&point, r#""1,234.00""#, Ok("1234")),
+        (&comma, r#""1.5""#, Err("groups of three")),
+        (&comma, r#""0.500""#, Err("groups of three")),
+        (&comma, r#""1,234.5""#, Err("groups of three")),
+        (&point, r#""12,34""#, Err("groups of three")),
+        (&none, r#""1,234""#, Err("set `decimal_mark`")),
+    ] {
+        let row = convert(keys, "", &format!(r#"{{"id":{value}}}"#));
+        match expected {
+            Ok(number) => assert_eq!(row, Ok(format!("{number}\n")), "{value}"),
+            Err(why) => assert!(row.as_ref().is_err_and(|said| said.contains(why)), "{value}: {row:?}"),
+        }
     }
 }
 
@@ -58,6 +85,8 @@ fn nothing_is_dropped_silently() {
             "serial or an identity, so the rows get new numbers; to keep the given ones, set `columns: { id: id }`",
         ),
         ("", r#"{"A":1,"j":1}"#, "`columns: { a: A }`"),
+        ("ID,A", "1,2", "serial or an identity"),
+        ("a,A", "1,2", "no written column"),
         ("a,g", "1,2", "no written column"),
         ("j", "1", "\"a\" is missing"),
         ("a", "1,", "more fields"),
@@ -74,7 +103,7 @@ fn nothing_is_dropped_silently() {
 fn a_header_without_any_column_is_refused_with_its_likely_cause() {
     let lenient = r#""missing_fields":"set_null","unknown_fields":"ignore","#;
     for (header, advice) in
-        [("a;j", "`separator`"), ("a\tj", "`separator`"), ("a , j", "spaces"), ("1,2", "`header: false`"), ("A,J", "only in case")]
+        [("a;j", "`separator`"), ("a\tj", "`separator`"), ("a , j", "spaces"), ("1,2", "`header: false`"), ("Report,", "`skip_lines`")]
     {
         for keys in ["", lenient] {
             let refusal = convert(keys, header, "1,2");

@@ -4,6 +4,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::names::{bare, has_indent, respell};
 use super::{Column, Fill, Missing, Options, Unknown, Value};
 use crate::error::refused;
 use crate::{Error, Format, Input};
@@ -11,7 +12,7 @@ use crate::{Error, Format, Input};
 /// How many dropped fields an instance names, and how much of each name.
 const MAX_NAMED: usize = 20;
 const MAX_NAME_BYTES: usize = 100;
-const OTHER_CASE: &str = "differs from its column only in case";
+const OTHER_CASE: &str = "differs from its column only in case or spacing";
 
 thread_local! {
     /// The dropped fields that this instance has named. A mapping lasts only for one transaction.
@@ -69,14 +70,27 @@ impl<T> Mapping<T> {
         if let Some(name) = named.find(|name| columns.iter().all(|column| column.name != **name)) {
             return Err(refused(format!("{} has no column {name:?}; correct `columns`, `key`, `omit` or `round`", config.table)));
         }
+        let fields: Vec<_> = columns.iter().map(|column| config.columns.get(&column.name).unwrap_or(&column.name).clone()).collect();
+        let with = |fields| Self::with_fields(&columns, fields, &type_of, config, header);
+        // A header that fits as it is keeps its meaning, even if `unknown_fields` drops a similar field.
+        with(fields.clone()).or_else(|error| header.map_or(Err(error), |header| with(respell(&fields, header))))
+    }
+
+    /// `fields` has the field of each column.
+    fn with_fields<K>(
+        columns: &[Column<K>],
+        fields: Vec<String>,
+        type_of: impl Fn(&Column<K>) -> Result<T, Error>,
+        config: &Options<'_>,
+        header: Option<&Vec<String>>,
+    ) -> Result<Self, Error> {
         let (mut written, mut defaulted, mut unwritten) = (Vec::new(), Vec::new(), BTreeMap::new());
-        for column in columns {
-            let field = config.columns.get(&column.name).unwrap_or(&column.name).clone();
-            if is_written(&column, config, header.is_none_or(|header| header.contains(&field)))? {
-                written.push(Written { kind: type_of(&column)?, column: column.name, field });
+        for (column, field) in columns.iter().zip(fields) {
+            if is_written(column, config, header.is_none_or(|header| header.contains(&field)))? {
+                written.push(Written { kind: type_of(column)?, column: column.name.clone(), field });
             } else {
-                unwritten.insert(field, why_unwritten(&column, config));
-                defaulted.extend((column.fill != Fill::Generated).then_some(column.name));
+                unwritten.insert(field, why_unwritten(column, config));
+                defaulted.extend((column.fill != Fill::Generated).then(|| column.name.clone()));
             }
         }
         written.sort_by_cached_key(|one| header.and_then(|all| all.iter().position(|field| *field == one.field)).unwrap_or(usize::MAX));
@@ -117,7 +131,7 @@ impl<T> Mapping<T> {
         if fields.is_empty() || fields.iter().any(|field| self.places.contains_key(field)) {
             return Ok(());
         }
-        if let Some(field) = fields.iter().find(|field| self.written.iter().any(|one| one.field.eq_ignore_ascii_case(field))) {
+        if let Some(field) = fields.iter().find(|field| self.similar(field).is_some()) {
             return Err(format!("the field {field:?} {OTHER_CASE}; {}", self.advice(field)));
         }
         let wanted: Vec<_> = self.written.iter().map(|one| one.field.as_str()).collect();
@@ -126,18 +140,20 @@ impl<T> Mapping<T> {
 
     /// Fails if a record with these fields does not fit.
     fn uses(&self, fields: &[String]) -> Result<Vec<Use>, String> {
+        // A probe gets no JSON keys from an empty source.
+        let mut absent = self.written.iter().filter(|one| !fields.is_empty() && !fields.contains(&one.field));
+        let complete = absent.try_for_each(|one| self.allow_missing(one).map(drop));
+        // An unknown field explains a missing one. But no field is named as dropped unless the rest fits.
+        if self.unknown == Unknown::Ignore {
+            complete.clone()?;
+        }
         let uses = fields.iter().map(|field| match field {
             _ if self.places.contains_key(field) => Ok(Use::Write),
             _ if field.is_empty() && self.unknown == Unknown::Reject => Ok(Use::ExpectEmpty),
             _ => self.allow_unknown(field).map(|()| Use::Ignore),
         });
         let uses = uses.collect::<Result<_, _>>()?;
-        // A probe gets no JSON keys from an empty source.
-        self.written
-            .iter()
-            .filter(|one| !fields.is_empty() && !fields.contains(&one.field))
-            .try_for_each(|one| self.allow_missing(one).map(drop))?;
-        Ok(uses)
+        complete.map(|()| uses)
     }
 
     /// Fails, or names the dropped field once.
@@ -155,11 +171,19 @@ impl<T> Mapping<T> {
         Ok(())
     }
 
+    fn similar(&self, field: &str) -> Option<&Written<T>> {
+        let field = bare(field);
+        self.written.iter().find(|one| bare(&one.field) == field)
+    }
+
     fn advice(&self, field: &str) -> String {
-        let similar = self.written.iter().find(|one| one.field.eq_ignore_ascii_case(field));
-        match (self.unwritten.get(field), similar) {
+        match (self.unwritten.get(field), self.similar(field)) {
             (Some(why), _) => why.clone(),
-            (_, Some(Written { column, .. })) => format!("names are exact, so set `columns: {{ {column}: {field} }}` to write it"),
+            (_, Some(Written { column, .. })) => {
+                let field =
+                    if field.chars().all(|letter| letter.is_alphanumeric() || letter == '_') { field } else { &format!("{field:?}") };
+                format!("set `columns: {{ {column}: {field} }}` to write it")
+            }
             _ => "to write it, add a column or map it in `columns`".into(),
         }
     }
@@ -189,12 +213,15 @@ fn why_unwritten<K>(Column { name, fill, .. }: &Column<K>, config: &Options<'_>)
 /// The message for a CSV header that does not fit the table. It names the likely cause.
 fn misfit(header: &[String], why: &str) -> String {
     let advice = match header {
-        _ if why.contains(OTHER_CASE) => "To rename all fields, set the source's `columns`",
         _ if header.iter().any(|name| name.contains([';', '\t', '|'])) => {
             "If the fields are not separated by commas, set the source's `separator`"
         }
-        _ if header.iter().any(|name| name.trim() != name) => "The header has spaces; to rename its fields, set the source's `columns`",
-        _ => "Names are exact. If the first row is a title, remove it; if it is a record, give the source `header: false` and `columns`",
+        _ if header.iter().any(|name| has_indent(name)) => {
+            "The header has spaces after its separators, and text would keep them. To accept that, name the fields in the source's \
+             `columns`; a `map` step can then trim them"
+        }
+        _ if why.contains(OTHER_CASE) => "To rename all fields, set the source's `columns`",
+        _ => "If the first row is a title, set the source's `skip_lines`; if it is a record, give the source `header: false` and `columns`",
     };
     format!("the CSV header {:?} does not fit: {why}. {advice}", header.join(","))
 }

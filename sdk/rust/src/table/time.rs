@@ -2,12 +2,17 @@
 //! read `today`, and drop the parts that a column lacks.
 
 use weir_formats::Number;
-use weir_formats::time::{Clock, Parts, Unit};
+use weir_formats::time::{Clock, Order, Parts, Problem, Unit};
 
 const BAD_DATE: &str = "the value is not spelled like 2024-01-31, with an optional time like 23:59:59.123 and a zone like Z or +01:00; \
                         convert other spellings in a `map` step";
 const BAD_TIME: &str = "the time is not spelled like 23:59:59.123, with an optional zone like Z or +01:00";
 const NEEDS_UNIT: &str = "a number is a time only with a unit; set `time_unit` to s, ms, us or ns";
+const NEEDS_ORDER: &str = "the date is spelled with its day or its month first, which differs between countries; \
+                           set `date_order` to dmy or mdy";
+const OTHER_ORDER: &str = "the date has its day and its month in another order than `date_order` says";
+const DATE_OR_COUNT: &str = "the number may be a date with an hour, or a count since 1970; write a date with minutes and seconds, \
+                             such as 20240131235900, and set `time_unit` only for a count";
 const SMALL_NUMBER: &str = "the number is no plausible time; convert a spreadsheet's day number in a `map` step, \
                             and set `time_unit` only for a count since 1970";
 const BAD_UNIT: &str = "the time is outside the years 1 to 9999; check `time_unit`";
@@ -33,6 +38,8 @@ pub struct Shape {
     pub round: bool,
     /// The unit of numbers, which count from 1970.
     pub unit: Option<Unit>,
+    /// The order of dates such as `01/02/2024`.
+    pub order: Option<Order>,
 }
 
 impl Shape {
@@ -76,11 +83,10 @@ impl Shape {
     /// Reads any spelling, and returns the parts that the column keeps.
     fn read(self, value: &[u8]) -> Result<Parts, &'static str> {
         let is_number = self.date && Number::parse(value.trim_ascii()).is_some();
-        let Parts { date, clock, zone } = match Parts::parse(value).filter(|parts| parts.date.is_some() == self.date) {
+        let Parts { date, clock, zone } = match Parts::parse_in(value, self.order).filter(|parts| parts.date.is_some() == self.date) {
             _ if is_number && self.unit.is_some() => Parts::from_number(value, self.unit).map_err(|_| BAD_UNIT)?,
             Some(parts) => parts,
-            None if is_number => return Err(Parts::from_number(value, None).map_or(SMALL_NUMBER, |_| NEEDS_UNIT)),
-            None => return Err(if self.date { BAD_DATE } else { BAD_TIME }),
+            None => return Err(self.why_unreadable(value)),
         };
         let (clock, zone) = (clock.unwrap_or_default(), zone.unwrap_or_default());
         let nanos = if clock.second > 59 { 999_999_999 } else { clock.nanos };
@@ -91,6 +97,19 @@ impl Shape {
             () if self.clock && !self.zone && zone.minutes != 0 => Err(NO_ZONE),
             () if kept != clock && !self.round => Err(if clock.second > 59 { LEAP_SECOND } else { ROUNDED }),
             () => Ok(Parts { date, clock: self.clock.then_some(kept), zone: self.zone.then_some(zone) }),
+        }
+    }
+
+    #[cold]
+    fn why_unreadable(self, value: &[u8]) -> &'static str {
+        let has_order = [Order::DayFirst, Order::MonthFirst].iter().any(|order| Parts::parse_in(value, Some(*order)).is_some());
+        match Parts::from_number(value, None) {
+            _ if !self.date => BAD_TIME,
+            Ok(_) => NEEDS_UNIT,
+            Err(Problem::Ambiguous(_)) => DATE_OR_COUNT,
+            Err(Problem::Unreadable) if has_order && Parts::parse(value).is_none() => self.order.map_or(NEEDS_ORDER, |_| OTHER_ORDER),
+            Err(Problem::Unreadable) => BAD_DATE,
+            Err(Problem::NeedsUnit | Problem::Year | Problem::YearInUnit) => SMALL_NUMBER,
         }
     }
 }
@@ -123,7 +142,7 @@ mod tests {
         for (date, clock, zone) in
             [(true, false, false), (true, true, false), (true, true, true), (false, true, false), (false, true, true)]
         {
-            let shape = Shape { date, clock, zone, decimals: 3, round: false, unit: None };
+            let shape = Shape { date, clock, zone, decimals: 3, round: false, unit: None, order: None };
             for day in ["", "2024-02-29", "2024-02-29T", "2024-02-29 "] {
                 for time in ["", "00:00", "23:59:59", "23:59:60", "10:00:00.1230", "10:00:00.1234"] {
                     for offset in ["", "Z", "+01", "-0130", "+00:00", " UTC"] {
