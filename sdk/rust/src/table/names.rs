@@ -3,6 +3,10 @@
 /// For each wanted name, the header's spelling of it. A field counts only if it fits no other name,
 /// and the name no other field.
 pub(super) fn respell(wanted: &[String], header: &[String]) -> Vec<String> {
+    // A space after the separator would also stay in each value.
+    if header.iter().any(|field| has_indent(field)) {
+        return wanted.to_vec();
+    }
     let without = |all: &[String], others: &[String]| -> Vec<(String, String)> {
         all.iter().filter(|name| !others.contains(name)).map(|name| (bare(name), name.clone())).collect()
     };
@@ -13,8 +17,7 @@ pub(super) fn respell(wanted: &[String], header: &[String]) -> Vec<String> {
     };
     let spelling = |name: &String| {
         let bare = bare(name);
-        // A space after the separator would also stay in each value.
-        only(&names, &bare).filter(|only| only == name).and(only(&fields, &bare)).filter(|field| !has_indent(field))
+        only(&names, &bare).filter(|only| only == name).and(only(&fields, &bare))
     };
     wanted.iter().map(|name| spelling(name).unwrap_or_else(|| name.clone())).collect()
 }
@@ -42,7 +45,7 @@ mod tests {
             ("id", "id,ID", "id"),
             ("a_b,ab", "AB", "a_b,ab"),
             ("a_b,ab", "ab,A B", "A B,ab"),
-            ("id,note", "id, note", "id,note"),
+            ("id,note", "ID, note", "id,note"),
             ("price", "price %", "price"),
         ] {
             assert_eq!(respell(&list(wanted), &list(header)), list(expected), "{header}");
