@@ -38,6 +38,9 @@ SINKS := $(filter-out plugins/vrl/,$(dir $(wildcard plugins/*/Cargo.toml)))
 EXAMPLE_GUESTS := $(dir $(wildcard guest-examples/*/Cargo.toml))
 TEST_GUESTS := $(dir $(wildcard tests/guests/*/Cargo.toml))
 TEST_GUEST_NAMES := $(notdir $(TEST_GUESTS:/=))
+# The SDKs for other languages. They, their examples and their test plugins each have a Makefile.
+SDKS := c go python typescript
+IN_EACH_SDK = for sdk in $(SDKS); do $(MAKE) --no-print-directory -C sdk/$$sdk TOOLS="$(CACHE)/tools" $(1) || exit; done
 # The test plugins misbehave on purpose.
 MAY_PANIC := -A clippy::panic -A clippy::indexing_slicing -A clippy::string_slice
 IN_PLUGINS := cd plugins && CARGO_TARGET_DIR=$(WEIR_PLUGIN_TARGET_DIR)
@@ -80,13 +83,14 @@ all: build ## Build the release binaries of the benchmarks and soak tests, too
 	@cargo build $(SHIP) -p weir-tests -p weir-bench
 
 .PHONY: soak
-soak: all plugins ## Verify the output's content after a thousand kills, then after kills of hosts, Kafka brokers and PostgreSQL; takes over half an hour
+soak: all plugins ## Verify the output's content after a thousand kills, then after kills of hosts, Kafka brokers and PostgreSQL, then of new sinks; takes an hour
 	@"$(RELEASE)/soak"
 	@"$(RELEASE)/kafka" soak
 	@"$(RELEASE)/postgres_soak"
+	@"$(RELEASE)/languages_soak"
 
 .PHONY: bench
-bench: all plugins test-guests ## Run the side-by-side benchmarks of docs/performance.md; for example BENCH="--quick" or BENCH="--case file --runs 5"
+bench: all plugins guests ## Run the side-by-side benchmarks of docs/performance.md; for example BENCH="--quick" or BENCH="--case file --runs 5"
 	@"$(RELEASE)/bench" $(BENCH)
 
 .PHONY: real-doris
@@ -103,6 +107,7 @@ faults: objects
 servers:
 	@scripts/postgres.sh install
 	@scripts/kafka.sh install >/dev/null
+	@scripts/valkey.sh install
 
 # Fills the host's cache of compiled plugins. Otherwise parallel tests would each compile the same plugin.
 .PHONY: compiled
@@ -116,7 +121,7 @@ crash: servers dev faults plugins ## Crash and restart the host at every fault p
 # The system tests run the release binaries. Some move millions of records, which takes too long
 # without optimisation.
 .PHONY: test
-test: servers faults compiled test-plugins ## Run every test
+test: servers faults compiled test-plugins test-sdks ## Run every test
 	@WEIR_TEST_BINARIES="$(CURDIR)/build" $(WORK_CARGO) test $(WORK) --no-fail-fast
 
 .PHONY: sim
@@ -126,7 +131,7 @@ sim: objects ## Simulate runs with all kinds of faults: SEEDS=10000 runs, starti
 	@cargo build --release -p weir-simulation $(LOCKED) && "$(RELEASE)/sim" --seeds $(SEEDS) --from $(FROM)
 
 .PHONY: lint
-lint: objects lint-plugins lint-steps lint-scripts ## Check formatting and lint all code
+lint: objects lint-plugins lint-sdks lint-steps lint-scripts ## Check formatting and lint all code
 	@cargo fmt --check
 	@scripts/lint-host.sh $(WORK)
 
@@ -157,11 +162,17 @@ steps: setup-plugins objects ## Build the plugin for `filter` and `map`: build/s
 guests: example-guests test-guests ## Build the example plugins and the misbehaving test plugins: build/guests, build/test-guests
 example-guests: setup objects
 	@scripts/build-rust.sh build/guests $(EXAMPLE_GUESTS)
-	@scripts/build-python.sh guest-examples/count-python wit/sink/since-v0.2.0 plugin build/guests/count-python.wasm
+	@scripts/build-on-sdk.sh build/guests $(addprefix guest-examples/valkey-,$(SDKS))
 	@scripts/build-python.sh guest-examples/words-python wit/step/since-v0.1.0 step build/guests/words-python.wasm
-	@scripts/build-js.sh guest-examples/count-js count build/guests/count-js.wasm
 test-guests: setup objects
 	@scripts/build-rust.sh build/test-guests $(TEST_GUESTS)
+	@scripts/build-on-sdk.sh build/test-guests $(addprefix tests/guests/network-,$(SDKS))
+
+.PHONY: test-sdks lint-sdks
+test-sdks: setup ## Run the native tests of the SDKs for C, Go, Python and TypeScript
+	@$(call IN_EACH_SDK,test)
+lint-sdks: setup ## Check formatting and types, and lint these SDKs
+	@$(call IN_EACH_SDK,lint)
 
 .PHONY: test-plugins
 test-plugins: objects ## Run the tests of the SDK, the plugins and the examples, natively and without a host

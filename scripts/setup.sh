@@ -2,8 +2,8 @@
 # Checks for the required build tools. Lists all missing tools at once, and how to install them.
 #
 #   setup.sh           checks all tools, and makes sure that Rust compiles to WebAssembly components
-#   setup.sh plugins   the same for the shipped plugins alone: no Node.js
-#   setup.sh host      for the host alone: no Python and no Node.js
+#   setup.sh plugins   the same for the shipped plugins alone: no Node.js and no Go
+#   setup.sh host      for the host alone: no Python either
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
@@ -25,6 +25,7 @@ need cc "a C compiler; on Debian: apt-get install build-essential"
 if [ "$what" = everything ]; then
   need node "Node.js $node_wanted or newer; on Debian: apt-get install nodejs npm"
   need npm "comes with Node.js; on Debian: apt-get install npm"
+  need go "Go, in the version of sdk/go/weir/go.mod"
 fi
 
 if command -v rustup >/dev/null; then

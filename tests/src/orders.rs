@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use weir_records::source::{BatchLimits, Read, Source};
 use weir_sources::generate::{GenerateFormat, GenerateSource, GenerateSourceConfig};
 
+use crate::compare::Records;
+
 /// Hands over each of the first `records` orders as a JSON line without its line feed.
 pub async fn each(records: u64, mut take: impl FnMut(&[u8])) {
     let mut source = GenerateSource::new(GenerateSourceConfig::new(Some(records), GenerateFormat::Json));
@@ -29,6 +31,13 @@ pub async fn each_with(records: u64, others: &BTreeMap<u64, Vec<u8>>, mut take: 
     })
     .await;
     others.range(records..).for_each(|(_, other)| take(other));
+}
+
+/// The first `records` orders, for a comparison with a target.
+pub async fn first(records: u64) -> Records {
+    let mut read = Records::default();
+    each(records, |order| read.add(order)).await;
+    read
 }
 
 /// The first `records` orders, each with its line feed: what a file of them holds.

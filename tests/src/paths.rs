@@ -7,6 +7,13 @@ pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
 }
 
+/// The folder of toolchains and servers, as in `scripts/common.sh`.
+pub fn cache() -> PathBuf {
+    let variable = |name| std::env::var_os(name).map(PathBuf::from);
+    let general = || variable("XDG_CACHE_HOME").unwrap_or_else(|| variable("HOME").unwrap().join(".cache"));
+    variable("WEIR_CACHE").unwrap_or_else(|| general().join("weir"))
+}
+
 /// A binary of this workspace: from the folder `WEIR_TEST_BINARIES` if that has it, or else as built
 /// beside the running one.
 pub fn binary(name: &str) -> PathBuf {

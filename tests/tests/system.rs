@@ -9,5 +9,6 @@ mod end_to_end;
 mod file_plugin;
 mod golden;
 mod kafka;
+mod languages;
 mod postgres_plugin;
 mod upgrade;

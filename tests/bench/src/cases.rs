@@ -9,6 +9,7 @@ mod generated;
 mod growth;
 mod kafka;
 mod lanes;
+mod languages;
 mod null;
 mod pipelines;
 mod postgres;
@@ -49,6 +50,8 @@ pub(crate) enum Case {
     Kafka,
     /// CSV and JSON into PostgreSQL, beside psql
     Postgres,
+    /// The Valkey sink in five languages, and its memory over ten times the records
+    Languages,
     /// A target that takes half a second for every answer, beside one that answers at once
     Distance,
     /// What the end of an epoch takes, beside a sync of the disk
@@ -83,6 +86,7 @@ impl Case {
             Self::Doris => doris::measure(bench),
             Self::Kafka => kafka::measure(bench),
             Self::Postgres => postgres::measure(bench),
+            Self::Languages => languages::measure(bench),
             Self::Distance => distance::measure(bench),
             Self::Checkpoint => checkpoint::measure(bench),
             Self::Lanes => lanes::measure(bench),

@@ -16,7 +16,6 @@ mod doris_warnings;
 mod first_minute;
 mod fixture;
 mod frozen_with_locks;
-mod guests;
 mod lanes;
 mod lease;
 mod ledger_down;

@@ -61,16 +61,6 @@ async fn a_rust_plugin_counts_exactly_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_python_plugin_counts_exactly_once() {
-    counts_exactly_once("guests/count-python.wasm").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_javascript_plugin_counts_exactly_once() {
-    counts_exactly_once("guests/count-js.wasm").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_handle_of_another_format_is_not_handed_over() {
     let plugin = plugin("guests/count-rust.wasm").await;
     let (_folder, grants) = folder();

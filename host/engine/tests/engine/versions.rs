@@ -49,7 +49,7 @@ async fn sinks_for_every_version_write_and_commit_the_same_epoch() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_examples_are_of_the_newest_version() {
-    for example in ["count-rust", "count-python", "count-js"] {
+    for example in ["count-rust", "valkey-c", "valkey-go", "valkey-python", "valkey-rust", "valkey-typescript"] {
         let plugin = plugin(&format!("guests/{example}.wasm")).await;
         assert_eq!(Some(&plugin.inspection().contract), SUPPORTED_CONTRACTS.last(), "{example}: people copy it");
     }

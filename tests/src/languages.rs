@@ -1,0 +1,87 @@
+//! A sink's way from `weir new` to a pipeline that is killed, as docs/write-a-sink.md describes it.
+
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+
+use tokio::process::Command;
+
+use crate::compare::{Comparison, Records};
+use crate::host::Host;
+use crate::moments::Moments;
+use crate::project::Project;
+use crate::{orders, paths, pipeline};
+
+/// The languages that have an SDK.
+pub const LANGUAGES: [&str; 5] = ["c", "go", "python", "rust", "typescript"];
+/// The patterns of `weir new`.
+pub const PATTERNS: [&str; 2] = ["staged", "keyed"];
+
+/// The longest time for the page's commands. They install a compiler, on a busy machine.
+const PATIENCE: Duration = Duration::from_secs(1500);
+/// The choice that the page makes.
+const CHOICE: &str = "--lang python --pattern staged";
+const RECORDS: u64 = 3_000;
+/// So slow that the source outlasts the kills.
+const RATE: &str = ", rate: 50";
+const KILLS: u32 = 5;
+
+/// The first block of docs/write-a-sink.md that is in a language, such as `sh`.
+pub fn block_of_the_page(language: &str) -> String {
+    let page = std::fs::read_to_string(paths::root().join("docs/write-a-sink.md")).unwrap();
+    page.split("```").find_map(|block| block.strip_prefix(language)?.strip_prefix('\n')).unwrap().to_owned()
+}
+
+/// Runs the page's commands in an empty folder outside of the checkout. Then the new sink must
+/// deliver each record once, through kills.
+pub async fn write_a_sink(language: &str, pattern: &str) {
+    let (outside, commands) = (Project::default(), block_of_the_page("sh"));
+    assert!(commands.contains(CHOICE), "{commands}");
+    run(outside.path(), &commands.replace(CHOICE, &format!("--lang {language} --pattern {pattern}"))).await;
+
+    let project = Project::at(outside.join("orders"));
+    let out = project.folder("killed");
+    let sink = "plugin: orders, config: { directory: /out }, grant: { folders: { /out: ./killed } }";
+    let config = project.config_with("ledger: sqlite://killed.db", &project.join("plugins"), &slow_pipeline(sink));
+    let files = || std::fs::read_dir(&out).unwrap().filter(|entry| entry.as_ref().unwrap().file_name().as_encoded_bytes()[0] != b'.');
+    let read = run_with_kills(&config, || files().count() as u64).await;
+    let mut shown = read.same_hashes();
+    shown.add_folder(&out, None);
+    assert_eq!(read.compare(&shown), Comparison { found: RECORDS, missing: 0, duplicated: 0 }, "{language}, {pattern}");
+}
+
+async fn run(folder: &Path, commands: &str) {
+    let weir = paths::binary("weir");
+    let path = format!("{}:{}", weir.parent().unwrap().display(), std::env::var("PATH").unwrap());
+    let mut shell = Command::new("sh");
+    shell.args(["-exc", commands]).current_dir(folder).env("PATH", path).stdin(Stdio::null()).kill_on_drop(true);
+    // All projects share their tools and compiled dependencies.
+    shell.env("TOOLS", paths::cache().join("tools")).env("CARGO_TARGET_DIR", paths::cache().join("tools/target"));
+    for variable in ["MAKEFLAGS", "MAKELEVEL", "MFLAGS", "CI"] {
+        shell.env_remove(variable);
+    }
+    let output = tokio::time::timeout(PATIENCE, shell.output()).await.expect("the commands did not end").unwrap();
+    assert!(output.status.success(), "{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+}
+
+/// A pipeline of orders for [`run_with_kills`]. The sink is the contents of a YAML flow mapping.
+pub fn slow_pipeline(sink: &str) -> String {
+    format!(
+        "orders: {{ source: {{ generate: {{ records: {RECORDS}{RATE} }} }}, checkpoint: {{ interval: 50ms }}, sinks: {{ out: {{ {sink} }} }} }}"
+    )
+}
+
+/// Kills each host soon after `progress` has grown, and lets the last one finish. Returns the input.
+pub async fn run_with_kills(config: &Path, progress: impl Fn() -> u64) -> Records {
+    let mut moments = Moments::new("kills of a sink");
+    for _ in 0..KILLS {
+        let (before, mut host) = (progress(), Host::start(config, &[]));
+        host.runs_until("the sink shows more", async || progress() > before).await;
+        tokio::time::sleep(moments.within(Duration::from_millis(200))).await;
+        assert!(host.kill().await, "the source ended before the kill");
+    }
+    pipeline::edit(config, RATE, "");
+    let end = Host::start(config, &[]).wait().await;
+    assert_eq!(end.code, Some(0), "{}", end.log);
+    orders::first(RECORDS).await
+}

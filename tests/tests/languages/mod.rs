@@ -1,0 +1,5 @@
+//! The SDKs: new projects, the Valkey examples, and the network in each language.
+
+mod network;
+mod new;
+mod valkey;

@@ -1,0 +1,28 @@
+//! One pattern for each language. `make soak` tries all.
+
+use weir_tests::languages::write_a_sink;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_sink_in_c_works() {
+    write_a_sink("c", "staged").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_sink_in_go_works() {
+    write_a_sink("go", "keyed").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_sink_in_python_works() {
+    write_a_sink("python", "staged").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_sink_in_rust_works() {
+    write_a_sink("rust", "keyed").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_sink_in_typescript_works() {
+    write_a_sink("typescript", "staged").await;
+}
