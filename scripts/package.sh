@@ -37,7 +37,7 @@ gzip -9n "$tree"/share/man/man1/*
 build/weir completions bash > "$tree/share/bash-completion/completions/weir"
 build/weir completions zsh > "$tree/share/zsh/vendor-completions/_weir"
 build/weir completions fish > "$tree/share/fish/vendor_completions.d/weir.fish"
-cp -rL --parents ./*.md LICENSE docs wit {plugins,plugins/*,sdk/rust,examples,guest-examples,guest-examples/*,tests,tests/*}/README.md examples/*/*.{yaml,csv,jsonl,sql} "$doc"
+cp -rL --parents ./*.md LICENSE docs wit {plugins,plugins/*,sdk/{c,go,python,rust,typescript},examples,guest-examples,guest-examples/*,tests,tests/*}/README.md examples/*/*.{yaml,csv,jsonl,sql} "$doc"
 
 # cargo-about reads the manifests of crates for other systems, too.
 cargo fetch --locked --quiet

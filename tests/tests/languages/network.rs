@@ -112,23 +112,23 @@ async fn shows_the_place_of_a_crash(language: &str, file: &str, marker: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sink_in_c_uses_the_network_and_names_its_bug() {
     sends_records("c").await;
-    shows_the_place_of_a_crash("c", "sink.c", "MARKER").await;
+    shows_the_place_of_a_crash("c", "sink.c", "assert(!weir_equals").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sink_in_go_uses_the_network_and_names_its_bug() {
     sends_records("go").await;
-    shows_the_place_of_a_crash("go", "main.go", "MARKER").await;
+    shows_the_place_of_a_crash("go", "sink.go", "asked to crash").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sink_in_python_uses_the_network_and_names_its_bug() {
     sends_records("python").await;
-    shows_the_place_of_a_crash("python", "sink.py", "MARKER").await;
+    shows_the_place_of_a_crash("python", "sink.py", "asked to crash").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sink_in_typescript_uses_the_network_and_names_its_bug() {
     sends_records("typescript").await;
-    shows_the_place_of_a_crash("typescript", "sink.ts", "MARKER").await;
+    shows_the_place_of_a_crash("typescript", "sink.ts", "asked to crash").await;
 }
