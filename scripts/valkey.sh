@@ -2,8 +2,9 @@
 # Runs a private Valkey or Redis server for tests, on a free port of 127.0.0.1. It keeps its data in
 # memory only.
 #
-#   scripts/valkey.sh install   installs Debian's Redis if there is neither server
-#   scripts/valkey.sh serve     starts a server and prints its host:port. Exits when stdin closes
+#   scripts/valkey.sh install              installs Debian's Redis if there is neither server
+#   scripts/valkey.sh serve                starts a server and prints its host:port. Exits when stdin closes
+#   scripts/valkey.sh list HOST:PORT KEY   prints a list, one item on each line
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
@@ -40,5 +41,6 @@ serve() {
 case ${1:-} in
   install) program >/dev/null ;;
   serve) serve ;;
-  *) die "usage: valkey.sh install | serve" ;;
+  list) exec "$(command -v valkey-cli || echo redis-cli)" -h "${2%:*}" -p "${2##*:}" --raw lrange "$3" 0 -1 ;;
+  *) die "usage: valkey.sh install | serve | list HOST:PORT KEY" ;;
 esac

@@ -7,14 +7,17 @@ use doris_emulator::ColumnType;
 use weir_tests::database::{Database, ORDERS};
 use weir_tests::emulator::{Emulator, ORDERS_COLUMNS};
 use weir_tests::kafka::Kafka;
+use weir_tests::languages::LANGUAGES;
 use weir_tests::paths;
 use weir_tests::project::Project;
+use weir_tests::valkey::{LIST, Valkey};
 
 use crate::conformance::verification::{REPLAYS, components, sink_cases, verify};
 
 /// What this file and `steps.rs` test. A component that is missing here fails a test below.
 const PLUGINS: &[&str] = &["doris", "file", "kafka", "postgres"];
-const EXAMPLES: &[&str] = &["count-rust", "words-python", "words-rust"];
+const EXAMPLES: &[&str] =
+    &["count-rust", "valkey-c", "valkey-go", "valkey-python", "valkey-rust", "valkey-typescript", "words-python", "words-rust"];
 
 /// Prints the files that readers may look at.
 const READ_FILES: &str = r#"read: [find, out, -name, "orders-*", -exec, cat, "{}", +]"#;
@@ -126,6 +129,20 @@ async fn the_example_that_counts() {
     passes(&paths::guests().join("count-rust.wasm"), &project, config, &[]).await;
     let left: Vec<String> = weir_tests::compare::temporary_files(&project.join("out"));
     assert_eq!(left, [""; 0], "the suite leaves transactions behind");
+}
+
+async fn valkey(language: &str) {
+    let (valkey, script) = (Valkey::start(), paths::root().join("scripts/valkey.sh"));
+    let read = [script.to_str().unwrap(), "list", &valkey.address, LIST];
+    let config = format!("{}\nread: {read:?}\n", valkey.sink().replace(", grant:", "\ngrant:"));
+    passes(&paths::guests().join(format!("valkey-{language}.wasm")), &Project::default(), &config, &[]).await;
+    assert_eq!(valkey.staged(), [""; 0], "the suite leaves transactions behind");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_valkey_sink_in_each_language() {
+    let [c, go, python, rust, typescript] = LANGUAGES.map(valkey);
+    tokio::join!(c, go, python, rust, typescript);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -48,7 +48,10 @@ async fn a_copied_file_replaces_a_sink_under_load() {
         let before = valkey.count();
         host.runs_until("the sink writes", async || valkey.count() > before + 200).await;
         std::fs::copy(example(language), project.join("plugins/valkey.wasm")).unwrap();
-        eventually(&format!("the host loads the sink in {language}"), async || host.read_log().matches(r#"changed_plugins=["valkey"]"#).count() > done).await;
+        eventually(&format!("the host loads the sink in {language}"), async || {
+            host.read_log().matches(r#"changed_plugins=["valkey"]"#).count() > done
+        })
+        .await;
     }
     assert!(valkey.count() < RECORDS, "the source ended before the last change");
     pipeline::edit(&config, RATE, "");
