@@ -430,7 +430,6 @@ impl Draft {
     }
 }
 
-/// The schema has already reported an invalid name.
 /// Whether the sink has no use for a record that it cannot divide into fields. Another sink may copy
 /// such records, so its pipeline must get them unchanged.
 fn needs_fields(plugin: &str, catalog: &dyn Catalog) -> bool {
@@ -438,6 +437,7 @@ fn needs_fields(plugin: &str, catalog: &dyn Catalog) -> bool {
     facts.and_then(|facts| facts.config_schema().get("x-weir-needs-fields")?.as_bool()) == Some(true)
 }
 
+/// The schema has already reported an invalid name.
 fn abandoned(gone: raw::Abandoned) -> Option<Abandoned> {
     let sink = SinkId::try_from(gone.sink).ok()?;
     Some(Abandoned { sink, target: gone.target, up_to: gone.up_to.map(|epoch| Epoch(epoch.0)) })
