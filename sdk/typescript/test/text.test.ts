@@ -18,7 +18,7 @@ const BYTES = [...Buffer.from('00257f808f909fa0bbbfc0c1c2dfe0e1edeff0f1f4f5ff', 
 test('encoding agrees, also for lone surrogates', () => {
   const random = seeded(1);
   for (let round = 0; round < 2000; round++) {
-    const text = String.fromCharCode(...Array.from({ length: random(6) }, () => UNITS[random(UNITS.length)]));
+    const text = String.fromCharCode(...Array.from({ length: random(12) }, () => UNITS[random(UNITS.length)]));
     assert.deepEqual(new ours.TextEncoder().encode(text), new TextEncoder().encode(text), escape(text));
   }
 });

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { ENTRY, origins, placesStatement } from './places.mjs';
-import { Failure, run, SDK, tool } from './run.mjs';
+import { esbuild, Failure, run, SDK, tool } from './run.mjs';
 import { bundling, checkTypes } from './types.mjs';
 
 /**
@@ -56,7 +56,7 @@ function bundle(sink, script) {
   const output = [`--outfile=${script}`, `--metafile=${script}.json`, '--sourcemap=external'];
   const args = [...bundling(), ...sandbox, ...output, `--sourcefile=${ENTRY}`];
   const failure = `esbuild cannot bundle ${sink}. It needs a default export, and cannot import the modules of Node`;
-  run(tool('esbuild'), args, failure, entry.join('\n'));
+  run(esbuild(), args, failure, entry.join('\n'));
   return Object.keys(JSON.parse(fs.readFileSync(`${script}.json`, 'utf8')).inputs);
 }
 

@@ -1,7 +1,7 @@
 // Installs and runs the pinned tools.
 
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -41,6 +41,12 @@ export function modules(name) {
  * @param {string} [program]
  */
 export const tool = (name, program = name) => join(modules(name), '.bin', program);
+
+/** The path of esbuild's own program. Its wrapper would add a stack trace to each error. */
+export function esbuild() {
+  const platforms = join(modules('esbuild'), '@esbuild');
+  return join(platforms, readdirSync(platforms)[0], 'bin', 'esbuild');
+}
 
 /**
  * @param {string} pin

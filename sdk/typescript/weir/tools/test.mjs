@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { Failure, run, tool } from './run.mjs';
+import { esbuild, Failure, run } from './run.mjs';
 import { bundling, checkTypes } from './types.mjs';
 
 /** Lets a bundled CommonJS library load Node's modules. */
@@ -16,7 +16,7 @@ export function test(files, scratch) {
   checkTypes('node', files, scratch);
   const output = [`--outdir=${scratch}`, '--out-extension:.js=.mjs', '--entry-names=[name]-[hash]'];
   const args = [...files, ...bundling(), ...output, '--platform=node', '--sourcemap=inline', `--banner:js=${REQUIRE}`];
-  run(tool('esbuild'), args, 'esbuild cannot bundle the tests');
+  run(esbuild(), args, 'esbuild cannot bundle the tests');
   const bundles = readdirSync(scratch).filter((name) => name.endsWith('.mjs'));
   const runner = ['--enable-source-maps', '--test', '--test-reporter=spec'];
   run(process.execPath, [...runner, ...bundles.map((name) => join(scratch, name))], 'a test failed');

@@ -31,6 +31,6 @@ export function checkTypes(place, files, scratch) {
   const all = [...files.map((file) => resolve(file)), ...own];
   const project = join(scratch, 'tsconfig.json');
   writeFileSync(project, JSON.stringify({ extends: settings(), compilerOptions, files: all, include: [] }));
-  const hint = sandbox ? '. The sandbox has none of the modules and globals of Node, so do not add their types' : '';
+  const hint = sandbox ? '. It follows the sandbox, which lacks the modules and globals of Node' : '';
   run(tool('typescript', 'tsc'), ['--project', project], `the type check failed${hint}`);
 }

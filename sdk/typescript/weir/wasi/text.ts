@@ -15,14 +15,15 @@ const WHOLE = `[\\xc2-\\xdf]${NEXT}|${START_OF_3}${NEXT}|${START_OF_4}${NEXT}${N
 const PARTIAL = `${START_OF_4}${NEXT}?|${START_OF_3}|[\\xc2-\\xf4]`;
 const SEQUENCE = new RegExp(`(${WHOLE})|${PARTIAL}|[\\x80-\\xff]`, 'g');
 const UNFINISHED = new RegExp(`(?:${PARTIAL})$`);
-const NOT_ASCII = /[\x80-\uffff]/;
+/** Up to this length, a loop is faster than the built-in functions. */
+const SHORT = 8;
 
 export class TextEncoder {
   readonly encoding = 'utf-8';
 
   encode(input = ''): Uint8Array<ArrayBuffer> {
     const text = `${input}`;
-    return Bytes.fromBase64(btoa(NOT_ASCII.test(text) ? unescape(encodeURIComponent(text.toWellFormed())) : text));
+    return shortAscii(text) ?? Bytes.fromBase64(btoa(unescape(encodeURIComponent(text.toWellFormed()))));
   }
 }
 
@@ -52,8 +53,18 @@ export class TextDecoder {
   }
 }
 
+function shortAscii(text: string): Uint8Array<ArrayBuffer> | undefined {
+  if (text.length > SHORT) return undefined;
+  const bytes = new Uint8Array(text.length);
+  for (let at = 0; at < text.length; at++) {
+    const unit = text.charCodeAt(at);
+    if (unit > 0x7f) return undefined;
+    bytes[at] = unit;
+  }
+  return bytes;
+}
+
 function fromUtf8(binary: string, fatal: boolean): string {
-  if (!NOT_ASCII.test(binary)) return binary;
   try {
     return decodeURIComponent(escape(binary));
   } catch {
