@@ -110,9 +110,9 @@ static int send_all(weir_tcp *tcp, const char *data, size_t size, uint64_t deadl
         if (taken > 0) continue;
         TRY(wait_for(tcp, true, deadline));
         const int arrived = pull(tcp);
-        // A server may answer and close as soon as it has the last byte.
-        if (arrived == WEIR_CLOSED && size == 0) break;
-        if (arrived < 0) return arrived;
+        // A server may answer and hang up as soon as it has the last byte. If it has not answered,
+        // the next read fails.
+        if (arrived < 0) return size > 0 ? arrived : 0;
     }
     return 0;
 }
