@@ -22,7 +22,7 @@ WEIR_HEADERS := $(wildcard $(WEIR_SDK)/*/*.h $(WEIR_SDK)/*/*/*.h)
 
 # Zig would turn `assert` off at -O2. src/wasi/checks.c reports what -fsanitize finds.
 WASM_FLAGS := -target wasm32-wasi -mexec-model=reactor -O2 -g0 -UNDEBUG -Wl,-z,stack-size=1048576 \
-	-Xclang -fsanitize=null,array-bounds,integer-divide-by-zero
+	-fstrict-flex-arrays=1 -Xclang -fsanitize=null,array-bounds,integer-divide-by-zero
 
 INSTALL_TOOL = PYTHON='$(PYTHON)' sh $(WEIR_SDK)/scripts/install-tool.sh '$(TOOLS)'
 ZIG_HOME = $(TOOLS)/ziglang-$(ZIG_VERSION)
