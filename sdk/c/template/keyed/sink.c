@@ -53,7 +53,7 @@ static int put(weir_sink *sink, const weir_batch *batch) {
         (void)snprintf(name, sizeof name, "%s.jsonl", hash);
         WEIR_TRY(replace_file(sink->folder, name, weir_contents(&sink->line)));
     }
-    WEIR_TRY(fsync(sink->folder));
+    WEIR_TRY(weir_sync_folder(sink->directory));
     return 0;
 }
 

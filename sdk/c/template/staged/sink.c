@@ -57,7 +57,7 @@ static int stage(weir_sink *sink, const char *label, const weir_batch *batch) {
     weir_clear(&sink->lines);
     for (uint32_t i = 0; i < batch->count; i++) take_line(&sink->lines, batch, i);
     WEIR_TRY(folder_append(sink->folder, files.staged, weir_contents(&sink->lines)));
-    WEIR_TRY(fsync(sink->folder));
+    WEIR_TRY(weir_sync_folder(sink->directory));
     return 0;
 }
 
@@ -106,7 +106,7 @@ static int settle(weir_sink *sink, const char *label, weir_outcome wanted) {
     if (unlinkat(sink->folder, files.staged, 0) < 0 && errno != ENOENT) {
         return weir_fail_errno("cannot remove %s", files.staged);
     }
-    WEIR_TRY(fsync(sink->folder));
+    WEIR_TRY(weir_sync_folder(sink->directory));
     return 0;
 }
 

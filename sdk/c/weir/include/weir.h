@@ -5,6 +5,7 @@
 #include "weir/bytes.h"
 #include "weir/config.h"
 #include "weir/error.h"
+#include "weir/files.h"
 #include "weir/http.h"
 #include "weir/json.h"
 #include "weir/log.h"

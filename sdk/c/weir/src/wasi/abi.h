@@ -19,11 +19,19 @@ typedef struct {
     };
 } handle_result;
 
+/// `result<_, E>`, where E is an enum.
+typedef struct {
+    bool failed;
+    uint8_t code;
+} empty_result;
+
 // memory.c
 
 /// Memory that lasts until the host has read the answer of this call. The host gets the memory for
 /// arguments, and for the results of imports, in the same way.
 void *weir_lend(size_t size);
+/// Lends a copy as a C string.
+char *weir_lend_text(const char *data, size_t size);
 /// Returns a mark for weir_release.
 void *weir_mark(void);
 /// Frees all memory that was lent after the mark. NULL is the oldest mark.

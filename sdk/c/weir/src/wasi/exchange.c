@@ -44,7 +44,7 @@ typedef struct {
 TYPES("[constructor]fields") handle wasi_fields_new(void);
 TYPES("[method]fields.append")
 void wasi_fields_append(handle fields, const char *name, size_t name_size, const char *value, size_t value_size,
-                        bool failed[2]);
+                        empty_result *result);
 TYPES("[method]fields.entries") void wasi_fields_entries(handle fields, header_list *entries);
 TYPES("[resource-drop]fields") void wasi_fields_drop(handle fields);
 TYPES("[constructor]outgoing-request") handle wasi_request_new(handle fields);
@@ -141,10 +141,11 @@ static int prepare(resources *held, const weir_exchange *exchange) {
     held->fields = wasi_fields_new();
     for (size_t i = 0; exchange->request.headers && exchange->request.headers[i]; i++) {
         const weir_header header = weir_split_header(exchange->request.headers[i]);
-        bool failed[2];
+        empty_result added;
         wasi_fields_append(held->fields, header.name.data, header.name.size, header.value.data, header.value.size,
-                           failed);
-        if (failed[0]) return FAIL(WEIR_REFUSED, "its header %zu is invalid, or one that only the host may set", i + 1);
+                           &added);
+        if (added.failed)
+            return FAIL(WEIR_REFUSED, "its header %zu is invalid, or one that only the host may set", i + 1);
     }
     held->request = wasi_request_new(take(&held->fields));
     const char *method = exchange->request.method;

@@ -14,18 +14,10 @@
 
 static weir_instance instance;
 
-// Lends a copy as a C string.
-static char *lend_text(const char *data, size_t size) {
-    char *copy = weir_lend(size + 1);
-    if (size > 0) memcpy(copy, data, size);
-    copy[size] = '\0';
-    return copy;
-}
-
 // The host would trap on a string that is not UTF-8.
 static weir_bytes lend_string(const char *text) {
     const weir_bytes bytes = weir_text(text);
-    char *copy = lend_text(bytes.data, bytes.size);
+    char *copy = weir_lend_text(bytes.data, bytes.size);
     for (size_t at = 0; at < bytes.size;) {
         const size_t length = weir_utf8_length(copy + at, bytes.size - at);
         if (length == 0) copy[at++] = '?';
@@ -130,7 +122,7 @@ abi_answer *weir_export_open(const char *pipeline, size_t pipeline_size, const c
 }
 
 EXPORT(begin) abi_answer *weir_export_begin(const char *label, size_t size, uint64_t epoch) {
-    return answer_for(weir_begin(&instance, (weir_transaction){lend_text(label, size), epoch}));
+    return answer_for(weir_begin(&instance, (weir_transaction){weir_lend_text(label, size), epoch}));
 }
 
 EXPORT(invoke) abi_answer *weir_export_invoke(const abi_invocation *call) {
@@ -144,7 +136,7 @@ EXPORT(invoke) abi_answer *weir_export_invoke(const abi_invocation *call) {
         .timestamps = call->has_timestamps ? call->timestamps.items : NULL,
         .headers = call->has_headers ? &call->headers : NULL,
     };
-    abi_answer *answer = answer_for(weir_invoke(&instance, lend_text(call->label.data, call->label.size), &batch));
+    abi_answer *answer = answer_for(weir_invoke(&instance, weir_lend_text(call->label.data, call->label.size), &batch));
     if (answer->failed) return answer;
     const weir_rejections *rejected = &instance.rejections;
     abi_rejection *items = weir_lend(rejected->count * sizeof *items);
@@ -156,7 +148,7 @@ EXPORT(invoke) abi_answer *weir_export_invoke(const abi_invocation *call) {
 }
 
 EXPORT(precommit) abi_answer *weir_export_precommit(const char *label, size_t size) {
-    abi_answer *answer = answer_for(weir_precommit(&instance, lend_text(label, size)));
+    abi_answer *answer = answer_for(weir_precommit(&instance, weir_lend_text(label, size)));
     if (answer->failed) return answer;
     const int64_t records = instance.prepared.records;
     answer->prepared.handle = weir_contents(&instance.prepared.handle);
@@ -167,7 +159,7 @@ EXPORT(precommit) abi_answer *weir_export_precommit(const char *label, size_t si
 EXPORT(commit)
 abi_answer *weir_export_commit(const char *label, size_t size, uint64_t epoch, const char *handle_data,
                                size_t handle_size) {
-    const weir_transaction transaction = {lend_text(label, size), epoch};
+    const weir_transaction transaction = {weir_lend_text(label, size), epoch};
     const int verdict = weir_commit(&instance, transaction, (weir_bytes){handle_data, handle_size});
     abi_answer *answer = answer_for(verdict);
     if (!answer->failed) answer->verdict = (uint8_t)verdict;
@@ -175,5 +167,5 @@ abi_answer *weir_export_commit(const char *label, size_t size, uint64_t epoch, c
 }
 
 EXPORT(abort) abi_answer *weir_export_abort(const char *label, size_t size, uint64_t epoch) {
-    return answer_for(weir_abort(&instance, (weir_transaction){lend_text(label, size), epoch}));
+    return answer_for(weir_abort(&instance, (weir_transaction){weir_lend_text(label, size), epoch}));
 }

@@ -25,6 +25,13 @@ void *weir_lend(size_t size) {
     return block->bytes;
 }
 
+char *weir_lend_text(const char *data, size_t size) {
+    char *copy = weir_lend(size + 1);
+    if (size > 0) memcpy(copy, data, size);
+    copy[size] = '\0';
+    return copy;
+}
+
 void *weir_mark(void) { return newest; }
 
 void weir_release(void *mark) {

@@ -34,11 +34,6 @@ typedef struct {
 
 typedef struct {
     bool failed;
-    uint8_t code;
-} empty_result;
-
-typedef struct {
-    bool failed;
     union {
         handle streams[2];
         struct {

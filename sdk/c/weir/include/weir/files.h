@@ -1,0 +1,6 @@
+// Files work through the C library, in the folders of `grant.folders`. This adds what it lacks.
+#pragma once
+
+/// Makes the creation, renaming and removal of a folder's files durable. Use it instead of
+/// `fsync`, which fails for a folder in WASI preview 1.
+int weir_sync_folder(const char *path);
