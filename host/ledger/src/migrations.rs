@@ -42,7 +42,7 @@ mod tests {
     #[test]
     fn every_file_is_listed() {
         for (folder, listed) in [("sqlite", SQLITE.iter().count()), ("postgres", POSTGRES.iter().count())] {
-            let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("migrations").join(folder);
+            let path = std::path::Path::new("migrations").join(folder);
             assert_eq!(std::fs::read_dir(path).map(Iterator::count).unwrap_or_default(), listed, "{folder}");
         }
     }
