@@ -42,7 +42,7 @@ lint:
 	@$(FORMAT) --dry-run --Werror $(ALL)
 	@$(TIDY) $(SDK) $(NATIVE) $(USERS) -- $(FLAGS)
 	@$(TIDY) $(WASI) -- $(FLAGS) --target=wasm32-wasip1 -nostdlibinc \
-		-isystem '$(ZIG_INCLUDE)/wasm-wasi-musl' -isystem '$(ZIG_INCLUDE)/generic-musl'
+		-idirafter '$(ZIG_INCLUDE)/wasm-wasi-musl' -idirafter '$(ZIG_INCLUDE)/generic-musl'
 
 format:
 	@$(INSTALL_TOOL) clang-format $(CLANG_FORMAT_VERSION)

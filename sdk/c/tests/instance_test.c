@@ -16,7 +16,7 @@ static int obey(weir_sink *sink, const weir_batch *batch) {
     sink->writes++;
     if (weir_equals(order, "-1")) return -1;
     if (weir_equals(order, "silent")) return WEIR_FAILED;
-    if (weir_equals(order, "libc")) WEIR_TRY(fsync(-1));
+    if (weir_equals(order, "libc")) WEIR_TRY(rmdir(""));
     if (weir_equals(order, "sdk")) {
         failing_line = __LINE__ + 1;
         WEIR_TRY(weir_tcp_connect(&(weir_tcp){0}, "no port"));
@@ -69,7 +69,7 @@ static void errors_keep_their_details_and_end_the_transaction(void) {
         weir_test_failed(weir_test_deliver(&instance, "b", WEIR_BATCH("silent")), WEIR_BROKEN, "`put` returned"));
     WEIR_CHECK(weir_test_failed(weir_test_deliver(&instance, "c", WEIR_BATCH("-1")), WEIR_BROKEN, "`put` returned -1"));
     WEIR_CHECK(
-        weir_test_failed(weir_test_deliver(&instance, "d", WEIR_BATCH("libc")), WEIR_UNAVAILABLE, "fsync(-1): Bad"));
+        weir_test_failed(weir_test_deliver(&instance, "d", WEIR_BATCH("libc")), WEIR_REFUSED, "rmdir(\"\"): No"));
     WEIR_CHECK(weir_test_failed(weir_test_deliver(&instance, "e", WEIR_BATCH("sdk")), WEIR_REFUSED, "host:port"));
     WEIR_CHECK(strcmp(weir_last_error.file, __FILE__) == 0 && weir_last_error.line == failing_line);
     WEIR_CHECK(!weir_last_error.code[0] && weir_last_error.retry_after_ms == 0);

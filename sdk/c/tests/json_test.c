@@ -74,7 +74,7 @@ static void any_bytes_are_quoted_as_valid_json(void) {
         char bytes[12];
         for (size_t i = 0; i < sizeof bytes; i++) {
             seed = (seed * 1664525) + 1013904223;
-            bytes[i] = (char)(seed >> (is_ascii ? 25 : 24));
+            bytes[i] = (char)(seed >> (is_ascii ? 25U : 24U));
         }
         weir_clear(&quoted);
         weir_append_json(&quoted, (weir_bytes){bytes, sizeof bytes});

@@ -49,6 +49,7 @@ bool weir_contains(weir_numbers numbers, uint32_t number);
 
 /// One cell of a column. It may be null.
 static inline weir_bytes weir_cell(const weir_column *column, uint32_t index) {
+    assert(column->bytes.data);
     assert(index < column->ends.count && "the index is too high, or the profile does not ask for ends");
     if (column->absent.count > 0 && weir_contains(column->absent, index)) return (weir_bytes){NULL, 0};
     const uint32_t start = index > 0 ? column->ends.items[index - 1] : 0;

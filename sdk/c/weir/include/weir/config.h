@@ -21,8 +21,8 @@ typedef enum {
 typedef struct {
     const char *key;
     size_t offset;
-    weir_field_type type;
     const char *description;
+    weir_field_type type;
     bool required;
     bool secret;                ///< The host hides the value in all of its output.
     const char *default_value;  ///< The text itself for a string, else JSON, such as "10" or "true".

@@ -163,11 +163,9 @@ weir_bytes weir_test_file(const char *path, ...) {
     FILE *file = fopen(text.data, "rb");
     weir_buffer_free(&text);
     if (!file) return weir_text(NULL);
-    char block[4096];
-    do {
-        weir_append(&text, block, fread(block, 1, sizeof block, file));
-        WEIR_CHECK(!ferror(file));
-    } while (!feof(file));
+    weir_clear(&text);
+    for (int byte; (byte = getc(file)) != EOF;) *weir_extend(&text, 1) = (char)byte;
+    WEIR_CHECK(!ferror(file));
     (void)fclose(file);
     return (weir_bytes){keep(text.data), text.size};
 }
