@@ -3,7 +3,6 @@ package weir
 // The functions of weir:sink/sink@0.2.0. A released contract never changes, so they need no generator.
 
 import (
-	"runtime/debug"
 	"slices"
 	"time"
 
@@ -109,12 +108,13 @@ func answer(call func() (words, error)) uint32 {
 	return abi.Leave(lowerResult(true, value))
 }
 
-// guard turns a panic into an error with the author's line, and logs the whole stack.
+// guard turns a panic into an error with the author's line, and logs the stack.
 func guard(call func() (words, error)) (value words, failure *Error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			failure = Errorf(Broken, "panic at %s: %v", crash.Place(), cause)
-			Logf("%s", debug.Stack())
+			place, stack := crash.Trace()
+			failure = Errorf(Broken, "panic at %s: %v", place, cause)
+			Logf("%s", stack)
 		}
 	}()
 	value, err := call()

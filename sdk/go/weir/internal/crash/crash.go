@@ -1,33 +1,42 @@
-// Package crash finds the author's line behind a panic.
+// Package crash finds the author's lines behind a panic.
 package crash
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"strings"
 )
 
-// Place returns the innermost call of package main as "FILE:LINE". A sink outside of that package
-// gets the innermost call that is not the runtime's. Call it in the function that recovers.
-func Place() string {
-	var callers [256]uintptr
-	// Skips Callers, Place and the deferred function.
+// Trace returns the innermost call of package main as "FILE:LINE", or else the innermost one of the
+// stack. The stack has a line for each call outside of Go's runtime and package weir. Call Trace in
+// the function that recovers.
+func Trace() (place, stack string) {
+	var callers [64]uintptr
+	// Skips Callers, Trace and the deferred function.
 	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers[:])])
-	var found runtime.Frame
+	var innermost string
 	for more := true; more; {
 		var frame runtime.Frame
 		frame, more = frames.Next()
-		if strings.HasPrefix(frame.Function, "main.") {
-			found = frame
-			break
+		if isHidden(frame.Function) {
+			continue
 		}
-		if found.File == "" && !isRuntime(frame.Function) {
-			found = frame
+		at := fmt.Sprintf("%s:%d", frame.File, frame.Line)
+		stack += at + " in " + frame.Function + "\n"
+		innermost = cmp.Or(innermost, at)
+		if strings.HasPrefix(frame.Function, "main.") {
+			place = cmp.Or(place, at)
 		}
 	}
-	return fmt.Sprintf("%s:%d", found.File, found.Line)
+	return cmp.Or(place, innermost, "an unknown place"), stack
 }
 
-func isRuntime(function string) bool {
-	return strings.HasPrefix(function, "runtime.") || strings.HasPrefix(function, "internal/")
+func isHidden(function string) bool {
+	for _, prefix := range []string{"runtime.", "internal/", "weir.", "weir:"} {
+		if strings.HasPrefix(function, prefix) {
+			return true
+		}
+	}
+	return false
 }

@@ -3,14 +3,16 @@ package crash
 import (
 	"fmt"
 	"runtime"
+	"strings"
 	"testing"
 )
 
 func TestThePlaceIsTheLineThatFailedAndNotTheRuntime(t *testing.T) {
 	var want string
 	defer func() {
-		if cause := recover(); cause == nil || Place() != want {
-			t.Errorf("got %v at %s, want a panic at %s", cause, Place(), want)
+		cause := recover()
+		if place, stack := Trace(); cause == nil || place != want || !strings.HasPrefix(stack, want+" in ") {
+			t.Errorf("got %v at %s, want a panic at %s; the stack is\n%s", cause, place, want, stack)
 		}
 	}()
 	var items []int
