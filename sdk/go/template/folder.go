@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"weir"
+	"weir/weirfs"
 )
 
 // Folder is the target. Its exported fields are the sink's config.
@@ -26,13 +27,7 @@ func (f *Folder) Open(weir.Setup) (weir.Profile, error) {
 func (f *Folder) path(name string) string { return filepath.Join(f.Directory, name) }
 
 // sync makes the names of the folder's files durable.
-func (f *Folder) sync() error {
-	folder, err := os.Open(f.Directory)
-	if err != nil {
-		return err
-	}
-	return errors.Join(folder.Sync(), folder.Close())
-}
+func (f *Folder) sync() error { return weirfs.SyncFolder(f.Directory) }
 
 // appendDurably creates the file if it is missing.
 func appendDurably(path string, data []byte) error {

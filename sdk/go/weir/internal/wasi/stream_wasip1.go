@@ -2,7 +2,7 @@ package wasi
 
 import (
 	"io"
-	"net"
+	"io/fs"
 	"strings"
 	"unsafe"
 
@@ -54,10 +54,10 @@ func (s *stream) Release() (handle uint32) {
 }
 
 func (s *stream) usable(stop Stop) error {
-	if s.handle == 0 {
-		return net.ErrClosed
+	if err := stop(); err != nil || s.handle != 0 {
+		return err
 	}
-	return stop()
+	return fs.ErrClosed
 }
 
 // Input is a stream to read from.
