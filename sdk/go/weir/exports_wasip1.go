@@ -13,6 +13,9 @@ import (
 // instance is nil until `open` has succeeded.
 var instance *Instance
 
+// Linters do not know that go:wasmexport uses a function.
+var _ = []any{exportDescribe, exportOpen, exportBegin, exportInvoke, exportPrecommit, exportCommit, exportAbort}
+
 //go:wasmexport weir:sink/sink@0.2.0#describe
 func exportDescribe() uint32 {
 	abi.Enter()

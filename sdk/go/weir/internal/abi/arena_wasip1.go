@@ -64,3 +64,6 @@ func realloc(_, _, align, size uint32) uint32 {
 //go:wasmexport cabi_realloc_adapter
 //go:nosplit
 func reallocAdapter(_, _, _, size uint32) uint32 { return uint32(sbrk(uintptr(size))) }
+
+// Linters do not know that go:wasmexport uses a function.
+var _ = []any{realloc, reallocAdapter}
