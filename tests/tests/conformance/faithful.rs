@@ -141,8 +141,9 @@ async fn valkey(language: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_valkey_sink_in_each_language() {
-    let [c, go, python, rust, typescript] = LANGUAGES.map(valkey);
-    tokio::join!(c, go, python, rust, typescript);
+    for language in LANGUAGES {
+        valkey(language).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -180,7 +181,7 @@ async fn postgres(mode: &str, format: &str) {
     };
     let query = match format {
         "csv" => format!("copy {table} to stdout csv"),
-        _ => format!("select to_jsonb(o) from (select id, customer, product, quantity, price, created::text from {table}) o"),
+        _ => format!("select row_to_json(o) from (select id, customer, product, quantity, price, created::text from {table}) o"),
     };
     let ((config, address), script) = (db.config(&keys), paths::root().join("scripts/postgres.sh"));
     let read = [script.to_str().unwrap(), "sql", &db.url, "-c", &query];
