@@ -83,11 +83,12 @@ all: build ## Build the release binaries of the benchmarks and soak tests, too
 	@cargo build $(SHIP) -p weir-tests -p weir-bench
 
 .PHONY: soak
-soak: all plugins ## Verify the output's content after a thousand kills, then after kills of hosts, Kafka brokers and PostgreSQL, then of new sinks; takes an hour
+soak: all plugins package ## Verify the output's content after a thousand kills, then after kills of hosts, Kafka brokers and PostgreSQL, then of new sinks; takes an hour
 	@"$(RELEASE)/soak"
 	@"$(RELEASE)/kafka" soak
 	@"$(RELEASE)/postgres_soak"
 	@"$(RELEASE)/languages_soak"
+	@if [ "$$(id -u)" = 0 ]; then tests/install/run.sh cargo_git; else echo "soak: only root can test the installation from Git"; fi
 
 .PHONY: bench
 bench: all plugins guests ## Run the side-by-side benchmarks of docs/performance.md; for example BENCH="--quick" or BENCH="--case file --runs 5"

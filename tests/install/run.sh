@@ -3,6 +3,8 @@
 # The commands come from the manual itself. Needs root and `make package`.
 #
 #   run.sh [TEST...]
+#
+# `make soak` runs the test cargo_git, which compiles all our crates and plugins again.
 set -Eeuo pipefail
 . "$(dirname "$0")/../../scripts/common.sh"
 trap 'say "${BASH_SOURCE[0]}:$LINENO failed: $BASH_COMMAND"' ERR
@@ -13,7 +15,7 @@ cd "$root"
 . tests/install/container.sh
 
 [ "$(id -u)" = 0 ] || die "only root can start the test system"
-[ $# -gt 0 ] || set -- contents oldest_system container tarball package service missing_target cargo_path cargo_git
+[ $# -gt 0 ] || set -- contents oldest_system container tarball package service missing_target cargo_path
 boot
 for name; do
   "test_$name"
