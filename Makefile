@@ -83,7 +83,7 @@ all: build ## Build the release binaries of the benchmarks and soak tests, too
 	@cargo build $(SHIP) -p weir-tests -p weir-bench
 
 .PHONY: soak
-soak: all plugins package ## Verify the output's content after a thousand kills, then after kills of hosts, Kafka brokers and PostgreSQL, then of new sinks; takes an hour
+soak: all plugins package crash ## Verify the output's content after a thousand kills, then after kills of hosts, Kafka brokers and PostgreSQL, then of new sinks; takes an hour
 	@"$(RELEASE)/soak"
 	@"$(RELEASE)/kafka" soak
 	@"$(RELEASE)/postgres_soak"
@@ -120,10 +120,10 @@ crash: servers dev faults plugins ## Crash and restart the host at every fault p
 	@$(WORK_CARGO) test $(WORK) --test crash
 
 # The system tests run the release binaries. Some move millions of records, which takes too long
-# without optimisation.
+# without optimisation. Of the crash suite, each point and scenario runs once.
 .PHONY: test
 test: servers faults compiled test-plugins test-sdks ## Run every test
-	@WEIR_TEST_BINARIES="$(CURDIR)/build" $(WORK_CARGO) test $(WORK) --no-fail-fast
+	@WEIR_CRASH_SHORT=1 WEIR_TEST_BINARIES="$(CURDIR)/build" $(WORK_CARGO) test $(WORK) --no-fail-fast
 
 .PHONY: sim
 SEEDS ?= 10000

@@ -46,6 +46,15 @@ impl Case {
         cases
     }
 
+    /// For each point and scenario, only the case with the last pass and a second crash, on SQLite.
+    /// For PostgreSQL, one such case for each point.
+    pub(crate) fn short_list() -> Vec<Self> {
+        let mut cases = Self::all();
+        cases.retain(|case| case.again);
+        cases.dedup_by(|next, kept| [next.database, kept.database] == [Database::Postgres; 2] && next.point.name == kept.point.name);
+        cases
+    }
+
     /// The name as a test.
     pub(crate) fn name(&self) -> String {
         let again = if self.again { "+again" } else { "" };

@@ -38,6 +38,8 @@ use table::Row;
 /// Cases at the same time, for each processor: most of a case is waiting until what a dead host
 /// sent must have settled.
 const CASES_PER_PROCESSOR: usize = 4;
+/// The variable that chooses [`Case::short_list`], for `make test`.
+const SHORT: &str = "WEIR_CRASH_SHORT";
 
 fn main() {
     let mut arguments = Arguments::from_args();
@@ -53,7 +55,8 @@ fn main() {
     }
     let runtime = Arc::new(tokio::runtime::Runtime::new().unwrap());
     let rows = Arc::new(Mutex::new(Vec::new()));
-    let cases = Case::all().into_iter().map(|case| trial(case, runtime.clone(), rows.clone()));
+    let cases = if std::env::var_os(SHORT).is_some() { Case::short_list() } else { Case::all() };
+    let cases = cases.into_iter().map(|case| trial(case, runtime.clone(), rows.clone()));
     let on_kafka = kafka::Case::all().into_iter().map(|case| {
         let (runtime, rows) = (runtime.clone(), rows.clone());
         // On the test's own thread, since its Kafka client blocks.
