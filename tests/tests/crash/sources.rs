@@ -38,6 +38,8 @@ const HARMLESS_CALLS: &[(&str, &str)] = &[
     ("Committer::usable", "asks the host's own memory"),
     ("Committer::close", "drops an instance; what it has begun stays owed"),
     ("Unordered::profile", "asks the host's own memory"),
+    ("Unordered::plan", "changes only the host's own memory"),
+    ("Unordered::activity", "asks the host's own memory"),
     ("Unordered::memory_bytes", "asks the host's own memory"),
     ("Unordered::log", "asks the host's own memory"),
     ("Unordered::usable", "asks the host's own memory"),
