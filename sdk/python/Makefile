@@ -13,10 +13,12 @@ SINKS := $(TESTED) ../../tests/guests/network-python
 # The steps also run in the sinks' folders, so their paths are absolute.
 override TOOLS := $(shell mkdir -p "$(TOOLS)" && cd "$(TOOLS)" && pwd)
 SDK_PARENT := $(CURDIR)
-PYTEST_FLAGS := tests
+# Not in this folder, because any change below sdk/ makes cargo compile the host again.
+BINDINGS := $(TOOLS)/python-bindings
+PYTEST_FLAGS := -o "pythonpath='$(BINDINGS)'" tests
 RUN_RUFF = $(STEP) --tool "$(RUFF)" run ruff
 RUFF_FLAGS := --no-cache --config pyproject.toml weir tests $(SINKS)
-RUN_MYPY = MYPYPATH="$(CURDIR):$(CURDIR)/.bindings"; export MYPYPATH; \
+RUN_MYPY = MYPYPATH="$(CURDIR):$(BINDINGS)"; export MYPYPATH; \
 	$(STEP) --tool "$(MYPY) $(PYTEST)" run mypy --config-file "$(CURDIR)/pyproject.toml" \
 	--cache-dir "$(TOOLS)/mypy-cache"
 
@@ -40,5 +42,5 @@ format: python
 	@$(RUN_RUFF) format $(RUFF_FLAGS)
 
 bindings: python
-	@rm -rf .bindings
-	@$(STEP) --tool "$(BUILDER)" bindings .bindings
+	@rm -rf "$(BINDINGS)"
+	@$(STEP) --tool "$(BUILDER)" bindings "$(BINDINGS)"
