@@ -214,6 +214,10 @@ impl Driver<'_> {
             event = self.lanes.next() => match event? {
                 Event::Opened(window, splits) => {
                     self.window = window;
+                    // Without it, the next start would take logs that were rotated meanwhile for old ones.
+                    if !self.bounded {
+                        self.sighting.scanned().await;
+                    }
                     self.assign(&splits, splits.clone()).await;
                 }
                 Event::NotOpened(stop) => self.phase.fail(stop),

@@ -6,9 +6,10 @@
 //! docs/sources.md lists the outcome for every kind of bad input.
 //!
 //! `scan` finds out which file is which, and `read` turns bytes into batches. Both use the
-//! [`config`], a file's `identity`, the `place` in it, and the common `errors`.
+//! [`config`], the `disk`, a file's `identity`, the `place` in it, and the common `errors`.
 
 pub mod config;
+mod disk;
 mod errors;
 mod identity;
 mod place;
@@ -63,7 +64,8 @@ impl FileSource {
         blocking(move || {
             let config = &settings.config;
             for path in scanner.paths()?.into_iter().filter(|path| path.is_file()) {
-                match header::read(&path, Compression::of(&path), config, config.follow) {
+                let file = disk::open(&path).map_err(|error| errors::unreadable(&path, &error));
+                match file.and_then(|file| header::read(&file, &path, Compression::of(&path), config, config.follow)) {
                     Ok(Some(header)) => {
                         if let Some(doubt) = header::doubt(&header.names, config).filter(|doubt| scanner.first_time(doubt.clone())) {
                             tracing::warn!(file = %path.display(), "{doubt}");

@@ -14,6 +14,7 @@ use sha2::{Digest, Sha256};
 use weir_protocol::SplitId;
 use weir_records::source::SourceError;
 
+use super::disk;
 use super::errors::stop;
 use crate::codes;
 
@@ -82,6 +83,7 @@ pub(super) fn read_at_most(file: &File, from: u64, most: usize) -> io::Result<Ve
 
 /// Fills a buffer from an offset, stopping at the end of the file.
 pub(super) fn read_full_at(file: &File, from: u64, into: &mut [u8]) -> io::Result<usize> {
+    disk::interrupt();
     let mut got = 0;
     while let Some(rest) = into.get_mut(got..).filter(|rest| !rest.is_empty()) {
         match file.read_at(rest, from + got as u64) {
@@ -98,6 +100,7 @@ pub(super) fn read_full_at(file: &File, from: u64, into: &mut [u8]) -> io::Resul
 #[cfg(target_os = "linux")]
 pub(super) fn read_cached_at(file: &File, from: u64, into: &mut [u8]) -> io::Result<usize> {
     use rustix::io::{ReadWriteFlags, preadv2};
+    disk::interrupt();
     let mut got = 0;
     while let Some(rest) = into.get_mut(got..).filter(|rest| !rest.is_empty()) {
         match preadv2(file, &mut [io::IoSliceMut::new(rest)], from + got as u64, ReadWriteFlags::NOWAIT)? {
@@ -135,6 +138,11 @@ pub(super) struct Stamp {
 impl Stamp {
     pub(super) fn of(meta: &Metadata) -> Self {
         Self { inode: meta.ino(), size: meta.len(), changed: changed(meta), born: born(meta) }
+    }
+
+    /// A file system gives the inode of a deleted file to the next one.
+    pub(super) fn is_same_file(&self, other: &Self) -> bool {
+        (self.inode, self.born) == (other.inode, other.born)
     }
 }
 

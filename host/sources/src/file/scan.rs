@@ -2,11 +2,13 @@
 //!
 //! `discover` runs one scan. It lists the files on disk (`pattern`, `found`), and `matching` pairs
 //! them with the known files, by their `contents`, their `names` and the table in `rank`.
-//! `known_files` and `new_files` act on the pairs, and `ranges` divides large files. `history`
-//! outlives a generation, `sighting` stores it in the ledger, and `forget` bounds it. A reader
-//! reports its progress through a [`Tracker`].
+//! `recheck` postpones the files that were rotated meanwhile. `known_files`, `new_files` and
+//! `copies` act on the pairs, and `ranges` divides large files. `history` outlives a generation,
+//! `sighting` stores it in the ledger, and `forget` bounds it. A reader reports its progress through
+//! a [`Tracker`].
 
 mod contents;
+mod copies;
 mod discover;
 mod forget;
 mod found;
@@ -18,6 +20,7 @@ mod new_files;
 mod pattern;
 mod ranges;
 mod rank;
+mod recheck;
 mod sighting;
 mod timeouts;
 mod tracker;
@@ -132,6 +135,10 @@ impl Scanner {
     /// Whether the file is kept open.
     fn holds(&self, file: &FileId) -> bool {
         self.history().held.contains_key(file)
+    }
+
+    fn includes(&self, path: &Path) -> bool {
+        self.patterns.iter().any(|pattern| pattern.names(path)) && !self.excludes(path)
     }
 
     fn excludes(&self, path: &Path) -> bool {

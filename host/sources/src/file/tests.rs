@@ -12,6 +12,7 @@ mod life;
 mod many;
 mod names;
 mod order;
+pub(super) mod races;
 mod ranges;
 mod reading;
 mod real_folders;

@@ -2,7 +2,7 @@
 //! `fetch_cached`.
 
 use std::fs::File;
-use std::io::{self, BufReader, Read};
+use std::io::{self, BufReader, Read, Seek as _};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
@@ -57,6 +57,8 @@ pub(crate) struct Blocks {
     pub(super) end: Option<u64>,
     /// The last bytes before `next`, as they were read.
     recent: Vec<u8>,
+    /// The first bytes at `next`. They show that the file was replaced while `recent` is still empty.
+    pub(super) ahead: Vec<u8>,
 }
 
 /// The result of one attempt to read more bytes.
@@ -74,14 +76,18 @@ pub(crate) enum Fetched {
 }
 
 impl Blocks {
-    /// Opens a file at its beginning.
-    pub(crate) fn open(file: File, compression: Compression, end: Option<u64>) -> io::Result<Self> {
+    /// Opens a file at its beginning. Clones of a compressed file share its cursor, so only the newest
+    /// of their blocks may be read.
+    pub(crate) fn open(mut file: File, compression: Compression, end: Option<u64>) -> io::Result<Self> {
+        if compression != Compression::None {
+            file.rewind()?;
+        }
         let input = match compression {
             Compression::None => Input::Plain(file),
             Compression::Gzip => Input::Gzip(Box::new(MultiGzDecoder::new(BufReader::with_capacity(128 * 1024, file)))),
             Compression::Zstd => Input::Zstd(Box::new(zstd::stream::read::Decoder::new(file)?)),
         };
-        Ok(Self { input, buffer: Buffer::default(), block_bytes: BLOCK_BYTES, next: 0, end, recent: Vec::new() })
+        Ok(Self { input, buffer: Buffer::default(), block_bytes: BLOCK_BYTES, next: 0, end, recent: Vec::new(), ahead: Vec::new() })
     }
 
     /// Seeks to an offset that was reached before. Returns false if the bytes before it have
@@ -157,10 +163,12 @@ impl Blocks {
 
     fn fetch_plain(&mut self, room: usize, read_at: ReadAt) -> io::Result<Fetched> {
         let Input::Plain(file) = &self.input else { return Ok(Fetched::Nothing { size: 0, links: 0 }) };
-        let intact = follows(file, self.next, &self.recent, read_at)?;
+        let (end, sample) =
+            if self.recent.is_empty() { (self.next + self.ahead.len() as u64, &self.ahead) } else { (self.next, &self.recent) };
+        // The size comes first, so that the sample vouches for it.
         let meta = file.metadata()?;
         let size = meta.len();
-        if !intact || size < self.next {
+        if !follows(file, end, sample, read_at)? || size < self.next {
             return Ok(Fetched::Replaced { size, unread: 0 });
         }
         let there = self.end.unwrap_or(u64::MAX).min(size).saturating_sub(self.next);
@@ -170,7 +178,7 @@ impl Blocks {
         let bytes = if more > 0 { self.buffer.fill(next, more, |space| read_at(file, next, space))? } else { 0 };
         // Check again. If the file was overwritten during the read, the new bytes are invalid and
         // the old ones are lost.
-        match follows(file, next, &self.recent, read_at) {
+        match follows(file, end, sample, read_at) {
             Ok(true) => {}
             Ok(false) => {
                 self.buffer.keep(held);

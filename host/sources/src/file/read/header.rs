@@ -17,9 +17,15 @@ use crate::file::errors::{broken, stop, unreadable};
 const SHOWN: usize = 200;
 
 /// Reads a file's first row. `None`: the row is still incomplete, or the file has no rows.
-pub(crate) fn read(path: &Path, compression: Compression, config: &FileSourceConfig, grows: bool) -> Result<Option<Header>, SourceError> {
+pub(crate) fn read(
+    file: &File,
+    path: &Path,
+    compression: Compression,
+    config: &FileSourceConfig,
+    grows: bool,
+) -> Result<Option<Header>, SourceError> {
     let io = |error| unreadable(path, &error);
-    let mut blocks = Blocks::open(File::open(path).map_err(io)?, compression, None).map_err(io)?;
+    let mut blocks = Blocks::open(file.try_clone().map_err(io)?, compression, None).map_err(io)?;
     loop {
         let ended = match blocks.fetch().map_err(io)? {
             Fetched::More { .. } => false,
@@ -121,8 +127,19 @@ pub(super) fn find(path: &Path, first: &[u8], last: bool, config: &FileSourceCon
         if others.contains(&HeaderFound::Open) {
             return Ok(HeaderFound::Open);
         }
-        if let Some(only) = others.pop().filter(|_| others.is_empty()) {
-            return Ok(only);
+        match others.pop().filter(|_| others.is_empty()) {
+            // A single column can have a separator in its name. Then the next row has only one field.
+            Some(HeaderFound::Header(header)) if found.is_ok() => {
+                let below =
+                    Dialect { skip_lines: (header.lines as u32).max(config.skip_lines.saturating_add(1)), ..header.dialect.clone() };
+                match find_header(first, last, below, config.max_record()) {
+                    Ok(HeaderFound::Open) => return Ok(HeaderFound::Open),
+                    Ok(row) if is_single(&row) => {}
+                    Ok(_) | Err(_) => return Ok(HeaderFound::Header(header)),
+                }
+            }
+            Some(only) => return Ok(only),
+            None => {}
         }
     }
     found.map_err(|problem| explain(path, first, &problem))

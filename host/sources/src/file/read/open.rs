@@ -1,20 +1,20 @@
 //! Opens a split's file at the read position.
 
 use std::fs::File;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use weir_formats::cut::Encoding;
+use weir_formats::cut::{Cutter, Encoding};
 use weir_records::source::{SourceError, SplitReader};
 
 use super::blocks::{Blocks, Compression, is_broken};
 use super::marks::Marks;
-use super::reader::FileReader;
+use super::reader::{FileReader, OpenFile};
 use super::{Settings, header, sniff};
 use crate::codes;
 use crate::file::config::FileFormat;
 use crate::file::errors::{broken, stop, unreadable};
-use crate::file::identity::{MAX_HEAD_BYTES, Stamp, read_at_most, short_hash};
+use crate::file::identity::{MAX_HEAD_BYTES, MAX_TAIL_BYTES, Stamp, read_at_most, short_hash};
 use crate::file::place::{Place, before};
 use crate::file::scan::Tracker;
 
@@ -36,11 +36,17 @@ pub(crate) struct SplitFile {
 
 /// Opens a split at `from`, or at its beginning for `None`. This call blocks.
 pub(crate) fn open(settings: Arc<Settings>, tracker: Tracker, from: Option<Place>) -> Result<Box<dyn SplitReader>, SourceError> {
+    let (cutter, place, file) = tracker.patiently(|| seek(&settings, &tracker, from.clone()))?;
+    Ok(Box::new(FileReader::new(settings, tracker, cutter, place, file)))
+}
+
+/// Finds the file, and the position in it. Its name is used only once, because it can change.
+fn seek(settings: &Settings, tracker: &Tracker, from: Option<Place>) -> Result<(Cutter, Place, Option<OpenFile>), SourceError> {
     let config = &settings.config;
     let mut cutter = config.cutter(settings.header.len());
     let (SplitFile { path, file, stamp, compression }, size, farthest) = match tracker.locate(from.as_ref())? {
         Start::File { file, size, farthest } => (file, size, farthest),
-        Start::Ended(place) => return Ok(Box::new(FileReader::new(settings, tracker, cutter, place, None))),
+        Start::Ended(place) => return Ok((cutter, place, None)),
     };
     let range = tracker.name.range;
     let compressed = compression != Compression::None;
@@ -69,37 +75,43 @@ pub(crate) fn open(settings: Arc<Settings>, tracker: Tracker, from: Option<Place
         None => beginning,
     };
     let marks = if compressed { Marks::noted(&place) } else { Marks::read(&file, place.start, place.offset).map_err(io)? };
+    // These come before the check of the position, which vouches for them.
+    let header = match config.is_csv() && !wants_header {
+        true => header::read(&file, &path, compression, config, false),
+        false => Ok(None),
+    };
+    let head = (config.format == FileFormat::Json && place.offset > 0).then(|| head(&file, compression)).transpose().map_err(io)?;
+    let is_unproven = config.follow && !compressed && place.tail_bytes() == 0 && !place.has_old_head();
+    let mut ahead = if is_unproven { read_at_most(&file, place.offset, MAX_HEAD_BYTES).map_err(io)? } else { Vec::new() };
+    let has_other_head = is_unproven && !place.head.as_ref().unwrap_or(&tracker.name.file.head).begins(&ahead);
     let mut blocks = Blocks::open(file, compression, end).map_err(io)?;
     let failed = |error| if is_broken(&error) { broken(&path, &error) } else { io(error) };
-    if place.offset > 0 && !blocks.go_to(place.offset, &place.tail, place.tail_bytes()).map_err(failed)? {
+    if has_other_head || place.offset > 0 && !blocks.go_to(place.offset, &place.tail, place.tail_bytes()).map_err(failed)? {
         let Place { path, offset, record, .. } = place;
         let what = format!("{path} no longer contains the data that was read from it before byte {offset}, record {record}");
         return Err(stop(codes::CHANGED, what));
     }
-    if config.is_csv()
-        && !wants_header
-        && let Some(header) = header::read(&path, compression, config, false)?
-    {
-        header::check_same(&header, &settings, &path)?;
+    ahead.truncate(MAX_TAIL_BYTES);
+    blocks.ahead = ahead;
+    if let Some(header) = header? {
+        header::check_same(&header, settings, &path)?;
         cutter.set_dialect(header.dialect);
     }
-    if config.format == FileFormat::Json && place.offset > 0 {
-        let head = head(&path, compression).map_err(io)?;
+    if let Some(head) = head {
         cutter.set_encoding(Encoding::of(&head).unwrap_or_default());
         if sniff::is_list(&head, config) == Some(true) {
             cutter.set_list();
         }
     }
-    Ok(Box::new(FileReader::new(settings, tracker, cutter, place, Some((blocks, marks, wants_header)))))
+    Ok((cutter, place, Some((blocks, marks, wants_header))))
 }
 
 /// The first bytes of a file whose reading resumes in the middle. They tell how it is written.
-fn head(path: &Path, compression: Compression) -> std::io::Result<Vec<u8>> {
-    let file = File::open(path)?;
+fn head(file: &File, compression: Compression) -> std::io::Result<Vec<u8>> {
     if compression == Compression::None {
-        return read_at_most(&file, 0, MAX_HEAD_BYTES);
+        return read_at_most(file, 0, MAX_HEAD_BYTES);
     }
-    let mut blocks = Blocks::open(file, compression, None)?;
+    let mut blocks = Blocks::open(file.try_clone()?, compression, None)?;
     blocks.fetch()?;
     Ok(blocks.buffer.window().iter().take(MAX_HEAD_BYTES).copied().collect())
 }

@@ -45,6 +45,9 @@ pub(super) struct FileReader {
     exhausted: Option<Exhausted>,
 }
 
+/// The blocks at the read position, their marks, and whether a header comes first.
+pub(super) type OpenFile = (Blocks, Marks, bool);
+
 /// The file, or the running fetch that owns it.
 enum Input {
     Here(Box<Blocks>),
@@ -69,15 +72,8 @@ enum Exhausted {
 }
 
 impl FileReader {
-    /// `file` has the blocks, positioned at `place`, their marks, and whether a header comes first.
-    /// `None`: the file was read to its end before, and is gone.
-    pub(super) fn new(
-        settings: Arc<Settings>,
-        tracker: Tracker,
-        cutter: Cutter,
-        place: Place,
-        file: Option<(Blocks, Marks, bool)>,
-    ) -> Self {
+    /// Without `file`, the split was read to its end before, and its file is gone.
+    pub(super) fn new(settings: Arc<Settings>, tracker: Tracker, cutter: Cutter, place: Place, file: Option<OpenFile>) -> Self {
         let (tail, bound) = file.as_ref().map(|(blocks, ..)| (blocks.recent().to_vec(), blocks.end)).unwrap_or_default();
         let (blocks, marks, wants_header) = match file {
             Some((blocks, marks, wants_header)) => (Input::Here(Box::new(blocks)), marks, wants_header),

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use weir_protocol::{Position, Positions, SplitId};
 use weir_records::source::SourceError;
 
-use super::found::FoundFile;
+use super::found::{DiskId, FoundFile};
 use super::known_files::Reconciler;
 use super::matching::{Scan, Stamps};
 use super::{Scanner, lock, pattern};
@@ -54,7 +54,7 @@ pub(super) struct Catalog {
     /// Files that are expected to change soon, and when the wait began.
     pub(super) waiting: BTreeMap<PathBuf, (Stamp, Instant)>,
     /// Files that are ignored because they are older than the pipeline.
-    pub(super) passed_over: BTreeSet<(u64, u64)>,
+    pub(super) passed_over: BTreeSet<DiskId>,
 }
 
 /// Where a split is.
@@ -95,6 +95,11 @@ impl Scanner {
         reconciler.known_files()?;
         reconciler.new_files()?;
         reconciler.hold_open();
+        if reconciler.scan.saw_rotation {
+            // A file that this scan missed can have any age.
+            reconciler.oldest_open = 0;
+            reconciler.wait_for(Duration::ZERO);
+        }
         if is_whole {
             self.history().end_scan(newest, reconciler.oldest_open);
         }

@@ -15,6 +15,7 @@ use super::names::family;
 use super::pattern::Listed;
 use super::rank::{Doubt, Location};
 use crate::codes;
+use crate::file::disk;
 use crate::file::errors::{stop, unreadable};
 use crate::file::identity::Stamp;
 use crate::file::read::Compression;
@@ -23,6 +24,9 @@ use crate::file::read::Compression;
 const MAX_LINKS: usize = 40;
 /// Maximum number of direct subfolders to search for rotated files, per folder.
 const MAX_FOLDERS_BELOW: usize = 1000;
+
+/// Device, inode and creation time.
+pub(super) type DiskId = (u64, u64, Option<u64>);
 
 /// A file found by a scan.
 #[derive(Debug)]
@@ -45,6 +49,8 @@ pub(super) struct FoundFile {
     closed_length: Option<u64>,
     /// This scan cannot examine the file, because it is unreadable or changing.
     pub(super) waits: bool,
+    /// A rotation has changed the file or its original during this scan.
+    pub(super) is_postponed: bool,
     /// The file is compressed, and its uncompressed original still exists.
     pub(super) is_twin: bool,
 }
@@ -67,8 +73,13 @@ impl FoundFile {
             contents,
             closed_length: None,
             waits: false,
+            is_postponed: false,
             is_twin: false,
         }
+    }
+
+    pub(super) fn disk_id(&self) -> DiskId {
+        (self.device, self.stamp.inode, self.stamp.born)
     }
 
     /// The decompressed size, if the scan has opened the file.
@@ -76,15 +87,19 @@ impl FoundFile {
         self.contents.as_ref().map(|contents| contents.length).or(self.closed_length)
     }
 
-    /// Opens the file, unless another one has its name by now. `ends` are the offsets at which a
-    /// compressed file is sampled.
-    pub(super) fn open(&mut self, ends: &BTreeSet<u64>) -> io::Result<()> {
-        let file = File::open(&self.path)?;
+    /// Opens the file. Fails with `NotFound` if it has moved, also if another one has its name.
+    pub(super) fn reopen(&self) -> io::Result<(File, Stamp)> {
+        let file = disk::open(&self.path)?;
         let meta = file.metadata()?;
-        if !meta.is_file() || meta.ino() != self.stamp.inode {
-            return Err(ErrorKind::NotFound.into());
-        }
-        self.stamp = Stamp::of(&meta);
+        let stamp = Stamp::of(&meta);
+        if meta.is_file() && stamp.is_same_file(&self.stamp) { Ok((file, stamp)) } else { Err(ErrorKind::NotFound.into()) }
+    }
+
+    /// Keeps the file open for this scan. `ends` are the offsets at which a compressed file is
+    /// sampled.
+    pub(super) fn open(&mut self, ends: &BTreeSet<u64>) -> io::Result<()> {
+        let (file, stamp) = self.reopen()?;
+        self.stamp = stamp;
         self.contents = Some(Contents::new(file, self.stamp.size, self.compression, ends)?);
         Ok(())
     }
@@ -104,13 +119,14 @@ impl FoundFile {
     }
 }
 
-/// The regular files that match the patterns, in name order and without duplicates.
-pub(super) fn named(scanner: &Scanner, listed: &Listed) -> Result<Vec<FoundFile>, SourceError> {
+/// The regular files that match the patterns, in name order and without duplicates. Sets
+/// `saw_rotation` if a listed name is gone.
+pub(super) fn named(scanner: &Scanner, listed: &Listed, saw_rotation: &mut bool) -> Result<Vec<FoundFile>, SourceError> {
     let follow = scanner.config.follow;
     let mut files = HashSet::new();
     let mut found = Vec::new();
     for (path, names) in &listed.paths {
-        match std::fs::metadata(path) {
+        match disk::metadata(path) {
             Ok(meta) if meta.is_file() => {
                 if files.insert((meta.dev(), meta.ino())) {
                     found.push(FoundFile::new(path.clone(), &meta, Location::Named, *names));
@@ -125,7 +141,7 @@ pub(super) fn named(scanner: &Scanner, listed: &Listed) -> Result<Vec<FoundFile>
                     tracing::warn!(path = %path.display(), "left out: it is {what}");
                 }
             }
-            Err(error) if error.kind() == ErrorKind::NotFound && follow => {}
+            Err(error) if error.kind() == ErrorKind::NotFound && follow => *saw_rotation |= !path.is_symlink(),
             Err(error) if follow => warn_unreadable(scanner, path, &error),
             Err(error) => return Err(unreadable(path, &error)),
         }
@@ -143,6 +159,15 @@ pub(super) struct Wanted {
 }
 
 impl Wanted {
+    /// The paths and inodes that are wanted from a folder and its direct subfolders.
+    fn entries(&self, folder: &Path) -> BTreeSet<(PathBuf, u64)> {
+        let entries = entries(folder);
+        let below = entries.iter().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir())).take(MAX_FOLDERS_BELOW);
+        let below: Vec<DirEntry> = below.flat_map(|entry| self::entries(&entry.path())).collect();
+        let all = entries.iter().chain(&below).map(|entry| (entry.path(), entry.ino()));
+        all.filter(|(path, inode)| self.inodes.contains(inode) || self.families.contains(&family(path))).collect()
+    }
+
     /// Adds the folder of a path and the folders of its link targets, even if the link dangles.
     pub(super) fn add_folders(&mut self, path: &Path, reached: &BTreeSet<PathBuf>) {
         let mut location = Location::Beyond;
@@ -165,32 +190,30 @@ pub(super) fn links(path: &Path) -> impl Iterator<Item = PathBuf> {
     std::iter::successors(Some(path.to_owned()), next).take(MAX_LINKS)
 }
 
-/// Searches the wanted folders and their direct subfolders for files that are not in `named`.
-pub(super) fn beside(wanted: &Wanted, named: &[FoundFile]) -> Vec<FoundFile> {
+/// Searches the wanted folders and their direct subfolders for files that are not in `named`. Sets
+/// `saw_rotation` if one moves meanwhile.
+pub(super) fn beside(wanted: &Wanted, named: &[FoundFile], saw_rotation: &mut bool) -> Vec<FoundFile> {
     let mut files: HashSet<(u64, u64)> = named.iter().map(|file| (file.device, file.stamp.inode)).collect();
     let mut found = Vec::new();
     for (folder, location) in &wanted.folders {
-        let entries = entries(folder);
-        let below = entries.iter().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir())).take(MAX_FOLDERS_BELOW);
-        let below: Vec<DirEntry> = below.flat_map(|entry| self::entries(&entry.path())).collect();
-        for entry in entries.iter().chain(&below) {
-            let path = entry.path();
-            if !wanted.inodes.contains(&entry.ino()) && !wanted.families.contains(&family(&path)) {
-                continue;
-            }
+        let (entries, mut is_doubted) = (wanted.entries(folder), false);
+        for (path, inode) in &entries {
             // Opening a pipe would block until it has a writer.
-            let Ok(meta) = std::fs::metadata(&path) else { continue };
-            if meta.is_file() && files.insert((meta.dev(), meta.ino())) {
-                found.push(FoundFile::new(path, &meta, *location, 1));
+            let meta = disk::metadata(path);
+            is_doubted |= !meta.as_ref().is_ok_and(|meta| meta.ino() == *inode);
+            if let Some(meta) = meta.ok().filter(|meta| meta.is_file() && files.insert((meta.dev(), meta.ino()))) {
+                found.push(FoundFile::new(path.clone(), &meta, *location, 1));
             }
         }
+        // Links and some file systems always list other inodes, so only a second listing tells.
+        *saw_rotation |= is_doubted && !entries.is_subset(&wanted.entries(folder));
     }
     found
 }
 
 /// Lists a folder. An unreadable folder counts as empty.
 fn entries(folder: &Path) -> Vec<DirEntry> {
-    std::fs::read_dir(folder).into_iter().flatten().flatten().collect()
+    disk::entries(folder).unwrap_or_default()
 }
 
 /// Warns once that a followed file is unreadable. Each scan retries it.

@@ -56,11 +56,13 @@ pub(super) struct SplitState {
     pub(super) idle_since: Instant,
     /// The offset of an incomplete last line.
     pub(super) partial_line: Option<u64>,
+    /// The decompressed size of the compressed file, if a scan has measured it.
+    pub(super) length: Option<u64>,
 }
 
 impl SplitState {
     pub(super) fn new(name: SplitName, place: Arc<Place>, now: Instant) -> Self {
-        Self { name, place, idle_since: now, partial_line: None }
+        Self { name, place, idle_since: now, partial_line: None, length: None }
     }
 
     /// Records a size of the uncompressed file.
@@ -154,6 +156,7 @@ impl History {
         place.born = stamp.born;
         place.changed = Some(stamp.changed);
         place.gone = false;
+        state.length = listing.length.or(state.length.filter(|_| listing.compressed && place.seen == size));
         if listing.compressed {
             place.whole = match listing.length {
                 Some(length) => place.offset >= length,

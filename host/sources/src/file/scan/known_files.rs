@@ -1,7 +1,6 @@
 //! Acts on the results of a scan: a known file is continued, awaited or reported as missing.
 
 use std::collections::BTreeSet;
-use std::fs::File;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -20,7 +19,7 @@ use super::ranges;
 use super::rank::{Doubt, Location, Rank};
 use crate::codes;
 use crate::file::errors::{self, unreadable};
-use crate::file::identity::{ByteRange, Stamp};
+use crate::file::identity::ByteRange;
 use crate::file::place::Place;
 
 /// Brings the history and the catalog up to date with one scan.
@@ -261,7 +260,7 @@ impl<'a> Reconciler<'a> {
             scanner.history().files.retain(|_, state| state.name.file != id);
             return Ok(());
         }
-        if (has_unread || grew) && !was_held && self.waits_for(number) {
+        if (self.scan.saw_rotation || (has_unread || grew) && !was_held) && self.waits_for(number) {
             return Ok(());
         }
         let Some(group) = self.scan.known.get(number) else { return Ok(()) };
@@ -348,8 +347,8 @@ impl<'a> Reconciler<'a> {
         let (Some(group), Some(found)) = (self.scan.known.get(number), self.scan.found.get(at)) else { return Ok(false) };
         let Some(part) = group.last().filter(|part| group.parts.len() == 1 && part.place.after == 0) else { return Ok(false) };
         let current = self.current(part);
-        let sample = |file| Contents::new(file, found.stamp.size, found.compression, &[current.offset].into());
-        let Ok(contents) = File::open(&found.path).and_then(sample) else { return Ok(false) };
+        let sample = |(file, _)| Contents::new(file, found.stamp.size, found.compression, &[current.offset].into());
+        let Ok(contents) = found.reopen().and_then(sample) else { return Ok(false) };
         let proof = contents.proof(&group.id, &current).map_err(|error| unreadable(&found.path, &error))?;
         if !proof.begins || !proof.tail || current.offset > contents.length {
             return Ok(false);
@@ -436,9 +435,7 @@ impl<'a> Reconciler<'a> {
                 held.refresh(self.scan.now);
                 continue;
             }
-            let file = found.contents.take().map_or_else(|| File::open(&found.path), |contents| Ok(contents.file));
-            let is_it = |file: &File| file.metadata().is_ok_and(|meta| Stamp::of(&meta).inode == found.stamp.inode);
-            if let Some(file) = file.ok().filter(is_it) {
+            if let Some(file) = found.contents.take().map(|contents| contents.file).or_else(|| Some(found.reopen().ok()?.0)) {
                 history.held.insert(group.id.clone(), HeldFile { file, size, grew: self.scan.now });
             }
         }

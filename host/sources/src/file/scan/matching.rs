@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::ffi::OsString;
-use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -80,6 +79,8 @@ pub(super) struct Scan<'a> {
     pub(super) known: Vec<KnownFile>,
     pub(super) found: Vec<FoundFile>,
     pub(super) listed: Listed,
+    /// Files have moved during this scan, so it may have missed some.
+    pub(super) saw_rotation: bool,
     /// Whether creation times are reliable, per device.
     births: BTreeMap<u64, bool>,
     /// The found files that may be open, oldest first.
@@ -93,7 +94,8 @@ impl<'a> Scan<'a> {
         if let Some((path, error)) = listed.problems.first() {
             warn_unreadable(scanner, path, error);
         }
-        let found = found::named(scanner, &listed)?;
+        let mut saw_rotation = false;
+        let found = found::named(scanner, &listed, &mut saw_rotation)?;
         let (known, is_first) = {
             let history = scanner.history();
             let mut files: BTreeMap<&FileId, Vec<Part>> = BTreeMap::new();
@@ -113,7 +115,7 @@ impl<'a> Scan<'a> {
             }
         }
         let now = scanner.state.timeouts.now();
-        Ok(Self { scanner, now, is_first, known, found, listed, births: BTreeMap::new(), kept_open: VecDeque::new() })
+        Ok(Self { scanner, now, is_first, known, found, listed, saw_rotation, births: BTreeMap::new(), kept_open: VecDeque::new() })
     }
 
     /// Keeps only one known file, in order to open its split, and the found files that may be it.
@@ -131,7 +133,10 @@ impl<'a> Scan<'a> {
         self.search_beside();
         self.match_unchanged(before, named);
         self.match_own(&inodes, named)?;
-        self.match_others()
+        self.recheck();
+        self.match_others()?;
+        self.hide_postponed();
+        Ok(())
     }
 
     /// A file that is unchanged since the previous scan keeps its match.
@@ -202,7 +207,7 @@ impl<'a> Scan<'a> {
         for folder in &self.listed.folders {
             wanted.folders.insert(folder.clone(), Location::Beside);
         }
-        self.found.extend(found::beside(&wanted, &self.found));
+        self.found.extend(found::beside(&wanted, &self.found, &mut self.saw_rotation));
     }
 
     /// Finds the files that were copied, compressed or replaced.
@@ -316,7 +321,7 @@ impl<'a> Scan<'a> {
         let knows_birth = *births.entry(device).or_insert_with(|| knows_birth(&found.path));
         if !found.is_compressed() && known.iter().any(|(_, group)| group.last().is_some_and(|part| part.place.compressed)) {
             // It may have been renamed.
-            let first = File::open(&found.path).and_then(|file| read_at_most(&file, 0, 4));
+            let first = found.reopen().and_then(|(file, _)| read_at_most(&file, 0, 4));
             found.compression = first.map_or(Compression::None, |first| Compression::by_content(&first));
         }
         if let Some(number) = unchanged_compressed(found, &known) {
@@ -330,10 +335,12 @@ impl<'a> Scan<'a> {
                     found.waits = true;
                     return Ok(Vec::new());
                 }
+                Err(error) if error.kind() == ErrorKind::NotFound => {
+                    self.postpone(at);
+                    return Ok(Vec::new());
+                }
                 Err(error) if self.scanner.config.follow || found.location != Location::Named => {
-                    if error.kind() != ErrorKind::NotFound {
-                        warn_unreadable(self.scanner, &found.path, &error);
-                    }
+                    warn_unreadable(self.scanner, &found.path, &error);
                     found.waits = true;
                     return Ok(Vec::new());
                 }

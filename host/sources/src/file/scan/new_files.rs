@@ -1,11 +1,10 @@
-//! Handles files that belong to no known split: new files, old files to ignore, and copies of data
-//! already read.
+//! Handles files that belong to no known split: it creates the splits of new files, and ignores old
+//! ones.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ffi::OsString;
-use std::fs::File;
-use std::io::{self, ErrorKind};
-use std::path::Path;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use weir_formats::cut::Encoding;
@@ -13,8 +12,8 @@ use weir_protocol::SplitId;
 use weir_records::source::SourceError;
 
 use super::Scanner;
-use super::contents::{Contents, leading_nuls, packed_head};
-use super::found::{FoundFile, warn_unreadable};
+use super::contents::{leading_nuls, packed_head};
+use super::found::warn_unreadable;
 use super::history::SplitState;
 use super::known_files::Reconciler;
 use super::matching::{KnownFile, Part, Scan};
@@ -24,17 +23,14 @@ use super::rank::{Doubt, Location, Rank};
 use super::sighting::Partial;
 use crate::codes;
 use crate::file::config::{FileFormat, Identity};
-use crate::file::errors::{broken, unreadable};
-use crate::file::identity::{ByteRange, FileId, Head, MAX_HEAD_BYTES, SplitName, Stamp, read_at_most, short_hash};
+use crate::file::errors::unreadable;
+use crate::file::identity::{ByteRange, FileId, Head, MAX_HEAD_BYTES, SplitName, read_at_most, short_hash};
 use crate::file::place::{Place, before};
-use crate::file::read::{Compression, is_broken, sniff};
+use crate::file::read::{Compression, sniff};
 
 /// With more equal-sized files per lane than this, files are not split. The lanes then finish at
 /// about the same time anyway, and one decision could not list all the ranges.
 const FILES_A_LANE: u64 = 4;
-
-/// The number of identical bytes that proves a copy.
-const COPY_BYTES: u64 = 256;
 
 /// Lookup tables over all files, used for each new file.
 #[derive(Debug, Default)]
@@ -42,7 +38,9 @@ pub(super) struct Tables {
     /// The known files, by the inode in their id.
     inodes: HashMap<u64, Vec<usize>>,
     /// The found files by name.
-    names: HashMap<OsString, Vec<usize>>,
+    pub(super) names: HashMap<OsString, Vec<usize>>,
+    /// The compressed files, by the path that they had before.
+    pub(super) packed: HashMap<PathBuf, usize>,
     /// The total size of the files that match the patterns.
     bytes: u64,
 }
@@ -57,6 +55,7 @@ impl Tables {
             if let Some(name) = found.path.file_name() {
                 tables.names.entry(name.to_owned()).or_default().push(at);
             }
+            tables.packed.extend(found.plain_path().map(|path| (path, at)));
             tables.bytes += if found.location == Location::Named { found.stamp.size } else { 0 };
         }
         tables
@@ -65,13 +64,15 @@ impl Tables {
 
 /// How to handle a file that belongs to no split.
 #[derive(Debug)]
-enum Treatment {
+pub(super) enum Treatment {
     /// Read it from offset `after`. `start` is the number of leading NULs.
     Read { after: u64, start: u64 },
     /// Leave it for a later scan.
     Later,
     /// Ignore it permanently.
     Old,
+    /// Conclude nothing, because it has changed during the scan.
+    Rotating,
 }
 
 impl Reconciler<'_> {
@@ -85,7 +86,7 @@ impl Reconciler<'_> {
         let mut older = Vec::new();
         for at in 0..self.scan.found.len() {
             let Some(found) = self.scan.found.get(at).filter(|found| found.owner.is_none()) else { continue };
-            let file = (found.device, found.stamp.inode);
+            let file = found.disk_id();
             let treatment = self.classify(at)?;
             if let Some(found) = self.scan.found.get(at) {
                 let (file, changed, size) = (found.path.display(), found.stamp.changed, found.stamp.size);
@@ -101,12 +102,16 @@ impl Reconciler<'_> {
                         self.scan.scanner.history().partial.entry(inode).or_insert(Partial { inode, size, path });
                     }
                 }
-                Treatment::Old => {
-                    let Some(found) = self.scan.found.get(at) else { continue };
+                Treatment::Old if !self.scan.saw_rotation => {
+                    let Some(found) = self.scan.found.get(at).filter(|found| !found.is_twin && found.location != Location::Beyond) else {
+                        continue;
+                    };
                     if self.catalog.passed_over.insert(file) && found.location == Location::Named {
                         older.push(found.path.display().to_string());
                     }
                 }
+                Treatment::Old => {}
+                Treatment::Rotating => self.scan.postpone(at),
             }
             self.scan.put_aside(at);
         }
@@ -125,18 +130,19 @@ impl Reconciler<'_> {
     fn classify(&mut self, at: usize) -> Result<Treatment, SourceError> {
         let scanner = self.scan.scanner;
         let follow = scanner.config.follow;
-        let Some(found) = self.scan.found.get(at) else { return Ok(Treatment::Later) };
+        let Some(found) = self.scan.found.get(at).filter(|found| !found.is_postponed) else { return Ok(Treatment::Rotating) };
         let (looked, was_partial) = {
             let history = scanner.history();
             (history.looked, history.partial.contains_key(&found.stamp.inode))
         };
         let is_recent = looked.is_some_and(|looked| found.stamp.changed >= looked);
-        let was_passed = self.catalog.passed_over.contains(&(found.device, found.stamp.inode));
+        let was_passed = self.catalog.passed_over.contains(&found.disk_id());
         if found.location != Location::Named {
             // The file may have been created and rotated between two scans.
             let is_rotated = follow && found.location == Location::Beside && is_derived(&found.path) && !scanner.excludes(&found.path);
             if !is_rotated || was_passed || !is_recent && !was_partial {
-                return Ok(Treatment::Old);
+                let came_after_listing = follow && scanner.includes(&found.path);
+                return Ok(if came_after_listing { Treatment::Rotating } else { Treatment::Old });
             }
         }
         if self.withheld.0.contains(&found.path) || self.withheld.1.contains(&found.stamp.inode) {
@@ -154,6 +160,9 @@ impl Reconciler<'_> {
             return Ok(Treatment::Later);
         }
         if !self.open(at)? {
+            return Ok(Treatment::Later);
+        }
+        if self.has_packed_split(at) {
             return Ok(Treatment::Later);
         }
         if let Some(known) = self.classify_copy(at)? {
@@ -183,19 +192,12 @@ impl Reconciler<'_> {
         if found.contents.is_some() {
             return Ok(true);
         }
-        let opened = File::open(&found.path).and_then(|file| Ok((file.metadata()?, file)));
-        match opened {
-            Ok((meta, file)) if Stamp::of(&meta).inode == found.stamp.inode => {
-                found.stamp = Stamp::of(&meta);
-                found.contents = Some(Contents::plain(file, meta.len()));
-                Ok(true)
-            }
-            // Another file has its name by now.
-            Ok(_) => {
-                self.wait_for(Duration::ZERO);
+        match found.open(&BTreeSet::new()) {
+            Ok(()) => Ok(true),
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                self.scan.postpone(at);
                 Ok(false)
             }
-            Err(error) if error.kind() == ErrorKind::NotFound && scanner.config.follow => Ok(false),
             Err(error) if scanner.config.follow => {
                 warn_unreadable(scanner, &found.path, &error);
                 Ok(false)
@@ -204,114 +206,8 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Handles a new compressed file. With `follow`, it is read only once it is complete.
-    fn classify_compressed(&mut self, at: usize) -> Result<Treatment, SourceError> {
-        let scanner = self.scan.scanner;
-        let read = Ok(Treatment::Read { after: 0, start: 0 });
-        let Some(found) = self.scan.found.get(at) else { return read };
-        if found.is_twin {
-            if !scanner.config.follow && scanner.first_time(format!("twin {}", found.path.display())) {
-                tracing::warn!(file = %found.path.display(), "the compressed file is left out as long as its plain file is there");
-            }
-            return Ok(Treatment::Later);
-        }
-        if !scanner.config.follow {
-            self.warn_doubt(at);
-            if found.stamp.size == 0 {
-                return Err(broken(&found.path, &io::Error::new(ErrorKind::UnexpectedEof, "it is empty")));
-            }
-            return read;
-        }
-        if found.contents.is_none() {
-            let file = File::open(&found.path);
-            match file.and_then(|file| Contents::new(file, found.stamp.size, found.compression, &Default::default())) {
-                Ok(contents) => {
-                    if let Some(found) = self.scan.found.get_mut(at) {
-                        found.contents = Some(contents);
-                    }
-                }
-                Err(error) if is_broken(&error) => {}
-                Err(error) => {
-                    warn_unreadable(scanner, &found.path, &error);
-                    return Ok(Treatment::Later);
-                }
-            }
-        }
-        if let Some(contents) = self.scan.found.get(at).and_then(|found| found.contents.as_ref()) {
-            if contents.length == 0 {
-                return Ok(Treatment::Old);
-            }
-            let start = contents.packed_nuls();
-            self.warn_doubt(at);
-            return Ok(Treatment::Read { after: 0, start });
-        }
-        if self.still_waits(at, scanner.state.timeouts.packed) {
-            return Ok(Treatment::Later);
-        }
-        let Some(found) = self.scan.found.get(at) else { return read };
-        // A split whose file is missing may need this one.
-        let relative = |group: &KnownFile| {
-            group.matched.is_none() && !group.is_gone() && group.last().is_some_and(|part| family(part.place.path()) == family(&found.path))
-        };
-        if self.scan.known.iter().any(relative) {
-            return Err(broken(
-                &found.path,
-                &io::Error::new(ErrorKind::UnexpectedEof, "it ends too early, and has not changed for a while"),
-            ));
-        }
-        if scanner.first_time(format!("broken {}", found.path.display())) {
-            tracing::warn!(file = %found.path.display(), "left out: it cannot be decompressed to its end, and has not changed for a while");
-        }
-        Ok(Treatment::Later)
-    }
-
-    /// Whether the file has been unchanged for less than `patience`.
-    fn still_waits(&mut self, at: usize, timeouts: Duration) -> bool {
-        let now = self.scan.now;
-        let Some(found) = self.scan.found.get(at) else { return false };
-        let entry = self.catalog.waiting.entry(found.path.clone()).or_insert((found.stamp, now));
-        if entry.0 != found.stamp {
-            *entry = (found.stamp, now);
-        }
-        let left = timeouts.saturating_sub(now.duration_since(entry.1));
-        if !left.is_zero() {
-            self.wait_for(left);
-        }
-        !left.is_zero()
-    }
-
-    /// Checks for a copy of an existing log. Copy-and-truncate rotation empties the log soon after
-    /// the copy; a backup does not.
-    fn classify_copy(&mut self, at: usize) -> Result<Option<Treatment>, SourceError> {
-        let scanner = self.scan.scanner;
-        let Some(found) = self.scan.found.get(at).filter(|found| is_derived(&found.path)) else { return Ok(None) };
-        let size = found.stamp.size;
-        let originals = self.tables.names.get(&OsString::from(family(&found.path))).into_iter().flatten();
-        let original =
-            originals.filter_map(|other| self.scan.found.get(*other)).find(|other| !other.is_compressed() && other.stamp.size >= size);
-        // A copy is made after its original.
-        let is_younger = |original: &&FoundFile| found.stamp.born.is_none() || found.stamp.born > original.stamp.born;
-        let Some(original) = original.filter(is_younger) else { return Ok(None) };
-        let opened = File::open(&original.path).and_then(|file| Ok(Contents::plain(file.try_clone()?, file.metadata()?.len())));
-        let (Ok(whole), Some(copy)) = (opened, &found.contents) else { return Ok(None) };
-        if !copy.is_beginning_of(&whole).map_err(|error| unreadable(&found.path, &error))? {
-            return Ok(None);
-        }
-        let (file, has_birth) = (found.path.display().to_string(), found.stamp.born.is_some());
-        let from = original.path.display().to_string();
-        let is_copy = match scanner.config.identity {
-            Identity::File => return Ok(None),
-            Identity::Content => true,
-            Identity::Auto if self.still_waits(at, scanner.state.timeouts.copied) => return Ok(Some(Treatment::Later)),
-            Identity::Auto => size >= COPY_BYTES && has_birth,
-        };
-        let done = if is_copy { "it is not read" } else { "it is read as a new file" };
-        tracing::warn!(%file, "the file is identical to the beginning of {from}; {done}. Set `identity: content` to skip such files, or `identity: file` to read them");
-        Ok(is_copy.then_some(Treatment::Read { after: size, start: 0 }))
-    }
-
     /// Logs the choice made for a file that resembles a known file without a certain match.
-    fn warn_doubt(&self, at: usize) {
+    pub(super) fn warn_doubt(&self, at: usize) {
         let Some(found) = self.scan.found.get(at) else { return };
         let Some((doubt, number)) = found.doubt else { return };
         let Some(part) = self.scan.known.get(number).filter(|group| group.matched.is_none()).and_then(KnownFile::last) else { return };
@@ -352,6 +248,11 @@ impl Reconciler<'_> {
         let scanner = self.scan.scanner;
         let Some(head) = self.head(at, start)? else { return Ok(()) };
         let Some(found) = self.scan.found.get(at) else { return Ok(()) };
+        // If the file was emptied meanwhile, its head and its size belong to different contents.
+        if found.contents.as_ref().is_some_and(|contents| contents.file.metadata().is_ok_and(|now| now.len() < found.stamp.size)) {
+            self.scan.postpone(at);
+            return Ok(());
+        }
         let inode = found.stamp.inode;
         let namesakes = self.tables.inodes.get(&inode).into_iter().flatten().filter_map(|number| self.scan.known.get(*number));
         let namesakes = namesakes.filter(|group| group.id.head == head);
@@ -408,7 +309,7 @@ impl Reconciler<'_> {
             if let Some(contents) = &found.contents {
                 return Ok(Some(Head::of_whole(&contents.first(start).map_err(io)?)));
             }
-            let file = File::open(&found.path).map_err(io)?;
+            let (file, _) = found.reopen().map_err(io)?;
             let raw = read_at_most(&file, 0, MAX_HEAD_BYTES).map_err(io)?;
             // A decompression error is reported when the file is read.
             return Ok(Some(packed_head(file, found.compression).unwrap_or_else(|_| Head::of_whole(&raw))));
@@ -449,6 +350,9 @@ impl Reconciler<'_> {
         let mut lost = Vec::new();
         scanner.history().partial.retain(|inode, partial| {
             let found = there.get(inode);
+            if found.is_none() && self.scan.saw_rotation {
+                return true;
+            }
             if found.is_none() && partial.size > 0 {
                 lost.push(partial.clone());
             }

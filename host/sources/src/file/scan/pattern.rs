@@ -12,6 +12,8 @@ use std::path::{Path, PathBuf};
 
 use glob::{MatchOptions, Pattern, PatternError};
 
+use crate::file::disk;
+
 /// Wildcards do not match hidden files.
 const MATCHING: MatchOptions = MatchOptions { case_sensitive: true, require_literal_separator: true, require_literal_leading_dot: true };
 
@@ -101,7 +103,7 @@ impl FilePattern {
                 below = parts;
                 left.push((path.clone(), rest));
             }
-            let entries = there(path.read_dir().and_then(Iterator::collect::<io::Result<Vec<_>>>), &path, listed);
+            let entries = there(disk::entries(&path), &path, listed);
             for entry in entries.into_iter().flatten() {
                 if part.matches_with(&entry.file_name().to_string_lossy(), MATCHING) && (below.is_empty() || is_folder(&entry)) {
                     left.push((entry.path(), below));

@@ -14,10 +14,13 @@ use super::discover::Listing;
 use super::matching::Scan;
 use super::{Scanner, lock};
 use crate::codes;
+use crate::file::disk;
 use crate::file::errors::{unread, unreadable};
 use crate::file::identity::{SplitName, Stamp, read_at_most};
 use crate::file::place::Place;
 use crate::file::read::{Compression, SplitFile, Start};
+
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 /// A reader's only link to the scans.
 pub(crate) struct Tracker {
@@ -29,6 +32,20 @@ pub(crate) struct Tracker {
 impl Tracker {
     pub(crate) fn new(scanner: Arc<Scanner>, split: SplitId) -> Result<Self, SourceError> {
         Ok(Self { scanner, name: SplitName::of(&split)?, split })
+    }
+
+    /// Repeats an attempt to open a followed file for as long as a scan would wait for it, because a
+    /// rotation can hide it for a moment. This call blocks.
+    pub(crate) fn patiently<T>(&self, attempt: impl Fn() -> Result<T, SourceError>) -> Result<T, SourceError> {
+        let timeouts = &self.scanner.state.timeouts;
+        let until = timeouts.now() + if self.scanner.config.follow { timeouts.missing } else { Duration::ZERO };
+        loop {
+            let is_last = timeouts.now() >= until;
+            match attempt() {
+                Err(error) if !is_last && [codes::LOST_FILE, codes::CHANGED].contains(&error.code) => std::thread::sleep(RETRY_PAUSE),
+                outcome => return outcome,
+            }
+        }
     }
 
     /// Finds the file to read at `from`, or at its beginning for `None`. This call blocks.
@@ -59,7 +76,7 @@ impl Tracker {
     fn find(&self, listing: Option<&Listing>, known: Option<&Place>, from: Option<&Place>) -> Result<Option<SplitFile>, SourceError> {
         let id = &self.name.file;
         if let Some(known) = known {
-            let listed = listing.and_then(|at| Some((at.path.clone(), File::open(&at.path).ok()?, Compression::of(&at.path))));
+            let listed = listing.and_then(|at| Some((at.path.clone(), disk::open(&at.path).ok()?, Compression::of(&at.path))));
             let held = std::iter::once_with(|| self.scanner.history().held.get(id)?.file.try_clone().ok()).flatten();
             for (path, file, compression) in listed.into_iter().chain(held.map(|file| (known.path().into(), file, Compression::None))) {
                 let checked = self.check(path.clone(), file, compression, known, from).map_err(|error| unreadable(&path, &error))?;
@@ -73,10 +90,11 @@ impl Tracker {
         scan.only(id, &stamps);
         scan.match_all(&stamps)?;
         let Some(found) = scan.known.first().and_then(|known| scan.found.get(known.matched?.0)) else { return Ok(None) };
-        let io = |error| unreadable(&found.path, &error);
-        let file = File::open(&found.path).map_err(io)?;
-        let stamp = Stamp::of(&file.metadata().map_err(io)?);
-        Ok((stamp.inode == found.stamp.inode).then(|| SplitFile { path: found.path.clone(), file, stamp, compression: found.compression }))
+        match found.reopen() {
+            Ok((file, stamp)) => Ok(Some(SplitFile { path: found.path.clone(), file, stamp, compression: found.compression })),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(unreadable(&found.path, &error)),
+        }
     }
 
     /// Checks that this is still the file that the scan found. An uncompressed file must also match
@@ -128,6 +146,9 @@ impl Tracker {
         if known.compressed == place.compressed {
             known.whole = place.whole;
             known.seen = known.seen.max(place.seen);
+        } else if known.compressed {
+            // The reader still has the plain file open.
+            known.whole = state.length.is_some_and(|length| place.offset >= length);
         }
     }
 

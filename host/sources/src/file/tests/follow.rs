@@ -331,3 +331,15 @@ async fn a_pipe_with_the_inode_of_a_removed_file_is_not_opened() {
         assert!(run.read(&folder.known).await.unwrap().is_empty());
     }
 }
+
+#[tokio::test]
+async fn a_log_that_was_finished_through_its_open_file_does_not_need_its_compressed_copy() {
+    let (mut folder, mut run) = following(FileFormat::Lines, "1\n").await;
+    folder.append("in", "2\n");
+    folder.write("in.1.gz", compressed::compress(".gz", b"1\n2\n"));
+    folder.remove("in");
+    assert_eq!(texts(&run.read(&folder.known).await.unwrap()), ["2"]);
+    folder.decide(&run);
+    folder.remove("in.1.gz");
+    assert!(run.read(&folder.known).await.unwrap().is_empty());
+}

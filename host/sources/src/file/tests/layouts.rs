@@ -35,6 +35,15 @@ async fn a_doubtful_header_and_a_configured_layout_stay_as_they_are() {
 }
 
 #[tokio::test]
+async fn a_single_column_may_have_a_separator_in_its_name() {
+    for header in ["name; title", "name|title", "name\ttitle"] {
+        let mut folder = detecting(FileFormat::Csv);
+        folder.write("in", format!("{header}\n\nAda\nx;y|z\n"));
+        assert_eq!(folder.read().await.unwrap(), ["Ada", "x;y|z"], "{header}");
+    }
+}
+
+#[tokio::test]
 async fn lines_above_the_header_are_skipped_and_counted() {
     let mut folder = detecting(FileFormat::Csv);
     folder.config.skip_lines = 3;

@@ -71,10 +71,10 @@ const STEPS_BY_WEIGHT: [(usize, Step); 18] = [
 
 /// A seeded pseudo-random generator.
 #[derive(Debug)]
-struct Chance(u64);
+pub(super) struct Chance(pub(super) u64);
 
 impl Chance {
-    fn below(&mut self, limit: usize) -> usize {
+    pub(super) fn below(&mut self, limit: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -166,14 +166,20 @@ fn names(text: &str, name: &str) -> bool {
     })
 }
 
+/// The seeds of the lives to play.
+pub(super) fn seeds(lives: u64) -> std::ops::Range<u64> {
+    let number = |name: &str, default| env::var(name).ok().map_or(default, |text| text.parse().unwrap());
+    let first = number("WEIR_FIRST_LIFE", 0);
+    first..first + number("WEIR_LIVES", lives)
+}
+
 #[test]
 fn each_line_of_a_log_folder_is_delivered_once_or_its_file_is_named() {
-    let number = |name: &str, default| env::var(name).ok().map_or(default, |text| text.parse().unwrap());
-    let (first, lives) = (number("WEIR_FIRST_LIFE", 0), number("WEIR_LIVES", LIVES));
-    let wrong: Vec<String> = (first..first + lives).filter_map(|seed| live(seed).err()).collect();
+    let lives = seeds(LIVES).count();
+    let wrong: Vec<String> = seeds(LIVES).filter_map(|seed| live(seed).err()).collect();
     let (banners, wrong): (Vec<String>, Vec<String>) =
         wrong.into_iter().partition(|told| told.contains(": 1 lines\nlost 1: \"log opened\""));
-    let banners_allowed = 1 + usize::try_from(lives).unwrap() / LIVES_A_LOST_BANNER;
+    let banners_allowed = 1 + lives / LIVES_A_LOST_BANNER;
     assert!(banners.len() <= banners_allowed, "{} of {lives} lives lost a banner:\n{}", banners.len(), banners[0]);
     let seeds: Vec<&str> = wrong.iter().filter_map(|told| told.lines().next()).collect();
     assert!(
