@@ -1,5 +1,5 @@
 from dataclasses import dataclass
-from typing import Annotated, cast
+from typing import Annotated, Any, cast
 
 import redis
 
@@ -32,11 +32,16 @@ class Valkey(weir.Staged):
         # A large commit takes long. The SDK ends each wait before the call limit.
         url = f"redis://{config.server}"
         self.db = redis.Redis.from_url(url, decode_responses=True, socket_timeout=None)
+        self.link: Any = self.db.connection_pool.get_connection()
         self.db.ping()
         return weir.Profile(f"valkey://{config.server}/{config.list}")
 
     def stage(self, label: str, batch: weir.Batch) -> None:
-        self.db.rpush(label, *[value or b"" for value in batch.values])
+        # `self.db.rpush(label, *values)` does the same, but encodes three times as slowly.
+        words = [b"RPUSH", label.encode(), *[value or b"" for value in batch.values]]
+        packed = b"".join([b"$%d\r\n%b\r\n" % (len(word), word) for word in words])
+        self.link.send_packed_command([b"*%d\r\n" % len(words), packed])
+        self.link.read_response()
 
     def staged(self, label: str) -> int:
         return self.db.llen(label)
