@@ -28,10 +28,8 @@ fn build() -> Result<()> {
     // Relative paths, because checkouts can share one target folder.
     let root = Path::new("../..");
     let sources = SINKS.map(|name| format!("plugins/{name}"));
-    for input in sources.iter().map(String::as_str).chain(["plugins/Cargo.toml", "plugins/Cargo.lock", "sdk", "wire", "wit", "docs/errors"])
-    {
-        println!("cargo::rerun-if-changed={}", root.join(input).display());
-    }
+    let others = ["plugins/Cargo.toml", "plugins/Cargo.lock", "sdk/rust", "wire", "wit", "docs/errors"];
+    sources.iter().map(String::as_str).chain(others).for_each(|input| watch(&root.join(input)));
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo did not set OUT_DIR")?);
     // The outer cargo holds the lock of its own target folder. `.cargo/config.toml` and the Makefile
     // name one folder for all builds of plugins.
@@ -58,14 +56,20 @@ fn build() -> Result<()> {
     Ok(fs::write(out.join("error_pages.rs"), format!("&{pages:?}"))?)
 }
 
+fn watch(input: &Path) {
+    println!("cargo::rerun-if-changed={}", input.display());
+}
+
 /// Lists `template`, and each language's `weir` and `template`.
 fn sdk_files(sdk: &Path) -> Result<String> {
     let mut files = Vec::new();
+    watch(&sdk.join("template"));
     add_files(sdk, "template", &mut files)?;
     for entry in fs::read_dir(sdk)? {
         let language = entry?.file_name();
         for part in ["weir", "template"].map(|part| format!("{}/{part}", language.display())) {
             if sdk.join(&part).is_dir() {
+                watch(&sdk.join(&part));
                 add_files(sdk, &part, &mut files)?;
             }
         }
