@@ -167,7 +167,7 @@ example-guests: setup objects
 	@scripts/build-python.sh guest-examples/words-python wit/step/since-v0.1.0 step build/guests/words-python.wasm
 test-guests: setup objects
 	@scripts/build-rust.sh build/test-guests $(TEST_GUESTS)
-	@scripts/build-on-sdk.sh build/test-guests $(addprefix tests/guests/network-,$(SDKS))
+	@scripts/build-on-sdk.sh build/test-guests $(addprefix tests/sdk-guests/network-,$(SDKS))
 
 .PHONY: test-sdks lint-sdks
 test-sdks: setup ## Run the native tests of the SDKs for C, Go, Python and TypeScript

@@ -9,7 +9,7 @@ CLANG_FORMAT_VERSION := 23.1.5
 CLANG_TIDY_VERSION := 23.1.7
 
 EXAMPLE := ../../guest-examples/valkey-c
-GUEST := ../../tests/guests/network-c
+GUEST := ../../tests/sdk-guests/network-c
 
 FLAGS := -std=gnu17 -Wall -Wextra -Werror -Iweir/include -Itemplate
 SDK := $(wildcard weir/src/*.c)

@@ -8,7 +8,7 @@ STATICCHECK_VERSION := v0.7.0
 export STATICCHECK := $(if $(filter /%,$(firstword $(TOOLS))),,$(CURDIR)/)$(TOOLS)/staticcheck-$(STATICCHECK_VERSION)/staticcheck
 
 EXAMPLE := ../../guest-examples/valkey-go
-GUEST := ../../tests/guests/network-go
+GUEST := ../../tests/sdk-guests/network-go
 SOURCES := weir template $(EXAMPLE) $(GUEST)
 
 export CGO_ENABLED := 0

@@ -8,12 +8,11 @@ RUFF := ruff==0.17.8
 MYPY := mypy==2.5.0 ast-serialize==0.13.1 librt==0.17.0 mypy-extensions==1.2.0 pathspec==1.1.1 \
 	typing-extensions==4.16.0
 TESTED := template/staged template/keyed ../../guest-examples/valkey-python
-SINKS := $(TESTED) ../../tests/guests/network-python
+SINKS := $(TESTED) ../../tests/sdk-guests/network-python
 
 # The steps also run in the sinks' folders, so their paths are absolute.
 override TOOLS := $(shell mkdir -p "$(TOOLS)" && cd "$(TOOLS)" && pwd)
 SDK_PARENT := $(CURDIR)
-# Not in this folder, because any change below sdk/ makes cargo compile the host again.
 BINDINGS := $(TOOLS)/python-bindings
 PYTEST_FLAGS := -o "pythonpath='$(BINDINGS)'" tests
 RUN_RUFF = $(STEP) --tool "$(RUFF)" run ruff

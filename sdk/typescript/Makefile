@@ -3,7 +3,7 @@
 # make format   formats the code
 
 EXAMPLE := ../../guest-examples/valkey-typescript
-GUEST := ../../tests/guests/network-typescript
+GUEST := ../../tests/sdk-guests/network-typescript
 TESTS := $(wildcard test/*.test.ts template/*/*.test.ts $(EXAMPLE)/*.test.ts)
 SINKS := $(wildcard template/*/sink.ts) $(EXAMPLE)/sink.ts $(GUEST)/sink.ts
 

@@ -1,5 +1,5 @@
 //! Each SDK reaches servers by TCP, TLS and HTTP, hands on all columns of a record, and shows the
-//! place of a crash. The sinks are `tests/guests/network-*`.
+//! place of a crash. The sinks are `tests/sdk-guests/network-*`.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
@@ -90,6 +90,8 @@ async fn sends_records(language: &str) {
         project.config(&paths::test_guests(), &pipeline);
         let log = project.run(0).await;
         assert!(log.lines().any(|line| line.contains("WARN") && line.contains("opened")), "{log}");
+        // The standard libraries of the other two have no time zones.
+        assert_eq!(log.contains("Shanghai has +0800"), ["go", "python"].contains(&language), "{log}");
         let [letter] = &letters::in_folder(&dead)[..] else { panic!("one dead letter was expected: {log}") };
         assert_eq!((letter.record(), letter.reason()), (1, "asked to"));
         let split = letter.0["split"].as_str().unwrap();
@@ -100,7 +102,7 @@ async fn sends_records(language: &str) {
 
 /// The log must name the line of the sink's source that has the text `marker`.
 async fn shows_the_place_of_a_crash(language: &str, file: &str, marker: &str) {
-    let source = std::fs::read_to_string(paths::root().join(format!("tests/guests/network-{language}/{file}"))).unwrap();
+    let source = std::fs::read_to_string(paths::root().join(format!("tests/sdk-guests/network-{language}/{file}"))).unwrap();
     let line = source.lines().position(|line| line.contains(marker)).unwrap() + 1;
     let project = Project::default();
     project.write("in.txt", "crash\n");

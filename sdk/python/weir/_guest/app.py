@@ -10,7 +10,7 @@ import os
 import sys
 
 from .. import description, log
-from . import exports, stdlib
+from . import exports, stdlib, zones
 
 # The standard library imports these inside functions.
 LATE_MODULES = """
@@ -52,6 +52,7 @@ for name in LATE_MODULES.split():
 for name in ENCODINGS.split():
     importlib.import_module(f"encodings.{name}")
 import_sink()
+zones.install()
 keep_source_lines()
 logging.basicConfig(level=logging.INFO, format="%(message)s", handlers=[log.Handler()])
 exported = exports.Exports(description.exported[0])

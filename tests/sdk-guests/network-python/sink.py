@@ -4,7 +4,9 @@ import socket
 import ssl
 import urllib.request
 from dataclasses import dataclass
+from datetime import datetime
 from typing import Annotated, Literal
+from zoneinfo import ZoneInfo
 
 import weir
 
@@ -23,7 +25,8 @@ class Network(weir.Simple):
 
     def open(self, config: Config, setup: weir.Setup) -> weir.Profile:
         self.config = config
-        weir.warn("opened")
+        offset = datetime.now(ZoneInfo("Asia/Shanghai")).strftime("%z")
+        weir.warn(f"opened; Shanghai has {offset}")
         return weir.Profile(config.address, keys=True, timestamps=True, headers=True)
 
     def write(self, batch: weir.Batch) -> weir.Rejections:

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"time"
 
 	"weir"
 	"weir/weirhttp"
@@ -26,7 +27,11 @@ type Network struct {
 }
 
 func (n *Network) Open(weir.Setup) (weir.Profile, error) {
-	weir.Warnf("opened")
+	zone, err := time.LoadLocation("Asia/Shanghai")
+	if err != nil {
+		return weir.Profile{}, err
+	}
+	weir.Warnf("opened; Shanghai has %s", time.Now().In(zone).Format("-0700"))
 	return weir.Profile{Target: "network:" + n.Via, Keys: true, Timestamps: true, Headers: true}, nil
 }
 
