@@ -2,7 +2,7 @@
 //! takes five seconds).
 //!
 //! An entry's name has hashes of the plugin, the adapter if it needs one, the host's version and the
-//! engine's settings, so any change recompiles. A SHA-256 in the entry detects damage, but not
+//! engine's settings, so any change recompiles. A checksum in the entry detects damage, but not
 //! tampering. Any user who can write to the folder can run machine code in the host, so the folder
 //! must belong to the host's user and have mode 0700.
 
@@ -15,15 +15,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use weir_records::codes;
 
 use sha2::{Digest, Sha256};
+use twox_hash::XxHash3_64;
 use wasmtime::component::Component;
 use weir_protocol::Hash;
 
 use crate::error::EngineError;
 
 /// The first bytes of an entry. Change them with the layout.
-const MAGIC: &[u8; 8] = b"WEIRCW1\n";
-/// Length of the SHA-256 that follows.
-const SUM_BYTES: usize = 32;
+const MAGIC: &[u8; 8] = b"WEIRCW2\n";
 
 /// The folder of compiled plugins.
 #[derive(Clone, Debug)]
@@ -86,7 +85,7 @@ impl Cache {
         let result = (|| {
             let mut file = create_private(&temporary)?;
             file.write_all(MAGIC)?;
-            file.write_all(&Sha256::digest(code))?;
+            file.write_all(&checksum(code))?;
             file.write_all(code)?;
             fs::rename(&temporary, path)
         })();
@@ -104,8 +103,13 @@ impl Cache {
 /// The code of an entry, if its checksum matches.
 fn verified(entry: &[u8]) -> Option<&[u8]> {
     let rest = entry.strip_prefix(MAGIC.as_slice())?;
-    let (sum, code) = rest.split_at_checked(SUM_BYTES)?;
-    (Sha256::digest(code).as_slice() == sum).then_some(code)
+    let (sum, code) = rest.split_first_chunk()?;
+    (checksum(code) == *sum).then_some(code)
+}
+
+/// Not SHA-256, which takes half a second for a Python plugin where the processor does not help.
+fn checksum(code: &[u8]) -> [u8; 8] {
+    XxHash3_64::oneshot(code).to_le_bytes()
 }
 
 /// The one unsafe call of this workspace's own code.
@@ -113,7 +117,7 @@ fn verified(entry: &[u8]) -> Option<&[u8]> {
 /// `Component::deserialize` is unsafe because it trusts the machine code. Only this user can write
 /// to the folder ([`Cache::open`] checks that). This host wrote the file, under a name derived from
 /// the component's hash, the host's version and the engine's settings. [`verified`] has just
-/// checked the SHA-256 of the same buffer, so the bytes cannot have changed since. wasmtime also
+/// checked the checksum of the same buffer, so the bytes cannot have changed since. wasmtime also
 /// checks its version and the engine's settings, and returns an error if they differ.
 #[allow(unsafe_code)]
 fn deserialize(engine: &wasmtime::Engine, code: &[u8]) -> Option<Component> {
@@ -133,7 +137,7 @@ fn settings(engine: &wasmtime::Engine) -> String {
         }
     }
     let mut sha = Sha(Sha256::new());
-    env!("CARGO_PKG_VERSION").hash(&mut sha);
+    (MAGIC, env!("CARGO_PKG_VERSION")).hash(&mut sha);
     engine.precompile_compatibility_hash().hash(&mut sha);
     let digest = data_encoding::HEXLOWER.encode(&sha.0.finalize());
     digest.get(..16).unwrap_or(&digest).to_owned()
