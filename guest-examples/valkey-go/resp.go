@@ -36,8 +36,8 @@ func (c *client) do(command string, arguments ...any) (any, error) {
 func (c *client) push(list string, batch *weir.Batch) error {
 	out := fmt.Appendf(c.buffer[:0], "*%d\r\n$5\r\nRPUSH\r\n$%d\r\n%s\r\n", 2+batch.Count, len(list), list)
 	for _, value := range batch.Values() {
-		out = append(strconv.AppendInt(append(out, '$'), int64(len(value)), 10), "\r\n"...)
-		out = append(append(out, value...), "\r\n"...)
+		out = append(strconv.AppendInt(append(out, '$'), int64(len(value)), 10), '\r', '\n')
+		out = append(append(out, value...), '\r', '\n')
 	}
 	c.buffer = out
 	if _, err := c.conn.Write(out); err != nil {

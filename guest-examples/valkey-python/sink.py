@@ -1,4 +1,5 @@
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import Annotated, Any, cast
 
 import redis
@@ -11,6 +12,11 @@ if ARGV[1] == 'commit' and redis.call('HEXISTS', KEYS[1], KEYS[2]) == 0 then
   while redis.call('LMOVE', KEYS[2], KEYS[3], 'LEFT', 'RIGHT') do end end
 redis.call('HSETNX', KEYS[1], KEYS[2], ARGV[1])
 return redis.call('UNLINK', KEYS[2])"""
+
+
+@lru_cache(maxsize=4096)
+def prefix(size: int) -> bytes:
+    return b"\r\n$%d\r\n" % size
 
 
 @dataclass
@@ -37,10 +43,10 @@ class Valkey(weir.Staged):
         return weir.Profile(f"valkey://{config.server}/{config.list}")
 
     def stage(self, label: str, batch: weir.Batch) -> None:
-        # `self.db.rpush(label, *values)` does the same, but encodes three times as slowly.
+        # `self.db.rpush(label, *values)` does the same, at less than half the speed.
         words = [b"RPUSH", label.encode(), *[value or b"" for value in batch.values]]
-        packed = b"".join([b"$%d\r\n%b\r\n" % (len(word), word) for word in words])
-        self.link.send_packed_command([b"*%d\r\n" % len(words), packed])
+        parts = [prefix(len(word)) + word for word in words]
+        self.link.send_packed_command([b"".join([b"*%d" % len(words), *parts, b"\r\n"])])
         self.link.read_response()
 
     def staged(self, label: str) -> int:

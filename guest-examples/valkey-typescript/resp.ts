@@ -1,10 +1,8 @@
 // As much of Valkey's protocol as the sink needs. The usual clients need Node's event loop.
 
-import { decode, encode, refused, Socket, unavailable } from 'weir';
+import { type Batch, decode, encode, refused, Socket, unavailable } from 'weir';
 
-type Values = readonly (Uint8Array | null)[];
-
-const EMPTY = new Uint8Array();
+const MAX_PREFIX_BYTES = 16;
 /** The errors that only the operator can cure. */
 const PERMANENT = ['NOAUTH', 'NOPERM', 'WRONGPASS', 'WRONGTYPE', 'DENIED'];
 
@@ -17,9 +15,9 @@ export class Client {
   }
 
   /** Sends one command, and returns its reply. After a failure, the next call connects again. */
-  call(words: string[], values: Values = []): string | null {
+  call(words: string[], batch?: Batch): string | null {
     if (!this.#socket || this.#socket.closed) this.#socket = new Socket(this.#server);
-    this.#socket.write(command(words, values));
+    this.#socket.write(command(words, batch));
     const line = this.#socket.readLine();
     const rest = line.slice(1);
     if (line[0] === '+' || line[0] === ':') return rest;
@@ -32,29 +30,26 @@ export class Client {
   }
 }
 
-/** A null value becomes an empty string. */
-export function command(words: string[], values: Values): Uint8Array {
-  const all = [...words.map(encode), ...values];
+/** The batch's values follow the words. A null value becomes an empty string. */
+export function command(words: string[], batch?: Batch): Uint8Array {
+  const first = words.map(encode);
+  const all = (first as (Uint8Array | null)[]).concat(batch?.values ?? []);
+  const size = first.reduce((sum, word) => sum + word.length, batch?.bytes.length ?? 0);
+  const bytes = new Uint8Array(size + (all.length + 1) * MAX_PREFIX_BYTES);
   const head = encode(`*${all.length}`);
-  // Many values have the same length, so they share its encoding.
-  const lengths: Uint8Array[] = [];
-  let size = head.length + 2;
-  for (const value of all) {
-    const length = value ? value.length : 0;
-    lengths[length] ??= encode(`\r\n$${length}\r\n`);
-    size += lengths[length].length + length;
-  }
-  const bytes = new Uint8Array(size);
   bytes.set(head);
   let at = head.length;
-  for (const given of all) {
-    const value = given ?? EMPTY;
-    const prefix = lengths[value.length];
+  // Many values have the same length, so they share its encoding.
+  const prefixes: Uint8Array[] = [];
+  for (const value of all) {
+    const length = value ? value.length : 0;
+    prefixes[length] ??= encode(`\r\n$${length}\r\n`);
+    const prefix = prefixes[length];
     bytes.set(prefix, at);
     at += prefix.length;
-    bytes.set(value, at);
-    at += value.length;
+    if (value) bytes.set(value, at);
+    at += length;
   }
   bytes.set(encode('\r\n'), at);
-  return bytes;
+  return bytes.subarray(0, at + 2);
 }

@@ -25,7 +25,7 @@ export default staged({
     return {
       profile: { target: `valkey://${server}/${list}` },
       stage(label, batch) {
-        db.call(['RPUSH', label], batch.values);
+        db.call(['RPUSH', label], batch);
       },
       staged: (label) => Number(db.call(['LLEN', label])),
       settle(label, outcome) {
