@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -11,6 +12,9 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 )
+
+// A value's length and two line ends take at most this much.
+const maxFramingBytes = 16
 
 // client is a redigo connection whose errors have a kind.
 type client struct {
@@ -35,7 +39,9 @@ func (c *client) do(command string, arguments ...any) (any, error) {
 // push encodes its own RPUSH, because Do would allocate for each record.
 func (c *client) push(list string, batch *weir.Batch) error {
 	out := fmt.Appendf(c.buffer[:0], "*%d\r\n$5\r\nRPUSH\r\n$%d\r\n%s\r\n", 2+batch.Count, len(list), list)
-	for _, value := range batch.Values() {
+	out = slices.Grow(out, len(batch.Raw.Values.Bytes)+batch.Count*maxFramingBytes)
+	for i := range batch.Count {
+		value := batch.Value(i)
 		out = append(strconv.AppendInt(append(out, '$'), int64(len(value)), 10), '\r', '\n')
 		out = append(append(out, value...), '\r', '\n')
 	}
