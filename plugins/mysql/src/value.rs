@@ -4,7 +4,6 @@ mod json;
 mod number;
 mod time;
 
-use data_encoding::HEXLOWER;
 use weir_sdk::Error;
 use weir_sdk::error::refused;
 use weir_sdk::table::changes::Part;
@@ -18,10 +17,6 @@ use number::Numeric;
 
 type Checked = Result<(), &'static str>;
 
-/// Room for the rest of a row.
-const SPARE_BYTES: usize = 4096;
-/// With 32-bit addresses, the encoder panics from 8 MiB on.
-const HEX_PIECE_BYTES: usize = 1 << 20;
 const TRIMMED: &str = "a CHAR column would drop the spaces at the end; use VARCHAR, or trim them in a `map` step";
 const NO_MEMBER: &str = "the value is not spelled exactly like a member of the ENUM";
 const PADDED: &str = "a BINARY column would pad a shorter value with zeros; use VARBINARY";
@@ -202,13 +197,7 @@ fn write_bytes(value: &[u8], is_base64: bool, length: Option<usize>, out: &mut V
         return Err(PADDED);
     }
     out.extend_from_slice(b"x'");
-    // A large value is neither copied again, nor does it double the buffer.
-    let start = out.len();
-    out.reserve(2 * value.len() + SPARE_BYTES);
-    out.resize(start + 2 * value.len(), 0);
-    for (piece, digits) in value.chunks(HEX_PIECE_BYTES).zip(out.split_at_mut(start).1.chunks_mut(2 * HEX_PIECE_BYTES)) {
-        HEXLOWER.encode_mut(piece, digits);
-    }
+    bytes::write_hex(value, out);
     out.push(b'\'');
     Ok(())
 }

@@ -5,7 +5,6 @@ mod list;
 #[cfg(test)]
 mod tests;
 
-use data_encoding::HEXLOWER;
 use weir_sdk::Error;
 use weir_sdk::error::refused;
 use weir_sdk::table::{DecimalMark, bytes, number, time};
@@ -220,7 +219,6 @@ fn money(value: &[u8], scale: usize, point: char, round: bool, out: &mut Vec<u8>
 fn base64(value: &[u8], out: &mut Vec<u8>) -> Checked {
     let bytes = bytes::from_base64(value).ok_or("the value is not base64; for PostgreSQL's own syntax, set `bytea: text`")?;
     out.extend_from_slice(b"\\x");
-    // With 32-bit addresses, the encoder panics from 8 MiB on.
-    bytes.chunks(1 << 20).for_each(|piece| out.extend_from_slice(HEXLOWER.encode(piece).as_bytes()));
+    bytes::write_hex(&bytes, out);
     Ok(())
 }
