@@ -1,4 +1,4 @@
-//! Reads times. [`Times::read`] gives an instant. [`Parts`] keeps exactly what was written, for a
+//! Reads times. [`read`] gives an instant. [`Parts`] keeps exactly what was written, for a
 //! caller that must not drop an offset or a fraction. [`TimeZone`] has the rules of local time.
 
 mod spellings;
@@ -21,23 +21,12 @@ pub const YEARS: Range<i64> = -62_135_596_800_000..253_402_300_800_000;
 const PLAUSIBLE_SECONDS: Range<u128> = 100_000_000..10_000_000_000;
 const BILLION: i128 = 1_000_000_000;
 
-/// Which spellings count as a time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Times {
-    /// `YYYY-MM-DD hh:mm:ss`, with a space or `T`. A fraction may follow, and then `Z`, `UTC`, `+01:00`,
-    /// `+0100` or `+01`. This includes RFC 3339. A number needs a unit.
-    Strict,
-    /// Every spelling of [`Parts::parse`] that has a date, and RFC 2822. Without a unit, the size of a
-    /// number tells its unit.
-    Lenient,
-}
-
 /// Why a value is no time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Problem {
     /// It has no known spelling, or the calendar lacks it.
     Unreadable,
-    /// It is a number that needs a unit: any number in [`Times::Strict`], or else an implausible one.
+    /// It is a number whose size tells no unit.
     NeedsUnit,
     /// It is a plausible count of this many milliseconds, but it also spells a date with an hour, as
     /// `2026030112` and `202603011200` do.
@@ -48,39 +37,30 @@ pub enum Problem {
     YearInUnit,
 }
 
-impl Times {
-    /// Milliseconds since 1970 UTC, rounded down. A leap second is the last millisecond of its minute.
-    /// `zone` is for text that names none. With a `unit`, every number counts from 1970, also `20260301`.
-    #[inline]
-    pub fn read(self, text: &[u8], zone: Zone, unit: Option<Unit>) -> Result<i64, Problem> {
-        self.read_in(text, &zone.into(), unit).map(|time| time.ms)
-    }
+/// Reads every spelling of [`Parts::parse`] that has a date, RFC 2822, and numbers. `zone` is for text
+/// that names none. With a `unit`, every number counts from 1970, also `20260301`. Without one, the size
+/// of a number tells its unit. A leap second is the last millisecond of its minute.
+#[inline]
+pub fn read(text: &[u8], zone: &TimeZone, unit: Option<Unit>) -> Result<Timestamp, Problem> {
+    let text = text.trim_ascii();
+    let time = match spellings::strict(text).and_then(|parts| parts.timestamp(zone)) {
+        Some(time) => time,
+        None => read_other(text, zone, unit)?,
+    };
+    // Go and other languages write a time that was never set as the year 1 or 0.
+    let first = YEARS.start - 366 * 86_400_000;
+    if (first..YEARS.end).contains(&time.ms) { Ok(time) } else { Err(Problem::Year) }
+}
 
-    /// Like [`Times::read`], for any zone and down to nanoseconds.
-    #[inline]
-    pub fn read_in(self, text: &[u8], zone: &TimeZone, unit: Option<Unit>) -> Result<Timestamp, Problem> {
-        let text = text.trim_ascii();
-        let time = match spellings::strict(text).and_then(|parts| parts.timestamp(zone)) {
-            Some(time) => time,
-            None => self.read_other(text, zone, unit)?,
-        };
-        // Go and other languages write a time that was never set as the year 1 or 0.
-        let first = if self == Self::Lenient { YEARS.start - 366 * 86_400_000 } else { YEARS.start };
-        if (first..YEARS.end).contains(&time.ms) { Ok(time) } else { Err(Problem::Year) }
-    }
-
-    #[inline]
-    fn read_other(self, text: &[u8], zone: &TimeZone, unit: Option<Unit>) -> Result<Timestamp, Problem> {
-        match (Number::parse(text), unit, self) {
-            (Some(number), Some(unit), _) => unit.timestamp(&number),
-            (Some(_), None, Self::Strict) => Err(Problem::NeedsUnit),
-            (None, _, Self::Strict) => Err(Problem::Unreadable),
-            (number, _, Self::Lenient) => match (Parts::parse(text).and_then(|parts| parts.timestamp(zone)), number) {
-                (Some(time), _) => Ok(time),
-                (None, Some(number)) => Unit::guess(text, &number)?.timestamp(&number),
-                (None, None) => spellings::rfc_2822(text).map(|ms| Timestamp { ms, nanos: 0 }).ok_or(Problem::Unreadable),
-            },
-        }
+#[inline]
+fn read_other(text: &[u8], zone: &TimeZone, unit: Option<Unit>) -> Result<Timestamp, Problem> {
+    match (Number::parse(text), unit) {
+        (Some(number), Some(unit)) => unit.timestamp(&number),
+        (number, _) => match (Parts::parse(text).and_then(|parts| parts.timestamp(zone)), number) {
+            (Some(time), _) => Ok(time),
+            (None, Some(number)) => Unit::guess(text, &number)?.timestamp(&number),
+            (None, None) => spellings::rfc_2822(text).map(|ms| Timestamp { ms, nanos: 0 }).ok_or(Problem::Unreadable),
+        },
     }
 }
 

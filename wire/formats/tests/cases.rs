@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use weir_formats::json::Depth;
-use weir_formats::time::{Order, Parts, Problem, Times, Unit, Zone};
+use weir_formats::time::{self, Order, Parts, Problem, Unit};
 use weir_formats::{Field, Picker, Rows, csv, json};
 
 /// The value, or the reason. The second pass takes the shortcut for records of the same shape.
@@ -132,47 +132,44 @@ fn only_valid_json_loses_its_line_feeds() {
 }
 
 #[test]
-fn the_kind_of_times_decides_which_spellings_count() {
+fn a_spelling_or_a_number_gives_its_instant_or_the_problem() {
     use Problem::{Ambiguous, NeedsUnit, Unreadable, Year, YearInUnit};
     const NOON: i64 = 1_772_366_400_000;
     const MIDNIGHT: i64 = NOON - 12 * 3_600_000;
-    for (text, unit, strict, lenient) in [
-        (" 2026-03-01T13:00:00.0019+01:00 ", None, Ok(NOON + 1), Ok(NOON + 1)),
-        ("2026-03-01 11:59:60 UTC", None, Ok(NOON - 1), Ok(NOON - 1)),
-        ("2026/03/01", None, Err(Unreadable), Ok(MIDNIGHT)),
-        ("01/Mar/2026:13:00:00 +0100", None, Err(Unreadable), Ok(NOON)),
-        ("Sun, 01 Mar 2026 12:00:00 GMT", None, Err(Unreadable), Ok(NOON)),
-        ("01/03/2026", None, Err(Unreadable), Err(Unreadable)),
-        ("12:00:00", None, Err(Unreadable), Err(Unreadable)),
-        ("0000-01-01T00:00:00Z", None, Err(Year), Ok(-62_167_219_200_000)),
-        ("9999-12-31T23:00:00-01:00", None, Err(Year), Err(Year)),
-        ("20260301", None, Err(NeedsUnit), Ok(MIDNIGHT)),
-        ("20260301", Some(Unit::Milliseconds), Ok(20_260_301), Ok(20_260_301)),
-        ("1772366400", None, Err(NeedsUnit), Ok(NOON)),
-        ("1.7723664e12", None, Err(NeedsUnit), Ok(NOON)),
-        ("1772366400000999", None, Err(NeedsUnit), Ok(NOON)),
-        ("1772366400001000000", None, Err(NeedsUnit), Ok(NOON + 1)),
-        ("-315619200", None, Err(NeedsUnit), Ok(-315_619_200_000)),
+    let read = |text: &str, zone: &str, unit| time::read(text.as_bytes(), &zone.parse().unwrap(), unit).map(|time| time.ms);
+    for (text, unit, expected) in [
+        (" 2026-03-01T13:00:00.0019+01:00 ", None, Ok(NOON + 1)),
+        ("2026-03-01 11:59:60 UTC", None, Ok(NOON - 1)),
+        ("2026/03/01", None, Ok(MIDNIGHT)),
+        ("01/Mar/2026:13:00:00 +0100", None, Ok(NOON)),
+        ("Sun, 01 Mar 2026 12:00:00 GMT", None, Ok(NOON)),
+        ("01/03/2026", None, Err(Unreadable)),
+        ("12:00:00", None, Err(Unreadable)),
+        ("0000-01-01T00:00:00Z", None, Ok(-62_167_219_200_000)),
+        ("9999-12-31T23:00:00-01:00", None, Err(Year)),
+        ("20260301", None, Ok(MIDNIGHT)),
+        ("20260301", Some(Unit::Milliseconds), Ok(20_260_301)),
+        ("1772366400", None, Ok(NOON)),
+        ("1.7723664e12", None, Ok(NOON)),
+        ("1772366400000999", None, Ok(NOON)),
+        ("1772366400001000000", None, Ok(NOON + 1)),
+        ("-315619200", None, Ok(-315_619_200_000)),
         // A spreadsheet's day, a time that was never set, and a date or milliseconds of 1972.
-        ("45356", None, Err(NeedsUnit), Err(NeedsUnit)),
-        ("0", None, Err(NeedsUnit), Err(NeedsUnit)),
-        ("20261301", None, Err(NeedsUnit), Err(NeedsUnit)),
-        ("63072000000", None, Err(NeedsUnit), Err(NeedsUnit)),
-        ("202603011200", None, Err(NeedsUnit), Err(Ambiguous(202_603_011_200))),
-        ("2026030112", None, Err(NeedsUnit), Err(Ambiguous(2_026_030_112_000))),
-        ("202603011260", None, Err(NeedsUnit), Ok(202_603_011_260)),
-        ("1701011200", None, Err(NeedsUnit), Ok(1_701_011_200_000)),
-        ("202603011200", Some(Unit::Milliseconds), Ok(202_603_011_200), Ok(202_603_011_200)),
-        ("-0.0001", Some(Unit::Seconds), Ok(-1), Ok(-1)),
-        ("1772366400000", Some(Unit::Seconds), Err(YearInUnit), Err(YearInUnit)),
+        ("45356", None, Err(NeedsUnit)),
+        ("0", None, Err(NeedsUnit)),
+        ("20261301", None, Err(NeedsUnit)),
+        ("63072000000", None, Err(NeedsUnit)),
+        ("202603011200", None, Err(Ambiguous(202_603_011_200))),
+        ("2026030112", None, Err(Ambiguous(2_026_030_112_000))),
+        ("202603011260", None, Ok(202_603_011_260)),
+        ("1701011200", None, Ok(1_701_011_200_000)),
+        ("202603011200", Some(Unit::Milliseconds), Ok(202_603_011_200)),
+        ("-0.0001", Some(Unit::Seconds), Ok(-1)),
+        ("1772366400000", Some(Unit::Seconds), Err(YearInUnit)),
     ] {
-        assert_eq!(
-            [Times::Strict, Times::Lenient].map(|times| times.read(text.as_bytes(), Zone::default(), unit)),
-            [strict, lenient],
-            "{text}"
-        );
+        assert_eq!(read(text, "UTC", unit), expected, "{text}");
     }
-    assert_eq!(Times::Lenient.read(b"2026-03-01 13:00", "+01:00".parse().unwrap(), None), Ok(NOON));
+    assert_eq!(read("2026-03-01 13:00", "+01:00", None), Ok(NOON));
 }
 
 #[test]

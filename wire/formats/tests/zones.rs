@@ -3,10 +3,10 @@
 #![cfg(feature = "zones")]
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-use weir_formats::time::{TimeZone, Times, Timestamp, Unit};
+use weir_formats::time::{self, TimeZone, Timestamp, Unit};
 
 fn read(text: &str, zone: &str, unit: Option<Unit>) -> Timestamp {
-    Times::Lenient.read_in(text.as_bytes(), &zone.parse().unwrap(), unit).unwrap()
+    time::read(text.as_bytes(), &zone.parse().unwrap(), unit).unwrap()
 }
 
 #[test]

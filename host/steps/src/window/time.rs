@@ -3,12 +3,12 @@
 use std::fmt;
 
 use chrono::DateTime;
-use weir_formats::time::{Problem, TimeZone, Times, Timestamp, Unit, YEARS, Zone};
+use weir_formats::time::{self, Problem, TimeZone, Timestamp, Unit, YEARS, Zone};
 use weir_formats::{Field, Value};
 
 /// Where a record has its time.
 ///
-/// * Text has any spelling of [`Times::Lenient`].
+/// * Text has any spelling of [`time::read`].
 /// * A number, also one in text, counts from 1970 UTC. It may have a fraction. Without a `unit`, its
 ///   size must tell one.
 /// * A leap second belongs to the last millisecond of its minute.
@@ -32,7 +32,7 @@ impl EventTime {
             Value::Number(written) => written.as_bytes(),
             Value::Missing | Value::Null | Value::Boolean(_) | Value::Nested(_) => return Err(UNREADABLE),
         };
-        let time = Times::Lenient.read_in(text, &self.zone, self.unit);
+        let time = time::read(text, &self.zone, self.unit);
         time.and_then(|time| if YEARS.contains(&time.ms) { Ok(time) } else { Err(Problem::Year) }).map_err(|problem| match problem {
             Problem::Unreadable => UNREADABLE,
             Problem::NeedsUnit | Problem::Ambiguous(_) => "and this number needs a unit. Give `time` a `unit`: s, ms, us or ns",

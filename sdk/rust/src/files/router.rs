@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use chrono::{DateTime, Datelike, FixedOffset};
-use weir_formats::time::{Problem, TimeZone, Times, Unit};
+use weir_formats::time::{self, Problem, TimeZone, Unit};
 use weir_formats::{Field, Picked, Picker, Rows, Slot};
 
 use super::Template;
@@ -82,7 +82,7 @@ fn read_time(record: &Picked<'_>, slot: &Slot, zone: &TimeZone, unit: Option<Uni
     /// From 2032 to 2036, some counts of seconds also spell a date. A current one is still a count.
     const CURRENT_MS: u64 = 30 * 86_400_000;
     let text = text(record, slot)?;
-    Times::Lenient.read_in(&text, zone, unit).map(|time| time.ms).or_else(|problem| {
+    time::read(&text, zone, unit).map(|time| time.ms).or_else(|problem| {
         let problem = match problem {
             Problem::Ambiguous(ms) if ms.abs_diff(now_ms) < CURRENT_MS => return Ok(ms),
             _ if text.is_empty() => "is missing, null or empty",
