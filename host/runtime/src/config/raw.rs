@@ -256,7 +256,7 @@ impl Default for Restart {
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct Sink {
-    /// The plugin: `doris`, `file`, `kafka`, `postgres`, or the name of a file in the plugin folder.
+    /// The plugin: `doris`, `file`, `kafka`, `mysql`, `postgres`, or the name of a file in the plugin folder.
     #[schemars(extend("examples" = ["file"]))]
     plugin: String,
     /// The plugin's own config. `weir plugins inspect PLUGIN` prints its schema.
@@ -276,7 +276,7 @@ pub(crate) struct Sink {
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct DeadLetter {
-    /// The plugin: `doris`, `file`, `kafka`, `postgres`, or the name of a file in the plugin folder.
+    /// The plugin: `doris`, `file`, `kafka`, `mysql`, `postgres`, or the name of a file in the plugin folder.
     /// It gets JSON lines, whatever the source reads.
     #[schemars(extend("examples" = ["file"]))]
     plugin: String,

@@ -45,7 +45,7 @@ pub(crate) struct WorkerConfig {
 #[schemars(deny_unknown_fields, title = "the options of a sink")]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 struct Keys {
-    /// The plugin: `doris`, `file`, `kafka`, `postgres`, or one of your own.
+    /// The plugin: `doris`, `file`, `kafka`, `mysql`, `postgres`, or one of your own.
     plugin: String,
     /// The folder with more plugins.
     #[serde(default)]
