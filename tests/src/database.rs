@@ -1,38 +1,26 @@
-//! A target for the PostgreSQL sink. Each test has its own database, because a database has only
-//! one `weir.labels`. The sink logs in as its owner, who is no superuser.
-
-pub mod job;
+//! A target for the PostgreSQL sink.
 
 use std::path::PathBuf;
-use std::sync::{LazyLock, Mutex};
+use std::sync::LazyLock;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::compare::{Comparison, Records};
-use crate::host::eventually;
-use crate::orders;
 use crate::postgres::{Server, Session};
+use crate::script::Client;
+pub use crate::sql::MODES;
+use crate::sql::{self, Product, new_login};
 
 /// The setting that allows prepared transactions.
 pub const PREPARED_SLOTS: &str = "max_prepared_transactions=200";
-/// The sink's modes.
-pub const MODES: [&str; 3] = ["prepared", "staged", "upsert"];
 /// The columns of generated orders.
 pub const ORDERS: &str = "id bigint, customer text, product text, quantity int, price numeric(10,2), created timestamp";
 
 /// A new database on a private server.
-#[derive(Debug)]
-pub struct Database {
-    /// Also the name of its owner.
-    pub name: String,
-    /// The owner's password.
-    pub password: String,
-    /// The superuser's URL.
-    pub url: String,
-    /// The sink's config, for the table `orders`.
-    config: Value,
-    session: Mutex<Session>,
-}
+pub type Database = sql::Database<Postgres>;
+
+/// The kind of server.
+#[derive(Clone, Copy, Debug)]
+pub struct Postgres;
 
 impl Default for Database {
     /// On the server for tests that neither stop nor configure it.
@@ -45,33 +33,17 @@ impl Default for Database {
 impl Database {
     /// On another server.
     pub fn on(server: &Server) -> Self {
-        let [name, password] = ["shop", "secret"].map(|word| format!("{word}_{:016x}", fastrand::u64(..)));
+        let [name, password] = new_login();
         let create = format!("create role {name} login password '{password}'; create database {name} owner {name}; show port");
         let port: u16 = Session::connect(server.url()).run(&create)[0].parse().unwrap();
-        let config = json!({ "host": "127.0.0.1", "port": port, "database": name, "user": name, "password": password, "table": "orders" });
         let url = server.url().replace("/postgres?", &format!("/{name}?"));
-        Self { session: Mutex::new(Session::connect(&url)), name, password, url, config }
+        Self::open(Postgres, [name, password], url, &json!({ "port": port }))
     }
 
-    /// Starts its server again after [`Server::crash`].
+    /// Starts its server again after a crash.
     pub fn recover(&self, server: &mut Server) {
         server.recover();
-        *self.session.lock().unwrap() = Session::connect(&self.url);
-    }
-
-    /// Runs statements as the superuser. Returns their rows, with `|` between the columns.
-    pub fn admin(&self, sql: &str) -> Vec<String> {
-        self.session.lock().unwrap().run(&format!("set client_min_messages = warning; {sql}"))
-    }
-
-    /// The same as the owner.
-    pub fn sql(&self, sql: &str) -> Vec<String> {
-        self.admin(&format!("set role {}; {sql}; reset role", self.name))
-    }
-
-    /// Counts the rows of a table, or of anything else that can follow `from`.
-    pub fn count(&self, from: &str) -> u64 {
-        self.admin(&format!("select count(*) from {from}"))[0].parse().unwrap()
+        self.reconnect();
     }
 
     /// Counts the sink's sessions whose row in `pg_stat_activity` meets a condition.
@@ -84,13 +56,6 @@ impl Database {
         self.admin("show data_directory").concat().into()
     }
 
-    /// Creates a table, and returns the sink's keys for it. The key of an upsert is `id`.
-    pub fn table(&self, table: &str, columns: &str, mode: &str) -> Value {
-        let (unique, key) = if mode == "upsert" { (", unique (id)", json!(["id"])) } else { ("", json!([])) };
-        self.sql(&format!("create table {table} ({columns}{unique})"));
-        json!({ "table": table, "mode": mode, "key": key })
-    }
-
     /// Runs PL/pgSQL for each row at an event, such as `before insert`.
     pub fn trigger(&self, event: &str, table: &str, body: &str) {
         self.sql(&format!(
@@ -98,57 +63,55 @@ impl Database {
              create trigger on_{table} {event} on {table} for each row execute function on_{table}()"
         ));
     }
+}
 
-    /// The sink's config with more or other keys, and the address that it must be granted.
-    pub fn config(&self, keys: &Value) -> (Value, String) {
-        let mut config = self.config.clone();
-        config.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
-        let address = format!("{}:{}", config["host"].as_str().unwrap(), config["port"]);
-        (config, address)
+impl Product for Postgres {
+    const PLUGIN: &'static str = "postgres";
+    const ORDERS: &'static str = ORDERS;
+    const LABELS: &'static str = "weir.labels";
+    const ROLL_BACK: &'static str = "rollback prepared";
+
+    fn connect(url: &str, _: &str) -> Client {
+        Session::connect(url).0
     }
 
-    /// A sink, as the contents of a YAML flow mapping.
-    pub fn sink(&self, keys: &Value) -> String {
-        let (config, address) = self.config(keys);
-        format!("plugin: postgres, config: {config}, grant: {{ tcp: ['{address}'] }}")
+    fn run(session: &mut Client, sql: &str) -> Vec<String> {
+        session.run(&format!("set client_min_messages = warning; {sql}")).iter().map(|row| row.trim_end().to_owned()).collect()
     }
 
-    /// The labels of the prepared transactions, oldest first.
-    pub fn prepared(&self) -> Vec<String> {
-        self.admin("select gid from pg_prepared_xacts where database = current_database() order by prepared")
+    fn run_as_owner(db: &Database, sql: &str) -> Vec<String> {
+        db.admin(&format!("set role {}; {sql}; reset role", db.name))
     }
 
-    /// The full names of the staging tables.
-    pub fn staged(&self) -> Vec<String> {
-        self.admin("select 'weir.' || tablename from pg_tables where schemaname = 'weir' and tablename <> 'labels'")
+    /// Oldest first.
+    fn prepared(db: &Database) -> Vec<String> {
+        db.admin("select gid from pg_prepared_xacts where database = current_database() order by prepared")
     }
 
-    /// How many transactions wait for their commit or abort.
-    pub fn unfinished(&self) -> usize {
-        self.prepared().len() + self.staged().len()
+    fn staged(db: &Database) -> Vec<String> {
+        db.admin("select 'weir.' || tablename from pg_tables where schemaname = 'weir' and tablename <> 'labels'")
     }
 
-    /// Rolls back those transactions as an operator would, once the sink's sessions have ended.
-    pub async fn roll_back_by_hand(&self) {
-        eventually("the sink's sessions end", async || self.sessions("true") == 0).await;
-        assert_ne!(self.unfinished(), 0);
-        let prepared = self.prepared().into_iter().map(|label| format!("rollback prepared '{label}';"));
-        self.admin(&prepared.chain(self.staged().iter().map(|table| format!("drop table {table};"))).collect::<String>());
+    fn has_sessions(db: &Database) -> bool {
+        db.sessions("true") > 0
     }
 
-    /// Compares a table of [`ORDERS`] with the first generated orders.
-    pub async fn compare(&self, table: &str, orders: u64) -> Comparison {
-        let mut written = Records::default();
-        orders::each(orders, |order| written.add(order)).await;
-        let mut shown = written.same_hashes();
-        let rows = format!("select to_json(o) from (select id, customer, product, quantity, price, created::text from {table}) o");
-        self.admin(&rows).iter().for_each(|row| shown.add(row.as_bytes()));
-        written.compare(&shown)
+    fn orders_as_json(table: &str) -> String {
+        format!("select to_json(o) from (select id, customer, product, quantity, price, created::text from {table}) o")
     }
 
-    /// Panics unless the table has each of those orders once, and no transaction is unfinished.
-    pub async fn assert_exactly_once(&self, table: &str, orders: u64) {
-        assert_eq!(self.compare(table, orders).await, Comparison { found: orders, missing: 0, duplicated: 0 }, "{table}");
-        assert_eq!([self.prepared(), self.staged()].concat(), [""; 0]);
+    /// A NULL is nothing, and an empty string is `""`.
+    fn rows(db: &Database, table: &str, as_json: bool) -> Vec<String> {
+        db.admin(&format!("select {} from {} t order by id", if as_json { "to_json(t)" } else { "t" }, json!(table)))
     }
+
+    fn spoil_updates(db: &Database, table: &str) {
+        db.trigger("before update", table, "new.product = 'written twice'");
+    }
+}
+
+/// Runs the job on a new server, in all modes.
+pub async fn run_job(job: sql::job::Job) -> String {
+    let mut server = Server::start_with(&[PREPARED_SLOTS]);
+    job.run(&Database::on(&server), &mut server, &MODES).await
 }

@@ -2,20 +2,16 @@
 //! that `scripts/postgres.sh` runs until this process ends. Each test has a separate schema, so
 //! tests can run in parallel.
 
-use std::io::{BufRead, BufReader, Write};
-use std::path::Path;
-use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::ops::{Deref, DerefMut};
+use std::process::Command;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use crate::script::{Client, Served, script};
+
 /// A private server.
 #[derive(Debug)]
-pub struct Server {
-    script: Child,
-    orders: Option<ChildStdin>,
-    answers: BufReader<ChildStdout>,
-    url: String,
-}
+pub struct Server(Served);
 
 impl Server {
     /// Starts one, and installs PostgreSQL before where that is possible.
@@ -25,61 +21,37 @@ impl Server {
 
     /// The same with options of `scripts/postgres.sh serve`.
     pub fn start_with(options: &[&str]) -> Self {
-        let mut script = script().arg("serve").args(options).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let (orders, answers) = (script.stdin.take(), BufReader::new(script.stdout.take().unwrap()));
-        let mut server = Self { script, orders, answers, url: String::new() };
-        server.url = server.answer();
-        server
+        Self(Served::start(script("postgres.sh").arg("serve").args(options)))
     }
 
     /// The URL of an empty database, with a password.
     pub fn url(&self) -> &str {
-        &self.url
-    }
-
-    /// Ends the server as a crash would, and returns when it is gone.
-    pub fn crash(&mut self) {
-        assert_eq!(self.order("stop"), "stopped");
-    }
-
-    /// Starts it again after [`Server::crash`], at the same port, and returns when it answers.
-    pub fn recover(&mut self) {
-        assert_eq!(self.order("start"), "started");
+        &self.0.address
     }
 
     /// Starts a PgBouncer with this `pool_mode` in front of it, and returns the pooler's port.
     pub fn pool(&mut self, mode: &str) -> u16 {
         self.order(&format!("pool {mode}")).parse().unwrap()
     }
+}
 
-    fn order(&mut self, order: &str) -> String {
-        writeln!(self.orders.as_mut().unwrap(), "{order}").unwrap();
-        self.answer()
-    }
+impl Deref for Server {
+    type Target = Served;
 
-    fn answer(&mut self) -> String {
-        let mut line = String::new();
-        self.answers.read_line(&mut line).unwrap();
-        assert!(!line.is_empty(), "scripts/postgres.sh has failed; what it says above tells why");
-        line.trim_end().to_owned()
+    fn deref(&self) -> &Served {
+        &self.0
     }
 }
 
-impl Drop for Server {
-    fn drop(&mut self) {
-        // The script stops the server at the end of its input.
-        drop(self.orders.take());
-        let _ = self.script.wait();
+impl DerefMut for Server {
+    fn deref_mut(&mut self) -> &mut Served {
+        &mut self.0
     }
 }
 
 /// Another program's session.
 #[derive(Debug)]
-pub struct Session {
-    psql: Child,
-    orders: ChildStdin,
-    answers: BufReader<ChildStdout>,
-}
+pub struct Session(pub(crate) Client);
 
 impl Session {
     /// Opens one in the schema of a ledger, for a URL from [`with_schema`].
@@ -93,46 +65,20 @@ impl Session {
 
     /// Opens one, for a plain URL.
     pub fn connect(url: &str) -> Self {
-        let mut psql = psql(url).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
-        let (orders, answers) = (psql.stdin.take().unwrap(), BufReader::new(psql.stdout.take().unwrap()));
-        Self { psql, orders, answers }
+        Self(Client::start(&mut psql(url), "\\echo '{}'"))
     }
 
     /// Runs a statement, and returns the rows of its answer.
     pub fn run(&mut self, sql: &str) -> Vec<String> {
-        const END: &str = "that was all";
-        writeln!(self.orders, "{sql};\n\\echo '{END}'").unwrap();
-        let mut rows = Vec::new();
-        loop {
-            let mut line = String::new();
-            self.answers.read_line(&mut line).unwrap();
-            assert!(!line.is_empty(), "psql has ended at {sql:?}; what it says above tells why");
-            match line.trim_end() {
-                END => return rows,
-                row => rows.push(row.to_owned()),
-            }
-        }
-    }
-}
-
-impl Drop for Session {
-    fn drop(&mut self) {
-        let _ = self.psql.kill();
-        let _ = self.psql.wait();
+        self.0.run(sql).iter().map(|row| row.trim_end().to_owned()).collect()
     }
 }
 
 /// The command `psql` for a database. It takes more arguments.
 pub fn psql(url: &str) -> Command {
-    let mut command = script();
+    let mut command = script("postgres.sh");
     command.args(["sql", url]);
     command
-}
-
-fn script() -> Command {
-    let here = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let path = here.ancestors().map(|folder| folder.join("scripts/postgres.sh")).find(|path| path.is_file()).unwrap();
-    Command::new(path)
 }
 
 /// The URL of the server that the tests of this process share.

@@ -1,11 +1,14 @@
 //! Programs that answer lines with lines: the scripts that run servers, and the clients of databases.
 
 use std::io::{BufRead, BufReader, Write};
+use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
 /// A script in `scripts/`. It takes more arguments.
 pub fn script(name: &str) -> Command {
-    Command::new(crate::paths::root().join("scripts").join(name))
+    // The ledger's tests include this file too, so the crate's depth in the checkout varies.
+    let mut places = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().map(|folder| folder.join("scripts").join(name));
+    Command::new(places.find(|path| path.is_file()).unwrap())
 }
 
 #[derive(Debug)]

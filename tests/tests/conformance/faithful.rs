@@ -186,11 +186,7 @@ async fn postgres(mode: &str, format: &str) {
         "csv" => format!("copy {table} to stdout csv"),
         _ => format!("select row_to_json(o) from (select id, customer, product, quantity, price, created::text from {table}) o"),
     };
-    let ((config, address), script) = (db.config(&keys), paths::root().join("scripts/postgres.sh"));
-    let read = [script.to_str().unwrap(), "sql", &db.url, "-c", &query];
-    let config = format!("config: {config}\ngrant: {{ tcp: ['{address}'] }}\ninput: {{ format: {format} }}\nread: {read:?}\n");
-    passes(&paths::plugins().join("postgres.wasm"), &Project::default(), &config, &[]).await;
-    assert_eq!(db.unfinished(), 0, "the suite leaves transactions behind");
+    passes_at(&db, &keys, format, &["-c", &query]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -21,7 +21,6 @@ mod found;
 mod kafka;
 mod notes;
 mod point;
-mod postgres;
 mod rig;
 mod scenario;
 mod sources;
@@ -68,7 +67,7 @@ fn main() {
             Ok(())
         })
     });
-    let on_sql = postgres::trials(&runtime, &rows).into_iter().chain(sql::trials(&runtime, &rows, is_short));
+    let on_sql = sql::trials(&runtime, &rows, is_short);
     let conclusion = libtest_mimic::run(&arguments, cases.chain(on_kafka).chain(on_sql).chain(sources::trials()).collect());
     let mut rows = std::mem::take(&mut *rows.lock().unwrap());
     rows.sort_by_key(|row: &Row| row.order);

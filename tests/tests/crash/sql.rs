@@ -1,4 +1,4 @@
-//! The cases of [`crate::kafka`], with a real MySQL or MariaDB as the target. An upsert
+//! The cases of [`crate::kafka`], with a real PostgreSQL, MySQL or MariaDB as the target. An upsert
 //! settles like a staged insert, and would hide duplicates.
 
 use std::sync::{Arc, Mutex};
@@ -21,6 +21,7 @@ pub(crate) fn trials(runtime: &Arc<Runtime>, rows: &Arc<Mutex<Vec<Row>>>, is_sho
         let (runtime, rows) = (runtime.clone(), rows.clone());
         Trial::test(format!("sqlite::{scenario}::{}:{}", case.point, case.pass), move || {
             let row = match scenario.split_once('-').unwrap() {
+                ("postgres", mode) => runtime.block_on(run(weir_tests::database::Database::default(), mode, case, scenario)),
                 ("mysql", mode) => runtime.block_on(run(Flavor::MySql.database(), mode, case, scenario)),
                 (_, mode) => runtime.block_on(run(Flavor::MariaDb.database(), mode, case, scenario)),
             };
@@ -28,7 +29,10 @@ pub(crate) fn trials(runtime: &Arc<Runtime>, rows: &Arc<Mutex<Vec<Row>>>, is_sho
             Ok(())
         })
     };
-    let scenarios = |turn: usize| OF_MYSQL.into_iter().cycle().skip(turn).take(if is_short { 1 } else { OF_MYSQL.len() });
+    let scenarios = |turn: usize| {
+        let of_mysql = OF_MYSQL.into_iter().cycle().skip(turn).take(if is_short { 1 } else { OF_MYSQL.len() });
+        ["postgres-prepared", "postgres-staged"].into_iter().chain(of_mysql)
+    };
     Case::all().into_iter().enumerate().flat_map(|(turn, case)| scenarios(turn).map(move |scenario| trial(case, scenario))).collect()
 }
 

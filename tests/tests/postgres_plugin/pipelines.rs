@@ -2,21 +2,21 @@
 
 use serde_json::json;
 use weir_tests::compare::{Comparison, Records, temporary_files};
-use weir_tests::database::job::Job;
-use weir_tests::database::{Database, ORDERS, PREPARED_SLOTS};
+use weir_tests::database::{Database, ORDERS, PREPARED_SLOTS, run_job};
 use weir_tests::emulator::{Emulator, ORDERS_COLUMNS};
 use weir_tests::host::{Host, says, weir};
 use weir_tests::kafka::{Kafka, Record};
 use weir_tests::pipeline::{Orders, PIPELINE, edit};
 use weir_tests::postgres::Server;
 use weir_tests::project::Project;
+use weir_tests::sql::job::Job;
 use weir_tests::{orders, paths};
 
 const RECORDS: u64 = 3000;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kills_of_the_host_and_a_stop_of_the_server_lose_and_double_nothing() {
-    println!("{}", Job { orders: 100_000, host_kills: 5, server_stops: 1 }.run().await);
+    println!("{}", run_job(Job { orders: 100_000, rate: 2000, host_kills: 5, server_stops: 1 }).await);
 }
 
 /// A pipeline whose host died between its first decision and the commit.

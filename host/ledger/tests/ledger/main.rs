@@ -8,6 +8,9 @@ mod postgres;
 #[path = "../support/proxy.rs"]
 #[allow(unreachable_pub, reason = "a helper of tests")]
 mod proxy;
+#[path = "../../../../tests/src/script.rs"]
+#[allow(dead_code, unreachable_pub, reason = "other tests use more of it")]
+mod script;
 #[path = "../support/mod.rs"]
 mod support;
 
