@@ -2,6 +2,7 @@
 # longer ones go into scripts.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
+MAKEFLAGS += --no-print-directory
 
 .PHONY: help
 help: ## List the targets
@@ -40,13 +41,13 @@ TEST_GUESTS := $(dir $(wildcard tests/guests/*/Cargo.toml))
 TEST_GUEST_NAMES := $(notdir $(TEST_GUESTS:/=))
 # The SDKs for other languages. They, their examples and their test plugins each have a Makefile.
 SDKS := c go python typescript
-IN_EACH_SDK = for sdk in $(SDKS); do $(MAKE) --no-print-directory -C sdk/$$sdk TOOLS="$(CACHE)/tools" $(1) || exit; done
+IN_EACH_SDK = for sdk in $(SDKS); do $(MAKE) -C sdk/$$sdk TOOLS="$(CACHE)/tools" $(1) || exit; done
 # The test plugins misbehave on purpose.
 MAY_PANIC := -A clippy::panic -A clippy::indexing_slicing -A clippy::string_slice
 IN_PLUGINS := cd plugins && CARGO_TARGET_DIR=$(WEIR_PLUGIN_TARGET_DIR)
 
 # Most tests wait for processes, leases and timeouts, so they use little CPU.
-export RUST_TEST_THREADS ?= $(shell echo $$((2 * $$(nproc))))
+export RUST_TEST_THREADS ?= $(shell echo $$((3 * $$(nproc))))
 
 .PHONY: objects
 objects: setup-host
@@ -87,7 +88,7 @@ all: build ## Build the release binaries of the benchmarks and soak tests, too
 	@cargo build $(SHIP) -p weir-tests -p weir-bench
 
 .PHONY: soak
-soak: all plugins package crash soak-mysql flink soak-flink ## Verify the output's content after a thousand kills, then after kills of hosts, brokers, databases, new sinks and Flink; takes hours
+soak: all test-all crash soak-mysql soak-flink ## Run every test. Then verify the output's content after a thousand kills, then after kills of hosts, brokers, databases, new sinks and Flink; takes hours
 	@"$(RELEASE)/soak"
 	@"$(RELEASE)/kafka" soak
 	@"$(RELEASE)/kafka" restarts
@@ -99,7 +100,7 @@ soak: all plugins package crash soak-mysql flink soak-flink ## Verify the output
 
 # The tests of the MySQL sink at their full size. Its jobs take turns, because each has deadlines.
 .PHONY: soak-mysql
-soak-mysql: servers faults compiled
+soak-mysql: build servers faults compiled
 	@WEIR_SOAK=1 WEIR_TEST_BINARIES="$(CURDIR)/build" $(WORK_CARGO) test $(WORK) --test system -- --test-threads 1 --nocapture mysql
 
 .PHONY: bench
@@ -126,18 +127,30 @@ servers:
 
 # Fills the host's cache of compiled plugins. Otherwise parallel tests would each compile the same plugin.
 .PHONY: compiled
-compiled: build plugins steps guests
-	@for folder in plugins steps guests; do build/weir plugins --folder build/$$folder >/dev/null || exit; done
+compiled: dev plugins steps guests
+	@for folder in plugins steps guests; do "$(DEBUG)/weir" plugins --folder build/$$folder >/dev/null || exit; done
 
 .PHONY: crash
 crash: servers dev faults plugins ## Crash and restart the host at every fault point, verify the output's content, and print a table
 	@$(WORK_CARGO) test $(WORK) --test crash
 
-# The system tests run the release binaries. Some move millions of records, which takes too long
-# without optimisation. Of the crash suite, each point and scenario runs once.
+# Downloads and system tests mostly wait, so builds and lints run beside them.
 .PHONY: test
-test: servers faults compiled test-plugins test-sdks test-flink ## Run every test
+test: setup objects ## Test every component, on the unoptimised host
+	@scripts/side-by-side.sh '$(MAKE) test-programs' '$(MAKE) servers test-sdks guests plugins steps'
+	@scripts/side-by-side.sh '$(MAKE) -k test-host test-flink' 'nice -n 19 $(MAKE) -k test-plugins $(LINTS_BESIDE)'
+
+.PHONY: test-all
+test-all: build servers faults compiled test-plugins test-sdks test-flink instructions ## Run the long tests too, on the release binaries; count instructions, and as root test the packages
 	@WEIR_CRASH_SHORT=1 WEIR_TEST_BINARIES="$(CURDIR)/build" $(WORK_CARGO) test $(WORK) --no-fail-fast
+	@if [ "$$(id -u)" = 0 ]; then $(MAKE) test-install; else echo "test-all: only root can test the packages"; fi
+
+# Of the crash suite, each point and scenario runs once.
+.PHONY: test-programs test-host
+test-programs: dev faults
+	@$(WORK_CARGO) test $(WORK) --no-run
+test-host: servers faults compiled
+	@WEIR_CRASH_SHORT=1 $(WORK_CARGO) test $(WORK) --no-fail-fast -- $$(sed -n 's/^[a-z]/--skip &/p' tests/long.txt)
 
 .PHONY: sim
 SEEDS ?= 10000
@@ -150,8 +163,9 @@ FUZZ_SECONDS ?= 600
 fuzz: setup-host ## Fuzz the decoders of Avro and of change events, for FUZZ_SECONDS=600
 	@scripts/fuzz.sh $(FUZZ_SECONDS)
 
-.PHONY: lint
-lint: objects lint-plugins lint-sdks lint-steps lint-scripts lint-flink ## Check formatting and lint all code
+.PHONY: lint lint-host
+lint: lint-host lint-plugins lint-sdks lint-steps lint-scripts lint-flink ## Check formatting and lint all code
+lint-host: objects
 	@cargo fmt --check
 	@scripts/lint-host.sh $(WORK)
 
@@ -161,7 +175,9 @@ bless: dev plugins steps ## Regenerate the expected outputs of the golden tests
 	@BLESS=1 cargo test $(WORK) --test system golden::
 
 .PHONY: ci
-ci: test instructions lint test-install ## Run all CI checks
+ci: ## Run `make test` and all lints
+	@$(MAKE) test LINTS_BESIDE="lint-plugins lint-sdks lint-steps lint-scripts"
+	@$(MAKE) lint-host lint-flink
 
 .PHONY: instructions bless-instructions
 instructions bless-instructions: objects
@@ -209,7 +225,7 @@ flink: build ## Build the Flink connector, with build/weir inside: build/weir-fl
 	@scripts/flink-connector.sh build build/weir
 flink-dev: dev
 	@scripts/flink-connector.sh build "$(DEBUG)/weir"
-test-flink: flink servers compiled ## Run the connector's tests, without a cluster and on a MiniCluster
+test-flink: flink-dev servers compiled ## Run the connector's tests, without a cluster and on a MiniCluster
 	@scripts/flink-connector.sh test
 soak-flink: flink servers compiled ## Run all its failure sequences, on Flink 2 and on Flink 1.20
 	@scripts/flink-connector.sh soak

@@ -254,13 +254,13 @@ impl<T> Deref for Rig<T> {
     }
 }
 
-/// Compiles each sink once. Its engine must live as long as it does.
+/// Loads each sink once. Its engine must live as long as it does.
 async fn compiled(name: &'static str) -> Plugin {
     type Compiled = Arc<OnceCell<(Engine, Plugin)>>;
     static PLUGINS: Mutex<BTreeMap<&str, Compiled>> = Mutex::new(BTreeMap::new());
     let cell = PLUGINS.lock().unwrap().entry(name).or_default().clone();
     let load = async || {
-        let engine = Engine::new(EngineOptions::default()).unwrap();
+        let engine = Engine::new(EngineOptions { cache: Some(crate::paths::compiled()), ..EngineOptions::default() }).unwrap();
         let plugin = engine.load(&crate::paths::plugins().join(name).with_extension("wasm")).await.unwrap();
         (engine, plugin)
     };
