@@ -88,7 +88,7 @@ all: build ## Build the release binaries of the benchmarks and soak tests, too
 	@cargo build $(SHIP) -p weir-tests -p weir-bench
 
 .PHONY: soak
-soak: all test-all crash soak-mysql soak-flink ## Run every test. Then verify the output's content after a thousand kills, then after kills of hosts, brokers, databases, new sinks and Flink; takes hours
+soak: all test-all soak-mysql soak-flink ## Run every test. Then verify the output's content after a thousand kills, then after kills of hosts, brokers, databases, new sinks and Flink; takes hours
 	@"$(RELEASE)/soak"
 	@"$(RELEASE)/kafka" soak
 	@"$(RELEASE)/kafka" restarts
@@ -128,7 +128,7 @@ servers:
 # Fills the host's cache of compiled plugins. Otherwise parallel tests would each compile the same plugin.
 .PHONY: compiled
 compiled: dev plugins steps guests
-	@for folder in plugins steps guests; do "$(DEBUG)/weir" plugins --folder build/$$folder >/dev/null || exit; done
+	@for folder in plugins steps; do "$(DEBUG)/weir" plugins --folder build/$$folder >/dev/null || exit; done
 
 .PHONY: crash
 crash: servers dev faults plugins ## Crash and restart the host at every fault point, verify the output's content, and print a table
@@ -142,10 +142,11 @@ test: setup objects ## Test every component, on the unoptimised host
 
 .PHONY: test-all
 test-all: build servers faults compiled test-plugins test-sdks test-flink instructions ## Run the long tests too, on the release binaries; count instructions, and as root test the packages
-	@WEIR_CRASH_SHORT=1 WEIR_TEST_BINARIES="$(CURDIR)/build" $(WORK_CARGO) test $(WORK) --no-fail-fast
+	@build/weir plugins --folder build/guests >/dev/null
+	@WEIR_TEST_BINARIES="$(CURDIR)/build" $(WORK_CARGO) test $(WORK) --no-fail-fast
 	@if [ "$$(id -u)" = 0 ]; then $(MAKE) test-install; else echo "test-all: only root can test the packages"; fi
 
-# Of the crash suite, each point and scenario runs once.
+# Of the crash suite, each point runs once.
 .PHONY: test-programs test-host
 test-programs: dev faults
 	@$(WORK_CARGO) test $(WORK) --no-run

@@ -1,6 +1,8 @@
 //! One crash and what follows: the process is ended at a point, the restart is looked at, and the
 //! pipeline runs to its end.
 
+use std::collections::BTreeMap;
+
 use crate::found::Found;
 use crate::point::{Point, Step};
 use crate::rig::{Database, Rig};
@@ -44,13 +46,14 @@ impl Case {
         cases
     }
 
-    /// For each point and scenario, only the case with the last pass and a second crash, on SQLite.
-    /// For PostgreSQL, one such case for each point.
+    /// One case for each point, with the second crash. The points take turns at their scenarios and
+    /// ledgers.
     pub(crate) fn short_list() -> Vec<Self> {
-        let mut cases = Self::all();
-        cases.retain(|case| case.again);
-        cases.dedup_by(|next, kept| [next.database, kept.database] == [Database::Postgres; 2] && next.point.name == kept.point.name);
-        cases
+        let mut by_point = BTreeMap::<_, Vec<Self>>::new();
+        for case in Self::all().into_iter().filter(|case| case.again) {
+            by_point.entry(case.point.name).or_default().push(case);
+        }
+        by_point.into_values().enumerate().map(|(turn, mut cases)| cases.swap_remove(turn % cases.len())).collect()
     }
 
     /// The name as a test.

@@ -8,6 +8,8 @@ use weir_tests::kafka::{Kafka, Pipe, Record};
 use crate::point::Step;
 use crate::table::Row;
 
+/// The points of the short list.
+const AROUND_A_DECISION: [&str; 3] = ["sink.precommit.after", "ledger.decide.after", "sink.commit.after"];
 /// What has happened before the run that is ended.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Before {
@@ -27,7 +29,7 @@ pub(crate) struct Case {
 }
 
 impl Case {
-    pub(crate) fn all() -> Vec<Self> {
+    pub(crate) fn list(is_short: bool) -> Vec<Self> {
         let mut cases = Vec::new();
         for step in Step::all() {
             let (before, passes): (_, &[u64]) = match step {
@@ -44,6 +46,7 @@ impl Case {
             };
             cases.extend(passes.iter().flat_map(|&pass| step.points().map(|point| Self { before, point: point.name, pass })));
         }
+        cases.retain(|case| !is_short || AROUND_A_DECISION.contains(&case.point));
         cases
     }
 

@@ -58,7 +58,7 @@ fn main() {
     let is_short = std::env::var_os(SHORT).is_some();
     let cases = if is_short { Case::short_list() } else { Case::all() };
     let cases = cases.into_iter().map(|case| trial(case, runtime.clone(), rows.clone()));
-    let on_kafka = kafka::Case::all().into_iter().map(|case| {
+    let on_kafka = kafka::Case::list(is_short).into_iter().map(|case| {
         let (runtime, rows) = (runtime.clone(), rows.clone());
         // On the test's own thread, since its Kafka client blocks.
         Trial::test(case.name(), move || {

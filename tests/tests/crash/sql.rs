@@ -33,7 +33,11 @@ pub(crate) fn trials(runtime: &Arc<Runtime>, rows: &Arc<Mutex<Vec<Row>>>, is_sho
         let of_mysql = OF_MYSQL.into_iter().cycle().skip(turn).take(if is_short { 1 } else { OF_MYSQL.len() });
         ["postgres-prepared", "postgres-staged"].into_iter().chain(of_mysql)
     };
-    Case::all().into_iter().enumerate().flat_map(|(turn, case)| scenarios(turn).map(move |scenario| trial(case, scenario))).collect()
+    Case::list(is_short)
+        .into_iter()
+        .enumerate()
+        .flat_map(|(turn, case)| scenarios(turn).map(move |scenario| trial(case, scenario)))
+        .collect()
 }
 
 async fn run<P: Product>(db: Database<P>, mode: &str, Case { before, point, pass }: Case, scenario: &'static str) -> Row {

@@ -70,6 +70,22 @@ class FailuresTest extends OnCluster {
 
     @Test
     @Tag(SOAK)
+    void anIdleJobGoesOnThroughRestartsAndOutagesOfDoris() throws Exception {
+        DorisTarget doris = new DorisTarget(folder);
+        Job job = job(2).restarts(200).start(doris.sink().build());
+        job.checkpoint().checkpoint().feed(100).checkpoint();
+        job.feed(200);
+        doris.post("/restart-be/0", "{}");
+        job.checkpoint().feed(300);
+        doris.post("/restart-fe", "{}");
+        job.checkpoint().feed(400);
+        doris.post("/faults", "{\"name\":\"outage\",\"count\":10}");
+        job.checkpoint().finish(500);
+        doris.assertExactly(500);
+    }
+
+    @Test
+    @Tag(SOAK)
     void aHundredFailuresLeaveAFewTransactionsAtATime() throws Exception {
         Target target = new FileTarget(folder);
         Job job = job(1).restarts(200).start(target.sink().build());

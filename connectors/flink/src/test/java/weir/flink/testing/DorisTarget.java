@@ -76,7 +76,8 @@ public final class DorisTarget implements Target {
         assertEquals(List.of(), labels("VISIBLE"));
     }
 
-    private void post(String path, String json) throws Exception {
+    /** Calls the emulator's control API. */
+    public void post(String path, String json) throws Exception {
         send(request(path).header("Content-Type", "application/json").POST(HttpRequest.BodyPublishers.ofString(json)));
     }
 
