@@ -213,9 +213,13 @@ pub fn signal(pid: u32, name: &str) {
 /// Waits until something holds, asking again and again.
 pub async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> bool) {
     let since = Instant::now();
+    let mut asked = since;
     while !holds().await {
         assert!(since.elapsed() < PATIENCE, "{what}: not within {PATIENCE:?}");
-        tokio::time::sleep(Duration::from_millis(5)).await;
+        // Some checks start a process. In a long wait, they would take a processor from the other tests.
+        let rest = if since.elapsed() > Duration::from_secs(5) { asked.elapsed() * 10 } else { Duration::ZERO };
+        tokio::time::sleep(rest.clamp(Duration::from_millis(5), Duration::from_secs(1))).await;
+        asked = Instant::now();
     }
 }
 
