@@ -35,7 +35,7 @@ build() { # BINARY
 
 tests() { # FLAG...
   [ -e "$bundle/weir" ] || die "the tests need a build first: make flink"
-  maven test "-Dweir.root=$root" "-Dweir.compiled=$cache/compiled" "$@"
+  maven test "-Dweir.root=$root" "-Dweir.compiled=$cache/compiled" "-Dweir.emulator=$objects/debug/doris-emulator" "$@"
 }
 
 case ${1:-} in

@@ -25,9 +25,7 @@ public final class DorisTarget implements Target {
     public DorisTarget(Path folder) throws Exception {
         addresses = new ObjectMapper()
                 .readTree(Server.shared(
-                        "build/doris-emulator",
-                        "--data",
-                        folder.resolve("doris").toString()));
+                        Checkout.emulator(), "--data", folder.resolve("doris").toString()));
         post("/tables", "{\"db\":\"shop\",\"table\":\"orders\",\"columns\":[{\"name\":\"id\",\"type\":\"bigint\"}]}");
     }
 
