@@ -138,7 +138,7 @@ crash: servers dev faults plugins ## Crash and restart the host at every fault p
 .PHONY: test
 test: setup objects ## Test every component, on the unoptimised host
 	@scripts/side-by-side.sh '$(MAKE) test-programs' '$(MAKE) servers test-sdks guests plugins steps'
-	@scripts/side-by-side.sh '$(MAKE) -k test-host test-flink' 'nice -n 19 $(MAKE) -k test-plugins $(LINTS_BESIDE)'
+	@scripts/side-by-side.sh '$(MAKE) -k test-host test-flink' 'nice -n 19 $(MAKE) -k -j2 --output-sync $(LINTS_BESIDE) test-plugins'
 
 .PHONY: test-all
 test-all: build servers faults compiled test-plugins test-sdks test-flink instructions ## Run the long tests too, on the release binaries; count instructions, and as root test the packages
@@ -177,8 +177,8 @@ bless: dev plugins steps ## Regenerate the expected outputs of the golden tests
 
 .PHONY: ci
 ci: ## Run `make test` and all lints
-	@$(MAKE) test LINTS_BESIDE="lint-plugins lint-sdks lint-steps lint-scripts"
-	@$(MAKE) lint-host lint-flink
+	@$(MAKE) test LINTS_BESIDE="lint-sdks lint-plugins lint-steps lint-scripts"
+	@$(MAKE) -j2 --output-sync lint-host lint-flink
 
 .PHONY: instructions bless-instructions
 instructions bless-instructions: objects
