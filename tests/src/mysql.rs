@@ -168,6 +168,13 @@ impl Database {
     pub async fn catch_up_with(&self, primary: &Self) {
         let mark = format!("mark_{}", fastrand::u64(..));
         primary.admin(&format!("create table {mark} (id int primary key)"));
-        eventually("the replica catches up", async || !self.admin(&format!("show tables like '{mark}'")).is_empty()).await;
+        let has_mark = || !self.admin(&format!("show tables like '{mark}'")).is_empty();
+        let position = || self.admin(self.product.choose("select @@gtid_executed", "select @@gtid_slave_pos"));
+        // The log of a soak takes minutes, so only a replica that stands still is a failure.
+        while !has_mark() {
+            let before = position();
+            eventually("the replica goes on", async || has_mark() || position() != before).await;
+            tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+        }
     }
 }
