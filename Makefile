@@ -46,7 +46,7 @@ IN_EACH_SDK = for sdk in $(SDKS); do $(MAKE) -C sdk/$$sdk TOOLS="$(CACHE)/tools"
 MAY_PANIC := -A clippy::panic -A clippy::indexing_slicing -A clippy::string_slice
 IN_PLUGINS := cd plugins && CARGO_TARGET_DIR=$(WEIR_PLUGIN_TARGET_DIR)
 
-# Most tests wait for processes, leases and timeouts, so they use little CPU.
+# Many tests wait for processes, leases and timeouts, so more of them run than there are processors.
 export RUST_TEST_THREADS ?= $(shell echo $$((3 * $$(nproc))))
 
 .PHONY: objects
@@ -134,7 +134,7 @@ compiled: dev plugins steps guests
 crash: servers dev faults plugins ## Crash and restart the host at every fault point, verify the output's content, and print a table
 	@$(WORK_CARGO) test $(WORK) --test crash
 
-# Downloads and system tests mostly wait, so builds and lints run beside them.
+# Builds and lints use the processors while downloads and tests wait. `make ci` sets LINTS_BESIDE.
 .PHONY: test
 test: setup objects ## Test every component, on the unoptimised host
 	@scripts/side-by-side.sh '$(MAKE) test-programs' '$(MAKE) servers test-sdks guests plugins steps'
@@ -146,10 +146,12 @@ test-all: build servers faults compiled test-plugins test-sdks test-flink instru
 	@WEIR_TEST_BINARIES="$(CURDIR)/build" $(WORK_CARGO) test $(WORK) --no-fail-fast
 	@if [ "$$(id -u)" = 0 ]; then $(MAKE) test-install; else echo "test-all: only root can test the packages"; fi
 
-# Of the crash suite, each point runs once.
-.PHONY: test-programs test-host
+.PHONY: test-programs
 test-programs: dev faults
 	@$(WORK_CARGO) test $(WORK) --no-run
+
+# Leaves out the long tests, and crashes the host once at each fault point.
+.PHONY: test-host
 test-host: servers faults compiled
 	@WEIR_CRASH_SHORT=1 $(WORK_CARGO) test $(WORK) --no-fail-fast -- $$(sed -n 's/^[a-z]/--skip &/p' tests/long.txt)
 
