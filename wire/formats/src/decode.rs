@@ -52,8 +52,8 @@ impl Datum<'_> {
     /// is empty.
     fn pick<const N: usize>(self, names: [&str; N], out: &mut Vec<u8>) -> Result<[Range<usize>; N], String> {
         let mut places = [const { 0..0 }; N];
-        let mut found = |name: &str, place| {
-            if let Some((_, slot)) = names.iter().zip(&mut places).find(|(wanted, _)| **wanted == name) {
+        let found = |name: &str, place| {
+            if let Some(slot) = slot_of(name, &names, &mut places) {
                 *slot = place;
             }
         };
@@ -62,13 +62,18 @@ impl Datum<'_> {
             Self::Connect(kind, text) => (kind, text),
             Self::Avro(schema, bytes) => return schema.write_fields(bytes, out, found).map(|()| places),
         };
-        for (name, written) in json::members(text)?.filter(|(name, _)| names.contains(&&**name)) {
+        for (name, written) in json::members(text)? {
+            let Some(slot) = slot_of(&name, &names, &mut places) else { continue };
             let start = out.len();
             kind.field(&name).write(written, out)?;
-            found(&name, start..out.len());
+            *slot = start..out.len();
         }
         Ok(places)
     }
+}
+
+fn slot_of<'a, T>(name: &str, names: &[&str], slots: &'a mut [T]) -> Option<&'a mut T> {
+    slots.get_mut(names.iter().position(|wanted| json::is_same(wanted.as_bytes(), name.as_bytes()))?)
 }
 
 /// Checks that bytes are one JSON value, and returns it without the white space around it.

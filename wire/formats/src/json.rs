@@ -87,8 +87,10 @@ pub fn check(record: &[u8], depth: Depth) -> Result<(), String> {
 pub fn members(record: &[u8]) -> Result<impl Iterator<Item = (Cow<'_, str>, &str)>, String> {
     let mut gap = 0;
     Ok(top_values(record, b"{", NO_OBJECT)?.map(move |(text, span)| {
-        let before = text.get(std::mem::replace(&mut gap, span.end)..span.start).unwrap_or_default();
-        let quoted = before.trim_matches(|mark| mark != '"');
+        let start = std::mem::replace(&mut gap, span.end);
+        let (before, is_quote) = (record.get(start..span.start).unwrap_or_default(), |byte: &u8| *byte == b'"');
+        let quotes = before.iter().position(is_quote).zip(before.iter().rposition(is_quote));
+        let quoted = quotes.and_then(|(first, last)| text.get(start + first..=start + last)).unwrap_or_default();
         let name = if let Some(Value::Text(name)) = value(quoted) { name } else { quoted.into() };
         (name, text.get(span).unwrap_or_default())
     }))
@@ -233,7 +235,7 @@ impl Scanner<'_> {
 
 /// Most names differ in length or in their first byte, which saves the call of `memcmp`.
 #[inline(always)]
-fn is_same(one: &[u8], other: &[u8]) -> bool {
+pub(crate) fn is_same(one: &[u8], other: &[u8]) -> bool {
     one.len() == other.len() && one.first() == other.first() && one == other
 }
 
@@ -291,7 +293,7 @@ fn string(bytes: &[u8], mut at: usize) -> Result<(usize, bool), usize> {
 
 /// Skips to the next quote, backslash or control character, eight bytes at a time.
 #[inline(always)]
-fn plain_text(bytes: &[u8], mut at: usize) -> usize {
+pub fn plain_text(bytes: &[u8], mut at: usize) -> usize {
     let each = |byte: u8| u64::from_le_bytes([byte; 8]);
     // The subtraction sets the top bit of a smaller byte. Its borrow can only mark later bytes.
     let below = |eight: u64, limit: u8| eight.wrapping_sub(each(limit)) & !eight & each(0x80);

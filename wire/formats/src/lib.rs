@@ -3,9 +3,10 @@
 //!
 //! In reading order: a [`Picker`] finds each wanted [`Field`] in a record, and gives its [`Value`].
 //! [`json`] and [`csv`] have the syntax, [`Number`] reads decimals exactly, and [`time`] reads times.
-//! An error in a record is a text: the reason for rejecting it. With the feature `cut`, the module
-//! `cut` finds the records in the bytes of a file. With `decode`, the module of that name turns Avro,
-//! Kafka Connect's JSON and change events into plain JSON. With `zones`, time zones have names.
+//! [`guess`] finds the types of fields. An error in a record is a text: the reason for rejecting it.
+//! With the feature `cut`, the module `cut` finds the records in the bytes of a file. With `decode`, the
+//! module of that name turns Avro, Kafka Connect's JSON and change events into plain JSON. With `zones`,
+//! time zones have names.
 //!
 //! ```
 //! use weir_formats::{Field, Picker, Value};
@@ -25,6 +26,7 @@ pub mod cut;
 #[cfg(feature = "decode")]
 pub mod decode;
 mod field;
+pub mod guess;
 pub mod json;
 mod number;
 mod picker;

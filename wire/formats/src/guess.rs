@@ -1,0 +1,204 @@
+//! Guesses the columns of a Parquet file from a few records. A guessed type takes every value of these
+//! records without a change.
+
+use crate::time::Parts;
+use crate::{Number, Value, csv, json};
+
+/// The most digits of a decimal that fits 64 bits, and of any decimal.
+const SHORT_PRECISION: usize = 18;
+const MAX_PRECISION: usize = 38;
+/// The digits that a guessed decimal leaves free for larger numbers.
+const SPARE_DIGITS: usize = 3;
+
+/// A guessed column.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Column {
+    /// The name of its field.
+    pub name: String,
+    /// Its type, as the key `columns` spells it.
+    pub kind: String,
+    /// Why the type is `string`, if that may surprise.
+    pub note: Option<&'static str>,
+}
+
+/// Collects what the values of each field have in common. A record that cannot be read adds nothing.
+#[derive(Default)]
+pub struct Guess {
+    /// In the order of their first appearance.
+    fields: Vec<(String, Seen)>,
+    is_csv: bool,
+}
+
+#[derive(Default)]
+struct Seen {
+    class: Class,
+    /// The most digits that a number needs before its point, and behind it.
+    whole_digits: usize,
+    scale: usize,
+    beyond_long: bool,
+    beyond_double: bool,
+    /// The least and the most decimals that were written.
+    written_decimals: Option<(usize, usize)>,
+    /// Whether a number ends like `1.50`, as sums of money do.
+    is_padded: bool,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Class {
+    #[default]
+    Nothing,
+    Boolean,
+    Number,
+    Date,
+    Time,
+    /// A time that microseconds cannot hold.
+    FineTime,
+    /// Digits such as `007`.
+    Code,
+    Text,
+    Mixed,
+    Nested,
+}
+
+impl Guess {
+    /// For JSON objects.
+    pub fn json() -> Self {
+        Self::default()
+    }
+
+    /// For CSV rows under this header.
+    pub fn csv(header: &[String]) -> Self {
+        Self { fields: header.iter().map(|name| (name.clone(), Seen::default())).collect(), is_csv: true }
+    }
+
+    /// Takes one record.
+    pub fn add(&mut self, record: &[u8]) {
+        if self.is_csv {
+            for ((_, seen), field) in self.fields.iter_mut().zip(csv::fields(record).map_while(Result::ok)) {
+                field.iter().for_each(|cell| seen.add_cell(&String::from_utf8_lossy(cell)));
+            }
+            return;
+        }
+        for (name, written) in json::members(record).into_iter().flatten() {
+            if self.fields.iter().all(|(known, _)| *known != name) {
+                self.fields.push((name.to_string(), Seen::default()));
+            }
+            if let Some(((_, seen), value)) = self.fields.iter_mut().find(|(known, _)| *known == name).zip(json::value(written)) {
+                seen.add_value(&value);
+            }
+        }
+    }
+
+    /// One column for each field that has a name.
+    pub fn columns(self) -> Vec<Column> {
+        let named = self.fields.into_iter().filter(|(name, _)| !name.is_empty());
+        named.map(|(name, seen)| Column { name, kind: seen.kind(), note: seen.note() }).collect()
+    }
+}
+
+impl Seen {
+    fn add_value(&mut self, value: &Value<'_>) {
+        match value {
+            Value::Missing | Value::Null => {}
+            Value::Boolean(_) => self.add_class(Class::Boolean),
+            Value::Number(text) => self.add_number(text),
+            Value::Text(text) => self.add_class(class_of_text(text)),
+            Value::Nested(_) => self.add_class(Class::Nested),
+        }
+    }
+
+    /// A cell is a number only if JSON would spell it so. `007` and `+49` are codes.
+    fn add_cell(&mut self, cell: &str) {
+        match Number::parse(cell.as_bytes()) {
+            _ if cell.is_empty() => {}
+            Some(_) if json::check(cell.as_bytes(), json::Depth::Limited).is_ok() => self.add_number(cell),
+            Some(_) => self.add_class(Class::Code),
+            None if ["true", "false"].iter().any(|word| cell.eq_ignore_ascii_case(word)) => self.add_class(Class::Boolean),
+            None => self.add_class(class_of_text(cell)),
+        }
+    }
+
+    fn add_number(&mut self, text: &str) {
+        let Some(plain) = spelling(text) else { return self.add_class(Class::Text) };
+        self.add_class(Class::Number);
+        let size = plain.trim_start_matches('-');
+        let (whole, fraction) = size.split_once('.').unwrap_or((size, ""));
+        // Only a huge or a tiny number keeps an exponent.
+        self.whole_digits = self.whole_digits.max(if size.contains('e') { MAX_PRECISION + 1 } else { whole.len() });
+        self.scale = self.scale.max(fraction.len());
+        self.beyond_long |= text.parse::<i64>().is_err();
+        self.beyond_double |= text.parse::<f64>().ok().and_then(|float| spelling(&format!("{float:e}"))) != Some(plain);
+        let decimals = text.split_once('.').filter(|_| !text.contains(['e', 'E'])).map_or(0, |(_, fraction)| fraction.len());
+        let (least, most) = self.written_decimals.unwrap_or((decimals, decimals));
+        self.written_decimals = Some((least.min(decimals), most.max(decimals)));
+        self.is_padded |= decimals >= 2 && text.ends_with('0');
+    }
+
+    fn add_class(&mut self, class: Class) {
+        use Class::{Code, Date, FineTime, Mixed, Nested, Nothing, Number, Time};
+        self.class = match (self.class, class) {
+            (Nothing, _) => class,
+            (known, _) if known == class => class,
+            (Nested, _) | (_, Nested) => Nested,
+            (Date | Time, Date | Time) => Time,
+            (Date | Time | FineTime, Date | Time | FineTime) => FineTime,
+            (Number | Code, Number | Code) => Code,
+            _ => Mixed,
+        };
+    }
+
+    fn kind(&self) -> String {
+        match self.class {
+            Class::Boolean => "boolean".into(),
+            Class::Number => self.number_kind().unwrap_or_else(|| "string".into()),
+            Class::Date => "date".into(),
+            Class::Time => "timestamp".into(),
+            Class::Nested => "json".into(),
+            Class::Nothing | Class::FineTime | Class::Code | Class::Text | Class::Mixed => "string".into(),
+        }
+    }
+
+    fn number_kind(&self) -> Option<String> {
+        let decimal = |scale: usize| {
+            let digits = self.whole_digits + scale;
+            let precision = if digits + SPARE_DIGITS <= SHORT_PRECISION { SHORT_PRECISION } else { MAX_PRECISION };
+            (digits <= precision).then(|| format!("decimal({precision},{scale})"))
+        };
+        let double = || (!self.beyond_double).then(|| "double".to_owned());
+        match self.written_decimals? {
+            _ if !self.beyond_long => Some("long".into()),
+            (least, most) if least == most && self.is_padded => decimal(most).or_else(double),
+            (0, 0) if self.scale == 0 => decimal(0).or_else(double),
+            _ => double().or_else(|| decimal(self.scale)),
+        }
+    }
+
+    fn note(&self) -> Option<&'static str> {
+        match self.class {
+            Class::Nothing => Some("no record has a value"),
+            Class::FineTime => Some("finer than microseconds; timestamp needs `round`"),
+            Class::Code => Some("a number would lose a leading zero or sign"),
+            Class::Mixed => Some("the values have several types"),
+            Class::Number if self.number_kind().is_none() => Some("too many digits for a number"),
+            _ => None,
+        }
+    }
+}
+
+/// The one spelling of a number's value.
+fn spelling(number: &str) -> Option<String> {
+    let mut plain = Vec::new();
+    Number::parse(number.as_bytes())?.write(&mut plain);
+    String::from_utf8(plain).ok()
+}
+
+/// Digits alone are no time here, and a date needs its hyphens, because `2026.3.1` may be a version.
+fn class_of_text(text: &str) -> Class {
+    let parts = Parts::parse(text.as_bytes()).filter(|parts| parts.date.is_some() && Number::parse(text.trim().as_bytes()).is_none());
+    match parts.map(|parts| parts.clock) {
+        Some(Some(clock)) if clock.is_cut || clock.nanos % 1000 != 0 || clock.second > 59 => Class::FineTime,
+        Some(Some(_)) => Class::Time,
+        Some(None) if text.len() == "2026-03-01".len() && text.matches('-').count() == 2 => Class::Date,
+        Some(None) | None => Class::Text,
+    }
+}

@@ -1,0 +1,271 @@
+//! The keys that the sink and the state store share, and the bucket that they name.
+
+use std::fmt::{self, Display};
+use std::path::Path;
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+use crate::credentials::Source;
+use crate::http::{encode_path, is_word};
+use crate::{Credentials, Error, Server};
+
+/// The longest key that S3 takes.
+const MAX_KEY_BYTES: usize = 1024;
+/// Leaves half of a key to the names below the path.
+const MAX_PATH_BYTES: usize = MAX_KEY_BYTES / 2;
+/// Stores without regions expect this one.
+const USUAL_REGION: &str = "us-east-1";
+
+/// The shared keys. Each configuration takes them in with `#[serde(flatten)]`.
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[schemars(description = "")]
+pub struct Config {
+    /// The bucket, and an optional path in it.
+    #[schemars(extend("examples" = ["s3://lake/weir"]))]
+    pub url: String,
+    /// The bucket's region. Required without `endpoint`. With it, the default is `us-east-1`.
+    #[serde(default)]
+    #[schemars(with = "String", extend("examples" = ["eu-west-1"]))]
+    pub region: Option<String>,
+    /// The URL of a store other than AWS, without the bucket's name.
+    #[serde(default)]
+    #[schemars(with = "String", extend("examples" = ["https://minio.example:9000"]))]
+    pub endpoint: Option<String>,
+    /// How Weir gets its keys. It searches nowhere else.
+    #[schemars(extend("examples" = [{ "file": "/run/aws/credentials" }]))]
+    pub credentials: Credentials,
+    /// The server-side encryption to ask for. Without this key, the bucket's default applies.
+    #[serde(default)]
+    #[schemars(with = "Encryption")]
+    pub encryption: Option<Encryption>,
+    /// The id or ARN of a KMS key, for `encryption: aws:kms` or `aws:kms:dsse`.
+    #[serde(default)]
+    #[schemars(with = "String")]
+    pub kms_key: Option<String>,
+}
+
+/// The values of the header `x-amz-server-side-encryption`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+#[schemars(inline)]
+pub enum Encryption {
+    /// With the store's own keys.
+    #[serde(rename = "AES256")]
+    Aes256,
+    /// With a key of KMS.
+    #[serde(rename = "aws:kms")]
+    Kms,
+    /// With a key of KMS, in two layers.
+    #[serde(rename = "aws:kms:dsse")]
+    DoubleKms,
+}
+
+/// A mistake in a configuration. It never quotes a value, which could be a misplaced secret.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{problem}; {remedy}")]
+pub struct BadKey {
+    /// The field of [`Config`] to point at.
+    pub key: &'static str,
+    /// What is wrong.
+    pub problem: String,
+    /// What to write instead.
+    pub remedy: &'static str,
+}
+
+impl BadKey {
+    pub(crate) fn new(key: &'static str, problem: impl Display, remedy: &'static str) -> Self {
+        Self { key, problem: problem.to_string(), remedy }
+    }
+}
+
+/// A checked [`Config`]. It displays as `s3://BUCKET/PATH`. Calls name their objects below that path.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Bucket {
+    name: String,
+    /// Empty, or ends with a slash.
+    path: String,
+    pub(crate) region: String,
+    pub(crate) server: Server,
+    /// The encoded path of the bucket itself. It is empty if the server's name holds the bucket's.
+    root: String,
+    /// Without a last slash.
+    endpoint: Option<String>,
+    pub(crate) source: Source,
+    /// The headers of each request that creates an object.
+    pub(crate) encryption: Vec<(&'static str, String)>,
+}
+
+impl Config {
+    /// Checks the keys. It reads no file and sends nothing.
+    pub fn check(&self) -> Result<Bucket, BadKey> {
+        let (name, path) = split_url(&self.url)?;
+        let region = self.region()?;
+        let (server, root, endpoint) = match &self.endpoint {
+            Some(url) => {
+                let (server, prefix) = split_endpoint(url, name)?;
+                (server.clone(), format!("{prefix}/{name}"), Some(format!("{server}{prefix}")))
+            }
+            None => {
+                let (server, root) = on_aws(name, region);
+                (server, root, None)
+            }
+        };
+        let (source, encryption) = (self.credentials.check()?, self.encryption_headers()?);
+        Ok(Bucket { name: name.to_owned(), path, region: region.to_owned(), server, root, endpoint, source, encryption })
+    }
+
+    fn region(&self) -> Result<&str, BadKey> {
+        let remedy = "write the bucket's region, such as `region: eu-west-1`";
+        match (&self.region, &self.endpoint) {
+            (None, None) => Err(BadKey::new("url", "a bucket needs `region` on AWS, and `endpoint` elsewhere", remedy)),
+            (None, Some(_)) => Ok(USUAL_REGION),
+            (Some(region), Some(_)) if is_word(region, "-_.") => Ok(region),
+            (Some(region), None) if is_word(region, "-") && region.contains('-') && *region == region.to_lowercase() => Ok(region),
+            (Some(region), None) if region == "auto" => {
+                Err(BadKey::new("region", "AWS has no region `auto`", "add the `endpoint` of your store"))
+            }
+            (Some(_), _) => Err(BadKey::new("region", "`region` is not the name of a region", remedy)),
+        }
+    }
+
+    fn encryption_headers(&self) -> Result<Vec<(&'static str, String)>, BadKey> {
+        let kind = self.encryption.map(|kind| match kind {
+            Encryption::Aes256 => "AES256",
+            Encryption::Kms => "aws:kms",
+            Encryption::DoubleKms => "aws:kms:dsse",
+        });
+        match self.kms_key.as_deref() {
+            Some(_) if matches!(self.encryption, None | Some(Encryption::Aes256)) => {
+                Err(BadKey::new("kms_key", "`kms_key` needs encryption with KMS", "write `encryption: aws:kms`"))
+            }
+            Some(key) if !is_word(key, "-_:/.") => Err(BadKey::new("kms_key", "`kms_key` is not a key's name", "write its id or its ARN")),
+            key => {
+                let headers = [("x-amz-server-side-encryption", kind), ("x-amz-server-side-encryption-aws-kms-key-id", key)];
+                Ok(headers.into_iter().filter_map(|(name, value)| Some((name, value?.to_owned()))).collect())
+            }
+        }
+    }
+}
+
+/// The bucket's name, and its path with a last slash.
+fn split_url(url: &str) -> Result<(&str, String), BadKey> {
+    let bad = |problem: &str, remedy| BadKey::new("url", problem, remedy);
+    let rest = url.strip_prefix("s3://");
+    let rest = rest.ok_or_else(|| bad("`url` does not begin with `s3://`", "write `s3://BUCKET/PATH`, and a server under `endpoint`"))?;
+    let (name, path) = rest.split_once('/').unwrap_or((rest, ""));
+    if !is_word(name, "-._") || !(3..=255).contains(&name.len()) || !name.starts_with(|first: char| first.is_ascii_alphanumeric()) {
+        return Err(bad("`url` has no valid name of a bucket", "write `s3://BUCKET/PATH`, without a login or a port"));
+    }
+    if name.ends_with("--x-s3") {
+        return Err(bad("`url` names a directory bucket, which takes no `Content-MD5`", "use a general purpose bucket"));
+    }
+    let Some(path) = Some(path).filter(|path| !path.is_empty()) else { return Ok((name, String::new())) };
+    let path = path.strip_suffix('/').unwrap_or(path);
+    if path.split('/').any(|level| matches!(level, "" | "." | "..")) || path.contains(|letter: char| letter.is_control() || letter == '\\')
+    {
+        return Err(bad("stores differ on the meaning of the path in `url`", "remove `//`, `.`, `..`, backslashes and control characters"));
+    }
+    if path.len() > MAX_PATH_BYTES {
+        return Err(bad("the path in `url` is too long", "use at most 512 bytes"));
+    }
+    Ok((name, format!("{path}/")))
+}
+
+/// The server, and the path at which it serves S3.
+fn split_endpoint<'a>(url: &'a str, bucket: &str) -> Result<(Server, &'a str), BadKey> {
+    let parsed = Server::parse(url).filter(|(_, prefix)| encode_path(prefix) == *prefix);
+    let remedy = "write `https://HOST` or `http://HOST:PORT`, without a login or a query";
+    let (server, prefix) = parsed.ok_or_else(|| BadKey::new("endpoint", "`endpoint` is not the URL of a server", remedy))?;
+    let prefix = prefix.trim_end_matches('/');
+    // Consoles show such URLs. Each key would get the bucket's name as its first folder.
+    let is_virtual = server.host.starts_with(&format!("{bucket}.s3")) && server.host.contains(".amazonaws.");
+    if is_virtual || prefix.ends_with(&format!("/{bucket}")) {
+        return Err(BadKey::new("endpoint", "`endpoint` has the bucket's name", "remove it there, because `url` names the bucket"));
+    }
+    Ok((server, prefix))
+}
+
+/// The server, and the bucket's path on it.
+fn on_aws(bucket: &str, region: &str) -> (Server, String) {
+    let domain = match region.split('-').next() {
+        Some("cn") => "amazonaws.com.cn",
+        Some("eusc") => "amazonaws.eu",
+        _ => "amazonaws.com",
+    };
+    // The certificate covers one level of names. Old buckets may have names that no host can have.
+    let (host, root) = match is_word(bucket, "-") && bucket.len() <= 63 && bucket == bucket.to_lowercase() {
+        true => (format!("{bucket}.s3.{region}.{domain}"), String::new()),
+        false => (format!("s3.{region}.{domain}"), format!("/{bucket}")),
+    };
+    (Server { https: true, host, port: 443 }, root)
+}
+
+impl Bucket {
+    /// The bucket's own name.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// The server of all requests but logins.
+    pub fn server(&self) -> &Server {
+        &self.server
+    }
+
+    /// The endpoint, the bucket and the path. On AWS, the name of a bucket is unique without a region.
+    pub fn target(&self) -> String {
+        self.endpoint.as_ref().map_or_else(|| self.to_string(), |endpoint| format!("{self} at {endpoint}"))
+    }
+
+    /// The server that gives out credentials, if any.
+    pub fn login_server(&self) -> Option<&Server> {
+        self.source.server()
+    }
+
+    /// The file of keys or of a token, if any.
+    pub fn login_file(&self) -> Option<&Path> {
+        self.source.file()
+    }
+
+    /// Lets a relative file of credentials start at a folder.
+    pub fn in_folder(self, folder: &Path) -> Self {
+        Self { source: self.source.in_folder(folder), ..self }
+    }
+
+    /// Warnings about secrets that travel unencrypted.
+    pub fn doubts(&self) -> Vec<String> {
+        let is_open = matches!(&self.source, Source::WebIdentity { sts, .. } if !sts.server.https && !sts.server.is_loopback());
+        is_open.then(|| "`sts` gets the token and returns the keys unencrypted; use `https`".to_owned()).into_iter().collect()
+    }
+
+    /// The whole key of an object below the path. It fails if stores would refuse or change that key.
+    pub fn key(&self, name: &str) -> Result<String, Error> {
+        let key = format!("{}{name}", self.path);
+        if key.len() > MAX_KEY_BYTES {
+            return Err(Error::refused(format!("the key has {} bytes, and S3 takes {MAX_KEY_BYTES}; use shorter names", key.len())));
+        }
+        if name.split('/').any(|level| matches!(level, "" | "." | "..")) {
+            return Err(Error::refused("the key has an empty level, `.` or `..`, which some stores would remove"));
+        }
+        Ok(key)
+    }
+
+    /// What precedes each name in its key.
+    pub(crate) fn path(&self) -> &str {
+        &self.path
+    }
+
+    /// The path of a request for an object, or for the bucket itself.
+    pub(crate) fn locate(&self, name: Option<&str>) -> Result<String, Error> {
+        Ok(match name {
+            Some(name) => format!("{}/{}", self.root, encode_path(&self.key(name)?)),
+            None if self.root.is_empty() => "/".to_owned(),
+            None => self.root.clone(),
+        })
+    }
+}
+
+impl Display for Bucket {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(format!("s3://{}/{}", self.name, self.path).trim_end_matches('/'))
+    }
+}

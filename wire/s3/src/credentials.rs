@@ -1,0 +1,213 @@
+//! The five forms of `credentials`. Nothing is searched for, and no address has a default.
+
+mod file;
+mod keyring;
+mod login;
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+use crate::{BadKey, Server};
+pub(crate) use keyring::Keyring;
+
+const FORMS: &str =
+    "write `access_key` and `secret_key`, or `file`, or `role_arn` with `token_file` and `sts`, or `url`, or `instance_url`";
+
+/// One of five forms: fixed keys, a file, web identity, a container's agent, or a machine's role.
+#[derive(Clone, Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(inline)]
+pub struct Credentials {
+    /// The id of a fixed access key.
+    #[serde(default)]
+    #[schemars(with = "String")]
+    access_key: Option<String>,
+    /// The secret of `access_key`. Prefer an environment variable: `${AWS_SECRET_ACCESS_KEY}`.
+    #[serde(default)]
+    #[schemars(with = "String", extend("writeOnly" = true))]
+    secret_key: Option<String>,
+    /// The token of `access_key`, if it is temporary. Weir cannot renew it.
+    #[serde(default)]
+    #[schemars(with = "String", extend("writeOnly" = true))]
+    session_token: Option<String>,
+    /// A file in the format of `~/.aws/credentials`. Weir reads it again each minute.
+    #[serde(default)]
+    #[schemars(with = "String")]
+    file: Option<PathBuf>,
+    /// The section of `file`. The default is `default`.
+    #[serde(default)]
+    #[schemars(with = "String")]
+    profile: Option<String>,
+    /// The role to assume with the web identity in `token_file`.
+    #[serde(default)]
+    #[schemars(with = "String")]
+    role_arn: Option<String>,
+    /// A file with the token for `sts` or `url`. Weir reads it at each login.
+    #[serde(default)]
+    #[schemars(with = "String")]
+    token_file: Option<PathBuf>,
+    /// The URL of the token service. Required with `role_arn`.
+    #[serde(default)]
+    #[schemars(with = "String", extend("examples" = ["https://sts.eu-west-1.amazonaws.com"]))]
+    sts: Option<String>,
+    /// The URL at which a container's agent gives out keys.
+    #[serde(default)]
+    #[schemars(with = "String")]
+    url: Option<String>,
+    /// The URL of a machine's metadata service (IMDSv2), without a path.
+    #[serde(default)]
+    #[schemars(with = "String")]
+    instance_url: Option<String>,
+}
+
+/// Checked [`Credentials`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Source {
+    Fixed(Keys),
+    File { path: PathBuf, profile: String },
+    WebIdentity { role_arn: String, token_file: PathBuf, sts: Url },
+    Container { url: Url, token_file: Option<PathBuf> },
+    Instance(Server),
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Url {
+    pub(crate) server: Server,
+    /// A container's agent takes it as a secret.
+    path: String,
+}
+
+/// What signs a request.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Keys {
+    pub(crate) access: String,
+    pub(crate) secret: String,
+    pub(crate) token: Option<String>,
+}
+
+impl Credentials {
+    pub(crate) fn check(&self) -> Result<Source, BadKey> {
+        let bad = |problem: &str| BadKey::new("credentials", problem, FORMS);
+        let (source, keys): (_, &[&str]) = match self {
+            Self { access_key: Some(access), secret_key: Some(secret), .. } => {
+                let keys = Keys::new(access, secret, self.session_token.as_deref()).ok_or_else(|| {
+                    BadKey::new("credentials", "a key under `credentials` is empty or has invalid characters", "copy it again")
+                })?;
+                (Source::Fixed(keys), &["access_key", "secret_key", "session_token"])
+            }
+            Self { file: Some(path), profile, .. } => {
+                (Source::File { path: path.clone(), profile: profile.as_deref().unwrap_or("default").to_owned() }, &["file", "profile"])
+            }
+            Self { role_arn: Some(role_arn), token_file: Some(file), sts: Some(sts), .. } => {
+                let source = Source::WebIdentity { role_arn: role_arn.clone(), token_file: file.clone(), sts: Url::parse("sts", sts)? };
+                (source, &["role_arn", "token_file", "sts"])
+            }
+            Self { url: Some(url), token_file, .. } => {
+                (Source::Container { url: Url::parse("url", url)?, token_file: token_file.clone() }, &["url", "token_file"])
+            }
+            Self { instance_url: Some(url), .. } => match Url::parse("instance_url", url)? {
+                Url { server, path } if path == "/" => (Source::Instance(server), &["instance_url"]),
+                _ => return Err(BadKey::new("credentials", "`instance_url` has a path", "write only `http://` and the address")),
+            },
+            _ => return Err(bad("`credentials` is incomplete")),
+        };
+        match self.given().find(|key| !keys.contains(key)) {
+            Some(other) => Err(bad(&format!("`{other}` and `{}` belong to different forms of `credentials`", keys.first().unwrap_or(&"")))),
+            None => Ok(source),
+        }
+    }
+
+    fn given(&self) -> impl Iterator<Item = &'static str> {
+        let all = [
+            ("access_key", self.access_key.is_some()),
+            ("secret_key", self.secret_key.is_some()),
+            ("session_token", self.session_token.is_some()),
+            ("file", self.file.is_some()),
+            ("profile", self.profile.is_some()),
+            ("role_arn", self.role_arn.is_some()),
+            ("token_file", self.token_file.is_some()),
+            ("sts", self.sts.is_some()),
+            ("url", self.url.is_some()),
+            ("instance_url", self.instance_url.is_some()),
+        ];
+        all.into_iter().filter(|(_, is_given)| *is_given).map(|(key, _)| key)
+    }
+}
+
+impl Source {
+    pub(crate) fn is_renewable(&self) -> bool {
+        !matches!(self, Self::Fixed(_))
+    }
+
+    pub(crate) fn server(&self) -> Option<&Server> {
+        match self {
+            Self::Fixed(_) | Self::File { .. } => None,
+            Self::WebIdentity { sts: url, .. } | Self::Container { url, .. } => Some(&url.server),
+            Self::Instance(server) => Some(server),
+        }
+    }
+
+    pub(crate) fn file(&self) -> Option<&Path> {
+        match self {
+            Self::Fixed(_) | Self::Instance(_) => None,
+            Self::File { path, .. } | Self::WebIdentity { token_file: path, .. } => Some(path),
+            Self::Container { token_file, .. } => token_file.as_deref(),
+        }
+    }
+
+    pub(crate) fn in_folder(mut self, folder: &Path) -> Self {
+        if let Self::File { path, .. } | Self::WebIdentity { token_file: path, .. } | Self::Container { token_file: Some(path), .. } =
+            &mut self
+        {
+            *path = folder.join(&path);
+        }
+        self
+    }
+}
+
+impl Url {
+    fn parse(key: &str, url: &str) -> Result<Self, BadKey> {
+        let remedy = "write a whole URL that begins with `http://` or `https://`";
+        let (server, path) = Server::parse(url).ok_or_else(|| BadKey::new("credentials", format!("`{key}` is not a URL"), remedy))?;
+        Ok(Self { server, path: if path.is_empty() { "/" } else { path }.to_owned() })
+    }
+}
+
+impl Keys {
+    /// `None` if a header cannot carry them. A file or a variable often ends with a line feed, and an
+    /// unset variable gives an empty token.
+    fn new(access: &str, secret: &str, token: Option<&str>) -> Option<Self> {
+        let (access, secret, token) = (access.trim(), secret.trim(), token.map(str::trim).filter(|token| !token.is_empty()));
+        let is_valid = is_header_word(access) && !secret.is_empty() && token.is_none_or(is_header_word);
+        is_valid.then(|| Self { access: access.to_owned(), secret: secret.to_owned(), token: token.map(str::to_owned) })
+    }
+
+    pub(crate) fn secrets(&self) -> impl Iterator<Item = &str> {
+        [self.secret.as_str()].into_iter().chain(self.token.as_deref())
+    }
+}
+
+fn is_header_word(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_graphic())
+}
+
+impl fmt::Debug for Credentials {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_set().entries(self.given()).finish()
+    }
+}
+
+impl fmt::Debug for Url {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Url").field("server", &self.server).finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for Keys {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Keys").finish_non_exhaustive()
+    }
+}
