@@ -26,6 +26,8 @@ PROGRAMS := $(wildcard tests/*_test.c) \
 
 ZIG_VERSION := $(shell sed -n 's/^ZIG_VERSION := //p' weir/build.mk)
 ZIG_INCLUDE = $(TOOLS)/ziglang-$(ZIG_VERSION)/ziglang/lib/libc/include
+WASI_FLAGS = $(FLAGS) --target=wasm32-wasip1 -nostdlibinc \
+	-idirafter '$(ZIG_INCLUDE)/wasm-wasi-musl' -idirafter '$(ZIG_INCLUDE)/generic-musl'
 INSTALL_TOOL = PYTHON='$(PYTHON)' sh weir/scripts/install-tool.sh '$(TOOLS)'
 FORMAT = '$(TOOLS)/clang-format-$(CLANG_FORMAT_VERSION)/clang_format/data/bin/clang-format' --style=file:.clang-format
 TIDY = '$(TOOLS)/clang-tidy-$(CLANG_TIDY_VERSION)/clang_tidy/data/bin/clang-tidy' --quiet --config-file=.clang-tidy
@@ -41,8 +43,8 @@ lint:
 	@$(INSTALL_TOOL) ziglang $(ZIG_VERSION)
 	@$(FORMAT) --dry-run --Werror $(ALL)
 	@$(TIDY) $(SDK) $(NATIVE) $(USERS) -- $(FLAGS)
-	@$(TIDY) $(WASI) -- $(FLAGS) --target=wasm32-wasip1 -nostdlibinc \
-		-idirafter '$(ZIG_INCLUDE)/wasm-wasi-musl' -idirafter '$(ZIG_INCLUDE)/generic-musl'
+	@$(TIDY) $(WASI) -- $(WASI_FLAGS)
+	@$(TIDY) weir/src/wasi/exports.c -- $(WASI_FLAGS) -DWEIR_EXPORT_SENDER
 
 format:
 	@$(INSTALL_TOOL) clang-format $(CLANG_FORMAT_VERSION)

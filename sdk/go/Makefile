@@ -34,6 +34,7 @@ lint: staticcheck
 	@set -e; changes=$$(gofmt -s -d $(SOURCES) || echo "Run 'make -C sdk/go format'."); \
 	if [ -n "$$changes" ]; then echo "$$changes"; exit 1; fi
 	$(call in_each_module,go vet ./...; $(WASIP1) go vet ./...)
+	@cd weir && $(WASIP1) go vet -tags=weir_deferred .
 	$(call in_each_module,"$$STATICCHECK" ./...; $(WASIP1) "$$STATICCHECK" ./...)
 
 format:

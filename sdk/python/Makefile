@@ -7,9 +7,10 @@ include weir/build.mk
 RUFF := ruff==0.17.8
 MYPY := mypy==2.5.0 ast-serialize==0.13.1 librt==0.17.0 mypy-extensions==1.2.0 pathspec==1.1.1 \
 	typing-extensions==4.16.0
-TESTED := template/staged template/keyed ../../guest-examples/valkey-python
+TESTED := template/staged template/keyed template/deferred ../../guest-examples/valkey-python
 SINKS := $(TESTED) ../../tests/sdk-guests/network-python
 C_SCRIPTS := ../c/weir/scripts/strip-dwarf.py
+TEST_SCRIPTS := ../../scripts/conda.py ../../scripts/parquet.py ../../tests/clickhouse ../../tests/debezium
 
 # The steps also run in the sinks' folders, so their paths are absolute.
 override TOOLS := $(shell mkdir -p "$(TOOLS)" && cd "$(TOOLS)" && pwd)
@@ -17,7 +18,7 @@ SDK_PARENT := $(CURDIR)
 BINDINGS := $(TOOLS)/python-bindings
 PYTEST_FLAGS := -o "pythonpath='$(BINDINGS)'" tests
 RUN_RUFF = $(STEP) --tool "$(RUFF)" run ruff
-RUFF_FLAGS := --no-cache --config pyproject.toml weir tests $(SINKS) $(C_SCRIPTS)
+RUFF_FLAGS := --no-cache --config pyproject.toml weir tests $(SINKS) $(C_SCRIPTS) $(TEST_SCRIPTS)
 RUN_MYPY = MYPYPATH="$(CURDIR):$(BINDINGS)"; export MYPYPATH; \
 	$(STEP) --tool "$(MYPY) $(PYTEST)" run mypy --config-file "$(CURDIR)/pyproject.toml" \
 	--cache-dir "$(TOOLS)/mypy-cache"

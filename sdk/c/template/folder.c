@@ -2,6 +2,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -45,5 +48,17 @@ int folder_append(int folder, const char *name, weir_bytes bytes) {
     if (file < 0) return weir_fail_errno("cannot open %s", name);
     const int result = append(file, bytes);
     close(file);
+    return result;
+}
+
+// The temporary file has a random name, because another instance may write the same file.
+int folder_replace(int folder, const char *name, weir_bytes contents) {
+    uint64_t unique;
+    WEIR_TRY(getentropy(&unique, sizeof unique));
+    char temporary[32];
+    (void)snprintf(temporary, sizeof temporary, ".%016" PRIx64 ".tmp", unique);
+    int result = folder_append(folder, temporary, contents);
+    if (result == 0 && renameat(folder, temporary, folder, name) < 0) result = weir_fail_errno("cannot write %s", name);
+    if (result < 0) unlinkat(folder, temporary, 0);
     return result;
 }

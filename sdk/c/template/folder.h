@@ -12,3 +12,6 @@ bool take_line(weir_buffer *lines, const weir_batch *batch, uint32_t index);
 
 /// Adds bytes to the end of a file, and syncs the file. It creates a missing file.
 int folder_append(int folder, const char *name, weir_bytes bytes);
+
+/// Creates or replaces a file in one atomic step. weir_sync_folder makes its name durable.
+int folder_replace(int folder, const char *name, weir_bytes contents);

@@ -1,5 +1,6 @@
 # Builds, tests and verifies a sink in C. A project's Makefile sets NAME, and includes this file.
-# It may also set the variables with `?=`, and CFLAGS and LDLIBS.
+# It may also set the variables with `?=`, and CFLAGS and LDLIBS. A deferred sink needs
+# `PATTERN := deferred`, because it exports another interface.
 
 WEIR_SDK := $(patsubst %/,%,$(dir $(lastword $(MAKEFILE_LIST))))
 
@@ -23,6 +24,7 @@ WEIR_HEADERS := $(wildcard $(WEIR_SDK)/*/*.h $(WEIR_SDK)/*/*/*.h)
 # Zig would turn `assert` off at -O2. src/wasi/checks.c reports what -fsanitize finds.
 WASM_FLAGS := -target wasm32-wasi -mexec-model=reactor -O2 -g0 -UNDEBUG -Wl,-z,stack-size=1048576 \
 	-fstrict-flex-arrays=1 -Xclang -fsanitize=null,array-bounds,integer-divide-by-zero
+WEIR_EXPORTS = $(if $(filter deferred,$(PATTERN)),-DWEIR_EXPORT_SENDER)
 
 INSTALL_TOOL = PYTHON='$(PYTHON)' sh $(WEIR_SDK)/scripts/install-tool.sh '$(TOOLS)'
 ZIG_HOME = $(TOOLS)/ziglang-$(ZIG_VERSION)
@@ -41,7 +43,7 @@ $(WEIR_OUT): $(SOURCES) $(HEADERS) $(WEIR_WASI) $(WEIR_HEADERS) $(MAKEFILE_LIST)
 	@$(INSTALL_TOOL) ziglang $(ZIG_VERSION)
 	@echo 'building $(OUT)'
 	@set -e; mkdir -p "$$(dirname '$(OUT)')"; work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
-	$(ZIG) cc $(WASM_FLAGS) $(WEIR_FLAGS) $(CFLAGS) $(SOURCES) $(WEIR_WASI) $(LDLIBS) -o "$$work/sink.wasm"; \
+	$(ZIG) cc $(WASM_FLAGS) $(WEIR_EXPORTS) $(WEIR_FLAGS) $(CFLAGS) $(SOURCES) $(WEIR_WASI) $(LDLIBS) -o "$$work/sink.wasm"; \
 	$(PYTHON) $(WEIR_SDK)/scripts/strip-dwarf.py "$$work/sink.wasm" '$(OUT)'
 
 test:

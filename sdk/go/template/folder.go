@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"crypto/rand"
 	"errors"
 	"os"
 	"path/filepath"
@@ -29,6 +30,20 @@ func (f *Folder) path(name string) string { return filepath.Join(f.Directory, na
 // sync makes the names of the folder's files durable.
 func (f *Folder) sync() error { return weirfs.SyncFolder(f.Directory) }
 
+// Replace never shows half a file. The temporary name is random, because another instance may
+// write the same file.
+func (f *Folder) Replace(name string, content []byte) error {
+	temporary := f.path("." + rand.Text() + ".tmp")
+	err := appendDurably(temporary, content)
+	if err == nil {
+		err = os.Rename(temporary, f.path(name))
+	}
+	if err != nil {
+		os.Remove(temporary)
+	}
+	return err
+}
+
 // appendDurably creates the file if it is missing.
 func appendDurably(path string, data []byte) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
@@ -39,7 +54,7 @@ func appendDurably(path string, data []byte) error {
 	return errors.Join(err, file.Sync(), file.Close())
 }
 
-// whyNoLine returns the reason for a rejection, or "" if the value can be a line of a file.
+// whyNoLine says why a value cannot be a line of a file, or returns "".
 func whyNoLine(value []byte) string {
 	switch {
 	case value == nil:

@@ -40,11 +40,3 @@ func TestAMissingFolderIsRefused(t *testing.T) {
 	_, _, err := plugin.Open(weirtest.Setup(t, map[string]any{"directory": filepath.Join(t.TempDir(), "missing")}))
 	weirtest.WantError(t, err, weir.Refused)
 }
-
-func TestValuesThatAreNoLinesAreRejected(t *testing.T) {
-	sink, _ := open(t)
-	batch := weirtest.Records(weirtest.Record{}, weirtest.Record{Value: []byte("a")}, weirtest.Record{Value: []byte("b\nc")})
-	if got := sink.Deliver("first", batch); len(got) != 2 || got[0].Index != 0 || got[1].Index != 2 {
-		t.Fatalf("got the rejections %v, want records 0 and 2", got)
-	}
-}

@@ -7,12 +7,13 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"sort"
 	"strconv"
 	"time"
 )
 
-// A Batch holds records of one split. Its bytes are valid only until the call returns, so copy what
-// you keep. A nil slice is a null, and differs from an empty one.
+// A Batch holds records of one split, unless it is in a [Part]. Its bytes are valid only until the
+// call returns, so copy what you keep. A nil slice is a null, and differs from an empty one.
 type Batch struct {
 	Split string
 	// First is the number of the first record in its split.
@@ -22,6 +23,15 @@ type Batch struct {
 	// text file.
 	LineFeeds bool
 	Raw       Columns
+	// runs are those of a part.
+	runs []run
+}
+
+// A run is consecutive records of one split. start is the index of the first in the batch.
+type run struct {
+	split string
+	first uint64
+	start int
 }
 
 // Columns are a batch's records as the contract has them. Most sinks use the methods of [Batch].
@@ -112,7 +122,11 @@ func (b *Batch) ID(i int) string {
 
 // AppendID appends the [Batch.ID] of record i.
 func (b *Batch) AppendID(to []byte, i int) []byte {
-	return strconv.AppendUint(append(append(to, b.Split...), ':'), b.First+uint64(i), 10)
+	origin := run{split: b.Split, first: b.First}
+	if after := sort.Search(len(b.runs), func(at int) bool { return b.runs[at].start > i }); after > 0 {
+		origin = b.runs[after-1]
+	}
+	return strconv.AppendUint(append(append(to, origin.split...), ':'), origin.first+uint64(i-origin.start), 10)
 }
 
 // Hash returns the SHA-256 of the [Batch.ID] as 64 hex digits. An id can exceed 512 bytes, and hold

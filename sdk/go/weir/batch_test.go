@@ -16,6 +16,15 @@ func valuesOf(batch *weir.Batch) (values [][]byte) {
 	return values
 }
 
+func recordOf(batch *weir.Batch, i int) weirtest.Record {
+	timestamp, _ := batch.Timestamp(i)
+	record := weirtest.Record{Key: batch.Key(i), Value: batch.Value(i), Timestamp: timestamp}
+	for name, value := range batch.Headers(i) {
+		record.Headers = append(record.Headers, weirtest.Header{Name: string(name), Value: value})
+	}
+	return record
+}
+
 func TestANullDiffersFromAnEmptyValueInEachFraming(t *testing.T) {
 	want := [][]byte{[]byte("a"), nil, {}, []byte("bc")}
 	for _, batch := range []weir.Batch{
@@ -45,12 +54,8 @@ func TestKeysTimestampsAndHeadersBelongToTheirRecord(t *testing.T) {
 	}
 	batch := weirtest.Records(records...)
 	for i, want := range records {
-		timestamp, known := batch.Timestamp(i)
-		got := weirtest.Record{Key: batch.Key(i), Timestamp: timestamp}
-		for name, value := range batch.Headers(i) {
-			got.Headers = append(got.Headers, weirtest.Header{Name: string(name), Value: value})
-		}
-		same(t, got, want)
+		same(t, recordOf(batch, i), want)
+		_, known := batch.Timestamp(i)
 		same(t, known, i == 2)
 	}
 }

@@ -1,4 +1,5 @@
 # Builds a sink on Weir's Go SDK. `weir new --update` replaces this file.
+# A deferred sink needs `PATTERN := deferred`, because it exports another interface.
 
 OUT ?= plugins/$(NAME).wasm
 TOOLS ?= .tools
@@ -11,6 +12,10 @@ GO_TOOLCHAIN := go1.26.8
 
 export CGO_ENABLED ?= 0
 
+# Go takes only the last -tags, so this keeps those of GOFLAGS.
+WEIR_TAGS = $(if $(filter deferred,$(PATTERN)),$(or $(lastword $(filter -tags=%,$(GOFLAGS))),-tags=)$(WEIR_COMMA)weir_deferred)
+WEIR_COMMA := ,
+
 .PHONY: build test verify go-version
 
 # Go knows the inputs best, and leaves a current file alone. So it builds into a copy of the last
@@ -19,7 +24,7 @@ build: go-version
 	@set -e; out="$(OUT)"; folder=$$(dirname "$$out"); new="$$folder/.$(NAME).$$$$.tmp"; \
 	mkdir -p "$$folder"; trap 'rm -f "$$new"' EXIT; \
 	if [ -f "$$out" ]; then cp "$$out" "$$new"; fi; \
-	GOOS=wasip1 GOARCH=wasm "$(GO)" build -buildmode=c-shared -trimpath -buildvcs=false \
+	GOOS=wasip1 GOARCH=wasm "$(GO)" build -buildmode=c-shared -trimpath -buildvcs=false $(WEIR_TAGS) \
 		-ldflags='-checklinkname=0 -s -w' -o "$$new" .; \
 	if ! cmp -s "$$new" "$$out"; then mv -f "$$new" "$$out"; echo "built $$out"; fi
 

@@ -1,9 +1,9 @@
 package weir
 
-// The functions of weir:sink/sink@0.2.0. A released contract never changes, so they need no generator.
+// What the two interfaces share. A module's exports are fixed before its code can run, so build.mk
+// chooses one with a build tag. A released contract never changes, so they need no generator.
 
 import (
-	"slices"
 	"time"
 
 	"weir/internal/abi"
@@ -13,17 +13,12 @@ import (
 // instance is nil until `open` has succeeded.
 var instance *Instance
 
-// Linters do not know that go:wasmexport uses a function.
-var _ = []any{exportDescribe, exportOpen, exportBegin, exportInvoke, exportPrecommit, exportCommit, exportAbort}
-
-//go:wasmexport weir:sink/sink@0.2.0#describe
-func exportDescribe() uint32 {
+func describe() uint32 {
 	abi.Enter()
 	return abi.Leave(lowerDescription(exportedPlugin().Describe()))
 }
 
-//go:wasmexport weir:sink/sink@0.2.0#open
-func exportOpen(pipeline, pipelineLen, sink, sinkLen, lane, lanes, role, format,
+func open(pipeline, pipelineLen, sink, sinkLen, lane, lanes, role, format,
 	columns, columnsLen, config, configLen, callLimitMs uint32) uint32 {
 	return answer(func() (words, error) {
 		if instance != nil {
@@ -46,49 +41,11 @@ func exportOpen(pipeline, pipelineLen, sink, sinkLen, lane, lanes, role, format,
 	})
 }
 
-//go:wasmexport weir:sink/sink@0.2.0#begin
-func exportBegin(label, labelLen uint32, epoch uint64) uint32 {
-	return answerOpened(func() (words, error) {
-		return nil, instance.Begin(Transaction{liftString(label, labelLen), epoch})
-	})
-}
-
-//go:wasmexport weir:sink/sink@0.2.0#invoke
-func exportInvoke(arguments uint32) uint32 {
-	return answerOpened(func() (words, error) {
-		rejections, err := instance.Invoke(abi.Pointer[invokeArguments](arguments).lift())
-		return lowerRejections(rejections), err
-	})
-}
-
-//go:wasmexport weir:sink/sink@0.2.0#precommit
-func exportPrecommit(label, labelLen uint32) uint32 {
-	return answerOpened(func() (words, error) {
-		prepared, err := instance.Precommit(liftString(label, labelLen))
-		return lowerPrepared(prepared), err
-	})
-}
-
-//go:wasmexport weir:sink/sink@0.2.0#commit
-func exportCommit(label, labelLen uint32, epoch uint64, handle, handleLen uint32) uint32 {
-	return answerOpened(func() (words, error) {
-		transaction := Transaction{liftString(label, labelLen), epoch}
-		verdict, err := instance.Commit(transaction, slices.Clone(abi.List[byte]{At: handle, Len: handleLen}.Slice()))
-		return words{uint32(verdict)}, err
-	})
-}
-
-//go:wasmexport weir:sink/sink@0.2.0#abort
-func exportAbort(label, labelLen uint32, epoch uint64) uint32 {
-	return answerOpened(func() (words, error) {
-		return nil, instance.Abort(Transaction{liftString(label, labelLen), epoch})
-	})
-}
-
 func exportedPlugin() *Plugin {
 	if exported == nil {
 		panic("weir: no sink is exported; call weir.Export in an init function, because main never runs")
 	}
+	checkPattern(exported.description)
 	return exported
 }
 

@@ -8,10 +8,8 @@ import (
 	"weir/internal/abi"
 )
 
-// invokeArguments are too many to be passed one by one.
-type invokeArguments struct {
+type hostBatch struct {
 	_          structs.HostLayout
-	label      abi.List[byte]
 	split      abi.List[byte]
 	first      uint64
 	count      uint32
@@ -40,8 +38,8 @@ type option[T any] struct {
 	value   T
 }
 
-func (a *invokeArguments) lift() (label string, batch *Batch) {
-	batch = &Batch{Split: abi.String(a.split), First: a.first, Count: int(a.count), LineFeeds: a.lineFeeds}
+func (a *hostBatch) lift() *Batch {
+	batch := &Batch{Split: abi.String(a.split), First: a.first, Count: int(a.count), LineFeeds: a.lineFeeds}
 	batch.Raw.Values = a.values.lift()
 	if a.keys.present {
 		batch.Raw.Keys = a.keys.value.lift()
@@ -53,7 +51,7 @@ func (a *invokeArguments) lift() (label string, batch *Batch) {
 		batch.Raw.HeaderEnds = headers.ends.Slice()
 		batch.Raw.HeaderNames, batch.Raw.HeaderValues = headers.names.lift(), headers.values.lift()
 	}
-	return abi.String(a.label), batch
+	return batch
 }
 
 func (c *hostColumn) lift() Column { return Column{c.bytes.Slice(), c.ends.Slice(), c.absent.Slice()} }

@@ -1,7 +1,8 @@
 // Package weir turns a Go type into a sink plugin for Weir.
 //
-// A sink is a struct. Its exported fields are its config, and its methods follow one of four
-// patterns: [Staged], [Keyed], [Simple] or [Bare]. The main package hands it to the host in init:
+// A sink is a struct. Its exported fields are its config, and its methods follow one of five
+// patterns: [Staged], [Keyed], [Deferred], [Simple] or [Bare]. The main package hands it to the
+// host in init:
 //
 //	var plugin = weir.Staged[Table](weir.About{Name: "table", Summary: "Fills a table."})
 //
@@ -74,6 +75,8 @@ type Description struct {
 	Guarantee    Guarantee
 	// HandleFormats are those that the sink commits. It writes the first.
 	HandleFormats []string
+	// Deferred says that the plugin exports weir:deferred/sender instead of weir:sink/sink.
+	Deferred bool
 }
 
 // A Plugin is a sink's type with its description. Pass it to [Export], or to package weirtest.

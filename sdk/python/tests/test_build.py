@@ -47,9 +47,9 @@ def test_only_a_changed_input_starts_a_build(monkeypatch: pytest.MonkeyPatch) ->
         builds.append(arguments)
         return COMPONENT
 
-    def is_built() -> bool:
+    def is_built(world: str = "sink") -> bool:
         builds.clear()
-        plugin.build(Path("a b/out.wasm"), [], Path("tools"), PINS)
+        plugin.build(Path("a b/out.wasm"), [], Path("tools"), PINS, world)
         return bool(builds)
 
     monkeypatch.setattr(plugin, "_componentize", componentize)
@@ -60,6 +60,7 @@ def test_only_a_changed_input_starts_a_build(monkeypatch: pytest.MonkeyPatch) ->
         assert is_built() == is_input
         Path(name).unlink()
         assert is_built() == is_input
+    assert is_built("deferred")
     assert [file.name for file in Path("a b").iterdir()] == ["out.wasm"]
 
 

@@ -4,6 +4,7 @@ import logging
 from typing import Any
 
 import pytest
+import wit_world.exports
 from componentize_py_types import Err
 from sinks import simple_sink, throw
 from wit_world.imports import weir_sink_types as wit
@@ -27,7 +28,7 @@ BATCH = wit.RecordBatch(
 
 
 def invoke(write: Any) -> list[wit.Rejection]:
-    exports = Exports(simple_sink(write))
+    exports: wit_world.exports.Sink = Exports(simple_sink(write))
     exports.open(SETUP)
     exports.begin(wit.Transaction("t", 1))
     return exports.invoke("t", BATCH)

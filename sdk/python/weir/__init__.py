@@ -1,7 +1,8 @@
 """Turns a Python class into a sink plugin for Weir.
 
-Derive the class from `Staged`, `Keyed`, `Simple` or `Sink`, and mark it with `@weir.export` in
-`sink.py`. The same class runs under an ordinary Python, through `weir.testing`.
+Derive the class from `Staged`, `Keyed`, `Deferred`, `Simple` or `Sink`, and mark it with
+`@weir.export` in `sink.py`. The same class runs under an ordinary Python, through
+`weir.testing`.
 """
 
 from .batch import Batch, Column, Headers, Record
@@ -19,6 +20,7 @@ from .contract import (
     Transaction,
     Verdict,
 )
+from .deferred import Deferred, Part
 from .description import export
 from .errors import BadData, Broken, Conflict, Error, Refused, Unavailable
 from .log import info, warn
@@ -32,6 +34,7 @@ __all__ = [
     "Broken",
     "Column",
     "Conflict",
+    "Deferred",
     "Error",
     "Format",
     "Framing",
@@ -40,6 +43,7 @@ __all__ = [
     "Keyed",
     "Need",
     "Outcome",
+    "Part",
     "Prepared",
     "Profile",
     "Record",

@@ -4,8 +4,8 @@ import hashlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import pairwise, repeat
-from typing import TypeVar
+from itertools import accumulate, pairwise, repeat
+from typing import Self, TypeVar
 
 from .contract import Framing, Rejection
 
@@ -21,6 +21,13 @@ class Column:
     data: bytes
     ends: Sequence[int]
     absent: Sequence[int]
+
+    @classmethod
+    def of(cls, values: Sequence[bytes | None], end: bytes = b"") -> Self:
+        """Joins values, each followed by `end`. `None` is null."""
+        cells = [(value or b"") + end for value in values]
+        absent = [index for index, value in enumerate(values) if value is None]
+        return cls(b"".join(cells), list(accumulate(map(len, cells))), absent)
 
     def cut(self, framing: Framing = Framing.BARE) -> list[bytes | None]:
         """Returns the values without the framing's line feeds. `None` is null."""

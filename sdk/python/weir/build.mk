@@ -1,4 +1,5 @@
 # Builds, tests and verifies a sink in Python. The project's Makefile sets NAME and includes this file.
+# A deferred sink needs `PATTERN := deferred`, because it exports another interface.
 
 OUT ?= plugins/$(NAME).wasm
 TOOLS ?= .tools
@@ -20,7 +21,7 @@ STEP = mkdir -p "$(TOOLS)" && PYTHONPYCACHEPREFIX="$$(cd "$(TOOLS)" && pwd)/pyca
 .PHONY: build test verify python
 
 build: python
-	@$(STEP) --tool "$(BUILDER)" build "$(OUT)" $(FILES)
+	@$(STEP) --tool "$(BUILDER)" build --world $(if $(filter deferred,$(PATTERN)),deferred,sink) "$(OUT)" $(FILES)
 
 test: python
 	@$(STEP) --tool "$(PYTEST)" run pytest -q -p no:cacheprovider $(PYTEST_FLAGS)

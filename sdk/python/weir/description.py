@@ -9,9 +9,10 @@ from typing import TypeVar, get_type_hints
 
 from .config import Shape, shape_of
 from .contract import Need
-from .sink import Sink
+from .deferred import Deferred
+from .sink import Plugin, Sink
 
-S = TypeVar("S", bound=type[Sink])
+S = TypeVar("S", bound=type[Plugin])
 NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,63}")
 DRAFT = "https://json-schema.org/draft/2020-12/schema"
 
@@ -26,7 +27,7 @@ class Description:
     config_schema: str
 
 
-exported: list[type[Sink]] = []
+exported: list[type[Plugin]] = []
 
 
 def export(sink: S) -> S:
@@ -36,7 +37,7 @@ def export(sink: S) -> S:
     return sink
 
 
-def describe(sink: type[Sink]) -> Description:
+def describe(sink: type[Plugin]) -> Description:
     """Raises `TypeError` if the class is incomplete."""
     _check(sink)
     documentation = inspect.cleandoc(sink.__doc__ or "") or f"The sink {sink.name}."
@@ -46,22 +47,22 @@ def describe(sink: type[Sink]) -> Description:
     return Description(summary, documentation, config, schema)
 
 
-def _check(sink: type[Sink]) -> None:
+def _check(sink: type[Plugin]) -> None:
     title = sink.__name__
-    if not issubclass(sink, Sink):
-        raise TypeError(f"derive {title} from weir.Staged, weir.Keyed, weir.Simple or weir.Sink")
+    if not issubclass(sink, Sink | Deferred):
+        raise TypeError(f"derive {title} from weir.Staged, Keyed, Deferred, Simple or Sink")
     if missing := sorted(sink.__abstractmethods__):
         raise TypeError(f"{title} must implement {', '.join(missing)}")
     if not NAME.fullmatch(getattr(sink, "name", "")):
         raise TypeError(f"{title} needs a `name` of up to 64 lower-case letters, digits, - and _")
     formats = getattr(sink, "handle_formats", ())
-    if not formats or isinstance(formats, str):
+    if issubclass(sink, Sink) and (not formats or isinstance(formats, str)):
         raise TypeError(f'{title} needs a list `handle_formats`, such as ["orders/1"]')
     if not isinstance(sink.needs, Sequence) or not all(isinstance(n, Need) for n in sink.needs):
         raise TypeError(f'{title}.needs must be a list, such as [weir.Need.tcp("The reason.")]')
 
 
-def _config_of(sink: type[Sink]) -> Shape:
+def _config_of(sink: type[Plugin]) -> Shape:
     parameters = list(inspect.signature(sink.open).parameters)
     kind = get_type_hints(sink.open).get(parameters[1]) if len(parameters) == 3 else None
     if not dataclasses.is_dataclass(kind):

@@ -1,31 +1,70 @@
 """A sink as the host calls it. It refuses calls in a wrong order, and explains failures."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import TypeVar
+from typing import Generic, TypeVar
 
 from .batch import Batch
 from .config import Shape
-from .contract import Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict
+from .contract import Format, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict
+from .deferred import Deferred, Part, join
 from .errors import Broken, Error
 from .failure import explain
-from .sink import Sink, check_rejections
+from .sink import Plugin, Sink, check_rejections
 
+S = TypeVar("S", bound=Plugin)
 T = TypeVar("T")
 
 
-class Instance:
+class Opened(Generic[S]):
     """An open sink. Each method raises only `Error`, with the original exception as its cause."""
 
-    def __init__(self, sink: type[Sink], shape: Shape, config: object, setup: Setup) -> None:
+    def __init__(self, sink: type[S], shape: Shape, config: object, setup: Setup) -> None:
         self._class = sink
         self._role = setup.role
-        self._open: str | None = None
-        self._failed: tuple[str, Error] | None = None
         with self._explained():
             self.sink = sink()
             profile = self.sink.open(shape.read(config, "config"), setup)
             self.profile = self.sink._adopt(_answer("open", profile, Profile))
+
+    def _allow(self, call: str, *roles: Role) -> None:
+        if self._role not in roles:
+            raise Broken(f"{call} in a {self._role.name.lower()}")
+
+    @contextmanager
+    def _explained(self) -> Iterator[None]:
+        try:
+            yield
+        except Error:
+            raise
+        except (Exception, SystemExit) as exception:
+            raise explain(exception, self._class) from exception
+
+
+class DeferredInstance(Opened[Deferred]):
+    """An open sink that sends parts."""
+
+    def send(self, key: str, format: Format, columns: Sequence[str], runs: Sequence[Batch]) -> None:
+        """Joins the runs into one part."""
+        self._allow("send", Role.WRITER, Role.COMMITTER)
+        if not any(runs):
+            return
+        send: Callable[[str, Part], object] = self.sink.send
+        with self._explained():
+            result = send(key, join(runs, format, columns))
+        # A generator or a coroutine has sent nothing yet, and rejections would go unnoticed.
+        if result is not None:
+            raise Broken(
+                f"`send` must return None, not {type(result).__name__}. It cannot be async or "
+                "reject single records; raise weir.BadData to refuse the whole part"
+            )
+
+
+class Instance(Opened[Sink]):
+    """An open sink with transactions."""
+
+    _open: str | None = None
+    _failed: tuple[str, Error] | None = None
 
     def begin(self, transaction: Transaction) -> None:
         """Needs a writer without an open transaction."""
@@ -75,19 +114,6 @@ class Instance:
             raise self._failed[1]
         else:
             raise Broken(f"{call} of {label}, which is not open")
-
-    def _allow(self, call: str, *roles: Role) -> None:
-        if self._role not in roles:
-            raise Broken(f"{call} in a {self._role.name.lower()}")
-
-    @contextmanager
-    def _explained(self) -> Iterator[None]:
-        try:
-            yield
-        except Error:
-            raise
-        except (Exception, SystemExit) as exception:
-            raise explain(exception, self._class) from exception
 
 
 def _answer(call: str, value: T, kind: type[T]) -> T:

@@ -39,6 +39,10 @@ class Plugin(ABC):
         Annotate `config` with a dataclass, which declares the config's keys.
         """
 
+    def _adopt(self, profile: Profile) -> Profile:
+        """Lets a pattern read and complete the profile that `open` returned."""
+        return profile
+
 
 class Sink(Plugin):
     """A sink that implements the two-phase commit itself."""
@@ -66,10 +70,6 @@ class Sink(Plugin):
     @abstractmethod
     def abort(self, transaction: Transaction) -> None:
         """Makes sure that the records never show. Raise `Conflict` if they are committed."""
-
-    def _adopt(self, profile: Profile) -> Profile:
-        """Lets a pattern read and complete the profile that `open` returned."""
-        return profile
 
 
 def check_rejections(rejections: Rejections, batch: Batch) -> list[Rejection]:

@@ -10,9 +10,10 @@ from dataclasses import replace
 from itertools import accumulate
 
 from .batch import UNKNOWN_TIME, Batch, Column, Header, Headers
-from .contract import Framing, Prepared, Rejection, Setup, Transaction, Verdict
+from .contract import Framing, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict
+from .deferred import Deferred
 from .description import describe
-from .instance import Instance
+from .instance import DeferredInstance, Instance
 from .sink import Sink
 
 
@@ -42,21 +43,15 @@ def batch(
         first,
         count,
         framing,
-        _column(values, end),
-        _column(keys),
+        Column.of(values, end),
+        Column.of(keys),
         [UNKNOWN_TIME if time is None else time for time in timestamps],
         Headers(
             list(accumulate(map(len, headers))),
-            _column([name for name, _ in entries]),
-            _column([value for _, value in entries]),
+            Column.of([name for name, _ in entries]),
+            Column.of([value for _, value in entries]),
         ),
     )
-
-
-def _column(values: Sequence[bytes | None], end: bytes = b"") -> Column:
-    cells = [(value or b"") + end for value in values]
-    absent = [index for index, value in enumerate(values) if value is None]
-    return Column(b"".join(cells), list(accumulate(map(len, cells))), absent)
 
 
 class Driver:
@@ -91,16 +86,7 @@ class Driver:
 
     def invoke(self, label: str, batch: Batch) -> list[Rejection]:
         """Like the host, it passes only the columns that the profile asks for."""
-        profile = self.profile
-        has_ends = profile.ends or batch.framing is Framing.BARE
-        asked = replace(
-            batch,
-            column=batch.column if has_ends else replace(batch.column, ends=()),
-            key_column=batch.key_column if profile.keys else None,
-            timestamp_column=batch.timestamp_column if profile.timestamps else None,
-            header_columns=batch.header_columns if profile.headers else None,
-        )
-        return self._instance.invoke(label, asked)
+        return self._instance.invoke(label, _as_asked(batch, self.profile))
 
     def precommit(self, label: str) -> Prepared:
         return self._instance.precommit(label)
@@ -110,3 +96,34 @@ class Driver:
 
     def abort(self, label: str, epoch: int = 0) -> None:
         self._instance.abort(Transaction(label, epoch))
+
+
+class DeferredDriver:
+    """Like `Driver`, for a deferred sink."""
+
+    def __init__(
+        self, sink: type[Deferred], config: Mapping[str, object], setup: Setup | None = None
+    ) -> None:
+        self._setup = setup or Setup(role=Role.COMMITTER)
+        as_host = (
+            replace(self._setup, columns=()) if self._setup.role is Role.COMMITTER else self._setup
+        )
+        self._instance = DeferredInstance(sink, describe(sink).config, dict(config), as_host)
+        self.sink = self._instance.sink
+        self.profile = self._instance.profile
+
+    def send(self, key: str, *runs: Batch) -> None:
+        """Sends the batches as one part, with the format and the columns of the setup."""
+        asked = [_as_asked(run, self.profile) for run in runs]
+        self._instance.send(key, self._setup.format, self._setup.columns, asked)
+
+
+def _as_asked(batch: Batch, profile: Profile) -> Batch:
+    has_ends = profile.ends or batch.framing is Framing.BARE
+    return replace(
+        batch,
+        column=batch.column if has_ends else replace(batch.column, ends=()),
+        key_column=batch.key_column if profile.keys else None,
+        timestamp_column=batch.timestamp_column if profile.timestamps else None,
+        header_columns=batch.header_columns if profile.headers else None,
+    )

@@ -33,9 +33,10 @@ impl Duration {
     }
 }
 
-/// Parses through a value, so that errors do not cite lines of JSON that the user never wrote.
+/// Keeps the order of the keys. After a failure it parses through a value, so that errors do not cite lines
+/// of JSON that the user never wrote, and the last of two equal keys counts.
 pub fn parse<C: DeserializeOwned>(json: &str) -> Result<C, Error> {
-    serde_json::from_str(json).and_then(serde_json::from_value).map_err(refused)
+    serde_json::from_str(json).or_else(|_| serde_json::from_str(json).and_then(serde_json::from_value)).map_err(refused)
 }
 
 /// The schema, in the form that the host explains best. Keys keep the order of the fields, and doc

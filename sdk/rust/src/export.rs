@@ -1,7 +1,15 @@
 //! The component's exports. Only the macro uses the public items of this module.
 
+#[cfg(feature = "patterns")]
+pub mod deferred;
+
+use std::cell::RefCell;
+use std::thread::LocalKey;
+
+use schemars::JsonSchema;
+
 use crate::error::broken;
-use crate::{Error, Instance, Plugin, Profile, Setup, Sink, config};
+use crate::{About, Error, Instance, Plugin, Profile, Setup, Sink, config};
 pub use sink::weir::sink::types::{Description, Need};
 
 #[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated")]
@@ -15,7 +23,7 @@ pub mod timer {
 }
 
 /// Makes a [`Plugin`] the component's sink: `export!(MySink)`. `export!(MySink, timer)` also
-/// exports its [`Timer`](crate::Timer).
+/// exports its [`Timer`](crate::Timer). `export!(MySink, deferred)` exports a `DeferredSink`.
 #[macro_export]
 macro_rules! export {
     ($sink:ty) => { $crate::export!(@with $sink, WeirExports, INSTANCE,); };
@@ -29,14 +37,38 @@ macro_rules! export {
             $crate::export::timer::export!(WeirExports with_types_in $crate::export::timer);
         );
     };
+    ($sink:ty, deferred) => {
+        const _: () = {
+            use ::std::{cell::RefCell, result::Result};
+
+            $crate::export!(@project);
+            struct WeirExports;
+            ::std::thread_local!(static INSTANCE: RefCell<Option<$sink>> = const { RefCell::new(None) });
+
+            impl $crate::export::deferred::bindings::exports::weir::deferred::sender::Guest for WeirExports {
+                fn describe() -> $crate::export::Description {
+                    $crate::export::deferred::describe::<$sink>(env!("CARGO_PKG_VERSION"))
+                }
+                fn open(setup: $crate::Setup) -> Result<$crate::Profile, $crate::Error> {
+                    $crate::export::deferred::open(&INSTANCE, &setup)
+                }
+                fn send(key: String, input: $crate::Input, part: Vec<$crate::RecordBatch>) -> Result<(), $crate::Error> {
+                    $crate::export::deferred::send(&INSTANCE, &key, &input, &part)
+                }
+            }
+            $crate::export::deferred::bindings::export!(WeirExports with_types_in $crate::export::deferred::bindings);
+        };
+    };
+    (@project) => {
+        // Cargo confuses two projects of one name that share a target folder. Their Makefiles set
+        // this variable, and cargo compiles again when it changes.
+        const _: ::std::option::Option<&str> = ::std::option_env!("WEIR_PROJECT_FOLDER");
+    };
     (@with $sink:ty, $exports:ident, $slot:ident, $($more:tt)*) => {
         const _: () = {
             use ::std::{cell::RefCell, result::Result};
 
-            // Cargo confuses two projects of one name that share a target folder. Their Makefiles set
-            // this variable, and cargo compiles again when it changes.
-            const _: ::std::option::Option<&str> = ::std::option_env!("WEIR_PROJECT_FOLDER");
-
+            $crate::export!(@project);
             struct $exports;
             ::std::thread_local!(static $slot: RefCell<Option<$crate::Instance<$sink>>> = const { RefCell::new(None) });
 
@@ -70,26 +102,34 @@ macro_rules! export {
 }
 
 /// The contract's functions have no receiver. An instance has one thread and one call at a time.
-type Slot<S> = std::thread::LocalKey<std::cell::RefCell<Option<Instance<S>>>>;
+type Slot<S> = LocalKey<RefCell<Option<Instance<S>>>>;
 
 pub fn describe<P: Plugin>(version: &str) -> Description {
+    description::<P::Config>(&P::ABOUT, version)
+}
+
+fn description<C: JsonSchema>(about: &About, version: &str) -> Description {
     Description {
-        name: P::ABOUT.name.into(),
+        name: about.name.into(),
         version: version.into(),
-        summary: P::ABOUT.summary.into(),
-        documentation: P::ABOUT.documentation.into(),
-        config_schema: config::schema::<P::Config>(),
-        guarantee: P::ABOUT.guarantee,
-        handle_formats: P::ABOUT.handle_formats.iter().map(|&format| format.into()).collect(),
-        needs: P::ABOUT.needs.iter().map(|&(name, why)| Need { name: name.into(), why: why.into() }).collect(),
+        summary: about.summary.into(),
+        documentation: about.documentation.into(),
+        config_schema: config::schema::<C>(),
+        guarantee: about.guarantee,
+        handle_formats: about.handle_formats.iter().map(|&format| format.into()).collect(),
+        needs: about.needs.iter().map(|&(name, why)| Need { name: name.into(), why: why.into() }).collect(),
     }
 }
 
 pub fn open<P: Plugin>(slot: &'static Slot<P>, setup: &Setup) -> Result<Profile, Error> {
+    open_once(slot, || Instance::<P>::open(setup).map_err(Into::into))
+}
+
+fn open_once<T>(slot: &'static LocalKey<RefCell<Option<T>>>, open: impl FnOnce() -> Result<(T, Profile), Error>) -> Result<Profile, Error> {
     if slot.with_borrow(Option::is_some) {
         return Err(broken("open was called twice"));
     }
-    let (instance, profile) = Instance::<P>::open(setup).map_err(Into::into)?;
+    let (instance, profile) = open()?;
     slot.set(Some(instance));
     Ok(profile)
 }

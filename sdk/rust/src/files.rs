@@ -1,13 +1,49 @@
 //! The parts that every sink needs which writes records into files or objects.
 //!
-//! [`lines`] turns batches into a file's bytes, and [`Compression`] packs them. A [`Router`] fills a
-//! [`Template`] with each record's date and fields, to name the record's file.
+//! A sink flattens [`Keys`] into its config, and checks them into [`Settings`]. In each transaction, a
+//! [`Writer`] turns batches into [`Piece`]s: the bytes of files, in order. The sink only stores these,
+//! under the [`name`] of their file. With the feature `parquet`, the files can be Parquet.
+//!
+//! ```
+//! use weir_sdk::files::{self, Keys, Template, Writer};
+//! use weir_sdk::{Batch, Format, Input};
+//!
+//! let keys: Keys = weir_sdk::config::parse(r#"{"compression": "gzip"}"#)?;
+//! let settings = keys.check(Template::parse("shop={shop}/orders")?)?;
+//! let input = Input { format: Format::Json, columns: Vec::new() };
+//!
+//! let mut writer = Writer::new(&settings, &input)?;
+//! let rejections = writer.write(Batch { count: 1, bytes: b"{\"shop\":7}\n", ends: &[11], ..Batch::EMPTY }, 0)?;
+//! writer.end_all()?;
+//! for piece in writer.take_pieces() {
+//!     let name = files::name(&piece.stem, "label", Some(piece.number), &settings.extension(input.format));
+//!     assert_eq!(name, "shop=7/orders-label.00000.jsonl.gz");
+//! }
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! The writer's parts also work alone. [`lines`] turns batches into text, and [`Compression`] packs it.
+//! A [`Router`] fills a [`Template`] with a record's date and fields, which gives the record's *stem*.
 
 mod compression;
+mod encoding;
+mod keys;
 pub mod lines;
+mod name;
+#[cfg(feature = "parquet")]
+mod parquet;
 mod router;
+mod series;
+mod settings;
 mod template;
+#[cfg(test)]
+mod tests;
+mod writer;
 
 pub use compression::Compression;
+pub use keys::Keys;
+pub use name::{Extension, name};
 pub use router::Router;
+pub use settings::Settings;
 pub use template::{Template, escape};
+pub use writer::{Piece, Writer};

@@ -1,13 +1,19 @@
-//! HTTP behind a trait, which lets tests substitute a scripted target.
+//! HTTP behind traits, which let tests substitute a scripted target.
 //!
-//! [`WasiHttp`] implements it over wasi:http. Implementations never retry or follow redirects.
+//! A [`Client`] sends whole requests with any method, also several at once. A [`Transport`] streams
+//! one body across calls of the sink. [`WasiClient`] and [`WasiHttp`] implement them over wasi:http.
+//! Implementations never retry or follow redirects.
 
 #![allow(missing_docs, reason = "the parts of HTTP have their usual names")]
 
+mod client;
+mod flight;
 mod wasi;
 
 use std::fmt;
 
+pub use client::{Answer, Body, Call, Client, Flight};
+pub use flight::{WasiClient, WasiFlight};
 pub use wasi::{WasiHttp, WasiUpload};
 
 /// One server. Equal when scheme, host, port and path prefix are equal.

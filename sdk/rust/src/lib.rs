@@ -3,6 +3,8 @@
 mod batch;
 pub mod config;
 pub mod csv;
+#[cfg(feature = "patterns")]
+pub mod deferred;
 pub mod error;
 #[doc(hidden)]
 pub mod export;

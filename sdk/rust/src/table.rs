@@ -8,6 +8,8 @@ pub mod bytes;
 pub mod changes;
 #[cfg(feature = "tls")]
 mod connect;
+#[cfg(feature = "parquet")]
+mod declared;
 mod flat;
 mod gaps;
 mod keys;

@@ -1,7 +1,8 @@
 //! Makes batches and drives a sink in native tests, without a host.
 
+use crate::deferred::{self, DeferredSink, Part};
 use crate::error::broken;
-use crate::{Column, Format, Framing, HeaderColumns, Input, Instance, Plugin, RecordBatch, Rejection, Role, Setup, Sink, Verdict};
+use crate::{Column, Error, Format, Framing, HeaderColumns, Input, Instance, Plugin, RecordBatch, Rejection, Role, Setup, Sink, Verdict};
 
 /// Opens a sink as a writer. `config` is the JSON of the sink's `config` key.
 pub fn open<P: Plugin>(config: impl ToString) -> Result<Instance<P>, P::Error> {
@@ -31,6 +32,16 @@ pub fn deliver<S: Sink>(sink: &mut Instance<S>, label: &str, batch: &RecordBatch
         Verdict::Committed | Verdict::AlreadyCommitted => Ok(rejections),
         verdict => Err(broken(format!("the commit of {label} gave {verdict:?}")).into()),
     }
+}
+
+/// Opens a deferred sink as a committer. `config` is the JSON of the sink's `config` key.
+pub fn open_deferred<S: DeferredSink>(config: impl ToString) -> Result<S, Error> {
+    deferred::open(&Setup { role: Role::Committer, ..setup(config) }).map(|(sink, _)| sink)
+}
+
+/// Sends batches of JSON records as one part. For another format, call `send` with [`Part::new`].
+pub fn send<S: DeferredSink>(sink: &mut S, key: &str, batches: &[RecordBatch]) -> Result<(), Error> {
+    sink.send(key, Part::new(&setup("").input, batches))
 }
 
 /// A batch with all columns, whose records have the numbers from `first` on. A record is a text,
@@ -98,7 +109,7 @@ fn column<'a>(cells: impl Iterator<Item = Option<&'a [u8]>>) -> Column {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Batch, Error};
+    use crate::Batch;
 
     #[test]
     fn a_batch_gives_its_records_back() -> Result<(), Error> {

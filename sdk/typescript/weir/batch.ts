@@ -1,4 +1,4 @@
-import { decode } from './bytes.ts';
+import { concat, decode } from './bytes.ts';
 import type { Column, RecordBatch } from './contract.ts';
 import { sha256 } from './sha256.ts';
 
@@ -56,6 +56,11 @@ export class Batch implements Iterable<SinkRecord> {
     return this.#headers;
   }
 
+  /** The `id` of the record at a position. */
+  id(index: number): string {
+    return `${this.raw.split}:${this.raw.first + BigInt(index)}`;
+  }
+
   /** The record at a position from 0 to `count - 1`. */
   record(index: number): SinkRecord {
     if (index >>> 0 !== index || index >= this.count) {
@@ -82,8 +87,7 @@ export class SinkRecord {
 
   /** `SPLIT:NUMBER`. It names the record for ever, and can be longer than 512 bytes. */
   get id(): string {
-    const { split, first } = this.#batch.raw;
-    return `${split}:${first + BigInt(this.index)}`;
+    return this.#batch.id(this.index);
   }
 
   /** The SHA-256 of `id`, as 64 hex digits. */
@@ -134,6 +138,20 @@ function cells({ bytes, ends, absent }: Column, framing = 0): Cells {
     start = end;
   }
   for (const index of absent) all[index] = null;
+  return all;
+}
+
+/** Joins values, each followed by `framing`. */
+export function column(values: readonly (string | Uint8Array | null)[], framing = ''): Column {
+  const parts = values.map((value) => concat([value ?? '', framing]));
+  const absent = values.flatMap((value, index) => (value === null ? [index] : []));
+  return { bytes: concat(parts), ends: ends(parts), absent };
+}
+
+/** Where each part ends, if they lie back to back. */
+export function ends(parts: readonly { length: number }[]): number[] {
+  const all: number[] = [];
+  for (const part of parts) all.push((all.at(-1) ?? 0) + part.length);
   return all;
 }
 

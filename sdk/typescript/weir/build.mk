@@ -1,4 +1,5 @@
 # Builds, tests and verifies a sink in TypeScript. The project's Makefile sets NAME, and includes this file.
+# A deferred sink needs `PATTERN := deferred`, because it exports another interface.
 
 OUT ?= plugins/$(NAME).wasm
 TOOLS ?= .tools
@@ -17,7 +18,7 @@ TASK = WEIR_TOOLS="$(TOOLS)" WEIR_PINS="$(PINS)" node "$(WEIR_SDK)tools/main.mjs
 
 # The task compares the times itself: only the bundler knows all inputs.
 build: node
-	@$(TASK) build "$(SINK)" "$(OUT)"
+	@$(TASK) build "$(SINK)" "$(OUT)" $(if $(filter deferred,$(PATTERN)),deferred,sink)
 
 test: node
 	@$(TASK) test $(TESTS)

@@ -42,9 +42,9 @@ export interface About<F extends Fields, S> {
 }
 
 /** The default export of a sink's file. */
-export interface Plugin {
+export interface Plugin<S = Sink> {
   description: Description;
-  open(config: unknown, setup: Setup): Sink;
+  open(config: unknown, setup: Setup): S;
 }
 
 interface Promises {
@@ -56,6 +56,11 @@ interface Promises {
 
 /** Makes a plugin that implements the whole contract itself. */
 export function bare<F extends Fields>(about: About<F, Sink> & Promises): Plugin {
+  return described(about);
+}
+
+/** Makes the description, and an `open` that reads the config. */
+export function described<F extends Fields, S>(about: About<F, S> & Promises): Plugin<S> {
   const { name, version = '0.1.0', summary, documentation = summary, guarantee, handleFormats } = about;
   const config = field.object(about.config);
   const configSchema = JSON.stringify({ $schema: 'https://json-schema.org/draft/2020-12/schema', ...config.schema });

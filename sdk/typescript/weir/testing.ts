@@ -1,12 +1,23 @@
 // Drives a sink natively, as the host would. Import it as `weir/testing`.
 
-import { Batch, LINE_FEED, UNKNOWN_TIME } from './batch.ts';
+import { Batch, column, ends, LINE_FEED, UNKNOWN_TIME } from './batch.ts';
 import { concat } from './bytes.ts';
-import type { Column, Prepared, Profile, Rejection, Setup, Verdict } from './contract.ts';
+import type { Prepared, Profile, Rejection, Setup, Verdict } from './contract.ts';
+import { DeferredInstance, type DeferredPlugin } from './deferred.ts';
 import { Instance } from './instance.ts';
 import type { Plugin } from './plugin.ts';
 
 type Value = string | Uint8Array | null;
+
+const USUAL: Setup = {
+  pipeline: 'test',
+  sink: 'test',
+  lane: 0,
+  lanes: 1,
+  role: 'writer',
+  input: { format: 'json', columns: [] },
+  callLimitMs: 30_000,
+};
 
 export interface TestRecord {
   value: Value;
@@ -39,17 +50,31 @@ export function batch(items: (Value | TestRecord)[], origin: { split?: string; f
 
 /** Opens a sink, by default as a writer. It checks the config, and fills in the defaults. */
 export function open(plugin: Plugin, config: object, setup: Partial<Setup> = {}): Driver {
-  const input: Setup['input'] = { format: 'json', columns: [] };
-  const usual: Setup = {
-    pipeline: 'test',
-    sink: 'test',
-    lane: 0,
-    lanes: 1,
-    role: 'writer',
-    input,
-    callLimitMs: 30_000,
+  return new Driver(new Instance(plugin, config, { ...USUAL, ...setup }));
+}
+
+/** Opens a deferred sink, by default as a committer. Each part gets the `input` of the setup. */
+export function openDeferred(plugin: DeferredPlugin, config: object, setup: Partial<Setup> = {}): DeferredDriver {
+  const { input, ...rest }: Setup = { ...USUAL, role: 'committer', ...setup };
+  const columns = rest.role === 'committer' ? [] : input.columns;
+  const instance = new DeferredInstance(plugin, config, { ...rest, input: { ...input, columns } });
+  const { profile } = instance;
+  return {
+    profile,
+    send: (key, ...runs) =>
+      instance.send(
+        key,
+        input,
+        runs.map((run) => asAsked(run, profile)),
+      ),
   };
-  return new Driver(new Instance(plugin, config, { ...usual, ...setup }));
+}
+
+/** A sink's exceptions pass through unchanged. */
+export interface DeferredDriver {
+  profile: Profile;
+  /** Sends the batches as one part. */
+  send(key: string, ...runs: Batch[]): void;
 }
 
 /** The calls of the contract, by label. A sink's exceptions pass through unchanged. */
@@ -69,16 +94,8 @@ export class Driver {
   }
 
   /** The sink gets only the columns that its profile asks for. */
-  invoke(label: string, { raw }: Batch): Rejection[] {
-    const { ends = true, keys, timestamps, headers } = this.profile;
-    const asked = new Batch({
-      ...raw,
-      values: ends || raw.framing === 'bare' ? raw.values : { ...raw.values, ends: [] },
-      keys: keys ? raw.keys : null,
-      timestamps: timestamps ? raw.timestamps : null,
-      headers: headers ? raw.headers : null,
-    });
-    return this.#instance.invoke(label, asked);
+  invoke(label: string, batch: Batch): Rejection[] {
+    return this.#instance.invoke(label, asAsked(batch, this.profile));
   }
 
   precommit(label: string): Prepared {
@@ -110,14 +127,12 @@ export class Driver {
 const isValue = (item: Value | TestRecord): item is Value =>
   item === null || typeof item === 'string' || item instanceof Uint8Array;
 
-function column(values: Value[], framing = ''): Column {
-  const parts = values.map((value) => concat([value ?? '', framing]));
-  const absent = values.flatMap((value, index) => (value === null ? [index] : []));
-  return { bytes: concat(parts), ends: ends(parts), absent };
-}
-
-function ends(parts: { length: number }[]): number[] {
-  const all: number[] = [];
-  for (const part of parts) all.push((all.at(-1) ?? 0) + part.length);
-  return all;
+function asAsked({ raw }: Batch, { ends = true, keys, timestamps, headers }: Profile): Batch {
+  return new Batch({
+    ...raw,
+    values: ends || raw.framing === 'bare' ? raw.values : { ...raw.values, ends: [] },
+    keys: keys ? raw.keys : null,
+    timestamps: timestamps ? raw.timestamps : null,
+    headers: headers ? raw.headers : null,
+  });
 }

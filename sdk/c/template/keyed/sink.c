@@ -1,7 +1,5 @@
 // A keyed sink. Each record has a file that is named after its id, so a replay overwrites it.
-#include <inttypes.h>
 #include <stdio.h>
-#include <sys/random.h>
 #include <unistd.h>
 #include <weir.h>
 
@@ -31,18 +29,6 @@ static void close_sink(weir_sink *sink) {
     weir_buffer_free(&sink->line);
 }
 
-// The temporary file has a random name, because another instance may write the same record.
-static int replace_file(int folder, const char *name, weir_bytes contents) {
-    uint64_t unique;
-    WEIR_TRY(getentropy(&unique, sizeof unique));
-    char temporary[32];
-    (void)snprintf(temporary, sizeof temporary, ".%016" PRIx64 ".tmp", unique);
-    int result = folder_append(folder, temporary, contents);
-    if (result == 0 && renameat(folder, temporary, folder, name) < 0) result = weir_fail_errno("cannot write %s", name);
-    if (result < 0) unlinkat(folder, temporary, 0);
-    return result;
-}
-
 // Durably stores each record under its id.
 static int put(weir_sink *sink, const weir_batch *batch) {
     for (uint32_t i = 0; i < batch->count; i++) {
@@ -51,7 +37,7 @@ static int put(weir_sink *sink, const weir_batch *batch) {
         char hash[WEIR_HASH_SIZE], name[80];
         weir_id_hash(batch, i, hash);
         (void)snprintf(name, sizeof name, "%s.jsonl", hash);
-        WEIR_TRY(replace_file(sink->folder, name, weir_contents(&sink->line)));
+        WEIR_TRY(folder_replace(sink->folder, name, weir_contents(&sink->line)));
     }
     WEIR_TRY(weir_sync_folder(sink->directory));
     return 0;

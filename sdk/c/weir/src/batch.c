@@ -46,11 +46,27 @@ weir_header weir_header_at(const weir_batch *batch, uint32_t index, uint32_t pos
     return (weir_header){weir_cell(&batch->headers->names, cell), weir_cell(&batch->headers->values, cell)};
 }
 
+// The last run that starts at or before the index.
+static weir_run run_of(const weir_batch *batch, uint32_t index) {
+    if (batch->run_count == 0) return (weir_run){batch->split, batch->first, 0};
+    size_t low = 0;
+    for (size_t high = batch->run_count; high - low > 1;) {
+        const size_t middle = low + ((high - low) / 2);
+        if (batch->runs[middle].start <= index) {
+            low = middle;
+        } else {
+            high = middle;
+        }
+    }
+    return batch->runs[low];
+}
+
 void weir_append_id(weir_buffer *buffer, const weir_batch *batch, uint32_t index) {
     assert(index < batch->count);
-    weir_append(buffer, batch->split.data, batch->split.size);
+    const weir_run run = run_of(batch, index);
+    weir_append(buffer, run.split.data, run.split.size);
     weir_append(buffer, ":", 1);
-    weir_append_number(buffer, batch->first + index);
+    weir_append_number(buffer, run.first + (index - run.start));
 }
 
 void weir_id_hash(const weir_batch *batch, uint32_t index, char hash[WEIR_HASH_SIZE]) {
@@ -64,7 +80,7 @@ void weir_id_hash(const weir_batch *batch, uint32_t index, char hash[WEIR_HASH_S
 
 void weir_reject(const weir_batch *batch, uint32_t index, const char *format, ...) {
     weir_rejections *all = batch->rejections;
-    assert(all && "give the batch to weir_invoke");
+    assert(all && "only a batch of weir_invoke takes rejections; `send` can fail with WEIR_BAD_DATA");
     assert(index < batch->count);
     if (!all->items) {
         all->items = weir_allocate(batch->count, sizeof *all->items);

@@ -20,9 +20,11 @@ static int leave(int result) {
 static int check_call(const weir_instance *instance, const char *call, const char *label) {
     if (!instance->sink) return FAIL(WEIR_BROKEN, "%s before a successful open", call);
     if (instance->setup->role == WEIR_PROBE) return FAIL(WEIR_BROKEN, "%s in a probe", call);
+    const bool is_deferred = instance->plugin->deferred.send != NULL, is_send = strcmp(call, "send") == 0;
+    if (is_deferred != is_send) return FAIL(WEIR_BROKEN, "%s in a sink of another pattern", call);
     const size_t length = strspn(label, "abcdefghijklmnopqrstuvwxyz0123456789-");
     if (length == 0 || length > MAX_LABEL || label[length]) {
-        return FAIL(WEIR_BROKEN, "%s of a label that does not match [a-z0-9-]{1,64}", call);
+        return FAIL(WEIR_BROKEN, "%s of a %s that does not match [a-z0-9-]{1,64}", call, is_send ? "key" : "label");
     }
     return 0;
 }
@@ -122,6 +124,12 @@ int weir_abort(weir_instance *instance, weir_transaction transaction) {
     const int result = weir_pattern_of(instance->plugin).abort(instance, transaction);
     if (is_open(instance, transaction.label)) weir_clear(&instance->label);
     return leave(result);
+}
+
+int weir_send(weir_instance *instance, const char *key, weir_input input, const weir_batch *runs, size_t count) {
+    TRY(check_call(instance, "send", key));
+    enter(instance);
+    return leave(weir_send_joined(instance, key, input, runs, count));
 }
 
 void weir_close(weir_instance *instance) {

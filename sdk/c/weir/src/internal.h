@@ -69,9 +69,14 @@ uint32_t weir_ms_until(uint64_t deadline);
 /// The end of the first of `parts` equal parts of the time that is left.
 uint64_t weir_deadline_share(uint64_t deadline, int parts);
 
+// deferred.c
+
+/// Joins the runs, and calls the sink's `send` unless they are empty.
+int weir_send_joined(weir_instance *instance, const char *key, weir_input input, const weir_batch *runs, size_t count);
+
 // pattern.c
 
-/// Turns the calls of the contract into those of the sink.
+/// Turns the calls of the contract into those of the sink. The deferred pattern has none of them.
 typedef struct {
     weir_guarantee guarantee;
     const char *const *handle_formats;

@@ -1,12 +1,7 @@
 // A keyed sink: each record has its own file, HASH.jsonl, which a replay replaces.
 package main
 
-import (
-	"crypto/rand"
-	"os"
-
-	"weir"
-)
+import "weir"
 
 var plugin = weir.Keyed[Sink](weir.About{
 	Name:    "my-sink",
@@ -39,23 +34,9 @@ func (s *Sink) Put(batch *weir.Batch) ([]weir.Rejection, error) {
 			continue
 		}
 		line = append(append(line[:0], value...), '\n')
-		if err := s.replace(batch.Hash(i)+".jsonl", line); err != nil {
+		if err := s.Replace(batch.Hash(i)+".jsonl", line); err != nil {
 			return nil, err
 		}
 	}
 	return rejections, s.sync()
-}
-
-// replace never shows half a file. The temporary name is random, because another instance may
-// write the same record.
-func (s *Sink) replace(name string, content []byte) error {
-	temporary := s.path("." + rand.Text() + ".tmp")
-	err := appendDurably(temporary, content)
-	if err == nil {
-		err = os.Rename(temporary, s.path(name))
-	}
-	if err != nil {
-		os.Remove(temporary)
-	}
-	return err
 }

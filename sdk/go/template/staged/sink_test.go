@@ -54,3 +54,11 @@ func TestTheSlowerOfTwoCommittersKeepsTheRecords(t *testing.T) {
 	}
 	wantFiles(t, directory, map[string]string{"first.jsonl": "a\n"})
 }
+
+func TestValuesThatAreNoLinesAreRejected(t *testing.T) {
+	sink, _ := open(t)
+	batch := weirtest.Records(weirtest.Record{}, weirtest.Record{Value: []byte("a")}, weirtest.Record{Value: []byte("b\nc")})
+	if got := sink.Deliver("first", batch); len(got) != 2 || got[0].Index != 0 || got[1].Index != 2 {
+		t.Fatalf("got the rejections %v, want records 0 and 2", got)
+	}
+}

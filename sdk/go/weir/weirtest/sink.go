@@ -17,6 +17,7 @@ import (
 type Sink struct {
 	*weir.Instance
 	Profile weir.Profile
+	input   weir.Input
 	t       testing.TB
 }
 
@@ -46,7 +47,7 @@ func OpenWith(t testing.TB, plugin *weir.Plugin, setup weir.Setup) *Sink {
 	t.Helper()
 	instance, profile, err := plugin.Open(setup)
 	must(t, "open", err)
-	return &Sink{instance, profile, t}
+	return &Sink{instance, profile, weir.Input{Format: setup.Format, Columns: setup.Columns}, t}
 }
 
 // Prepare begins a transaction, writes the batches and precommits. It returns the handle, and the
@@ -79,6 +80,16 @@ func (s *Sink) Deliver(label string, batches ...*weir.Batch) []weir.Rejection {
 		s.t.Fatalf("commit: the verdict is %s", verdict)
 	}
 	return rejections
+}
+
+// SendPart gives a deferred sink one part, with the format and columns of the setup. Each batch is
+// a run of the part. Unlike the other methods, it returns the sink's error.
+func (s *Sink) SendPart(key string, batches ...*weir.Batch) error {
+	runs := make([]*weir.Batch, len(batches))
+	for i, batch := range batches {
+		runs[i] = asAskedFor(*batch, s.Profile)
+	}
+	return s.Send(key, s.input, runs...)
 }
 
 // WantError fails the test unless the host would get err as an error of that kind.

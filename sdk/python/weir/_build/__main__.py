@@ -15,6 +15,7 @@ def main() -> int:
     parser.add_argument("--tool", type=str.split, required=True, help="the pins of the tool to use")
     commands = parser.add_subparsers(dest="command", required=True)
     build = commands.add_parser("build", help="build the plugin, unless it is up to date")
+    build.add_argument("--world", choices=plugin.WORLDS, required=True)
     build.add_argument("out", type=Path)
     build.add_argument("files", type=Path, nargs="*", help="more files for the build")
     bindings = commands.add_parser("bindings", help="write the module wit_world, for type checks")
@@ -25,11 +26,11 @@ def main() -> int:
     options = parser.parse_args()
     tools = options.tools.resolve()
     if options.command == "build":
-        plugin.build(options.out, options.files, tools, options.tool)
+        plugin.build(options.out, options.files, tools, options.tool, options.world)
         return 0
     tool = packages.tool(tools, options.tool)
     if options.command == "bindings":
-        plugin.call_builder(tool, ["bindings", str(options.folder)])
+        plugin.call_builder(tool, plugin.WORLDS, ["bindings", str(options.folder)])
         return 0
     path = [Path.cwd(), plugin.SDK.parent, *packages.requirements(tools), tool]
     environment = os.environ | {"PYTHONPATH": os.pathsep.join(map(str, path))}

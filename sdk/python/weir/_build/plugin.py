@@ -12,20 +12,21 @@ from pathlib import Path
 from . import leak, packages, wasm
 
 SDK = Path(__file__).resolve().parent.parent
+WORLDS = ["sink", "deferred"]
 
 
-def build(out: Path, files: list[Path], tools: Path, pins: list[str]) -> None:
+def build(out: Path, files: list[Path], tools: Path, pins: list[str], world: str) -> None:
     """Does nothing if `out` was built from the same inputs. It ends in their hash."""
     if not Path("sink.py").is_file():
         raise packages.BuildError("there is no sink.py in this folder")
     sources = project_files(files)
-    stamp = wasm.custom_section("weir-inputs", _digest(sources, pins))
+    stamp = wasm.custom_section("weir-inputs", _digest(sources, [*pins, world]))
     if out.is_file() and out.read_bytes().endswith(stamp):
         return
     builder, requirements = packages.tool(tools, pins), packages.requirements(tools)
     print(f"building {out}", file=sys.stderr)
     with tempfile.TemporaryDirectory() as work:
-        component = _componentize(Path(work), sources, builder, requirements)
+        component = _componentize(Path(work), sources, builder, requirements, world)
     component = leak.repair(component, pins[0])
     out.parent.mkdir(parents=True, exist_ok=True)
     partial = out.with_name(f".{out.name}.{os.getpid()}")
@@ -52,16 +53,16 @@ def _files(top: Path) -> list[Path]:
     return sorted(path for path in paths if path.is_file() and "__pycache__" not in path.parts)
 
 
-def _digest(sources: list[Path], pins: list[str]) -> bytes:
+def _digest(sources: list[Path], settings: list[str]) -> bytes:
     sdk = [*SDK.rglob("*.py"), *_files(SDK / "wit")]
     named = {str(path): path for path in [*sources, *_files(packages.REQUIREMENTS)]}
     named |= {f"weir/{path.relative_to(SDK)}": path for path in sdk}
     hashes = [(name, hashlib.sha256(path.read_bytes()).digest()) for name, path in named.items()]
-    return hashlib.sha256(repr((pins, sorted(hashes))).encode()).digest()
+    return hashlib.sha256(repr((settings, sorted(hashes))).encode()).digest()
 
 
 def _componentize(
-    work: Path, sources: list[Path], builder: Path, requirements: list[Path]
+    work: Path, sources: list[Path], builder: Path, requirements: list[Path], world: str
 ) -> bytes:
     # The builder writes files beside the modules, so it gets copies.
     project, sdk, out = work / "project", work / "sdk", work / "out.wasm"
@@ -70,14 +71,15 @@ def _componentize(
         shutil.copyfile(source, project / source)
     shutil.copytree(SDK, sdk / "weir", ignore=shutil.ignore_patterns("wit", "__pycache__"))
     paths = [f"--python-path={folder}" for folder in (project, sdk, *requirements)]
-    call_builder(builder, ["componentize", *paths, f"--output={out}", "weir._guest.app"])
+    call_builder(builder, [world], ["componentize", *paths, f"--output={out}", "weir._guest.app"])
     return out.read_bytes()
 
 
-def call_builder(builder: Path, arguments: list[str]) -> None:
-    """Runs componentize-py on the SDK's world."""
+def call_builder(builder: Path, worlds: list[str], arguments: list[str]) -> None:
+    """Runs componentize-py on some of the SDK's `WORLDS`."""
     command = [sys.executable, str(builder / "bin/componentize-py"), "--quiet"]
-    command += [f"--wit-path={SDK / 'wit'}", "--world=weir:guest/sink", *arguments]
+    command += [f"--wit-path={SDK / 'wit'}", *(f"--world=weir:guest/{w}" for w in worlds)]
+    command += arguments
     # Without a virtual environment, the builder would add this machine's packages.
     with tempfile.TemporaryDirectory() as empty:
         Path(empty, "lib/site-packages").mkdir(parents=True)

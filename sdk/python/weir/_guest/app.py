@@ -9,6 +9,8 @@ import logging
 import os
 import sys
 
+import wit_world.exports
+
 from .. import description, log
 from . import exports, stdlib, zones
 
@@ -55,9 +57,12 @@ import_sink()
 zones.install()
 keep_source_lines()
 logging.basicConfig(level=logging.INFO, format="%(message)s", handlers=[log.Handler()])
-exported = exports.Exports(description.exported[0])
+exported = exports.exports_of(description.exported[0], hasattr(wit_world.exports, "Sender"))
 
 
-def Sink() -> exports.Exports:  # noqa: N802
+def Sink() -> object:  # noqa: N802
     """The builder calls this for each exported function. It has the name of the interface."""
     return exported
+
+
+Sender = Sink

@@ -3,29 +3,34 @@
 A value of the wrong type would crash the bindings without a useful message, so each is checked.
 """
 
+# The bindings of a deferred sink lack the types of transactions.
+from __future__ import annotations
+
 import functools
 import json
 import linecache
 import traceback
 from collections.abc import Callable
 from pathlib import PurePath
-from typing import Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
 
-import wit_world.exports
 from componentize_py_types import Err
 from wit_world.imports import weir_sink_types as wit
 
 from .. import log
 from ..batch import Batch, Column, Headers
-from ..contract import Format, Framing, Profile, Role, Setup, Transaction
+from ..contract import Format, Framing, Guarantee, Profile, Role, Setup, Transaction
+from ..deferred import Deferred
 from ..description import describe
 from ..errors import Broken, Error
 from ..failure import SDK, explain, headline
-from ..instance import Instance
-from ..sink import Sink
+from ..instance import DeferredInstance, Instance, Opened
+from ..sink import Plugin, Sink
 from .streams import deadline
 
 P = ParamSpec("P")
+E = TypeVar("E", bound="Common[Any]")
+N = TypeVar("N", bound=Opened[Any])
 T = TypeVar("T")
 MAX_U32 = 2**32 - 1
 # The host cuts texts at this many bytes, and ends an instance whose answer is huge.
@@ -35,12 +40,12 @@ TRACEBACK_FRAMES = 8
 
 
 def _call(
-    method: Callable[Concatenate["Exports", P], T],
-) -> Callable[Concatenate["Exports", P], T]:
+    method: Callable[Concatenate[E, P], T],
+) -> Callable[Concatenate[E, P], T]:
     """Starts the call's clock, and turns each exception into the contract's error."""
 
     @functools.wraps(method)
-    def call(self: "Exports", /, *arguments: P.args, **keywords: P.kwargs) -> T:
+    def call(self: E, /, *arguments: P.args, **keywords: P.kwargs) -> T:
         deadline.restart()
         try:
             return method(self, *arguments, **keywords)
@@ -54,24 +59,28 @@ def _call(
     return call
 
 
-class Exports(wit_world.exports.Sink):
-    """The interface `weir:sink/sink`."""
+class Common(Generic[N]):
+    """The functions that both interfaces have."""
 
-    def __init__(self, sink: type[Sink]) -> None:
+    def __init__(self, sink: type[Plugin], instance: type[N]) -> None:
         self.sink = sink
         self._description = describe(sink)
-        self._instance: Instance | None = None
+        self._new_instance = instance
+        self._instance: N | None = None
 
     def describe(self) -> wit.Description:
         sink, description = self.sink, self._description
+        # The host ignores both in a deferred sink.
+        guarantee = sink.guarantee if issubclass(sink, Sink) else Guarantee.EXACTLY_ONCE
+        formats = sink.handle_formats if issubclass(sink, Sink) else ()
         return wit.Description(
             sink.name,
             str(sink.version),
             description.summary,
             description.documentation,
             description.config_schema,
-            wit.Guarantee[sink.guarantee.name],
-            list(sink.handle_formats),
+            wit.Guarantee[guarantee.name],
+            list(formats),
             [wit.Need(need.name, need.why) for need in sink.needs],
         )
 
@@ -80,9 +89,33 @@ class Exports(wit_world.exports.Sink):
         if self._instance:
             raise Broken("open was called twice")
         deadline.restart(setup.call_limit_ms)
-        config = json.loads(setup.config)
-        self._instance = Instance(self.sink, self._description.config, config, _lift_setup(setup))
+        shape, config = self._description.config, json.loads(setup.config)
+        self._instance = self._new_instance(self.sink, shape, config, _lift_setup(setup))
         return _lower_profile(self._instance.profile)
+
+    def _opened(self) -> N:
+        if not self._instance:
+            raise Broken("the sink is not open")
+        return self._instance
+
+
+class DeferredExports(Common[DeferredInstance]):
+    """The interface `weir:deferred/sender`."""
+
+    def __init__(self, sink: type[Deferred]) -> None:
+        super().__init__(sink, DeferredInstance)
+
+    @_call
+    def send(self, key: str, input: wit.Input, part: list[wit.RecordBatch]) -> None:
+        runs = [_lift_batch(batch) for batch in part]
+        self._opened().send(key, Format[input.format.name], input.columns, runs)
+
+
+class Exports(Common[Instance]):
+    """The interface `weir:sink/sink`."""
+
+    def __init__(self, sink: type[Sink]) -> None:
+        super().__init__(sink, Instance)
 
     @_call
     def begin(self, transaction: wit.Transaction) -> None:
@@ -111,10 +144,18 @@ class Exports(wit_world.exports.Sink):
     def abort(self, transaction: wit.Transaction) -> None:
         self._opened().abort(Transaction(transaction.label, transaction.epoch))
 
-    def _opened(self) -> Instance:
-        if not self._instance:
-            raise Broken("the sink is not open")
-        return self._instance
+
+def exports_of(sink: type[Plugin], is_sender: bool) -> Exports | DeferredExports:
+    """Raises `TypeError` unless the class fits the interface that the build exports."""
+    if issubclass(sink, Deferred) and is_sender:
+        return DeferredExports(sink)
+    if issubclass(sink, Sink) and not is_sender:
+        return Exports(sink)
+    if is_sender:
+        raise TypeError(
+            f"{sink.__name__} is not deferred; remove `PATTERN := deferred` from the Makefile"
+        )
+    raise TypeError(f"{sink.__name__} is deferred; add `PATTERN := deferred` to the Makefile")
 
 
 def _lift_setup(setup: wit.Setup) -> Setup:

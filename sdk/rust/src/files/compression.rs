@@ -11,12 +11,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Higher levels cost much more time than they save space.
-const GZIP_LEVEL: u32 = 3;
+pub(super) const GZIP_LEVEL: u32 = 3;
 /// One block a frame. ruzstd 0.9 finds no matches across blocks anyway. It also keeps the Huffman
 /// table of a block that it then stores raw, so a later block could refer to an unwritten table.
 const ZSTD_FRAME_BYTES: usize = (128 << 10) - 1;
 
-/// The `compression` key.
+/// The compression of a file of text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Compression {

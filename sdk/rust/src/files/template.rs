@@ -69,6 +69,17 @@ impl Template {
         self.0.iter().any(|part| matches!(part, Part::Date { .. }))
     }
 
+    /// The stem of every record, if the template has no date and no field.
+    pub fn fixed(&self) -> Option<String> {
+        self.0.iter().map(|part| if let Part::Text(text) = part { Some(*text) } else { None }).collect()
+    }
+
+    /// The `key` of each folder that is named `key=…`. Query engines make a column of it.
+    pub fn folder_keys(&self) -> Vec<String> {
+        let text: String = self.0.iter().map(|part| if let Part::Text(text) = part { *text } else { '*' }).collect();
+        text.rsplit('/').skip(1).filter_map(|folder| Some(folder.split_once('=')?.0.to_owned())).collect()
+    }
+
     /// Replaces `stem` with the filled template. `value` gets the index of a field in [`Self::fields`].
     pub(super) fn render<'a>(
         &self,

@@ -21,11 +21,11 @@ use wasip2::io::streams::{InputStream, OutputStream, StreamError};
 use super::{Limits, Method, REPLY_LIMIT, Request, Response, Transport, TransportError, Upload, Written};
 
 /// Maximum bytes in one write to a body. A larger write traps.
-const WRITE_LIMIT: u64 = 1024 * 1024;
+pub(super) const WRITE_LIMIT: u64 = 1024 * 1024;
 /// More writes than the host queues for a body.
 const EMPTY_WRITES: usize = 16;
 /// Maximum bytes in one read of a response.
-const READ_LIMIT: u64 = 64 * 1024;
+pub(super) const READ_LIMIT: u64 = 64 * 1024;
 const NANOS_PER_MS: u64 = 1_000_000;
 
 /// The host's HTTP client and clock.
@@ -212,12 +212,12 @@ fn wait(pollable: &Pollable, wait_ms: u64) -> bool {
     pollable.ready()
 }
 
-fn timer(ms: u64) -> Pollable {
+pub(super) fn timer(ms: u64) -> Pollable {
     monotonic_clock::subscribe_duration(ms.saturating_mul(NANOS_PER_MS))
 }
 
 /// Converts a request to wasi:http types.
-fn prepare(request: &Request, limits: Limits) -> Result<(OutgoingRequest, RequestOptions), TransportError> {
+pub(super) fn prepare(request: &Request, limits: Limits) -> Result<(OutgoingRequest, RequestOptions), TransportError> {
     let entries: Vec<(String, Vec<u8>)> = request.headers.iter().map(|(name, value)| (name.clone(), value.clone().into_bytes())).collect();
     let fields = Fields::from_list(&entries).map_err(|error| malformed(request, &format!("{error:?}")))?;
     let outgoing = OutgoingRequest::new(fields);
@@ -239,12 +239,12 @@ fn prepare(request: &Request, limits: Limits) -> Result<(OutgoingRequest, Reques
     Ok((outgoing, options))
 }
 
-fn malformed(request: &Request, why: &str) -> TransportError {
+pub(super) fn malformed(request: &Request, why: &str) -> TransportError {
     TransportError::Malformed { authority: request.server.authority.clone(), why: why.to_owned() }
 }
 
 /// Classifies the host's error by whether the request may have been sent.
-fn failure(authority: &str, code: ErrorCode) -> TransportError {
+pub(super) fn failure(authority: &str, code: ErrorCode) -> TransportError {
     let authority = authority.to_owned();
     match code {
         ErrorCode::HttpRequestDenied | ErrorCode::DestinationIpProhibited => TransportError::NotGranted { authority },

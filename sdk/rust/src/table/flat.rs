@@ -1,6 +1,8 @@
 //! A fast path for the usual JSON record: a flat object with exactly the written fields, in their
 //! order, and without escapes. With the full parser alone, a sink takes as much CPU as the server.
 
+use weir_formats::json;
+
 use super::{Dialect, Value, Written};
 
 /// `None` leaves the record to the full parser, and the caller removes what was appended. The server
@@ -37,7 +39,7 @@ fn skip(text: &[u8], mark: u8) -> Option<&[u8]> {
 #[inline(always)]
 fn string(text: &[u8]) -> Option<(&[u8], &[u8])> {
     let [b'"', text @ ..] = text else { return None };
-    match text.split_at(text.iter().position(|byte| matches!(byte, ..b' ' | b'"' | b'\\'))?) {
+    match text.split_at_checked(json::plain_text(text, 0))? {
         (inside, [b'"', rest @ ..]) => Some((inside, rest)),
         _ => None,
     }

@@ -143,7 +143,7 @@ pub enum Missing {
 }
 
 /// What to do with a record that has a field without a written column.
-#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[expect(missing_docs, reason = "the key that has this type describes its words")]
 pub enum Unknown {
@@ -193,7 +193,7 @@ impl From<DateOrder> for Order {
 }
 
 /// The mark before the decimals of a number that is written as text.
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[expect(missing_docs, reason = "the key that has this type describes its words")]
 pub enum DecimalMark {

@@ -43,6 +43,16 @@ pub struct Mapping<T> {
     unwritten: BTreeMap<String, String>,
     missing: Missing,
     unknown: Unknown,
+    origin: Origin,
+}
+
+/// Where the columns come from. The remedies in messages depend on it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Origin {
+    /// From a database. The key `columns` maps fields to them.
+    Catalogue,
+    /// From the key `columns`.
+    Config,
 }
 
 /// A column that the sink writes.
@@ -81,6 +91,17 @@ impl<T> Mapping<T> {
         relation: &str,
         input: &Input,
     ) -> Result<Self, Error> {
+        Self::of(Origin::Catalogue, columns, type_of, keys, relation, input)
+    }
+
+    pub(super) fn of<K>(
+        origin: Origin,
+        columns: Vec<Column<K>>,
+        type_of: impl Fn(&Column<K>) -> Result<T, Error>,
+        keys: &Keys,
+        relation: &str,
+        input: &Input,
+    ) -> Result<Self, Error> {
         let header = match input.format {
             Format::Json => None,
             Format::Csv if input.columns.is_empty() => return Err(refused("the CSV columns have no names; set `columns` at the source")),
@@ -89,13 +110,14 @@ impl<T> Mapping<T> {
         };
         let fields: Vec<_> = columns.iter().map(|column| keys.columns.get(&column.name).unwrap_or(&column.name).clone()).collect();
         let config = &Rules::new(keys, relation, &columns, &fields)?;
-        let with = |fields| Self::with_fields(&columns, fields, &type_of, config, header);
+        let with = |fields| Self::with_fields(origin, &columns, fields, &type_of, config, header);
         // A header that fits as it is keeps its meaning, even if `unknown_fields` drops a similar field.
         with(fields.clone()).or_else(|error| header.map_or(Err(error), |header| with(respell(&fields, header))))
     }
 
     /// `fields` has the field of each column.
     fn with_fields<K>(
+        origin: Origin,
         columns: &[Column<K>],
         fields: Vec<String>,
         type_of: impl Fn(&Column<K>) -> Result<T, Error>,
@@ -129,7 +151,8 @@ impl<T> Mapping<T> {
         });
         let (key, deletes, takes_changes) = (config.key.clone(), config.deletes.clone(), mark.is_some() || version.is_some());
         let (missing, unknown) = (*missing, *unknown);
-        let mut mapping = Self { written, defaulted, key, deletes, mark, takes_changes, places, unwritten, header: None, missing, unknown };
+        let mut mapping =
+            Self { written, defaulted, key, deletes, mark, takes_changes, places, unwritten, header: None, missing, unknown, origin };
         let fit = |header: &Vec<String>| {
             mapping.reads_any(header).and_then(|()| mapping.uses(header)).map_err(|why| refused(misfit(header, &why)))
         };
@@ -209,6 +232,10 @@ impl<T> Mapping<T> {
     fn advice(&self, field: &str) -> String {
         match (self.unwritten.get(field), self.similar(field)) {
             (Some(why), _) => why.clone(),
+            (_, Some(Written { column, .. })) if self.origin == Origin::Config => {
+                format!("to write it, give the column {column:?} its name")
+            }
+            _ if self.origin == Origin::Config => "to write it, add it to `columns`".into(),
             (_, Some(Written { column, .. })) => {
                 let field =
                     if field.chars().all(|letter| letter.is_alphanumeric() || letter == '_') { field } else { &format!("{field:?}") };
@@ -226,6 +253,9 @@ impl<T> Mapping<T> {
         match self.missing {
             Missing::SetNull => Ok(Value::Null),
             Missing::Default => Ok(Value::Default),
+            Missing::Reject if self.origin == Origin::Config => {
+                Err(format!("the field {field:?} is missing; to write null instead, remove `missing_fields: reject`"))
+            }
             Missing::Reject => {
                 Err(format!("the field {field:?} is missing; put its column in `omit`, or set `missing_fields` to `default` or `set_null`"))
             }

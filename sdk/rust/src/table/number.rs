@@ -11,6 +11,11 @@ use super::DecimalMark;
 const ROUNDED: &str = "the number has more digits than the column keeps, and would be rounded; to allow that, put the column in `round`";
 const NEEDS_MARK: &str = "a comma in a number marks decimals or thousands, depending on the country; set `decimal_mark` to comma or point";
 const OTHER_MARK: &str = "the number is not spelled as `decimal_mark` says, with its thousands in groups of three";
+const NO_NUMBER: &str =
+    "the value is not a number; a `map` step can convert another spelling, and a CSV source's `null` names a word for NULL";
+const TOO_LARGE: &str = "the number is too large for its column; give the column a wider type";
+/// Any number of this many digits fits a `u64`.
+const U64_DIGITS: usize = 19;
 /// What may stand between thousands, besides the other mark.
 const GROUP_MARKS: [char; 5] = [' ', '\u{a0}', '\u{202f}', '\'', '\u{2019}'];
 
@@ -97,6 +102,52 @@ pub fn round(number: &[u8], scale: usize) -> Option<String> {
 /// fraction and may not be rounded.
 pub fn integer(number: &[u8], may_round: bool) -> Option<String> {
     round(number, 0).filter(|_| may_round || check_scale(number, 0).is_ok())
+}
+
+/// The number in units of its last decimal, if it has `scale` of them: `1.5` is 150 with a scale of 2.
+#[inline]
+pub fn units(number: &[u8], scale: usize, may_round: bool) -> Result<i128, &'static str> {
+    plain_units(number, scale).map_or_else(|| other_units(number.trim_ascii(), scale, may_round), Ok)
+}
+
+/// The fast path, for a short number such as `-12` or `1.50` that needs no rounding.
+#[inline]
+fn plain_units(number: &[u8], scale: usize) -> Option<i128> {
+    let digits = number.strip_prefix(b"-").unwrap_or(number);
+    let (mut units, mut point) = (0_u64, None);
+    for (at, byte) in digits.iter().enumerate() {
+        match byte {
+            b'0'..=b'9' => units = units.wrapping_mul(10).wrapping_add((byte - b'0').into()),
+            b'.' if point.is_none() => point = Some(at),
+            _ => return None,
+        }
+    }
+    let (whole, decimals) = point.map_or((digits.len(), 0), |at| (at, digits.len() - at - 1));
+    if whole == 0 || decimals > scale || whole + scale > U64_DIGITS {
+        return None;
+    }
+    let units = i128::from((decimals..scale).fold(units, |units, _| units * 10));
+    Some(if digits.len() < number.len() { -units } else { units })
+}
+
+#[inline(never)]
+fn other_units(number: &[u8], scale: usize, may_round: bool) -> Result<i128, &'static str> {
+    Number::parse(number).ok_or(NO_NUMBER)?;
+    if !may_round {
+        check_scale(number, scale as i64)?;
+    }
+    round(number, scale).and_then(|rounded| rounded.replace('.', "").parse().ok()).ok_or(TOO_LARGE)
+}
+
+/// The nearest float, if it [fits](check_float) or may be rounded. The words `NaN`, `inf` and `Infinity`
+/// are floats too, but no number becomes infinite.
+pub fn float<F: FromStr + LowerExp + Into<f64> + Copy>(number: &[u8], safe_digits: u32, may_round: bool) -> Result<F, &'static str> {
+    let (number, float) = (number.trim_ascii(), parse::<F>(number).ok_or(NO_NUMBER)?);
+    match float.into().is_finite() {
+        false if number.iter().any(u8::is_ascii_digit) => Err(TOO_LARGE),
+        true if !may_round => check_float::<F>(number, safe_digits).map(|()| float),
+        _ => Ok(float),
+    }
 }
 
 fn significant(number: &[u8]) -> Vec<u8> {

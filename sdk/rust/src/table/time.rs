@@ -2,7 +2,7 @@
 //! read `today`, and drop the parts that a column lacks.
 
 use weir_formats::Number;
-use weir_formats::time::{Clock, Order, Parts, Problem, Unit, Zone};
+use weir_formats::time::{Clock, Order, Parts, Problem, TimeZone, Unit, Zone};
 
 const BAD_DATE: &str = "the value is not spelled like 2024-01-31, with an optional time like 23:59:59.123 and a zone like Z or +01:00; \
                         convert other spellings in a `map` step";
@@ -74,6 +74,20 @@ impl Shape {
         Ok(())
     }
 
+    /// The days since 1970, for a column that keeps only the date.
+    pub fn days(self, value: &[u8]) -> Result<i32, &'static str> {
+        Ok(self.keep(value)?.date.ok_or(BAD_DATE)?.to_epoch_days())
+    }
+
+    /// The microseconds since 1970 UTC, for a column that keeps date, clock and zone. `zone` counts if
+    /// the value names none.
+    pub fn micros(self, value: &[u8], zone: &TimeZone) -> Result<i64, &'static str> {
+        let parts = self.keep(value)?;
+        let ms = parts.ms(Zone::default()).ok_or(BAD_DATE)?;
+        let ms = if parts.zone.is_some() { ms } else { zone.to_utc(ms) };
+        Ok(ms * 1000 + parts.clock.map_or(0, |clock| i64::from(clock.nanos / 1000 % 1000)))
+    }
+
     /// The fast path, for ISO 8601 that fits the column. Returns the text to keep, and what to add.
     #[inline]
     fn exact(self, value: &[u8]) -> Option<(&[u8], &'static str)> {
@@ -99,13 +113,19 @@ impl Shape {
 
     /// Reads any spelling, and returns the parts that the column keeps.
     fn read(self, value: &[u8]) -> Result<Parts, &'static str> {
+        self.keep(value).map(|parts| Parts { zone: self.zone.then(|| parts.zone.unwrap_or_default()), ..parts })
+    }
+
+    /// Like `read`, with the zone as it was written.
+    fn keep(self, value: &[u8]) -> Result<Parts, &'static str> {
         let is_number = self.date && Number::parse(value.trim_ascii()).is_some();
-        let Parts { date, clock, zone } = match Parts::parse_in(value, self.order).filter(|parts| parts.date.is_some() == self.date) {
-            _ if is_number && self.unit.is_some() => Parts::from_number(value, self.unit).map_err(|_| BAD_UNIT)?,
-            Some(parts) => parts,
-            None => return Err(self.why_unreadable(value)),
-        };
-        let (clock, zone) = (clock.unwrap_or_default(), zone.unwrap_or_default());
+        let Parts { date, clock, zone: written } =
+            match Parts::parse_in(value, self.order).filter(|parts| parts.date.is_some() == self.date) {
+                _ if is_number && self.unit.is_some() => Parts::from_number(value, self.unit).map_err(|_| BAD_UNIT)?,
+                Some(parts) => parts,
+                None => return Err(self.why_unreadable(value)),
+            };
+        let (clock, zone) = (clock.unwrap_or_default(), written.unwrap_or_default());
         let nanos = if clock.second > 59 { 999_999_999 } else { clock.nanos };
         let step = 10_u32.pow(9_u32.saturating_sub(self.decimals as u32));
         let kept = Clock { second: clock.second.min(59), nanos: nanos - nanos % step, is_cut: false, ..clock };
@@ -113,7 +133,7 @@ impl Shape {
             () if !self.clock && !self.round && (clock != Clock::default() || zone.minutes != 0) => Err(NO_CLOCK),
             () if self.clock && !self.zone && zone.minutes != 0 => Err(NO_ZONE),
             () if kept != clock && !self.round => Err(if clock.second > 59 { LEAP_SECOND } else { ROUNDED }),
-            () => Ok(Parts { date, clock: self.clock.then_some(kept), zone: self.zone.then_some(zone) }),
+            () => Ok(Parts { date, clock: self.clock.then_some(kept), zone: written }),
         }
     }
 

@@ -9,16 +9,17 @@ import { bundling, checkTypes } from './types.mjs';
  * Builds the plugin, unless it is newer than all its inputs.
  * @param {string} sink
  * @param {string} out
+ * @param {string} world `sink` or `deferred`
  * @param {string} scratch
  */
-export function build(sink, out, scratch) {
+export function build(sink, out, world, scratch) {
   if (!fs.existsSync(sink)) throw new Failure(`${sink} is missing; set SINK in the Makefile to the sink's file`);
   const started = new Date();
   const script = join(scratch, 'bundle.js');
-  const inputs = [...bundle(sink, script), ...filesBelow(SDK), 'Makefile', 'tsconfig.json'];
+  const inputs = [...bundle(sink, world, script), ...filesBelow(SDK), 'Makefile', 'tsconfig.json'];
   if (inputs.every((input) => changed(input) <= changed(out))) return console.log(`${out} is up to date`);
   checkTypes('sandbox', [sink], scratch);
-  const component = componentize(script);
+  const component = componentize(script, world);
   // A host may watch the folder. It ignores this name, and then sees the whole file at once.
   const partial = join(dirname(out), `.${basename(out)}.${process.pid}`);
   fs.mkdirSync(dirname(out), { recursive: true });
@@ -42,15 +43,17 @@ const filesBelow = (path) =>
 /**
  * Joins the sink, its libraries and the SDK into one script.
  * @param {string} sink
+ * @param {string} world
  * @param {string} script
  * @returns {string[]} the files that went into it
  */
-function bundle(sink, script) {
+function bundle(sink, world, script) {
+  const name = world === 'deferred' ? 'sender' : 'sink';
   const entry = [
     `import ${JSON.stringify(`${SDK}wasi/globals.ts`)};`,
-    `import { exported } from ${JSON.stringify(`${SDK}wasi/export.ts`)};`,
+    `import { ${name} as exported } from ${JSON.stringify(`${SDK}wasi/export.ts`)};`,
     `import plugin from ${JSON.stringify(resolve(sink))};`,
-    'export const sink = exported(plugin);',
+    `export const ${name} = exported(plugin);`,
   ];
   const sandbox = ['--platform=neutral', '--main-fields=browser,module,main', '--external:wasi:*', '--external:weir:*'];
   const output = [`--outfile=${script}`, `--metafile=${script}.json`, '--sourcemap=external'];
@@ -63,12 +66,13 @@ function bundle(sink, script) {
 /**
  * Puts the script into QuickJS. That runs its top-level code, and saves the state.
  * @param {string} script
+ * @param {string} world
  * @returns {string} the component's file
  */
-function componentize(script) {
+function componentize(script, world) {
   const originOf = origins(script);
   fs.appendFileSync(script, placesStatement(fs.readFileSync(script, 'utf8'), originOf));
-  const args = ['--sync', '--wit', `${SDK}wit`, '--world', 'sink', '--js', script, '--output', `${script}.wasm`];
+  const args = ['--sync', '--wit', `${SDK}wit`, '--world', world, '--js', script, '--output', `${script}.wasm`];
   const env = { ...process.env, RUST_BACKTRACE: '0' };
   const done = spawnSync(tool('componentize-qjs'), args, { cwd: dirname(script), env, encoding: 'utf8' });
   if (done.status === 0) return `${script}.wasm`;

@@ -13,7 +13,7 @@ const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'weir-')));
 
 /** @type {Record<string, () => void>} */
 const tasks = {
-  build: () => build(given[0], given[1], scratch),
+  build: () => build(given[0], given[1], given[2], scratch),
   test: () => test(given, scratch),
   'check-sandbox': () => checkTypes('sandbox', given, scratch),
   'check-node': () => checkTypes('node', given, scratch),

@@ -1,8 +1,9 @@
-// Presents a plugin as the interface `weir:sink/sink`. componentize-qjs traps on a value of the wrong type, with
-// no hint at the cause. So every value is checked or converted here.
+// Presents a plugin as `weir:sink/sink` or `weir:deferred/sender`. componentize-qjs traps on a value of the wrong
+// type, with no hint at the cause. So every value is checked or converted here.
 
 import { Batch } from '../batch.ts';
 import type { Prepared, Profile, RecordBatch, Setup, Transaction, Verdict } from '../contract.ts';
+import { DeferredInstance, type DeferredPlugin } from '../deferred.ts';
 import { broken, SinkError } from '../error.ts';
 import { Instance } from '../instance.ts';
 import { show } from '../log.ts';
@@ -12,20 +13,12 @@ import { renewRandom } from './globals.ts';
 const MAX_U32 = 2 ** 32 - 1;
 const VERDICTS: Verdict[] = ['committed', 'already-committed', 'lost', 'unknown'];
 
-export function exported(plugin: Plugin) {
-  if (!plugin?.description) throw new TypeError('the default export must come from staged, keyed, simple or bare');
-  let instance: Instance | undefined;
-  const opened = (): Instance => {
-    if (!instance) throw broken('the sink is not open');
-    return instance;
-  };
+/** The interface `weir:sink/sink`. */
+export function sink(plugin: Plugin) {
+  if (isDeferred(plugin)) throw new TypeError('the sink is deferred; add `PATTERN := deferred` to the Makefile');
+  const { opened, ...shared } = common(plugin, (config, setup) => new Instance(plugin, config, setup));
   return {
-    describe: () => plugin.description,
-    open: reporting(({ config, ...setup }: Setup & { config: string }) => {
-      renewRandom();
-      instance = new Instance(plugin, JSON.parse(config), setup);
-      return profile(instance.profile);
-    }),
+    ...shared,
     begin: reporting((transaction: Transaction) => opened().begin(transaction)),
     invoke: reporting((label: string, batch: RecordBatch) =>
       opened()
@@ -35,6 +28,42 @@ export function exported(plugin: Plugin) {
     precommit: reporting((label: string) => prepared(opened().precommit(label))),
     commit: reporting((transaction: Transaction, handle: Uint8Array) => verdict(opened().commit(transaction, handle))),
     abort: reporting((transaction: Transaction) => opened().abort(transaction)),
+  };
+}
+
+/** The interface `weir:deferred/sender`. */
+export function sender(plugin: DeferredPlugin) {
+  if (!isDeferred(plugin))
+    throw new TypeError('the sink is not deferred; remove `PATTERN := deferred` from the Makefile');
+  const { opened, ...shared } = common(plugin, (config, setup) => new DeferredInstance(plugin, config, setup));
+  return {
+    ...shared,
+    send: reporting((key: string, input: Setup['input'], part: RecordBatch[]) => {
+      const runs = part.map((run) => new Batch(run));
+      opened().send(key, input, runs);
+    }),
+  };
+}
+
+function isDeferred(plugin: Plugin<unknown>): boolean {
+  if (plugin?.description) return 'isDeferred' in plugin;
+  throw new TypeError('the default export must come from staged, keyed, deferred, simple or bare');
+}
+
+/** The functions of both interfaces, and the instance that `open` has made. */
+function common<I extends { profile: Profile }>(plugin: Plugin<unknown>, create: (config: unknown, setup: Setup) => I) {
+  let instance: I | undefined;
+  return {
+    describe: () => plugin.description,
+    open: reporting(({ config, ...setup }: Setup & { config: string }) => {
+      renewRandom();
+      instance = create(JSON.parse(config), setup);
+      return profile(instance.profile);
+    }),
+    opened(): I {
+      if (!instance) throw broken('the sink is not open');
+      return instance;
+    },
   };
 }
 

@@ -26,7 +26,15 @@ typedef struct {
     weir_column values;
 } weir_header_columns;
 
-/// Records of one split. The batch and its bytes are valid until the sink's function returns.
+/// Consecutive records of one split, in the batch of a deferred sink.
+typedef struct {
+    weir_bytes split;
+    uint64_t first; ///< The number of its first record in the split.
+    uint32_t start; ///< The index of that record in the batch.
+} weir_run;
+
+/// Records of one split, or of several `runs`. The batch and its bytes are valid until the sink's
+/// function returns.
 typedef struct {
     weir_bytes split;
     uint64_t first;                     ///< The number of the first record in its split.
@@ -37,6 +45,8 @@ typedef struct {
     const int64_t *timestamps;          ///< Likewise.
     const weir_header_columns *headers; ///< Likewise.
     struct weir_rejections *rejections; ///< Private to weir_reject.
+    const weir_run *runs;               ///< Only in a deferred sink. `split` and `first` are then those of the first.
+    size_t run_count;
 } weir_batch;
 
 typedef struct {
@@ -82,5 +92,5 @@ void weir_append_id(weir_buffer *buffer, const weir_batch *batch, uint32_t index
 void weir_id_hash(const weir_batch *batch, uint32_t index, char hash[WEIR_HASH_SIZE]);
 
 /// Says that the target can never take this record, and why. The sink must not write the record.
-/// If it is rejected twice, the first reason counts.
+/// If it is rejected twice, the first reason counts. A deferred sink cannot reject records.
 WEIR_FORMAT(3) void weir_reject(const weir_batch *batch, uint32_t index, const char *format, ...);

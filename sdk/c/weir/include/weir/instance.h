@@ -46,6 +46,9 @@ int weir_commit(weir_instance *instance, weir_transaction transaction, weir_byte
 
 int weir_abort(weir_instance *instance, weir_transaction transaction);
 
+/// The only call of a deferred sink. It joins the runs into one batch. All runs must have the same columns.
+int weir_send(weir_instance *instance, const char *key, weir_input input, const weir_batch *runs, size_t count);
+
 /// Closes the sink if it is open, and frees everything.
 void weir_close(weir_instance *instance);
 

@@ -69,6 +69,27 @@ typedef struct {
     int (*put)(weir_sink *sink, const weir_batch *batch);
 } weir_keyed;
 
+/// What the records of a part are.
+typedef struct {
+    weir_format format;
+    weir_strings columns; ///< The names in a CSV header.
+} weir_input;
+
+/// Decided records that a deferred sink sends under one key.
+typedef struct {
+    weir_input input;
+    weir_batch batch; ///< It may span splits and gaps, and is never empty.
+} weir_part;
+
+/// Exactly once, for a target that ignores a repeated idempotency key. The project's Makefile needs
+/// `PATTERN := deferred`. The profile's batch limits bound a part, and `labels_kept_s` is the
+/// lifetime of keys.
+typedef struct {
+    /// Succeeds only when the target holds the whole part durably. The key is a UUID. Any instance
+    /// may repeat the call, so its bytes must depend only on the arguments and the config.
+    int (*send)(weir_sink *sink, const char *key, const weir_part *part);
+} weir_deferred;
+
 /// At least once, for any target.
 typedef struct {
     /// The records must be durable when it returns, unless `flush` makes them so.
@@ -140,6 +161,7 @@ typedef struct {
     // Fill in exactly one of these. Only `bare` gets empty batches.
     weir_staged staged;
     weir_keyed keyed;
+    weir_deferred deferred;
     weir_simple simple;
     weir_bare bare;
 } weir_plugin;

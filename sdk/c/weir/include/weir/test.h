@@ -34,6 +34,9 @@ WEIR_FORMAT(1) weir_setup *weir_test_setup(const char *config, ...);
 /// Runs one transaction from begin to commit. Returns the weir_verdict or WEIR_FAILED.
 int weir_test_deliver(weir_instance *instance, const char *label, const weir_batch *batch);
 
+/// Gives a deferred sink a part of one batch, with the format and columns of its setup.
+int weir_test_send(weir_instance *instance, const char *key, const weir_batch *batch);
+
 /// Makes an empty folder. It is removed with its files when the program ends.
 const char *weir_test_folder(void);
 

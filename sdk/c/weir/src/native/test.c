@@ -123,6 +123,11 @@ int weir_test_deliver(weir_instance *instance, const char *label, const weir_bat
     return weir_commit(instance, transaction, weir_contents(&instance->prepared.handle));
 }
 
+int weir_test_send(weir_instance *instance, const char *key, const weir_batch *batch) {
+    WEIR_CHECK(instance->setup);
+    return weir_send(instance, key, (weir_input){instance->setup->format, instance->setup->columns}, batch, 1);
+}
+
 static void remove_tree(const char *path) {
     // This also removes a link, which must not be followed.
     if (remove(path) == 0) return;

@@ -1,16 +1,27 @@
-// Exports `weir_export` as the interface `weir:sink/sink@0.2.0`.
+// Exports `weir_export` as one of the two interfaces. A module's exports are fixed before its code
+// can run, so build.mk chooses.
 #include <stdio.h>
 
 #include "types.h"
 
+#ifdef WEIR_EXPORT_SENDER
+#define INTERFACE "weir:deferred/sender@0.1.0"
+#define IS_SENDER true
+#define MISMATCH "weir_export lacks `.deferred.send`; remove `PATTERN := deferred` from the Makefile"
+#else
+#define INTERFACE "weir:sink/sink@0.2.0"
+#define IS_SENDER false
+#define MISMATCH "weir_export has `.deferred.send`; add `PATTERN := deferred` to the Makefile"
+#endif
+
 /// Starts the definition of an export. The host calls its `cabi_post_` function after it has read
 /// the answer.
-#define EXPORT(name)                                                                                             \
-    __attribute__((export_name("cabi_post_weir:sink/sink@0.2.0#" #name))) void weir_after_##name(void *answer) { \
-        (void)answer;                                                                                            \
-        weir_release(NULL);                                                                                      \
-    }                                                                                                            \
-    __attribute__((export_name("weir:sink/sink@0.2.0#" #name)))
+#define EXPORT(name)                                                                                      \
+    __attribute__((export_name("cabi_post_" INTERFACE "#" #name))) void weir_after_##name(void *answer) { \
+        (void)answer;                                                                                     \
+        weir_release(NULL);                                                                               \
+    }                                                                                                     \
+    __attribute__((export_name(INTERFACE "#" #name)))
 
 static weir_instance instance;
 
@@ -63,6 +74,7 @@ static abi_list lend_needs(const weir_need *needs) {
 EXPORT(describe) abi_description *weir_export_describe(void) {
     const weir_plugin *plugin = &weir_export;
     const weir_pattern pattern = weir_pattern_of(plugin);
+    if ((plugin->deferred.send != NULL) != IS_SENDER) weir_panic(MISMATCH);
     weir_buffer schema = {0};
     weir_append_schema(&schema, plugin);
     abi_description *description = weir_lend(sizeof *description);
@@ -96,6 +108,25 @@ static abi_profile lend_profile(const weir_profile *profile) {
     };
 }
 
+static weir_strings lift_strings(const weir_bytes *texts, size_t count) {
+    weir_strings strings = {0};
+    for (size_t i = 0; i < count; i++) weir_strings_add(&strings, "%.*s", (int)texts[i].size, texts[i].data);
+    return strings;
+}
+
+static weir_batch lift_batch(const abi_batch *batch) {
+    return (weir_batch){
+        .split = batch->split,
+        .first = batch->first,
+        .count = batch->count,
+        .line_feeds = batch->line_feeds,
+        .values = batch->values,
+        .keys = batch->has_keys ? &batch->keys : NULL,
+        .timestamps = batch->has_timestamps ? batch->timestamps.items : NULL,
+        .headers = batch->has_headers ? &batch->headers : NULL,
+    };
+}
+
 EXPORT(open)
 abi_answer *weir_export_open(const char *pipeline, size_t pipeline_size, const char *sink, size_t sink_size,
                              uint32_t lane, uint32_t lanes, weir_role role, weir_format format,
@@ -111,31 +142,36 @@ abi_answer *weir_export_open(const char *pipeline, size_t pipeline_size, const c
         .lanes = lanes,
         .role = role,
         .format = format,
+        .columns = lift_strings(columns, column_count),
         .config = weir_copy((weir_bytes){config, config_size}),
         .call_limit_ms = call_limit_ms,
     };
-    for (size_t i = 0; i < column_count; i++)
-        weir_strings_add(&setup->columns, "%.*s", (int)columns[i].size, columns[i].data);
     abi_answer *answer = answer_for(weir_open(&instance, &weir_export, setup));
     if (!answer->failed) answer->profile = lend_profile(&instance.profile);
     return answer;
 }
+
+#ifdef WEIR_EXPORT_SENDER
+
+EXPORT(send)
+abi_answer *weir_export_send(const char *key, size_t key_size, weir_format format, const weir_bytes *columns,
+                             size_t column_count, const abi_batch *part, size_t count) {
+    weir_batch *runs = weir_lend(count * sizeof *runs);
+    for (size_t i = 0; i < count; i++) runs[i] = lift_batch(&part[i]);
+    weir_input input = {format, lift_strings(columns, column_count)};
+    const int result = weir_send(&instance, weir_lend_text(key, key_size), input, runs, count);
+    weir_strings_free(&input.columns);
+    return answer_for(result);
+}
+
+#else
 
 EXPORT(begin) abi_answer *weir_export_begin(const char *label, size_t size, uint64_t epoch) {
     return answer_for(weir_begin(&instance, (weir_transaction){weir_lend_text(label, size), epoch}));
 }
 
 EXPORT(invoke) abi_answer *weir_export_invoke(const abi_invocation *call) {
-    const weir_batch batch = {
-        .split = call->split,
-        .first = call->first,
-        .count = call->count,
-        .line_feeds = call->line_feeds,
-        .values = call->values,
-        .keys = call->has_keys ? &call->keys : NULL,
-        .timestamps = call->has_timestamps ? call->timestamps.items : NULL,
-        .headers = call->has_headers ? &call->headers : NULL,
-    };
+    const weir_batch batch = lift_batch(&call->batch);
     abi_answer *answer = answer_for(weir_invoke(&instance, weir_lend_text(call->label.data, call->label.size), &batch));
     if (answer->failed) return answer;
     const weir_rejections *rejected = &instance.rejections;
@@ -169,3 +205,5 @@ abi_answer *weir_export_commit(const char *label, size_t size, uint64_t epoch, c
 EXPORT(abort) abi_answer *weir_export_abort(const char *label, size_t size, uint64_t epoch) {
     return answer_for(weir_abort(&instance, (weir_transaction){weir_lend_text(label, size), epoch}));
 }
+
+#endif

@@ -34,9 +34,7 @@ typedef struct {
     abi_optional labels_kept_s;
 } abi_profile;
 
-/// The arguments of `invoke`. They are too many to be passed one by one.
 typedef struct {
-    weir_bytes label;
     weir_bytes split;
     uint64_t first;
     uint32_t count;
@@ -48,9 +46,15 @@ typedef struct {
     abi_list timestamps;
     bool has_headers;
     weir_header_columns headers;
+} abi_batch;
+
+/// The arguments of `invoke`. They are too many to be passed one by one.
+typedef struct {
+    weir_bytes label;
+    abi_batch batch;
 } abi_invocation;
 
-_Static_assert(sizeof(weir_column) == 24 && sizeof(abi_invocation) == 160, "the layout is that of the contract");
+_Static_assert(sizeof(weir_column) == 24 && sizeof(abi_batch) == 152, "the layout is that of the contract");
 
 typedef struct {
     uint32_t index;

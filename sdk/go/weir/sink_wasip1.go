@@ -1,0 +1,77 @@
+//go:build !weir_deferred
+
+package weir
+
+// The functions of weir:sink/sink@0.2.0.
+
+import (
+	"slices"
+	"structs"
+
+	"weir/internal/abi"
+)
+
+func checkPattern(description Description) {
+	if description.Deferred {
+		panic("weir: the sink is deferred; add `PATTERN := deferred` to the Makefile")
+	}
+}
+
+// Linters do not know that go:wasmexport uses a function.
+var _ = []any{exportDescribe, exportOpen, exportBegin, exportInvoke, exportPrecommit, exportCommit, exportAbort}
+
+// invokeArguments are too many to be passed one by one.
+type invokeArguments struct {
+	_     structs.HostLayout
+	label abi.List[byte]
+	batch hostBatch
+}
+
+//go:wasmexport weir:sink/sink@0.2.0#describe
+func exportDescribe() uint32 { return describe() }
+
+//go:wasmexport weir:sink/sink@0.2.0#open
+func exportOpen(pipeline, pipelineLen, sink, sinkLen, lane, lanes, role, format,
+	columns, columnsLen, config, configLen, callLimitMs uint32) uint32 {
+	return open(pipeline, pipelineLen, sink, sinkLen, lane, lanes, role, format, columns, columnsLen, config, configLen, callLimitMs)
+}
+
+//go:wasmexport weir:sink/sink@0.2.0#begin
+func exportBegin(label, labelLen uint32, epoch uint64) uint32 {
+	return answerOpened(func() (words, error) {
+		return nil, instance.Begin(Transaction{liftString(label, labelLen), epoch})
+	})
+}
+
+//go:wasmexport weir:sink/sink@0.2.0#invoke
+func exportInvoke(arguments uint32) uint32 {
+	return answerOpened(func() (words, error) {
+		given := abi.Pointer[invokeArguments](arguments)
+		rejections, err := instance.Invoke(abi.String(given.label), given.batch.lift())
+		return lowerRejections(rejections), err
+	})
+}
+
+//go:wasmexport weir:sink/sink@0.2.0#precommit
+func exportPrecommit(label, labelLen uint32) uint32 {
+	return answerOpened(func() (words, error) {
+		prepared, err := instance.Precommit(liftString(label, labelLen))
+		return lowerPrepared(prepared), err
+	})
+}
+
+//go:wasmexport weir:sink/sink@0.2.0#commit
+func exportCommit(label, labelLen uint32, epoch uint64, handle, handleLen uint32) uint32 {
+	return answerOpened(func() (words, error) {
+		transaction := Transaction{liftString(label, labelLen), epoch}
+		verdict, err := instance.Commit(transaction, slices.Clone(abi.List[byte]{At: handle, Len: handleLen}.Slice()))
+		return words{uint32(verdict)}, err
+	})
+}
+
+//go:wasmexport weir:sink/sink@0.2.0#abort
+func exportAbort(label, labelLen uint32, epoch uint64) uint32 {
+	return answerOpened(func() (words, error) {
+		return nil, instance.Abort(Transaction{liftString(label, labelLen), epoch})
+	})
+}

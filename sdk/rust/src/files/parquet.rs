@@ -1,0 +1,94 @@
+//! Writes Parquet with declared columns, and rejects a record if a column would change one of its values.
+//!
+//! In reading order: a [`Table`] is the checked keys, with the [`kind`] of each column. [`cells`] converts
+//! a record into a *row*, which waits in its file's buffer. So a file with few records needs little
+//! memory, however many columns it has. [`file`] turns a buffer into a row group, and [`chunk`] encodes
+//! each of its columns. [`floats`] adapts their statistics to what readers expect.
+
+mod cells;
+mod chunk;
+mod file;
+mod floats;
+mod kind;
+mod table;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+
+use super::Template;
+use super::encoding::{ChunkSize, Encoding, File, Take};
+use crate::table::{Converter, Mapping};
+use crate::{Batch, Error, Format, Input, Rejection, Role};
+use cells::Cells;
+use table::Column;
+pub(super) use table::{Columns, Missing, Table};
+
+/// A row group ends at this many rows, or at this many bytes of rows.
+const GROUP_ROWS: usize = 131_072;
+const GROUP_BYTES: usize = 16 << 20;
+
+/// A table that is bound to the input's fields.
+pub(super) struct Encoder {
+    table: Arc<Table>,
+    /// It has the order of a row's cells. A field that only fills the prefix has no column, and no cell.
+    mapping: Mapping<Option<Column>>,
+    /// The columns that also fill a folder of their name.
+    also_folders: Vec<String>,
+}
+
+impl Encoder {
+    /// Fails if the input has no fields, or a CSV header that does not fit.
+    pub(super) fn new(table: &Arc<Table>, prefix: &Template, input: &Input) -> Result<Self, Error> {
+        let mut fields: Vec<_> = table.columns.iter().map(|(name, column)| (name.clone(), Some(*column))).collect();
+        for name in prefix.fields() {
+            // `a.b` may lie inside the object `a`, so a record need not have that key.
+            let is_optional = name.contains('.') && input.format == Format::Json;
+            if fields.iter().all(|(known, _)| known != name) && !(is_optional && table.missing == Missing::Reject) {
+                fields.push((name.to_owned(), None));
+            }
+        }
+        let mapping = Mapping::declared(fields, table.missing.into(), table.unknown, input)?;
+        let folders = prefix.folder_keys();
+        let names = table.columns.iter().map(|(name, _)| name);
+        Ok(Self { table: table.clone(), mapping, also_folders: names.filter(|name| folders.contains(name)).cloned().collect() })
+    }
+}
+
+impl Encoding for Encoder {
+    fn chunk_size(&self) -> ChunkSize {
+        ChunkSize { due_bytes: GROUP_BYTES, most_bytes: GROUP_BYTES, most_records: GROUP_ROWS }
+    }
+
+    fn each_record(&self, batch: Batch<'_>, take: &mut Take<'_>) -> Result<Vec<Rejection>, Error> {
+        let (mut converter, mut row, mut rejections) = (Converter::new(Cells(&self.table), &self.mapping), Vec::new(), Vec::new());
+        for (index, record) in batch.values()? {
+            let reason = match cells::write_row(&mut row, |row| converter.append(record, row)) {
+                Ok(()) => take(index, record.unwrap_or_default(), [&row, &[]])?,
+                Err(reason) => Some(reason),
+            };
+            rejections.extend(reason.map(|reason| Rejection { index, reason }));
+        }
+        Ok(rejections)
+    }
+
+    fn begin_file(&self) -> Result<Box<dyn File>, Error> {
+        let order = self.mapping.written.iter().filter_map(|written| written.kind).collect();
+        Ok(Box::new(file::ParquetFile::new(self.table.clone(), order)?))
+    }
+
+    fn warn(&self, input: &Input, role: Role) {
+        if role == Role::Probe && input.format == Format::Json {
+            self.mapping.warn_of_misfit(&input.columns);
+        }
+        for name in &self.also_folders {
+            crate::warn!(
+                "{name:?} is both a column and the name of a folder in `prefix`, so pyarrow cannot read the files as one table; \
+                 remove the column or rename the folder"
+            );
+        }
+        if let Some((one, other)) = self.table.same_but_for_case() {
+            crate::warn!("the columns {one:?} and {other:?} differ only in case, which most query engines ignore; rename one of them");
+        }
+    }
+}

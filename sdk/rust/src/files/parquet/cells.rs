@@ -1,0 +1,122 @@
+//! Converts the fields of a record into a row.
+//!
+//! A row is its length, and then a *cell* for each column. A cell is the byte [`NULL`], or the byte
+//! [`PRESENT`] and the value in Parquet's plain encoding. A boolean takes a whole byte.
+
+use parquet::basic::Type as Physical;
+use weir_formats::json::{self, Depth};
+
+use super::kind::Kind;
+use super::table::{Column, Table};
+use crate::table::time::Shape;
+use crate::table::{Dialect, Value, number};
+
+pub(super) const NULL: u8 = 0;
+const PRESENT: u8 = 1;
+/// The size of the length of a row, and of a text.
+pub(super) const LENGTH_BYTES: usize = size_of::<u32>();
+
+const NESTED: &str = "the value is an object or a list; give the column the type json";
+const NO_BOOLEAN: &str = "the value is not true, false, 1 or 0; convert it in a `map` step, or give the column the type string";
+const NO_JSON: &str = "the value is not valid JSON; give the column the type string";
+const NO_UTF8: &str = "the text is not valid UTF-8; convert the input's encoding";
+const BEYOND_INT: &str = "the number does not fit 32 bits; give the column the type long";
+const BEYOND_LONG: &str = "the number does not fit 64 bits; give the column the type \"decimal(38,0)\" or string";
+const BEYOND_DECIMAL: &str = "the number has too many digits before its point; give the column a wider decimal";
+
+type Checked = Result<(), &'static str>;
+
+/// Replaces `row` with the cells that `convert` appends.
+#[inline]
+pub(super) fn write_row(row: &mut Vec<u8>, convert: impl FnOnce(&mut Vec<u8>) -> Result<(), String>) -> Result<(), String> {
+    row.clear();
+    row.extend_from_slice(&[0; LENGTH_BYTES]);
+    convert(row)?;
+    if let Some((length, cells)) = row.split_first_chunk_mut::<LENGTH_BYTES>() {
+        *length = (cells.len() as u32).to_le_bytes();
+    }
+    Ok(())
+}
+
+pub(super) struct Cells<'a>(pub(super) &'a Table);
+
+impl Dialect for Cells<'_> {
+    type Type = Option<Column>;
+
+    #[inline]
+    fn takes_json(&self, to: &Self::Type) -> bool {
+        matches!(to, Some(Column { kind: Kind::Json, .. }))
+    }
+
+    #[inline]
+    fn value(&self, to: &Self::Type, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+        to.as_ref().map_or(Ok(()), |column| self.cell(column, value, out)).map_err(str::to_owned)
+    }
+
+    fn mark(&self, _: bool, _: &mut Vec<u8>) {}
+
+    fn end_row(&self, _: &mut Vec<u8>) {}
+}
+
+impl Cells<'_> {
+    #[inline]
+    fn cell(&self, column: &Column, value: Value<'_>, out: &mut Vec<u8>) -> Checked {
+        use Kind::{Decimal, Double, Float, Int, Json, Long};
+        let is_empty = matches!(value, Value::Cell([])) && column.kind != Kind::String;
+        if is_empty || matches!(value, Value::Null | Value::Default | Value::Unused) {
+            out.push(NULL);
+            return Ok(());
+        }
+        out.push(PRESENT);
+        match (value, column.kind) {
+            (Value::Json(text), Json) => self.plain(column, text.as_bytes(), out),
+            (Value::Cell(text), Json) => json::check(text, Depth::Any).map_err(|_| NO_JSON).and_then(|()| self.plain(column, text, out)),
+            (Value::Cell(text) | Value::Text(text) | Value::PlainText(text), Int | Long | Float | Double | Decimal { .. })
+                if self.0.decimal_mark.is_some() || text.contains(&b',') =>
+            {
+                self.plain(column, number::with_point(text, self.0.decimal_mark)?.as_bytes(), out)
+            }
+            (Value::Cell(text) | Value::Text(text) | Value::PlainText(text) | Value::Literal(text), _) => self.plain(column, text, out),
+            _ => Err(NESTED),
+        }
+    }
+
+    /// Appends a value in Parquet's plain encoding.
+    fn plain(&self, column: &Column, text: &[u8], out: &mut Vec<u8>) -> Checked {
+        let Column { kind, may_round, .. } = *column;
+        let shape = |clock| Shape { date: true, clock, zone: clock, decimals: 6, round: may_round, unit: self.0.unit, order: self.0.order };
+        match kind {
+            Kind::Boolean => out.push(boolean(text.trim_ascii())?.into()),
+            Kind::Int => out.extend(i32::try_from(number::units(text, 0, may_round)?).map_err(|_| BEYOND_INT)?.to_le_bytes()),
+            Kind::Long => out.extend(i64::try_from(number::units(text, 0, may_round)?).map_err(|_| BEYOND_LONG)?.to_le_bytes()),
+            Kind::Float => out.extend(number::float::<f32>(text, f32::DIGITS, may_round)?.to_le_bytes()),
+            Kind::Double => out.extend(number::float::<f64>(text, f64::DIGITS, may_round)?.to_le_bytes()),
+            Kind::Decimal { scale, limit, .. } => match (number::units(text, scale.into(), may_round)?, kind.physical()) {
+                (units, _) if units.unsigned_abs() >= limit => return Err(BEYOND_DECIMAL),
+                (units, Physical::INT32) => out.extend((units as i32).to_le_bytes()),
+                (units, Physical::INT64) => out.extend((units as i64).to_le_bytes()),
+                (units, _) => out.extend(units.to_be_bytes()),
+            },
+            Kind::Date => out.extend(shape(false).days(text)?.to_le_bytes()),
+            Kind::Timestamp => out.extend(shape(true).micros(text, &self.0.zone)?.to_le_bytes()),
+            Kind::String | Kind::Json => {
+                if !text.is_ascii() && json::utf8(text).is_err() {
+                    return Err(NO_UTF8);
+                }
+                out.extend((text.len() as u32).to_le_bytes());
+                out.extend_from_slice(text);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// `t` and `f` are how PostgreSQL exports them.
+fn boolean(text: &[u8]) -> Result<bool, &'static str> {
+    let is = |words: [&[u8]; 3]| words.iter().any(|word| text.eq_ignore_ascii_case(word));
+    match () {
+        () if is([b"true", b"t", b"1"]) => Ok(true),
+        () if is([b"false", b"f", b"0"]) => Ok(false),
+        () => Err(NO_BOOLEAN),
+    }
+}

@@ -1,0 +1,71 @@
+//! One Parquet file: a row group for each buffer of rows, and the footer at the end.
+
+use std::mem::take;
+use std::sync::Arc;
+
+use parquet::errors::{ParquetError, Result};
+use parquet::file::writer::SerializedFileWriter;
+
+use super::chunk::Rows;
+use super::floats;
+use super::table::{Column, Table};
+use crate::Error;
+use crate::error::broken;
+use crate::files::encoding::File;
+
+/// The writer's own buffer.
+const WRITER_BYTES: usize = 8 << 10;
+/// About the memory for one column of one row group in the future footer, with its statistics.
+const ENTRY_BYTES: usize = 1 << 10;
+
+pub(super) struct ParquetFile {
+    table: Arc<Table>,
+    /// The columns in the order of a row's cells.
+    order: Vec<Column>,
+    /// It counts its bytes itself, so they can leave after each row group.
+    writer: SerializedFileWriter<Vec<u8>>,
+}
+
+impl ParquetFile {
+    pub(super) fn new(table: Arc<Table>, order: Vec<Column>) -> Result<Self, Error> {
+        let writer = SerializedFileWriter::new(Vec::new(), table.schema.root_schema_ptr(), table.plain.clone()).map_err(failed)?;
+        Ok(Self { table, order, writer })
+    }
+
+    fn write_group(&mut self, buffer: Vec<u8>) -> Result<()> {
+        let mut rows = Rows::new(&self.table, buffer);
+        let mut chunks = self.order.iter().map(|column| Ok((column.place, rows.next_chunk(column)?))).collect::<Result<Vec<_>>>()?;
+        drop(rows);
+        chunks.sort_by_key(|(place, _)| *place);
+        self.writer.inner_mut().reserve_exact(chunks.iter().map(|(_, chunk)| chunk.pages.len()).sum::<usize>() + b"PAR1".len());
+        let mut group = self.writer.next_row_group()?;
+        for (_, chunk) in chunks {
+            group.append_column(&chunk.pages, chunk.about)?;
+        }
+        group.close()?;
+        Ok(self.writer.flush()?)
+    }
+}
+
+impl File for ParquetFile {
+    fn chunk(&mut self, buffer: Vec<u8>) -> Result<Vec<u8>, Error> {
+        self.write_group(buffer).map_err(failed)?;
+        Ok(take(self.writer.inner_mut()))
+    }
+
+    fn end(&mut self) -> Result<Vec<u8>, Error> {
+        self.writer.finish().map_err(failed)?;
+        let mut end = take(self.writer.inner_mut());
+        floats::declare_type_order(&mut end, self.order.len());
+        Ok(end)
+    }
+
+    fn held_bytes(&self) -> usize {
+        // The writer's copy of the schema takes about as much as one more row group.
+        WRITER_BYTES + (self.writer.flushed_row_groups().len() + 1) * self.order.len() * ENTRY_BYTES
+    }
+}
+
+fn failed(error: ParquetError) -> Error {
+    broken(format!("cannot encode Parquet: {error}"))
+}

@@ -1,0 +1,189 @@
+//! The keys of Parquet, checked together.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use parquet::basic::{Compression, GzipLevel};
+use parquet::file::properties::{EnabledStatistics, WriterProperties, WriterPropertiesPtr};
+use parquet::schema::types::{SchemaDescriptor, Type};
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::de::{MapAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+use weir_formats::time::{Order, TimeZone, Unit};
+
+use super::kind::{self, Kind};
+use crate::Error;
+use crate::error::{broken, refused};
+use crate::files::Keys;
+use crate::files::compression::GZIP_LEVEL;
+use crate::files::keys::Codec;
+use crate::table::{self, DecimalMark, Unknown};
+
+/// Each column of each row group takes memory until its file ends.
+const MAX_COLUMNS: usize = 2_000;
+const NO_COLUMNS: &str = "`format: parquet` needs `columns`, such as `columns: { id: long, name: string }`; \
+                          `weir check --connect --columns` guesses them from the first records";
+
+/// The `columns` key: names and types, in the order of the config.
+pub(in crate::files) struct Columns(Vec<(String, String)>);
+
+/// The words of the `missing_fields` key.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(in crate::files) enum Missing {
+    #[default]
+    SetNull,
+    Reject,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Column {
+    /// Its place in the file.
+    pub(super) place: usize,
+    pub(super) kind: Kind,
+    /// Whether `round` names it.
+    pub(super) may_round: bool,
+}
+
+/// The columns of the files, and the rules for their values.
+#[derive(Debug)]
+pub(in crate::files) struct Table {
+    pub(super) columns: Vec<(String, Column)>,
+    pub(super) missing: Missing,
+    pub(super) unknown: Unknown,
+    /// The zone of text that has no offset.
+    pub(super) zone: TimeZone,
+    pub(super) unit: Option<Unit>,
+    pub(super) order: Option<Order>,
+    pub(super) decimal_mark: Option<DecimalMark>,
+    pub(super) schema: SchemaDescriptor,
+    /// The properties for a column without a dictionary, and with one.
+    pub(super) plain: WriterPropertiesPtr,
+    pub(super) with_dictionary: WriterPropertiesPtr,
+}
+
+impl Table {
+    /// None for another format, which takes none of these keys.
+    pub(in crate::files) fn of(keys: &Keys, zone: &TimeZone, unit: Option<Unit>) -> Result<Option<Self>, Error> {
+        if !keys.is_parquet() {
+            return given_key(keys).map_or(Ok(None), |key| Err(refused(format!("`{key}` needs `format: parquet`"))));
+        }
+        let columns = columns(keys)?;
+        let codec = match keys.compression {
+            None | Some(Codec::Snappy) => Compression::SNAPPY,
+            Some(Codec::Gzip) => Compression::GZIP(GzipLevel::try_new(GZIP_LEVEL).map_err(broken)?),
+            Some(Codec::None) => Compression::UNCOMPRESSED,
+            Some(Codec::Zstd) => return Err(refused("Parquet cannot have `compression: zstd`; write snappy, gzip or none")),
+        };
+        let fields: Result<_, _> = columns.iter().map(|(name, column)| column.kind.field(name).map(Arc::new)).collect();
+        let schema = fields.and_then(|fields| Type::group_type_builder("schema").with_fields(fields).build()).map_err(broken)?;
+        Ok(Some(Self {
+            columns,
+            missing: keys.missing_fields.unwrap_or_default(),
+            unknown: keys.unknown_fields.unwrap_or_default(),
+            zone: zone.clone(),
+            unit,
+            order: keys.date_order.map(Into::into),
+            decimal_mark: keys.decimal_mark,
+            schema: SchemaDescriptor::new(Arc::new(schema)),
+            plain: properties(codec, false),
+            with_dictionary: properties(codec, true),
+        }))
+    }
+
+    /// The names of two columns that differ only in case.
+    pub(super) fn same_but_for_case(&self) -> Option<(&String, &String)> {
+        let mut seen = BTreeMap::new();
+        self.columns.iter().find_map(|(name, _)| Some((seen.insert(name.to_lowercase(), name)?, name)))
+    }
+}
+
+fn given_key(keys: &Keys) -> Option<&'static str> {
+    let given = [
+        ("columns", keys.columns.is_some()),
+        ("missing_fields", keys.missing_fields.is_some()),
+        ("unknown_fields", keys.unknown_fields.is_some()),
+        ("round", keys.round.is_some()),
+        ("date_order", keys.date_order.is_some()),
+        ("decimal_mark", keys.decimal_mark.is_some()),
+    ];
+    given.into_iter().find_map(|(key, is_given)| is_given.then_some(key))
+}
+
+fn columns(keys: &Keys) -> Result<Vec<(String, Column)>, Error> {
+    let Columns(given) = keys.columns.as_ref().filter(|given| !given.0.is_empty()).ok_or_else(|| refused(NO_COLUMNS))?;
+    if given.len() > MAX_COLUMNS {
+        return Err(refused(format!("`columns` has more than {MAX_COLUMNS} columns; put rare fields into one column of the type json")));
+    }
+    let round = keys.round.as_deref().unwrap_or_default();
+    if let Some(name) = round.iter().find(|name| given.iter().all(|(column, _)| column != *name)) {
+        return Err(refused(format!("`round` names {name:?}, which is not in `columns`")));
+    }
+    let column = |(place, (name, kind)): (usize, &(String, String))| match Kind::parse(kind) {
+        _ if name.is_empty() => Err(refused("a column in `columns` has an empty name")),
+        Ok(kind) => Ok((name.clone(), Column { place, kind, may_round: round.contains(name) })),
+        Err(advice) => Err(refused(format!("column {name:?} cannot have the type {kind:?}; {advice}"))),
+    };
+    given.iter().enumerate().map(column).collect()
+}
+
+/// Pages of version 1, plain or with a dictionary, are those that every engine reads. Only row groups have
+/// statistics, because an index of pages would stay in memory until the file ends.
+fn properties(codec: Compression, has_dictionary: bool) -> WriterPropertiesPtr {
+    let properties = WriterProperties::builder().set_compression(codec).set_dictionary_enabled(has_dictionary);
+    Arc::new(properties.set_statistics_enabled(EnabledStatistics::Chunk).set_offset_index_disabled(true).build())
+}
+
+impl From<Missing> for table::Missing {
+    fn from(missing: Missing) -> Self {
+        match missing {
+            Missing::SetNull => Self::SetNull,
+            Missing::Reject => Self::Reject,
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for Columns {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        from.deserialize_map(Self(Vec::new()))
+    }
+}
+
+impl<'de> Visitor<'de> for Columns {
+    type Value = Self;
+
+    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("`columns` with a type for each name")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self, A::Error> {
+        while let Some(column) = map.next_entry()? {
+            self.0.push(column);
+        }
+        Ok(self)
+    }
+}
+
+impl JsonSchema for Columns {
+    fn schema_name() -> Cow<'static, str> {
+        "Columns".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "type": "object",
+            "minProperties": 1,
+            "maxProperties": MAX_COLUMNS,
+            "examples": [{ "id": "long", "price": "decimal(12,2)" }],
+            "additionalProperties": {
+                "title": "the type of a column",
+                "type": "string",
+                "pattern": r"^(boolean|int|long|float|double|string|date|timestamp|json|decimal\( *[0-9]{1,2} *, *[0-9]{1,2} *\))$",
+                "x-weir-write": format!("write {}, and put a decimal in quotes", kind::NAMES),
+                "examples": ["decimal(12,2)"],
+            },
+        })
+    }
+}

@@ -1,0 +1,116 @@
+//! The checked keys, and what follows from them.
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+use weir_formats::time::{TimeZone, Unit};
+
+use super::encoding::{Encoding, Text};
+use super::lines::{self, Separator};
+use super::{Compression, Extension, Router, Template};
+use crate::error::refused;
+use crate::{Error, Format, Input, Role};
+
+/// The result of [`Keys::check`](super::Keys::check).
+#[derive(Debug, Clone)]
+pub struct Settings {
+    /// The size in bytes at which a file is followed by another. A sink may lower it to a limit of its own.
+    pub roll_bytes: Option<u64>,
+    /// Whether CSV files start with the names of the columns.
+    pub header: bool,
+    /// Applies only to records that arrive without a line feed.
+    pub separator: Separator,
+    /// Applies to whole files, including the header. It is none for Parquet.
+    pub compression: Compression,
+    pub(super) prefix: Template,
+    pub(super) format: Option<FileFormat>,
+    pub(super) extension: Option<Extension>,
+    pub(super) time_field: Option<String>,
+    pub(super) time_unit: Option<Unit>,
+    /// The zone of text that has no offset.
+    pub(super) time_zone: TimeZone,
+    /// The zone of the dates in the prefix.
+    pub(super) zone: TimeZone,
+    #[cfg(feature = "parquet")]
+    pub(super) table: Option<std::sync::Arc<super::parquet::Table>>,
+}
+
+/// The words of the `format` key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum FileFormat {
+    Json,
+    Csv,
+    Parquet,
+}
+
+impl Settings {
+    /// The batch size to ask for, if a writer holds several MiB of a file. `weir verify` judges the
+    /// growth of memory by the size of the batches.
+    pub const LARGE_BATCH_BYTES: u32 = 4 << 20;
+
+    /// A Parquet file ends with an index, so the bytes of two files cannot be joined.
+    pub fn is_parquet(&self) -> bool {
+        self.format == Some(FileFormat::Parquet)
+    }
+
+    /// The profile's `ends`: whether the writer must know where each record ends.
+    pub fn wants_ends(&self) -> bool {
+        self.is_parquet() || self.prefix.fixed().is_none()
+    }
+
+    /// The profile's `timestamps`: whether they give the date in the names.
+    pub fn wants_timestamps(&self) -> bool {
+        self.prefix.has_date() && self.time_field.is_none()
+    }
+
+    /// Checks that the records can fill the prefix and the columns, and warns of likely mistakes. Call it
+    /// in `open`.
+    pub fn check_input(&self, input: &Input, role: Role) -> Result<(), Error> {
+        // An empty source has no CSV header yet. `Writer::new` checks the fields then.
+        if role == Role::Committer || (input.format == Format::Csv && input.columns.is_empty()) {
+            return Ok(());
+        }
+        self.router(input)?;
+        self.encoding(input)?.warn(input, role);
+        Ok(())
+    }
+
+    /// The end of the names, with the suffix of the compression.
+    pub fn extension(&self, format: Format) -> String {
+        self.compression.extend(self.plain_extension(format).as_str())
+    }
+
+    /// The end of the names, without that suffix.
+    pub fn plain_extension(&self, format: Format) -> Extension {
+        match &self.extension {
+            Some(given) => given.clone(),
+            None if self.is_parquet() => Extension("parquet".to_owned()),
+            None => Extension::of(format),
+        }
+    }
+
+    /// The first line of each file, before compression. Empty if the files have no header.
+    pub fn header_line(&self, input: &Input) -> Vec<u8> {
+        let has_header = self.header && !self.is_parquet() && input.format == Format::Csv && !input.columns.is_empty();
+        if has_header { lines::header_line(&input.columns) } else { Vec::new() }
+    }
+
+    /// Fails if the input cannot have the fields of the prefix.
+    pub fn router(&self, input: &Input) -> Result<Router, Error> {
+        let router = Router::new(&self.prefix, self.time_field.as_deref(), input.format, &input.columns)?;
+        Ok(router.with_unit(self.time_unit).with_zones(self.zone.clone(), self.time_zone.clone()))
+    }
+
+    pub(super) fn encoding(&self, input: &Input) -> Result<Box<dyn Encoding>, Error> {
+        #[cfg(feature = "parquet")]
+        if let Some(table) = &self.table {
+            return Ok(Box::new(super::parquet::Encoder::new(table, &self.prefix, input)?));
+        }
+        let wanted = match self.format {
+            Some(FileFormat::Json) if input.format != Format::Json => "json",
+            Some(FileFormat::Csv) if input.format != Format::Csv => "csv",
+            _ => return Ok(Box::new(Text::new(self, input)?)),
+        };
+        Err(refused(format!("`format` is {wanted}, but the records have another format; convert them with a `format` step")))
+    }
+}

@@ -1,0 +1,33 @@
+//! Maps fields to columns that the config declares, as for Parquet.
+
+use std::collections::BTreeMap;
+
+use super::changes::Deleted;
+use super::mapping::Origin;
+use super::{Column, Fill, Keys, Mapping, Missing, Mode, Unknown};
+use crate::{Error, Input};
+
+impl<T: Clone> Mapping<T> {
+    /// Each column is nullable, and the field of its name fills it.
+    pub(crate) fn declared(columns: Vec<(String, T)>, missing: Missing, unknown: Unknown, input: &Input) -> Result<Self, Error> {
+        let keys = Keys {
+            table: String::new(),
+            mode: Mode::default(),
+            key: Vec::new(),
+            deleted: Deleted::default(),
+            version: None,
+            columns: BTreeMap::new(),
+            omit: Vec::new(),
+            missing_fields: missing,
+            unknown_fields: unknown,
+            round: Vec::new(),
+            time_unit: None,
+            date_order: None,
+            decimal_mark: None,
+            trust_triggers: false,
+            labels_kept_s: 0,
+        };
+        let columns = columns.into_iter().map(|(name, kind)| Column { name, fill: Fill::Null, not_null: false, is_primary: false, kind });
+        Self::of(Origin::Config, columns.collect(), |column| Ok(column.kind.clone()), &keys, "the files", input)
+    }
+}
