@@ -4,77 +4,30 @@ use std::fmt;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
-use weir_sdk::Format;
 use weir_sdk::config::Duration;
-use weir_sdk::files::lines::{self, Separator};
-use weir_sdk::files::{Compression, Router, Template};
-use weir_sdk::formats::time::{TimeZone, Unit};
+use weir_sdk::files::{Keys, Settings, Template};
 
 use crate::error::Error;
-use crate::name::{Extension, Prefix};
+use crate::name::Prefix;
+use crate::transaction;
 
 /// An idle sink looks at its queue once in each interval.
 const MIN_ROLL_INTERVAL_MS: u32 = 100;
 const MAX_ROLL_INTERVAL_MS: u32 = 24 * 60 * 60 * 1_000;
+const NO_ROLLS: &str = "roll_interval joins the bytes of files, which would break Parquet; \
+                        remove it, and set a long `checkpoint.interval` such as 5m instead";
 
 /// The checked config.
 #[derive(Debug, Clone)]
 pub struct Config {
     /// Where to write.
     pub directory: Directory,
-    /// The start of the final names.
-    pub prefix: Naming,
-    /// The field that gives the date in a template.
-    pub time_field: Option<String>,
-    /// The unit of numbers in that field.
-    pub time_unit: Option<Unit>,
-    /// The zone of text in that field that has no offset.
-    pub time_zone: TimeZone,
-    /// The zone of the dates in a template.
-    pub zone: TimeZone,
-    /// Applies to whole files, including the header.
-    pub compression: Compression,
+    /// The start of the final names. None if `prefix` has date parts or fields.
+    pub prefix: Option<Prefix>,
+    /// The names and the contents of the files.
+    pub files: Settings,
     /// How long committed records stay hidden, so that several epochs share a file.
     pub roll_interval_ms: Option<u32>,
-    /// The end of the final names. The default depends on the input's format.
-    pub extension: Option<Extension>,
-    /// The size in bytes at which a file is followed by another.
-    pub roll_bytes: Option<u64>,
-    /// Whether CSV files start with the names of the columns.
-    pub header: bool,
-    /// Applies only to records that arrive without a line feed.
-    pub separator: Separator,
-}
-
-/// The `prefix` key.
-#[derive(Debug, Clone)]
-pub enum Naming {
-    /// The same for every record.
-    Fixed(Prefix),
-    /// Has date parts or fields.
-    Template(Template),
-}
-
-impl Naming {
-    fn parse(text: &str) -> Result<Self, Error> {
-        let invalid = |reason: &str| Error::Config(format!("prefix cannot be {text:?}: {reason}"));
-        if text.contains(['%', '{']) {
-            Template::parse(text).map(Self::Template).map_err(|reason| invalid(&reason))
-        } else if text.contains('/') {
-            Err(invalid("only a template can have folders; put a fixed folder into `directory`"))
-        } else {
-            checked("prefix", text, Prefix::parse(text)).map(Self::Fixed)
-        }
-    }
-
-    /// Returns none for a template.
-    pub fn fixed(&self) -> Option<&Prefix> {
-        if let Self::Fixed(prefix) = self { Some(prefix) } else { None }
-    }
-
-    fn has_date(&self) -> bool {
-        matches!(self, Self::Template(template) if template.has_date())
-    }
 }
 
 /// The config as it is written. Users read the doc comments of its keys in the schema.
@@ -91,48 +44,13 @@ pub struct Raw {
     /// sink in a folder its own prefix.
     #[schemars(pattern("^[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}$|[%{]"), extend("examples" = ["orders", "dt=%Y-%m-%d/country={country}/orders"]))]
     prefix: String,
-    /// The end of each file's name, without the first dot. The default is `jsonl` for JSON, `csv`
-    /// for CSV, `txt` for lines and `bin` for other input. Compression adds `.gz` or `.zst`.
-    #[schemars(pattern(r"^[A-Za-z0-9_-]{1,16}(\.[A-Za-z0-9_-]{1,16})?$"), extend("examples" = ["jsonl", "csv"]))]
-    extension: Option<String>,
-    /// Start a new file when a file has reached this many bytes, after compression. The files are
-    /// then numbered: `<prefix>-<label>.<number>.<extension>`.
-    #[schemars(range(min = 1, max = (1_u64 << 53) - 1), extend("examples" = [268435456]))]
-    roll_bytes: Option<u64>,
-    /// For CSV input: start each file with the names of the columns.
-    #[serde(default = "yes")]
-    header: bool,
-    /// For records that arrive without line feeds. `line-feed` adds one to each record, and rejects
-    /// a record that contains one (except in CSV and in valid JSON). `none` writes the records back to back.
-    #[serde(default)]
-    separator: Separator,
-    /// The field that gives the date in `prefix`. A record without a readable time in it is
-    /// rejected. The default is the record's timestamp, or the clock if the source has no
-    /// timestamps.
-    #[schemars(extend("examples" = ["created_at"]))]
-    time_field: Option<String>,
-    /// The unit of a number in `time_field`, counted from 1970. By default, the number's size tells
-    /// its unit, and a number that is no plausible time is rejected.
-    #[schemars(extend("enum" = ["s", "ms", "us", "ns"]))]
-    time_unit: Option<String>,
-    /// The time zone of the dates in `prefix`: a name, or an offset from UTC. The default is UTC.
-    #[schemars(extend("examples" = ["Asia/Shanghai", "+08:00"]))]
-    zone: Option<String>,
-    /// The time zone of text in `time_field` that has no offset. The default is `zone`.
-    #[schemars(extend("examples" = ["UTC"]))]
-    time_zone: Option<String>,
-    /// How to compress the files.
-    #[serde(default)]
-    compression: Compression,
+    #[serde(flatten)]
+    files: Keys,
     /// Keep committed records hidden for this long, then publish the records of all epochs and
     /// lanes together, in fewer and larger files. From 100ms to 24h. By default, each commit
-    /// publishes its own files.
+    /// publishes its own files. Not for Parquet.
     #[schemars(extend("examples" = ["10m"]))]
     roll_interval: Option<Duration>,
-}
-
-fn yes() -> bool {
-    true
 }
 
 impl Raw {
@@ -148,70 +66,41 @@ impl Config {
     }
 
     pub(crate) fn check(raw: Raw) -> Result<Self, Error> {
-        let extension = raw.extension.as_deref().map(|text| checked("extension", text, Extension::parse(text)));
-        if raw.roll_bytes == Some(0) {
-            return Err(Error::Config("roll_bytes must be more than 0".to_owned()));
+        let (prefix, template) = prefix(&raw.prefix)?;
+        let files = raw.files.check(template)?;
+        if files.is_parquet() && raw.roll_interval.is_some() {
+            return Err(Error::Config(NO_ROLLS.to_owned()));
         }
-        let prefix = Naming::parse(&raw.prefix)?;
-        for (key, value) in [("time_field", &raw.time_field), ("zone", &raw.zone)] {
-            if value.is_some() && !prefix.has_date() {
-                return Err(Error::Config(format!("{key} needs a date in prefix, for example dt=%Y-%m-%d/orders")));
-            }
-        }
-        for (key, value) in [("time_unit", &raw.time_unit), ("time_zone", &raw.time_zone)] {
-            if value.is_some() && raw.time_field.is_none() {
-                return Err(Error::Config(format!("{key} needs time_field")));
-            }
-        }
-        let zone = time_zone("zone", raw.zone.as_deref())?.unwrap_or_default();
         Ok(Self {
             directory: checked("directory", &raw.directory, Directory::parse(&raw.directory))?,
             prefix,
-            time_field: raw.time_field,
-            time_unit: raw.time_unit.map(|text| checked("time_unit", &text, text.parse().ok())).transpose()?,
-            time_zone: time_zone("time_zone", raw.time_zone.as_deref())?.unwrap_or_else(|| zone.clone()),
-            zone,
-            compression: raw.compression,
+            files,
             roll_interval_ms: raw.roll_interval.as_ref().map(interval_ms).transpose()?,
-            extension: extension.transpose()?,
-            roll_bytes: raw.roll_bytes,
-            header: raw.header,
-            separator: raw.separator,
         })
     }
 
-    /// Whether the sink needs to know where each record ends.
-    pub fn wants_ends(&self) -> bool {
-        self.prefix.fixed().is_none()
+    /// The size of the batches to ask for.
+    pub fn batch_bytes(&self) -> u32 {
+        if self.files.is_parquet() { Settings::LARGE_BATCH_BYTES } else { transaction::BUFFER_BYTES as u32 }
     }
+}
 
-    /// Whether the date in the names comes from the records' timestamps.
-    pub fn wants_timestamps(&self) -> bool {
-        self.prefix.has_date() && self.time_field.is_none()
-    }
-
-    pub(crate) fn router(&self, template: &Template, format: Format, columns: &[String]) -> Result<Router, Error> {
-        let router = Router::new(template, self.time_field.as_deref(), format, columns)?;
-        Ok(router.with_unit(self.time_unit).with_zones(self.zone.clone(), self.time_zone.clone()))
-    }
-
-    pub(crate) fn extension_for(&self, format: Format) -> Extension {
-        self.extension.clone().unwrap_or_else(|| Extension::of(format))
-    }
-
-    /// The first line of each file. Empty if the files have no header.
-    pub(crate) fn header_for(&self, format: Format, columns: &[String]) -> Vec<u8> {
-        if self.header && format == Format::Csv && !columns.is_empty() { lines::header_line(columns) } else { Vec::new() }
-    }
+/// Reads the `prefix` key. A fixed prefix is also a template.
+fn prefix(text: &str) -> Result<(Option<Prefix>, Template), Error> {
+    let invalid = |reason: &str| Error::Config(format!("prefix cannot be {text:?}: {reason}"));
+    let fixed = if text.contains(['%', '{']) {
+        None
+    } else if text.contains('/') {
+        return Err(invalid("only a template can have folders; put a fixed folder into `directory`"));
+    } else {
+        Some(checked("prefix", text, Prefix::parse(text))?)
+    };
+    Ok((fixed, Template::parse(text).map_err(|reason| invalid(&reason))?))
 }
 
 fn interval_ms(interval: &Duration) -> Result<u32, Error> {
     let invalid = || Error::Config(format!("roll_interval cannot be {:?}: write a time from 100ms to 24h, for example 10m", interval.0));
     interval.ms(MIN_ROLL_INTERVAL_MS..=MAX_ROLL_INTERVAL_MS).ok_or_else(invalid)
-}
-
-fn time_zone(key: &str, text: Option<&str>) -> Result<Option<TimeZone>, Error> {
-    text.map(str::parse).transpose().map_err(|problem| Error::Config(format!("{key}: {problem}")))
 }
 
 fn checked<T>(key: &str, text: &str, parsed: Option<T>) -> Result<T, Error> {
@@ -258,6 +147,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "a test may stop at the first surprise")]
     use super::*;
     use serde_json::{Value, json};
+    use weir_sdk::files::lines::Separator;
 
     #[test]
     fn the_schema_and_the_code_agree_on_every_config() {
@@ -269,6 +159,7 @@ mod tests {
             config[key] = value;
             config
         };
+        let parquet = |columns: Value| json!({ "directory": "/out", "prefix": "orders", "format": "parquet", "columns": columns });
         let good = [
             base.clone(),
             with("directory", json!("/")),
@@ -282,6 +173,7 @@ mod tests {
             with("roll_interval", json!("1h 30m")),
             with("header", json!(false)),
             with("separator", json!("none")),
+            parquet(json!({ "id": "long", "price": "decimal(12, 2)" })),
         ];
         let bad = [
             json!({ "directory": "/out" }),
@@ -305,6 +197,10 @@ mod tests {
             with("header", json!("yes")),
             with("separator", json!("tab")),
             with("colour", json!("red")),
+            with("format", json!("orc")),
+            parquet(json!({})),
+            parquet(json!({ "id": "bigint" })),
+            parquet(json!(["id"])),
             json!([]),
         ];
         for (configs, accepted) in [(good.as_slice(), true), (bad.as_slice(), false)] {
@@ -319,9 +215,9 @@ mod tests {
     fn the_schemas_defaults_are_the_codes() {
         let schema: Value = serde_json::from_str(&weir_sdk::config::schema::<Raw>()).unwrap();
         let config = Config::parse(r#"{"directory":"/out","prefix":"orders"}"#).unwrap();
-        assert_eq!(schema["properties"]["header"]["default"], json!(config.header));
+        assert_eq!(schema["properties"]["header"]["default"], json!(config.files.header));
         assert_eq!(schema["properties"]["separator"]["default"], json!("line-feed"));
-        assert_eq!(config.separator, Separator::LineFeed);
+        assert_eq!(config.files.separator, Separator::LineFeed);
     }
 
     #[test]

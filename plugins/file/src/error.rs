@@ -215,7 +215,7 @@ impl From<Error> for weir_sdk::Error {
     }
 }
 
-/// The SDK finds fields that the input lacks, null values, and calls that break the contract.
+/// The SDK finds mistakes in the config, null values, and calls that break the contract.
 impl From<weir_sdk::Error> for Error {
     fn from(error: weir_sdk::Error) -> Self {
         match error.kind {

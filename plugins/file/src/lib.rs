@@ -1,7 +1,7 @@
 //! The file sink: writes each record exactly once into the files of a folder.
 //!
 //! Start with [`sink`], which has the contract's calls. A plain transaction is written by
-//! [`transaction`] and ended by [`settle`]. One with a template, compression or
+//! [`transaction`] and ended by [`settle`]. One with a template, compression, Parquet or
 //! `roll_interval` is [`staged`], and `roll` joins many of those. All file access goes through
 //! [`folder`], so the tests run natively on a file system that misbehaves.
 
@@ -25,8 +25,8 @@ mod plugin {
     use crate::config::{Config, Raw};
     use crate::error::Error;
     use crate::folder::wasi::WasiFolder;
+    use crate::handle;
     use crate::sink::{Instance, Sink};
-    use crate::{handle, transaction};
 
     weir_sdk::export!(Sink<WasiFolder>, timer);
 
@@ -48,9 +48,9 @@ mod plugin {
             let config = Config::check(config)?;
             let folder = WasiFolder::open(&config.directory)?;
             let profile = Profile {
-                ends: config.wants_ends(),
-                timestamps: config.wants_timestamps(),
-                max_batch_bytes: transaction::BUFFER_BYTES as u32,
+                ends: config.files.wants_ends(),
+                timestamps: config.files.wants_timestamps(),
+                max_batch_bytes: config.batch_bytes(),
                 ..Profile::new(config.directory.target())
             };
             let instance = Instance::new(&setup.pipeline, &setup.sink, setup.call_limit_ms, random);

@@ -5,14 +5,13 @@
 
 use std::fmt;
 
-use weir_sdk::Format;
+use weir_sdk::files;
+pub use weir_sdk::files::Extension;
 
 /// The most bytes in a label, by the contract.
 const LABEL_BYTES: usize = 64;
 /// The most bytes in a prefix. With it the longest name has 205 bytes; file systems allow 255.
 const PREFIX_BYTES: usize = 100;
-/// The most bytes in each of the two parts of an extension.
-const EXTENSION_PART_BYTES: usize = 16;
 
 /// A transaction's label: `[a-z0-9-]{1,64}`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -92,37 +91,6 @@ impl Prefix {
     }
 }
 
-/// The end of final names.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Extension(String);
-
-impl Extension {
-    /// The default for a format.
-    pub fn of(format: Format) -> Self {
-        Self(String::from(match format {
-            Format::Opaque => "bin",
-            Format::Lines => "txt",
-            Format::Json => "jsonl",
-            Format::Csv => "csv",
-        }))
-    }
-
-    /// Accepts one short word, or two with a dot between them.
-    pub fn parse(text: &str) -> Option<Self> {
-        let word = |part: &str| {
-            let allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
-            (1..=EXTENSION_PART_BYTES).contains(&part.len()) && part.bytes().all(allowed)
-        };
-        let fits = text.split('.').count() <= 2 && text.split('.').all(word);
-        fits.then(|| Self(text.to_owned()))
-    }
-
-    /// The text.
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-}
-
 /// The final names of a plain transaction. The handle has them, so a changed config does not affect
 /// prepared files.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -138,15 +106,7 @@ pub struct Published {
 impl Published {
     /// The name of one file.
     pub fn name(&self, label: &Label, number: u32) -> String {
-        published(self.prefix.as_str(), label, self.numbered.then_some(number), self.extension.as_str())
-    }
-}
-
-/// The final path of a file. Numbers have five digits, so that names sort by number.
-pub(crate) fn published(stem: &str, label: &Label, number: Option<u32>, extension: &str) -> String {
-    match number {
-        Some(number) => format!("{stem}-{label}.{number:05}.{extension}"),
-        None => format!("{stem}-{label}.{extension}"),
+        files::name(self.prefix.as_str(), label.as_str(), self.numbered.then_some(number), self.extension.as_str())
     }
 }
 

@@ -3,9 +3,9 @@
 use std::time::SystemTime;
 
 use weir_sdk::files::{Compression, lines};
-use weir_sdk::{Batch, Format, Prepared, Rejection, Role, Timer, Transaction, Verdict};
+use weir_sdk::{Batch, Format, Input, Prepared, Rejection, Role, Timer, Transaction, Verdict};
 
-use crate::config::{Config, Naming};
+use crate::config::Config;
 use crate::error::Error;
 use crate::folder::{Folder, steps};
 use crate::handle::Handle;
@@ -42,8 +42,7 @@ impl Instance {
 /// An opened sink.
 pub struct Sink<F: Folder> {
     config: Config,
-    format: Format,
-    columns: Vec<String>,
+    input: Input,
     role: Role,
     folder: F,
     instance: Instance,
@@ -63,13 +62,10 @@ enum Layout<F: Folder> {
 impl<F: Folder> Sink<F> {
     /// Checks the config against the input. Changes nothing in the folder.
     pub fn new(config: Config, format: Format, columns: &[String], role: Role, folder: F, instance: Instance) -> Result<Self, Error> {
-        // An empty source has no CSV header yet. `begin` checks the fields then.
-        let knows_input = role != Role::Committer && (format != Format::Csv || !columns.is_empty());
-        if knows_input && let Naming::Template(template) = &config.prefix {
-            config.router(template, format, columns)?;
-        }
+        let input = Input { format, columns: columns.to_vec() };
+        config.files.check_input(&input, role)?;
         let roller = Roller::new(&instance, config.roll_interval_ms);
-        let sink = Self { config, format, columns: columns.to_vec(), role, folder, instance, roller, may_have_history: true };
+        let sink = Self { config, input, role, folder, instance, roller, may_have_history: true };
         if role == Role::Probe {
             sink.probe()?;
         }
@@ -108,13 +104,14 @@ impl<F: Folder> Sink<F> {
 
     /// Whether transactions need no stage.
     fn is_plain(&self) -> bool {
-        self.config.prefix.fixed().is_some() && self.config.compression == Compression::None && self.config.roll_interval_ms.is_none()
+        let Config { prefix, files, roll_interval_ms, .. } = &self.config;
+        prefix.is_some() && files.compression == Compression::None && !files.is_parquet() && roll_interval_ms.is_none()
     }
 
     /// The names of plain transactions with this prefix.
     fn published(&self) -> Option<Published> {
-        let prefix = self.config.prefix.fixed()?.clone();
-        Some(Published { prefix, extension: self.config.extension_for(self.format), numbered: self.config.roll_bytes.is_some() })
+        let (prefix, files) = (self.config.prefix.clone()?, &self.config.files);
+        Some(Published { prefix, extension: files.plain_extension(self.input.format), numbered: files.roll_bytes.is_some() })
     }
 }
 
@@ -129,21 +126,22 @@ impl<F: Folder> weir_sdk::Sink for Sink<F> {
         Ok(Open(match self.published().filter(|_| self.is_plain()) {
             Some(published) => {
                 record::ensure(&self.folder)?;
-                let header = self.config.header_for(self.format, &self.columns);
-                Layout::Plain(Plain::begin(&self.folder, label, folder_id, published, header, self.config.roll_bytes)?)
+                let header = self.config.files.header_line(&self.input);
+                Layout::Plain(Plain::begin(&self.folder, label, folder_id, published, header, self.config.files.roll_bytes)?)
             }
-            None => Layout::Staged(Staged::begin(&self.folder, label, folder_id, &self.config, self.format, &self.columns)?),
+            None => Layout::Staged(Staged::begin(&self.folder, label, folder_id, &self.config, &self.input)?),
         }))
     }
 
     fn invoke(&mut self, mut transaction: Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
         let rejections = match &mut transaction.0 {
             Layout::Plain(open) => {
-                let rejections = lines::write(batch, self.format, self.config.separator, |bytes| open.append(&self.folder, bytes))?;
+                let rejections =
+                    lines::write(batch, self.input.format, self.config.files.separator, |bytes| open.append(&self.folder, bytes))?;
                 open.end_batch(u64::from(batch.count).saturating_sub(rejections.len() as u64))?;
                 rejections
             }
-            Layout::Staged(open) => open.invoke(&self.folder, batch, self.format, self.config.separator, (self.instance.clock)())?,
+            Layout::Staged(open) => open.invoke(&self.folder, batch, (self.instance.clock)())?,
         };
         Ok((transaction, rejections))
     }
@@ -172,7 +170,7 @@ impl<F: Folder> weir_sdk::Sink for Sink<F> {
     }
 
     fn abort(&mut self, Transaction { label, .. }: &Transaction) -> Result<(), Error> {
-        settle::abort(&self.folder, self.config.prefix.fixed(), &parse(label)?)
+        settle::abort(&self.folder, self.config.prefix.as_ref(), &parse(label)?)
     }
 }
 

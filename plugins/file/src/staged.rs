@@ -1,8 +1,8 @@
-//! A transaction with a template, compression or `roll_interval`.
+//! A transaction with a template, compression, Parquet or `roll_interval`.
 //!
-//! It writes into a hidden folder of its own, the *stage*. Records collect in one buffer for each
-//! stem, and leave it as a compressed *chunk*. Chunks go into the future visible files, or with
-//! `roll_interval` into one segment.
+//! It writes into a hidden folder of its own, the *stage*. The SDK's writer turns the records of each
+//! stem into compressed *chunks*. These go into the future visible files, or with `roll_interval` into
+//! one segment.
 
 pub(crate) mod files;
 pub(crate) mod handle;
@@ -11,41 +11,33 @@ pub(crate) mod manifest;
 pub(crate) mod segment;
 pub(crate) mod settle;
 
-use std::collections::BTreeMap;
+use weir_sdk::files::{Piece, Settings, Writer};
+use weir_sdk::{Batch, Input, Rejection};
 
-use crate::config::{Config, Naming};
+use crate::config::Config;
 use crate::error::{During, Error};
 use crate::folder::{Cause, Folder, steps};
 use crate::marker::FolderId;
-use crate::name::{Label, Prefix};
+use crate::name::Label;
 use files::{Files, Layout};
 use handle::StagedHandle;
-use weir_sdk::files::Router;
-use weir_sdk::files::lines::{self, Separator};
-use weir_sdk::{Batch, Format, Rejection};
 
 /// The most files of a transaction.
 pub const FILES: u32 = 50_000;
-/// A buffer of about this size is written.
-const CHUNK_BYTES: u64 = 1 << 20;
 /// If the buffers together hold more after a batch, the larger ones are written.
 const BUFFERS_BYTES: usize = 16 << 20;
+/// The same for Parquet, where a small chunk is a small row group, which slows readers down.
+const PARQUET_BUFFERS_BYTES: usize = 64 << 20;
 
 pub(crate) struct Staged<F: Folder> {
     label: Label,
     folder_id: FolderId,
-    stems: Stems,
     layout: Layout,
-    buffers: BTreeMap<String, Vec<u8>>,
-    /// The bytes taken since the last look at all buffers.
-    unseen_bytes: usize,
+    writer: Writer,
+    buffers_bytes: usize,
     output: Output<F>,
-    records: u64,
-}
-
-enum Stems {
-    Fixed(Prefix),
-    Routed(Box<Router>),
+    /// The number of stems that have a chunk.
+    stems: u64,
 }
 
 enum Output<F: Folder> {
@@ -55,25 +47,16 @@ enum Output<F: Folder> {
 
 impl<F: Folder> Staged<F> {
     /// Claims the label by making its stage.
-    pub(crate) fn begin(
-        folder: &F,
-        label: Label,
-        folder_id: FolderId,
-        config: &Config,
-        format: Format,
-        columns: &[String],
-    ) -> Result<Self, Error> {
-        let stems = match &config.prefix {
-            Naming::Fixed(prefix) => Stems::Fixed(prefix.clone()),
-            Naming::Template(template) => Stems::Routed(Box::new(config.router(template, format, columns)?)),
-        };
-        let compression = config.compression;
-        let layout = Layout {
-            extension: compression.extend(config.extension_for(format).as_str()),
-            compression,
-            header: compression.apply(config.header_for(format, columns)).map_err(not_packed)?,
-            roll_bytes: config.roll_bytes,
-        };
+    pub(crate) fn begin(folder: &F, label: Label, folder_id: FolderId, config: &Config, input: &Input) -> Result<Self, Error> {
+        let Settings { compression, roll_bytes, .. } = config.files;
+        let (mut settings, mut header) = (config.files.clone(), Vec::new());
+        if config.roll_interval_ms.is_some() {
+            // The roll decides where files begin, and puts the header there.
+            header = compression.apply(settings.header_line(input)).map_err(|error| Error::Encode(error.to_string()))?;
+            settings.header = false;
+        }
+        let writer = Writer::new(&settings, input)?;
+        let layout = Layout { extension: settings.extension(input.format), compression, header, roll_bytes };
         let stage = label.stage();
         match folder.make_folder(&stage) {
             Err(fault) if fault.cause == Cause::Exists => return Err(Error::Taken { label, name: stage }),
@@ -83,90 +66,48 @@ impl<F: Folder> Staged<F> {
             Some(interval_ms) => Output::Segment { writer: segment::Writer::create(folder, &stage, &layout)?, interval_ms },
             None => Output::Files(Files::new(manifest::of_stage(&stage))),
         };
-        Ok(Self { label, folder_id, stems, layout, buffers: BTreeMap::new(), unseen_bytes: 0, output, records: 0 })
+        let buffers_bytes = if settings.is_parquet() { PARQUET_BUFFERS_BYTES } else { BUFFERS_BYTES };
+        Ok(Self { label, folder_id, layout, writer, buffers_bytes, output, stems: 0 })
     }
 
     /// Takes a batch. `now_ms` is the time of records that have none.
-    pub(crate) fn invoke(
-        &mut self,
-        folder: &F,
-        batch: Batch<'_>,
-        format: Format,
-        separator: Separator,
-        now_ms: i64,
-    ) -> Result<Vec<Rejection>, Error> {
-        let rejections = match &mut self.stems {
-            Stems::Fixed(prefix) => {
-                let buffer = self.buffers.entry(prefix.as_str().to_owned()).or_default();
-                lines::write::<Error>(batch, format, separator, |bytes| {
-                    buffer.extend_from_slice(bytes);
-                    Ok(())
-                })?
-            }
-            Stems::Routed(router) => lines::each_record::<Error>(batch, format, separator, |index, record, ending| {
-                let stem = match router.stem(record, batch.timestamp_ms(index).unwrap_or(now_ms)) {
-                    Ok(stem) => stem,
-                    Err(reason) => return Ok(Some(reason)),
-                };
-                if let Some(buffer) = self.buffers.get_mut(stem) {
-                    buffer.extend_from_slice(record);
-                    buffer.extend_from_slice(ending);
-                } else {
-                    check_files(self.buffers.len() as u64 + 1)?;
-                    self.buffers.insert(stem.to_owned(), [record, ending].concat());
-                }
-                Ok(None)
-            })?,
-        };
-        self.records += u64::from(batch.count).saturating_sub(rejections.len() as u64);
-        let chunk_bytes = self.layout.roll_bytes.unwrap_or(CHUNK_BYTES).min(CHUNK_BYTES) as usize;
-        // A topic with gaps gives one record a batch, and there may be thousands of buffers.
-        self.unseen_bytes += batch.bytes.len() + batch.count as usize;
-        if self.unseen_bytes < chunk_bytes / 16 {
-            return Ok(rejections);
-        }
-        self.unseen_bytes = 0;
-        self.flush(folder, chunk_bytes)?;
-        if self.buffers.values().map(Vec::len).sum::<usize>() > BUFFERS_BYTES {
-            // The buffers that remain hold less than half of the limit.
-            self.flush(folder, BUFFERS_BYTES / 2 / self.buffers.len())?;
-        }
+    pub(crate) fn invoke(&mut self, folder: &F, batch: Batch<'_>, now_ms: i64) -> Result<Vec<Rejection>, Error> {
+        let rejections = self.writer.write(batch, now_ms)?;
+        check_files(self.writer.open_count() as u64)?;
+        self.writer.shrink(self.buffers_bytes)?;
+        self.store(folder)?;
         Ok(rejections)
     }
 
     /// Makes the stage durable. Returns the handle and the number of records.
     pub(crate) fn precommit(mut self, folder: &F) -> Result<(Vec<u8>, u64), Error> {
-        self.flush(folder, 1)?;
+        self.writer.end_all()?;
+        self.store(folder)?;
         let (bytes, interval_ms) = match self.output {
             Output::Files(files) => (files.finish(folder, Vec::new())?, None),
             Output::Segment { writer, interval_ms } => (writer.finish(folder)?, Some(interval_ms)),
         };
         steps::sync(folder, steps::ROOT)?;
-        Ok((StagedHandle::new(&self.label, &self.folder_id, bytes, interval_ms).to_bytes()?, self.records))
+        Ok((StagedHandle::new(&self.label, &self.folder_id, bytes, interval_ms).to_bytes()?, self.writer.records()))
     }
 
-    /// Writes and frees each buffer that holds at least `least_bytes`.
-    fn flush(&mut self, folder: &F, least_bytes: usize) -> Result<(), Error> {
-        let stems = self.buffers.len() as u64;
-        for (stem, buffer) in self.buffers.iter_mut().filter(|(_, buffer)| buffer.len() >= least_bytes) {
-            let chunk = self.layout.compression.apply(std::mem::take(buffer)).map_err(not_packed)?;
+    /// Writes the chunks that are ready.
+    fn store(&mut self, folder: &F) -> Result<(), Error> {
+        for Piece { stem, number, bytes, is_first, .. } in self.writer.take_pieces().into_iter().filter(|piece| !piece.bytes.is_empty()) {
+            self.stems += u64::from(is_first && number == 0);
             match &mut self.output {
                 Output::Files(files) => {
-                    files.append(folder, &self.label, &self.layout, stem, &chunk)?;
-                    check_files(files.count())?;
+                    check_files(self.writer.files() as u64)?;
+                    files.put(folder, &self.label, &self.layout, &stem, &bytes, is_first)?;
                 }
                 Output::Segment { writer, .. } => {
-                    writer.append(stem, &chunk)?;
-                    check_files(writer.most_files(stems, &self.layout))?;
+                    writer.append(&stem, &bytes)?;
+                    check_files(writer.most_files(self.stems, &self.layout))?;
                 }
             }
         }
         Ok(())
     }
-}
-
-fn not_packed(error: std::io::Error) -> Error {
-    Error::Encode(error.to_string())
 }
 
 fn check_files(count: u64) -> Result<(), Error> {

@@ -7,6 +7,7 @@ mod rig;
 
 mod crashes;
 mod lifecycle;
+mod parquet;
 mod races;
 mod roll_faults;
 mod rolls;

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use weir_sdk::files::Compression;
+use weir_sdk::files::{self, Compression};
 
 use super::manifest::{self, Entry, Manifest};
 use crate::error::{During, Error};
 use crate::folder::{Folder, OutputFile, steps, write_all};
-use crate::name::{self, Label};
+use crate::name::Label;
 
 /// A large file is synced each time it grows by this much, so that no single sync takes long.
 const SYNC_BYTES: u64 = 256 << 20;
@@ -54,17 +54,32 @@ impl<F: Folder> Files<F> {
         self.entries.len() as u64
     }
 
-    /// Appends a chunk of the transaction `label`. A file is named after its first chunk's label.
+    /// Appends a chunk of text to its stem's newest file, or begins another if that is full.
     pub(crate) fn append(&mut self, folder: &F, label: &Label, layout: &Layout, stem: &str, chunk: &[u8]) -> Result<(), Error> {
+        let newest = self.newest.iter().find(|(known, _)| known == layout).and_then(|(_, stems)| stems.get(stem));
+        let entry = newest.and_then(|newest| self.entries.get(newest.index));
+        let is_full = entry.zip(layout.roll_bytes).is_some_and(|(entry, limit)| entry.bytes >= limit);
+        self.put(folder, label, layout, stem, chunk, is_full)
+    }
+
+    /// Writes a chunk of the transaction `label`. A file is named after its first chunk's label.
+    pub(crate) fn put(
+        &mut self,
+        folder: &F,
+        label: &Label,
+        layout: &Layout,
+        stem: &str,
+        chunk: &[u8],
+        begins_file: bool,
+    ) -> Result<(), Error> {
         let stems = self.newest.iter_mut().find(|(known, _)| known == layout).map(|(_, stems)| stems);
         let Some(stems) = stems else {
             self.newest.push((layout.clone(), BTreeMap::new()));
-            return self.append(folder, label, layout, stem, chunk);
+            return self.put(folder, label, layout, stem, chunk, begins_file);
         };
         let newest = stems.get(stem).copied();
-        if let Some(Newest { index, .. }) = newest
+        if let Some(Newest { index, .. }) = newest.filter(|_| !begins_file)
             && let Some(entry) = self.entries.get_mut(index)
-            && layout.roll_bytes.is_none_or(|limit| entry.bytes < limit)
         {
             let path = manifest::hidden(&self.manifest, index);
             let mut file = match self.open.take().filter(|(open, _)| *open == index) {
@@ -81,7 +96,9 @@ impl<F: Folder> Files<F> {
         }
         let number = newest.map_or(0, |full| full.number + 1);
         stems.insert(stem.to_owned(), Newest { index: self.entries.len(), number });
-        self.create(folder, name::published(stem, label, layout.roll_bytes.map(|_| number), &layout.extension), &layout.header, chunk)
+        // Without `roll_bytes`, a stem has a second file only if Parquet ran out of buffers.
+        let number = (layout.roll_bytes.is_some() || number > 0).then_some(number);
+        self.create(folder, files::name(stem, label.as_str(), number, &layout.extension), &layout.header, chunk)
     }
 
     fn create(&mut self, folder: &F, name: String, header: &[u8], chunk: &[u8]) -> Result<(), Error> {

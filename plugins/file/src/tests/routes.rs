@@ -1,6 +1,7 @@
 //! The names that templates give to records.
 
 use serde_json::json;
+use weir_sdk::Input;
 use weir_sdk::files::{Router, Template};
 
 use super::rig::config;
@@ -62,12 +63,16 @@ fn common_spellings_of_a_time_give_the_same_moment_in_utc() {
     }
 }
 
+/// For CSV with the one column `t`.
+fn router(config: &Config) -> Router {
+    config.files.router(&Input { format: Format::Csv, columns: vec!["t".to_owned()] }).unwrap()
+}
+
 #[test]
 fn a_number_that_is_no_plausible_time_needs_a_unit() {
     let stem = |unit: Option<&str>, number: &str| {
         let config = Config::parse(&config(json!({ "prefix": "%F", "time_field": "t", "time_unit": unit }))).unwrap();
-        let mut router = config.router(&Template::parse("%F").unwrap(), Format::Csv, &["t".to_owned()]).unwrap();
-        router.stem(number.as_bytes(), 0).map(str::to_owned)
+        router(&config).stem(number.as_bytes(), 0).map(str::to_owned)
     };
     for number in ["45356", "45356.5", "0", "-1", "2024030", "63072000000", "2026030112", "202603011200"] {
         assert!(stem(None, number).expect_err(number).contains("set `time_unit`"), "{number}");
@@ -81,7 +86,7 @@ fn a_number_that_is_no_plausible_time_needs_a_unit() {
 #[test]
 fn seconds_that_spell_a_date_are_a_count_while_they_are_current() {
     let config = Config::parse(&config(json!({ "prefix": "%F", "time_field": "t" }))).unwrap();
-    let mut router = config.router(&Template::parse("%F").unwrap(), Format::Csv, &["t".to_owned()]).unwrap();
+    let mut router = router(&config);
     assert_eq!(router.stem(b"2026030112", 2_026_100_000_000).unwrap(), "2034-03-15");
     assert!(router.stem(b"2026030112", 1_772_366_400_000).unwrap_err().contains("a date with an hour"));
 }
@@ -89,7 +94,7 @@ fn seconds_that_spell_a_date_are_a_count_while_they_are_current() {
 #[test]
 fn dates_follow_the_zone_also_when_the_clocks_change() {
     let parse = |zone: &str, of_text: Option<&str>| {
-        Config::parse(&config(json!({ "prefix": "%F", "time_field": "t", "zone": zone, "time_zone": of_text })))
+        Config::parse(&config(json!({ "prefix": "%F_%H_%s", "time_field": "t", "zone": zone, "time_zone": of_text })))
     };
     for (zone, of_text, time, expected) in [
         ("Asia/Shanghai", None, "2024-02-29T16:00:00Z", "2024-03-01_00_1709222400"),
@@ -99,8 +104,7 @@ fn dates_follow_the_zone_also_when_the_clocks_change() {
         ("America/New_York", None, "2024-11-03T05:00:00Z", "2024-11-03_01_1730610000"),
         ("America/New_York", None, "2024-11-03T06:00:00Z", "2024-11-03_01_1730613600"),
     ] {
-        let template = Template::parse("%F_%H_%s").unwrap();
-        let mut router = parse(zone, of_text).unwrap().router(&template, Format::Csv, &["t".to_owned()]).unwrap();
+        let mut router = router(&parse(zone, of_text).unwrap());
         assert_eq!(router.stem(time.as_bytes(), 0), Ok(expected), "{time} in {zone}");
     }
     assert!(parse("Shanghai", None).unwrap_err().to_string().contains("`Asia/Shanghai`"));

@@ -1,0 +1,162 @@
+//! The sink's config. No error quotes the URL or the value of a header.
+
+use std::collections::BTreeMap;
+
+use bytesize::ByteSize;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use serde_json::Value;
+use weir_sdk::config::Duration;
+use weir_sdk::error::refused;
+use weir_sdk::http::Limits;
+use weir_sdk::{Error, Format, Setup};
+
+use crate::answer::Statuses;
+use crate::body::{Encoding, Nulls, Shape};
+use crate::clickhouse;
+use crate::head::{Head, Method, RawKey};
+use crate::secrets::Secrets;
+use crate::url::Url;
+
+const DEFAULT_RECORDS: u32 = 1_000;
+const DEFAULT_BYTES: u32 = 1 << 20;
+/// The host's limits for a batch.
+const MOST_RECORDS: u32 = 65_536;
+const MOST_BYTES: u32 = 4 << 20;
+const DEFAULT_TIMEOUT_MS: u64 = 30_000;
+const CONNECT_MS: u64 = 10_000;
+
+/// The config as it is written. Users read the doc comments of its keys in the schema.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "Config of the http sink")]
+pub(crate) struct Raw {
+    /// Where to send. Only its scheme, host and port appear in messages and in the ledger.
+    #[schemars(extend("examples" = ["https://api.example.com/orders"]))]
+    url: String,
+    /// The method of each request.
+    #[serde(default)]
+    method: Method,
+    /// More headers for each request. Take a secret from a file or a variable.
+    #[serde(default)]
+    headers: BTreeMap<String, String>,
+    /// `lines`: one record on each line. `array`: a JSON array. `record`: one record in each request.
+    #[serde(default)]
+    body: Shape,
+    /// With `body: array`: send an object, whose field of this name holds the array.
+    #[schemars(extend("examples" = ["events"]))]
+    wrap: Option<String>,
+    /// For CSV input: start each body with the names of the columns.
+    #[schemars(extend("default" = true))]
+    csv_header: Option<bool>,
+    /// Where the idempotency key goes. The default is the header `Idempotency-Key`, in quotes.
+    key: Option<RawKey>,
+    /// How long the target remembers a key. Weir warns before it repeats an older one.
+    #[schemars(extend("examples" = ["24h"]))]
+    keys_kept: Option<Duration>,
+    /// The most records in one request.
+    #[schemars(range(min = 1, max = 65536), extend("default" = 1000))]
+    max_records: Option<u32>,
+    /// The most bytes in one body before compression, up to 4MiB. A longer record goes alone.
+    #[schemars(extend("type" = ["integer", "string"], "default" = "1MiB"))]
+    max_bytes: Option<Value>,
+    /// Compress each body.
+    #[serde(default)]
+    gzip: bool,
+    /// Send each body in chunks, without `Content-Length`.
+    #[serde(default)]
+    chunked: bool,
+    /// The longest time for one request. It must be shorter than the sink's `limits.call`.
+    #[schemars(extend("default" = "30s"))]
+    timeout: Option<Duration>,
+    /// The statuses that mean success.
+    #[schemars(extend("items" = { "anyOf": [{ "type": "integer" }, { "enum": ["2xx"] }] }, "default" = ["2xx"]))]
+    accept: Option<Vec<Value>>,
+    /// The statuses that mean that the target will never take these records.
+    #[schemars(extend("default" = [400, 413, 415, 422]))]
+    reject: Option<Vec<u16>>,
+    /// For a record whose value is null. `reject` refuses its whole part, and `skip` leaves it out.
+    #[serde(default)]
+    nulls: Nulls,
+}
+
+/// The checked config.
+pub(crate) struct Config {
+    pub(crate) url: Url,
+    pub(crate) head: Head,
+    pub(crate) encoding: Encoding,
+    pub(crate) chunked: bool,
+    pub(crate) statuses: Statuses,
+    pub(crate) secrets: Secrets,
+    pub(crate) limits: Limits,
+    pub(crate) max_records: u32,
+    /// The part of `max_bytes` that is left for the records' values.
+    pub(crate) max_value_bytes: u32,
+    pub(crate) keys_kept_s: Option<u32>,
+}
+
+impl Config {
+    pub(crate) fn check(raw: Raw, setup: &Setup) -> Result<Self, Error> {
+        let url = Url::parse(&raw.url).map_err(|problem| refused(format!("`url` {problem}")))?;
+        clickhouse::check(&url)?;
+        let encoding = raw.encoding(setup.input.format)?;
+        let head = Head::new(raw.method, &url, &raw.headers, raw.key.as_ref(), encoding.headers(setup.input.format))?;
+        let (max_records, max_bytes) = (raw.max_records()?, raw.max_bytes()?);
+        let keys_kept_s = raw.keys_kept.as_ref().map(|time| time.seconds::<u32>(1..).ok_or(time));
+        let total_ms = raw.timeout_ms(setup.call_limit_ms.into())?;
+        Ok(Self {
+            secrets: Secrets::new(&url, &raw.headers),
+            statuses: Statuses::new(raw.accept.as_deref(), raw.reject.as_deref())?,
+            limits: Limits { connect_ms: total_ms.min(CONNECT_MS), total_ms },
+            max_value_bytes: encoding.room(max_bytes, max_records),
+            keys_kept_s: keys_kept_s.transpose().map_err(|time| invalid("keys_kept", &time.0, "a time of 1s or more, such as 24h"))?,
+            chunked: raw.chunked,
+            max_records,
+            url,
+            head,
+            encoding,
+        })
+    }
+}
+
+impl Raw {
+    fn encoding(&self, format: Format) -> Result<Encoding, Error> {
+        if self.body == Shape::Array && format != Format::Json {
+            return Err(refused("`body: array` needs JSON records; set `format: json` at the source, or use `body: lines`"));
+        }
+        if self.wrap.is_some() && self.body != Shape::Array {
+            return Err(refused("`wrap` needs `body: array`"));
+        }
+        Ok(Encoding::new(self.body, self.wrap.as_deref(), self.csv_header.unwrap_or(true), self.nulls, self.gzip))
+    }
+
+    fn max_records(&self) -> Result<u32, Error> {
+        match (self.body, self.max_records) {
+            (Shape::Record, None | Some(1)) => Ok(1),
+            (Shape::Record, Some(_)) => Err(refused("`body: record` sends one record in each request; remove `max_records`")),
+            (_, None) => Ok(DEFAULT_RECORDS),
+            (_, Some(records @ 1..=MOST_RECORDS)) => Ok(records),
+            (_, Some(records)) => Err(invalid("max_records", &records.to_string(), "a number from 1 to 65536")),
+        }
+    }
+
+    fn max_bytes(&self) -> Result<u32, Error> {
+        let Some(written) = &self.max_bytes else { return Ok(DEFAULT_BYTES) };
+        let text = written.as_str().map_or_else(|| written.to_string(), str::to_owned);
+        let bytes = text.parse::<ByteSize>().ok().and_then(|size| u32::try_from(size.as_u64()).ok());
+        bytes
+            .filter(|bytes| (1..=MOST_BYTES).contains(bytes))
+            .ok_or_else(|| invalid("max_bytes", &text, "a size up to 4MiB, such as 256KiB"))
+    }
+
+    /// The host ends a call that reaches its limit, and cannot say why the call was slow.
+    fn timeout_ms(&self, call_limit_ms: u64) -> Result<u64, Error> {
+        let Some(time) = &self.timeout else { return Ok(DEFAULT_TIMEOUT_MS.min(call_limit_ms * 4 / 5)) };
+        let wanted = format!("a time below the sink's `limits.call`, which is {call_limit_ms}ms, or raise that limit");
+        time.ms(1..call_limit_ms).ok_or_else(|| invalid("timeout", &time.0, &wanted))
+    }
+}
+
+fn invalid(key: &str, written: &str, wanted: &str) -> Error {
+    refused(format!("`{key}` cannot be {written:?}; write {wanted}"))
+}

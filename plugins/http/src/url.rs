@@ -1,0 +1,68 @@
+//! Reads the `url` key. Its login, path and query may be secret, so no error quotes them.
+
+use http::Uri;
+use percent_encoding::percent_decode_str;
+use weir_sdk::http::Endpoint;
+
+const NO_URL: &str = "needs a scheme and a host, as in https://api.example.com/orders; percent-encode any `/`, `?` or `@` in a password";
+const UNENCODED: &str = "has a space, a `#` or a character outside of ASCII; percent-encode it, for example a space as %20";
+
+pub(crate) struct Url {
+    /// Its authority lacks the scheme's own port, which some servers refuse in the `Host` header.
+    pub(crate) server: Endpoint,
+    /// `host:port`.
+    pub(crate) address: String,
+    /// `user:password`, decoded.
+    pub(crate) login: Option<Vec<u8>>,
+    pub(crate) path: String,
+    /// Empty if there is none.
+    pub(crate) query: String,
+}
+
+impl Url {
+    /// An error continues the words "`url` …".
+    pub(crate) fn parse(text: &str) -> Result<Self, &'static str> {
+        if !text.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'#') {
+            return Err(UNENCODED);
+        }
+        let uri: Uri = text.parse().map_err(|_| NO_URL)?;
+        let (https, usual_port) = match uri.scheme_str() {
+            Some("https") => (true, 443),
+            Some("http") => (false, 80),
+            _ => return Err(NO_URL),
+        };
+        let (authority, host) = uri.authority().map(|all| (all.as_str(), all.host())).filter(|(_, host)| !host.is_empty()).ok_or(NO_URL)?;
+        let (login, place) = authority.rsplit_once('@').map_or((None, authority), |(login, place)| (Some(login), place));
+        // `Uri` takes an invalid port for none.
+        let port = if place == host { usual_port } else { uri.port_u16().filter(|port| *port > 0).ok_or(NO_URL)? };
+        let host = host.to_ascii_lowercase();
+        let address = format!("{host}:{port}");
+        Ok(Self {
+            server: Endpoint { https, authority: if port == usual_port { host } else { address.clone() }, prefix: String::new() },
+            address,
+            login: login.map(|login| percent_decode_str(login).chain((!login.contains(':')).then_some(b':')).collect()),
+            path: uri.path().to_owned(),
+            query: uri.query().unwrap_or_default().to_owned(),
+        })
+    }
+
+    /// Names the target. It stays the same when the user corrects the path or the query.
+    pub(crate) fn origin(&self) -> String {
+        format!("{}://{}", if self.server.https { "https" } else { "http" }, self.address)
+    }
+
+    /// The names and values of the query, still encoded.
+    pub(crate) fn parameters(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.query.split('&').map(|pair| pair.split_once('=').unwrap_or((pair, "")))
+    }
+
+    /// The decoded value of a parameter. If its name is repeated, the last value.
+    pub(crate) fn parameter(&self, name: &str) -> Option<String> {
+        self.parameters().filter(|(written, _)| decode(written) == name).last().map(|(_, value)| decode(value))
+    }
+}
+
+/// Decodes a name or a value of a query.
+pub(crate) fn decode(text: &str) -> String {
+    percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned()
+}

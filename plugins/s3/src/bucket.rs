@@ -1,0 +1,155 @@
+//! The requests of the protocol. Those for many files run in parallel, and end at the first failure.
+
+use std::time::Duration;
+
+use weir_s3::{Bytes, Call, Condition, Object, Part, Stored, Transport as _, Upload};
+use weir_sdk::Error;
+use weir_sdk::error::broken;
+
+use crate::link::{Link, Platform};
+use crate::note::File;
+use crate::requests::Requests;
+
+/// Keys are below the sink's path.
+pub(crate) struct Bucket<P> {
+    client: weir_s3::Client,
+    pub(crate) link: Link<P>,
+}
+
+/// What became of a request to complete an upload.
+pub(crate) enum Completion {
+    Done,
+    /// It is complete or aborted.
+    Gone,
+    /// The parts have changed since they were listed, as they do while another committer completes them.
+    Disputed(Error),
+}
+
+/// The parts of a transaction that have no answer yet.
+pub(crate) struct Parts<P: Platform>(Requests<Option<String>, P>);
+
+/// What became of the parts that have an answer.
+pub(crate) enum Sent {
+    Taken,
+    UploadGone,
+}
+
+impl<P: Platform> Parts<P> {
+    pub(crate) fn new() -> Self {
+        Self(Requests::default())
+    }
+
+    /// `index` tells the parts of one file from those of others.
+    pub(crate) fn add(&mut self, index: usize, file: &File, number: u32, mut bytes: Vec<u8>) {
+        bytes.shrink_to_fit();
+        self.0.add(index, Call::upload_part(upload(file), number, bytes.into()));
+    }
+}
+
+impl<P: Platform> Bucket<P> {
+    pub(crate) fn new(place: weir_s3::Bucket, link: Link<P>) -> Self {
+        Self { client: weir_s3::Client::new(place), link }
+    }
+
+    /// For messages.
+    pub(crate) fn name_of(&self, key: &str) -> String {
+        format!("{}/{key}", self.client.bucket())
+    }
+
+    pub(crate) fn now_ms(&self) -> u64 {
+        self.link.platform.now_ms()
+    }
+
+    pub(crate) fn pause(&self, ms: u64) {
+        self.link.pause(Duration::from_millis(ms));
+    }
+
+    pub(crate) fn get(&self, key: &str) -> Result<Option<Object>, Error> {
+        self.one(Call::get(key))
+    }
+
+    /// Writes if the object has the tag, or without one if it is absent.
+    pub(crate) fn put_if(&self, key: &str, bytes: &[u8], tag: Option<&str>) -> Result<Option<Stored>, Error> {
+        self.one(Call::put_if(key, Bytes::copy_from_slice(bytes), tag.map_or(Condition::Absent, Condition::Unchanged)))
+    }
+
+    pub(crate) fn exist<'a>(&self, keys: impl Iterator<Item = &'a str>) -> Result<Vec<bool>, Error> {
+        self.all(keys.map(Call::exists), |answer| answer)
+    }
+
+    /// Returns their ids. A file has no `Content-Encoding`, with which browsers would unpack it and keep its name.
+    pub(crate) fn create_uploads<'a>(&self, keys: impl Iterator<Item = &'a str>) -> Result<Vec<String>, Error> {
+        self.all(keys.map(|key| Call::create_upload(key).with_content_type(content_type(key))), |answer| answer)
+    }
+
+    /// Returns when the host has all parts, and those without an answer take at most `room_bytes`.
+    pub(crate) fn send_parts(&self, parts: &mut Parts<P>, room_bytes: usize) -> Result<Sent, Error> {
+        while let Some((_, tag)) = parts.0.next(&self.client, &self.link, room_bytes)? {
+            if tag?.is_none() {
+                return Ok(Sent::UploadGone);
+            }
+        }
+        Ok(Sent::Taken)
+    }
+
+    /// An upload that is gone has no parts.
+    pub(crate) fn list_parts(&self, files: &[File]) -> Result<Vec<Vec<Part>>, Error> {
+        self.all(files.iter().map(|file| Call::list_parts(upload(file))), |answer| answer.map(Option::unwrap_or_default))
+    }
+
+    pub(crate) fn complete(&self, files: &[(File, Vec<Part>)]) -> Result<Vec<Completion>, Error> {
+        self.all(files.iter().map(|(file, parts)| Call::complete_upload(upload(file), parts)), |answer| match answer {
+            Ok(true) => Ok(Completion::Done),
+            Ok(false) => Ok(Completion::Gone),
+            Err(error) if error.code == "InvalidPart" => Ok(Completion::Disputed(error)),
+            Err(error) => Err(error),
+        })
+    }
+
+    pub(crate) fn abort_uploads(&self, files: &[File]) -> Result<(), Error> {
+        self.all(files.iter().map(|file| Call::abort_upload(upload(file))), |answer| answer).map(drop)
+    }
+
+    pub(crate) fn one<T>(&self, call: Call<T>) -> Result<T, Error> {
+        self.all([call].into_iter(), |answer| answer)?.pop().ok_or_else(|| broken("a request has no answer"))
+    }
+
+    /// The answers are in the order of the calls.
+    fn all<T, U>(
+        &self,
+        calls: impl Iterator<Item = Call<T>>,
+        read: impl Fn(Result<T, Error>) -> Result<U, Error>,
+    ) -> Result<Vec<U>, Error> {
+        let (mut requests, mut answers) = (Requests::default(), Vec::new());
+        calls.enumerate().for_each(|(index, call)| requests.add(index, call));
+        while let Some((index, answer)) = requests.next(&self.client, &self.link, 0)? {
+            match read(answer) {
+                Ok(answer) => answers.push((index, answer)),
+                Err(error) => {
+                    // Those in flight may finish: MinIO can destroy an upload whose completion is broken off.
+                    requests.drop_waiting();
+                    while let Ok(Some(_)) = requests.next(&self.client, &self.link, 0) {}
+                    return Err(error);
+                }
+            }
+        }
+        answers.sort_unstable_by_key(|(index, _)| *index);
+        Ok(answers.into_iter().map(|(_, answer)| answer).collect())
+    }
+}
+
+fn upload(file: &File) -> Upload<'_> {
+    Upload { name: &file.key, id: &file.upload }
+}
+
+fn content_type(key: &str) -> &'static str {
+    match key.rsplit('.').next() {
+        Some("csv") => "text/csv",
+        Some("gz") => "application/gzip",
+        Some("jsonl" | "ndjson") => "application/x-ndjson",
+        Some("parquet") => "application/vnd.apache.parquet",
+        Some("txt") => "text/plain",
+        Some("zst") => "application/zstd",
+        _ => "application/octet-stream",
+    }
+}

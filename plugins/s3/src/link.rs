@@ -1,0 +1,132 @@
+//! Connects the S3 client with the host's HTTP client, and keeps each call of the sink within its limit.
+
+use std::rc::Rc;
+use std::time::{Duration, SystemTime};
+
+use weir_s3::{Method, Request, Response, Server, Transport};
+use weir_sdk::Error;
+use weir_sdk::error::{broken, refused, unavailable};
+use weir_sdk::http::{Answer, Body, Call, Client, Endpoint, Limits, TransportError, WasiClient};
+
+/// Above a note with the most files and the longest keys.
+const ANSWER_BYTES: usize = 16 << 20;
+/// A request with a longer body may take the whole call.
+const SMALL_BODY_BYTES: usize = 256 << 10;
+/// Other requests get this part of the call, so that there is time for a retry.
+const TRIES_PER_CALL: u64 = 6;
+const LOGIN_MS: u64 = 5_000;
+
+/// All that the sink takes from its host. Tests substitute a store in memory.
+pub(crate) trait Platform: Client {
+    fn wall_clock(&self) -> SystemTime;
+    fn random(&self) -> Result<u128, Error>;
+}
+
+impl Platform for WasiClient {
+    fn wall_clock(&self) -> SystemTime {
+        SystemTime::now()
+    }
+
+    fn random(&self) -> Result<u128, Error> {
+        let mut bytes = [0; 16];
+        getrandom::fill(&mut bytes).map_err(broken)?;
+        Ok(u128::from_be_bytes(bytes))
+    }
+}
+
+pub(crate) struct Link<P> {
+    pub(crate) platform: P,
+    call_limit_ms: u64,
+    /// When the current call must return.
+    until_ms: u64,
+}
+
+impl<P: Platform> Link<P> {
+    pub(crate) fn new(platform: P, call_limit_ms: u32) -> Self {
+        let mut link = Self { platform, call_limit_ms: call_limit_ms.into(), until_ms: 0 };
+        link.start_call();
+        link
+    }
+
+    pub(crate) fn start_call(&mut self) {
+        self.until_ms = self.platform.now_ms() + self.call_limit_ms * 9 / 10;
+    }
+
+    pub(crate) fn start(&self, request: &Request) -> Result<P::Flight, weir_s3::Error> {
+        self.platform.start(&self.call(request)).map_err(|error| from_transport(error, &request.server))
+    }
+
+    /// Waits for the flights, at most until `due_ms`. Fails if the call's time is over.
+    pub(crate) fn wait(&self, flights: &mut [&mut P::Flight], due_ms: u64) -> Result<(), Error> {
+        if self.platform.now_ms() >= self.until_ms {
+            let limit_s = self.call_limit_ms as f64 / 1000.0;
+            return Err(unavailable(format!(
+                "the store has not answered within the {limit_s} s of a call; if it is only slow, raise the sink's `limits.call`"
+            )));
+        }
+        self.platform.wait(flights, due_ms.min(self.until_ms));
+        Ok(())
+    }
+
+    fn call(&self, request: &Request) -> Call {
+        let small_ms = self.call_limit_ms / TRIES_PER_CALL;
+        // A store may join the parts of an upload for minutes.
+        let is_completion = request.method == Method::Post && !request.body.is_empty();
+        let total_ms = match request {
+            Request { is_login: true, .. } => LOGIN_MS.min(small_ms).min(self.until_ms.saturating_sub(self.platform.now_ms())),
+            _ if is_completion || request.body.len() > SMALL_BODY_BYTES => self.call_limit_ms,
+            _ => small_ms,
+        };
+        Call {
+            method: request.method.name().to_owned(),
+            server: Endpoint { https: request.server.https, authority: request.server.authority(), prefix: String::new() },
+            path: request.path.clone(),
+            headers: request.headers.iter().filter(|(name, _)| name != "content-length").cloned().collect(),
+            body: if request.method.has_body() { Body::Held(Rc::new(request.body.clone())) } else { Body::None },
+            limits: Limits { connect_ms: small_ms.max(1), total_ms: total_ms.max(1) },
+            answer_limit: ANSWER_BYTES,
+        }
+    }
+}
+
+/// For logins. All other requests go through [`Requests`](crate::requests::Requests).
+impl<P: Platform> Transport for Link<P> {
+    fn exchange(&self, request: &Request) -> Result<Response, weir_s3::Error> {
+        response(self.platform.send(&self.call(request)), &request.server)
+    }
+
+    fn now(&self) -> SystemTime {
+        self.platform.wall_clock()
+    }
+
+    fn pause(&self, time: Duration) {
+        let due_ms = self.until_ms.min(self.platform.now_ms() + time.as_millis() as u64);
+        while self.platform.now_ms() < due_ms {
+            self.platform.wait(&mut [], due_ms);
+        }
+    }
+}
+
+pub(crate) fn response(outcome: Result<Answer, TransportError>, server: &Server) -> Result<Response, weir_s3::Error> {
+    match outcome.map_err(|error| from_transport(error, server))? {
+        Answer { is_cut: true, .. } => Err(weir_s3::Error::refused(format!("the answer has more than {} MiB", ANSWER_BYTES >> 20))),
+        Answer { status, headers, body, .. } => Ok(Response { status, headers, body }),
+    }
+}
+
+fn from_transport(error: TransportError, server: &Server) -> weir_s3::Error {
+    match error {
+        // A grant needs the port, which the request may leave out.
+        TransportError::NotGranted { .. } => weir_s3::Error::refused(TransportError::NotGranted { authority: server.address() }),
+        TransportError::Malformed { .. } => weir_s3::Error::refused(error),
+        _ => weir_s3::Error::unavailable(error),
+    }
+}
+
+pub(crate) fn from_s3(error: weir_s3::Error) -> Error {
+    let converted = match error.kind {
+        weir_s3::ErrorKind::Unavailable => unavailable(error.message),
+        weir_s3::ErrorKind::Refused => refused(error.message),
+    };
+    converted.with_code(error.code)
+}

@@ -1,0 +1,31 @@
+//! The checks of `weir check --connect`. They name only a note and an upload that cannot exist, so
+//! they change nothing.
+
+use weir_s3::{Bytes, Call, Upload};
+use weir_sdk::error::refused;
+use weir_sdk::{Error, warn};
+
+use crate::bucket::Bucket;
+use crate::link::Platform;
+use crate::note;
+
+/// No label has a dot.
+const NO_LABEL: &str = "probe.absent";
+
+pub(crate) fn run(bucket: &Bucket<impl Platform>) -> Result<(), Error> {
+    let key = note::key(NO_LABEL);
+    if bucket.get(&key)?.is_some() {
+        return Err(refused(format!("{} exists, although the sink never writes it; check `endpoint`", bucket.name_of(&key))));
+    }
+    // A commit would miss these rights only after the decision. Stores differ in their answer to an
+    // unknown id, so only a denial counts.
+    let upload = Upload { name: &key, id: "absent" };
+    let denial = |error: Option<Error>| error.filter(|error| error.code == "AccessDenied");
+    denial(bucket.one(Call::list_parts(upload).once()).err()).map_or(Ok(()), Err)?;
+    denial(bucket.one(Call::abort_upload(upload).once()).err()).map_or(Ok(()), Err)?;
+    // A policy may look at the encryption of the upload, which this one lacks.
+    if let Some(error) = denial(bucket.one(Call::upload_part(upload, 1, Bytes::new()).once()).err()) {
+        warn!("the sink may be unable to write: {}", error.message);
+    }
+    Ok(())
+}

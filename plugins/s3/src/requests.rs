@@ -1,0 +1,98 @@
+//! Keeps several requests of one kind in flight, and retries each as the S3 client says.
+
+use std::collections::VecDeque;
+
+use weir_s3::{Call, Verdict};
+use weir_sdk::Error;
+use weir_sdk::http::Flight;
+
+use crate::limits::{PARTS_OF_A_FILE, REQUESTS};
+use crate::link::{Link, Platform, from_s3, response};
+
+/// The index of a request's file, and its answer.
+pub(crate) type Answered<T> = (usize, Result<T, Error>);
+
+/// Dropping it gives up the requests in flight.
+pub(crate) struct Requests<T, P: Platform> {
+    waiting: VecDeque<Job<T, P>>,
+    /// A request keeps its place while it pauses, so a busy store gets fewer.
+    active: Vec<Job<T, P>>,
+}
+
+struct Job<T, P: Platform> {
+    file: usize,
+    call: Call<T>,
+    flight: Option<P::Flight>,
+    due_ms: u64,
+}
+
+impl<T, P: Platform> Default for Requests<T, P> {
+    fn default() -> Self {
+        Self { waiting: VecDeque::new(), active: Vec::new() }
+    }
+}
+
+impl<T, P: Platform> Requests<T, P> {
+    pub(crate) fn add(&mut self, file: usize, call: Call<T>) {
+        self.waiting.push_back(Job { file, call, flight: None, due_ms: 0 });
+    }
+
+    /// Forgets the requests that have not started.
+    pub(crate) fn drop_waiting(&mut self) {
+        self.waiting.clear();
+    }
+
+    /// Works until the next answer. Returns `None` once the host has every request whole, and the
+    /// bodies of those without an answer take at most `room_bytes`. With 0, it awaits every answer.
+    pub(crate) fn next(&mut self, client: &weir_s3::Client, link: &Link<P>, room_bytes: usize) -> Result<Option<Answered<T>>, Error> {
+        loop {
+            self.activate();
+            let answered = self.active.iter_mut().enumerate().find_map(|(place, job)| Some((place, job.advance(client, link)?)));
+            if let Some((place, answer)) = answered {
+                return Ok(Some((self.active.remove(place).file, answer)));
+            }
+            let is_handed_over = self.active.iter().all(|job| job.flight.as_ref().is_some_and(|flight| !flight.is_sending()));
+            if self.waiting.is_empty()
+                && is_handed_over
+                && self.active.iter().map(|job| job.call.size().max(1)).sum::<usize>() <= room_bytes
+            {
+                return Ok(None);
+            }
+            let due_ms = self.active.iter().filter(|job| job.flight.is_none()).map(|job| job.due_ms).min().unwrap_or(u64::MAX);
+            link.wait(&mut self.active.iter_mut().filter_map(|job| job.flight.as_mut()).collect::<Vec<_>>(), due_ms)?;
+        }
+    }
+
+    fn activate(&mut self) {
+        while self.active.len() < REQUESTS {
+            let has_room = |job: &Job<T, P>| self.active.iter().filter(|other| other.file == job.file).count() < PARTS_OF_A_FILE;
+            let Some(job) = self.waiting.iter().position(has_room).and_then(|place| self.waiting.remove(place)) else { return };
+            self.active.push(job);
+        }
+    }
+}
+
+impl<T, P: Platform> Job<T, P> {
+    /// Does what needs no waiting, except for a login.
+    fn advance(&mut self, client: &weir_s3::Client, link: &Link<P>) -> Option<Result<T, Error>> {
+        loop {
+            let outcome = match &mut self.flight {
+                Some(flight) => response(flight.poll()?, client.bucket().server()),
+                None if link.platform.now_ms() < self.due_ms => return None,
+                None => match client.sign(link, &mut self.call).and_then(|request| link.start(&request)) {
+                    Ok(flight) => {
+                        self.flight = Some(flight);
+                        continue;
+                    }
+                    Err(error) => Err(error),
+                },
+            };
+            self.flight = None;
+            match client.judge(link, &mut self.call, outcome) {
+                Verdict::Done(answer) => return Some(Ok(answer)),
+                Verdict::Failed(error) => return Some(Err(from_s3(error))),
+                Verdict::Retry(pause) => self.due_ms = link.platform.now_ms() + pause.as_millis() as u64,
+            }
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! An opened sink, and the calls of the contract.
+
+use weir_sdk::files::{Settings, Writer};
+use weir_sdk::{Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, warn};
+
+use crate::bucket::Bucket;
+use crate::config::{Config, Raw};
+use crate::limits::{Limits, PREPARED_LIFETIME_S};
+use crate::link::{Link, Platform};
+use crate::note::{self, Handle};
+use crate::probe;
+use crate::settle::Settling;
+use crate::transaction::Open;
+use crate::uploads::Uploads;
+
+pub(crate) struct Sink<P> {
+    bucket: Bucket<P>,
+    config: Config,
+    input: Input,
+    /// How long a commit looks for a file whose upload is gone.
+    patience_ms: u64,
+    /// A probe may not write, so the first `begin` checks the store.
+    has_checked_store: bool,
+}
+
+impl<P: Platform> Sink<P> {
+    /// Only a probe sends requests.
+    pub(crate) fn new(raw: Raw, setup: &Setup, platform: P, limits: Limits) -> Result<(Self, Profile), Error> {
+        let config = raw.check(limits)?;
+        config.files.check_input(&setup.input, setup.role)?;
+        if setup.role != Role::Committer {
+            config.place.doubts().iter().for_each(|doubt| warn!("{doubt}"));
+        }
+        let bucket = Bucket::new(config.place.clone(), Link::new(platform, setup.call_limit_ms));
+        if setup.role == Role::Probe {
+            probe::run(&bucket)?;
+        }
+        let profile = Profile {
+            ends: config.files.wants_ends(),
+            timestamps: config.files.wants_timestamps(),
+            max_batch_bytes: Settings::LARGE_BATCH_BYTES,
+            prepared_lifetime_s: Some(config.labels_kept_s.map_or(PREPARED_LIFETIME_S, |kept_s| kept_s.min(PREPARED_LIFETIME_S))),
+            settle_ms: config.settle_ms,
+            labels_kept_s: config.labels_kept_s,
+            ..Profile::new(config.place.target())
+        };
+        let patience_ms = config.settle_ms.min(setup.call_limit_ms / 2).into();
+        Ok((Self { bucket, config, input: setup.input.clone(), patience_ms, has_checked_store: false }, profile))
+    }
+
+    fn settling<'a>(&'a mut self, label: &'a str) -> Settling<'a, P> {
+        self.bucket.link.start_call();
+        Settling { bucket: &self.bucket, label, patience_ms: self.patience_ms }
+    }
+}
+
+impl<P: Platform> weir_sdk::Sink for Sink<P> {
+    type Open = Open<P>;
+    type Error = Error;
+
+    fn begin(&mut self, Transaction { label, .. }: &Transaction) -> Result<Open<P>, Error> {
+        self.bucket.link.start_call();
+        let Config { files, limits, labels_kept_s, .. } = &self.config;
+        let writer = Writer::new(files, &self.input)?;
+        let stored = note::create(&self.bucket, label, format!("{:032x}", self.bucket.link.platform.random()?))?;
+        if !self.has_checked_store {
+            note::check_conditions(&self.bucket, label, &stored)?;
+            if stored.expires && labels_kept_s.is_none() {
+                let notes = self.bucket.name_of(note::FOLDER);
+                warn!("a lifecycle rule deletes the notes in {notes}; set `labels_kept` to its time, which must exceed the longest outage");
+            }
+            self.has_checked_store = true;
+        }
+        Ok(Open::new(writer, Uploads::new(label, stored, limits.part_bytes), files.extension(self.input.format), *limits))
+    }
+
+    fn invoke(&mut self, mut open: Open<P>, batch: Batch<'_>) -> Result<(Open<P>, Vec<Rejection>), Error> {
+        self.bucket.link.start_call();
+        let rejections = open.invoke(&self.bucket, batch)?;
+        Ok((open, rejections))
+    }
+
+    fn precommit(&mut self, open: Open<P>) -> Result<Prepared, Error> {
+        self.bucket.link.start_call();
+        open.precommit(&self.bucket)
+    }
+
+    fn commit(&mut self, Transaction { label, .. }: &Transaction, handle: &[u8]) -> Result<Verdict, Error> {
+        let handle = Handle::read(handle, label)?;
+        self.settling(label).commit(&handle.id)
+    }
+
+    fn abort(&mut self, Transaction { label, .. }: &Transaction) -> Result<(), Error> {
+        self.settling(label).abort()
+    }
+}
