@@ -9,9 +9,9 @@ fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed={}", imports.display());
     println!("cargo::rerun-if-changed={}", contracts.display());
 
-    // A package is a file or a folder. The folder among the imports is a link to a contract.
+    // A package is a file or a folder. The folders among the imports are links to contracts.
     let mut packages: Vec<Vec<String>> = texts(imports)?.into_iter().map(|text| vec![text]).collect();
-    for contract in ["sink", "step", "timer"] {
+    for contract in ["deferred", "sink", "step", "timer"] {
         for version in entries(&contracts.join(contract))? {
             packages.push(texts(&version)?);
         }

@@ -16,7 +16,7 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 const TARGET: &str = "wasm32-wasip2";
 
 /// The folders of `plugins/` that are built in.
-const SINKS: [&str; 5] = ["doris", "file", "kafka", "mysql", "postgres"];
+const SINKS: [&str; 7] = ["doris", "file", "http", "kafka", "mysql", "postgres", "s3"];
 
 fn main() {
     if let Err(error) = build() {

@@ -12,12 +12,13 @@ use async_trait::async_trait;
 use wasmtime::Store;
 use wasmtime::component::InstancePre;
 use weir_protocol::{Label, Transaction, Verdict};
-use weir_records::{Batch, OpenRequest, Prepared, Profile, Rejection, Role};
+use weir_records::{Batch, Input, OpenRequest, Prepared, Profile, Rejection, Role};
 
 use crate::capabilities::Grants;
 use crate::kind::Kind;
 use crate::native::{self, NativeFactory, NativeSink};
 use crate::store::State;
+use crate::version::DEFERRED;
 
 pub(crate) use timer::Timer;
 
@@ -77,6 +78,7 @@ pub(crate) enum Maker {
 pub(crate) enum Guest {
     V0_1_0(since_v0_1_0::Guest),
     V0_2_0(since_v0_2_0::Guest),
+    Deferred(since_v0_2_0::sender::Guest),
     Native(Box<dyn NativeSink>),
 }
 
@@ -120,6 +122,10 @@ impl Exports for Guest {
             Maker::Native(_, factory) => return Ok((Self::Native(factory(grants)), None)),
         };
         let instance = pre.instantiate_async(&mut *store).await.map_err(StartError::Instantiate)?;
+        if contract == DEFERRED {
+            let guest = since_v0_2_0::sender::Guest::new(store, &instance).map_err(StartError::Shape)?;
+            return Ok((Self::Deferred(guest), None));
+        }
         let guest = match contract {
             "0.1.0" => since_v0_1_0::Guest::new(store, &instance).map(Self::V0_1_0),
             _ => since_v0_2_0::Guest::new(store, &instance).map(Self::V0_2_0),
@@ -133,6 +139,7 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.describe(store).await,
             Self::V0_2_0(guest) => guest.describe(store).await,
+            Self::Deferred(guest) => guest.describe(store).await,
             Self::Native(sink) => Ok(Ok(native::raw(sink.describe()))),
         }
     }
@@ -141,6 +148,7 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.open(store, request, role, limit_ms).await,
             Self::V0_2_0(guest) => guest.open(store, request, role, limit_ms).await,
+            Self::Deferred(guest) => guest.open(store, request, role, limit_ms).await,
             Self::Native(sink) => Ok(sink.open(request, role)),
         }
     }
@@ -149,6 +157,7 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.begin(store, transaction).await,
             Self::V0_2_0(guest) => guest.begin(store, transaction).await,
+            Self::Deferred(_) => not_exported(),
             Self::Native(sink) => Ok(sink.begin(transaction)),
         }
     }
@@ -163,6 +172,7 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.invoke(store, label, batch, profile).await,
             Self::V0_2_0(guest) => guest.invoke(store, label, batch, profile).await,
+            Self::Deferred(_) => not_exported(),
             Self::Native(sink) => Ok(sink.invoke(label, batch, profile)),
         }
     }
@@ -171,6 +181,7 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.precommit(store, label).await,
             Self::V0_2_0(guest) => guest.precommit(store, label).await,
+            Self::Deferred(_) => not_exported(),
             Self::Native(sink) => Ok(sink.precommit(label)),
         }
     }
@@ -179,6 +190,7 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.commit(store, transaction, handle).await,
             Self::V0_2_0(guest) => guest.commit(store, transaction, handle).await,
+            Self::Deferred(_) => not_exported(),
             Self::Native(sink) => Ok(sink.commit(transaction, handle)),
         }
     }
@@ -187,7 +199,27 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.abort(store, transaction).await,
             Self::V0_2_0(guest) => guest.abort(store, transaction).await,
+            Self::Deferred(_) => not_exported(),
             Self::Native(sink) => Ok(sink.abort(transaction)),
         }
     }
+
+    pub(crate) async fn send(
+        &mut self,
+        store: &mut Store<State>,
+        key: &str,
+        input: &Input,
+        part: &[Batch],
+        wanted: &Profile,
+    ) -> Answer<()> {
+        match self {
+            Self::Deferred(guest) => guest.send(store, key, input, part, wanted).await,
+            Self::V0_1_0(_) | Self::V0_2_0(_) | Self::Native(_) => not_exported(),
+        }
+    }
+}
+
+/// The caller took a deferred sink for another one, or the reverse.
+fn not_exported<T>() -> Answer<T> {
+    Err(wasmtime::Error::msg("the host called a function that this kind of sink does not export"))
 }

@@ -17,7 +17,8 @@ use std::time::Duration;
 use weir_protocol::Code;
 use weir_records::step::Passed;
 use weir_records::{
-    AbortCall, Batch, Call, Column, CommitCall, Input, OpenRequest, PluginError, Prepared, Profile, Rejection, Role, SinkInstance, codes,
+    AbortCall, Batch, Call, Column, CommitCall, Input, OpenRequest, PluginError, Prepared, Profile, Rejection, Role, SenderInstance,
+    SinkInstance, codes,
 };
 
 use async_trait::async_trait;
@@ -329,6 +330,23 @@ impl SinkInstance for Instance {
                 format!("file operations or name look-ups of an ended instance are still under way after {} s", CLOSE_LIMIT.as_secs());
             Err(PluginError::new(&self.plugin, Call::Close, codes::PLUGIN_CLOSE, message).with_log(self.log.tail()))
         }
+    }
+}
+
+#[async_trait]
+impl SenderInstance for Instance {
+    async fn send(&mut self, key: &str, input: &Input, part: &[Batch], profile: &Profile) -> Result<(), PluginError> {
+        let mut live = self.take(Call::Send)?;
+        let outcome = self.run(&live.gate.clone(), live.guest.send(&mut live.store, key, input, part, profile)).await;
+        self.conclude(Call::Send, live, outcome)
+    }
+
+    fn is_usable(&self) -> bool {
+        self.is_alive()
+    }
+
+    async fn finish(self: Box<Self>) -> Result<(), PluginError> {
+        self.close().await
     }
 }
 

@@ -3,7 +3,9 @@
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 use weir_records::sink::close_after;
-use weir_records::{Call, Committer, Description, Need, OpenRequest, PluginError, Profile, Role, SinkInstance, Writer, codes};
+use weir_records::{
+    Call, Committer, Description, Guarantee, Need, OpenRequest, PluginError, Profile, Role, Sender, SinkInstance, Writer, codes,
+};
 
 use weir_protocol::Hash;
 
@@ -75,6 +77,12 @@ impl Plugin {
         self.shared.exports_timer
     }
 
+    /// Whether it exports `weir:deferred/sender`. It then has senders instead of writers and
+    /// committers.
+    pub fn is_deferred(&self) -> bool {
+        self.shared.description.guarantee == Guarantee::Deferred
+    }
+
     /// The facts read from its file.
     pub fn inspection(&self) -> &Inspection {
         &self.shared.inspection
@@ -112,6 +120,12 @@ impl Plugin {
     pub async fn open_committer(&self, request: &OpenRequest, grants: &Grants, limits: &Limits) -> Result<Committer, PluginError> {
         let (instance, profile) = self.open(&self.shared.maker, request, Role::Committer, grants, limits).await?;
         Ok(Committer::new(Box::new(instance), profile, request, self.shared.description.handle_formats.clone()))
+    }
+
+    /// Opens the sender of a deferred sink, in the role of a committer.
+    pub async fn open_sender(&self, request: &OpenRequest, grants: &Grants, limits: &Limits) -> Result<Sender, PluginError> {
+        let (instance, profile) = self.open(&self.shared.maker, request, Role::Committer, grants, limits).await?;
+        Ok(Sender::new(Box::new(instance), profile))
     }
 
     /// Opens an instance for a conformance suite: of any role, to be called in any order, and to be

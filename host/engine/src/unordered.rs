@@ -3,11 +3,11 @@
 //! Commits and aborts still need a permit from a ledger.
 
 use weir_protocol::{AbortPermit, CommitPermit, Transaction, Verdict};
-use weir_records::{AbortCall, Batch, CommitCall, PluginError, Prepared, Profile, Rejection, SinkInstance};
+use weir_records::{AbortCall, Batch, CommitCall, Input, PluginError, Prepared, Profile, Rejection, SenderInstance, SinkInstance};
 
 use crate::imports::faults::{Activity, Fault, Faults};
 use crate::instance::Instance;
-use weir_records::sink::{check_batch, check_prepared, check_rejections};
+use weir_records::sink::{check_batch, check_prepared, check_rejections, with_wanted_columns};
 
 /// An opened instance of any role.
 pub struct Unordered {
@@ -63,6 +63,11 @@ impl Unordered {
     /// `abort`, in an instance of any role.
     pub async fn abort(&mut self, permit: &AbortPermit) -> Result<(), PluginError> {
         self.instance.abort(AbortCall::by(permit)).await
+    }
+
+    /// `send` of a deferred sink, under any key. The batches have `ends`.
+    pub async fn send(&mut self, key: &str, input: &Input, part: &[Batch]) -> Result<(), PluginError> {
+        self.instance.send(key, input, &with_wanted_columns(part, &self.profile), &self.profile).await
     }
 
     /// How much memory it has, in bytes, all its memories together. WebAssembly never gives memory

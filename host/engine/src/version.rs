@@ -12,9 +12,21 @@ pub const SUPPORTED: &[&str] = &["0.1.0", "0.2.0"];
 /// The interface that a sink may export besides.
 pub(crate) const TIMER: &str = "weir:timer/timer@0.1.0";
 
+/// The interface that a deferred sink exports instead, and the versions served.
+const SENDER: (&str, &[&str]) = ("weir:deferred/sender", &["0.1.0"]);
+/// The same as the name of an export.
+pub(crate) const SENDER_EXPORT: &str = "weir:deferred/sender@0.1.0";
+/// The contract of a deferred sink, where other plugins have a bare version.
+pub(crate) const DEFERRED: &str = "deferred@0.1.0";
+
 /// The name of a plugin's export, with its version.
 pub(crate) fn export(kind: Kind, contract: &str) -> String {
-    format!("{}@{contract}", interface(kind).0)
+    if contract == DEFERRED { SENDER_EXPORT.to_owned() } else { format!("{}@{contract}", interface(kind).0) }
+}
+
+/// The interface with the sink's types that a plugin of this contract imports.
+pub(crate) fn types(contract: &str) -> String {
+    format!("weir:sink/types@{}", if contract == DEFERRED { "0.2.0" } else { contract })
 }
 
 /// The interface that a plugin exports, and the versions served.
@@ -28,13 +40,22 @@ fn interface(kind: Kind) -> (&'static str, &'static [&'static str]) {
 /// The kind of a component with these exports. It is `preferred` if it exports both interfaces, or
 /// neither.
 pub(crate) fn kind(exports: &[String], preferred: Kind) -> Kind {
-    let is_exported = |kind: &Kind| exports.iter().any(|export| export.starts_with(interface(*kind).0));
+    let has = |name: &str| exports.iter().any(|export| export.starts_with(name));
+    let is_exported = |kind: &Kind| has(interface(*kind).0) || *kind == Kind::Sink && has(SENDER.0);
     [preferred, Kind::Sink, Kind::Step].into_iter().find(is_exported).unwrap_or(preferred)
 }
 
 /// Finds the contract's version among the names that a component exports.
 pub(crate) fn contract<'a>(kind: Kind, exports: impl Iterator<Item = &'a str>) -> Result<&'static str, (Code, String)> {
-    let (interface, versions) = interface(kind);
+    let exports: Vec<&str> = exports.collect();
+    let has = |name: &str| exports.iter().any(|export| export.starts_with(name));
+    if kind == Kind::Sink && has(SENDER.0) && !has(interface(kind).0) {
+        return served_version(kind, SENDER, &exports).map(|_| DEFERRED);
+    }
+    served_version(kind, interface(kind), &exports)
+}
+
+fn served_version(kind: Kind, (interface, versions): (&str, &[&'static str]), exports: &[&str]) -> Result<&'static str, (Code, String)> {
     let mut foreign = Vec::new();
     for export in exports {
         let Some(rest) = export.strip_prefix(interface) else { continue };
@@ -76,7 +97,15 @@ fn parts(version: &str) -> Option<(u32, u32, u32)> {
 mod tests {
     use weir_records::codes;
 
-    use super::{Kind, contract};
+    use super::{DEFERRED, Kind, SENDER_EXPORT, contract, export, kind};
+
+    #[test]
+    fn a_sender_is_a_sink_of_its_own_contract() {
+        assert_eq!(kind(&[SENDER_EXPORT.to_owned()], Kind::Step), Kind::Sink);
+        assert_eq!(contract(Kind::Sink, [SENDER_EXPORT].into_iter()).ok(), Some(DEFERRED));
+        assert_eq!(export(Kind::Sink, DEFERRED), SENDER_EXPORT);
+        assert_eq!(contract(Kind::Sink, [SENDER_EXPORT, "weir:sink/sink@0.2.0"].into_iter()).ok(), Some("0.2.0"));
+    }
 
     #[test]
     fn versions_outside_the_range_are_named() {
@@ -85,6 +114,7 @@ mod tests {
         }
         for (export, code, words) in [
             ("weir:sink/sink@0.3.0", codes::CONTRACT_VERSION, "newer than"),
+            ("weir:deferred/sender@0.2.0", codes::CONTRACT_VERSION, "newer than"),
             ("weir:sink/sink@0.0.9", codes::CONTRACT_VERSION, "older than"),
             ("weir:sink/sink", codes::CONTRACT_VERSION, "none of"),
             ("wasi:cli/run@0.2.0", codes::CONTRACT_MISSING, "does not export"),

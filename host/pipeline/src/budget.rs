@@ -1,14 +1,16 @@
 //! Compares the ages of prepared transactions with the time for which their targets keep them.
+//! For a deferred sink, that is the time for which its target remembers keys.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use weir_ledger::Times;
-use weir_protocol::{Epoch, Label, Manifest, PipelineState, PreparedHandle, SinkId, SinkManifest};
+use weir_ledger::{Times, Written};
+use weir_protocol::{Epoch, Label, Manifest, PipelineState, PreparedHandle, SinkId, SinkManifest, Transaction};
 
 use crate::clock;
 use crate::commit::LONGEST_PAUSE;
+use crate::deferred::{is_deferred, is_spooled};
 use crate::settings::{CheckpointConfig, RestartConfig, Settings};
 
 /// Calls into a plugin between a failure and the commit that follows it: `open`, and the commit
@@ -41,6 +43,20 @@ pub fn too_short(settings: &Settings, sink: &SinkId, lifetime: Duration, call: D
             text(settings.restart.max_backoff),
             text(call),
             text(LONGEST_PAUSE),
+        )
+    })
+}
+
+/// The same for the keys of a deferred sink. Weir still sends after that time, so this is only a
+/// warning.
+pub fn keys_too_short(settings: &Settings, sink: &SinkId, kept: Duration, call: Duration) -> Option<String> {
+    let needed = needed(&settings.checkpoint, &settings.restart, call);
+    let text = humantime::format_duration;
+    (needed > kept).then(|| {
+        format!(
+            "sink {sink}: its target forgets a key after {}, and one failure can delay a repeat for {}. Such a repeat duplicates its records",
+            text(kept),
+            text(needed)
         )
     })
 }
@@ -96,16 +112,24 @@ impl Prepared {
     }
 }
 
-/// How long a sink's target keeps a prepared transaction; `None`: for ever, as far as is known.
+/// How long a sink's target keeps a prepared transaction, or the keys of a deferred sink; `None`: for
+/// ever, as far as is known.
 pub fn lifetime(sink: &SinkManifest) -> Option<Duration> {
-    sink.prepared_lifetime_s.map(Duration::from_secs)
+    let seconds = if is_deferred(sink) { sink.labels_kept_s } else { sink.prepared_lifetime_s };
+    seconds.map(Duration::from_secs)
+}
+
+/// The ledger write from which a handle's age counts. A repair repeats the keys of a spool, so their
+/// age goes on.
+pub(crate) fn since(times: &Times, handle: &PreparedHandle) -> Option<Written> {
+    let transaction = &handle.transaction;
+    let replaced = times.replaced.get(&transaction.label).filter(|_| !is_spooled(handle));
+    replaced.or_else(|| times.decided.get(&transaction.epoch)).copied()
 }
 
 /// The age of a handle according to the ledger.
 pub fn age(times: &Times, handle: &PreparedHandle) -> Option<Duration> {
-    let transaction = &handle.transaction;
-    let replaced = times.replaced.get(&transaction.label);
-    replaced.or_else(|| times.decided.get(&transaction.epoch)).map(|written| written.age)
+    since(times, handle).map(|written| written.age)
 }
 
 /// The ages of a generation's transactions. Inherited ones come from the ledger, and new ones from
@@ -158,10 +182,26 @@ impl Ages {
         Prepared::look(state.unconfirmed(), manifest, |handle| self.of(handle))
     }
 
+    /// A warning for each spool whose target may have forgotten its keys.
+    pub(crate) fn expired_keys(&self, state: &PipelineState, manifest: &Manifest) -> Vec<String> {
+        let warning = |handle: &PreparedHandle| {
+            let Transaction { sink, epoch, .. } = &handle.transaction;
+            let kept = lifetime(manifest.sink(sink)?)?;
+            (self.of(handle)? >= kept).then(|| {
+                format!(
+                    "sink {sink} still sends epoch {epoch}, and the keys have expired: its target forgets them after {}. \
+                     If it has taken a part that Weir now repeats, it gets those records twice",
+                    humantime::format_duration(kept)
+                )
+            })
+        };
+        state.unconfirmed().filter(|handle| is_spooled(handle)).filter_map(warning).collect()
+    }
+
     /// The age of a handle of this or an earlier generation.
     pub(crate) fn of(&self, handle: &PreparedHandle) -> Option<Duration> {
         let now = clock::now();
-        let replaced = self.replaced.get(&handle.transaction.label);
+        let replaced = self.replaced.get(&handle.transaction.label).filter(|_| !is_spooled(handle));
         match replaced.or_else(|| self.own.get(&handle.transaction.epoch)) {
             Some(since) => Some(now.saturating_duration_since(*since)),
             None => age(&self.told, handle).map(|age| age.saturating_add(now.saturating_duration_since(self.started))),

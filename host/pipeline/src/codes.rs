@@ -19,12 +19,16 @@ weir_protocol::codes! {
     DECISION_TOO_LARGE = "decision-too-large", User, Never, "A decision would list too many splits or slices.";
     CONFIG_EXPIRY_BUDGET = "config-expiry-budget", User, Never, "A target expires prepared transactions too soon for this pipeline.";
     STATE_GONE = "state-gone", User, Never, "A file with a window's state is missing or damaged.",
-        "Restore the file, correct `state.folder`, or run `weir copy-state`. To give up the open windows instead, set `state.abandon` as the message shows.";
+        "Restore the file, correct `state`, or run `weir copy-state`. To give up the open windows instead, set `state.abandon` as the message shows.";
     STATE_TOO_LARGE = "state-too-large", User, Never, "A pipeline's open windows need more memory than it allows.",
         "Raise `state.memory`. Or run `weir close PIPELINE`, and then use shorter windows or fewer keys.";
-    STATE_FOLDER = "state-folder", User, Later, "Weir cannot read or write the state folder.",
-        "Check the folder's permissions and free space. Weir retries.";
+    STATE_FOLDER = "state-folder", User, Later, "Weir cannot read or write the folder or bucket of a window's state.",
+        "Check the folder's permissions and free space, or the bucket and its credentials. Weir retries.";
     WINDOW_CHANGED = "window-changed", User, Never, "A window was added, changed or removed before the earlier work was finished.",
         "Put the earlier steps back. Run `weir close PIPELINE`, or `weir run` if there was no window. Then make the change.";
+    SPOOL_FOLDER = "spool-folder", User, Later, "Weir cannot read or write the spool folder of a deferred sink.",
+        "Check the folder's permissions and free space. Weir retries. If one spool stays unreadable, delete it, and Weir reads its records from the source again.";
+    PART_REFUSED = "part-refused", User, Never, "The target of a deferred sink refuses a part.",
+        "Make the target take the part, or give the sink `set_aside` with room for another file. Weir retries. If the part is too large, lower the sink's limit, run `weir resolve --as lost`, and restart the host.";
     INTERNAL = "internal", Host, Never, "The host had an internal error.";
 }

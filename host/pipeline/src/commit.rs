@@ -18,6 +18,7 @@ use weir_protocol::decide::{
 use weir_protocol::{
     AbortPermit, CommitPermit, Confirmation, PipelineFacts, PipelineState, RightToCommit, SinkId, SinkManifest, Transaction, Verdict,
 };
+use weir_records::sink::PARTS_FORMAT;
 use weir_records::{AbortAnswer as Answer, CommitProblem, Committer, PluginError, Profile};
 
 use crate::clock::{self, Backoff};
@@ -33,6 +34,8 @@ use trouble::CommitErrors;
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
 /// Their cap.
 pub(crate) const LONGEST_PAUSE: Duration = Duration::from_secs(30);
+/// The longest pause that a plugin can ask for between tries of a commit.
+const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(600);
 
 /// Every sink's committers.
 #[derive(Clone)]
@@ -150,14 +153,16 @@ impl Committers {
 
     /// Commits one decided handle. The decision is final, so every error is retried on a new
     /// instance, without limit. The exception is a handle that an operator resolved as lost, where
-    /// a permanent error counts as `unknown`.
+    /// a permanent error counts as `unknown`. For a spool every error does, because a part that is
+    /// too large may get no answer at all.
     pub(crate) async fn commit(&self, permit: CommitPermit, found_lost: bool) -> Result<Outcome, Stop> {
         let Transaction { sink, label, .. } = permit.transaction().clone();
         let unknown_answers = if found_lost { UNKNOWN_ANSWERS_ALLOWED - UNKNOWN_ANSWERS_ONCE_FOUND_LOST } else { 0 };
+        let is_spooled = permit.format() == PARTS_FORMAT;
         let review = |answer: Result<Verdict, PluginError>| {
             let verdict = match answer {
                 Ok(verdict) => verdict,
-                Err(error) if found_lost && error.retry() == Retry::Never => {
+                Err(error) if found_lost && (is_spooled || error.retry() == Retry::Never) => {
                     tracing::warn!(%sink, %label, %error, "commit failed, and an operator resolved the transaction as lost");
                     Verdict::Unknown
                 }
@@ -189,6 +194,10 @@ impl Committers {
         loop {
             self.may_call().await?;
             let (answer, unused) = committers.try_commit(&self.effects, permit).await?;
+            if answer.as_ref().is_err_and(PluginError::follows_progress) {
+                backoff.reset();
+            }
+            let asked = answer.as_ref().err().and_then(PluginError::retry_after).unwrap_or_default().min(LONGEST_RETRY_AFTER);
             match review(answer).map(|verdict| after_commit(&transaction, verdict, unknown_answers)) {
                 Some(AfterCommit::Confirm(confirmation)) => return Ok(Outcome::Visible(confirmation)),
                 Some(AfterCommit::Repair) => return Ok(Outcome::Lost(transaction)),
@@ -198,7 +207,7 @@ impl Committers {
             }
             permit = unused
                 .ok_or_else(|| Stop::internal(format!("the right to commit {} was used up without an outcome", transaction.label)))?;
-            clock::sleep(backoff.pause()).await;
+            clock::sleep(backoff.pause().max(asked)).await;
         }
     }
 

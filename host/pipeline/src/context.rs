@@ -11,6 +11,7 @@ use weir_records::source::SplitOrder;
 use weir_steps::Inputs;
 
 use crate::commit::{Aborted, Committers};
+use crate::deferred::Spools;
 use crate::effect::Effects;
 use crate::endpoints::{Endpoints, Sink};
 use crate::progress::Publisher;
@@ -32,6 +33,7 @@ pub(crate) struct Context {
     pub(crate) order: SplitOrder,
     pub(crate) sinks: BTreeMap<SinkId, Arc<dyn Sink>>,
     pub(crate) committers: Committers,
+    pub(crate) spools: Option<Arc<Spools>>,
     pub(crate) effects: Effects,
     pub(crate) attempts: Attempts,
     pub(crate) ledger: Arc<dyn Ledger>,
@@ -42,7 +44,7 @@ pub(crate) struct Context {
 impl Context {
     /// Whether a lane's records must reach the sinks in the order of their splits.
     pub(crate) fn keeps_order(&self) -> bool {
-        self.order != SplitOrder::Interleaved && self.settings.passes_records_on()
+        self.settings.keeps_order(self.order)
     }
 
     pub(crate) fn sink(&self, id: &SinkId) -> Result<&dyn Sink, Stop> {

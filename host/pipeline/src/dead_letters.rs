@@ -22,6 +22,7 @@ use weir_records::{Batch, Envelope, Format, Framing, Input};
 
 use crate::stop::Stop;
 
+pub(crate) use lines::lines_of;
 pub(crate) use prepare::prepare;
 
 /// Dead letters of one lane after which its epoch ends, so that neither memory nor a decision grows

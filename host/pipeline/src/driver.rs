@@ -125,6 +125,7 @@ pub(crate) async fn run(setup: GenerationSetup<'_>, requests: &mut CheckpointReq
     let result = driver.drive().await;
     driver.publish();
     let cut_off = driver.close().await;
+    driver.decisions.remove_spools().await;
     driver.sighting.save_last().await;
     driver.context.replay.source.read().await.close().await;
     let result = match result {
@@ -165,6 +166,7 @@ impl Driver<'_> {
     async fn drive(&mut self) -> Result<Ending, Stop> {
         loop {
             self.commits.start_due(self.decisions.state());
+            self.decisions.remove_spools().await;
             if self.sweeper.has_passed_once() && self.decisions.state().oldest_unconfirmed().is_none() {
                 self.timers.get_or_insert_with(|| Timers::start(&self.context));
                 if matches!(self.phase, Phase::Recovering) && self.lanes.are_open() {

@@ -1,21 +1,23 @@
-//! Makes every call that changes a target or the state store. The crate's clippy settings forbid
-//! these calls in other files, so each passes the lease check, the invariants' monitor and two
-//! fault points.
+//! Makes every call that changes a target, the state store or a spool folder. The crate's clippy
+//! settings forbid these calls in other files, so each passes the lease check, the invariants'
+//! monitor and two fault points. Marks and the removal of spools need only the points.
 
+use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
 use weir_protocol::invariants::Event;
 use weir_protocol::{AbortPermit, Attempt, Generation, RightToCommit, SinkId, Transaction, Verdict};
-use weir_records::{AbortAnswer, Batch, CommitFailure, Committer, OpenWriter, PluginError, Prepared, Rejection, Writer};
+use weir_records::{AbortAnswer, Batch, CommitFailure, Committer, Input, OpenWriter, PluginError, Prepared, Rejection, Sender, Writer};
 
+use crate::deferred::Folder;
 use crate::faults;
 use crate::lease::Lease;
 use crate::monitor::SharedMonitor;
 use crate::stop::Stop;
 use crate::window::{FileKind, FileName, StateStore, patiently};
 
-/// A call that changes something at a target or in the state store.
+/// A call that changes something at a target, in the state store or in a spool folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Effect {
     /// An epoch's transaction begins.
@@ -42,11 +44,19 @@ pub enum Effect {
     WriteState,
     /// A file that is no longer needed is removed.
     RemoveFile,
+    /// A deferred sink sends one part, within a commit.
+    Send,
+    /// The number of accepted parts is noted.
+    WriteMark,
+    /// A refused part is written to a file.
+    SetAside,
+    /// A spool and its mark are removed.
+    RemoveSpool,
 }
 
 impl Effect {
     /// Every effect.
-    pub const ALL: [Effect; 12] = [
+    pub const ALL: [Effect; 16] = [
         Effect::Begin,
         Effect::Invoke,
         Effect::Precommit,
@@ -59,6 +69,10 @@ impl Effect {
         Effect::WriteOutput,
         Effect::WriteState,
         Effect::RemoveFile,
+        Effect::Send,
+        Effect::WriteMark,
+        Effect::SetAside,
+        Effect::RemoveSpool,
     ];
 
     /// Its two fault points: immediately before the call, and before its answer is handled.
@@ -76,6 +90,10 @@ impl Effect {
             Effect::WriteOutput => ["state.write-output.before", "state.write-output.after"],
             Effect::WriteState => ["state.write-state.before", "state.write-state.after"],
             Effect::RemoveFile => ["state.remove.before", "state.remove.after"],
+            Effect::Send => ["sink.send.before", "sink.send.after"],
+            Effect::WriteMark => ["spool.write-mark.before", "spool.write-mark.after"],
+            Effect::SetAside => ["spool.set-aside.before", "spool.set-aside.after"],
+            Effect::RemoveSpool => ["spool.remove.before", "spool.remove.after"],
         }
     }
 }
@@ -228,4 +246,42 @@ impl Effects {
         faults::point(before);
         Ok(after)
     }
+}
+
+/// Sends one part. The monitor has seen the commit that it belongs to.
+#[expect(clippy::disallowed_methods, reason = "this is the place where the calls are made")]
+pub(crate) async fn send(lease: &Lease, sender: &mut Sender, key: &str, input: &Input, part: &[Batch]) -> Result<(), EffectError> {
+    lease.ready().await.map_err(|lost| EffectError::Forbidden(Stop::from_lease(lost)))?;
+    between_points(Effect::Send, sender.send(key, input, part)).await.map_err(EffectError::Plugin)
+}
+
+/// The outer error means that the call was not made.
+#[expect(clippy::disallowed_methods, reason = "this is the place where the calls are made")]
+pub(crate) async fn set_aside(lease: &Lease, folder: &dyn Folder, name: &str, lines: Bytes) -> Result<io::Result<()>, Stop> {
+    lease.ready().await.map_err(Stop::from_lease)?;
+    Ok(between_points(Effect::SetAside, folder.publish(name, lines)).await)
+}
+
+/// A mark is true whichever host writes it.
+#[expect(clippy::disallowed_methods, reason = "this is the place where the calls are made")]
+pub(crate) async fn write_mark(folder: &dyn Folder, name: &str, mark: Bytes) -> io::Result<()> {
+    between_points(Effect::WriteMark, folder.overwrite(name, mark)).await
+}
+
+/// No later generation needs these files, so a replaced host may remove them, too.
+#[expect(clippy::disallowed_methods, reason = "this is the place where the calls are made")]
+pub(crate) async fn remove_spool(folder: &dyn Folder, [spool, mark]: [String; 2]) -> io::Result<()> {
+    let both = async {
+        folder.remove(&spool).await?;
+        folder.remove(&mark).await
+    };
+    between_points(Effect::RemoveSpool, both).await
+}
+
+async fn between_points<T>(effect: Effect, call: impl Future<Output = T>) -> T {
+    let [before, after] = effect.points();
+    faults::point(before);
+    let answer = call.await;
+    faults::point(after);
+    answer
 }

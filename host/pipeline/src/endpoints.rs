@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use weir_protocol::{Lane, LedgerId, SinkId, SinkManifest};
+use weir_protocol::{Lane, LedgerId, PreparedHandle, SinkId, SinkManifest};
 use weir_records::source::{Source, SourceError};
 use weir_records::{Committer, Input, PluginError, Profile, Writer};
 use weir_steps::Inputs;
 
 use crate::clock::WallClock;
+use crate::deferred::{DeferredSink, Folder, PartLimits};
 use crate::window::StateStore;
 
 /// Creates the source and sinks for each generation of a pipeline.
@@ -29,6 +30,11 @@ pub trait Endpoints: Send + Sync {
     /// Whether a host on another machine may use the same ledger, and find other files in that place.
     fn state_may_be_elsewhere(&self) -> bool {
         false
+    }
+
+    /// The place of its spools, which a deferred sink needs. No other pipeline or ledger uses it.
+    fn spool_folder(&self, _ledger: LedgerId) -> Option<Arc<dyn Folder>> {
+        None
     }
 
     /// The clock that limits a window's time.
@@ -61,11 +67,26 @@ pub trait Sink: Send + Sync {
         None
     }
 
+    /// Itself, if its plugin only sends. The pipeline then uses it through an adapter.
+    fn deferred(self: Arc<Self>) -> Option<Arc<dyn DeferredSink>> {
+        None
+    }
+
+    /// The limits of such an adapter's parts, once a committer has opened.
+    fn part_limits(&self) -> Option<PartLimits> {
+        None
+    }
+
     /// Its entry in the pipeline's manifest, given an instance's profile.
     fn manifest(&self, profile: &Profile) -> SinkManifest;
 
     /// An instance that writes one lane's records.
     async fn open_writer(&self, lane: Lane) -> Result<Writer, PluginError>;
+
+    /// An instance that writes the records of a lost transaction again.
+    async fn open_writer_like(&self, lost: &PreparedHandle) -> Result<Writer, PluginError> {
+        self.open_writer(lost.transaction.lane).await
+    }
 
     /// An instance that commits and aborts.
     async fn open_committer(&self) -> Result<Committer, PluginError>;

@@ -4,7 +4,7 @@
 //! In reading order: [`settings`] and [`endpoints`] are a pipeline's inputs. [`host`] runs the
 //! pipelines of a process, and [`lease`] keeps a second host out. `supervisor` raises generations.
 //! `driver` runs one, using `lane`, `commit`, `repair`, `sweep`, `replay`, [`dead_letters`]
-//! and [`window`], which share a `context`.
+//! and [`window`], which share a `context`. [`deferred`] adapts the sinks that can only send.
 //! [`effect`] makes the calls that change a target, and `ask` retries ledger calls. [`changes`],
 //! [`missing`] and `restored` compare the configuration with the ledger. [`progress`],
 //! [`standing`], [`checkpoint`], [`owed`], [`budget`], [`rewind`] and [`moving`] serve the operator.
@@ -20,6 +20,7 @@ pub mod budget;
 pub mod changes;
 pub mod checkpoint;
 pub mod dead_letters;
+pub mod deferred;
 pub mod effect;
 pub mod lease;
 pub mod missing;

@@ -43,7 +43,7 @@ pub struct OwedTransaction {
     pub replaces: Option<Label>,
     /// How many records it makes visible.
     pub records: u64,
-    /// When it was decided, or put in the place of the lost one.
+    /// When it was decided, or put in the place of the lost one. For a deferred sink, always the first.
     pub since: Option<Written>,
     /// How long its target keeps it once it is prepared, in milliseconds; absent: for ever, as far
     /// as is known.
@@ -139,7 +139,7 @@ impl Owed {
 impl OwedTransaction {
     fn of(facts: &PipelineFacts, times: &Times, handle: &PreparedHandle, lost: &BTreeSet<&Label>) -> Self {
         let transaction = &handle.transaction;
-        let since = times.replaced.get(&transaction.label).or_else(|| times.decided.get(&transaction.epoch)).copied();
+        let since = budget::since(times, handle);
         let lifetime = facts.manifest.sink(&transaction.sink).and_then(budget::lifetime);
         let left = lifetime.zip(since).map(|(lifetime, since)| lifetime.saturating_sub(since.age));
         let replaces = facts.replacements.iter().find(|replacement| replacement.handle.transaction.label == transaction.label);

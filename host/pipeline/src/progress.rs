@@ -12,7 +12,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::Instant;
-use weir_protocol::{Code, Label, PipelineId, SinkId};
+use weir_protocol::{Code, Label, Lane, PipelineId, SinkId};
 
 use crate::budget::Prepared;
 use crate::clock;
@@ -21,7 +21,7 @@ use crate::window::WindowProgress;
 
 pub use blocked::Blocked;
 pub(crate) use sinks::records_in;
-pub use sinks::{SinkProgress, Waiting};
+pub use sinks::{PartCounts, SinkProgress, Waiting};
 
 /// How far the pipelines of a host are.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -85,6 +85,9 @@ pub struct PipelineProgress {
     /// The sinks whose timer fails: since when, and the newest error.
     #[serde(skip)]
     pub failing_timers: BTreeMap<SinkId, (Instant, String)>,
+    /// The newest error of each deferred sink and lane whose parts wait.
+    #[serde(skip)]
+    pub failing_sends: BTreeMap<(SinkId, Lane), String>,
     /// The counters of each sink.
     pub sinks: BTreeMap<SinkId, SinkProgress>,
     /// The transactions that wait for their commit, oldest first.

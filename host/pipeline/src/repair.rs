@@ -18,6 +18,15 @@ use crate::{ask, window};
 /// How often one generation repairs the same records before it gives up.
 pub(crate) const MAX_REPAIRS: u32 = 3;
 
+/// Why a transaction is repaired.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Cause {
+    /// Its commit did not find it. The replacement is written like it.
+    Lost,
+    /// An operator resolved it as lost. The replacement follows the current configuration.
+    Resolved,
+}
+
 /// The number of repairs in this generation.
 #[derive(Default)]
 pub(crate) struct RepairCounts(BTreeMap<(SinkId, Lane, Epoch), u32>);
@@ -39,9 +48,9 @@ impl RepairCounts {
 /// Prepares the replacement of a lost handle, and sends it until it is known to be durable. A
 /// failure leaves an undecided transaction for the sweep, and the next attempt first asks for the
 /// lost one's verdict again.
-pub(crate) async fn replace(context: &Context, lost: &PreparedHandle) -> Result<Durable<Replacement>, Stop> {
+pub(crate) async fn replace(context: &Context, lost: &PreparedHandle, cause: Cause) -> Result<Durable<Replacement>, Stop> {
     let Context { pipeline, ledger, effects, .. } = context;
-    let replacement = prepare(context, lost).await?;
+    let replacement = prepare(context, lost, cause).await?;
     let label = &replacement.handle.transaction.label;
     let what = format!("{label} stands in for {}", replacement.lost);
     let send = || ledger.replace(pipeline, effects.generation, &replacement);
@@ -54,12 +63,15 @@ pub(crate) async fn replace(context: &Context, lost: &PreparedHandle) -> Result<
 }
 
 /// Prepares a new transaction with the records of a lost one.
-pub(crate) async fn prepare(context: &Context, lost: &PreparedHandle) -> Result<Replacement, Stop> {
+pub(crate) async fn prepare(context: &Context, lost: &PreparedHandle, cause: Cause) -> Result<Replacement, Stop> {
     let (sink, lane, epoch) = (&lost.transaction.sink, lost.transaction.lane, lost.transaction.epoch);
     let (format, replay) = (context.sink(sink)?.written_format().to_owned(), window::replay_of(context, lost)?);
     let (transaction, attempt) = context.next_attempt(sink, lane, epoch).await?;
     tracing::info!(%sink, %epoch, lost = %lost.transaction.label, label = %transaction.label, "repairing a lost transaction");
-    let writer = context.open_writer(sink, lane).await?;
+    let writer = match cause {
+        Cause::Lost => context.sink(sink)?.open_writer_like(lost).await.map_err(|error| Stop::from_plugin(sink, error))?,
+        Cause::Resolved => context.open_writer(sink, lane).await?,
+    };
     let rejected = by_split(&lost.rejected);
     let keep = |split: &SplitId, record: u64| !rejected.get(split).is_some_and(|records| records.contains(&record));
     let filled = if lost.dead_letters.is_empty() {
@@ -69,7 +81,7 @@ pub(crate) async fn prepare(context: &Context, lost: &PreparedHandle) -> Result<
     };
     let (writer, prepared) = filled.map_err(|error| match error {
         EffectError::Forbidden(stop) => stop,
-        EffectError::Plugin(error) => Stop::from_plugin(sink, error).in_repair_of(&lost.transaction),
+        EffectError::Plugin(error) => Stop::from_plugin(sink, error).in_repair_of(lost),
     })?;
     if let Err(error) = writer.close().await {
         tracing::debug!(%sink, %error, "a writer did not close in time");

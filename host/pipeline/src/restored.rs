@@ -7,6 +7,8 @@ use std::time::Duration;
 use weir_ledger::{Ledger, LedgerError, Times, Written};
 use weir_protocol::{Epoch, Manifest, SinkManifest};
 
+use crate::deferred::is_deferred;
+
 /// The time since the ledger's last write, which bounds the age of a restored copy. Returns `None`
 /// if the time is usual or unknown. Call it before this process raises a generation.
 pub(crate) async fn unused_for(ledger: &Arc<dyn Ledger>) -> Result<Option<Duration>, LedgerError> {
@@ -33,17 +35,20 @@ fn unusual(mut ages: Vec<Duration>) -> Option<Duration> {
 /// the newest epoch, `before` the previous manifest, and `unused` the time since the last write.
 pub(crate) fn unnoticed(decided: Epoch, before: &Manifest, sinks: &[SinkManifest], unused: Duration) -> Vec<String> {
     let known = sinks.iter().filter(|sink| decided > Epoch::GENESIS && before.sink(&sink.sink).is_some());
-    let forgetful = known.filter_map(|sink| Some((sink, Duration::from_secs(sink.labels_kept_s?)))).filter(|(_, kept)| unused >= *kept);
-    forgetful
-        .map(|(sink, kept)| {
-            let text = |time: Duration| humantime::format_duration(Duration::from_secs(time.as_secs()));
+    let text = |time: Duration| humantime::format_duration(Duration::from_secs(time.as_secs()));
+    let blindness = |sink: &SinkManifest| match sink.labels_kept_s.map(Duration::from_secs) {
+        _ if is_deferred(sink) => Some("cannot be asked what it holds".to_owned()),
+        kept => kept.filter(|kept| unused >= *kept).map(|kept| format!("forgets after {} what was loaded", text(kept))),
+    };
+    known
+        .filter_map(|sink| Some((sink, blindness(sink)?)))
+        .map(|(sink, blindness)| {
             format!(
-                "nothing was written to this ledger for {}, and the target of sink {} forgets after {} what was loaded. If this ledger was restored from a backup, Weir cannot \
+                "nothing was written to this ledger for {}, and the target of sink {} {blindness}. If this ledger was restored from a backup, Weir cannot \
                  notice it, and everything that was read after epoch {} is written there a second time. In that case, stop this host now and restore the newest ledger. If it was \
                  not restored, ignore this warning",
                 text(unused),
                 sink.sink,
-                text(kept),
                 decided
             )
         })
@@ -88,5 +93,8 @@ mod tests {
         assert_eq!(said(7, &for_ever, &for_ever, hours(1000)), [""; 0]);
         assert_eq!(said(0, &twelve, &twelve, hours(14)), [""; 0], "nothing was decided that could be read again");
         assert_eq!(said(7, &manifest("other", None), &twelve, hours(14)), [""; 0], "a new sink has got nothing");
+        let mut deferred = manifest("hook", Some(12 * 3600));
+        deferred.sinks[0].handle_formats.push(weir_records::sink::PARTS_FORMAT.to_owned());
+        assert!(said(7, &deferred, &deferred, hours(1)).concat().contains("sink hook cannot be asked"));
     }
 }

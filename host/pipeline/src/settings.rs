@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use weir_protocol::window::OUTPUT_LANES;
 use weir_protocol::{Abandoned, Delivery};
+use weir_records::source::SplitOrder;
 use weir_steps::Steps;
 
 use crate::dead_letters::limits::Limits;
@@ -49,6 +50,11 @@ impl Settings {
     /// Whether sinks get records in the order in which a lane reads them. A window collects them.
     pub(crate) fn passes_records_on(&self) -> bool {
         self.steps.window.is_none()
+    }
+
+    /// Whether a lane's records must reach the sinks in the order of their splits.
+    pub(crate) fn keeps_order(&self, order: SplitOrder) -> bool {
+        order != SplitOrder::Interleaved && self.passes_records_on()
     }
 
     /// Whether the steps need to know where each record of a batch ends.

@@ -29,7 +29,7 @@ pub struct HostStatus(BTreeMap<PipelineId, PipelineStatus>);
 pub struct PipelineStatus {
     /// Its state. Short-lived states count as running.
     pub state: PipelineState,
-    /// Why it does not run, or why a sink's timer fails.
+    /// Why it does not run, why a part waits, or why a sink's timer fails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
     /// About how many records the source holds behind the decided positions.
@@ -75,9 +75,12 @@ impl PipelineStatus {
     /// Merges short-lived states, because a busy pipeline is idle many times a second.
     fn of(progress: &PipelineProgress) -> Self {
         use PipelineState::{BackingOff, Done, Idle, Recovering, Running, Stalled, Starting, Stopped, Stopping};
+        let of_part = progress.failing_sends.values().next().cloned();
+        let of_timer = || progress.failing_timers.values().next().map(|(_, error)| error.clone());
         let (state, note) = match progress.state {
-            Starting | Recovering | Running | Idle => (Running, progress.failing_timers.values().next().map(|(_, error)| error.clone())),
-            state @ (Stopping | Done) => (state, None),
+            Starting | Recovering | Running | Idle => (Running, of_part.or_else(of_timer)),
+            Stopping => (Stopping, of_part),
+            Done => (Done, None),
             state @ (Stalled | BackingOff | Stopped) => (state, progress.note.clone()),
         };
         Self {

@@ -7,11 +7,12 @@ use std::fmt;
 
 use weir_ledger::{Holder, LedgerError, codes as ledger_codes};
 use weir_protocol::invariants::Violation;
-use weir_protocol::{Code, Epoch, Generation, Label, ProtocolError, Retry, SinkId, Slice, SplitId, Transaction};
+use weir_protocol::{Code, Epoch, Generation, Label, PreparedHandle, ProtocolError, Retry, SinkId, Slice, SplitId, Transaction};
 use weir_records::source::SourceError;
 use weir_records::{Call, PluginError, codes as plugin_codes};
 
 use crate::codes;
+use crate::deferred::is_spooled;
 use crate::lease::LeaseLost;
 
 pub(crate) use unsettled::{Missing, Owing};
@@ -166,13 +167,17 @@ impl Stop {
     }
 
     /// A target keeps losing a transaction after repeated repairs.
-    pub(crate) fn lost_again(transaction: &Transaction, repairs: u32) -> Self {
+    pub(crate) fn lost_again(lost: &PreparedHandle, repairs: u32) -> Self {
+        let transaction = &lost.transaction;
+        let cause = match is_spooled(lost) {
+            true => "something removes or damages the files in the spool folder before they are sent",
+            false => "something at the target drops prepared transactions before they can be committed",
+        };
         Self::new(
             codes::TRANSACTION_LOST,
             Then::EndPipeline,
             format!(
-                "sink {} lost the records of epoch {} again, last as transaction {}, after they were rewritten {repairs} times: \
-                 something at the target drops prepared transactions before they can be committed",
+                "sink {} lost the records of epoch {} again, last as transaction {}, after they were rewritten {repairs} times: {cause}",
                 transaction.sink, transaction.epoch, transaction.label
             ),
         )
@@ -227,9 +232,10 @@ impl Stop {
     }
 
     /// Adds that the error happened during a repair.
-    pub(crate) fn in_repair_of(mut self, lost: &Transaction) -> Self {
-        self.message =
-            format!("{}\n    while repairing transaction {} of epoch {}, which its target lost", self.message, lost.label, lost.epoch);
+    pub(crate) fn in_repair_of(mut self, lost: &PreparedHandle) -> Self {
+        let Transaction { label, epoch, .. } = &lost.transaction;
+        let which = if is_spooled(lost) { "which needs a new spool" } else { "which its target lost" };
+        self.message = format!("{}\n    while repairing transaction {label} of epoch {epoch}, {which}", self.message);
         self
     }
 

@@ -6,7 +6,7 @@ mod part;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use weir_protocol::SplitId;
 
 pub use build::{BatchBuilder, ColumnBuilder, Envelope, Metadata};
@@ -90,8 +90,8 @@ impl Batch {
     }
 }
 
-/// The format of the records.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+/// The format of the records. Spools store the position of a variant, so add new ones at the end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Format {
     /// Bytes.
@@ -105,7 +105,7 @@ pub enum Format {
 }
 
 /// A sink's input, which is fixed for the life of an instance.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Input {
     /// The format of every record.
     pub format: Format,

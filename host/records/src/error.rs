@@ -36,6 +36,8 @@ pub enum Call {
     Commit,
     /// `abort`
     Abort,
+    /// `send` of `weir:deferred`
+    Send,
     /// `tick` of `weir:timer`
     Tick,
     /// `apply` of `weir:step`.
@@ -56,6 +58,7 @@ impl Call {
             Call::Precommit => "precommit",
             Call::Commit => "commit",
             Call::Abort => "abort",
+            Call::Send => "send",
             Call::Tick => "tick",
             Call::Apply => "apply",
             Call::Close => "close",
@@ -85,6 +88,7 @@ struct Details {
     message: String,
     target_code: Option<String>,
     retry_after: Option<Duration>,
+    follows_progress: bool,
     instance: InstanceState,
     log: Vec<String>,
 }
@@ -99,6 +103,7 @@ impl PluginError {
             message: message.into(),
             target_code: None,
             retry_after: None,
+            follows_progress: false,
             instance: InstanceState::Dead,
             log: Vec::new(),
         }))
@@ -124,6 +129,18 @@ impl PluginError {
         self.0.target_code = Some(code).filter(|code| !code.is_empty());
         self.0.retry_after = retry_after;
         self
+    }
+
+    /// Notes that the call finished some of its work before it failed.
+    #[must_use]
+    pub fn after_progress(mut self) -> Self {
+        self.0.follows_progress = true;
+        self
+    }
+
+    /// Whether the call finished some of its work, so that a retry has less to do.
+    pub fn follows_progress(&self) -> bool {
+        self.0.follows_progress
     }
 
     /// The plugin's name, as its file stem gives it.

@@ -19,5 +19,5 @@ pub use batch::{Batch, BatchBuilder, Column, ColumnBuilder, Envelope, Format, Fr
 pub use error::{Call, InstanceState, PluginError};
 pub use sink::{
     AbortAnswer, AbortCall, CommitCall, CommitFailure, CommitProblem, Committer, Description, Guarantee, Need, OpenRequest, OpenWriter,
-    Prepared, Profile, Rejection, Role, SinkInstance, Writer,
+    Prepared, Profile, Rejection, Role, Sender, SenderInstance, SinkInstance, Writer,
 };

@@ -2,6 +2,7 @@
 //! into an open writer, and `precommit` turns it back. Each commit consumes a permit.
 
 mod profile;
+mod sender;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,6 +16,7 @@ use crate::error::{Call, PluginError};
 use crate::text::clean;
 
 pub use profile::{AbortAnswer, Description, Guarantee, Need, OpenRequest, Prepared, Profile, Rejection, Role};
+pub use sender::{PARTS_FORMAT, Sender, SenderInstance, with_wanted_columns};
 
 /// Longest reason of a rejection, in bytes; the rest is cut. Reasons are kept in the ledger.
 pub const MAX_REASON_BYTES: usize = 1024;

@@ -6,6 +6,7 @@ mod backup;
 mod check;
 mod checkpoint;
 mod close;
+mod columns;
 mod confirm;
 mod copy_state;
 mod display;

@@ -9,15 +9,17 @@
 //! configs match their schemas, and its granted folders existed at the time of the check.
 //!
 //! Modules in reading order: [`report`] formats errors. `yaml` parses the file into a `node` tree,
-//! `each` and `variables` expand it, and `passwords` finds its secrets. `raw` defines the keys.
+//! `each` and `variables` expand it, and `passwords` finds its secrets. `raw` and `bucket` define the keys.
 //! `schema` validates a tree, and `explain`
 //! words the errors with `example` and `spelling`. [`catalog`] describes the plugins. `check`,
-//! `sinks`, `steps`, `changes` and `state` hold the rules that a schema cannot express. [`verify`]
+//! `sinks`, `steps`, `changes`, `state` and `deferred` hold the rules that a schema cannot express. [`verify`]
 //! reads the file of `weir verify`, and [`mod@reference`] generates the documentation. `worker` reads the options
 //! of a worker, and `flink` refuses what cannot move to a cluster.
 
+mod bucket;
 mod changes;
 mod check;
+mod deferred;
 mod each;
 mod example;
 mod explain;
@@ -54,7 +56,7 @@ use weir_ledger::PostgresUrl;
 use weir_pipeline::Settings;
 use weir_protocol::{Hash, PipelineId, SinkId};
 
-pub use crate::state_store::StatePlace;
+pub use crate::state_store::{S3Transport, StateBucket, StatePlace};
 pub use catalog::{Catalog, PluginFacts};
 pub(crate) use changes::has_key;
 pub use check::Draft;
@@ -135,6 +137,8 @@ pub struct PipelineConfig {
     pub dead_letter: Option<SinkConfig>,
     /// The place of its window's files; `None` without a window.
     pub state: Option<StatePlace>,
+    /// The folder below which its spools are, absolute. Present if it has a deferred sink.
+    pub spool: Option<PathBuf>,
     /// The cases of `weir test`.
     pub tests: Vec<Test>,
     /// The hash of its step plugins, and of its values other than `tests`. A reload compares it.
@@ -163,6 +167,17 @@ pub struct SinkConfig {
     pub grants: Grants,
     /// The plugin's memory and time limits.
     pub limits: Limits,
+    /// Where the refused parts of a deferred sink go. Without it, they wait.
+    pub set_aside: Option<SetAsideConfig>,
+}
+
+/// The folder for a sink's refused parts.
+#[derive(Clone, Debug)]
+pub struct SetAsideConfig {
+    /// Its path, absolute.
+    pub folder: PathBuf,
+    /// With so many files there, a refused part waits.
+    pub at_most: u64,
 }
 
 impl fmt::Debug for SinkConfig {

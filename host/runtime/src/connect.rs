@@ -12,13 +12,13 @@ use weir_ledger::Times;
 use weir_pipeline::changes::{Changes, manifest};
 use weir_pipeline::stop::Stop;
 use weir_pipeline::window::check_store;
-use weir_pipeline::{Endpoints as _, Settings, Sink as _, budget, missing};
+use weir_pipeline::{Endpoints as _, Settings, Sink as _, budget, codes, deferred, missing};
 use weir_protocol::{Code, Fault, PipelineFacts, PipelineId, SinkId, SinkManifest};
 use weir_records::source::Source;
 use weir_records::{PluginError, Profile};
 use weir_steps::Inputs;
 
-use crate::config::{Config, SinkConfig};
+use crate::config::{Config, PipelineConfig, SinkConfig, StateBucket, StatePlace};
 use crate::endpoints::{Configured, PluginSink, Plugins, pipelines};
 use crate::error::code;
 use crate::{ledger, sample};
@@ -60,7 +60,8 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
         let problem = |message| Problem { pipeline: Some(id.clone()), code: code::CONFIG_BAD_VALUE, message };
         found.problems.extend(source.too_much().map(problem));
         let of_window = pipeline.settings.steps.window.iter().flat_map(|window| window.doubts.clone());
-        let doubts = source.doubts().into_iter().chain(of_window).chain(changes::doubts(pipeline, plugins));
+        let of_bucket = state_bucket(pipeline).into_iter().flat_map(|place| place.bucket().doubts());
+        let doubts = source.doubts().into_iter().chain(of_window).chain(of_bucket).chain(changes::doubts(pipeline, plugins));
         found.notes.extend(doubts.map(|doubt| format!("pipeline {id}: {doubt}")));
         let ends = Configured::new(id, pipeline, config, plugins);
         let inputs = match pipeline.settings.steps.inputs(&source.input()).await {
@@ -75,6 +76,9 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
             match asked.profile_offline().await {
                 Ok(profile) => {
                     found.problems.extend(check_budget(id, &pipeline.settings, (&sink, sink_config), &profile));
+                    let kept = profile.labels_kept.filter(|_| plugins.get(&sink_config.plugin).is_some_and(|plugin| plugin.is_deferred()));
+                    let doubt = kept.and_then(|kept| budget::keys_too_short(&pipeline.settings, &sink, kept, sink_config.limits.call));
+                    found.notes.extend(doubt.map(|doubt| format!("pipeline {id}: {doubt}")));
                     labels.add(&profile, &pipeline.settings);
                 }
                 Err(error) => {
@@ -110,10 +114,29 @@ pub async fn connect(config: &Config, plugins: &Plugins) -> Findings {
         }
     };
     for (id, pipeline) in &config.pipelines {
+        probe_state_bucket(id, pipeline, &mut found).await;
         check_pipeline(&Configured::new(id, pipeline, config, plugins), facts.get(id), &mut found).await;
     }
     found.problems.dedup();
     found
+}
+
+fn state_bucket(pipeline: &PipelineConfig) -> Option<&StateBucket> {
+    match pipeline.state.as_ref()? {
+        StatePlace::Bucket(bucket) => Some(bucket),
+        StatePlace::Folder(_) | StatePlace::Ledger(_) => None,
+    }
+}
+
+/// The look at the ledger reaches a bucket only if there is state already, and only lists it.
+async fn probe_state_bucket(id: &PipelineId, pipeline: &PipelineConfig, found: &mut Findings) {
+    let is_reported = found.problems.iter().any(|problem| problem.code == codes::STATE_FOLDER && problem.pipeline.as_ref() == Some(id));
+    if let Some(place) = state_bucket(pipeline).filter(|_| !is_reported)
+        && let Err(error) = place.probe().await
+    {
+        let message = format!("cannot keep the window's state in {}: {error}", place.bucket());
+        found.problems.push(Problem { pipeline: Some(id.clone()), code: codes::STATE_FOLDER, message });
+    }
 }
 
 /// Reads the facts of the configured pipelines, and checks the pipelines that only the ledger has.
@@ -187,7 +210,9 @@ async fn check_pipeline(ends: &Configured, facts: Option<&(PipelineFacts, Times)
             }
         }
     }
-    match source.probe(sinks.iter().filter_map(budget::lifetime).max()).await {
+    // An expired key loses no transaction, so it causes no replay.
+    let replay_within = sinks.iter().filter(|sink| !deferred::is_deferred(sink)).filter_map(budget::lifetime).max();
+    match source.probe(replay_within).await {
         Ok(warnings) => found.notes.extend(warnings.iter().map(|warning| format!("pipeline {id}: {warning}"))),
         Err(error) => found.problems.push(Problem::of(Some(id), Stop::from_discovery(error))),
     }

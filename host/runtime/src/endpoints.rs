@@ -8,19 +8,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use async_trait::async_trait;
 use weir_engine::{Grants, Plugin};
 use weir_pipeline::clock::WallClock;
+use weir_pipeline::deferred::{DeferredSink, Folder, SetAside};
 use weir_pipeline::host::Pipeline;
 use weir_pipeline::settings::DEAD_LETTER_SINK;
 use weir_pipeline::window::StateStore;
 use weir_pipeline::{Endpoints, Sink, dead_letters};
 use weir_protocol::{Lane, LedgerId, PipelineId, SinkId, SinkManifest};
 use weir_records::source::{Source, SourceError};
-use weir_records::{Committer, Format, Guarantee, Input, OpenRequest, PluginError, Profile, Writer};
+use weir_records::{Committer, Format, Guarantee, Input, OpenRequest, PluginError, Profile, Sender, Writer};
 use weir_sources::SourceState;
 use weir_steps::Inputs;
 
 use crate::clock::SystemClock;
 use crate::config::{Config, LedgerConfig, PipelineConfig, SinkConfig};
-use crate::state_store::{StatePlace, Stores};
+use crate::state_store::{DeferredFolder, StatePlace, Stores};
 
 /// Tells a sink why its records have no order. wit/README.md describes it.
 const UNORDERED_VARIABLE: &str = "WEIR_UNORDERED";
@@ -105,6 +106,10 @@ impl Endpoints for Configured {
 
     fn state_may_be_elsewhere(&self) -> bool {
         self.is_shared && matches!(self.config.state, Some(StatePlace::Folder(_)))
+    }
+
+    fn spool_folder(&self, ledger: LedgerId) -> Option<Arc<dyn Folder>> {
+        Some(Arc::new(DeferredFolder::of_spools(self.config.spool.as_ref()?, ledger, &self.id)))
     }
 
     fn wall_clock(&self) -> Arc<dyn WallClock> {
@@ -195,6 +200,10 @@ impl Sink for PluginSink {
         self.plugin.needs_ordered_epochs().then(|| locks.entry(lane).or_default().clone())
     }
 
+    fn deferred(self: Arc<Self>) -> Option<Arc<dyn DeferredSink>> {
+        if self.plugin.is_deferred() { Some(self) } else { None }
+    }
+
     fn manifest(&self, profile: &Profile) -> SinkManifest {
         SinkManifest { dead_letters: self.takes_dead_letters, ..manifest(&self.id, &self.plugin, &self.config, profile) }
     }
@@ -205,6 +214,26 @@ impl Sink for PluginSink {
 
     async fn open_committer(&self) -> Result<Committer, PluginError> {
         self.plugin.open_committer(&self.request(Lane(0)), &self.config.grants, &self.config.limits).await
+    }
+}
+
+#[async_trait]
+impl DeferredSink for PluginSink {
+    fn plugin_name(&self) -> &str {
+        self.plugin.name()
+    }
+
+    fn open_request(&self, lane: Lane) -> OpenRequest {
+        self.request(lane)
+    }
+
+    fn set_aside(&self) -> Option<SetAside> {
+        let config = self.config.set_aside.as_ref()?;
+        Some(SetAside { folder: Arc::new(DeferredFolder::at(&config.folder)), at_most: config.at_most })
+    }
+
+    async fn open_sender(&self) -> Result<Sender, PluginError> {
+        self.plugin.open_sender(&self.request(Lane(0)), &self.writer_grants(), &self.config.limits).await
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod folder;
 mod ledger;
+mod s3;
 
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
@@ -12,6 +13,10 @@ use weir_protocol::{LedgerId, PipelineId};
 
 use folder::StateFolder;
 use ledger::{Connection, LedgerStore};
+use s3::BucketStore;
+pub use s3::{S3Transport, StateBucket};
+
+pub(crate) use folder::deferred::DeferredFolder;
 
 /// Where a pipeline keeps the files of its window.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,6 +25,8 @@ pub enum StatePlace {
     Folder(PathBuf),
     /// In the PostgreSQL ledger.
     Ledger(PostgresUrl),
+    /// Below the path of this bucket.
+    Bucket(StateBucket),
 }
 
 /// Opens the stores of one ledger's pipelines. Its clones share a connection to that ledger.
@@ -35,6 +42,7 @@ impl Stores {
                 let connection = self.0.get_or_init(|| Arc::new(Connection::new(url, ledger))).clone();
                 Arc::new(LedgerStore { connection, pipeline: pipeline.clone() })
             }
+            StatePlace::Bucket(bucket) => Arc::new(BucketStore::new(bucket, ledger, pipeline)),
         }
     }
 }

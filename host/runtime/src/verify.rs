@@ -4,6 +4,7 @@
 //! [`CaseReport`]. The suite does not know the target, so it infers visibility from the plugin's
 //! answers: for a committed transaction, an abort gives conflict and a commit gives
 //! already-committed. It also runs the user's `read` and `count` commands, if there are any.
+//! A deferred sink has no such answers, so most of its cases need one of those commands.
 //!
 //! Modules in reading order: `cases` holds the tests, and `trial` runs one, with labels and permits
 //! from [`weir_ledger::Rights`]. `subject` calls an instance, and `answer` judges its answers.
@@ -48,7 +49,7 @@ use crate::clock;
 use crate::config::verify::VerifyConfig;
 
 pub use answer::{Breach, Trouble};
-pub use cases::{Case, all};
+pub use cases::{Case, all, deferred};
 pub use unchecked::Unchecked;
 
 use answer::{Checked, Halt};

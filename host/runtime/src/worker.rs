@@ -3,7 +3,8 @@
 //!
 //! In reading order: `requests` reads frames, with `fields` and `batch`. This file holds the open sink.
 //! `writing` fills transactions with the records that `sieve` lets through, each in an `output`. `part`
-//! commits and aborts. `answers` writes frames, and `error` words failures.
+//! commits and aborts, and `sending` stands in for a deferred sink. `answers` writes frames, and `error`
+//! words failures.
 
 pub(crate) mod answers;
 mod batch;
@@ -12,6 +13,7 @@ mod fields;
 mod output;
 mod part;
 pub(crate) mod requests;
+mod sending;
 mod sieve;
 mod writing;
 

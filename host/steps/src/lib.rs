@@ -24,3 +24,4 @@ pub use fields::mentions;
 pub use list::{AtEnd, BeforeEnd, Inputs, Steps, WindowStep};
 pub use missing_fields::{MissingFields, RECORDS_BEFORE_WARNING};
 pub use source::{Intake, Stepped};
+pub use weir_formats::guess;

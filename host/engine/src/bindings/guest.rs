@@ -43,32 +43,8 @@ macro_rules! guest {
             }
 
             pub(crate) async fn open(&self, store: &mut Store<State>, request: &OpenRequest, role: Role, limit_ms: u32) -> Answer<Profile> {
-                // A committer must work while the source is unavailable, so it never gets the
-                // columns.
-                let columns: &[String] = if role == Role::Committer { &[] } else { &request.input.columns };
-                let columns: Vec<&str> = columns.iter().map(String::as_str).collect();
-                let setup = wit::Setup {
-                    pipeline: request.pipeline.as_str(),
-                    sink: request.sink.as_str(),
-                    lane: if role == Role::Writer { request.lane.0 } else { 0 },
-                    lanes: request.lanes,
-                    role: match role {
-                        Role::Writer => wit::Role::Writer,
-                        Role::Committer => wit::Role::Committer,
-                        Role::Probe => wit::Role::Probe,
-                    },
-                    input: wit::Input {
-                        format: match request.input.format {
-                            Format::Opaque => wit::Format::Opaque,
-                            Format::Lines => wit::Format::Lines,
-                            Format::Json => wit::Format::Json,
-                            Format::Csv => wit::Format::Csv,
-                        },
-                        columns: &columns,
-                    },
-                    config: &request.config_json,
-                    call_limit_ms: limit_ms,
-                };
+                let columns = columns_for(request, role);
+                let setup = lower_setup(request, role, &columns, limit_ms);
                 let answer = self.sink().call_open(store, setup).await?;
                 Ok(answer.map(Profile::from).map_err(RawError::from))
             }
@@ -78,29 +54,7 @@ macro_rules! guest {
             }
 
             pub(crate) async fn invoke(&self, store: &mut Store<State>, label: &Label, batch: &Batch, profile: &Profile) -> Answer<Vec<Rejection>> {
-                let ends = batch.ends.as_deref().filter(|_| profile.wants_ends(batch.framing));
-                let batch = wit::RecordBatch {
-                    split: batch.split.as_str(),
-                    first: batch.first,
-                    count: batch.count,
-                    framing: match batch.framing {
-                        Framing::Bare => wit::Framing::Bare,
-                        Framing::LineFeed => wit::Framing::LineFeed,
-                    },
-                    values: wit::Column {
-                        bytes: &batch.bytes,
-                        ends: ends.unwrap_or_default(),
-                        absent: batch.absent.as_deref().unwrap_or_default(),
-                    },
-                    keys: batch.keys.as_ref().filter(|_| profile.keys).map(lower_column),
-                    timestamps: batch.timestamps.as_deref().filter(|_| profile.timestamps),
-                    headers: batch.headers.as_ref().filter(|_| profile.headers).map(|headers| wit::HeaderColumns {
-                        ends: &headers.ends,
-                        names: lower_column(&headers.names),
-                        values: lower_column(&headers.values),
-                    }),
-                };
-                let answer = self.sink().call_invoke(store, label.as_str(), batch).await?;
+                let answer = self.sink().call_invoke(store, label.as_str(), lower_batch(batch, profile)).await?;
                 let lift = |rejection: wit::Rejection| Rejection { index: rejection.index, reason: rejection.reason };
                 Ok(answer.map(|rejections| rejections.into_iter().map(lift).collect()).map_err(RawError::from))
             }
@@ -129,6 +83,63 @@ macro_rules! guest {
 
         fn lower(transaction: &Transaction) -> wit::Transaction<'_> {
             wit::Transaction { label: transaction.label.as_str(), epoch: transaction.epoch.0 }
+        }
+
+        /// A committer must work while the source is unavailable, so it never gets the columns.
+        fn columns_for(request: &OpenRequest, role: Role) -> Vec<&str> {
+            request.input.columns.iter().filter(|_| role != Role::Committer).map(String::as_str).collect()
+        }
+
+        fn lower_setup<'a>(request: &'a OpenRequest, role: Role, columns: &'a [&'a str], limit_ms: u32) -> wit::Setup<'a> {
+            wit::Setup {
+                pipeline: request.pipeline.as_str(),
+                sink: request.sink.as_str(),
+                lane: if role == Role::Writer { request.lane.0 } else { 0 },
+                lanes: request.lanes,
+                role: match role {
+                    Role::Writer => wit::Role::Writer,
+                    Role::Committer => wit::Role::Committer,
+                    Role::Probe => wit::Role::Probe,
+                },
+                input: lower_input(request.input.format, columns),
+                config: &request.config_json,
+                call_limit_ms: limit_ms,
+            }
+        }
+
+        fn lower_input<'a>(format: Format, columns: &'a [&'a str]) -> wit::Input<'a> {
+            let format = match format {
+                Format::Opaque => wit::Format::Opaque,
+                Format::Lines => wit::Format::Lines,
+                Format::Json => wit::Format::Json,
+                Format::Csv => wit::Format::Csv,
+            };
+            wit::Input { format, columns }
+        }
+
+        fn lower_batch<'a>(batch: &'a Batch, profile: &Profile) -> wit::RecordBatch<'a> {
+            let ends = batch.ends.as_deref().filter(|_| profile.wants_ends(batch.framing));
+            wit::RecordBatch {
+                split: batch.split.as_str(),
+                first: batch.first,
+                count: batch.count,
+                framing: match batch.framing {
+                    Framing::Bare => wit::Framing::Bare,
+                    Framing::LineFeed => wit::Framing::LineFeed,
+                },
+                values: wit::Column {
+                    bytes: &batch.bytes,
+                    ends: ends.unwrap_or_default(),
+                    absent: batch.absent.as_deref().unwrap_or_default(),
+                },
+                keys: batch.keys.as_ref().filter(|_| profile.keys).map(lower_column),
+                timestamps: batch.timestamps.as_deref().filter(|_| profile.timestamps),
+                headers: batch.headers.as_ref().filter(|_| profile.headers).map(|headers| wit::HeaderColumns {
+                    ends: &headers.ends,
+                    names: lower_column(&headers.names),
+                    values: lower_column(&headers.values),
+                }),
+            }
         }
 
         fn lower_column(column: &Column) -> wit::Column<'_> {

@@ -1,5 +1,7 @@
 //! Version 0.2.0 of the contract.
 
+pub(super) mod sender;
+
 use std::time::Duration;
 
 super::guest::guest!("../../wit/sink/since-v0.2.0");

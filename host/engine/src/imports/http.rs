@@ -97,7 +97,7 @@ impl Client {
 
     /// Sends a request, and returns when the head of its response is there.
     async fn send(&self, request: Request<WasiBody>, options: Option<RequestOptions>) -> Result<Response<WasiBody>, Error> {
-        let what = format!("{} {}", request.method(), without_query(request.uri()));
+        let what = format!("{} {}", request.method(), origin(request.uri()));
         let result = self.try_send(request, options.unwrap_or_default()).await;
         result.map_err(|failure| {
             self.log.note(&format!("{what}: {}", failure.words));
@@ -117,7 +117,8 @@ impl Client {
         *request.uri_mut() = path.parse().map_err(|_| Failure::new(Error::HttpRequestUriInvalid, "the path is not valid".to_owned()))?;
         let (ended, mut request_ended) = watch::channel(false);
         let held = self.expectations.of(&mut request);
-        let mut request = request.map(|body| SentBody::new(body, self.gate.clone(), ended, held));
+        let length = request.headers().get(http::header::CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
+        let mut request = request.map(|body| SentBody::new(body, self.gate.clone(), ended, held, length));
         let first_byte = options.first_byte_timeout.unwrap_or(HTTP_FIRST_BYTE_LIMIT);
 
         let (sender, response) = loop {
@@ -232,10 +233,10 @@ fn plugin_error(error: &hyper::Error) -> Error {
     }
 }
 
-/// A path may name a table; a query may hold a secret.
-fn without_query(uri: &Uri) -> String {
+/// A query may hold a secret, and so may the path of a webhook.
+fn origin(uri: &Uri) -> String {
     let authority = uri.authority().map(|authority| authority.as_str().rsplit('@').next().unwrap_or_default()).unwrap_or_default();
-    weir_records::text::clean_line(&format!("{}://{authority}{}", uri.scheme_str().unwrap_or("http"), uri.path()), 300)
+    weir_records::text::clean_line(&format!("{}://{authority}", uri.scheme_str().unwrap_or("http")), 300)
 }
 
 /// The client as wasmtime-wasi-http calls it.

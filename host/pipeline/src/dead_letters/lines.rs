@@ -4,10 +4,10 @@ use std::borrow::Cow;
 
 use data_encoding::BASE64;
 use serde::Serialize;
-use weir_protocol::{DeadLetter, PipelineId, SinkId, SplitId};
+use weir_protocol::{DeadLetter, PipelineId, Refusal, SinkId, SplitId};
 use weir_records::{Batch, Framing, Profile};
 
-use super::Value;
+use super::{Value, cut};
 use crate::stop::Stop;
 
 /// Largest batch of dead letters, in bytes, unless one of them is larger.
@@ -99,6 +99,21 @@ pub(crate) fn line(pipeline: &PipelineId, place: &str, letter: &DeadLetter, valu
     let mut bytes = serde_json::to_vec(&line).unwrap_or_default();
     bytes.push(b'\n');
     bytes
+}
+
+/// A line for each record of batches that a sink has refused together. The batches have `ends`.
+pub(crate) fn lines_of(pipeline: &PipelineId, sink: &SinkId, batches: &[Batch], reason: &str) -> Result<Vec<u8>, Stop> {
+    let mut lines = Vec::new();
+    for batch in batches {
+        let refusals = vec![Refusal { sink: Some(sink.clone()), reason: cut(reason).to_owned() }];
+        let mut letter = DeadLetter { split: batch.split.clone(), record: batch.first, refusals, has_envelope: true };
+        for index in 0..batch.count {
+            let value = Value::of(batch, index).ok_or_else(|| Stop::internal(format!("a batch of {} cannot be cut", batch.split)))?;
+            letter.record = batch.first + u64::from(index);
+            lines.extend(line(pipeline, batch.split.as_str(), &letter, &value));
+        }
+    }
+    Ok(lines)
 }
 
 /// Batches dead letters. A batch holds consecutive records of one split, so that an idempotent sink

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use weir_ledger::{Decided, LedgerError};
 use weir_protocol::decide::{EpochDraft, LaneEpoch};
 use weir_protocol::invariants::Event;
-use weir_protocol::{Confirmation, Decision, Durable, PipelineState, Replacement};
+use weir_protocol::{Confirmation, Decision, Durable, Label, PipelineState, Replacement};
 
 use crate::context::Context;
 use crate::dead_letters::limits::LetterCount;
@@ -81,11 +81,13 @@ pub(super) struct Decisions {
     /// Confirmations that are not yet in the ledger.
     unwritten: Vec<Confirmation>,
     unwritten_since: Instant,
+    /// Transactions whose confirmation or replacement is in the ledger, and that may have a spool.
+    settled: Vec<Label>,
 }
 
 impl Decisions {
     pub(super) fn new(context: Arc<Context>, state: PipelineState) -> Self {
-        Self { context, state, unwritten: Vec::new(), unwritten_since: clock::now() }
+        Self { context, state, unwritten: Vec::new(), unwritten_since: clock::now(), settled: Vec::new() }
     }
 
     pub(super) fn state(&self) -> &PipelineState {
@@ -113,12 +115,26 @@ impl Decisions {
         progress.update(|progress| refusals.for_each(|refusal| progress.refused(refusal)));
         self.state.apply_decision(&decided)?;
         visible.iter().try_for_each(|confirmation| self.state.apply_confirmation(confirmation))?;
-        self.unwritten.clear();
+        self.note_written();
         Ok(decided)
     }
 
     pub(super) fn replaced(&mut self, replacement: &Durable<Replacement>) -> Result<(), Stop> {
+        self.settled.push(replacement.get().lost.clone());
         Ok(self.state.apply_replacement(replacement)?)
+    }
+
+    /// The ledger has every confirmation now.
+    fn note_written(&mut self) {
+        self.settled.extend(self.unwritten.drain(..).map(|confirmation| confirmation.label));
+    }
+
+    /// Removes the spools that the ledger no longer needs.
+    pub(super) async fn remove_spools(&mut self) {
+        let settled = std::mem::take(&mut self.settled);
+        if let Some(spools) = &self.context.spools {
+            spools.remove_settled(settled).await;
+        }
     }
 
     /// Takes the confirmation of a decided handle.
@@ -148,7 +164,7 @@ impl Decisions {
         }
         let Context { pipeline, ledger, effects, .. } = &*self.context;
         match ledger.confirm(pipeline, effects.generation, &self.unwritten).await {
-            Ok(()) => self.unwritten.clear(),
+            Ok(()) => self.note_written(),
             // They are only a note that spares the next start some work; a decision or a later try
             // carries them.
             Err(LedgerError::Unavailable { message }) => {

@@ -22,7 +22,7 @@ use super::{CLOSE_WAIT, next_ended};
 use crate::commit::{OnceOutcome, Outcome};
 use crate::context::Context;
 use crate::progress::records_in;
-use crate::repair::{self, RepairCounts};
+use crate::repair::{self, Cause, RepairCounts};
 use crate::stop::Stop;
 
 /// The result of a task of [`Deliveries`].
@@ -108,7 +108,7 @@ impl Deliveries {
         self.tasks.spawn(async move {
             context.abort(&abort).await?;
             context.attempts.aborted(&lost.transaction.label);
-            match repair::prepare(&context, &lost).await {
+            match repair::prepare(&context, &lost, Cause::Lost).await {
                 Ok(replacement) => Ok(Delivered::Replaced(Box::new(replacement))),
                 // No decision binds the next generation to these records.
                 Err(stop) if stop.is_change_of_records() => {

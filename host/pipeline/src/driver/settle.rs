@@ -12,7 +12,8 @@ use weir_protocol::{
 use crate::budget::{self, Ages};
 use crate::commit::{Aborted, Outcome};
 use crate::context::Context;
-use crate::repair::{self, MAX_REPAIRS, RepairCounts};
+use crate::deferred::is_spooled;
+use crate::repair::{self, Cause, MAX_REPAIRS, RepairCounts};
 use crate::stop::Stop;
 
 use super::decide::Decisions;
@@ -83,7 +84,7 @@ impl Commits {
     pub(super) fn allow_repairs(&mut self, state: &PipelineState) {
         self.may_repair = self.purpose == Purpose::Run;
         let waiting = std::mem::take(&mut self.lost);
-        state.unconfirmed().filter(|handle| waiting.contains(&handle.transaction.label)).for_each(|lost| self.repair(lost.clone()));
+        state.unconfirmed().filter(|handle| waiting.contains(&handle.transaction.label)).for_each(|lost| self.repair(lost.clone(), state));
     }
 
     /// The end of the next commit or repair. Cancel-safe.
@@ -99,7 +100,7 @@ impl Commits {
             Ok(Step::Answered(Outcome::Lost(transaction))) => return Ok(self.lost(&transaction, decisions.state(), ages).err()),
             // The target has forgotten it. An operator may have resolved it already.
             Ok(Step::Answered(Outcome::Unknown(transaction))) => match resolved_as_lost(decisions.state(), &transaction.label) {
-                Some(lost) => self.repair(lost.clone()),
+                Some(lost) => self.repair(lost.clone(), decisions.state()),
                 None => return Ok(Some(Stop::unknown(&transaction))),
             },
             Ok(Step::Replaced(replacement)) => {
@@ -138,9 +139,11 @@ impl Commits {
         let handle = state.unconfirmed().find(|handle| handle.transaction.label == *label);
         let handle = handle.ok_or_else(|| Stop::internal(format!("{label} was lost and is not owed")))?;
         if !self.repairs.admit(transaction) {
-            return Err(Stop::lost_again(transaction, MAX_REPAIRS));
+            return Err(Stop::lost_again(handle, MAX_REPAIRS));
         }
         match (ages.of(handle), self.context.manifest.sink(sink).and_then(budget::lifetime)) {
+            // The adapter has named the spool.
+            _ if is_spooled(handle) => {}
             (Some(age), Some(lifetime)) if age < lifetime => tracing::warn!(
                 %pipeline, %sink, %label, ?age, ?lifetime,
                 "the target has lost a transaction that was decided, before the time for which it keeps one; its records have to be read again"
@@ -149,20 +152,21 @@ impl Commits {
                 tracing::warn!(%pipeline, %sink, %label, "the target has lost a transaction that was decided; its records have to be read again")
             }
         }
-        self.repair(handle.clone());
+        self.repair(handle.clone(), state);
         Ok(())
     }
 
-    fn repair(&mut self, lost: PreparedHandle) {
+    fn repair(&mut self, lost: PreparedHandle, state: &PipelineState) {
         if !self.lost.insert(lost.transaction.label.clone()) || !self.may_repair {
             return;
         }
         let (context, unheard_of) = (self.context.clone(), self.unheard_of.remove(&lost.transaction.label).unwrap_or_default());
+        let cause = resolved_as_lost(state, &lost.transaction.label).map_or(Cause::Lost, |_| Cause::Resolved);
         self.tasks.spawn(async move {
             for permit in unheard_of {
                 context.abort(&permit).await?;
             }
-            Ok(Step::Replaced(repair::replace(&context, &lost).await?))
+            Ok(Step::Replaced(repair::replace(&context, &lost, cause).await?))
         });
     }
 

@@ -58,6 +58,7 @@ impl Driver<'_> {
             progress.waiting = waiting.collect();
         });
         progress.warn(settings.steps.take_warnings(RECORDS_BEFORE_WARNING));
+        progress.warn(self.ages.expired_keys(state, manifest).into_iter().filter(|text| progress.is_news(text)));
         self.answer_checkpoints();
     }
 

@@ -17,9 +17,11 @@ use crate::changes::{self, Changes};
 use crate::checkpoint::CheckpointRequests;
 use crate::commit::{Committers, Opened};
 use crate::context::Context;
+use crate::deferred::{self, Spools, Surroundings};
 use crate::effect::Effects;
 use crate::monitor::SharedMonitor;
 use crate::replay::{Attempts, Replay};
+use crate::settings::{CheckpointConfig, Settings};
 use crate::stop::Stop;
 use crate::sweep::Sweeper;
 use crate::{clock, codes, restored};
@@ -32,6 +34,7 @@ impl<'a> Driver<'a> {
     pub(super) async fn start(mut setup: GenerationSetup<'a>, requests: &'a mut CheckpointRequests) -> Result<Self, Stop> {
         setup.lease.ready().await.map_err(Stop::from_lease)?;
         let known = setup.ledger.peek(setup.pipeline).await.map_err(Stop::from_ledger)?;
+        let spools = adapt_sinks(&mut setup)?;
         let mut opened = Committers::open(&setup.sinks, known.as_ref()).await?;
         let manifest = changes::manifest(setup.settings, setup.source.identity(), std::mem::take(&mut opened.manifests));
         let facts = raise(&setup, known, manifest).await?;
@@ -48,6 +51,9 @@ impl<'a> Driver<'a> {
         let (generation, decided) = (facts.get().generation, state.head().epoch);
         tracing::info!(pipeline = %setup.pipeline, %generation, %decided, unconfirmed = state.unconfirmed().count(), "generation raised");
         warn_of_short_lifetimes(&setup, &facts.get().manifest, &opened.profiles);
+        if let Some(spools) = &spools {
+            spools.clean(&state, generation).await;
+        }
 
         let (purpose, gone, mut phase) = (setup.purpose, setup.gone.clone(), Phase::Recovering);
         if purpose == Purpose::SettleOnly || opened.failed.is_some() {
@@ -56,7 +62,7 @@ impl<'a> Driver<'a> {
         }
         opened.failed.take().into_iter().for_each(|stop| phase.fail(stop));
         let bounded = setup.source.bounded() || !setup.settings.reads_source();
-        let context = Arc::new(context(setup, facts.get(), opened));
+        let context = Arc::new(context(setup, facts.get(), opened, spools));
         let mut commits = Commits::new(context.clone(), purpose, facts.unheard_of_repairs()?);
         commits.add(permits.into_values().flatten());
         Ok(Self {
@@ -79,19 +85,38 @@ impl<'a> Driver<'a> {
     }
 }
 
-fn context(setup: GenerationSetup<'_>, facts: &PipelineFacts, opened: Opened) -> Context {
-    let limits = batch_limits(&setup, &opened.profiles);
+/// Puts adapters in the place of the deferred sinks, and returns the folder of their spools.
+fn adapt_sinks(setup: &mut GenerationSetup<'_>) -> Result<Option<Arc<Spools>>, Stop> {
+    let (ledger, progress) = (setup.ledger.id(), setup.progress.clone());
+    let spools = setup.endpoints.spool_folder(ledger).map(|folder| Arc::new(Spools::new(folder, progress.clone())));
+    let keeps_order = setup.settings.keeps_order(setup.source.order());
+    let around = Surroundings { ledger, lease: setup.lease.clone(), progress, spools, keeps_order };
+    deferred::adapt(&mut setup.sinks, &around)?;
+    Ok(around.spools)
+}
+
+/// The limits of an epoch, with those that deferred sinks add. A window's input says nothing about
+/// the size of its output, and dead letters have limits of their own.
+fn checkpoint(setup: &GenerationSetup<'_>) -> CheckpointConfig {
+    let sinks = setup.sinks.values().filter(|sink| setup.settings.passes_records_on() && !sink.takes_dead_letters());
+    sinks.filter_map(|sink| sink.part_limits()).fold(setup.settings.checkpoint, |checkpoint, limits| limits.shorten(checkpoint))
+}
+
+fn context(setup: GenerationSetup<'_>, facts: &PipelineFacts, opened: Opened, spools: Option<Arc<Spools>>) -> Context {
+    let settings = Settings { checkpoint: checkpoint(&setup), ..setup.settings.clone() };
+    let limits = batch_limits(&setup, settings.checkpoint, &opened.profiles);
     let labels = Labels::new(setup.ledger.id(), setup.pipeline.clone());
     let effects = Effects { lease: setup.lease, monitor: SharedMonitor::new(facts), generation: facts.generation };
     let GenerationSetup { endpoints, inputs, sinks, ledger, shutdown, progress, .. } = setup;
     Context {
         pipeline: setup.pipeline.clone(),
-        settings: setup.settings.clone(),
         manifest: facts.manifest.clone(),
         order: setup.source.order(),
         replay: Replay { source: Arc::new(RwLock::new(setup.source)), limits, effects: effects.clone() },
         committers: Committers::acting(opened, effects.clone()),
         attempts: Attempts::default(),
+        settings,
+        spools,
         labels,
         endpoints,
         inputs,
@@ -115,9 +140,9 @@ fn warn_of_short_lifetimes(setup: &GenerationSetup<'_>, manifest: &Manifest, pro
 }
 
 /// The largest batches that every sink of records takes.
-fn batch_limits(setup: &GenerationSetup<'_>, profiles: &BTreeMap<SinkId, Profile>) -> BatchLimits {
+fn batch_limits(setup: &GenerationSetup<'_>, checkpoint: CheckpointConfig, profiles: &BTreeMap<SinkId, Profile>) -> BatchLimits {
     // An epoch ends at a batch boundary, so a batch is no larger than an epoch may become.
-    let records = setup.settings.checkpoint.records.map_or(MAX_BATCH_RECORDS, |most| most.min(MAX_BATCH_RECORDS.into()) as u32);
+    let records = checkpoint.records.map_or(MAX_BATCH_RECORDS, |most| most.min(MAX_BATCH_RECORDS.into()) as u32);
     let ends = setup.settings.needs_record_ends();
     let mut limits = BatchLimits { bytes: MAX_LARGE_BATCH_BYTES, record_bytes: MAX_RECORD_BYTES, records, ends };
     for profile in setup.sinks.iter().filter(|(_, sink)| !sink.takes_dead_letters()).map(|(id, _)| profiles.get(id)) {

@@ -25,13 +25,16 @@ impl Host {
                 match check_store(store.as_ref(), step, || self.ledger.peek(id)).await {
                     Ok(()) if lacking.remove(id) => tracing::info!(pipeline = %id, "this host has the window's state now"),
                     // The wait for the lease reports the ledger's errors.
-                    Err(stop) if [codes::STATE_GONE, codes::STATE_FOLDER].contains(&stop.code) && lacking.insert(id.clone()) => {
+                    Err(stop) if stop.code == codes::STATE_FOLDER && lacking.insert(id.clone()) => {
+                        tracing::warn!(pipeline = %id, code = stop.code.text, "this host could not take over: {}", stop.message);
+                    }
+                    Err(stop) if stop.code == codes::STATE_GONE && lacking.insert(id.clone()) => {
                         let place = store.describe();
                         tracing::warn!(
                             pipeline = %id,
                             code = stop.code.text,
                             "this host could not take over, because it does not find the window's state in {place}. Give every host the \
-                             same `state.folder`. With a PostgreSQL ledger, you can remove that key instead: see `weir copy-state --help`"
+                             same `state.folder` or `state.s3`. With a PostgreSQL ledger, you can remove that key instead: see `weir copy-state --help`"
                         );
                     }
                     Ok(()) | Err(_) => {}

@@ -1,10 +1,12 @@
 //! The figures of each sink of a pipeline.
 
 use serde::Serialize;
-use weir_protocol::{Manifest, PreparedHandle, Refusal, SinkId, Transaction};
+use weir_protocol::{Manifest, PreparedHandle, Refusal, SinkId, SinkManifest, Transaction};
+use weir_records::PluginError;
 
 use super::PipelineProgress;
 use crate::budget::Prepared;
+use crate::deferred::is_deferred;
 
 /// The counters of one sink, since this process began.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -13,6 +15,20 @@ pub struct SinkProgress {
     pub committed: u64,
     /// Records that became dead letters because this sink refused them.
     pub dead_letters: u64,
+    /// Present for a deferred sink.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub parts: Option<PartCounts>,
+}
+
+/// The counters of a deferred sink, since this process began.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct PartCounts {
+    /// Parts that the target has accepted, including repeats.
+    pub sent: u64,
+    /// Parts that it has refused, and that are in files.
+    pub set_aside: u64,
+    /// The records in those. They also count as committed, once their transaction is.
+    pub records_set_aside: u64,
 }
 
 /// A decided transaction whose commit the target has not confirmed yet.
@@ -40,8 +56,41 @@ impl PipelineProgress {
     /// Lists the parts of a new generation. A sink that stays keeps its counters.
     pub(crate) fn set_manifest(&mut self, manifest: &Manifest) {
         self.window.take_if(|_| manifest.window.is_none());
-        let ids = manifest.sinks.iter().map(|sink| &sink.sink);
-        self.sinks = ids.map(|id| (id.clone(), self.sinks.get(id).copied().unwrap_or_default())).collect();
+        self.failing_sends.clear();
+        let counters = |sink: &SinkManifest| {
+            let known = self.sinks.get(&sink.sink).copied().unwrap_or_default();
+            (sink.sink.clone(), SinkProgress { parts: is_deferred(sink).then(|| known.parts.unwrap_or_default()), ..known })
+        };
+        self.sinks = manifest.sinks.iter().map(counters).collect();
+    }
+
+    pub(crate) fn part_sent(&mut self, transaction: &Transaction) {
+        self.part_done(transaction, |parts| parts.sent += 1);
+    }
+
+    pub(crate) fn part_set_aside(&mut self, transaction: &Transaction, records: u64) {
+        self.part_done(transaction, |parts| {
+            parts.set_aside += 1;
+            parts.records_set_aside += records;
+        });
+    }
+
+    fn part_done(&mut self, transaction: &Transaction, count: impl FnOnce(&mut PartCounts)) {
+        self.sending_ended(transaction, None);
+        if let Some(parts) = self.sinks.get_mut(&transaction.sink).and_then(|sink| sink.parts.as_mut()) {
+            count(parts);
+        }
+    }
+
+    /// Notes why a transaction's parts wait, or that they no longer do.
+    pub(crate) fn sending_ended(&mut self, Transaction { sink, lane, epoch, .. }: &Transaction, error: Option<&PluginError>) {
+        let Some(error) = error else {
+            self.failing_sends.remove(&(sink.clone(), *lane));
+            return;
+        };
+        let note = format!("sink {sink} cannot send a part of epoch {epoch}: {error} [{}]", error.code());
+        self.failing_sends.insert((sink.clone(), *lane), note.clone());
+        self.note_error(error.code(), note);
     }
 
     pub(crate) fn committed(&mut self, handle: &PreparedHandle) {

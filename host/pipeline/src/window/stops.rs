@@ -17,7 +17,7 @@ impl Stop {
     pub(super) fn state_gone(store: &dyn StateStore, pipeline: &PipelineId, name: &str, problem: &str) -> Self {
         let message = format!(
             "the file {name} in {} {problem}. If another host has the state, stop this one and run that one. Otherwise restore the file, \
-             correct `state.folder`, or fetch the state with `weir copy-state {pipeline} --from FOLDER` (or `--from ledger`)",
+             correct `state`, or fetch the state with `weir copy-state {pipeline} --from FOLDER` (or `--from ledger`)",
             store.describe()
         );
         Self::new(codes::STATE_GONE, Then::EndPipeline, message)

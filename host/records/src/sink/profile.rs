@@ -46,6 +46,9 @@ pub enum Guarantee {
     Idempotent,
     /// Neither.
     AtLeastOnce,
+    /// The host sends only decided records, under keys. Each arrives once if the target remembers
+    /// its key.
+    Deferred,
 }
 
 /// A WASI interface that a plugin needs.

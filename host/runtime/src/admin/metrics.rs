@@ -12,7 +12,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use tokio::time::Instant;
 
-use weir_pipeline::progress::{Blocked, PipelineProgress, PipelineState, Progress};
+use weir_pipeline::progress::{Blocked, PartCounts, PipelineProgress, PipelineState, Progress};
 
 pub(super) const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
@@ -32,6 +32,7 @@ pub(super) fn text(progress: &Progress, now: Instant) -> Result<String, fmt::Err
     gauges(&mut registry, progress);
     ages(&mut registry, progress, now);
     sinks(registry.sub_registry_with_prefix("sink"), progress, now);
+    parts(registry.sub_registry_with_prefix("sink"), progress);
     windows(registry.sub_registry_with_prefix("window"), progress);
     let mut text = String::new();
     encode(&mut text, &registry)?;
@@ -152,6 +153,21 @@ fn sinks(registry: &mut Registry, progress: &Progress, now: Instant) {
     );
 }
 
+fn parts(registry: &mut Registry, progress: &Progress) {
+    let mut add = |name: &str, help: &str, value: fn(PartCounts) -> u64| {
+        let family: Family<Labels, Counter> = Family::default();
+        for (labels, pipeline) in labels(progress) {
+            for (id, counts) in pipeline.sinks.iter().filter_map(|(id, sink)| Some((id, sink.parts?))) {
+                family.get_or_create(&[labels.as_slice(), &[("sink", id.to_string())]].concat()).inc_by(value(counts));
+            }
+        }
+        registry.register(name, help, family);
+    };
+    add("parts_sent", "Parts that the target of a deferred sink has accepted, including repeats", |counts| counts.sent);
+    add("parts_set_aside", "Refused parts that were written to files", |counts| counts.set_aside);
+    add("records_set_aside", "Records in the parts that were set aside", |counts| counts.records_set_aside);
+}
+
 fn windows(registry: &mut Registry, progress: &Progress) {
     let [time, next_close]: [Family<Labels, Seconds>; 2] = Default::default();
     let [open, keys, memory, held_back]: [Family<Labels, Count>; 4] = Default::default();
@@ -182,6 +198,7 @@ fn windows(registry: &mut Registry, progress: &Progress) {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
+    use weir_pipeline::progress::SinkProgress;
     use weir_pipeline::window::WindowProgress;
 
     use weir_records::source::BlockCause;
@@ -202,6 +219,22 @@ mod tests {
             assert_eq!((reasons[0].reason, health::is_healthy(&reasons)), (kind, is_healthy));
             assert_eq!(reasons[0].message, "orders/1 has no leader");
         }
+    }
+
+    #[test]
+    fn only_a_deferred_sink_counts_parts() {
+        let deferred = SinkProgress { parts: Some(PartCounts { sent: 3, set_aside: 1, records_set_aside: 20 }), ..SinkProgress::default() };
+        let sinks = [("hook".parse().unwrap(), deferred), ("table".parse().unwrap(), SinkProgress::default())].into();
+        let pipelines = [("p".parse().unwrap(), PipelineProgress { sinks, ..PipelineProgress::default() })].into();
+        let text = text(&Progress { standing_by: None, pipelines }, crate::clock::now()).unwrap();
+        let lines: Vec<&str> =
+            text.lines().filter(|line| line.starts_with("weir_sink_parts") || line.starts_with("weir_sink_records_set")).collect();
+        let expected = [
+            r#"weir_sink_parts_sent_total{pipeline="p",sink="hook"} 3"#,
+            r#"weir_sink_parts_set_aside_total{pipeline="p",sink="hook"} 1"#,
+            r#"weir_sink_records_set_aside_total{pipeline="p",sink="hook"} 20"#,
+        ];
+        assert_eq!(lines, expected);
     }
 
     #[test]

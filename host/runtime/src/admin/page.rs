@@ -137,6 +137,7 @@ impl Page {
                         li {
                             b { (id) } " " (number(sink.committed)) " committed"
                             @if sink.dead_letters > 0 { ", " (number(sink.dead_letters)) " refused" }
+                            @if let Some(parts) = sink.parts.filter(|parts| parts.set_aside > 0) { ", " (number(parts.records_set_aside)) " set aside" }
                         }
                     }
                 }

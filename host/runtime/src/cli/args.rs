@@ -207,6 +207,8 @@ pub(super) enum Pattern {
     Staged,
     /// The target stores each record under its id, so a repeat overwrites it
     Keyed,
+    /// The target takes an idempotency key, as many HTTP APIs do
+    Deferred,
 }
 
 #[derive(Debug, Args)]
@@ -239,6 +241,9 @@ pub(super) struct CheckArgs {
     /// Also connect to every target and to the ledger
     #[arg(long)]
     pub(super) connect: bool,
+    /// Only guess the `columns` of Parquet from the first records
+    #[arg(long, requires = "connect")]
+    pub(super) columns: bool,
 }
 
 #[derive(Debug, Args)]

@@ -8,6 +8,7 @@ use std::path::Path;
 
 use serde_json::json;
 use weir_ledger::{BackupError, PipelineSummary, PostgresLedger, PostgresReader, SqliteLedger};
+use weir_pipeline::deferred::is_deferred;
 use weir_protocol::PipelineFacts;
 
 use super::Failure;
@@ -26,6 +27,7 @@ pub(super) async fn backup(args: BackupArgs, output: Output) -> Result<Exit, Fai
     let draft = Draft::read(&args.config.config, &ProcessVariables)?;
     let config = draft.clone().ledger()?;
     let (copied, state_files) = copy(&draft, &config, &args.file).await?;
+    let has_spools = copied.iter().any(|facts| facts.manifest.sinks.iter().any(is_deferred));
     let summary = |facts: PipelineFacts| PipelineSummary { pipeline: facts.pipeline, generation: facts.generation, head: facts.head };
     let pipelines: Vec<_> = copied.into_iter().map(summary).collect();
     if output.json {
@@ -41,6 +43,9 @@ pub(super) async fn backup(args: BackupArgs, output: Output) -> Result<Exit, Fai
     if state_files > 0 {
         output.tell(&format!("copied {} to {}", counted(state_files, "state file"), state_folder_beside(&args.file).display()));
     }
+    if has_spools {
+        output.tell("the copy has no spools; after a restore, deferred sinks repair from the source, and send all later records again");
+    }
     Ok(Exit::Done)
 }
 
@@ -53,7 +58,7 @@ async fn copy(draft: &Draft, config: &LedgerConfig, to: &Path) -> Result<(Vec<Pi
             Ok(files) => return Ok((copied, files)),
             Err(NotCopied::Gone(_)) if attempt < ATTEMPTS => attempt += 1,
             Err(NotCopied::Gone(file)) => {
-                return Err(not_made(format!("the ledger needs the file {file}, which is missing; restore it, or correct `state.folder`")));
+                return Err(not_made(format!("the ledger needs the file {file}, which is missing; restore it, or correct `state`")));
             }
             Err(NotCopied::Failed(failure)) => return Err(failure),
         }

@@ -5,6 +5,7 @@ use weir_records::{Guarantee, Profile};
 
 use super::Failure;
 use super::args::CheckArgs;
+use super::columns::guess_columns;
 use super::load::load;
 use super::output::{Output, table};
 use crate::config::Config;
@@ -16,6 +17,9 @@ use crate::units::time;
 /// Reports all errors, and lists the sinks of a valid configuration.
 pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failure> {
     let (config, plugins) = load(args.config.path(), &args.engine).await?;
+    if args.columns {
+        return Ok(guess_columns(&config, output).await);
+    }
     let found = if args.connect { connect(&config, &plugins).await } else { stay_offline(&config, &plugins).await };
     let exit = if found.problems.is_empty() { Exit::Done } else { Exit::NotPossible };
     if output.json {
@@ -36,7 +40,7 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
                 class.to_owned(),
             ];
             if args.connect {
-                row.extend(target(found.profiles.get(&(id.clone(), sink.clone()))));
+                row.extend(target(found.profiles.get(&(id.clone(), sink.clone())), plugin.is_some_and(|plugin| plugin.is_deferred())));
             }
             rows.push(row);
         }
@@ -64,10 +68,11 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
     Ok(exit)
 }
 
-/// The cells KEEPS (the lifetime of prepared transactions) and TARGET.
-fn target(profile: Option<&Profile>) -> [String; 2] {
+/// The cells KEEPS (the lifetime of prepared transactions, or of keys) and TARGET.
+fn target(profile: Option<&Profile>, is_deferred: bool) -> [String; 2] {
     match profile {
         None => ["-".to_owned(), "did not answer".to_owned()],
+        Some(profile) if is_deferred => [profile.labels_kept.map_or_else(|| "not stated".to_owned(), time), profile.target.clone()],
         Some(profile) => {
             let keeps = profile.prepared_lifetime.map_or_else(|| "for ever".to_owned(), time);
             [keeps, profile.target.clone()]
@@ -111,5 +116,6 @@ pub(super) fn class(guarantee: Guarantee) -> &'static str {
         Guarantee::ExactlyOnce => "transactional",
         Guarantee::Idempotent => "idempotent",
         Guarantee::AtLeastOnce => "at-least-once",
+        Guarantee::Deferred => "deferred",
     }
 }

@@ -30,7 +30,7 @@ pub(super) async fn copy_state(args: CopyStateArgs, output: Output) -> Result<Ex
     let stores = Stores::default();
     let [from, to] = places.each_ref().map(|place| stores.open(place, reader.id(), id));
     if places[0] == places[1] {
-        return Err(not_copied(format!("the configuration names {} already; set or remove `state.folder` first", to.describe())));
+        return Err(not_copied(format!("the configuration names {} already; name the new place under `state` first", to.describe())));
     }
     if places.iter().any(|place| matches!(place, StatePlace::Ledger(_))) {
         // A ledger of an earlier version gets its table.
@@ -59,6 +59,9 @@ fn old_place(from: &Path, ledger: &LedgerConfig) -> Result<StatePlace, Failure> 
         (true, LedgerConfig::Postgres { url }) => Ok(StatePlace::Ledger(url.clone())),
         (true, LedgerConfig::Sqlite { .. }) => {
             Err(not_copied("a SQLite ledger holds no state; name a folder, such as weir.db.state".to_owned()))
+        }
+        (false, _) if from.starts_with("s3:") => {
+            Err(not_copied("`--from` takes no bucket; download its path with any S3 tool, and name that folder".to_owned()))
         }
         (false, _) => match std::path::absolute(from) {
             Ok(folder) if folder.is_dir() => Ok(StatePlace::Folder(folder)),

@@ -13,6 +13,7 @@ use super::output::Output;
 use crate::config::{Draft, ProcessVariables};
 use crate::error::{Exit, code};
 use crate::units::grouped;
+use weir_pipeline::deferred::is_deferred;
 use weir_pipeline::owed::{Owed, OwedState, OwedTransaction};
 
 /// Records the answer.
@@ -22,6 +23,8 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
     let facts = history(reader.as_ref(), &args.pipeline).await?;
     let owed = Owed::of(&facts, &Times::default()).map_err(refused)?;
     let found = owed.transactions.iter().find(|owed| owed.label == args.label).ok_or_else(|| not_open(&facts, &owed, &args.label))?;
+    let sends_parts = facts.manifest.sink(&found.sink).is_some_and(is_deferred);
+    let consequences = if sends_parts { consequences_for_parts } else { consequences };
     confirm(&consequences(found, args.found), args.yes)?;
 
     let answer = match args.found {
@@ -40,7 +43,9 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
         output.tell(&format!("{}: recorded. It takes effect when the pipeline starts next", args.label));
     }
     if let Some(holder) = reader.holder().await.map_err(refused)? {
-        output.tell(&format!("{holder} holds the ledger's lease. If that host is running and its pipeline has stopped, restart the host"));
+        // A pipeline that retries a part does not stop by itself.
+        let and_stopped = if sends_parts { "" } else { " and its pipeline has stopped" };
+        output.tell(&format!("{holder} holds the ledger's lease. If that host is running{and_stopped}, restart the host"));
     }
     Ok(Exit::Done)
 }
@@ -58,6 +63,23 @@ fn consequences(owed: &OwedTransaction, found: FoundAs) -> String {
             "Transaction {label} of epoch {epoch} will count as lost. Weir asks sink {sink} to commit it once more. If the outcome is still unknown, its {records} records \
              are read again and written in a new transaction.\n\
              If the old transaction is in fact visible, the records will be duplicated."
+        ),
+    }
+}
+
+/// The same for a deferred sink, whose target may hold some of the transaction's parts.
+fn consequences_for_parts(owed: &OwedTransaction, found: FoundAs) -> String {
+    let OwedTransaction { label, sink, epoch, .. } = owed;
+    let records = grouped(owed.records);
+    match found {
+        FoundAs::Committed => format!(
+            "Transaction {label} of epoch {epoch} will count as committed. Sink {sink} will send no more of its parts.\n\
+             Those of its {records} records that the target has not accepted stay missing."
+        ),
+        FoundAs::Lost => format!(
+            "Transaction {label} of epoch {epoch} will count as lost. Sink {sink} tries its remaining parts once more. If that fails, its {records} records \
+             are read again, and cut by the sink's current limits.\n\
+             Other limits give other keys, so the records that the target has already accepted will be duplicated."
         ),
     }
 }

@@ -12,7 +12,7 @@ use super::load::load_plugin;
 use super::output::Output;
 use crate::config::{ProcessVariables, list, nearest, verify};
 use crate::error::{Exit, code};
-use crate::verify::{CaseReport, Outcome, Suite, Trouble, Unchecked, all, steps};
+use crate::verify::{CaseReport, Outcome, Suite, Trouble, Unchecked, all, deferred, steps};
 
 /// Runs the conformance suite, and reports each case as it ends.
 pub(super) async fn verify(args: VerifyArgs, output: Output) -> Result<Exit, Failure> {
@@ -27,7 +27,8 @@ pub(super) async fn verify(args: VerifyArgs, output: Output) -> Result<Exit, Fai
 }
 
 async fn sink(plugin: &Plugin, args: &VerifyArgs, output: Output) -> Result<Exit, Failure> {
-    let cases = chosen(all(), |case| &case.name, &args.only, "sink")?;
+    let (cases, kind) = if plugin.is_deferred() { (deferred(), "deferred sink") } else { (all(), "sink") };
+    let (total, cases) = (cases.len(), chosen(cases, |case| &case.name, &args.only, kind)?);
     let config = verify::read(&args.config, &ProcessVariables, plugin.name(), plugin)?;
     let suite = Suite::new(plugin.clone(), config).await.map_err(failure)?;
     let mut reports = Vec::new();
@@ -35,7 +36,7 @@ async fn sink(plugin: &Plugin, args: &VerifyArgs, output: Output) -> Result<Exit
         reports.push(shown(suite.run(case).await, output)?);
     }
     let about = plugin.description();
-    let unchecked = left_out(all().len(), cases.len()).into_iter().chain(suite.unchecked()).collect();
+    let unchecked = left_out(total, cases.len()).into_iter().chain(suite.unchecked()).collect();
     let reach = Reach { counted: Some(suite.counts()), compared: Some(suite.compares()), unchecked };
     Ok(tell(&about.name, &about.version, plugin.digest(), &reach, &reports, output))
 }
@@ -72,9 +73,11 @@ fn shown(ended: Result<CaseReport, Trouble>, output: Output) -> Result<CaseRepor
     Ok(report)
 }
 
-/// The cases for sinks, then those for steps.
+/// The cases for sinks, those that only deferred sinks have, and those for steps.
 fn all_names() -> Vec<String> {
-    all().into_iter().map(|case| case.name).chain(steps::all().into_iter().map(|case| case.name)).collect()
+    let sinks: Vec<String> = all().into_iter().map(|case| case.name).collect();
+    let senders: Vec<String> = deferred().into_iter().map(|case| case.name).filter(|name| !sinks.contains(name)).collect();
+    sinks.into_iter().chain(senders).chain(steps::all().into_iter().map(|case| case.name)).collect()
 }
 
 fn list_all(output: Output) -> Exit {
@@ -86,8 +89,8 @@ fn list_all(output: Output) -> Exit {
 /// The cases that were asked for, in the suite's order.
 fn chosen<C>(mut cases: Vec<C>, name: fn(&C) -> &String, only: &[String], kind: &str) -> Result<Vec<C>, Failure> {
     if let Some(other) = only.iter().find(|wanted| cases.iter().all(|case| name(case) != *wanted)) {
-        let message =
-            format!("there is no case `{other}` for a {kind}\n  help: the cases for steps begin with `a-step-`; the others are for sinks");
+        let help = "the cases for steps begin with `a-step-`, and most for deferred sinks with `a-sender-`; the others are for sinks";
+        let message = format!("there is no case `{other}` for a {kind}\n  help: {help}");
         return Err(Failure::Coded { code: code::USAGE_UNKNOWN_CASE, message, exit: Exit::Usage });
     }
     cases.retain(|case| only.is_empty() || only.contains(name(case)));

@@ -254,6 +254,7 @@ impl Draft {
         // Before the sinks, whose advice on `delivery` would be wrong for a window.
         let (steps, step_plugins) = StepsReader { draft: self, catalog, pipeline: name, at, input }.read().await;
         let state = ledger.filter(|_| steps.window.is_some()).and_then(|ledger| self.read_state_place(at, ledger));
+        let spool = ledger.and_then(|ledger| self.read_spool(at, ledger, catalog));
         let tests = self.field(at, "tests", Vec::new());
         let at_sinks = under(at, "sinks");
         let mut sinks = BTreeMap::new();
@@ -292,6 +293,7 @@ impl Draft {
             sinks,
             dead_letter,
             state,
+            spool,
             tests: tests?,
             digest: self.digest(at, &step_plugins)?,
             source_digest: self.digest(&under(at, "source"), &[])?,

@@ -7,18 +7,21 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value as Json, json};
 use weir_protocol::{PipelineId, SinkId};
+use weir_records::Guarantee;
 
+use super::catalog::Catalog;
 use super::check::{Draft, keys, under};
 use super::node::{Node, Segment, descend};
 use super::yaml;
 use crate::error::code;
 
-/// `time` and `state` need a window, which gets the error.
+/// `time` and `state` need a window, which gets the error. A worker has no spools.
 const PIPELINE: &[&str] = &[
     "source",
     "steps",
     "time",
     "state",
+    "spool",
     "tests",
     "lanes",
     "checkpoint",
@@ -44,6 +47,10 @@ const LETTER_LIMITS: &[&str] = &["stop_after", "stop_at_share", "window"];
 /// Where Flink's Kafka connector keeps Kafka's classes.
 const KAFKA_PACKAGE: &str = "org.apache.flink.kafka.shaded.org.apache.kafka.common";
 
+/// Why a deferred sink is at-least-once on Flink.
+pub(crate) const WHY_NOT_DEFERRED: &str =
+    "a checkpoint does not hold its records, and a replay after a failure cuts other parts, which have other keys";
+
 const REMOVE: &str = "remove it, or keep this pipeline on a host";
 
 /// The parts of a job that come from the file's text. Variables in them are not expanded, so that the
@@ -68,6 +75,16 @@ impl Draft {
             self.refuse_other_keys(&under(&under(at, "sinks"), &sink), &[SINK], REMOVE);
         }
         self.refuse_for_worker(at);
+    }
+
+    /// Refuses the deferred sink at `at_sink`. The caller has found that the delivery is exactly-once.
+    pub(super) fn refuse_deferred_for_flink(&mut self, at_sink: &[Segment], catalog: &dyn Catalog) {
+        let at = under(at_sink, "plugin");
+        let Some(plugin) = self.section::<String>(&at) else { return };
+        if catalog.facts(&plugin).and_then(Result::ok).is_some_and(|facts| facts.guarantee() == Guarantee::Deferred) {
+            let message = format!("plugin {plugin} is deferred, so it cannot give exactly-once on Flink: {WHY_NOT_DEFERRED}");
+            self.refuse::<()>(&at, code::CONFIG_GUARANTEE, message, "set `delivery` to `at-least-once`, or use a transactional sink");
+        }
     }
 
     /// Refuses the steps, delivery and dead-letter keys below `at` that a worker cannot honour.

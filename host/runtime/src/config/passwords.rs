@@ -79,7 +79,7 @@ impl Found {
         if is_secret {
             self.secrets.insert(text.to_owned());
         }
-        for place in in_urls(text).into_iter().chain(after_names(text, "=")) {
+        for place in in_urls(text).into_iter().chain(after_names(text, "=", &[])) {
             let (Some(before), Some(password)) = (text.get(..place.start), text.get(place.clone())) else { continue };
             let is_url = before.ends_with(':');
             secrets::add(if is_url { ":" } else { "=" }, password, if is_url { "@" } else { "" });
@@ -92,11 +92,11 @@ impl Found {
     }
 }
 
-/// Masks the passwords in the text of a file byte for byte, so that offsets stay valid. It needs no
-/// valid YAML. Variables stay as they are written.
+/// Masks the passwords and the values of `headers` in the text of a file byte for byte, so that offsets
+/// stay valid. It needs no valid YAML. Variables stay as they are written.
 pub(super) fn masked(file: &str) -> String {
     let mut masked = file.to_owned();
-    for place in in_urls(file).into_iter().chain(after_names(file, ":=")) {
+    for place in in_urls(file).into_iter().chain(after_names(file, ":=", &header_maps(file))) {
         let is_variable = |text: &str| text.starts_with("${") && !text.contains(":-");
         if file.get(place.clone()).is_some_and(|text| !is_variable(text)) {
             masked.replace_range(place.clone(), &"*".repeat(place.len()));
@@ -128,12 +128,37 @@ fn url_length(text: &str) -> usize {
     ["\"", "\n", ", ", " #"].iter().filter_map(|end| text.find(end)).min().unwrap_or(text.len())
 }
 
-/// The value after each secret name and one of the `marks`, as in `password=x` or `token: "x"`.
-fn after_names(text: &str, marks: &str) -> Vec<Range<usize>> {
+/// The mapping after each key `headers`: up to its closing brace, or else the lines that are indented further.
+fn header_maps(file: &str) -> Vec<Range<usize>> {
+    let map = |(at, key): (usize, &str)| {
+        let (before, start) = (file.get(..at)?, at + key.len());
+        let rest = file.get(start..).filter(|_| !before.ends_with('_'))?;
+        let length = if rest.trim_start().starts_with('{') {
+            let mut depth = 0;
+            let closes = |letter: char| {
+                depth += i32::from(letter == '{') - i32::from(letter == '}');
+                letter == '}' && depth == 0
+            };
+            rest.find(closes).unwrap_or(rest.len())
+        } else {
+            let column = before.rsplit('\n').next()?.len();
+            let is_inside = |line: &str| line.trim().is_empty() || line.len() - line.trim_start().len() > column;
+            let lines = rest.split_inclusive('\n').enumerate().take_while(|(index, line)| *index == 0 || is_inside(line));
+            lines.map(|(_, line)| line.len()).sum()
+        };
+        Some(start..start + length)
+    };
+    file.match_indices("headers:").filter_map(map).collect()
+}
+
+/// The value after each secret name and one of the `marks`, as in `password=x` or `token: "x"`. In
+/// `secret_maps`, every key is a secret name.
+fn after_names(text: &str, marks: &str, secret_maps: &[Range<usize>]) -> Vec<Range<usize>> {
     let value = |(at, mark): (usize, &str)| {
         let name = text.get(..at)?.trim_end_matches([' ', '"', '\'']);
         let name = name.rsplit(|letter: char| !letter.is_ascii_alphanumeric() && !"_-.".contains(letter)).next()?;
-        if !is_secret_name(name) && !["pwd", "user"].contains(&name) {
+        let is_in_map = text.get(at..)?.starts_with(": ") && secret_maps.iter().any(|map| map.contains(&at));
+        if !is_in_map && !is_secret_name(name) && !["pwd", "user"].contains(&name) {
             return None;
         }
         let rest = text.get(at + 1..)?.lines().next()?;
@@ -179,6 +204,8 @@ mod tests {
             ("{ user: a, password: hünter 2, port: x }", "{ user: a, password: *********, port: x }"),
             ("password: \"a, b\" # old\ntoken: 'open\nuser: a", "password: \"****\" # old\ntoken: '****\nuser: a"),
             ("user: root:abc", "user: root:***"),
+            ("{ headers: { A: '${file:a}', B: 'a b', C: abc }, d: e }", "{ headers: { A: '${file:a}', B: '***', C: *** }, d: e }"),
+            (" headers:\n  A: abc\n\n  B: d\n body: lines", " headers:\n  A: ***\n\n  B: *\n body: lines"),
             ("host: db://me:a/b@c@db/x?to=a@b", "host: db://me:*****@db/x?to=a@b"),
             ("[me:abc@k1:9092, 'x://me:a b@k2']", "[me:***@k1:9092, 'x://me:***@k2']"),
             ("url: \"host=db password=abc port=1\"", "url: \"host=db password=*** port=1\""),

@@ -111,9 +111,12 @@ pub(crate) struct Pipeline {
     #[serde(default, skip_serializing)]
     #[schemars(with = "EventTime", extend("examples" = ["created", { "field": "created", "zone": "+01:00", "unit": "s" }]))]
     time: Option<EventTime>,
-    /// The folder and the memory limit of a window.
+    /// The place of a window's state, and its memory limit.
     #[serde(default)]
     state: State,
+    /// Where a deferred sink's records wait until they are sent.
+    #[serde(default, skip_serializing)]
+    spool: Spool,
     /// Tests of the steps, for `weir test`.
     #[serde(default, skip_serializing)]
     tests: Vec<Test>,
@@ -256,7 +259,7 @@ impl Default for Restart {
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct Sink {
-    /// The plugin: `doris`, `file`, `kafka`, `mysql`, `postgres`, or the name of a file in the plugin folder.
+    /// The plugin: `doris`, `file`, `http`, `kafka`, `mysql`, `postgres`, `s3`, or the name of a file in the plugin folder.
     #[schemars(extend("examples" = ["file"]))]
     plugin: String,
     /// The plugin's own config. `weir plugins inspect PLUGIN` prints its schema.
@@ -268,6 +271,11 @@ pub(crate) struct Sink {
     /// The plugin's memory and time limits.
     #[serde(default)]
     limits: SinkLimits,
+    /// Lets a deferred sink go on after its target has refused a part. Without this key, Weir retries
+    /// the part for ever.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "SetAside")]
+    set_aside: Option<SetAside>,
 }
 
 /// A sink that gets one JSON line for each record that cannot be decoded, or that a sink rejects
@@ -276,7 +284,7 @@ pub(crate) struct Sink {
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct DeadLetter {
-    /// The plugin: `doris`, `file`, `kafka`, `mysql`, `postgres`, or the name of a file in the plugin folder.
+    /// The plugin: `doris`, `file`, `http`, `kafka`, `mysql`, `postgres`, `s3`, or the name of a file in the plugin folder.
     /// It gets JSON lines, whatever the source reads.
     #[schemars(extend("examples" = ["file"]))]
     plugin: String,
@@ -289,6 +297,11 @@ pub(crate) struct DeadLetter {
     /// The plugin's memory and time limits.
     #[serde(default)]
     limits: SinkLimits,
+    /// Lets a deferred sink go on after its target has refused a part. Without this key, Weir retries
+    /// the part for ever.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "SetAside")]
+    set_aside: Option<SetAside>,
     /// The maximum number of dead letters within `window`. The pipeline stops before it decides an
     /// epoch that would exceed it.
     #[serde(default = "default_stop_after")]
@@ -308,6 +321,33 @@ pub(crate) struct DeadLetter {
     /// the pipeline stops, because the schema is probably wrong.
     #[serde(default = "default_narrow_at_most")]
     narrow_at_most: Count,
+}
+
+/// A deferred sink, such as `http`, sends only decided records. Until then they are in files, which
+/// are called spools. See docs/deferred.md.
+#[derive(Default, Serialize, JsonSchema)]
+#[serde(default)]
+#[schemars(deny_unknown_fields)]
+#[expect(dead_code, reason = "read key by key; the type is its schema")]
+pub(crate) struct Spool {
+    /// The folder of the spools, which must exist. It may be on a local disk. By default, they lie
+    /// beside a SQLite ledger. With a PostgreSQL ledger, a deferred sink needs this key.
+    #[serde(skip_serializing)]
+    #[schemars(with = "String", extend("examples" = ["./spool"]))]
+    pub(crate) folder: Option<String>,
+}
+
+/// Weir writes each refused part to a file, warns, and goes on. See docs/deferred.md.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SetAside {
+    /// The folder for these files, which must exist. A relative path starts at the folder of this
+    /// file.
+    #[schemars(extend("examples" = ["./refused"]))]
+    pub(crate) folder: String,
+    /// While the folder has so many files, a refused part waits again.
+    #[serde(default = "default_set_aside_at_most")]
+    pub(crate) at_most: Count,
 }
 
 /// The resources that a plugin may access.
@@ -407,6 +447,10 @@ pub(crate) fn default_window() -> Time {
 }
 
 pub(crate) fn default_narrow_at_most() -> Count {
+    Count(100)
+}
+
+fn default_set_aside_at_most() -> Count {
     Count(100)
 }
 

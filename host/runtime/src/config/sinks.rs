@@ -44,7 +44,8 @@ pub(super) fn read_entry(draft: &mut Draft, at: &[Segment], plugin: Option<(&str
         refuse_missing_grants(draft, at, plugin, facts, grants);
     }
     let config_json = read_config(draft, &under(at, "config"), plugin, facts.config_schema());
-    Some(SinkConfig { plugin: plugin.to_owned(), config_json: config_json?, grants: grants?, limits: limits? })
+    let set_aside = draft.read_set_aside(at, plugin, facts);
+    Some(SinkConfig { plugin: plugin.to_owned(), config_json: config_json?, grants: grants?, limits: limits?, set_aside })
 }
 
 /// Reads the optional dead-letter sink and its limits. The outer `None` means an error.
@@ -277,7 +278,12 @@ fn refuse_missing_grants(draft: &mut Draft, at: &[Segment], plugin: &str, facts:
 fn refuse_guarantee(draft: &mut Draft, at: &[Segment], plugin: &str, facts: &dyn PluginFacts, delivery: Option<Delivery>) {
     let (delivery, promise) = match (delivery, facts.guarantee()) {
         (None | Some(Delivery::AtLeastOnce), _) => return,
-        (Some(_), Guarantee::ExactlyOnce | Guarantee::Idempotent) => return,
+        (Some(_), Guarantee::ExactlyOnce | Guarantee::Idempotent) | (Some(Delivery::ExactlyOnce), Guarantee::Deferred) => return,
+        (Some(Delivery::AtMostOnce), Guarantee::Deferred) => {
+            let message = format!("plugin {plugin} is deferred, and at-most-once needs an abort, which cannot take back a sent part");
+            draft.refuse::<()>(at, code::CONFIG_GUARANTEE, message, "remove `delivery`, or write `delivery: at-least-once`");
+            return;
+        }
         (Some(delivery @ Delivery::ExactlyOnce), Guarantee::AtLeastOnce) => (delivery, "so each record must appear once"),
         (Some(delivery @ Delivery::AtMostOnce), Guarantee::AtLeastOnce) => (delivery, "so duplicates are not allowed"),
     };

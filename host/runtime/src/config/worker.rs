@@ -45,7 +45,7 @@ pub(crate) struct WorkerConfig {
 #[schemars(deny_unknown_fields, title = "the options of a sink")]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 struct Keys {
-    /// The plugin: `doris`, `file`, `kafka`, `mysql`, `postgres`, or one of your own.
+    /// The plugin: `doris`, `file`, `http`, `kafka`, `mysql`, `postgres`, `s3`, or one of your own.
     plugin: String,
     /// The folder with more plugins.
     #[serde(default)]
@@ -110,6 +110,10 @@ pub(crate) async fn check(
     let sink = sinks::read(&mut draft, &[], delivery, catalog);
     let dead_letter = sinks::read_dead_letter(&mut draft, &[], delivery, catalog);
     let drops_unreadable = draft.field(&[], "drop_unreadable", false);
+    if delivery == Some(Delivery::ExactlyOnce) {
+        draft.refuse_deferred_for_flink(&[], catalog);
+        draft.refuse_deferred_for_flink(&under(&[], "dead_letter"), catalog);
+    }
     let unstable = match (steps.before.is_empty(), has_ids) {
         (false, _) => Some(("steps renumber the records", "remove the steps")),
         (true, false) if delivery == Some(Delivery::ExactlyOnce) => {

@@ -1,5 +1,7 @@
 //! Keeps the files of a window in a folder.
 
+pub(super) mod deferred;
+
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};

@@ -42,7 +42,7 @@ impl StateStore for LedgerStore {
                 tracing::warn!(
                     pipeline = %self.pipeline,
                     "the window writes a file of {} into the ledger, and PostgreSQL logs each byte. If many epochs write as much, \
-                     raise `checkpoint.interval`, or name a `state.folder` that every host can reach",
+                     raise `checkpoint.interval`, or move the state to `state.s3` or to a `state.folder` that every host can reach",
                     size(contents.len() as u64)
                 );
             });

@@ -4,8 +4,10 @@
 mod crashing;
 pub(super) mod describing;
 mod handles;
+mod keys;
 mod limits;
 mod order;
+mod parts;
 mod replaying;
 mod settling;
 mod writing;
@@ -35,9 +37,9 @@ impl std::fmt::Debug for Case {
 }
 
 macro_rules! cases {
-    ($($module:ident: $($name:ident)+;)+) => {
-        /// Every case.
-        pub fn all() -> Vec<Case> {
+    ($(#[$doc:meta])* fn $list:ident; $($module:ident: $($name:ident)+;)+) => {
+        $(#[$doc])*
+        pub fn $list() -> Vec<Case> {
             vec![$($(Case {
                 name: stringify!($name).replace('_', "-"),
                 run: |trial: &mut Trial| -> Running<'_> { Box::pin($module::$name(trial)) },
@@ -47,6 +49,8 @@ macro_rules! cases {
 }
 
 cases! {
+    /// Every case for a sink that is not deferred.
+    fn all;
     describing:
         the_description_is_sound
         a_repeated_describe_gives_the_same_answer
@@ -98,5 +102,32 @@ cases! {
     limits:
         memory_does_not_grow_with_the_number_of_epochs
         memory_does_not_grow_with_the_length_of_an_epoch
+        every_call_ends_within_its_limit;
+}
+
+cases! {
+    /// Every case for a deferred sink. Those that only it has begin with `a-sender-`.
+    fn deferred;
+    describing:
+        the_description_is_sound
+        a_repeated_describe_gives_the_same_answer
+        every_instance_names_the_same_target
+        a_sender_changes_nothing_in_open
+        a_probe_writes_nothing;
+    parts:
+        a_sender_delivers_small_parts
+        a_sender_delivers_a_part_with_many_runs
+        a_sender_takes_empty_and_null_values_or_answers_bad_data;
+    keys:
+        a_sender_repeats_a_key_without_effect
+        a_sender_repeats_the_key_of_another_instance_without_effect
+        a_sender_counts_a_key_once_that_two_instances_send_at_once
+        a_sender_delivers_equal_records_under_a_new_key_again
+        a_sender_that_dies_during_a_part_loses_and_doubles_nothing
+        a_sender_whose_answer_is_dropped_loses_and_doubles_nothing;
+    parts:
+        a_sender_delivers_the_largest_part;
+    limits:
+        a_sender_does_not_grow_with_the_number_of_parts
         every_call_ends_within_its_limit;
 }

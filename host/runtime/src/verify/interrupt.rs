@@ -26,6 +26,10 @@ pub(crate) enum Scene {
     Commit,
     /// With this many records in each batch. A plugin may move them in several parts.
     LargeCommit(u32),
+    /// The call of a deferred sink.
+    Send,
+    /// With this many records. A plugin may send them in several requests.
+    LargeSend(u32),
 }
 
 /// Interrupts scenes in one way.
@@ -101,6 +105,8 @@ impl<'t> Interrupter<'t> {
             Scene::Abort => self.abort(fault).await,
             Scene::Commit => self.commit(RECORDS, fault).await,
             Scene::LargeCommit(records) => self.commit(records, fault).await,
+            Scene::Send => self.send(RECORDS, fault).await,
+            Scene::LargeSend(records) => self.send(records, fault).await,
         }
     }
 
@@ -174,6 +180,22 @@ impl<'t> Interrupter<'t> {
         Ok(activity)
     }
 
+    /// The part is always repeated, because a host can die before it has noted a success.
+    async fn send(&mut self, records: u32, fault: Option<Fault>) -> Checked<Activity> {
+        let (mut sender, part) = (self.trial.committer().await?, self.trial.part(records)?);
+        sender.plan(fault);
+        let said = sender.send(&part).await;
+        let activity = sender.activity();
+        sender.end().await?;
+        let expected = "success or an error, but not bad-data: the host may then set these valid records aside";
+        if said.in_time_and(expected, |answer| *answer != Err(Kind::BadData))?.is_ok() {
+            self.trial.shows_exactly("after send succeeded").await?;
+        }
+        self.successor.deliver(&part).await?;
+        self.trial.shows_exactly("after another instance repeated the part").await?;
+        Ok(activity)
+    }
+
     async fn prepared(&mut self, records: u32) -> Checked<Ready> {
         let mut writer = self.trial.writer().await?;
         let batches = self.trial.batches(BATCHES, records);
@@ -196,6 +218,8 @@ impl Scene {
             Self::Abort => "abort",
             Self::Commit => "commit",
             Self::LargeCommit(_) => "the commit of a large transaction",
+            Self::Send => "send",
+            Self::LargeSend(_) => "the send of a large part",
         }
     }
 }

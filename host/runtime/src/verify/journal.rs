@@ -14,10 +14,11 @@ use super::answer::{Kind, kind};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Journal(Arc<Mutex<Vec<Entry>>>);
 
-/// One call of `invoke`.
+/// One call of `invoke`, or one run of a part.
 #[derive(Debug)]
 struct Entry {
-    label: Label,
+    /// The transaction's label, or the part's key.
+    name: String,
     batch: Batch,
     rejected: BTreeSet<u32>,
     state: State,
@@ -46,11 +47,21 @@ impl Journal {
     pub(crate) fn offer(&self, label: &Label, batch: &Batch, answer: &Result<Vec<Rejection>, PluginError>) {
         let rejected = answer.iter().flatten().map(|rejection| rejection.index).collect();
         let state = if answer.as_ref().is_err_and(|error| kind(error) == Kind::BadData) { State::Refused } else { State::Offered };
-        self.entries().push(Entry { label: label.clone(), batch: batch.clone(), rejected, state });
+        self.entries().push(Entry { name: label.to_string(), batch: batch.clone(), rejected, state });
     }
 
-    pub(crate) fn commit(&self, label: &Label) {
-        self.entries().iter_mut().filter(|entry| entry.label == *label).for_each(|entry| entry.state = State::Committed);
+    /// A key counts once, however often it is sent. Until a call succeeds, its records may show.
+    pub(crate) fn offer_part(&self, key: &str, runs: &[Batch]) {
+        let mut entries = self.entries();
+        if entries.iter().all(|entry| entry.name != key) {
+            let entry = |run: &Batch| Entry { name: key.to_owned(), batch: run.clone(), rejected: BTreeSet::new(), state: State::Offered };
+            entries.extend(runs.iter().map(entry));
+        }
+    }
+
+    /// From now on, the records of this label or key must show.
+    pub(crate) fn commit(&self, name: &str) {
+        self.entries().iter_mut().filter(|entry| entry.name == name).for_each(|entry| entry.state = State::Committed);
     }
 
     /// The batches that a host would read again, in the order of their splits.
@@ -65,20 +76,22 @@ impl Journal {
     pub(crate) fn expected(&self, guarantee: Guarantee) -> Expected {
         let entries = self.entries();
         let (committed, others): (Vec<_>, Vec<_>) = entries.iter().partition(|entry| entry.state == State::Committed);
-        let mut ids = BTreeSet::new();
+        let (ignores_ids, mut ids) = (matches!(guarantee, Guarantee::ExactlyOnce | Guarantee::Deferred), BTreeSet::new());
         let mut values = |entries: Vec<&Entry>| {
             let mut values = Vec::new();
             for entry in entries {
-                let is_new = |index: &u32| {
-                    guarantee == Guarantee::ExactlyOnce || ids.insert((entry.batch.first + u64::from(*index), entry.batch.split.clone()))
-                };
+                let is_new = |index: &u32| ignores_ids || ids.insert((entry.batch.first + u64::from(*index), entry.batch.split.clone()));
                 let taken = (0..entry.batch.count).filter(|index| !entry.rejected.contains(index));
                 values.extend(taken.filter(is_new).map(|index| value(&entry.batch, index)));
             }
             values
         };
-        let must = values(committed);
-        let may = if guarantee == Guarantee::ExactlyOnce { Vec::new() } else { values(others) };
+        let mut must = values(committed);
+        let mut may = if guarantee == Guarantee::ExactlyOnce { Vec::new() } else { values(others) };
+        if guarantee == Guarantee::Deferred {
+            // Such a sink cannot reject a null record, so it may skip one.
+            may.extend(must.extract_if(.., |value| value.is_none()));
+        }
         Expected { must, may, may_repeat: guarantee == Guarantee::AtLeastOnce }
     }
 

@@ -11,7 +11,7 @@ use weir_records::{Batch, Call, PluginError, Prepared, Profile, Rejection};
 use super::answer::{Checked, Said};
 use super::bench::Bench;
 use super::journal::Journal;
-use super::trial::Ready;
+use super::trial::{Part, Ready};
 use crate::clock;
 
 /// The maximum number of attempts for a call that answers `unavailable`.
@@ -118,6 +118,36 @@ impl Subject {
             said = self.abort(claim).await?;
         }
         Ok(said)
+    }
+
+    /// `send`, once. After a success, the target has to show the part.
+    pub(crate) async fn send(&mut self, part: &Part) -> Said<()> {
+        let key = part.key();
+        let called = format!("send of {key} with {} records in {} runs in {}", part.records(), part.runs.len(), self.name);
+        self.journal.offer_part(&key, &part.runs);
+        let answer = self.bench.timed(Call::Send, &called, self.instance.send(&key, self.bench.samples.input(), &part.runs)).await;
+        if answer.is_ok() {
+            self.journal.commit(&key);
+        }
+        self.said(called, answer)
+    }
+
+    /// Calls `send`, and retries on `unavailable`.
+    pub(crate) async fn send_at_last(&mut self, part: &Part) -> Said<()> {
+        let mut said = self.send(part).await;
+        for _ in 1..TRIES {
+            if !said.is_unavailable() {
+                break;
+            }
+            clock::sleep(PAUSE).await;
+            said = self.send(part).await;
+        }
+        said
+    }
+
+    /// Like `send_at_last`, and requires a success.
+    pub(crate) async fn deliver(&mut self, part: &Part) -> Checked {
+        self.send_at_last(part).await.ok("success: the records are valid, and a known key is no error")
     }
 
     /// Calls `begin`, then `invoke` for each batch. Returns the number of accepted records.

@@ -6,7 +6,7 @@ use weir_ledger::Rights;
 use weir_protocol::{LedgerId, SinkId, SplitId};
 use weir_records::{Format, Framing, Profile};
 
-use super::cases::{LONGEST_NAME, all};
+use super::cases::{LONGEST_NAME, all, deferred};
 use super::samples::{Room, Samples};
 use crate::config::verify::VerifyConfig;
 
@@ -20,8 +20,10 @@ fn sink() -> SinkId {
 
 #[test]
 fn every_case_has_a_name_of_its_own() {
-    let names: BTreeSet<String> = all().into_iter().map(|case| case.name).collect();
-    assert_eq!(names.len(), all().len());
+    for cases in [all(), deferred()] {
+        let names: BTreeSet<&String> = cases.iter().map(|case| &case.name).collect();
+        assert_eq!(names.len(), cases.len());
+    }
 }
 
 #[test]
@@ -53,6 +55,7 @@ fn config(format: Format, samples: &[&str]) -> VerifyConfig {
             config_json: "{}".to_owned(),
             grants: weir_engine::Grants::default(),
             limits: weir_engine::Limits::default(),
+            set_aside: None,
         },
         format,
         columns: Vec::new(),

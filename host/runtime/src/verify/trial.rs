@@ -1,5 +1,7 @@
 //! A running case: its instances, its transactions, and the records that the target must show.
 
+mod sending;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +17,8 @@ use super::subject::Subject;
 use super::target::View;
 use crate::clock;
 use crate::error::code;
+
+pub(crate) use sending::Part;
 
 /// Batches in an epoch, where a case does not ask for more.
 pub(crate) const BATCHES: u32 = 3;
@@ -94,16 +98,21 @@ impl Trial {
             Guarantee::ExactlyOnce => Ok(()),
             Guarantee::Idempotent => Halt::not_applicable("the plugin promises no transactions, only that a replay overwrites"),
             Guarantee::AtLeastOnce => Halt::not_applicable("the plugin promises no transactions, only at-least-once"),
+            Guarantee::Deferred => Halt::not_applicable("the plugin is deferred, so the host keeps its transactions"),
         }
     }
 
     /// Skips the case unless the sink is idempotent, and the suite can see the effect of a replay.
     pub(crate) fn needs_replays(&self) -> Checked {
         match self.guarantee() {
-            Guarantee::Idempotent if self.counts() => Ok(()),
-            Guarantee::Idempotent => Halt::not_applicable("the suite cannot inspect the target; add a command under `read`"),
-            Guarantee::ExactlyOnce | Guarantee::AtLeastOnce => Halt::not_applicable("only for idempotent plugins"),
+            Guarantee::Idempotent => self.needs_a_view(),
+            Guarantee::ExactlyOnce | Guarantee::AtLeastOnce | Guarantee::Deferred => Halt::not_applicable("only for idempotent plugins"),
         }
+    }
+
+    /// Skips the case without a `count` or a `read` command.
+    pub(crate) fn needs_a_view(&self) -> Checked {
+        if self.counts() { Ok(()) } else { Halt::not_applicable("the suite cannot inspect the target; add a command under `read`") }
     }
 
     fn guarantee(&self) -> Guarantee {
@@ -160,17 +169,23 @@ impl Trial {
     }
 
     /// The most records in each of so many batches that keep a case quick. That is a full batch,
-    /// unless the plugin waits for its target after each record. It commits an epoch to find out.
+    /// unless the plugin waits for its target after each record. It delivers a few to find out.
     pub(crate) async fn affordable(&mut self, batches: u32) -> Checked<u32> {
+        let waits = if self.bench.plugin.is_deferred() { self.waits_of_a_part().await? } else { self.waits_of_an_epoch().await? };
+        let full = Room::of(&self.bench.profile).records;
+        Ok(if waits < PROBE_RECORDS { full } else { (MAX_WAITS * PROBE_RECORDS / waits / batches).max(1).min(full) })
+    }
+
+    async fn waits_of_an_epoch(&mut self) -> Checked<u32> {
         let (mut writer, mut committer) = (self.writer().await?, self.committer().await?);
         let probe = self.batches(1, PROBE_RECORDS);
         writer.plan(None);
         let mut ready = self.prepare_these(&mut writer, &probe).await?;
-        let (waits, full) = (writer.activity().answers, Room::of(&self.bench.profile).records);
+        let waits = writer.activity().answers;
         self.commit(&mut committer, &mut ready).await?;
         writer.end().await?;
         committer.end().await?;
-        Ok(if waits < PROBE_RECORDS { full } else { (MAX_WAITS * PROBE_RECORDS / waits / batches).max(1).min(full) })
+        Ok(waits)
     }
 
     /// Reserves `records` record numbers, and returns the first.
@@ -223,7 +238,7 @@ impl Trial {
     /// From now on the target has to show these records.
     pub(crate) fn tally(&mut self, ready: &mut Ready) {
         if !std::mem::replace(&mut ready.tallied, true) {
-            self.journal.commit(&ready.claim.transaction().label);
+            self.journal.commit(ready.claim.transaction().label.as_str());
         }
     }
 

@@ -37,6 +37,8 @@ pub(super) fn of(bench: &Bench) -> Vec<Unchecked> {
             "the plugin is idempotent, and may show them early",
         ),
         (guarantee == Guarantee::AtLeastOnce, "doubled records, and crashes before a commit", "the plugin promises only at-least-once"),
+        (guarantee == Guarantee::Deferred, "how long the target remembers keys", "the suite repeats each key soon after its first use"),
+        (guarantee == Guarantee::Deferred, "that a repeat has the same bytes", "the suite sees only what the target keeps"),
         (
             profile.keys || profile.timestamps || profile.headers,
             "keys, timestamps and headers at the target",

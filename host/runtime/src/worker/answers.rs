@@ -121,7 +121,7 @@ fn put_profile(out: &mut Vec<u8>, PartProfile { profile, guarantee, call_limit, 
     out.put_u8(match guarantee {
         Guarantee::ExactlyOnce => 0,
         Guarantee::Idempotent => 1,
-        Guarantee::AtLeastOnce => 2,
+        Guarantee::AtLeastOnce | Guarantee::Deferred => 2,
     });
     out.put_u64_le(profile.prepared_lifetime.map_or(0, |lifetime| lifetime.as_secs()));
     out.put_u32_le(profile.settle_ms);

@@ -13,6 +13,7 @@ use crate::error::code;
 /// A worker cannot re-read records, so it cannot search for the bad one.
 const BAD_DATA_REMEDY: &str = "Flink replays the same records after each restart. Filter them before the sink, or let the target \
                                drop them, as Doris does with `max_filter_ratio`";
+const REFUSED_PART_REMEDY: &str = "Flink replays the same records after each restart. Filter them before the sink, or lower its limits";
 
 /// Why a request failed.
 #[derive(Clone, Debug)]
@@ -39,6 +40,7 @@ impl WorkerError {
         let message = match code {
             // A host explains a conflict by its ledger.
             codes::PLUGIN_CONFLICT => format!("sink {sink}: {error}"),
+            codes::PLUGIN_BAD_DATA if call == Some(Call::Send) => format!("sink {sink}: {error}. {REFUSED_PART_REMEDY}"),
             codes::PLUGIN_BAD_DATA => format!("sink {sink}: {error}. {BAD_DATA_REMEDY}"),
             _ => Stop::from_plugin(sink, error).message,
         };

@@ -12,6 +12,7 @@ use weir_records::{AbortAnswer, Call, CommitProblem, Committer, OpenRequest, Plu
 
 use super::WorkerError;
 use super::answers::PartProfile;
+use super::sending::Sending;
 use crate::config::SinkConfig;
 use crate::endpoints::Plugins;
 
@@ -39,7 +40,11 @@ impl Part {
             let (sink, folder) = (&self.request.sink, &folder.guest);
             tracing::warn!("sink {sink} writes to the folder {folder}. All TaskManagers must share it, because any of them may commit");
         }
-        self.plugin.open_writer(&self.request, &self.config.grants, &self.config.limits).await.map_err(|error| self.failed(error))
+        let opened = match self.plugin.is_deferred() {
+            true => Sending::open(&self.plugin, &self.request, &self.config).await.map(Sending::into_writer),
+            false => self.plugin.open_writer(&self.request, &self.config.grants, &self.config.limits).await,
+        };
+        opened.map_err(|error| self.failed(error))
     }
 
     /// Opens one if there is none, or if the last one has crashed.
@@ -50,7 +55,10 @@ impl Part {
         let committer = match self.committer.take() {
             Some(committer) => committer,
             None => {
-                let opened = self.plugin.open_committer(&self.request, &self.config.grants, &self.config.limits).await;
+                let opened = match self.plugin.is_deferred() {
+                    true => Sending::open(&self.plugin, &self.request, &self.config).await.map(Sending::into_committer),
+                    false => self.plugin.open_committer(&self.request, &self.config.grants, &self.config.limits).await,
+                };
                 opened.map_err(|error| self.failed(error))?
             }
         };

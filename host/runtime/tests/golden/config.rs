@@ -69,6 +69,7 @@ impl PluginFacts for Facts {
         match self.guarantee.as_str() {
             "exactly-once" => Guarantee::ExactlyOnce,
             "idempotent" => Guarantee::Idempotent,
+            "deferred" => Guarantee::Deferred,
             _ => Guarantee::AtLeastOnce,
         }
     }
@@ -161,6 +162,9 @@ fn accepted(config: &Config) -> String {
         writeln!(text, "{:?}\n{:?}", settings.checkpoint, settings.restart).unwrap();
         for (name, sink) in pipeline.all_sinks() {
             writeln!(text, "sink {name}: plugin {}, {:?}\n  {}\n  {:?}", sink.plugin, sink.limits, sink.config_json, sink.grants).unwrap();
+            if let Some(aside) = &sink.set_aside {
+                writeln!(text, "  {aside:?}, spools in {:?}", pipeline.spool).unwrap();
+            }
         }
         if let Some(step) = &settings.steps.window {
             writeln!(text, "{:?}\nwindow {}\n{:?}", settings.steps.before, step.window, step.after).unwrap();

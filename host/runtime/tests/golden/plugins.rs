@@ -7,15 +7,7 @@ use std::process::Command;
 use serde_json::Value;
 
 fn weir(folder: &Path, arguments: &[&str]) -> (String, String, i32) {
-    let cache = folder.join("cache");
-    let output = Command::new(env!("CARGO_BIN_EXE_weir"))
-        .current_dir(folder)
-        .args(arguments)
-        .arg("--cache")
-        .arg(&cache)
-        .env("WEIR_LOG", "")
-        .output()
-        .unwrap();
+    let output = Command::new(env!("CARGO_BIN_EXE_weir")).current_dir(folder).args(arguments).env("WEIR_LOG", "").output().unwrap();
     (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap(), output.status.code().unwrap())
 }
 

@@ -23,16 +23,19 @@ pub(super) struct SentBody {
     gate: Gate,
     ended: watch::Sender<bool>,
     held: Option<Continue>,
+    /// The rest of `Content-Length`. hyper drops such a body after its last byte, without asking for
+    /// its end.
+    left: Option<u64>,
 }
 
 impl SentBody {
     /// `ended` becomes true when the body has been handed over whole, and is dropped when it never
     /// will be.
-    pub(super) fn new(inner: WasiBody, gate: Gate, ended: watch::Sender<bool>, held: Option<Continue>) -> Self {
+    pub(super) fn new(inner: WasiBody, gate: Gate, ended: watch::Sender<bool>, held: Option<Continue>, length: Option<u64>) -> Self {
         if inner.is_end_stream() {
             ended.send_replace(true);
         }
-        Self { inner, gate, ended, held }
+        Self { inner, gate, ended, held, left: length }
     }
 }
 
@@ -51,6 +54,14 @@ impl Body for SentBody {
             Poll::Ready(None) => {
                 self.ended.send_replace(true);
                 Poll::Ready(None)
+            }
+            Poll::Ready(Some(Ok(frame))) => {
+                let bytes = frame.data_ref().map_or(0, Bytes::len) as u64;
+                self.left = self.left.map(|left| left.saturating_sub(bytes));
+                if self.left == Some(0) {
+                    self.ended.send_replace(true);
+                }
+                Poll::Ready(Some(Ok(frame)))
             }
             other => other,
         }

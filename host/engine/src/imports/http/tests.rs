@@ -203,6 +203,32 @@ async fn a_connection_is_used_again_when_its_response_was_read() {
 }
 
 #[tokio::test]
+async fn a_connection_is_used_again_after_a_body_with_a_length() {
+    let fixture = Fixture::new().await;
+    let serving = async {
+        let mut connection = fixture.accept().await;
+        for _ in 0..3 {
+            read_until(&mut connection, "the rows").await;
+            connection.write_all(OK.as_bytes()).await.unwrap();
+        }
+        connection
+    };
+    let asking = async {
+        for _ in 0..3 {
+            let (host, mut stream, sent) = body();
+            stream.write(Bytes::from_static(b"the rows")).unwrap();
+            drop(stream);
+            host.finish(None).unwrap();
+            let mut request = fixture.request(Method::PUT, sent);
+            request.headers_mut().insert("content-length", "8".parse().unwrap());
+            let response = fixture.client.send(request, None).await.unwrap();
+            assert_eq!(response.into_body().collect().await.unwrap().to_bytes(), "ok");
+        }
+    };
+    within(async { tokio::join!(serving, asking) }).await;
+}
+
+#[tokio::test]
 async fn a_connection_whose_response_was_not_read_is_closed() {
     let fixture = Fixture::new().await;
     let serving = async {
@@ -260,7 +286,7 @@ async fn what_went_wrong_is_said_to_the_plugin_and_to_people() {
     for words in ["host: GET http://127.0.0.1:", "cannot connect to", "is not granted"] {
         assert!(log.contains(words), "no `{words}` in {log}");
     }
-    assert!(!log.contains("secret"), "a query was logged: {log}");
+    assert!(!log.contains("/load") && !log.contains("secret"), "a path or a query was logged: {log}");
 }
 
 #[tokio::test]

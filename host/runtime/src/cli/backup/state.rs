@@ -33,10 +33,14 @@ pub(super) async fn copy(draft: &Draft, original: &LedgerConfig, copied: &[Pipel
     for facts in copied {
         let store = |place: &StatePlace| stores.open(place, facts.ledger, &facts.pipeline);
         let to = store(&StatePlace::Folder(root.clone()));
+        let names = needed_files(&PipelineState::from_facts(facts).map_err(refused)?);
+        if names.is_empty() {
+            continue;
+        }
+        let place = draft.clone().state_place(&facts.pipeline, original).map_err(Failure::from)?;
+        let from = store(&place);
         // The host removes files soon, so all are read before the first is written.
-        for name in needed_files(&PipelineState::from_facts(facts).map_err(refused)?) {
-            let place = draft.clone().state_place(&facts.pipeline, original).map_err(Failure::from)?;
-            let from = store(&place);
+        for name in names {
             match from.read(&name).await {
                 // The ledger's copy has it.
                 Ok(Some(_)) if matches!(place, StatePlace::Ledger(_)) => {}

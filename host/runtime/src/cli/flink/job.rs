@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::json;
 use weir_pipeline::changes;
 use weir_pipeline::stop::Stop;
-use weir_protocol::{Manifest, PipelineFacts, PipelineId, PipelineState};
+use weir_protocol::{Delivery, Manifest, PipelineFacts, PipelineId, PipelineState, SinkId};
 use weir_records::Guarantee;
 use weir_sources::kafka::{Departure, KafkaSourceConfig, Subscription};
 use weir_steps::position;
@@ -17,7 +17,7 @@ use super::not_possible;
 use crate::cli::Failure;
 use crate::cli::ledger::{refused, unknown_pipeline};
 use crate::cli::load::{Loaded, load_draft, plugin_file};
-use crate::config::flink::JobOptions;
+use crate::config::flink::{JobOptions, WHY_NOT_DEFERRED};
 use crate::config::{Draft, LedgerConfig, ProcessVariables, SourceConfig, list};
 use crate::connect::try_sinks;
 use crate::endpoints::Configured;
@@ -54,6 +54,7 @@ impl Job {
         if !pipeline.settings.steps.before.is_empty() {
             job.refuse_idempotent("the steps number their output differently on Flink")?;
         }
+        job.refuse_deferred()?;
         try_sinks(&job.pipeline).await.map_err(not_possible)?;
         Ok(job)
     }
@@ -87,13 +88,23 @@ impl Job {
 
     /// Under other ids, such a sink would overwrite records or keep them twice.
     fn refuse_idempotent(&self, why: &str) -> Result<(), Failure> {
-        let guarantee = |plugin: &String| self.pipeline.plugins.get(plugin).map(|plugin| plugin.description().guarantee);
-        let Some((sink, _)) = self.pipeline.config.all_sinks().find(|(_, sink)| guarantee(&sink.plugin) == Some(Guarantee::Idempotent))
-        else {
-            return Ok(());
-        };
+        let Some(sink) = self.first_sink(Guarantee::Idempotent) else { return Ok(()) };
         let message = format!("sink {sink} stores records under their ids, but {why}. Use a transactional sink, or stay on a host");
         Err(Failure::Coded { code: code::CONFIG_NOT_ON_FLINK, message, exit: Exit::ConfigRefused })
+    }
+
+    fn refuse_deferred(&self) -> Result<(), Failure> {
+        let is_exactly_once = self.pipeline.config.settings.delivery == Delivery::ExactlyOnce;
+        let Some(sink) = self.first_sink(Guarantee::Deferred).filter(|_| is_exactly_once) else { return Ok(()) };
+        let message = format!(
+            "sink {sink} is deferred, so it cannot give exactly-once on Flink: {WHY_NOT_DEFERRED}. Write `delivery: at-least-once`, or stay on a host"
+        );
+        Err(Failure::Coded { code: code::CONFIG_NOT_ON_FLINK, message, exit: Exit::ConfigRefused })
+    }
+
+    fn first_sink(&self, wanted: Guarantee) -> Option<SinkId> {
+        let guarantee = |plugin: &String| self.pipeline.plugins.get(plugin).map(|plugin| plugin.description().guarantee);
+        self.pipeline.config.all_sinks().find(|(_, sink)| guarantee(&sink.plugin) == Some(wanted)).map(|(id, _)| id)
     }
 
     /// The user's `-D` overrides each of them.

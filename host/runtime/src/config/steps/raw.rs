@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use weir_sources::values::{Size, Time};
 
+use crate::config::bucket::StateS3;
 use crate::config::raw::SinkLimits;
 
 /// One step. Set exactly one of `filter`, `map`, `window`, `format` and `plugin`.
@@ -158,6 +159,10 @@ pub(crate) struct State {
     #[serde(skip_serializing)]
     #[schemars(length(min = 1), extend("examples" = ["./state"]))]
     folder: String,
+    /// A bucket for the state files, instead of `folder`.
+    #[serde(skip_serializing)]
+    #[schemars(with = "StateS3")]
+    s3: Option<StateS3>,
     /// The most memory that open windows may take. Above it, the pipeline stops.
     pub(crate) memory: Size,
     /// Gives up the open windows of the state that ends with this file, so their records reach no row. The errors
@@ -168,7 +173,7 @@ pub(crate) struct State {
 
 impl Default for State {
     fn default() -> Self {
-        Self { folder: String::new(), memory: Size(1 << 30), abandon: String::new() }
+        Self { folder: String::new(), s3: None, memory: Size(1 << 30), abandon: String::new() }
     }
 }
 

@@ -166,7 +166,8 @@ impl StepsReader<'_> {
         let sinks = keys(self.draft.node(&at_sinks)).into_iter().map(|name| under(&at_sinks, &name));
         for at in sinks.chain([under(self.at, DEAD_LETTER_SINK)]).map(|at| under(&at, "plugin")) {
             let Some(plugin) = self.draft.section::<String>(&at) else { continue };
-            if self.catalog.facts(&plugin).and_then(Result::ok).is_some_and(|facts| facts.guarantee() != Guarantee::ExactlyOnce) {
+            let guarantee = self.catalog.facts(&plugin).and_then(Result::ok).map(|facts| facts.guarantee());
+            if matches!(guarantee, Some(Guarantee::Idempotent | Guarantee::AtLeastOnce)) {
                 let message =
                     format!("plugin {plugin} is not transactional, so a crash could leave wrong output of the window in its target");
                 self.draft.refuse::<()>(&at, code::CONFIG_GUARANTEE, message, "use a plugin that `weir plugins` lists as transactional");

@@ -63,7 +63,9 @@ pub(crate) fn same_descriptions<D: PartialEq + Serialize>(first: &D, again: Resu
 
 pub(super) async fn every_instance_names_the_same_target(trial: &mut Trial) -> Checked {
     let wanted = about_target(&trial.bench.profile);
-    for (role, lane) in [(Role::Writer, Lane(0)), (Role::Writer, Lane(1)), (Role::Committer, Lane(0)), (Role::Probe, Lane(0))] {
+    // A host opens no writer of a deferred sink.
+    let writers = if trial.bench.plugin.is_deferred() { Vec::new() } else { vec![(Role::Writer, Lane(0)), (Role::Writer, Lane(1))] };
+    for (role, lane) in [writers, vec![(Role::Committer, Lane(0)), (Role::Probe, Lane(0))]].concat() {
         let subject = trial.open(role, lane).await?;
         let found = about_target(subject.profile());
         subject.end().await?;
@@ -109,6 +111,12 @@ pub(super) async fn open_changes_nothing_at_the_target(trial: &mut Trial) -> Che
     trial.commit(&mut committer, &mut ready).await?;
     trial.commit(&mut committer, &mut second).await?;
     committer.end().await
+}
+
+pub(super) async fn a_sender_changes_nothing_in_open(trial: &mut Trial) -> Checked {
+    trial.deliver_a_few().await?;
+    unchanged_by(trial, Role::Committer).await?;
+    unchanged_by(trial, Role::Probe).await
 }
 
 /// Opening and ending an instance leaves the granted folders and the number of records as they

@@ -17,6 +17,12 @@ const BATCHES: u32 = 2;
 const WARM_UP_BATCHES: u32 = 8;
 /// Batches between the two measurements.
 const LONG_BATCHES: u32 = 24;
+/// Full parts before the first measurement.
+const WARM_UP_PARTS: u32 = 4;
+/// Parts between two measurements.
+const PARTS: u32 = 32;
+/// How often a sender's memory may grow over so many parts.
+const GROWING_ROUNDS: u32 = 2;
 /// Growth up to this size may be uncollected garbage.
 const NOISE_BYTES: usize = 2 * 1024 * 1024;
 
@@ -67,6 +73,35 @@ pub(super) async fn memory_does_not_grow_with_the_length_of_an_epoch(trial: &mut
     committer.end().await
 }
 
+/// A collector may start only after many small parts. A leak grows in every round.
+pub(super) async fn a_sender_does_not_grow_with_the_number_of_parts(trial: &mut Trial) -> Checked {
+    let records = batch_records(trial, WARM_UP_PARTS + PARTS, "memory over many large parts").await?;
+    let mut sender = trial.committer().await?;
+    parts(trial, &mut sender, WARM_UP_PARTS, records).await?;
+    let mut verdict = Ok(());
+    for _ in 0..=GROWING_ROUNDS {
+        let before = sender.memory_bytes();
+        let sent = parts(trial, &mut sender, PARTS, records).await?;
+        verdict = flat(before, &sender, sent, &format!("{PARTS} parts"));
+        if verdict.is_ok() {
+            break;
+        }
+    }
+    verdict?;
+    sender.end().await
+}
+
+/// Sends so many parts, and returns their size in bytes.
+async fn parts(trial: &mut Trial, sender: &mut Subject, count: u32, records: u32) -> Checked<usize> {
+    let mut sent = 0;
+    for _ in 0..count {
+        let part = trial.part(records)?;
+        sender.deliver(&part).await?;
+        sent += part.bytes();
+    }
+    Ok(sent)
+}
+
 /// The records in each of so many batches: as many as the profile allows, if that is quick.
 async fn batch_records(trial: &mut Trial, batches: u32, what: &str) -> Checked<u32> {
     let records = trial.affordable(batches).await?;
@@ -77,17 +112,21 @@ async fn batch_records(trial: &mut Trial, batches: u32, what: &str) -> Checked<u
 }
 
 /// Requires that memory grew by at most half of the bytes written, or by `NOISE_BYTES`.
-fn flat(before: usize, writer: &Subject, written: usize, over: &str) -> Checked {
-    let grown = writer.memory_bytes().saturating_sub(before);
+fn flat(before: usize, subject: &Subject, written: usize, over: &str) -> Checked {
+    let grown = subject.memory_bytes().saturating_sub(before);
     if grown <= NOISE_BYTES.max(written / 2) {
         return Ok(());
     }
-    let looked_at = format!("the writer's memory over {written} bytes in {over}");
+    let looked_at = format!("the instance's memory over {written} bytes in {over}");
     Err(Halt::found(looked_at, format!("the {before} bytes that it had before, or little more"), format!("{grown} bytes more")))
 }
 
 pub(super) async fn every_call_ends_within_its_limit(trial: &mut Trial) -> Checked {
-    trial.prepare_and_commit_in_new_instances().await?;
+    if trial.bench.plugin.is_deferred() {
+        trial.deliver_a_few().await?;
+    } else {
+        trial.prepare_and_commit_in_new_instances().await?;
+    }
     let limit = trial.bench.sink.limits.call;
     if let Some(call) = trial.bench.timed_out() {
         let expected = format!("an answer within {}, and the plugin's own time-outs below that", humantime::format_duration(limit));

@@ -10,7 +10,7 @@ use crate::verify::subject::Subject;
 use crate::verify::trial::{BATCHES, RECORDS, Ready, Trial, is_conflict};
 
 /// Rounds of concurrent commits. It takes several to hit an occasional race.
-const RACES: usize = 8;
+pub(super) const RACES: usize = 8;
 
 pub(super) async fn a_prepared_transaction_is_invisible_until_its_commit(trial: &mut Trial) -> Checked {
     trial.needs_transactions()?;
@@ -83,7 +83,7 @@ async fn commit_at(barrier: Arc<Barrier>, mut committer: Subject, ready: Ready) 
     (committer, said)
 }
 
-fn died(error: tokio::task::JoinError) -> Halt {
+pub(super) fn died(error: tokio::task::JoinError) -> Halt {
     Halt::Trouble(Trouble { code: crate::error::code::INTERNAL, message: format!("a task of the suite died: {error}") })
 }
 

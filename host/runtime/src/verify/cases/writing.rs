@@ -58,14 +58,7 @@ async fn written(trial: &mut Trial, batches: &[Batch]) -> Checked {
 }
 
 pub(super) async fn empty_and_null_values_are_taken_or_rejected(trial: &mut Trial) -> Checked {
-    let samples = trial.bench.samples.record(0);
-    // An empty value is invalid JSON or CSV. A null value can occur in any format.
-    let has_empty = matches!(trial.bench.samples.input().format, Format::Opaque | Format::Lines);
-    let odd = if has_empty { Bytes::new() } else { samples.clone() };
-    let records = [samples.clone(), odd, samples.clone(), Bytes::new()];
-    let absent: Arc<[u32]> = Arc::from([3]);
-    let first = trial.take_numbers(records.len() as u64);
-    let batch = trial.bench.samples.batch_of(&trial.split("")?, first, &records, Some(absent));
+    let batch = with_empty_and_null(trial)?;
     if Room::of(&trial.bench.profile).records < batch.count {
         return Halt::not_applicable(format!("the profile allows fewer than {} records in a batch", batch.count));
     }
@@ -88,6 +81,18 @@ pub(super) async fn empty_and_null_values_are_taken_or_rejected(trial: &mut Tria
     let mut committer = trial.committer().await?;
     trial.commit(&mut committer, &mut ready).await?;
     committer.end().await
+}
+
+/// Four records. The last is null, and the second is empty if the format allows that.
+pub(super) fn with_empty_and_null(trial: &mut Trial) -> Checked<Batch> {
+    let samples = trial.bench.samples.record(0);
+    // An empty value is invalid JSON or CSV. A null value can occur in any format.
+    let has_empty = matches!(trial.bench.samples.input().format, Format::Opaque | Format::Lines);
+    let odd = if has_empty { Bytes::new() } else { samples.clone() };
+    let records = [samples.clone(), odd, samples.clone(), Bytes::new()];
+    let absent: Arc<[u32]> = Arc::from([3]);
+    let first = trial.take_numbers(records.len() as u64);
+    Ok(trial.bench.samples.batch_of(&trial.split("")?, first, &records, Some(absent)))
 }
 
 async fn refused(trial: &mut Trial, writer: Subject, claim: &weir_ledger::Claim) -> Checked {

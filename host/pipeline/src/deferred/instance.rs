@@ -1,0 +1,92 @@
+//! The adapter's instances. A writer only fills spools, so it needs no plugin.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use weir_protocol::{Code, Label, Transaction, Verdict};
+use weir_records::{AbortCall, Batch, Call, CommitCall, Input, PluginError, Prepared, Profile, Rejection, Sender, SinkInstance, codes};
+
+use super::adapter::Adapted;
+use super::spool::{Cut, NewSpool};
+
+pub(super) struct Instance {
+    adapted: Arc<Adapted>,
+    role: Role,
+}
+
+enum Role {
+    Writer { input: Input, cut: Cut, open: Option<Box<NewSpool>> },
+    Committer(Box<Sender>),
+}
+
+impl Instance {
+    pub(super) fn writer(adapted: Arc<Adapted>, input: Input, cut: Cut) -> Self {
+        Self { adapted, role: Role::Writer { input, cut, open: None } }
+    }
+
+    pub(super) fn committer(adapted: Arc<Adapted>, sender: Sender) -> Self {
+        Self { adapted, role: Role::Committer(Box::new(sender)) }
+    }
+
+    fn out_of_order(&self, call: Call) -> PluginError {
+        self.misuse(call, codes::WRONG_INSTANCE, "the call does not fit the instance's role or state".to_owned())
+    }
+}
+
+#[async_trait]
+impl SinkInstance for Instance {
+    async fn begin(&mut self, transaction: &Transaction) -> Result<(), PluginError> {
+        let Role::Writer { input, cut, open } = &mut self.role else { return Err(self.out_of_order(Call::Begin)) };
+        let (adapted, label) = (&self.adapted, &transaction.label);
+        adapted.spools.add(label);
+        let created = NewSpool::create(adapted.spools.folder.as_ref(), label, input.clone(), *cut).await;
+        *open = Some(Box::new(created.map_err(|error| adapted.spool_error(Call::Begin, "create", &error))?));
+        Ok(())
+    }
+
+    async fn invoke(&mut self, _label: &Label, batch: &Batch, _profile: &Profile) -> Result<Vec<Rejection>, PluginError> {
+        let Role::Writer { open: Some(spool), .. } = &mut self.role else { return Err(self.out_of_order(Call::Invoke)) };
+        let added = spool.add(batch).await;
+        added.map(|()| Vec::new()).map_err(|error| self.adapted.spool_error(Call::Invoke, "write", &error))
+    }
+
+    async fn precommit(&mut self, _label: &Label) -> Result<Prepared, PluginError> {
+        let Role::Writer { open, .. } = &mut self.role else { return Err(self.out_of_order(Call::Precommit)) };
+        let Some(spool) = open.take() else { return Err(self.out_of_order(Call::Precommit)) };
+        let prepared = NewSpool::finish(*spool).await;
+        prepared.map_err(|error| self.adapted.spool_error(Call::Precommit, "finish", &error))
+    }
+
+    async fn commit(&mut self, right: CommitCall<'_>) -> Result<Verdict, PluginError> {
+        let Role::Committer(sender) = &mut self.role else { return Err(self.out_of_order(Call::Commit)) };
+        self.adapted.commit(sender, right.transaction(), right.handle()).await
+    }
+
+    async fn abort(&mut self, right: AbortCall<'_>) -> Result<(), PluginError> {
+        self.adapted.abort(right.transaction()).await;
+        Ok(())
+    }
+
+    fn is_alive(&self) -> bool {
+        match &self.role {
+            Role::Writer { .. } => true,
+            Role::Committer(sender) => sender.usable(),
+        }
+    }
+
+    fn broke(&mut self, call: Call, code: Code, message: String) -> PluginError {
+        self.misuse(call, code, message)
+    }
+
+    fn misuse(&self, call: Call, code: Code, message: String) -> PluginError {
+        self.adapted.error(call, code, message)
+    }
+
+    async fn close(self: Box<Self>) -> Result<(), PluginError> {
+        let Instance { role, .. } = *self;
+        match role {
+            Role::Writer { .. } => Ok(()),
+            Role::Committer(sender) => Sender::close(*sender).await,
+        }
+    }
+}

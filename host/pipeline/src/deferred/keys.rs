@@ -1,0 +1,75 @@
+//! The key of a part. These rules must not change: a later version has to repeat the same keys.
+//!
+//! The key is the beginning of a SHA-256 over these fields, each behind its length in eight bytes:
+//! the ledger's id, the pipeline, the sink and the epoch, and then five for each run. Those are its
+//! split, its first number, its count, the XXH3 of its values' lengths, and the XXH3 of its values
+//! with a line feed after each. A length has four bytes, and is all ones for a null. Other numbers
+//! have eight. All are little-endian.
+
+use data_encoding::HEXLOWER;
+use sha2::{Digest as _, Sha256};
+use twox_hash::XxHash3_64;
+use weir_protocol::{PipelineId, SinkId};
+use weir_records::Batch;
+
+use super::parts::is_text;
+
+/// Makes the keys of one sink.
+#[derive(Clone, Debug)]
+pub struct Keys(Sha256);
+
+impl Keys {
+    /// `origin` is the ledger's id, or in a worker the transaction's label.
+    pub fn new(origin: &str, pipeline: &PipelineId, sink: &SinkId) -> Self {
+        let mut hash = Sha256::new();
+        for name in [origin, pipeline.as_str(), sink.as_str()] {
+            add(&mut hash, name.as_bytes());
+        }
+        Self(hash)
+    }
+
+    /// A version 8 UUID. The epoch gives a rewind new keys. The values keep a restored ledger from
+    /// using an old key for other records, which the target would drop.
+    pub fn of(&self, epoch: u64, part: &[Batch]) -> String {
+        let mut hash = self.0.clone();
+        add(&mut hash, &epoch.to_le_bytes());
+        for run in part {
+            add(&mut hash, run.split.as_str().as_bytes());
+            for number in [run.first, u64::from(run.count), hash_of_lengths(run), hash_of_values(run)] {
+                add(&mut hash, &number.to_le_bytes());
+            }
+        }
+        uuid(hash.finalize().into())
+    }
+}
+
+fn add(hash: &mut Sha256, field: &[u8]) {
+    hash.update((field.len() as u64).to_le_bytes());
+    hash.update(field);
+}
+
+fn hash_of_lengths(run: &Batch) -> u64 {
+    let mut lengths = Vec::with_capacity(size_of::<u32>() * run.count as usize);
+    run.values().for_each(|value| lengths.extend_from_slice(&value.map_or(u32::MAX, |value| value.len() as u32).to_le_bytes()));
+    XxHash3_64::oneshot(&lengths)
+}
+
+/// Without the processor's help, SHA-256 over all values would cost more than sending them.
+fn hash_of_values(run: &Batch) -> u64 {
+    if is_text(run) {
+        return XxHash3_64::oneshot(&run.bytes);
+    }
+    let mut text = Vec::with_capacity(run.bytes.len() + run.count as usize);
+    for value in run.values() {
+        text.extend_from_slice(value.unwrap_or_default());
+        text.push(b'\n');
+    }
+    XxHash3_64::oneshot(&text)
+}
+
+/// The first 128 bits, with the version and the variant of RFC 9562.
+fn uuid(mut hash: [u8; 32]) -> String {
+    hash[6] = (hash[6] & 0x0f) | 0x80;
+    hash[8] = (hash[8] & 0x3f) | 0x80;
+    [0..4, 4..6, 6..8, 8..10, 10..16].map(|group| HEXLOWER.encode(hash.get(group).unwrap_or_default())).join("-")
+}

@@ -1,0 +1,64 @@
+//! A part that its target refuses waits, or goes into a file where the user allows that. It is never
+//! split: an earlier request may have been accepted, and halves would have new keys.
+
+use std::sync::Arc;
+
+use weir_protocol::Transaction;
+use weir_records::{Batch, Call, PluginError};
+
+use super::Folder;
+use super::adapter::Adapted;
+use crate::dead_letters::lines_of;
+use crate::{codes, effect};
+
+const SUFFIX: &str = ".jsonl";
+
+/// Where a sink's refused parts go.
+#[derive(Clone)]
+pub struct SetAside {
+    /// It gets one file for each part, named after its key.
+    pub folder: Arc<dyn Folder>,
+    /// With so many files in the folder, a refused part waits.
+    pub at_most: u64,
+}
+
+impl Adapted {
+    /// Sets a part aside. The error says why it has to wait instead.
+    pub(super) async fn refused(
+        &self,
+        transaction: &Transaction,
+        key: &str,
+        part: &[Batch],
+        answer: &PluginError,
+    ) -> Result<(), PluginError> {
+        let records: u64 = part.iter().map(|run| u64::from(run.count)).sum();
+        let refusal = format!("the target refuses part {key}, which has {records} records: {}", answer.message());
+        let waits = |why: String| {
+            let code = answer.target_code().unwrap_or_default().to_owned();
+            self.error(Call::Send, codes::PART_REFUSED, format!("{refusal}; {why}")).with_target(code, answer.retry_after())
+        };
+        let aside = self.sink.set_aside().ok_or_else(|| waits("the part waits, because the sink has no `set_aside`".to_owned()))?;
+        let file = self.write_aside(&aside, key, part, answer.message()).await.map_err(waits)?;
+        let (pipeline, sink) = (self.progress.pipeline(), &transaction.sink);
+        tracing::warn!(%pipeline, %sink, code = codes::PART_REFUSED.text, "{refusal}; it is set aside in {file}");
+        self.progress.update(|progress| progress.part_set_aside(transaction, records));
+        Ok(())
+    }
+
+    /// Returns the file's path, or the reason why there is no file.
+    async fn write_aside(&self, aside: &SetAside, key: &str, part: &[Batch], reason: &str) -> Result<String, String> {
+        let _turn = self.setting_aside.lock().await;
+        let (name, folder) = (format!("{key}{SUFFIX}"), aside.folder.describe());
+        let failed = |error: &dyn std::fmt::Display| format!("it cannot be set aside in {folder}: {error}");
+        let names = aside.folder.list().await.map_err(|error| failed(&error))?;
+        let files = names.iter().filter(|name| name.ends_with(SUFFIX)).count() as u64;
+        // A repeat after a crash finds its own file.
+        if files >= aside.at_most && !names.contains(&name) {
+            return Err(format!("the part waits, because {folder} has {files} files, and `at_most` is {}", aside.at_most));
+        }
+        let lines = lines_of(self.progress.pipeline(), self.sink.id(), part, reason).map_err(|stop| failed(&stop))?;
+        let written = effect::set_aside(&self.lease, aside.folder.as_ref(), &name, lines.into()).await;
+        written.map_err(|stop| failed(&stop))?.map_err(|error| failed(&error))?;
+        Ok(format!("{folder}/{name}"))
+    }
+}

@@ -1,0 +1,203 @@
+//! A spool holds one transaction's records: blocks in the order of writing, and then their index. A
+//! block has batches of one split. The handle has the checksum of the index, and the index has that
+//! of each block, so a commit reads the file once and holds little of it.
+//!
+//! A change of this layout needs another handle format.
+
+mod batches;
+
+use std::collections::VecDeque;
+use std::hash::Hasher as _;
+use std::io;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use twox_hash::XxHash3_64;
+use weir_protocol::{Label, SplitId};
+use weir_records::{Batch, Input, Prepared};
+
+use super::{Cutter, Folder, NewFile, OpenFile, PartLimits};
+
+pub(super) const SUFFIX: &str = ".spool";
+/// Smaller batches are copied together, until their block has this size.
+const BLOCK_BYTES: usize = 64 * 1024;
+
+pub(super) fn name(label: &Label) -> String {
+    format!("{label}{SUFFIX}")
+}
+
+/// How a transaction's records become parts. A repair takes this from the lost handle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Cut {
+    pub(super) limits: PartLimits,
+    /// Whether a repair reads the records in the order of their first read. They then stay in that
+    /// order. Otherwise they are sorted by split and number.
+    pub(super) keeps_order: bool,
+}
+
+/// The handle of the format `weir-parts/1`, which is JSON.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct Handle {
+    pub(super) cut: Cut,
+    index: Extent,
+}
+
+impl Handle {
+    pub(super) fn read(bytes: &[u8]) -> Option<Self> {
+        serde_json::from_slice(bytes).ok()
+    }
+
+    /// It covers the label, the input, the cut and every record.
+    pub(super) fn checksum(&self) -> u64 {
+        self.index.checksum
+    }
+}
+
+/// Some bytes of the file.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct Extent {
+    offset: u64,
+    bytes: usize,
+    checksum: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Index {
+    label: Label,
+    input: Input,
+    cut: Cut,
+    /// In the order of sending.
+    blocks: Vec<Block>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Block {
+    split: SplitId,
+    first: u64,
+    extent: Extent,
+}
+
+/// Small batches that wait for more.
+struct Gathered {
+    split: SplitId,
+    first: u64,
+    /// The number after that of the last record.
+    end: u64,
+    bytes: Vec<u8>,
+}
+
+/// A spool that is being filled.
+pub(super) struct NewSpool {
+    file: Box<dyn NewFile>,
+    index: Index,
+    gathered: Option<Gathered>,
+    written: u64,
+    records: u64,
+}
+
+impl NewSpool {
+    pub(super) async fn create(folder: &dyn Folder, label: &Label, input: Input, cut: Cut) -> io::Result<Self> {
+        let file = folder.create(&name(label)).await?;
+        Ok(Self { file, index: Index { label: label.clone(), input, cut, blocks: Vec::new() }, gathered: None, written: 0, records: 0 })
+    }
+
+    /// The batch has `ends`.
+    pub(super) async fn add(&mut self, batch: &Batch) -> io::Result<()> {
+        let pieces = batches::encode(batch)?;
+        let is_large = pieces.iter().map(Bytes::len).sum::<usize>() >= BLOCK_BYTES;
+        let has_room = |open: &Gathered| open.split == batch.split && open.end <= batch.first && open.bytes.len() < BLOCK_BYTES;
+        if is_large || !self.gathered.as_ref().is_some_and(has_room) {
+            self.write_gathered().await?;
+        }
+        self.records += u64::from(batch.count);
+        if is_large {
+            return self.write_block(batch.split.clone(), batch.first, pieces).await;
+        }
+        let open =
+            self.gathered.get_or_insert_with(|| Gathered { split: batch.split.clone(), first: batch.first, end: 0, bytes: Vec::new() });
+        open.end = batch.first + u64::from(batch.count);
+        pieces.iter().for_each(|piece| open.bytes.extend_from_slice(piece));
+        Ok(())
+    }
+
+    /// Writes the index, and makes the file durable.
+    pub(super) async fn finish(mut self) -> io::Result<Prepared> {
+        self.write_gathered().await?;
+        if !self.index.cut.keeps_order {
+            self.index.blocks.sort_by(|one, other| (&one.split, one.first).cmp(&(&other.split, other.first)));
+        }
+        let index = postcard::to_stdvec(&self.index).map_err(io::Error::other)?;
+        let index = self.write(vec![index.into()]).await?;
+        self.file.sync().await?;
+        Ok(Prepared { handle: serde_json::to_vec(&Handle { cut: self.index.cut, index })?, records: Some(self.records) })
+    }
+
+    async fn write_gathered(&mut self) -> io::Result<()> {
+        let Some(Gathered { split, first, bytes, .. }) = self.gathered.take() else { return Ok(()) };
+        self.write_block(split, first, vec![bytes.into()]).await
+    }
+
+    async fn write_block(&mut self, split: SplitId, first: u64, pieces: Vec<Bytes>) -> io::Result<()> {
+        let extent = self.write(pieces).await?;
+        self.index.blocks.push(Block { split, first, extent });
+        Ok(())
+    }
+
+    async fn write(&mut self, pieces: Vec<Bytes>) -> io::Result<Extent> {
+        let extent = Extent { offset: self.written, bytes: pieces.iter().map(Bytes::len).sum(), checksum: checksum(&pieces) };
+        self.file.append(pieces).await?;
+        self.written += extent.bytes as u64;
+        Ok(extent)
+    }
+}
+
+fn checksum(pieces: &[Bytes]) -> u64 {
+    let mut hash = XxHash3_64::new();
+    pieces.iter().for_each(|piece| hash.write(piece));
+    hash.finish()
+}
+
+/// Why a spool gives no more parts.
+#[derive(Debug)]
+pub(super) enum Unreadable {
+    Missing,
+    Damaged,
+    /// A later read may succeed.
+    Failed(io::Error),
+}
+
+/// A spool that is being read.
+pub(super) struct Spool {
+    file: Box<dyn OpenFile>,
+    pub(super) input: Input,
+    blocks: VecDeque<Block>,
+    cutter: Cutter,
+}
+
+impl Spool {
+    pub(super) async fn open(folder: &dyn Folder, label: &Label, handle: &Handle) -> Result<Self, Unreadable> {
+        let mut file = folder.open(&name(label)).await.map_err(Unreadable::Failed)?.ok_or(Unreadable::Missing)?;
+        let index = read(file.as_mut(), handle.index).await?;
+        let Index { input, cut, blocks, .. } = postcard::from_bytes::<Index>(&index).map_err(|_| Unreadable::Damaged)?;
+        Ok(Self { file, input, blocks: blocks.into(), cutter: Cutter::new(cut.limits) })
+    }
+
+    /// The next part, all of whose bytes are checked. Do not call it again after an error.
+    pub(super) async fn next_part(&mut self) -> Result<Option<Vec<Batch>>, Unreadable> {
+        loop {
+            if let Some(part) = self.cutter.take_full().map_err(|_| Unreadable::Damaged)? {
+                return Ok(Some(part));
+            }
+            let Some(block) = self.blocks.pop_front() else { return Ok(self.cutter.take_rest()) };
+            let mut bytes = read(self.file.as_mut(), block.extent).await?;
+            while !bytes.is_empty() {
+                self.cutter.push(batches::decode(&block.split, &mut bytes).ok_or(Unreadable::Damaged)?);
+            }
+        }
+    }
+}
+
+async fn read(file: &mut dyn OpenFile, extent: Extent) -> Result<Bytes, Unreadable> {
+    let bytes = file.read(extent.offset, extent.bytes).await.map_err(Unreadable::Failed)?;
+    if bytes.len() == extent.bytes && XxHash3_64::oneshot(&bytes) == extent.checksum { Ok(bytes) } else { Err(Unreadable::Damaged) }
+}

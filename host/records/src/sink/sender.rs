@@ -1,0 +1,63 @@
+//! The instance of a deferred sink, which exports `weir:deferred/sender` instead of the sink's calls.
+
+use async_trait::async_trait;
+
+use super::Profile;
+use crate::batch::{Batch, Input};
+use crate::error::PluginError;
+
+/// The format of a deferred sink's handles. The host writes them, not the plugin.
+pub const PARTS_FORMAT: &str = "weir-parts/1";
+
+/// An open instance of a deferred sink. Only [`Sender`] and conformance suites call it.
+#[async_trait]
+pub trait SenderInstance: Send {
+    /// Sends a part, whose batches have the columns that `profile` asks for.
+    async fn send(&mut self, key: &str, input: &Input, part: &[Batch], profile: &Profile) -> Result<(), PluginError>;
+
+    /// Whether it can be called.
+    fn is_usable(&self) -> bool;
+
+    /// Ends the instance, and waits for its local operations.
+    async fn finish(self: Box<Self>) -> Result<(), PluginError>;
+}
+
+/// Sends parts to a target, each under its key.
+pub struct Sender {
+    instance: Box<dyn SenderInstance>,
+    profile: Profile,
+}
+
+impl Sender {
+    /// An opened instance.
+    pub fn new(instance: Box<dyn SenderInstance>, profile: Profile) -> Self {
+        Self { instance, profile }
+    }
+
+    /// The plugin's requirements and guarantees.
+    pub fn profile(&self) -> &Profile {
+        &self.profile
+    }
+
+    /// Whether it can be called. If not, close it and open another one.
+    pub fn usable(&self) -> bool {
+        self.instance.is_usable()
+    }
+
+    /// Sends a part: one batch with `ends` for each run of consecutive records. On success, the
+    /// target holds the whole part durably.
+    pub async fn send(&mut self, key: &str, input: &Input, part: &[Batch]) -> Result<(), PluginError> {
+        self.instance.send(key, input, &with_wanted_columns(part, &self.profile), &self.profile).await
+    }
+
+    /// Ends the instance, and waits for its local operations.
+    pub async fn close(self) -> Result<(), PluginError> {
+        self.instance.finish().await
+    }
+}
+
+/// Adds null columns where the profile asks for keys, timestamps or headers that a batch lacks.
+pub fn with_wanted_columns(part: &[Batch], profile: &Profile) -> Vec<Batch> {
+    let filled = |batch: &Batch| if super::missing_column(batch, profile).is_some() { batch.with_null_columns() } else { batch.clone() };
+    part.iter().map(filled).collect()
+}
