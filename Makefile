@@ -88,7 +88,7 @@ all: build ## Build the release binaries of the benchmarks and soak tests, too
 	@cargo build $(SHIP) -p weir-tests -p weir-bench
 
 .PHONY: soak
-soak: all test-all soak-mysql soak-flink ## Run every test. Then verify the output's content after a thousand kills, then after kills of hosts, brokers, databases, new sinks and Flink; takes hours
+soak: all test-all soak-mysql soak-deferred soak-s3 soak-flink ## Run every test. Then verify the output's content after a thousand kills, then after kills of hosts, brokers, databases, new sinks and Flink; takes hours
 	@"$(RELEASE)/soak"
 	@"$(RELEASE)/kafka" soak
 	@"$(RELEASE)/kafka" restarts
@@ -102,6 +102,17 @@ soak: all test-all soak-mysql soak-flink ## Run every test. Then verify the outp
 .PHONY: soak-mysql
 soak-mysql: build servers faults compiled
 	@WEIR_SOAK=1 WEIR_TEST_BINARIES="$(CURDIR)/build" $(WORK_CARGO) test $(WORK) --test system -- --test-threads 1 --nocapture mysql
+
+# The tests of deferred delivery at their full size, with a hundred kills.
+.PHONY: soak-deferred
+soak-deferred: build servers faults compiled
+	@WEIR_SOAK=1 WEIR_TEST_BINARIES="$(CURDIR)/build" $(WORK_CARGO) test $(WORK) --test system -- --nocapture deferred::
+
+# The same for the S3 sink, after its native tests at their full size.
+.PHONY: soak-s3
+soak-s3: build servers faults compiled
+	@$(IN_PLUGINS) WEIR_SOAK=1 cargo test $(LOCKED) --release -p weir-plugin-s3
+	@WEIR_SOAK=1 WEIR_TEST_BINARIES="$(CURDIR)/build" $(WORK_CARGO) test $(WORK) --test system -- --test-threads 1 --nocapture s3_plugin s3_sink
 
 .PHONY: bench
 bench: all plugins steps guests flink ## Run the side-by-side benchmarks of docs/performance.md; for example BENCH="--quick" or BENCH="--case file --runs 5"
@@ -121,9 +132,11 @@ faults: objects
 servers:
 	@scripts/postgres.sh install
 	@scripts/mysql.sh install
+	@scripts/s3.sh install
 	@scripts/kafka.sh install >/dev/null
 	@scripts/debezium.sh install >/dev/null
 	@scripts/valkey.sh install
+	@scripts/parquet.sh install
 
 # Fills the host's cache of compiled plugins. Otherwise parallel tests would each compile the same plugin.
 .PHONY: compiled

@@ -82,6 +82,27 @@ unpack_debian() ( # RELEASE FOLDER PACKAGE...
   for package in "$work"/archives/{lib,zlib,"${3%%-*}"}*.deb; do dpkg-deb -x "$package" "$2" || exit; done
 )
 
+# Installs Python packages without their dependencies into a folder for PYTHONPATH, unless it exists.
+pip_packages() ( # FOLDER PACKAGE...
+  [ -d "$1" ] || lock "$(basename "$1")"
+  [ ! -d "$1" ] || return 0
+  python3 -m pip --version >/dev/null 2>&1 || debian_packages python3-pip
+  say "installing ${*:2}"
+  rm -rf "$1.partial"
+  python3 -m pip install --quiet --disable-pip-version-check --no-deps --no-compile --only-binary :all: --target "$1.partial" "${@:2}" >&2 &&
+    mv "$1.partial" "$1"
+)
+
+# Installs packages of conda-forge, and all that they need, into a new folder.
+conda_packages() { # FOLDER PACKAGE...
+  local rattler=$cache/py-rattler-0.30.0
+  if command -v micromamba >/dev/null; then
+    micromamba create -q -y -p "$1" --override-channels -c conda-forge "${@:2}" >&2
+  else
+    pip_packages "$rattler" "py-rattler==${rattler##*-}" && PYTHONPATH=$rattler python3 "$root/scripts/conda.py" "$@"
+  fi
+}
+
 # Makes a private authority, and signs certificates for the server `localhost` and the user `client`:
 # FOLDER/{ca,server,client}.{pem,key}.
 certificates() { # FOLDER

@@ -8,8 +8,8 @@
 #                                                Exits when stdin closes
 #   scripts/mysql.sh sql FOLDER [ARG...]         runs the server's client as root, and prints unformatted rows
 #
-# MariaDB comes from this machine's Debian release. MySQL comes from conda-forge where micromamba is
-# installed, and otherwise from Debian's unstable release. No package of the system changes.
+# MariaDB comes from this machine's Debian release. MySQL comes from conda-forge, or if that fails
+# from Debian's unstable release. No package of the system changes.
 #
 # Options of serve:
 #   --secure    offers TLS for the name `localhost`. The folder holds ca.pem, client.pem and client.key
@@ -40,13 +40,13 @@ wrap() { # FOLDER SERVER CLIENT
 }
 
 install_mysql() { # FOLDER
-  if command -v micromamba >/dev/null && micromamba create -q -y -p "$1" -c conda-forge "mysql-"{server,client}"=$mysql_version" >&2; then
+  if conda_packages "$1" "mysql-"{server,client}"=$mysql_version"; then
     ln -s mysqld "$1/bin/server"
     ln -s mysql "$1/bin/client"
     ln -s . "$1/base"
   else
     rm -rf "$1"
-    unpack_debian sid "$1" mysql-server-core mysql-client-core || die "Debian's unstable release has no MySQL here; install micromamba"
+    unpack_debian sid "$1" mysql-server-core mysql-client-core || die "neither conda-forge nor Debian's unstable release has MySQL here"
     wrap "$1" usr/sbin/mysqld usr/bin/mysql
   fi
   "$1/bin/server" "${common[@]}" "${small_mysql[@]}" --basedir="$1/base" --datadir="$1/first" --initialize-insecure &> "$1/log" ||

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Prints the folder of the newest PostgreSQL's programs, with pgvector. If it is missing, installs it
 # into a cache folder, and changes no package of the system but patchelf. It comes from conda-forge
-# where micromamba is installed, and otherwise from Debian's testing release.
+# or, if that fails, from Debian's testing release.
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
@@ -11,15 +11,15 @@ if [ "$(id -u)" = 0 ]; then place=${WEIR_SERVER_CACHE:-/var/cache/weir}; else pl
 dir=$place/postgres-$version
 
 from_conda_forge() {
-  micromamba create -q -y -p "$dir" -c conda-forge "postgresql=$version" pgvector >&2 && ln -s bin "$dir/programs"
+  conda_packages "$dir" "postgresql=$version" pgvector && ln -s bin "$dir/programs"
 }
 
 # Unpacks the server with all its libraries, and lets its programs use those.
 from_debian() (
-  command -v apt-get >/dev/null || die "this needs micromamba, or Debian's apt-get"
+  command -v apt-get >/dev/null || die "this needs conda-forge, or Debian's apt-get"
   command -v patchelf >/dev/null || debian_packages patchelf
   unpack_debian testing "$dir" "postgresql-$version" "postgresql-$version-pgvector" ||
-    die "Debian's testing release has no postgresql-$version here; install micromamba"
+    die "neither conda-forge nor Debian's testing release has PostgreSQL $version here"
   loader=$(find "$dir/usr/lib" -name 'ld-linux*' -type f -print -quit)
   for program in initdb pg_ctl postgres; do
     patchelf --set-interpreter "$loader" --force-rpath --set-rpath "$(dirname "$loader")" "$dir/usr/lib/postgresql/$version/bin/$program"
@@ -34,7 +34,7 @@ if [ ! -e "$dir/programs" ]; then
     umask 022
     rm -rf "$dir"
     mkdir -p "$place"
-    if ! command -v micromamba >/dev/null || ! from_conda_forge; then
+    if ! from_conda_forge; then
       rm -rf "$dir"
       from_debian
     fi

@@ -2,8 +2,8 @@
 
 Usage: registry.py SCHEMAS [CERTIFICATES USER:PASSWORD]
 
-SCHEMAS is a folder with one Avro schema in each file, which is named after its id. With CERTIFICATES,
-the server demands TLS, a client certificate and the login.
+SCHEMAS is a folder with one Avro schema in each file, which is named after its id. With
+CERTIFICATES, the server demands TLS, a client certificate and the login.
 """
 
 import base64

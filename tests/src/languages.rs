@@ -15,7 +15,7 @@ use crate::{orders, paths, pipeline};
 /// The languages that have an SDK.
 pub const LANGUAGES: [&str; 5] = ["c", "go", "python", "rust", "typescript"];
 /// The patterns of `weir new`.
-pub const PATTERNS: [&str; 2] = ["staged", "keyed"];
+pub const PATTERNS: [&str; 3] = ["staged", "keyed", "deferred"];
 
 /// The longest time for the page's commands. They install a compiler, on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(1500);

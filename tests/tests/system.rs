@@ -5,6 +5,7 @@
 
 mod changes;
 mod conformance;
+mod deferred;
 mod doris_plugin;
 mod end_to_end;
 mod file_plugin;
@@ -14,4 +15,6 @@ mod kafka;
 mod languages;
 mod mysql_plugin;
 mod postgres_plugin;
+mod s3_client;
+mod s3_plugin;
 mod upgrade;

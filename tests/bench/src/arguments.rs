@@ -1,5 +1,6 @@
 //! The benchmark's command line.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
@@ -53,6 +54,9 @@ pub(crate) enum Part {
     /// Sends files to a Doris: the bare HTTP client
     #[command(hide = true)]
     Upload(Upload),
+    /// Sends files to a webhook: the same client
+    #[command(hide = true)]
+    Post { server: SocketAddr, folder: PathBuf },
     /// Reads, counts, hashes and copies the files of a folder: the bare loop
     #[command(hide = true)]
     Loop { files: PathBuf, lines: usize },

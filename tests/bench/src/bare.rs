@@ -1,11 +1,11 @@
-//! The bare HTTP client, `bench upload`, which measures the cost of sending the bytes alone. It
-//! sends files to Doris at full speed, in one two-phase stream load a second, as the sink does. It
-//! has no grants, sandbox, ledger or recovery.
+//! The bare HTTP client, which measures the cost of sending the bytes alone. `bench upload` sends
+//! files to Doris at full speed, in one two-phase stream load a second, as the sink does. `bench post`
+//! sends them to a webhook. The client has no grants, sandbox, ledger or recovery.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read, Write as _};
 use std::net::{SocketAddr, TcpStream};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
@@ -45,16 +45,28 @@ pub(crate) fn arguments(upload: &Upload) -> Vec<std::ffi::OsString> {
 
 /// Sends all of it.
 pub(crate) fn upload(upload: &Upload) -> anyhow::Result<()> {
-    let mut files = std::fs::read_dir(&upload.folder)?.map(|entry| Ok(entry?.path())).collect::<anyhow::Result<Vec<_>>>()?;
-    files.retain(|path| path.extension().is_some());
-    files.sort();
-    let mut lines = Lines::new(files);
+    let mut lines = Lines::open(&upload.folder)?;
     let mut connection = Connection::open(upload.server)?;
     let mut number = 0;
     while lines.fill()? {
         number += 1;
         let transaction = connection.load(upload, number, &mut lines)?;
         connection.commit(upload, transaction)?;
+    }
+    Ok(())
+}
+
+/// Sends each block in a request of its own.
+pub(crate) fn post(server: SocketAddr, folder: &Path) -> anyhow::Result<()> {
+    let (mut lines, mut connection) = (Lines::open(folder)?, Connection::open(server)?);
+    while lines.fill()? {
+        let length = lines.block().len();
+        let head =
+            format!("POST /orders HTTP/1.1\r\nHost: {server}\r\nContent-Type: application/x-ndjson\r\nContent-Length: {length}\r\n\r\n");
+        connection.stream.write_all(head.as_bytes())?;
+        connection.stream.write_all(lines.block())?;
+        connection.body()?;
+        lines.take();
     }
     Ok(())
 }
@@ -69,8 +81,11 @@ struct Lines {
 }
 
 impl Lines {
-    fn new(files: Vec<PathBuf>) -> Self {
-        Self { files: files.into_iter(), file: None, block: vec![0; BLOCK_BYTES], held: 0, whole: 0 }
+    fn open(folder: &Path) -> anyhow::Result<Self> {
+        let mut files = std::fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect::<anyhow::Result<Vec<_>>>()?;
+        files.retain(|path| path.extension().is_some());
+        files.sort();
+        Ok(Self { files: files.into_iter(), file: None, block: vec![0; BLOCK_BYTES], held: 0, whole: 0 })
     }
 
     /// Makes the next block, unless there is one already. False: there is none.
@@ -158,8 +173,12 @@ impl Connection {
         Ok(())
     }
 
-    /// Reads a response with a length, skipping any `100 Continue`.
     fn reply(&mut self) -> anyhow::Result<serde_json::Value> {
+        serde_json::from_slice(&self.body()?).context("the answer is not JSON")
+    }
+
+    /// Reads a response with a length, skipping any `100 Continue`.
+    fn body(&mut self) -> anyhow::Result<Vec<u8>> {
         loop {
             let status = self.line()?;
             let mut length = 0;
@@ -179,7 +198,7 @@ impl Connection {
                 Some("200") => {
                     let mut body = vec![0; length];
                     self.reader.read_exact(&mut body)?;
-                    return serde_json::from_slice(&body).context("the answer is not JSON");
+                    return Ok(body);
                 }
                 _ => bail!("the answer is {status}"),
             }

@@ -9,14 +9,17 @@ mod file;
 mod formats;
 mod generated;
 mod growth;
+mod http;
 mod kafka;
 mod lanes;
 mod languages;
 mod mysql;
 mod null;
+mod parquet;
 mod pipelines;
 mod postgres;
 mod remembered;
+mod s3;
 mod sql;
 mod start;
 mod state;
@@ -48,6 +51,8 @@ pub(crate) enum Case {
     Vrl,
     /// Files to files, exactly once: in the sandbox, natively, and copied
     File,
+    /// JSON orders into Parquet files, beside DuckDB with one thread
+    Parquet,
     /// Records made on the spot into files, beside Apache Flink
     Generated,
     /// Orders summed up by minute and product, beside Apache Flink
@@ -58,6 +63,8 @@ pub(crate) enum Case {
     Connector,
     /// The Doris sink beside a bare HTTP client that sends the same bytes
     Doris,
+    /// The HTTP sink beside a bare HTTP client, and its memory while the target is down
+    Http,
     /// Kafka into the null sink, and Kafka to Kafka beside a loop over the Java client
     Kafka,
     /// Debezium's Avro and JSON into the null sink, beside a loop over Apache Avro for Java
@@ -66,6 +73,8 @@ pub(crate) enum Case {
     Postgres,
     /// JSON into MySQL and MariaDB, beside LOAD DATA LOCAL
     Mysql,
+    /// JSON lines into S3, beside rclone; the memory for ten times the records or folders
+    S3,
     /// The Valkey sink in five languages, and its memory over ten times the records
     Languages,
     /// A target that takes half a second for every answer, beside one that answers at once
@@ -98,15 +107,18 @@ impl Case {
             Self::Formats => formats::measure(bench),
             Self::Vrl => vrl::measure(bench),
             Self::File => file::measure(bench),
+            Self::Parquet => parquet::measure(bench),
             Self::Generated => generated::measure(bench),
             Self::Window => window::measure(bench),
             Self::State => state::measure(bench),
             Self::Connector => connector::measure(bench),
             Self::Doris => doris::measure(bench),
+            Self::Http => http::measure(bench),
             Self::Kafka => kafka::measure(bench),
             Self::Changes => changes::measure(bench),
             Self::Postgres => postgres::measure(bench),
             Self::Mysql => mysql::measure(bench),
+            Self::S3 => s3::measure(bench),
             Self::Languages => languages::measure(bench),
             Self::Distance => distance::measure(bench),
             Self::Checkpoint => checkpoint::measure(bench),

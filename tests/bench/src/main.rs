@@ -38,6 +38,7 @@ fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let done = match &arguments.part {
         Some(Part::Upload(upload)) => bare::upload(upload),
+        Some(Part::Post { server, folder }) => bare::post(*server, folder),
         Some(Part::Loop { files, lines }) => floor::run(files, *lines),
         None => run(arguments),
     };

@@ -10,6 +10,7 @@ use tokio::sync::mpsc;
 use weir_protocol::invariants::Event;
 use weir_protocol::{Attempt, Label, SinkId, Transaction, Verdict};
 
+use crate::deferred::HOOK;
 use crate::host::Host;
 use crate::kinds::Kind;
 use crate::records::Record;
@@ -133,6 +134,17 @@ pub(crate) async fn abort(host: &Arc<Host>, transaction: &Transaction) -> Result
         Ok(found)
     });
     call(host, &transaction.sink, format!("abort {}", transaction.label), Repeat::Harmless, effect).await
+}
+
+/// A call of the deferred sink. Its target lies behind the same network as that of the first sink.
+pub(crate) async fn of_deferred(
+    host: &Arc<Host>,
+    what: String,
+    effect: impl Fn(&World) -> Result<(), Trouble> + Send + Sync + 'static,
+) -> Result<(), Trouble> {
+    let beside = host.world.targets.keys().next().expect("a run has a sink");
+    let effect = Arc::new(move |world: &World, _: &mut Target| effect(world));
+    call(host, beside, format!("for {HOOK}: {what}"), Repeat::Harmless, effect).await
 }
 
 async fn call<T: Send + 'static>(host: &Arc<Host>, sink: &SinkId, what: String, repeat: Repeat, effect: Effect<T>) -> Result<T, Trouble> {

@@ -9,6 +9,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use weir_pipeline::clock::WallClock;
 use weir_pipeline::dead_letters::limits::{Limits, Recent};
+use weir_pipeline::deferred::Folder;
 use weir_pipeline::settings::{CheckpointConfig, RestartConfig};
 use weir_pipeline::window::StateStore;
 use weir_pipeline::{Endpoints, Settings, Sink};
@@ -18,9 +19,11 @@ use weir_records::{Batch, Framing, Input};
 use weir_steps::Inputs;
 
 use crate::Sabotage;
+use crate::deferred::{HOOK, HostDisk};
 use crate::folder::HostFolder;
 use crate::host::Host;
 use crate::kinds::Kind;
+use crate::plan::{SinkPlan, name};
 use crate::records::{Reader, Reading};
 use crate::sink::HostSink;
 use crate::time::{LONG_AFTER_MS, TimeOfDay};
@@ -74,12 +77,20 @@ impl Endpoints for Ends {
     }
 
     fn sinks(&self, _inputs: &Inputs) -> BTreeMap<SinkId, Arc<dyn Sink>> {
-        let all = self.host.world.plan.sinks.iter().filter(|(id, _)| self.host.leaves_out.as_ref() != Some(*id));
+        let world = &self.host.world;
+        let (hook, is_alone) = ((name(HOOK), SinkPlan::default()), world.deferred.borrow().is_alone);
+        let all =
+            world.plan.sinks.iter().filter(|(id, plan)| self.host.leaves_out.as_ref() != Some(*id) && (plan.dead_letters || !is_alone));
+        let all = all.chain(world.has_deferred.get().then_some((&hook.0, &hook.1)));
         all.map(|(id, plan)| (id.clone(), Arc::new(HostSink::new(&self.host, id, plan)) as Arc<dyn Sink>)).collect()
     }
 
     fn state_store(&self, _ledger: LedgerId) -> Arc<dyn StateStore> {
         Arc::new(HostFolder { host: self.host.clone() })
+    }
+
+    fn spool_folder(&self, _ledger: LedgerId) -> Option<Arc<dyn Folder>> {
+        if self.host.world.has_deferred.get() { Some(Arc::new(HostDisk::of_spools(&self.host))) } else { None }
     }
 
     fn wall_clock(&self) -> Arc<dyn WallClock> {

@@ -230,6 +230,17 @@ kinds! {
     /// A host removed what a crash or a failed write had left.
     PartialFileRemoved = "partial file removed",
 
+    /// The deferred sink's target got a key that it knew.
+    PartRepeated = "part repeated",
+    /// A refused part was written to a file.
+    PartSetAside = "part set aside",
+    /// A spool was gone or damaged when a host opened it.
+    SpoolHarmed = "spool gone or damaged",
+    /// A mark was gone, torn, or that of another spool.
+    MarkHarmed = "mark gone or damaged",
+    /// A call to a folder of the deferred sink failed.
+    SpoolFolderFails = "spool folder failed",
+
     /// A debt was written.
     DebtOwed = "debt owed",
     /// A debt was struck.

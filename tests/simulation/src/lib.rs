@@ -13,12 +13,14 @@
 //! process), [`endpoints`] and [`sink`] (its source and sinks), [`calls`] and [`ledger`] (faults in
 //! its requests), [`nemesis`] (external faults), [`sabotage`] (deliberate bugs in hosts). For steps
 //! and windows: [`flow`] and [`step`] (the steps), [`folder`] (state files), [`sums`] (the model),
-//! and `scripts` (tests that play chosen events in the same world).
+//! and `scripts` (tests that play chosen events in the same world). Some runs also have a [`deferred`]
+//! sink.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
 
 mod books;
 mod calls;
+mod deferred;
 mod dice;
 mod endpoints;
 mod flow;
@@ -49,6 +51,7 @@ pub use world::{By, Failure};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
+use deferred::Deferred;
 use dice::Dice;
 use plan::Plan;
 use time::Millis;
@@ -99,12 +102,21 @@ fn runtime(seed: u64) -> tokio::runtime::Runtime {
     tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap()
 }
 
-/// Plays one seed to its end, or to its first failure.
+/// Plays one seed to its end, or to its first failure. A seed that ends in 7 has a deferred sink.
 pub fn run(seed: u64, log: bool, sabotage: Option<Sabotage>) -> Report {
     let runtime = runtime(seed);
     let _inside = runtime.enter();
     let dice = Dice::new(seed);
-    let world = World::new(Plan::draw(&dice, sabotage), dice, log, sabotage);
+    let mut plan = Plan::draw(&dice, sabotage);
+    let has_deferred = sabotage.map_or(seed % 10 == 7, Sabotage::needs_a_deferred_sink);
+    if has_deferred && sabotage.is_none() {
+        plan.promise_exactly_once();
+    }
+    let world = World::new(plan, dice, log, sabotage);
+    if has_deferred {
+        world.has_deferred.set(true);
+        *world.deferred.borrow_mut() = Deferred::draw(&world.dice);
+    }
     if let Err(panic) = catch_unwind(AssertUnwindSafe(|| runtime.block_on(play(world.clone())))) {
         world.panicked(panic.as_ref());
     }

@@ -173,6 +173,11 @@ impl Plan {
         }
     }
 
+    pub(crate) fn promise_exactly_once(&mut self) {
+        self.deliveries = [Delivery::ExactlyOnce; 2];
+        self.sinks.values_mut().for_each(|sink| sink.shows_at_once = false);
+    }
+
     pub(crate) fn has_letters(&self) -> bool {
         self.sinks.values().any(|sink| sink.dead_letters)
     }

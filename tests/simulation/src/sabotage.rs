@@ -63,9 +63,33 @@ pub enum Sabotage {
     LosesARecordBeforeTheWindow,
     /// A record is counted once, but with a wrong value (EO-10).
     AddsAnotherAmount,
+    /// A deferred sink sends an epoch before it is decided (EO-1).
+    SendsBeforeTheDecision,
+    /// A decision names a spool that is not synced (EO-3).
+    SyncsNoSpool,
+    /// Each instance of a deferred sink gives a part another key (EO-6).
+    RepeatsUnderANewKey,
+    /// A part counts as accepted that was never sent (EO-6).
+    AcceptsAPartUnsent,
+    /// A repair cuts a half-sent transaction by the current limits (EO-6).
+    RepairsByOtherLimits,
+    /// A refused part counts as set aside, and has no file (EO-6).
+    SetsNothingAside,
 }
 
 impl Sabotage {
+    pub(crate) fn needs_a_deferred_sink(self) -> bool {
+        matches!(
+            self,
+            Self::SendsBeforeTheDecision
+                | Self::SyncsNoSpool
+                | Self::RepeatsUnderANewKey
+                | Self::AcceptsAPartUnsent
+                | Self::RepairsByOtherLimits
+                | Self::SetsNothingAside
+        )
+    }
+
     pub(crate) fn needs_a_window(self) -> bool {
         matches!(
             self,
@@ -87,6 +111,8 @@ impl Sabotage {
     pub(crate) fn delivery(self) -> Delivery {
         match self {
             Self::CommitsOnceMore => Delivery::AtMostOnce,
+            // The hosts deliver this, and the model expects exactly-once.
+            Self::SendsBeforeTheDecision => Delivery::AtLeastOnce,
             _ => Delivery::ExactlyOnce,
         }
     }

@@ -8,6 +8,7 @@
 mod chain;
 mod changes;
 mod counts;
+mod deferred;
 mod ends;
 mod keys;
 mod order;

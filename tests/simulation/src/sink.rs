@@ -1,11 +1,14 @@
 //! The plugins of a host: instances whose calls go to the targets, with whatever becomes of them on
 //! the way.
 
+mod sender;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 use weir_pipeline::Sink;
+use weir_pipeline::deferred::DeferredSink;
 use weir_protocol::invariants::Event;
 use weir_protocol::{Code, Hash, Label, Lane, SinkId, SinkManifest, Transaction, Verdict};
 use weir_records::{
@@ -15,6 +18,7 @@ use weir_records::{
 
 use crate::Sabotage;
 use crate::calls::{self, CALL_LIMIT};
+use crate::deferred::HOOK;
 use crate::host::Host;
 use crate::plan::SinkPlan;
 use crate::records::Record;
@@ -93,6 +97,10 @@ impl Sink for HostSink {
         self.plan.shows_at_once
     }
 
+    fn deferred(self: Arc<Self>) -> Option<Arc<dyn DeferredSink>> {
+        if self.id.as_str() == HOOK { Some(self) } else { None }
+    }
+
     fn manifest(&self, profile: &Profile) -> SinkManifest {
         SinkManifest {
             sink: self.id.clone(),
@@ -104,7 +112,7 @@ impl Sink for HostSink {
             settle_ms: profile.settle_ms,
             prepared_lifetime_s: profile.prepared_lifetime.map(|lifetime| lifetime.as_secs()),
             also_known_as: Vec::new(),
-            labels_kept_s: None,
+            labels_kept_s: profile.labels_kept.map(|kept| kept.as_secs()),
             dead_letters: self.plan.dead_letters,
             call_ms: if self.host.world.sabotages(Sabotage::ForgetsWhoIsSilent) { 0 } else { CALL_LIMIT },
         }

@@ -18,6 +18,7 @@ use weir_protocol::{Attempt, Code, Decision, Delivery, Epoch, Generation, Label,
 
 use crate::Sabotage;
 use crate::books::{Balance, Books, Problem};
+use crate::deferred::{Deferred, HOOK};
 use crate::dice::Dice;
 use crate::folder::Folder;
 use crate::host::Host;
@@ -87,6 +88,9 @@ pub(crate) struct World {
     pub(crate) books: Shared<Books>,
     pub(crate) sums: Shared<Sums>,
     pub(crate) folder: Shared<Folder>,
+    /// Whether the pipeline has the deferred sink.
+    pub(crate) has_deferred: Value<bool>,
+    pub(crate) deferred: Shared<Deferred>,
     confirmed: Shared<BTreeSet<Label>>,
     failure: Value<Option<Failure>>,
     failed: Notify,
@@ -120,6 +124,8 @@ impl World {
             books: Shared::new(Books::new(plan.sinks.iter().filter(|(_, sink)| !sink.dead_letters).map(|(id, _)| id.clone()).collect())),
             sums: Shared::default(),
             folder: Shared::default(),
+            has_deferred: Value::new(false),
+            deferred: Shared::default(),
             confirmed: Shared::default(),
             failure: Value::default(),
             failed: Notify::new(),
@@ -216,6 +222,9 @@ impl World {
 
     /// Something happened, on any host.
     pub(crate) fn observe(&self, event: &Event<'_>) {
+        if self.has_deferred.get() {
+            return;
+        }
         if let Err(Violation { invariant, what }) = self.monitor.borrow_mut().observe(event) {
             self.fail(Some(invariant), By::Monitor, what);
         }
@@ -239,6 +248,7 @@ impl World {
         }
         self.observe(&Event::DecisionMade(decision));
         self.steps_decided(decision);
+        self.parts_decided(decision);
         true
     }
 
@@ -371,8 +381,8 @@ impl World {
     /// Checks the number of duplicates that a rewind reports for each sink.
     pub(crate) fn check_what_is_doubled(&self, found: &Rewind, to: Epoch) {
         let Some(shown) = self.books.borrow().shown_since(to).filter(|_| found.counted) else { return };
-        let doubled: BTreeMap<_, _> =
-            found.doubled.iter().filter(|(_, records)| **records > 0).map(|(sink, records)| (sink.clone(), *records)).collect();
+        let in_books = found.doubled.iter().filter(|(sink, records)| **records > 0 && sink.as_str() != HOOK);
+        let doubled: BTreeMap<_, _> = in_books.map(|(sink, records)| (sink.clone(), *records)).collect();
         if doubled != shown {
             self.fail(
                 None,
@@ -404,6 +414,7 @@ impl World {
             }
             Err((invariant, what)) => self.fail(Some(invariant), By::Contents, what),
         }
+        self.judge_parts();
         for target in self.targets.values() {
             let target = target.borrow();
             let left = target.transactions.iter().find(|(_, held)| !held.stage.is_over());

@@ -7,18 +7,23 @@ use doris_emulator::ColumnType;
 use weir_tests::database::{Database, ORDERS};
 use weir_tests::emulator::{Emulator, ORDERS_COLUMNS};
 use weir_tests::kafka::Kafka;
+use weir_tests::lake::{self, Lake};
 use weir_tests::languages::LANGUAGES;
 use weir_tests::mysql::{self, Flavor};
+use weir_tests::parquet::{self, Place};
 use weir_tests::paths;
 use weir_tests::project::Project;
+use weir_tests::rig::Target as _;
 use weir_tests::sql::{self, MODES, Product as _};
 use weir_tests::valkey::{LIST, Valkey};
+use weir_tests::webhook::Webhook;
 
-use crate::conformance::verification::{REPLAYS, components, sink_cases, verify};
+use crate::conformance::verification::{REPLAYS, components, sender_cases, sink_cases, verify};
 use crate::mysql_plugin::size;
+use crate::s3_plugin::stores;
 
 /// What this file and `steps.rs` test. A component that is missing here fails a test below.
-const PLUGINS: &[&str] = &["doris", "file", "kafka", "mysql", "postgres"];
+const PLUGINS: &[&str] = &["doris", "file", "http", "kafka", "mysql", "postgres", "s3"];
 const EXAMPLES: &[&str] =
     &["count-rust", "valkey-c", "valkey-go", "valkey-python", "valkey-rust", "valkey-typescript", "words-python", "words-rust"];
 
@@ -83,6 +88,48 @@ async fn the_file_sink_with_lines() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_file_sink_with_bytes() {
     file("{ format: opaque }", "", &["records-with-and-without-line-feeds-are-taken"]).await;
+}
+
+/// Prints the records of the webhook at the address in its argument.
+const READ_WEBHOOK: &str = "import http.client as h, sys; c = h.HTTPConnection(sys.argv[1]); c.request('GET', '/records'); \
+                            sys.stdout.buffer.write(c.getresponse().read())";
+
+/// `keys` has more keys of the sink's config.
+async fn http(format: &str, keys: &str) {
+    let (project, webhook) = (Project::default(), Webhook::start());
+    let read = serde_json::json!(["python3", "-c", READ_WEBHOOK, webhook.address]);
+    let (url, grant) = (webhook.url("/orders"), webhook.grant());
+    let config = format!("config: {{ url: '{url}', {keys} }}\n{grant}\ninput: {{ format: {format} }}\nread: {read}\n");
+    let config = project.write("verify.yaml", config);
+    let run = verify(&["http", "--config", config.to_str().unwrap(), "--json"]).await;
+    assert_eq!((run.cases("failed"), run.cases("not-applicable"), run.code), (vec![], vec![], Some(0)), "{run:#?}");
+    let passed = run.cases("passed");
+    assert!(sender_cases().await.iter().all(|case| passed.contains(case)), "{run:#?}");
+    assert!(run.stdout.contains("interrupted send at 1 of 1 answers"), "{run:#?}");
+    assert!(webhook.keys_with_two_bodies().is_empty(), "a repeat had other bytes");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_http_sink_with_json() {
+    http("json", size("max_records: 100", "")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_http_sink_with_compressed_lines_and_the_key_in_the_query() {
+    http("lines", "max_records: 100, gzip: true, chunked: true, nulls: skip, key: { query: key }").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_file_sink_with_parquet() {
+    let project = Project::default();
+    let (out, columns) = (project.folder("out"), parquet::ORDERS);
+    let config = format!(
+        "config: {{ directory: /out, prefix: orders, format: parquet, columns: {columns} }}\ngrant: {{ folders: {{ /out: ./out }} }}\n\
+         limits: {{ memory: 64MiB, call: 30s }}\nread: {:?}\n",
+        Place::folder(&out).read_command()
+    );
+    passes(&paths::plugins().join("file.wasm"), &project, &config, &[]).await;
+    assert_eq!(weir_tests::compare::temporary_files(&out), [""; 0], "the suite leaves transactions behind");
 }
 
 /// In every dialect of Doris that the sink writes to.
@@ -158,6 +205,29 @@ async fn the_kafka_sink() {
         format!("config: {{ brokers: {brokers:?}, topic: {topic}, timestamp: now }}\ngrant: {{ tcp: {brokers:?} }}\nread: {read:?}\n");
     passes(&paths::plugins().join("kafka.wasm"), &Project::default(), &config, &[]).await;
     assert_eq!(kafka.open_labels(&topic), [""; 0], "the suite leaves transactions behind");
+}
+
+/// `keys` replace the prefix in the sink's config.
+async fn s3(keys: &str, read: impl Fn(&Lake) -> Vec<String>) {
+    for store in stores() {
+        let lake = Lake::new(store.bucket(), &serde_json::json!({ "settle": "3s" }));
+        let config = format!("config: {}\ngrant: {}\nread: {:?}\n", lake.config, lake.grant, read(&lake));
+        passes(&paths::plugins().join("s3.wasm"), &Project::default(), &config.replace(lake::PREFIX, keys), &[]).await;
+        assert_eq!(lake.leftovers(), [""; 0], "the suite leaves transactions behind");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_s3_sink_with_json() {
+    // Each file is downloaded once.
+    let fetch = r#"mkdir -p out && env -i "$0" "$1" sync --include '*.jsonl' "$2" out && find out -type f -exec cat {} +"#;
+    s3("prefix: orders", |lake| ["sh", "-c", fetch, &lake::rclone(), lake::NO_RCLONE_CONFIG, &lake.remote()].map(str::to_owned).to_vec())
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_s3_sink_with_parquet() {
+    s3(&format!("prefix: orders, format: parquet, columns: {}", weir_tests::parquet::ORDERS), |lake| lake.place().read_command()).await;
 }
 
 /// The suite repeats keys, so the rows of an upsert say little. This copies the staged rows of each

@@ -6,12 +6,18 @@ use weir_tests::paths;
 use weir_tests::project::Project;
 
 use crate::conformance::server::Server;
-use crate::conformance::verification::{REPLAYS, Verification, sink_cases, verify};
+use crate::conformance::verification::{REPLAYS, Verification, sender_cases, sink_cases, verify};
 
 const SEVERAL_BATCHES: &str = "an-epoch-of-several-batches-is-prepared-with-the-right-count";
 const ENDED_COMMIT: &str = "a-commit-whose-answer-was-lost-is-settled-by-another-instance";
 const DROPPED_COMMIT: &str = "a-commit-whose-answer-was-dropped-succeeds-when-it-is-retried";
 const DROPPED_EARLIER: &str = "a-dropped-answer-before-the-decision-loses-and-doubles-nothing";
+
+const MANY_RUNS: &str = "a-sender-delivers-a-part-with-many-runs";
+const REPEATED_KEY: &str = "a-sender-repeats-a-key-without-effect";
+const NEW_KEY: &str = "a-sender-delivers-equal-records-under-a-new-key-again";
+const ENDED_SEND: &str = "a-sender-that-dies-during-a-part-loses-and-doubles-nothing";
+const DROPPED_SEND: &str = "a-sender-whose-answer-is-dropped-loses-and-doubles-nothing";
 
 const READ: &str = r#"read: [find, out, -name, "*.data", -exec, cat, "{}", +]"#;
 const COUNT: &str = r#"count: [sh, -c, "find out -name '*.data' -exec cat {} + | wc -l"]"#;
@@ -83,6 +89,30 @@ const KEYED: &[(&str, &str)] = &[
     ("trusts-existing-files", REPLAYS[3]),
 ];
 
+/// The breaches of `faithless-deferred`.
+const DEFERRED: &[(&str, &str)] = &[
+    ("target-by-role", "every-instance-names-the-same-target"),
+    ("open-cleans", "a-sender-changes-nothing-in-open"),
+    ("probe-writes", "a-probe-writes-nothing"),
+    ("changes-bytes", "a-sender-delivers-small-parts"),
+    ("drops-later-runs", MANY_RUNS),
+    ("ignores-framing", MANY_RUNS),
+    ("traps-on-null", "a-sender-takes-empty-and-null-values-or-answers-bad-data"),
+    ("refuses-large-parts", "a-sender-delivers-the-largest-part"),
+    ("ignores-keys", REPEATED_KEY),
+    ("remembers-in-memory", "a-sender-repeats-the-key-of-another-instance-without-effect"),
+    ("checks-then-writes", "a-sender-counts-a-key-once-that-two-instances-send-at-once"),
+    ("keys-by-content", NEW_KEY),
+    ("cuts-keys", NEW_KEY),
+    ("shows-then-notes", ENDED_SEND),
+    ("notes-then-shows", ENDED_SEND),
+    ("large-parts-in-steps", ENDED_SEND),
+    ("swallows-errors", DROPPED_SEND),
+    ("bad-data-on-errors", DROPPED_SEND),
+    ("keeps-parts", "a-sender-does-not-grow-with-the-number-of-parts"),
+    ("never-returns", "every-call-ends-within-its-limit"),
+];
+
 /// The breaches of `faithless-remote`.
 const REMOTE: &[(&str, &str)] = &[
     ("commits-in-two-requests", ENDED_COMMIT),
@@ -141,6 +171,21 @@ async fn so_is_the_one_with_a_server() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn so_is_the_deferred_one() {
+    let run = run("faithless-deferred", None, &[]).await;
+    assert_eq!((run.cases("failed"), run.cases("not-applicable"), run.code), (vec![], vec![], Some(0)), "{run:#?}");
+    assert!(run.not_checked().contains(&"how long the target remembers keys".to_owned()), "{run:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deferred_sink_does_not_pass_the_repeats_unseen() {
+    let cases = [REPEATED_KEY, NEW_KEY, ENDED_SEND, DROPPED_SEND];
+    let run = run_in(&Project::default(), "faithless-deferred", ", breach: ignores-keys", "", &cases).await;
+    assert_eq!(run.cases("not-applicable"), cases, "{run:#?}");
+    assert!(run.not_checked().contains(&"missing, doubled or changed records".to_owned()), "{run:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_right_idempotent_sink_passes_again_in_the_same_target_and_at_a_bounded_cost() {
     let project = Project::default();
     for command in [READ, COUNT] {
@@ -159,6 +204,7 @@ async fn a_count_alone_finds_missing_and_doubled_records() {
         ("faithless", "drops-records", SEVERAL_BATCHES),
         ("faithless", "shows-then-notes", ENDED_COMMIT),
         ("faithless-keyed", "appends", REPLAYS[0]),
+        ("faithless-deferred", "ignores-keys", REPEATED_KEY),
     ] {
         let run = run_in(&Project::default(), component, &format!(", breach: {breach}"), COUNT, &[case]).await;
         assert_eq!(run.cases("failed"), [case], "{breach}: {run:#?}");
@@ -202,9 +248,18 @@ async fn the_suite_shows_what_a_plugin_says_of_its_target() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_broken_promise_is_caught_by_the_case_that_is_meant_for_it() {
+    are_caught(rows()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn so_is_each_broken_promise_of_a_deferred_sink() {
+    are_caught(deferred_rows()).await;
+}
+
+async fn are_caught(rows: Vec<Row>) {
     let mut table = String::new();
     let mut missed = Vec::new();
-    for (component, breach, cases) in rows() {
+    for (component, breach, cases) in rows {
         let run = run(component, breach, &cases).await;
         let failed = run.cases("failed");
         let what = breach.unwrap_or(component);
@@ -221,7 +276,13 @@ async fn each_broken_promise_is_caught_by_the_case_that_is_meant_for_it() {
 }
 
 /// Component, breach, cases.
-fn rows() -> Vec<(&'static str, Option<&'static str>, Vec<&'static str>)> {
+type Row = (&'static str, Option<&'static str>, Vec<&'static str>);
+
+fn deferred_rows() -> Vec<Row> {
+    DEFERRED.iter().map(|(breach, case)| ("faithless-deferred", Some(*breach), vec![*case])).collect()
+}
+
+fn rows() -> Vec<Row> {
     let breaches = BREACHES.iter().map(|(breach, cases)| ("faithless", Some(*breach), cases.to_vec()));
     let tables = [("profile", PROFILES), ("faithless-keyed", KEYED), ("faithless-remote", REMOTE)];
     let others =
@@ -231,8 +292,8 @@ fn rows() -> Vec<(&'static str, Option<&'static str>, Vec<&'static str>)> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_case_is_shown_to_catch_something() {
-    let caught: BTreeSet<&str> = rows().into_iter().flat_map(|(_, _, cases)| cases).collect();
-    let all = sink_cases().await;
+    let caught: BTreeSet<&str> = rows().into_iter().chain(deferred_rows()).flat_map(|(_, _, cases)| cases).collect();
+    let all = [sink_cases().await, sender_cases().await].concat();
     let all: BTreeSet<&str> = all.iter().map(String::as_str).collect();
     assert_eq!(caught, all);
 }

@@ -11,6 +11,9 @@ use weir_tests::paths;
 /// Longest run of the whole suite on a machine that is busy with other tests.
 const PATIENCE: Duration = Duration::from_secs(600);
 
+/// The beginning of the cases that only deferred sinks have.
+const SENDER: &str = "a-sender-";
+
 /// The cases that apply only to idempotent sinks.
 pub(crate) const REPLAYS: [&str; 4] = [
     "a-replay-with-other-cuts-shows-each-record-once",
@@ -58,7 +61,12 @@ impl Verification {
 }
 
 pub(crate) async fn sink_cases() -> Vec<String> {
-    all_cases().await.1
+    all_cases().await.1.into_iter().filter(|name| !name.starts_with(SENDER)).collect()
+}
+
+/// The cases that only deferred sinks have.
+pub(crate) async fn sender_cases() -> Vec<String> {
+    all_cases().await.1.into_iter().filter(|name| name.starts_with(SENDER)).collect()
 }
 
 pub(crate) async fn step_cases() -> Vec<String> {

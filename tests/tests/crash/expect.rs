@@ -69,6 +69,7 @@ impl Point {
             (Effect::Commit, _) => decided >= epoch,
             (Effect::RefillBegin | Effect::RefillInvoke | Effect::RefillPrecommit | Effect::Abort | Effect::Tick, _) => false,
             (Effect::WriteOutput | Effect::WriteState | Effect::RemoveFile, _) => false,
+            (Effect::Send | Effect::WriteMark | Effect::SetAside | Effect::RemoveSpool, _) => false,
         }
     }
 
@@ -87,6 +88,7 @@ impl Point {
             Effect::Commit => decided > pass / 3 && (made == 0 || found.shown.doris.found + found.shown.files.found > 0),
             Effect::Begin | Effect::Invoke | Effect::Abort | Effect::Tick => false,
             Effect::RefillBegin | Effect::RefillInvoke | Effect::RefillPrecommit => false,
+            Effect::Send | Effect::WriteMark | Effect::SetAside | Effect::RemoveSpool => false,
         }
     }
 

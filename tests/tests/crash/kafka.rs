@@ -41,6 +41,8 @@ impl Case {
                 | Step::Ledger(LedgerStep::RecordAttempt | LedgerStep::Replace) => (Before::Loss, &[1]),
                 // This pipeline has no window.
                 Step::Effect(Effect::WriteOutput | Effect::WriteState | Effect::RemoveFile) => continue,
+                // Its sink is not deferred.
+                Step::Effect(Effect::Send | Effect::WriteMark | Effect::SetAside | Effect::RemoveSpool) => continue,
                 // The Kafka sink has no timer.
                 Step::Effect(Effect::Tick) | Step::Ledger(_) => continue,
             };

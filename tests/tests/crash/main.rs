@@ -9,19 +9,21 @@
 //! Modules in reading order: [`point`] lists the points, and the scenarios that pass each;
 //! [`scenario`] is what leads up to the crash; [`case`] is one crash with its restart; [`rig`] the
 //! pipeline and its two targets; [`found`] what a crash leaves, and [`expect`] what it must;
-//! [`kafka`] the same for Kafka; [`notes`] what a ledger holds besides its facts;
-//! [`window`] the input and files of a window; [`table`] the results;
+//! [`kafka`] the same for Kafka, and [`deferred`] for a deferred sink; [`notes`] what a ledger holds
+//! besides its facts; [`window`] the input and files of a window; [`table`] the results;
 //! [`sources`] reads the sources, so that no step is without points and no point without a step.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
 
 mod case;
+mod deferred;
 mod expect;
 mod found;
 mod kafka;
 mod notes;
 mod point;
 mod rig;
+mod s3;
 mod scenario;
 mod sources;
 mod sql;
@@ -68,7 +70,10 @@ fn main() {
         })
     });
     let on_sql = sql::trials(&runtime, &rows, is_short);
-    let conclusion = libtest_mimic::run(&arguments, cases.chain(on_kafka).chain(on_sql).chain(sources::trials()).collect());
+    let on_webhook = deferred::trials(&runtime, &rows, is_short);
+    let on_s3 = s3::trials(&runtime, &rows, is_short);
+    let all = cases.chain(on_kafka).chain(on_sql).chain(on_webhook).chain(on_s3).chain(sources::trials());
+    let conclusion = libtest_mimic::run(&arguments, all.collect());
     let mut rows = std::mem::take(&mut *rows.lock().unwrap());
     rows.sort_by_key(|row: &Row| row.order);
     print!("{}", table::render(&rows));

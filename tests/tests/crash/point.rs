@@ -9,7 +9,7 @@ use crate::scenario::Scenario;
 /// A step of the host that is durable, or that changes a target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// A call to a plugin, or a change in the state folder.
+    /// A call to a plugin, or a change in the state folder or in a folder of a deferred sink.
     Effect(Effect),
     /// A write to the ledger.
     Ledger(LedgerStep),
@@ -96,6 +96,8 @@ fn effect(step: Effect) -> &'static [Passed] {
         // The last epoch closes all windows.
         Effect::WriteState => &[(Scenario::Window, &[1, 3, 6]), (Scenario::Chain, &[2, 17])],
         Effect::RemoveFile => &[(Scenario::Window, &[1, 3])],
+        // Only the pipeline of `crate::deferred` passes these.
+        Effect::Send | Effect::WriteMark | Effect::SetAside | Effect::RemoveSpool => &[],
     }
 }
 

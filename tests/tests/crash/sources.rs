@@ -8,6 +8,7 @@ use syn::visit::{self, Visit};
 use weir_ledger::Step as LedgerStep;
 use weir_tests::paths;
 
+use crate::deferred;
 use crate::point::Step;
 
 /// Methods of the ledger that write nothing that could be lost, each with why.
@@ -24,7 +25,7 @@ const READS: &[(&str, &str)] = &[
 const NOT_A_METHOD: LedgerStep = LedgerStep::Create;
 
 /// The types that represent a plugin instance.
-const INSTANCES: &[&str] = &["Writer", "OpenWriter", "Committer", "Unordered"];
+const INSTANCES: &[&str] = &["Writer", "OpenWriter", "Committer", "Sender", "Unordered"];
 
 /// Calls of the engine that change nothing at a target, each with why.
 const HARMLESS_CALLS: &[(&str, &str)] = &[
@@ -37,6 +38,9 @@ const HARMLESS_CALLS: &[(&str, &str)] = &[
     ("Committer::has_timer", "asks the host's own memory"),
     ("Committer::usable", "asks the host's own memory"),
     ("Committer::close", "drops an instance; what it has begun stays owed"),
+    ("Sender::profile", "asks the host's own memory"),
+    ("Sender::usable", "asks the host's own memory"),
+    ("Sender::close", "drops an instance"),
     ("Unordered::profile", "asks the host's own memory"),
     ("Unordered::plan", "changes only the host's own memory"),
     ("Unordered::activity", "asks the host's own memory"),
@@ -67,7 +71,8 @@ pub(crate) fn trials() -> Vec<Trial> {
 }
 
 fn every_step_has_a_scenario() -> Result<(), String> {
-    let without: Vec<Step> = Step::all().filter(|step| step.passed().iter().all(|(_, passes)| passes.is_empty())).collect();
+    let is_passed = |step: Step| step.passed().iter().any(|(_, passes)| !passes.is_empty()) || deferred::passes(step);
+    let without: Vec<Step> = Step::all().filter(|step| !is_passed(*step)).collect();
     if without.is_empty() { Ok(()) } else { Err(format!("no scenario passes {without:?}")) }
 }
 

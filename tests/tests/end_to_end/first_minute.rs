@@ -73,7 +73,7 @@ async fn a_file_in_the_plugin_folder_adds_a_sink_or_replaces_a_built_in_one() {
         let file = &listed["plugins"].as_array().unwrap().iter().find(|plugin| plugin["name"] == name).unwrap()["file"];
         (file["built_in"] == true, file["digest"] == Hash::of(&other).to_string())
     };
-    assert_eq!(["doris", "kafka", "mysql", "postgres"].map(found), [(true, false); 4]);
+    assert_eq!(["doris", "http", "kafka", "mysql", "postgres", "s3"].map(found), [(true, false); 6]);
     assert_eq!(["file", "mine"].map(found), [(false, true); 2]);
     assert!(expect(&project, "plugins inspect file", 0).await.contains("plugins/file.wasm"));
     assert!(expect(&project, "run", 3).await.contains("prefix"), "the replacement has no such key");

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use weir_tests::host::says;
+use weir_tests::languages::PATTERNS;
 use weir_tests::paths;
 use weir_tests::project::Project;
 
@@ -34,7 +35,7 @@ fn contents(folder: &Path) -> BTreeMap<PathBuf, String> {
 #[test]
 fn every_language_and_pattern_gives_a_project_under_its_own_name() {
     for language in ["rust", "python", "go", "typescript", "c"] {
-        let [staged, keyed] = ["staged", "keyed"].map(|pattern| {
+        let [staged, keyed, deferred] = PATTERNS.map(|pattern| {
             let project = Project::default();
             says(
                 &weir(project.path(), &format!("new shop-orders --lang {language} --pattern {pattern}"), 0),
@@ -42,15 +43,18 @@ fn every_language_and_pattern_gives_a_project_under_its_own_name() {
             );
             contents(&project.join("shop-orders"))
         });
-        assert!(staged != keyed, "{language}");
-        for files in [staged, keyed] {
+        assert!(staged != keyed && keyed != deferred && deferred != staged, "{language}");
+        // Only Rust chooses its exports in the code.
+        let is_sender = [&staged, &keyed, &deferred].map(|files| files[Path::new("Makefile")].contains("\nPATTERN := deferred\n"));
+        assert_eq!(is_sender, [false, false, language != "rust"], "{language}");
+        for files in [staged, keyed, deferred] {
             says(&files[Path::new("Makefile")], &["shop-orders", "weir/build.mk"]);
             says(&files[Path::new("weir.yaml")], &[r#"plugin: "shop-orders""#]);
             for needed in ["weir/build.mk", "verify.yaml", "README.md", ".gitignore", "in/orders.jsonl", "out/.gitignore"] {
                 assert!(files.contains_key(Path::new(needed)), "{language} has no {needed}");
             }
             for (path, text) in &files {
-                let is_of_a_pattern = path.starts_with("staged") || path.starts_with("keyed");
+                let is_of_a_pattern = PATTERNS.iter().any(|pattern| path.starts_with(pattern));
                 assert!(!is_of_a_pattern && path.extension().is_none_or(|ending| ending != "in"), "{language}: {path:?}");
                 assert!(path.starts_with("weir") || !text.contains("my-sink"), "{language}: {path:?}");
             }

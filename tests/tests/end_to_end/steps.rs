@@ -1,5 +1,6 @@
 //! Steps and windows, as docs/steps.md and docs/windows.md describe them.
 
+mod bucket;
 mod commands;
 mod fixture;
 mod manuals;

@@ -3,6 +3,7 @@
 //! The plugin's own tests crash it at every step and fail every step; these show that the same holds through wasi:filesystem.
 
 mod cleaned;
+mod parquet;
 mod rolled;
 mod target;
 

@@ -6,6 +6,7 @@ use weir_tests::host::{CommandEnd, Host, says, weir};
 use weir_tests::kafka::{Kafka, Pipe, Record};
 use weir_tests::paths;
 use weir_tests::project::Project;
+use weir_tests::webhook::Webhook;
 
 const FLINK: &str = r#"#!/bin/bash
 cd "$(dirname "$0")/.." || exit
@@ -99,6 +100,24 @@ async fn one_pipeline_of_each_moves_with_its_own_name() {
     pipe.project.config(&paths::plugins(), &pipeline);
     let given = submitted(&pipe.project, &["--pipeline", &format!("shop-{name}")]).await;
     says(&given, &[&format!("\ntopics={name}\n"), &format!("of-{name}")]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_deferred_sink_moves_only_at_least_once_and_without_set_aside() {
+    let (pipe, webhook) = (Pipe::new(Kafka::shared()), Webhook::start());
+    let (project, source) = (&pipe.project, pipe.source("format: json"));
+    let configure = |more: &str, delivery: &str| {
+        let sink = webhook.sink("");
+        let pipeline = format!("orders: {{ source: {{ {source} }}, delivery: {delivery}, sinks: {{ out: {{ {sink}, {more} }} }} }}");
+        project.config(&paths::plugins(), &pipeline);
+    };
+    configure("", "exactly-once");
+    refused(project, &[], &["config-not-on-flink", "sink out is deferred", "a checkpoint does not hold its records"]).await;
+    configure("set_aside: { folder: . }", "at-least-once");
+    refused(project, &[], &["`set_aside` cannot run on Flink"]).await;
+    assert!(!project.join("weir.db").exists());
+    configure("", "at-least-once");
+    says(&submitted(project, &[]).await, &["sink.out.delivery=at-least-once", &webhook.address.replace(':', r"\u003a")]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,6 +2,7 @@
 
 use weir_tests::host::says;
 use weir_tests::project::Project;
+use weir_tests::webhook::{Reply, Webhook};
 use weir_tests::worker::{BUSY, Worker};
 use weir_tests::{letters, paths};
 
@@ -123,6 +124,46 @@ fn nothing_is_prepared_after_a_failed_batch_or_an_abort() {
     worker.write(None, &[Some("1")]).unwrap();
     worker.abort(1).unwrap();
     says(&worker.precommit().unwrap_err(), &["was aborted"]);
+}
+
+/// Opens the `http` sink, with parts of two records.
+fn open_deferred(project: &Project, webhook: &Webhook, delivery: &str) -> Result<Worker, String> {
+    let (mut worker, url) = (Worker::start(project.path()), webhook.url("/orders"));
+    let target = [("config.url", url.as_str()), ("grant.http", webhook.address.as_str())];
+    let sink = [("plugin", "http"), ("config.max_records", "2"), ("format", "json"), ("delivery", delivery)];
+    worker.open(false, &[&sink[..], &target].concat()).map(|_| worker)
+}
+
+#[test]
+fn a_deferred_sink_repeats_a_part_under_its_key_and_has_sent_all_before_it_prepares() {
+    let (project, webhook) = (Project::default(), Webhook::start());
+    webhook.reply(|number, _| if number == 2 { Reply::DropAnswer } else { Reply::Accept });
+    let mut worker = open_deferred(&project, &webhook, "at-least-once").unwrap();
+    // Equal records, so only the keys keep the target from dropping a part.
+    for epoch in 1..=2 {
+        worker.begin(epoch).unwrap();
+        for count in [3, 2] {
+            assert_eq!(worker.write(None, &vec![Some("7"); count]), Ok((count as u64, 0)));
+        }
+        let prepared = worker.precommit().unwrap().remove(0);
+        assert_eq!((webhook.count(), prepared.records), (5 * epoch, 5));
+        assert_eq!(worker.commit(epoch, &prepared), Ok(COMMITTED));
+    }
+    let records: Vec<usize> = webhook.requests().iter().map(|request| request.lines().count()).collect();
+    assert_eq!(records, [2, 2, 2, 1, 2, 2, 1]);
+}
+
+#[test]
+fn a_deferred_sink_refuses_exactly_once_and_prepares_nothing_after_a_refused_part() {
+    let (project, webhook) = (Project::default(), Webhook::start());
+    says(&open_deferred(&project, &webhook, "exactly-once").unwrap_err(), &["config-guarantee", "a checkpoint does not hold its records"]);
+
+    webhook.reply(|_, _| Reply::status(422, "no such product"));
+    let mut worker = open_deferred(&project, &webhook, "at-least-once").unwrap();
+    worker.begin(1).unwrap();
+    says(&worker.write(None, &["1", "2", "3"].map(Some)).unwrap_err(), &["plugin-bad-data (send)", "no such product", "lower its limits"]);
+    says(&worker.precommit().unwrap_err(), &["no such product"]);
+    assert_eq!(webhook.requests().len(), 1);
 }
 
 #[test]

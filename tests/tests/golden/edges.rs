@@ -10,12 +10,26 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("weir-tls", &[]),
     ("weir-formats", &[]),
     ("weir-kafka", &[]),
+    ("weir-s3", &["weir-formats"]),
     ("weir-sources", &["weir-protocol", "weir-records", "weir-tls", "weir-formats", "weir-kafka"]),
     ("weir-steps", &["weir-protocol", "weir-records", "weir-formats"]),
     ("weir-ledger", &["weir-protocol"]),
     ("weir-engine", &["weir-protocol", "weir-records", "weir-tls"]),
     ("weir-pipeline", &["weir-protocol", "weir-records", "weir-steps", "weir-ledger"]),
-    ("weir", &["weir-protocol", "weir-records", "weir-sources", "weir-steps", "weir-ledger", "weir-engine", "weir-pipeline"]),
+    (
+        "weir",
+        &[
+            "weir-protocol",
+            "weir-records",
+            "weir-sources",
+            "weir-steps",
+            "weir-ledger",
+            "weir-engine",
+            "weir-pipeline",
+            "weir-s3",
+            "weir-tls",
+        ],
+    ),
     ("doris-emulator", &[]),
     ("weir-native-file", &[]),
     ("weir-instructions", &["weir-protocol", "weir-records", "weir-sources", "weir-ledger"]),
@@ -31,6 +45,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weir-engine",
             "weir-pipeline",
             "weir-kafka",
+            "weir-s3",
             "weir",
             "doris-emulator",
         ],
@@ -76,7 +91,7 @@ fn crates_depend_on_each_other_only_as_the_picture_says() {
 fn no_workspace_of_plugins_depends_on_the_host() {
     for workspace in ["plugins", "plugins/vrl"] {
         let lock = std::fs::read_to_string(weir_tests::paths::root().join(workspace).join("Cargo.lock")).unwrap();
-        for (name, _) in ALLOWED.iter().filter(|(name, _)| !["weir-formats", "weir-kafka"].contains(name)) {
+        for (name, _) in ALLOWED.iter().filter(|(name, _)| !["weir-formats", "weir-kafka", "weir-s3"].contains(name)) {
             assert!(!lock.contains(&format!("name = \"{name}\"")), "{workspace} depends on {name}; it may share only wit/ and wire/");
         }
     }

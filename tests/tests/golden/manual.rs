@@ -9,7 +9,7 @@ use weir_tests::paths::root;
 /// Endings of the project's own files. Users' files, such as `weir.yaml` and `orders.csv`, have others.
 const SOURCES: [&str; 9] = [".rs", ".sh", ".py", ".js", ".wit", ".toml", ".md", ".java", ".sql"];
 
-fn files() -> Vec<PathBuf> {
+pub(super) fn files() -> Vec<PathBuf> {
     let git = Command::new("git").args(["ls-files", "--cached", "--others", "--exclude-standard"]).current_dir(root()).output().unwrap();
     assert!(git.status.success(), "{}", String::from_utf8_lossy(&git.stderr));
     String::from_utf8(git.stdout).unwrap().lines().map(|name| root().join(name)).filter(|path| path.exists()).collect()

@@ -2,5 +2,6 @@
 
 mod edges;
 mod features;
+mod long;
 mod manual;
 mod wit;

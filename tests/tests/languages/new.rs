@@ -1,10 +1,15 @@
-//! One pattern for each language. `make soak` tries all.
+//! One pattern for each language, and a deferred one where that builds fastest. `make soak` tries all.
 
 use weir_tests::languages::write_a_sink;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_sink_in_c_works() {
     write_a_sink("c", "staged").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_deferred_sink_in_c_works() {
+    write_a_sink("c", "deferred").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

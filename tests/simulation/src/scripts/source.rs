@@ -6,6 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use tokio::sync::{Mutex, watch};
 use weir_pipeline::clock::WallClock;
+use weir_pipeline::deferred::Folder;
 use weir_pipeline::window::StateStore;
 use weir_pipeline::{Endpoints, Sink};
 use weir_protocol::{LedgerId, Position, Positions, SinkId, SplitId};
@@ -65,6 +66,10 @@ impl Endpoints for ScriptedEnds {
 
     fn state_store(&self, ledger: LedgerId) -> Arc<dyn StateStore> {
         self.ends.state_store(ledger)
+    }
+
+    fn spool_folder(&self, ledger: LedgerId) -> Option<Arc<dyn Folder>> {
+        self.ends.spool_folder(ledger)
     }
 
     fn wall_clock(&self) -> Arc<dyn WallClock> {

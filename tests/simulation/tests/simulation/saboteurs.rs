@@ -66,6 +66,12 @@ faults! {
     /// The host's account adds up in these two. Only the rows show the fault.
     eo_10_a_record_that_never_reaches_the_window: LosesARecordBeforeTheWindow, [("EO-10", By::Contents)];
     eo_10_a_sum_with_a_wrong_value: AddsAnotherAmount, [("EO-10", By::Contents)];
+    eo_1_a_part_that_is_sent_before_the_decision: SendsBeforeTheDecision, [("EO-1", By::Contents)];
+    eo_3_a_spool_that_is_not_synced: SyncsNoSpool, [("EO-3", By::Contents)];
+    eo_6_a_repeat_under_a_new_key: RepeatsUnderANewKey, [("EO-6", By::Contents)];
+    eo_6_a_part_that_was_never_sent: AcceptsAPartUnsent, [("EO-6", By::Contents)];
+    eo_6_a_repair_by_other_limits: RepairsByOtherLimits, [("EO-6", By::Contents)];
+    eo_6_a_refused_part_without_its_file: SetsNothingAside, [("EO-6", By::Contents)];
 }
 
 /// What was not decided is decided again by the host's own reckoning: the next decision does not

@@ -1,11 +1,13 @@
-//! A window's state with a PostgreSQL ledger: in the ledger, in a folder, and on its way between them.
+//! A window's state with a PostgreSQL ledger: in the ledger, in a folder or a bucket, and on its way between them.
 
 use std::fs;
 use std::os::unix::fs::symlink;
 
 use weir_tests::host::{Host, eventually};
+use weir_tests::s3::Store;
 use weir_tests::{paths, postgres};
 
+use super::bucket::state_in;
 use super::fixture::{COUNT, JSON, Pipeline, orders_at, stop, yaml};
 use crate::end_to_end::fixture::files_show;
 
@@ -40,8 +42,23 @@ fn psql(ledger: &str, option: &str, argument: &str) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_standby_finishes_the_windows_of_a_host_that_lost_its_disk() {
+    take_over_without_a_disk("").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_standby_finishes_the_windows_from_minio() {
+    take_over_without_a_disk(&state_in(&Store::MinIo.bucket().config("weir"))).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_standby_finishes_the_windows_from_seaweedfs() {
+    take_over_without_a_disk(&state_in(&Store::SeaweedFs.bucket().config("weir"))).await;
+}
+
+async fn take_over_without_a_disk(state: &str) {
+    let keys = format!("{}\n{state}", COUNT.replace("0s", "3m"));
     let (shared, ledger) = (Pipeline::new(JSON, ""), postgres::url_of_new_schema());
-    let [first, second] = [(); 2].map(|()| machine(&shared, &ledger, &followed("orders", &COUNT.replace("0s", "3m"))));
+    let [first, second] = [(); 2].map(|()| machine(&shared, &ledger, &followed("orders", &keys)));
     shared.append("a", orders_at(&["12:00:10", "12:01:10", "12:02:10", "12:03:10", "12:04:10"]));
     let mut host = Host::start(&first.config, &[]);
     files_show(&shared.project, 1).await;

@@ -46,7 +46,7 @@ impl NativeSink for File {
         if config.roll_interval_ms.is_some() {
             return Err(raw(Error::Config("roll_interval needs a timer, which a native sink does not have".to_owned())));
         }
-        let (ends, timestamps) = (config.wants_ends(), config.wants_timestamps());
+        let (ends, timestamps) = (config.files.wants_ends(), config.files.wants_timestamps());
         let instance = Instance::new(request.pipeline.as_str(), request.sink.as_str(), u32::MAX, random);
         let sink = Sink::new(config, format, columns, sink_role(role), folder, instance).map_err(raw)?;
         self.opened = Some(weir_sdk::Instance::new(sink, sink_role(role)));

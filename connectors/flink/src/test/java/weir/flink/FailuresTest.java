@@ -81,6 +81,7 @@ class FailuresTest extends OnCluster {
         job.checkpoint().feed(400);
         doris.post("/faults", "{\"name\":\"outage\",\"count\":10}");
         job.checkpoint().finish(500);
+        assertEquals(0, doris.armedFaults());
         doris.assertExactly(500);
     }
 

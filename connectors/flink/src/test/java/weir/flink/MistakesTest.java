@@ -20,6 +20,7 @@ import weir.flink.testing.FaultyFiles;
 import weir.flink.testing.FileTarget;
 import weir.flink.testing.Job;
 import weir.flink.testing.OnCluster;
+import weir.flink.testing.WebhookTarget;
 import weir.flink.testing.Workers;
 
 /** Each mistake gives one coded error, on the client or in Flink's exception. */
@@ -94,6 +95,14 @@ class MistakesTest extends OnCluster {
                 .serializer((id, record) -> record.skip())
                 .build();
         assertError("config-grant-missing", endless().start(ungranted)::awaitFailure, "folders");
+    }
+
+    @Test
+    void aDeferredSinkIsRefusedUnderExactlyOnce() throws Exception {
+        try (WebhookTarget target = new WebhookTarget()) {
+            Job job = endless().start(target.sink().build());
+            assertError("config-guarantee", job::awaitFailure, "is deferred", "`at-least-once`");
+        }
     }
 
     @Test

@@ -21,8 +21,10 @@ import weir.flink.testing.KafkaTarget;
 import weir.flink.testing.MysqlTarget;
 import weir.flink.testing.OnCluster;
 import weir.flink.testing.PostgresTarget;
+import weir.flink.testing.S3Target;
 import weir.flink.testing.Target;
 import weir.flink.testing.ValkeyTarget;
+import weir.flink.testing.WebhookTarget;
 import weir.flink.testing.Workers;
 
 /** The unchanged sinks against their real targets. A further sink needs a {@link Target}, and a line in {@link #targets}. */
@@ -40,6 +42,7 @@ class SinksTest extends OnCluster {
                 named("kafka", folder -> new KafkaTarget()),
                 named("mysql", folder -> new MysqlTarget()),
                 named("postgres", folder -> new PostgresTarget("id bigint")),
+                named("s3", folder -> new S3Target()),
                 named("valkey, in C", folder -> new ValkeyTarget("c")));
     }
 
@@ -73,5 +76,15 @@ class SinksTest extends OnCluster {
         assertTrue(target.ids().size() > RECORDS);
         assertEquals(RECORDS, target.ids().stream().distinct().count());
         assertEquals(List.of(), target.pending());
+    }
+
+    @Test
+    void aDeferredSinkLosesNothingAtLeastOnce() throws Exception {
+        try (WebhookTarget target = new WebhookTarget()) {
+            WeirSink<Long> sink =
+                    target.sink().option("delivery", "at-least-once").build();
+            job(2).start(sink).feed(2_000).failAfterPrecommit(0).finish(RECORDS);
+            assertEquals(RECORDS, target.ids().stream().distinct().count());
+        }
     }
 }

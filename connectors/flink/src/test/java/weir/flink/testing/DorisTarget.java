@@ -74,6 +74,11 @@ public final class DorisTarget implements Target {
         assertEquals(List.of(), labels("VISIBLE"));
     }
 
+    /** How many faults have not fired to their end. */
+    public int armedFaults() throws Exception {
+        return new ObjectMapper().readTree(send(request("/faults"))).size();
+    }
+
     /** Calls the emulator's control API. */
     public void post(String path, String json) throws Exception {
         send(request(path).header("Content-Type", "application/json").POST(HttpRequest.BodyPublishers.ofString(json)));

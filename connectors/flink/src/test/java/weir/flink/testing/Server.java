@@ -44,7 +44,9 @@ final class Server {
 
     private static Process start(String... command) throws IOException {
         List<String> words = new ArrayList<>(List.of(command));
-        words.set(0, Checkout.path(command[0]).toString());
+        if (command[0].contains("/")) {
+            words.set(0, Checkout.path(command[0]).toString());
+        }
         return new ProcessBuilder(words)
                 .redirectError(ProcessBuilder.Redirect.INHERIT)
                 .start();

@@ -1,0 +1,52 @@
+package weir.flink.testing;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.stream.Collectors.toList;
+
+import com.sun.net.httpserver.HttpExchange;
+import com.sun.net.httpserver.HttpServer;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+
+/** An HTTP server that keeps the first body of each idempotency key. */
+public final class WebhookTarget implements Target, AutoCloseable {
+    private final Map<String, String> bodies = new ConcurrentHashMap<>();
+    private final HttpServer server;
+
+    public WebhookTarget() throws IOException {
+        server = HttpServer.create(new InetSocketAddress("127.0.0.1", 0), 0);
+        server.createContext("/orders", this::store);
+        server.start();
+    }
+
+    @Override
+    public Map<String, String> options() {
+        String address = "127.0.0.1:" + server.getAddress().getPort();
+        return Map.of("plugin", "http", "config.url", "http://" + address + "/orders", "grant.http", address);
+    }
+
+    @Override
+    public List<String> records() {
+        return bodies.values().stream().flatMap(String::lines).collect(toList());
+    }
+
+    @Override
+    public List<String> pending() {
+        return List.of();
+    }
+
+    @Override
+    public void close() {
+        server.stop(0);
+    }
+
+    private void store(HttpExchange exchange) throws IOException {
+        String body = new String(exchange.getRequestBody().readAllBytes(), UTF_8);
+        bodies.putIfAbsent(exchange.getRequestHeaders().getFirst("Idempotency-Key"), body);
+        exchange.sendResponseHeaders(200, -1);
+        exchange.close();
+    }
+}

@@ -1,0 +1,13 @@
+CREATE TABLE orders (
+  id UInt64,
+  customer String,
+  product String,
+  quantity UInt32,
+  price Decimal(10, 2),
+  created DateTime('UTC')
+)
+ENGINE = MergeTree
+PARTITION BY toYYYYMM(created)
+ORDER BY id
+-- Without this window, ClickHouse ignores the keys, and a repeat duplicates rows.
+SETTINGS non_replicated_deduplication_window = 10000

@@ -1,0 +1,20 @@
+# Posts the JSON lines in this folder to a webhook, as {"orders":[…]}. Each order arrives exactly once
+# if the webhook remembers the header Idempotency-Key, and otherwise at least once.
+ledger: sqlite://weir.db
+pipelines:
+  orders:
+    source:
+      file: { path: "*.jsonl", format: json, validate: true }
+    sinks:
+      webhook:
+        plugin: http
+        config:
+          url: "http://${WEBHOOK}/orders"
+          headers: { Authorization: "Bearer ${file:token}" }
+          body: array
+          wrap: orders
+          max_records: 2
+          keys_kept: 24h
+        grant: { http: ["${WEBHOOK}"] }
+        # Gets the parts that the webhook rejects, for example with 422.
+        set_aside: { folder: ./refused, at_most: 100 }

@@ -1,0 +1,81 @@
+//! The plugin of the deferred sink.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use weir_pipeline::deferred::{DeferredSink, SetAside};
+use weir_protocol::Lane;
+use weir_records::{Batch, Call, Input, OpenRequest, PluginError, Profile, Sender, SenderInstance};
+
+use super::{HostSink, failed};
+use crate::deferred::{Body, HostDisk};
+use crate::host::Host;
+use crate::kinds::Kind;
+use crate::{Sabotage, calls};
+
+#[async_trait]
+impl DeferredSink for HostSink {
+    fn plugin_name(&self) -> &str {
+        "simulated"
+    }
+
+    fn open_request(&self, lane: Lane) -> OpenRequest {
+        self.request(lane)
+    }
+
+    fn set_aside(&self) -> Option<SetAside> {
+        let at_most = self.host.world.deferred.borrow().set_aside_at_most?;
+        Some(SetAside { folder: Arc::new(HostDisk::of_refused_parts(&self.host)), at_most })
+    }
+
+    async fn open_sender(&self) -> Result<Sender, PluginError> {
+        calls::of_deferred(&self.host, "open".to_owned(), |_| Ok(())).await.map_err(|trouble| failed(Call::Open, &trouble))?;
+        let world = &self.host.world;
+        let deferred = world.deferred.borrow();
+        let records = deferred.part_records.unwrap_or_else(|| world.dice.one_of([1, 2, 3, 5, 8]));
+        let profile = Profile { max_batch_records: Some(records), labels_kept: deferred.keys_kept, ..self.profile() };
+        Ok(Sender::new(Box::new(Instance { host: self.host.clone(), number: world.steps() }), profile))
+    }
+}
+
+struct Instance {
+    host: Arc<Host>,
+    number: u64,
+}
+
+#[async_trait]
+impl SenderInstance for Instance {
+    async fn send(&mut self, key: &str, _input: &Input, part: &[Batch], _profile: &Profile) -> Result<(), PluginError> {
+        let (world, from) = (&self.host.world, self.host.name.clone());
+        if world.sabotages(Sabotage::AcceptsAPartUnsent) && world.dice.percent(20) {
+            return Ok(());
+        }
+        let key = if world.sabotages(Sabotage::RepeatsUnderANewKey) { format!("{key}-{}", self.number) } else { key.to_owned() };
+        let body = body_of(part);
+        let answer = calls::of_deferred(&self.host, format!("send {key}"), move |world| world.receives(&from, &key, &body)).await;
+        if world.sabotages(Sabotage::RepairsByOtherLimits) && !world.calm.get() && world.dice.percent(20) {
+            world.resolve_parts_as_lost();
+            world.deferred.borrow_mut().spool_folders().for_each(|files| files.clear());
+            self.host.kill(Kind::Crash);
+        }
+        answer.map_err(|trouble| failed(Call::Send, &trouble).with_target(String::new(), world.deferred.borrow().retry_after))
+    }
+
+    fn is_usable(&self) -> bool {
+        true
+    }
+
+    async fn finish(self: Box<Self>) -> Result<(), PluginError> {
+        Ok(())
+    }
+}
+
+fn body_of(part: &[Batch]) -> Body {
+    let mut body = Body::new();
+    for run in part {
+        for (number, value) in (run.first..).zip(run.values()) {
+            body.push(((run.split.clone(), number), String::from_utf8_lossy(value.unwrap()).into_owned()));
+        }
+    }
+    body
+}

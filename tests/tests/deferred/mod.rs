@@ -1,0 +1,13 @@
+//! Deferred delivery through the `http` sink, with real hosts. The webhook ignores the keys that it
+//! knows. Unless a test says otherwise, each record arrives once, and no key has two bodies.
+
+mod answers;
+mod crashes;
+mod examples;
+mod fixture;
+mod kills;
+mod operators;
+mod refused;
+mod repairs;
+mod requests;
+mod secrets;
