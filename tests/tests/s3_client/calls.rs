@@ -21,7 +21,6 @@ fn objects_are_written_read_listed_and_deleted() {
         assert_eq!(bucket.keys(""), [format!("my path/{ODD_NAME}"), "my path/empty".to_owned()]);
         assert_eq!(caller.client.list(&caller.transport, "dt=1/").unwrap(), [ODD_NAME]);
         assert_eq!(caller.run(Call::get(ODD_NAME)).map(|object| (object.body, object.etag)), Some((b"abcdef".into(), etag)));
-        assert_eq!(caller.run(Call::get_range(ODD_NAME, 1..=2)).unwrap().body, b"bc");
         assert!(caller.run(Call::exists(ODD_NAME)) && caller.run(Call::exists("empty")));
         for name in [ODD_NAME, ODD_NAME, "empty"] {
             caller.run(Call::delete(name));

@@ -216,16 +216,6 @@ impl Bucket {
         self.endpoint.as_ref().map_or_else(|| self.to_string(), |endpoint| format!("{self} at {endpoint}"))
     }
 
-    /// The server that gives out credentials, if any.
-    pub fn login_server(&self) -> Option<&Server> {
-        self.source.server()
-    }
-
-    /// The file of keys or of a token, if any.
-    pub fn login_file(&self) -> Option<&Path> {
-        self.source.file()
-    }
-
     /// Lets a relative file of credentials start at a folder.
     pub fn in_folder(self, folder: &Path) -> Self {
         Self { source: self.source.in_folder(folder), ..self }

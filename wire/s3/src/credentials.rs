@@ -142,22 +142,6 @@ impl Source {
         !matches!(self, Self::Fixed(_))
     }
 
-    pub(crate) fn server(&self) -> Option<&Server> {
-        match self {
-            Self::Fixed(_) | Self::File { .. } => None,
-            Self::WebIdentity { sts: url, .. } | Self::Container { url, .. } => Some(&url.server),
-            Self::Instance(server) => Some(server),
-        }
-    }
-
-    pub(crate) fn file(&self) -> Option<&Path> {
-        match self {
-            Self::Fixed(_) | Self::Instance(_) => None,
-            Self::File { path, .. } | Self::WebIdentity { token_file: path, .. } => Some(path),
-            Self::Container { token_file, .. } => token_file.as_deref(),
-        }
-    }
-
     pub(crate) fn in_folder(mut self, folder: &Path) -> Self {
         if let Self::File { path, .. } | Self::WebIdentity { token_file: path, .. } | Self::Container { token_file: Some(path), .. } =
             &mut self

@@ -1,7 +1,5 @@
 //! The calls for whole objects. Only the code `NoSuchKey` says that an object is missing.
 
-use std::ops::RangeInclusive;
-
 use bytes::Bytes;
 
 use crate::call::Operation;
@@ -61,16 +59,6 @@ impl Call<Option<Object>> {
             Some(Some(Object { etag, body: response.body }))
         };
         Self::new(GET, Some(name), read).expecting(|refusal| refusal.is("NoSuchKey").then_some(None))
-    }
-
-    /// Reads some bytes of an object. `None` if it is missing. A range that begins after its end is refused.
-    pub fn get_range(name: &str, range: RangeInclusive<u64>) -> Self {
-        let read = |response: Response, _: &Bucket| {
-            let etag = etag(&response).filter(|_| response.header("content-range").is_some())?;
-            Some(Some(Object { etag, body: response.body }))
-        };
-        let call = Self::new(GET, Some(name), read).with_header("range", &format!("bytes={}-{}", range.start(), range.end()));
-        call.expecting(|refusal| refusal.is("NoSuchKey").then_some(None))
     }
 }
 

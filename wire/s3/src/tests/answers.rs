@@ -39,10 +39,8 @@ fn a_200_counts_only_with_the_whole_answer() {
 }
 
 #[test]
-fn a_range_is_read_only_from_a_partial_answer() {
+fn a_partial_answer_shows_only_that_the_object_exists() {
     let partial = Response { status: 206, ..with(object("bc"), "Content-Range", "bytes 1-2/9") };
-    assert_eq!(outcome(Call::get_range("a", 1..=2), partial.clone()).0.unwrap().unwrap().body, b"bc");
-    assert!(outcome(Call::get_range("a", 1..=2), object("abcd")).0.is_err());
     assert!(outcome(Call::get("a"), partial.clone()).0.is_err());
     assert_eq!([partial, refusal(416, "InvalidRange")].map(|answer| outcome(Call::exists("a"), answer).0.unwrap()), [true; 2]);
 }
