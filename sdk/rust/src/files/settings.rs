@@ -70,6 +70,9 @@ impl Settings {
         if role == Role::Committer || (input.format == Format::Csv && input.columns.is_empty()) {
             return Ok(());
         }
+        if let Some(hazard) = self.prefix.hazard() {
+            crate::warn!("{hazard}");
+        }
         self.router(input)?;
         self.encoding(input)?.warn(input, role);
         Ok(())

@@ -24,7 +24,7 @@ pub struct Template(Vec<Part>);
 #[derive(Debug, Clone)]
 enum Part {
     Text(char),
-    Date { digits: usize, of: fn(DateTime<FixedOffset>) -> i64 },
+    Date { letter: char, digits: usize, of: fn(DateTime<FixedOffset>) -> i64 },
     Field(String),
 }
 
@@ -69,6 +69,20 @@ impl Template {
         self.0.iter().any(|part| matches!(part, Part::Date { .. }))
     }
 
+    /// A warning about date parts that are valid, but rarely meant.
+    pub(super) fn hazard(&self) -> Option<&'static str> {
+        let has = |wanted| self.0.iter().any(|part| matches!(part, Part::Date { letter, .. } if *letter == wanted));
+        if has('M') && (!has('H') || has('d') && !has('m')) {
+            Some("`%M` in `prefix` is the minute; write `%m` for the month")
+        } else if has('V') && has('Y') && !has('G') && !has('m') {
+            Some("`%Y` with `%V` in `prefix` gives the wrong year around New Year; write `%G` for the week's year")
+        } else if has('G') && !has('V') {
+            Some("`%G` in `prefix` is the week's year, which differs around New Year; write `%Y` for the date's year")
+        } else {
+            None
+        }
+    }
+
     /// The stem of every record, if the template has no date and no field.
     pub fn fixed(&self) -> Option<String> {
         self.0.iter().map(|part| if let Part::Text(text) = part { Some(*text) } else { None }).collect()
@@ -92,7 +106,7 @@ impl Template {
         for part in &self.0 {
             match part {
                 Part::Text(text) => stem.push(*text),
-                Part::Date { digits, of } => write!(stem, "{:0digits$}", of(time)).map_err(|error| error.to_string())?,
+                Part::Date { digits, of, .. } => write!(stem, "{:0digits$}", of(time)).map_err(|error| error.to_string())?,
                 Part::Field(_) => escape(&value(fields.next().unwrap_or_default())?, stem),
             }
         }
@@ -122,7 +136,7 @@ fn date_part(letter: char) -> Option<Part> {
         's' => (1, |time| time.timestamp()),
         _ => return None,
     };
-    Some(Part::Date { digits, of })
+    Some(Part::Date { letter, digits, of })
 }
 
 /// Appends a value to a path, with percent escapes. Like Hive, it keeps text beyond ASCII.

@@ -83,3 +83,13 @@ fn a_format_of_text_must_be_that_of_the_records() {
     assert_eq!(settings.check_input(&JSON, Role::Probe), Ok(()));
     assert!(settings.check_input(&csv(&["a"]), Role::Probe).unwrap_err().message.contains("a `format` step"));
 }
+
+#[test]
+fn date_parts_that_are_easily_confused_give_a_warning() {
+    let hazard = |prefix| Template::parse(prefix).unwrap().hazard();
+    for (prefix, remedy) in [("%Y-%M/o", "write `%m`"), ("%Y-%M-%d/%H", "write `%m`"), ("%Y/%V", "write `%G`"), ("%G-%m-%d", "write `%Y`")]
+    {
+        assert!(hazard(prefix).unwrap().contains(remedy), "{prefix}");
+    }
+    assert_eq!(["%F/%H%M", "%Y/%j/%H/%M", "%G/%V/%F", "orders"].map(hazard), [None; 4]);
+}
