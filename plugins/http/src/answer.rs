@@ -79,8 +79,8 @@ pub(crate) fn judge(config: &Config, answer: &Answer) -> Result<(), Error> {
 /// A warning about an accepted answer that may hide lost records: 207 is WebDAV's Multi-Status, and
 /// the bulk API of Elasticsearch starts its answer with `errors`.
 pub(crate) fn hazard(answer: &Answer) -> Option<&'static str> {
-    let start = answer.body.get(..100).unwrap_or(&answer.body);
-    (answer.status == 207 || String::from_utf8_lossy(start).contains(r#""errors":true"#)).then_some(PARTLY_TAKEN)
+    let start: String = answer.body.iter().filter(|byte| !byte.is_ascii_whitespace()).take(100).copied().map(char::from).collect();
+    (answer.status == 207 || start.contains(r#""errors":true"#)).then_some(PARTLY_TAKEN)
 }
 
 fn advice(answer: &Answer) -> Option<String> {

@@ -95,6 +95,7 @@ fn traps_behind_a_success_give_warnings() {
     let (summary, token) = ([("X-ClickHouse-Summary", "{}")], json!({ "query": "insert_deduplication_token" }));
     assert_eq!([hazards(json!({}), &[]), hazards(json!({}), &summary), hazards(json!({ "key": token }), &[])], [0, 3, 2]);
     assert_eq!(hazards(json!({ "url": "http://a/?async_insert=0", "key": token, "chunked": true }), &summary), 0);
-    let answers = [(207, ""), (200, r#"{"took":3,"errors":true,"items":[]}"#), (200, r#"{"errors":false}"#)];
-    assert_eq!(answers.map(|(status, body)| answer::hazard(&answer(status, &[], body)).is_some()), [true, true, false]);
+    let answers =
+        [(207, ""), (200, r#"{"took":3,"errors":true,"items":[]}"#), (200, "{\n  \"errors\" : true"), (200, r#"{"errors":false}"#)];
+    assert_eq!(answers.map(|(status, body)| answer::hazard(&answer(status, &[], body)).is_some()), [true, true, true, false]);
 }

@@ -67,9 +67,7 @@ pub struct WasiFlight {
 impl Flight for WasiFlight {
     fn poll(&mut self) -> Option<Result<Answer, TransportError>> {
         match self.advance() {
-            Ok(None) if self.left_ms == 0 => {
-                Some(Err(TransportError::TimedOut { authority: self.authority.clone(), after_ms: self.total_ms }))
-            }
+            Ok(None) if self.left_ms == 0 => Some(Err(self.too_late())),
             outcome => outcome.transpose(),
         }
     }
@@ -83,6 +81,15 @@ impl WasiFlight {
     fn events(&self) -> impl Iterator<Item = &Pollable> {
         let writable = self.sending.as_ref().filter(|sending| !sending.is_closed).map(|sending| &sending.writable);
         writable.into_iter().chain([self.reading.as_ref().map_or(&self.arrived, |reading| &reading.readable)])
+    }
+
+    fn too_late(&self) -> TransportError {
+        let (authority, after_ms) = (self.authority.clone(), self.total_ms);
+        let Some(Reading { answer: Answer { status, .. }, .. }) = &self.reading else {
+            return TransportError::TimedOut { authority, after_ms };
+        };
+        let why = format!("the server answered {status}, but did not end its answer within {after_ms} ms; check its Content-Length");
+        TransportError::Broken { authority, why }
     }
 
     fn advance(&mut self) -> Result<Option<Answer>, TransportError> {
