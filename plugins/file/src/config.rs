@@ -33,7 +33,7 @@ pub struct Config {
 /// The config as it is written. Users read the doc comments of its keys in the schema.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-#[schemars(title = "Config of the file sink")]
+#[schemars(title = "Config of the file sink", extend("x-weir-needs-fields" = { "format": "parquet" }))]
 pub struct Raw {
     /// The folder to write into, as the plugin sees it: a folder from `grant: { folders: … }`, or
     /// one inside it. It must exist, because a missing folder often means a missing mount.

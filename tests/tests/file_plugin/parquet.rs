@@ -58,6 +58,23 @@ async fn a_value_that_would_change_stops_the_pipeline_or_becomes_a_dead_letter()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn semicolons_and_lists_are_detected_for_parquet_and_copied_into_text() {
+    for (source, input) in [(CSV_FILE, "id;note\n1;a\n"), (JSON_FILE, "[{\"id\":1,\"note\":\"a\"}]\n")] {
+        let (project, place) = with_input(input);
+        configure(&project, source, "prefix: orders, format: parquet, columns: { id: int, note: string }", "");
+        project.run(0).await;
+        assert_eq!(place.table(READERS[0]).rows, [row(["1", "a"])]);
+
+        let (project, _) = with_input(input);
+        configure(&project, source, "prefix: orders, extension: copy", "");
+        project.run(0).await;
+        let mut files = std::fs::read_dir(project.join("out")).unwrap().map(|entry| entry.unwrap().path());
+        let copy = files.find(|file| file.extension().is_some_and(|extension| extension == "copy")).unwrap();
+        assert_eq!(std::fs::read_to_string(copy).unwrap(), input);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn each_order_is_in_a_whole_file_once_after_crashes_around_the_decision() {
     const RECORDS: u64 = 600;
     let (project, place) = with_input(orders::lines(RECORDS).await);

@@ -267,7 +267,7 @@ impl Draft {
         if let Some(SourceConfig::File(file)) = &mut source
             && steps.before.is_empty()
             && steps.window.is_none()
-            && sinks.values().all(|sink| needs_fields(&sink.plugin, catalog))
+            && sinks.values().all(|sink| needs_fields(sink, catalog))
         {
             file.detect_by_default();
         }
@@ -440,9 +440,13 @@ impl Draft {
 
 /// Whether the sink has no use for a record that it cannot divide into fields. Another sink may copy
 /// such records, so its pipeline must get them unchanged.
-fn needs_fields(plugin: &str, catalog: &dyn Catalog) -> bool {
-    let facts = catalog.facts(plugin).and_then(Result::ok);
-    facts.and_then(|facts| facts.config_schema().get("x-weir-needs-fields")?.as_bool()) == Some(true)
+fn needs_fields(sink: &super::SinkConfig, catalog: &dyn Catalog) -> bool {
+    let Some(Ok(facts)) = catalog.facts(&sink.plugin) else { return false };
+    let config: serde_json::Value = serde_json::from_str(&sink.config_json).unwrap_or_default();
+    facts.config_schema().get("x-weir-needs-fields").is_some_and(|need| match need.as_object() {
+        Some(keys) => keys.iter().all(|(key, value)| config.get(key) == Some(value)),
+        None => need.as_bool() == Some(true),
+    })
 }
 
 /// The schema has already reported an invalid name.
