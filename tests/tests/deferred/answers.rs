@@ -67,3 +67,12 @@ async fn a_request_without_an_answer_times_out_and_is_repeated() {
     let log = pipeline.finish().await;
     assert!(pipeline.repeats() > 0 && !log.contains("plugin-timeout"), "{log}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_answer_that_breaks_off_is_named_with_its_status_and_repeated() {
+    let pipeline = Pipeline::with_files(Keys { config: "max_records: 10, timeout: 5s", ..USUAL });
+    let short = || Reply::Answer(200, vec![("content-length", "9".to_owned())], "ok".to_owned());
+    pipeline.webhook.reply(move |number, _| if number == 2 { short() } else { Reply::Accept });
+    let log = pipeline.finish().await;
+    assert!(log.contains("answered 200, but did not end its answer"), "{log}");
+}

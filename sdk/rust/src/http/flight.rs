@@ -85,11 +85,10 @@ impl WasiFlight {
 
     fn too_late(&self) -> TransportError {
         let (authority, after_ms) = (self.authority.clone(), self.total_ms);
-        let Some(Reading { answer: Answer { status, .. }, .. }) = &self.reading else {
-            return TransportError::TimedOut { authority, after_ms };
-        };
-        let why = format!("the server answered {status}, but did not end its answer within {after_ms} ms; check its Content-Length");
-        TransportError::Broken { authority, why }
+        match &self.reading {
+            Some(reading) => TransportError::Broken { authority, why: reading.unfinished(&format!("{after_ms} ms have passed")) },
+            None => TransportError::TimedOut { authority, after_ms },
+        }
     }
 
     fn advance(&mut self) -> Result<Option<Answer>, TransportError> {
@@ -171,6 +170,11 @@ impl Reading {
         Some(Self { readable: stream.subscribe(), stream, _body: body, _response: response, answer })
     }
 
+    /// Some servers send no length, and keep the connection open. That must not look like silence.
+    fn unfinished(&self, why: &str) -> String {
+        format!("the server answered {}, but did not end its answer, or gave no right Content-Length: {why}", self.answer.status)
+    }
+
     /// Reads what has arrived. Returns the answer once it is whole or cut.
     fn read(&mut self, limit: usize) -> Result<Option<Answer>, String> {
         while self.answer.body.len() <= limit {
@@ -178,7 +182,7 @@ impl Reading {
                 Ok(bytes) if bytes.is_empty() => return Ok(None),
                 Ok(bytes) => self.answer.body.extend_from_slice(&bytes),
                 Err(StreamError::Closed) => break,
-                Err(StreamError::LastOperationFailed(error)) => return Err(error.to_debug_string()),
+                Err(StreamError::LastOperationFailed(error)) => return Err(self.unfinished(&error.to_debug_string())),
             }
         }
         self.answer.is_cut = self.answer.body.len() > limit;
