@@ -70,7 +70,7 @@ fn debug_output_shows_no_secret() {
 fn a_bucket_names_what_a_login_needs() {
     let with_sts = |sts: &str| check(json!({ "credentials": { "role_arn": "r", "token_file": "token", "sts": sts } })).unwrap();
     let bucket = with_sts("https://sts.test").in_folder(Path::new("/etc/weir"));
-    let crate::credentials::Source::WebIdentity { sts, token_file, .. } = &bucket.source else { unreachable!() };
-    assert_eq!((&*sts.server.address(), &**token_file), ("sts.test:443", Path::new("/etc/weir/token")));
+    assert!(matches!(&bucket.source, crate::credentials::Source::WebIdentity { sts, token_file, .. }
+        if sts.server.address() == "sts.test:443" && token_file == Path::new("/etc/weir/token")));
     assert_eq!(["https://sts.test", "http://127.0.0.1:1", "http://sts.test"].map(|sts| with_sts(sts).doubts().len()), [0, 0, 1]);
 }
