@@ -15,7 +15,7 @@ public final class S3Target implements Target {
     private static final String SECRET_KEY = "SecretOfTheTests";
 
     private final String address =
-            "127.0.0.1:" + Server.shared("scripts/s3.sh", "serve", "minio").split(" ")[0];
+            "127.0.0.1:" + Server.shared("scripts/s3.sh", "serve", "minio").split(" ", -1)[0];
 
     private final String rclone = Server.output("scripts/s3.sh", "rclone").get(0);
     private final String bucket = "b" + Ids.random();
