@@ -20,9 +20,10 @@ const KILL_WITHIN: Duration = Duration::from_millis(600);
 
 /// Orders in two lanes, into a folder for each of nine quantities.
 struct Job {
+    /// Dropped first, so that a failed test shows its log.
+    host: Host,
     lake: Lake,
     project: Project,
-    host: Host,
     /// How often the store lost an upload during its completion.
     resolved: usize,
 }
@@ -50,13 +51,17 @@ impl Job {
         }
     }
 
+    /// An unknown transaction takes half a minute to stop the host, so the wait begins anew after each.
     async fn await_new_file(&mut self) {
-        let before = self.lake.bucket.keys("orders/quantity=1/").len();
-        eventually("a new file appears", async || {
+        loop {
+            let files = || self.lake.bucket.keys("orders/quantity=1/").len();
+            let before = files();
+            eventually("a new file appears", async || self.host.has_ended() || files() > before).await;
+            if !self.host.has_ended() {
+                return;
+            }
             self.keep_running().await;
-            self.lake.bucket.keys("orders/quantity=1/").len() > before
-        })
-        .await;
+        }
     }
 }
 
@@ -95,7 +100,8 @@ async fn kills_of_host_and_store_lose_and_double_nothing() {
         );
         // The first binds only the soak, because a few random kills may all miss.
         assert!(interrupted >= host_kills / 10);
-        assert!(resolved <= if store == Store::MinIo { 1 + host_kills / 20 } else { 0 });
+        // A kill of MinIO can destroy an upload of each lane's commit. A kill of the host rarely does.
+        assert!(resolved <= if store == Store::MinIo { 2 * store_kills + host_kills / 20 } else { 0 });
     }
 }
 
