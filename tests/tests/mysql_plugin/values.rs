@@ -156,7 +156,7 @@ async fn many_bad_rows_are_found_among_good_ones(flavor: Flavor) {
         let records: Vec<_> = (0..bad + 500).map(|id| json!({ "id": id, "note": note(id) }).to_string()).collect();
         let mut open = rig.begin().await.unwrap();
         let mut rejected = 0;
-        for part in records.chunks(10_000) {
+        for part in records.chunks(open.profile().max_batch_records.unwrap() as usize) {
             rejected += open.invoke(&bare(&part.iter().map(String::as_str).collect::<Vec<_>>())).await.unwrap().len();
         }
         rig.precommit(open).await;
