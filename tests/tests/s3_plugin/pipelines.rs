@@ -51,7 +51,7 @@ impl Job {
         }
     }
 
-    /// An unknown transaction takes half a minute to stop the host, so the wait begins anew after each.
+    /// An unknown transaction takes half a minute to stop the host, so each one resets the time limit.
     async fn await_new_file(&mut self) {
         loop {
             let files = || self.lake.bucket.keys("orders/quantity=1/").len();

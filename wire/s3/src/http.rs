@@ -32,7 +32,7 @@ pub trait Transport {
         std::thread::sleep(time);
     }
 
-    /// Opens a file of credentials anew, and reads up to 1 MiB.
+    /// Reopens a file of credentials, and reads up to 1 MiB.
     fn read_file(&self, path: &Path) -> io::Result<String> {
         io::read_to_string(std::fs::File::open(path)?.take(MAX_FILE_BYTES))
     }
