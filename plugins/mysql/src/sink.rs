@@ -18,8 +18,7 @@ use crate::table::{Table, hazards};
 use crate::{labels, probe, settle, stage};
 
 const BATCH_BYTES: u32 = 1 << 20;
-/// A batch of bad records must fit into one call. Each takes two round trips or more, because the server
-/// names no row, and a warning needs a query of its own.
+/// Two round trips or more, because the server names no row, and a warning needs a query of its own.
 const MS_PER_BAD_RECORD: u32 = 30;
 /// `ALTER TABLE` waits for a lane that has begun the epoch. Another lane then waits behind it, and the
 /// epoch waits for that lane. The server cannot see this deadlock, so the second lane gives up soon.
@@ -39,8 +38,7 @@ pub(crate) struct Sink {
 impl Sink {
     pub(crate) fn new(config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         let sessions = Sessions::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
-        let max_batch_records = setup.call_limit_ms.div_ceil(MS_PER_BAD_RECORD);
-        let profile = Profile { max_batch_records, ..config.keys.profile(config.target(), BATCH_BYTES, setup) };
+        let profile = config.keys.profile(config.target(), BATCH_BYTES, MS_PER_BAD_RECORD, setup);
         let mut sink =
             Self { config, input: setup.input.clone(), lanes: setup.lanes, sessions, cleaning: Cleaning::default(), table: None };
         // A committer settles debts regardless of the input, the settings and the state of the table.

@@ -17,6 +17,8 @@ use crate::{labels, locks, probe, settle, stage, table};
 
 /// Each batch is one COPY, which costs the server about 2 ms besides its rows.
 const BATCH_BYTES: u32 = 4 << 20;
+/// A round trip or more.
+const MS_PER_BAD_RECORD: u32 = 2;
 
 pub(crate) struct Sink {
     config: Config,
@@ -30,7 +32,7 @@ impl Sink {
     pub(crate) fn new(config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         let sessions = Sessions::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
         let target = format!("postgres://{}/{}/{}.{}", sessions.cluster, config.server.database, config.schema(), config.keys.table);
-        let profile = config.keys.profile(target, BATCH_BYTES, setup);
+        let profile = config.keys.profile(target, BATCH_BYTES, MS_PER_BAD_RECORD, setup);
         let mut sink = Self { config, input: setup.input.clone(), lanes: setup.lanes, sessions, cleaning: Cleaning::default() };
         // A committer settles debts regardless of the input and the state of the table.
         if setup.role != Role::Committer {

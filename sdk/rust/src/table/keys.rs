@@ -12,9 +12,6 @@ use crate::config::Duration;
 use crate::error::refused;
 use crate::{Error, Profile, Setup};
 
-/// A bad record costs a round trip or more, and a batch of them must fit into one call.
-const MS_PER_BAD_RECORD: u32 = 2;
-
 /// Flatten it into a sink's config.
 #[derive(Deserialize, JsonSchema)]
 pub struct Keys {
@@ -92,12 +89,13 @@ impl Keys {
     }
 
     /// The profile of a sink that keeps [labels](super::labels). `settle_ms` stays 0, because an abort
-    /// leaves a row that stops every late request.
-    pub fn profile(&self, target: String, max_batch_bytes: u32, setup: &Setup) -> Profile {
+    /// leaves a row that stops every late request. A batch of bad records must fit into one call, so
+    /// `ms_per_bad_record` limits its size.
+    pub fn profile(&self, target: String, max_batch_bytes: u32, ms_per_bad_record: u32, setup: &Setup) -> Profile {
         Profile {
             ends: true,
             max_batch_bytes,
-            max_batch_records: setup.call_limit_ms.div_ceil(MS_PER_BAD_RECORD),
+            max_batch_records: setup.call_limit_ms.div_ceil(ms_per_bad_record.max(1)),
             labels_kept_s: Some(self.labels_kept_s),
             ..Profile::new(target)
         }
