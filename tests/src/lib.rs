@@ -28,6 +28,7 @@ pub mod project;
 pub mod rig;
 pub mod s3;
 pub mod script;
+pub mod soak;
 pub mod sql;
 pub mod sqlite_locks;
 pub mod valkey;

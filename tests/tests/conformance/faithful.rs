@@ -14,12 +14,12 @@ use weir_tests::parquet::{self, Place};
 use weir_tests::paths;
 use weir_tests::project::Project;
 use weir_tests::rig::Target as _;
+use weir_tests::soak::size;
 use weir_tests::sql::{self, MODES, Product as _};
 use weir_tests::valkey::{LIST, Valkey};
 use weir_tests::webhook::Webhook;
 
 use crate::conformance::verification::{REPLAYS, components, sender_cases, sink_cases, verify};
-use crate::mysql_plugin::size;
 use crate::s3_plugin::stores;
 
 /// What this file and `steps.rs` test. A component that is missing here fails a test below.

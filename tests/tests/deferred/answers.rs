@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use weir_tests::host::{Host, eventually};
+use weir_tests::soak::size;
 use weir_tests::webhook::Reply;
 
 use super::fixture::{Keys, PARTS, Pipeline, USUAL};
-use crate::mysql_plugin::size;
 
 /// If the pauses grew from one lost answer to the next, a hundred parts would take ten minutes.
 #[tokio::test(flavor = "multi_thread")]

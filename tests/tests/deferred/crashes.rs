@@ -4,11 +4,11 @@ use std::fs;
 
 use weir_tests::disk::SmallDisk;
 use weir_tests::host::{Host, eventually};
+use weir_tests::soak::size;
 use weir_tests::sqlite_locks;
 use weir_tests::webhook::Reply;
 
 use super::fixture::{Keys, PARTS, Pipeline, RECORDS, REPAIR, USUAL, record};
-use crate::mysql_plugin::size;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_record_is_sent_before_its_decision() {

@@ -5,10 +5,10 @@ use std::time::Duration;
 use weir_tests::host::{Host, eventually};
 use weir_tests::moments::Moments;
 use weir_tests::orders;
+use weir_tests::soak::size;
 use weir_tests::webhook::{Reply, Webhook};
 
 use super::fixture::{Keys, Pipeline, REPAIR, USUAL};
-use crate::mysql_plugin::size;
 
 fn drop_every_fifth(webhook: &Webhook) {
     webhook.reply(|number, _| if number.is_multiple_of(5) { Reply::DropAnswer } else { Reply::Accept });

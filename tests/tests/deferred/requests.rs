@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use weir_tests::host::{says, weir};
 use weir_tests::pipeline::edit;
+use weir_tests::soak::size;
 
 use super::fixture::{Keys, PARTS, Pipeline, USUAL, record};
-use crate::mysql_plugin::size;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_part_is_posted_in_order_with_a_quoted_uuid() {

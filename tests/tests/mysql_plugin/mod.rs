@@ -39,11 +39,6 @@ macro_rules! on_both {
 }
 use on_both;
 
-/// The size for `make test`, or that for `make soak`.
-pub(crate) fn size<T>(quick: T, soak: T) -> T {
-    if std::env::var_os("WEIR_SOAK").is_some() { soak } else { quick }
-}
-
 /// A rig on a new table. `keys` go into the sink's config.
 async fn rig<'a>(db: &'a Database, columns: &str, keys: Value) -> Rig<Table<&'a Database>> {
     Rig::new(table(db, columns, &keys)).await

@@ -4,12 +4,13 @@ use serde_json::json;
 use weir_tests::host::{Host, says};
 use weir_tests::mysql::{Flavor, ORDERS};
 use weir_tests::project::Project;
+use weir_tests::soak::size;
 use weir_tests::sql::job::Job;
 use weir_tests::sql::{MODES, with};
 use weir_tests::{letters, paths};
 
+use super::on_both;
 use super::replicas::{LOGGED, logged_modes};
-use super::{on_both, size};
 
 const RECORDS: u64 = 3000;
 

@@ -6,10 +6,11 @@ use weir_records::{Batch, Framing, codes};
 use weir_tests::batches::{bare, csv, json_lines};
 use weir_tests::mysql::Flavor;
 use weir_tests::rig::Rig;
+use weir_tests::soak::size;
 use weir_tests::sql::target::Table;
 use weir_tests::sql::{MODES, with};
 
-use super::{on_both, rig, size};
+use super::{on_both, rig};
 
 on_both!(
     each_type_keeps_its_values_in_each_mode,

@@ -4,9 +4,9 @@ use weir_protocol::Verdict::{AlreadyCommitted, Committed, Lost, Unknown};
 use weir_records::codes;
 use weir_tests::host::says;
 use weir_tests::s3::{Fault, Gate, Proxy, STORES, Store, refusal};
+use weir_tests::soak::size;
 
 use super::{batch, clear, records, rig, shows, stores};
-use crate::mysql_plugin::size;
 
 const COMPLETE: &str = "CompleteMultipartUpload";
 /// The requests for one small file, in a new writer and in a committer.

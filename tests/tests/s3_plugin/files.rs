@@ -5,9 +5,9 @@ use weir_protocol::Verdict::Committed;
 use weir_tests::lake::Lake;
 use weir_tests::rig::{Rig, Target as _};
 use weir_tests::s3::{STORES, Store};
+use weir_tests::soak::size;
 
 use super::{batch, by_id, stores};
-use crate::mysql_plugin::size;
 
 /// Records of 10 kB, `each` in a row for each folder, in the order of their text.
 fn long_records(folders: usize, each: usize) -> Vec<String> {

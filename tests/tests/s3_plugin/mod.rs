@@ -12,8 +12,7 @@ use weir_tests::batches::bare;
 use weir_tests::lake::Lake;
 use weir_tests::rig::{Rig, Target as _};
 use weir_tests::s3::{Proxy, STORES, Store};
-
-use crate::mysql_plugin::size;
+use weir_tests::soak::size;
 
 weir_tests::sink_tests!(on_minio, Lake::new(Store::MinIo.bucket(), &json!({})));
 weir_tests::sink_tests!(on_seaweedfs, Lake::new(Store::SeaweedFs.bucket(), &json!({})));

@@ -10,10 +10,10 @@ use weir_tests::moments::Moments;
 use weir_tests::pipeline::edit;
 use weir_tests::project::Project;
 use weir_tests::s3::{ACCESS_KEY, Bucket, SECRET_KEY, Store, credentials_file};
+use weir_tests::soak::size;
 use weir_tests::{parquet, paths};
 
 use super::stores;
-use crate::mysql_plugin::size;
 
 /// Longer than an epoch, and than a recovery.
 const KILL_WITHIN: Duration = Duration::from_millis(600);
