@@ -112,7 +112,7 @@ impl Commits {
                 if found == Aborted::WasCommitted {
                     tracing::error!(
                         pipeline = %self.context.pipeline, %sink, %label,
-                        "the target shows a transaction that an operator resolved as lost; its records are there twice"
+                        "the target had committed a transaction that an operator resolved as lost; unless its records were deleted, they are there twice"
                     );
                 }
             }
