@@ -1,5 +1,6 @@
 package weir.flink.testing;
 
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -12,6 +13,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import org.apache.flink.api.common.JobID;
+import org.apache.flink.api.common.JobStatus;
 import org.apache.flink.api.common.eventtime.WatermarkStrategy;
 import org.apache.flink.api.common.typeinfo.Types;
 import org.apache.flink.configuration.Configuration;
@@ -55,9 +57,10 @@ public final class Job {
         return this;
     }
 
+    /** Flink ends the JVM if a lane restarts while a checkpoint is still beginning. The delay keeps them apart. */
     public Job restarts(int most) {
         return set("restart-strategy.type", "fixed-delay")
-                .set("restart-strategy.fixed-delay.delay", "0 s")
+                .set("restart-strategy.fixed-delay.delay", "1 s")
                 .set("restart-strategy.fixed-delay.attempts", Integer.toString(most));
     }
 
@@ -217,6 +220,8 @@ public final class Job {
     public void finish() throws Exception {
         JobResult end = end();
         assertTrue(end.isSuccess(), () -> trace(end));
+        // A job that a stopping cluster has suspended also counts as a success.
+        assertEquals(JobStatus.FINISHED, cluster.flink.getJobStatus(id).get());
     }
 
     /** Waits for the job's failure, and throws Flink's exception. */

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertNotNull;
 
 import java.io.BufferedReader;
 import java.io.IOException;
+import java.io.InputStream;
 import java.io.InputStreamReader;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -23,15 +24,26 @@ final class Server {
     static String shared(String... command) throws IOException {
         if (!ADDRESSES.containsKey(List.of(command))) {
             Process server = start(command);
-            Runtime.getRuntime().addShutdownHook(new Thread(() -> {
-                server.destroy();
-                server.onExit().join();
-            }));
-            String line = new BufferedReader(new InputStreamReader(server.getInputStream(), UTF_8)).readLine();
+            stopAtExit(server);
+            String line = reader(server.getInputStream()).readLine();
             assertNotNull(line, command[0] + " did not start");
             ADDRESSES.put(List.of(command), line);
         }
         return ADDRESSES.get(List.of(command));
+    }
+
+    private static void stopAtExit(Process server) {
+        // `Process.destroy` would also close the pipes, and a script that cleans up may write to them.
+        Runnable stop = () -> {
+            server.toHandle().destroy();
+            server.onExit().join();
+        };
+        try {
+            Runtime.getRuntime().addShutdownHook(new Thread(stop));
+        } catch (IllegalStateException isExiting) {
+            stop.run();
+            throw isExiting;
+        }
     }
 
     /** The lines that a command prints. */
@@ -47,8 +59,16 @@ final class Server {
         if (command[0].contains("/")) {
             words.set(0, Checkout.path(command[0]).toString());
         }
-        return new ProcessBuilder(words)
-                .redirectError(ProcessBuilder.Redirect.INHERIT)
-                .start();
+        Process process = new ProcessBuilder(words).start();
+        // If a server inherited stderr and outlived the JVM, Maven would wait for it for ever.
+        Thread errors =
+                new Thread(() -> reader(process.getErrorStream()).lines().forEach(System.err::println));
+        errors.setDaemon(true);
+        errors.start();
+        return process;
+    }
+
+    private static BufferedReader reader(InputStream stream) {
+        return new BufferedReader(new InputStreamReader(stream, UTF_8));
     }
 }
