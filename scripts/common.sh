@@ -51,6 +51,18 @@ for port in [*random.sample(below, len(below)), 0]:
 PY
 }
 
+# Reads the orders `stop` and `start` until stdin closes, and calls the script's functions of those names.
+obey_orders() {
+  local order
+  while read -r order; do
+    case $order in
+      stop) stop && echo stopped ;;
+      start) start && echo started ;;
+      *) die "no such order: $order" ;;
+    esac
+  done
+}
+
 # Installs the given Debian packages if they are missing.
 debian_packages() { # PACKAGE...
   local package absent=()

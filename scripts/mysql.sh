@@ -132,13 +132,7 @@ serve() { # PRODUCT [OPTION...]
   done
   start
   echo "$port $data"
-  while read -r order; do
-    case $order in
-      stop) stop && echo stopped ;;
-      start) start && echo started ;;
-      *) die "no such order: $order" ;;
-    esac
-  done
+  obey_orders
 }
 
 sql() { # FOLDER [ARG...]

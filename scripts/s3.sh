@@ -63,7 +63,7 @@ run_seaweedfs() {
   local service number=0 listeners=()
   for service in {s3,master,volume,filer}.port{,.grpc}; do listeners+=("-$service=${ports[number++]}"); done
   cd "$data"
-  exec env -i HOME="$data" AWS_EC2_METADATA_DISABLED=true "$bin/weed" server -dir="$data/data" -ip=127.0.0.1 -ip.bind=127.0.0.1 \
+  exec env -i HOME="$data" AWS_EC2_METADATA_DISABLED=true "$bin/weed" -logdir="$data" server -dir="$data/data" -ip=127.0.0.1 -ip.bind=127.0.0.1 \
     -master.telemetry=false -master.volumeSizeLimitMB=256 -volume.max=2000 -volume.minFreeSpace=0 -filer -filer.localSocket="$data/filer.sock" \
     -s3 -s3.localSocket="$data/s3.sock" -s3.port.iceberg=0 -s3.config="$data/keys.json" "${listeners[@]}"
 }
@@ -136,13 +136,7 @@ serve() { # PRODUCT [OPTION...]
   port=${ports[0]}
   start
   echo "$port $data"
-  while read -r order; do
-    case $order in
-      stop) stop && echo stopped ;;
-      start) start && echo started ;;
-      *) die "no such order: $order" ;;
-    esac
-  done
+  obey_orders
 }
 
 case ${1:-} in
