@@ -40,7 +40,7 @@ class SinksTest extends OnCluster {
                 named("doris", DorisTarget::new),
                 named("file", FileTarget::new),
                 named("kafka", folder -> new KafkaTarget()),
-                named("mysql", folder -> new MysqlTarget()),
+                named("mysql", folder -> new MysqlTarget("id BIGINT")),
                 named("postgres", folder -> new PostgresTarget("id bigint")),
                 named("s3", folder -> new S3Target()),
                 named("valkey, in C", folder -> new ValkeyTarget("c")));

@@ -74,7 +74,7 @@ final class RowSerializer implements RecordSerializer<RowData> {
 
     @Override
     public void serialize(RowData row, WeirRecord record) throws WeirException {
-        boolean isDelete = row.getRowKind() == RowKind.DELETE;
+        boolean isDelete = isDelete(row);
         if (isDelete && deletes == Deletes.DROP) {
             record.skip();
             return;
@@ -93,6 +93,11 @@ final class RowSerializer implements RecordSerializer<RowData> {
         if (has(row, headersAt)) {
             addHeaders(row.getMap(headersAt), record);
         }
+    }
+
+    /** Flink sends UPDATE_BEFORE unasked if no new value may follow: behind a filter, or if the key can change. */
+    static boolean isDelete(RowData row) {
+        return row.getRowKind() == RowKind.DELETE || row.getRowKind() == RowKind.UPDATE_BEFORE;
     }
 
     private static boolean has(RowData row, int column) {

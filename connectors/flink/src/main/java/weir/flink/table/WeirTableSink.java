@@ -1,8 +1,11 @@
 package weir.flink.table;
 
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
+import org.apache.flink.api.common.serialization.SerializationSchema;
 import org.apache.flink.table.api.DataTypes;
 import org.apache.flink.table.connector.ChangelogMode;
 import org.apache.flink.table.connector.Projection;
@@ -12,12 +15,17 @@ import org.apache.flink.table.connector.sink.abilities.SupportsWritingMetadata;
 import org.apache.flink.table.data.RowData;
 import org.apache.flink.table.factories.DynamicTableFactory;
 import org.apache.flink.table.types.DataType;
+import org.apache.flink.table.types.logical.LogicalTypeFamily;
 import org.apache.flink.types.RowKind;
 import weir.flink.WeirSink;
 import weir.flink.WeirSinkBuilder;
 
 /** A table whose rows go to a {@link WeirSink}. */
 final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
+    /** Flink's formats write bytes in base64. Without its option here, a plugin would store that text. */
+    private static final Map<String, String> BYTES_OPTIONS =
+            Map.of("postgres", "config.bytea", "mysql", "config.binary");
+
     private final DynamicTableFactory.Context table;
     private final Map<String, String> options;
     private final Format values;
@@ -81,8 +89,11 @@ final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
     public SinkRuntimeProvider getSinkRuntimeProvider(Context context) {
         DataType row = table.getPhysicalRowDataType();
         int[] key = table.getPrimaryKeyIndexes();
+        Optional<DataType> marked = withDeleteMark(row);
+        DataType written = marked.orElse(row);
+        SerializationSchema<RowData> format = values.encoding.createRuntimeEncoder(context, written);
         RowSerializer serializer = new RowSerializer(
-                values.encoding.createRuntimeEncoder(context, row),
+                marked.isPresent() ? new DeleteMarker(format) : format,
                 DataType.getFieldCount(row),
                 keys == null
                         ? null
@@ -90,12 +101,14 @@ final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
                                 context, Projection.of(key).project(row)),
                 key,
                 metadata,
-                dropsDeletes
-                        ? RowSerializer.Deletes.DROP
-                        : values.isInsertOnly() ? RowSerializer.Deletes.NULL_VALUE : RowSerializer.Deletes.BY_FORMAT);
+                deletes(marked.isPresent()));
         WeirSinkBuilder<RowData> sink = WeirSink.<RowData>builder().format(values.inContract());
         if (values.inContract().equals("csv")) {
-            sink.columns(DataType.getFieldNames(row).toArray(new String[0]));
+            sink.columns(DataType.getFieldNames(written).toArray(new String[0]));
+        }
+        String bytesOption = BYTES_OPTIONS.get(options.getOrDefault("plugin", ""));
+        if (bytesOption != null && hasBytes(row)) {
+            sink.option(bytesOption, "base64");
         }
         return SinkV2Provider.of(
                 sink.options(options)
@@ -103,6 +116,31 @@ final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
                         .serializer(serializer)
                         .build(),
                 parallelism);
+    }
+
+    /** The row with the field that {@code config.deleted} names. Empty if there is none to add. */
+    private Optional<DataType> withDeleteMark(DataType row) {
+        String mark = options.getOrDefault("config.deleted", "false");
+        if (mark.equals("false")
+                || !values.isInsertOnly()
+                || DataType.getFieldNames(row).contains(mark)) {
+            return Optional.empty();
+        }
+        List<DataTypes.Field> fields = new ArrayList<>(DataType.getFields(row));
+        fields.add(DataTypes.FIELD(mark, DataTypes.BOOLEAN()));
+        return Optional.of(DataTypes.ROW(fields));
+    }
+
+    private RowSerializer.Deletes deletes(boolean isMarked) {
+        if (dropsDeletes) {
+            return RowSerializer.Deletes.DROP;
+        }
+        return values.isInsertOnly() && !isMarked ? RowSerializer.Deletes.NULL_VALUE : RowSerializer.Deletes.BY_FORMAT;
+    }
+
+    private static boolean hasBytes(DataType type) {
+        return type.getLogicalType().is(LogicalTypeFamily.BINARY_STRING)
+                || type.getChildren().stream().anyMatch(WeirTableSink::hasBytes);
     }
 
     @Override

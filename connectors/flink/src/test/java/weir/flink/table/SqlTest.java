@@ -14,6 +14,7 @@ import java.util.stream.Stream;
 import org.apache.flink.api.common.typeinfo.Types;
 import org.apache.flink.kafka.shaded.org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.flink.kafka.shaded.org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.flink.runtime.util.EnvironmentInformation;
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
 import org.apache.flink.table.api.Schema;
 import org.apache.flink.table.api.bridge.java.StreamStatementSet;
@@ -24,10 +25,12 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 import weir.flink.testing.Checkout;
 import weir.flink.testing.FileTarget;
 import weir.flink.testing.Job;
 import weir.flink.testing.KafkaTarget;
+import weir.flink.testing.MysqlTarget;
 import weir.flink.testing.OnCluster;
 import weir.flink.testing.PostgresTarget;
 import weir.flink.testing.Target;
@@ -59,7 +62,7 @@ class SqlTest extends OnCluster {
         assertEquals(
                 "{\"id\":1,\"note, 'short'\":\"a,b\",\"price\":100}",
                 sorted(json).get(0).replace(".00", ""));
-        assertEquals(List.of("1,\"a,b\",100.00", "2,\\N,0.10", "3,,7.00", "id,\"note, 'short'\",price"), sorted(csv));
+        assertEquals(csvRows("1,\"a,b\",100.00", "2,\\N,0.10", "3,,7.00", "id,\"note, 'short'\",price"), sorted(csv));
         assertEquals(List.of("1|a,b|100.00", "2||0.10", "3||7.00"), sorted(table));
     }
 
@@ -101,6 +104,45 @@ class SqlTest extends OnCluster {
                 debezium.records().stream()
                         .map(change -> change.replaceAll(".*\"op\":\"(.)\".*", "$1"))
                         .collect(joining()));
+    }
+
+    /** The update changes the key, so only its UPDATE_BEFORE can remove the old row. */
+    @ParameterizedTest
+    @ValueSource(strings = {"json", "csv"})
+    void deletesAndRetractionsRemoveRowsOfATable(String format) throws Exception {
+        Target table = new PostgresTarget("id int PRIMARY KEY, total int");
+        sql.getConfig().set("table.exec.sink.upsert-materialize", "NONE");
+        create(
+                "db",
+                "id INT, total INT, PRIMARY KEY (id) NOT ENFORCED",
+                table,
+                Map.of("format", format, "config.mode", "upsert", "config.deleted", "__deleted"));
+        Row[] changes = {
+            Row.ofKind(RowKind.INSERT, 1, 10),
+            Row.ofKind(RowKind.INSERT, 2, 20),
+            Row.ofKind(RowKind.INSERT, 3, 30),
+            Row.ofKind(RowKind.DELETE, 1, 10),
+            Row.ofKind(RowKind.UPDATE_BEFORE, 2, 20),
+            Row.ofKind(RowKind.UPDATE_AFTER, 4, 20),
+            Row.ofKind(RowKind.UPDATE_BEFORE, 3, 30),
+            Row.ofKind(RowKind.UPDATE_AFTER, 3, 31)
+        };
+        sql.createTemporaryView(
+                "changes", sql.fromChangelogStream(graph.fromData(Types.ROW(Types.INT, Types.INT), changes)));
+        run("INSERT INTO db SELECT * FROM changes");
+        assertEquals(List.of("3|31", "4|20"), sorted(table));
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"json", "csv"})
+    void bytesArriveAsBytes(String format) throws Exception {
+        Target postgres = new PostgresTarget("data bytea");
+        Target mysql = new MysqlTarget("data BLOB");
+        create("pg", "`data` BYTES", postgres, Map.of("format", format));
+        create("my", "`data` BYTES", mysql, Map.of("format", format));
+        run("INSERT INTO pg VALUES (x'00ff10')", "INSERT INTO my VALUES (x'6869')");
+        assertEquals(List.of("\\x00ff10"), postgres.records());
+        assertEquals(List.of("hi"), mysql.records());
     }
 
     @Test
@@ -156,7 +198,7 @@ class SqlTest extends OnCluster {
         sql.executeSql(statements[1]);
         run(statements[2]);
         assertEquals(
-                List.of(
+                csvRows(
                         "\"2024-01-01 12:00:00\",drill,2,169.89",
                         "\"2024-01-01 12:00:00\",saw,1,24.50",
                         "\"2024-01-01 12:01:00\",saw,2,49.00",
@@ -179,6 +221,14 @@ class SqlTest extends OnCluster {
         Stream.of(inserts).forEach(all::addInsertSql);
         all.attachAsDataStream();
         job.start(graph).finish();
+    }
+
+    /** Each row ends in a decimal. Flink 1.20 writes it without the zeros at the end of its fraction. */
+    private static List<String> csvRows(String... rows) {
+        boolean dropsZeros = EnvironmentInformation.getVersion().startsWith("1.");
+        return Stream.of(rows)
+                .map(row -> dropsZeros ? row.replaceAll("\\.?0+$", "") : row)
+                .collect(toList());
     }
 
     private static List<String> sorted(Target target) throws Exception {

@@ -12,8 +12,8 @@ public final class MysqlTarget implements Target {
 
     private final String database = "d" + Ids.random();
 
-    public MysqlTarget() throws Exception {
-        sql("CREATE DATABASE " + database + "; CREATE TABLE " + database + ".orders (id BIGINT);"
+    public MysqlTarget(String columns) throws Exception {
+        sql("CREATE DATABASE " + database + "; CREATE TABLE " + database + ".orders (" + columns + ");"
                 + " CREATE USER IF NOT EXISTS weir IDENTIFIED BY 'secret'; GRANT ALL ON " + database + ".* TO weir");
     }
 
