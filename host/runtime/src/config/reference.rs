@@ -3,7 +3,9 @@
 
 use std::fmt::Write as _;
 
+use schemars::schema_for;
 use serde_json::Value as Json;
+use weir_sources::values::{Count, Size, Time};
 
 use super::example::{flow, is_empty, resolve};
 use super::explain::written;
@@ -15,7 +17,7 @@ const WIDTH: usize = 100;
 /// The whole page.
 pub fn markdown() -> String {
     let schema = file_schema();
-    let mut page = Page { schema: &schema, out: BEGINNING.trim_end().to_owned() };
+    let mut page = Page { schema: &schema, out: BEGINNING.trim_end().to_owned(), sections: Vec::new() };
     page.out.push_str("\n\n## Every key\n\n<!-- Made from the types in host/runtime/src/config/raw.rs and those of the sources. -->\n");
     page.object("", &schema);
     page.out.push('\n');
@@ -25,12 +27,19 @@ pub fn markdown() -> String {
 struct Page<'s> {
     schema: &'s Json,
     out: String,
+    /// The mappings that have a section, with its title.
+    sections: Vec<(&'s Json, String)>,
 }
 
 impl<'s> Page<'s> {
     /// Writes the section of a mapping, then the sections of its nested mappings.
     fn object(&mut self, path: &str, object: &'s Json) {
         let title = if path.is_empty() { "The file".to_owned() } else { format!("`{path}`") };
+        if let Some((_, first)) = self.sections.iter().find(|(earlier, _)| *earlier == object) {
+            let _ = write!(self.out, "\n### {title}\n\nThe keys are those of {first}.\n");
+            return;
+        }
+        self.sections.push((object, title.clone()));
         let _ = write!(
             self.out,
             "\n### {title}\n\n{}\n\n| key | value | default |\n| --- | --- | --- |\n",
@@ -80,7 +89,10 @@ impl<'s> Page<'s> {
 
     /// A sentence with a key's examples, or an empty string.
     fn examples(&self, property: &'s Json) -> String {
+        // The page's beginning shows how to write these types. Their examples do not fit the range of every key.
+        let common = [schema_for!(Time), schema_for!(Size), schema_for!(Count)];
         let all = property.get("examples").or_else(|| self.resolve(property).get("examples"));
+        let all = all.filter(|_| common.iter().all(|schema| schema.get("examples") != all));
         let all: Vec<String> = all.and_then(Json::as_array).into_iter().flatten().map(code).collect();
         if all.is_empty() { String::new() } else { format!("For example, {}.", all.join(" or ")) }
     }
