@@ -63,7 +63,7 @@ class SqlTest extends OnCluster {
                 "{\"id\":1,\"note, 'short'\":\"a,b\",\"price\":100}",
                 sorted(json).get(0).replace(".00", ""));
         assertEquals(csvRows("1,\"a,b\",100.00", "2,\\N,0.10", "3,,7.00", "id,\"note, 'short'\",price"), sorted(csv));
-        assertEquals(List.of("1|a,b|100.00", "2||0.10", "3||7.00"), sorted(table));
+        assertEquals(csvRows("1|a,b|100.00", "2||0.10", "3||7.00"), sorted(table));
     }
 
     @Test
