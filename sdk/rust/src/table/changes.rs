@@ -28,6 +28,8 @@ impl<'de> Deserialize<'de> for Deleted {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         match serde_json::Value::deserialize(from)? {
             serde_json::Value::Bool(false) => Ok(Self(None)),
+            // An option on Flink is always a string.
+            serde_json::Value::String(word) if word == "false" => Ok(Self(None)),
             serde_json::Value::String(field) if !field.is_empty() => Ok(Self(Some(field))),
             _ => Err(serde::de::Error::custom("`deleted` takes the name of a field, such as `__deleted`, or `false`")),
         }
@@ -99,6 +101,13 @@ pub fn no_mark(field: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn false_names_no_field_also_as_a_string() {
+        for (json, field) in [("false", None), (r#""false""#, None), (r#""gone""#, Some("gone"))] {
+            assert_eq!(serde_json::from_str::<Deleted>(json).unwrap().field(), field);
+        }
+    }
 
     #[test]
     fn only_a_plain_yes_or_no_is_a_mark() {
