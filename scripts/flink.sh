@@ -3,7 +3,7 @@
 #
 #   scripts/flink.sh install            installs Java, Flink and its Kafka connector if missing, and prints Flink's folder
 #   scripts/flink.sh jobs [CONNECTOR]   also compiles the jobs in tests/bench/flink, and prints their jar on a second line.
-#                                       With Weir's connector, the jar holds the connector and the job that needs it
+#                                       With Weir's connector, the folder is a copy that has it in lib/, and the jar has its job
 #
 # If Java or Flink is unavailable, it prints the reason and exits with 3.
 set -euo pipefail
@@ -40,16 +40,21 @@ install() {
   rm -rf "$home.partial"
 }
 
+# In a job's jar, the connector would be loaded and compiled again for each job, unlike Flink's own sinks.
+add_connector() { # CONNECTOR
+  rm -rf "$home-with-weir"
+  cp -Rl "$home" "$home-with-weir"
+  home=$home-with-weir
+  cp "$1" "$home/lib"
+}
+
 jobs() { # [CONNECTOR]
   local folder=$root/tests/bench/flink jar=$cache/flink-jobs${1:+-with-weir}.jar
   local sources=("$folder"/*.java ${1:+"$folder/weir/SinkJob.java"})
-  if stale "$jar" "${sources[@]}" "$@"; then
+  if stale "$jar" "$0" "${sources[@]}" "$@"; then
     rm -rf "$jar.classes"
-    javac --release 17 -proc:none -d "$jar.classes" -cp "$home/lib/*${1:+:$1}" "${sources[@]}" >&2
-    if [ $# = 0 ]; then jar --create --file "$jar.partial" -C "$jar.classes" . >&2; else
-      cp "$1" "$jar.partial"
-      jar --update --file "$jar.partial" -C "$jar.classes" . >&2
-    fi
+    javac --release 17 -proc:none -d "$jar.classes" -cp "$home/lib/*" "${sources[@]}" >&2
+    jar --create --file "$jar.partial" -C "$jar.classes" . >&2
     mv "$jar.partial" "$jar"
   fi
   echo "$jar"
@@ -61,5 +66,6 @@ case ${1:-} in
 esac
 lock flink
 install
+[ -z "${2:-}" ] || add_connector "$2"
 echo "$home"
 if [ "$1" = jobs ]; then jobs "${@:2}"; fi
