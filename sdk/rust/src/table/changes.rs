@@ -105,7 +105,7 @@ mod tests {
     #[test]
     fn false_names_no_field_also_as_a_string() {
         for (json, field) in [("false", None), (r#""false""#, None), (r#""gone""#, Some("gone"))] {
-            assert_eq!(serde_json::from_str::<Deleted>(json).unwrap().field(), field);
+            assert_eq!(serde_json::from_str::<Deleted>(json).ok(), Some(Deleted(field.map(str::to_owned))));
         }
     }
 
