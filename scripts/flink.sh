@@ -3,7 +3,7 @@
 #
 #   scripts/flink.sh install            installs Java, Flink and its Kafka connector if missing, and prints Flink's folder
 #   scripts/flink.sh jobs [CONNECTOR]   also compiles the jobs in tests/bench/flink, and prints their jar on a second line.
-#                                       With Weir's connector, the folder is a copy that has it in lib/, and the jar has its job
+#                                       With CONNECTOR, it copies Flink, puts the connector into lib/, and also compiles SinkJob
 #
 # If Java or Flink is unavailable, it prints the reason and exits with 3.
 set -euo pipefail
