@@ -71,9 +71,11 @@ package: build steps flink ## Make a tarball and a Debian package: build/package
 test-install: package ## Install Weir by each method on a fresh Debian system, and run it there; needs root
 	@tests/install/run.sh
 
+# A first demo builds as little as it can. Once all sinks are built, it shares the build of `make dev`.
+DEMO_CONFIG = $(if $(wildcard $(WEIR_PLUGIN_TARGET_DIR)/wasm32-wasip2/release/kafka.wasm),,--config .cargo/demo.toml)
 .PHONY: demo
-demo: dev plugins ## Run the main job end to end, kill the host during the run, and verify the output's content
-	@$(WORK_CARGO) build $(WORK) --bin demo && "$(DEBUG)/demo"
+demo: setup-plugins objects ## Run the main job end to end, kill the host during the run, and verify the output's content
+	@$(WORK_CARGO) $(DEMO_CONFIG) build $(WORK) --bin weir --bin doris-emulator --bin demo && "$(DEBUG)/demo"
 
 .PHONY: demo-kafka
 demo-kafka: dev plugins ## Copy a million orders from Kafka to Kafka, and kill the host and the broker during the run

@@ -16,7 +16,9 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 const TARGET: &str = "wasm32-wasip2";
 
 /// The folders of `plugins/` that are built in.
-const SINKS: [&str; 7] = ["doris", "file", "http", "kafka", "mysql", "postgres", "s3"];
+const SINKS: &str = "doris file http kafka mysql postgres s3";
+/// Replaces that list, for a shorter build.
+const SINKS_VARIABLE: &str = "WEIR_BUILT_IN_SINKS";
 
 fn main() {
     if let Err(error) = build() {
@@ -27,17 +29,20 @@ fn main() {
 fn build() -> Result<()> {
     // Relative paths, because checkouts can share one target folder.
     let root = Path::new("../..");
-    let sources = SINKS.map(|name| format!("plugins/{name}"));
+    println!("cargo::rerun-if-env-changed={SINKS_VARIABLE}");
+    let names = env::var(SINKS_VARIABLE).unwrap_or_else(|_| SINKS.to_owned());
+    let names: Vec<_> = names.split_whitespace().collect();
+    names.iter().for_each(|name| watch(&root.join("plugins").join(name)));
     let others = ["plugins/Cargo.toml", "plugins/Cargo.lock", "sdk/rust", "wire", "wit", "docs/errors"];
-    sources.iter().map(String::as_str).chain(others).for_each(|input| watch(&root.join(input)));
+    others.iter().for_each(|input| watch(&root.join(input)));
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo did not set OUT_DIR")?);
     // The outer cargo holds the lock of its own target folder. `.cargo/config.toml` and the Makefile
     // name one folder for all builds of plugins.
     let target_folder = env::var_os("WEIR_PLUGIN_TARGET_DIR").map_or_else(|| out.join("target"), PathBuf::from);
-    compile(&root.join("plugins"), &target_folder)?;
+    compile(&root.join("plugins"), &names, &target_folder)?;
 
     let mut sinks = String::new();
-    for name in SINKS {
+    for name in names {
         let component = out.join(format!("{name}.wasm"));
         fs::copy(target_folder.join(format!("{TARGET}/release/{name}.wasm")), &component)?;
         sinks += &format!("({name:?}, include_bytes!({component:?})),");
@@ -97,10 +102,10 @@ fn add_files(sdk: &Path, path: &str, files: &mut Vec<String>) -> Result<()> {
     Ok(())
 }
 
-fn compile(workspace: &Path, target_folder: &Path) -> Result<()> {
+fn compile(workspace: &Path, names: &[&str], target_folder: &Path) -> Result<()> {
     let mut cargo = Command::new(env::var_os("CARGO").ok_or("cargo did not set CARGO")?);
     cargo.current_dir(workspace).args(["build", "--release", "--locked", "--target", TARGET, "--target-dir"]).arg(target_folder);
-    cargo.args(SINKS.iter().map(|name| format!("--package=weir-plugin-{name}")));
+    cargo.args(names.iter().map(|name| format!("--package=weir-plugin-{name}")));
     cargo.env("RUSTC", compiler()?).env("CARGO_BUILD_BUILD_DIR", target_folder);
     // These are meant for the host.
     for variable in ["CARGO_ENCODED_RUSTFLAGS", "RUSTFLAGS", "RUSTC_WORKSPACE_WRAPPER", "CLIPPY_ARGS"] {

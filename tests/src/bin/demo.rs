@@ -4,7 +4,8 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a demo that cannot go on must say so and end")]
 
 use std::io::{BufReader, Read};
-use std::process::ExitCode;
+use std::path::Path;
+use std::process::{Command, ExitCode};
 
 use flate2::read::GzDecoder;
 use weir_tests::compare::{Comparison, Records, temporary_files};
@@ -34,7 +35,8 @@ async fn main() -> ExitCode {
     let mut read_orders = read_flights.same_hashes();
     weir_tests::orders::each(ORDERS, |line| read_orders.add(line)).await;
 
-    let config = project.config(&paths::plugins(), &pipelines(&project, &emulator));
+    let config = project.config(&project.folder("plugins"), &pipelines(&project, &emulator));
+    compile_sinks(&config);
     let mut kills = 0;
     kills += run(&config, "flights", read_flights.len(), 1, &emulator).await;
     kills += run(&config, "orders", read_orders.len(), 4, &emulator).await;
@@ -93,9 +95,16 @@ fn pipelines(project: &Project, emulator: &Emulator) -> String {
     all
 }
 
+/// Has no deadline, because an unoptimised host on a slow machine needs minutes.
+fn compile_sinks(config: &Path) {
+    eprintln!("demo: compiling the sinks; the first time, this takes about a minute");
+    let check = Command::new(paths::binary("weir")).args(["check", "--config"]).arg(config).output().unwrap();
+    assert!(check.status.success(), "{}", String::from_utf8_lossy(&check.stderr));
+}
+
 /// Runs one pipeline to its end and kills the host on the way, each time when some more of its
 /// records are visible.
-async fn run(config: &std::path::Path, pipeline: &str, records: u64, kills: u64, emulator: &Emulator) -> u64 {
+async fn run(config: &Path, pipeline: &str, records: u64, kills: u64, emulator: &Emulator) -> u64 {
     let arguments = ["--pipeline", pipeline];
     let mut killed = 0;
     for kill in 1..=kills {
