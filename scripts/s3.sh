@@ -80,9 +80,11 @@ is_minio_ready() {
   fi
 }
 
-# The S3 port opens before the master knows a volume server.
+# The S3 port opens before the master knows a volume server. The master then waits 15 s before it
+# creates a second volume, and each new bucket needs one.
 is_seaweedfs_ready() {
-  answers "http://127.0.0.1:$port/healthz" && answers "http://127.0.0.1:${ports[2]}/dir/assign"
+  local assign=http://127.0.0.1:${ports[2]}/dir/assign
+  answers "http://127.0.0.1:$port/healthz" && answers "$assign" && answers "$assign?collection=second"
 }
 
 stop() {
