@@ -75,7 +75,8 @@ fn an_upload_is_invisible_until_it_is_complete_and_works_once() {
     for bucket in STORES.map(Store::bucket) {
         let [id, other] = [ODD_NAME, "other"].map(|name| bucket.run(Call::create_upload(name).with_content_type("text/csv")));
         let upload = Upload { name: ODD_NAME, id: &id };
-        for (number, part) in (1..).zip(&parts) {
+        // The first part comes twice, as after a lost answer.
+        for (number, part) in [1, 2, 1].into_iter().zip(parts.iter().cycle()) {
             bucket.run(Call::upload_part(upload, number, part.clone().into())).unwrap();
         }
         assert_eq!((bucket.keys("").len(), bucket.uploads().len()), (0, 2), "{bucket:?}");

@@ -6,7 +6,7 @@ use weir_tests::host::says;
 use weir_tests::s3::{Fault, Gate, Proxy, STORES, Store, refusal};
 use weir_tests::soak::size;
 
-use super::{batch, clear, records, rig, shows, stores};
+use super::{batch, clear, records, rig, shows};
 
 const COMPLETE: &str = "CompleteMultipartUpload";
 /// The requests for one small file, in a new writer and in a committer.
@@ -19,28 +19,35 @@ fn fail_request(proxy: &Proxy, index: usize, fault: Fault) {
     proxy.when(move |_| (indexes.next() == Some(index)).then(|| fault.clone()));
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn each_request_may_fail_before_or_after_its_effect() {
+async fn fail_each_request(store: Store) {
     let records = records(size(1, 50));
-    for &store in stores() {
-        let (mut rig, proxy) = rig(store).await;
-        let requests = WRITING + COMMITTING + 4 * (records.len() - 1);
-        rig.write(&records, &[]).await;
-        assert_eq!(proxy.requests().len(), requests);
-        for index in 0..requests {
-            for fault in [Fault::LoseRequest, Fault::LoseAnswer] {
-                clear(&mut rig);
-                fail_request(&proxy, index, fault);
-                rig.write(&records, &[]).await;
-                shows(&rig, &records);
-            }
+    let (mut rig, proxy) = rig(store).await;
+    let requests = WRITING + COMMITTING + 4 * (records.len() - 1);
+    rig.write(&records, &[]).await;
+    assert_eq!(proxy.requests().len(), requests);
+    for index in 0..requests {
+        for fault in [Fault::LoseRequest, Fault::LoseAnswer] {
+            clear(&mut rig);
+            fail_request(&proxy, index, fault);
+            rig.write(&records, &[]).await;
+            shows(&rig, &records);
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn each_request_to_minio_may_fail_before_or_after_its_effect() {
+    fail_each_request(Store::MinIo).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_request_to_seaweedfs_may_fail_before_or_after_its_effect() {
+    fail_each_request(Store::SeaweedFs).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_writer_that_wakes_after_a_sweep_leaves_no_part() {
-    for &store in stores() {
+    for store in STORES {
         let (mut rig, proxy) = rig(store).await;
         for index in 0..WRITING {
             let gate = Gate::default();
@@ -60,7 +67,7 @@ async fn a_writer_that_wakes_after_a_sweep_leaves_no_part() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_committer_that_wakes_after_a_compaction_brings_nothing_back() {
-    for &store in stores() {
+    for store in STORES {
         let (mut rig, proxy) = rig(store).await;
         for index in 0..COMMITTING {
             rig.prepare(&records(1)).await;
@@ -107,7 +114,7 @@ async fn an_upload_that_expires_is_lost_before_the_commit_and_unknown_during_it(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_abort_finishes_a_cut_commit_before_it_reports_the_conflict() {
-    for &store in stores() {
+    for store in STORES {
         let (mut rig, proxy) = rig(store).await;
         rig.prepare(&records(3)).await;
         let mut completions = 0..;

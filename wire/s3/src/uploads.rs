@@ -94,6 +94,8 @@ fn parts(body: &[u8]) -> Option<Vec<Part>> {
         };
         let mut parts: Vec<Part> = xml::children(root, "Part").map(part).collect::<Option<_>>()?;
         parts.sort_by_key(|part| part.number);
+        // SeaweedFS lists a part again for each repeated request, as after a lost answer.
+        parts.dedup_by_key(|part| (part.number, part.size));
         // A short list would make a whole upload look damaged.
         (xml::text(root, "IsTruncated") != Some("true")).then_some(parts)
     })

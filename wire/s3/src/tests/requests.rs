@@ -70,6 +70,14 @@ fn only_a_request_that_creates_an_object_asks_for_encryption() {
 }
 
 #[test]
+fn a_repeated_part_is_listed_once_unless_its_size_differs() {
+    let part = |(number, size)| format!("<Part><PartNumber>{number}</PartNumber><ETag>a</ETag><Size>{size}</Size></Part>");
+    let listed = format!("<ListPartsResult>{}</ListPartsResult>", [(1, 8), (2, 8), (1, 8), (3, 1), (3, 2)].map(part).concat());
+    let parts = outcome(Call::list_parts(UPLOAD), response(200, &listed)).0.unwrap().unwrap();
+    assert_eq!(parts.iter().map(|part| (part.number, part.size)).collect::<Vec<_>>(), [(1, 8), (2, 8), (3, 1), (3, 2)]);
+}
+
+#[test]
 fn a_completion_repeats_the_listed_etags() {
     let listed = "<ListPartsResult xmlns='x'><IsTruncated>false</IsTruncated>\
                   <Part><PartNumber>2</PartNumber><ETag>b&amp;</ETag><Size>1</Size></Part>\
