@@ -18,10 +18,14 @@ async fn a_label_that_is_aborted_while_its_writer_sends_never_shows_up_and_other
     let db = Database::default();
     for mode in MODES {
         let keys = db.table(mode, NOTES, mode);
-        let (rig, mut other, batch) =
+        let (rig, mut other, mut batch) =
             (Rig::new(Table::of(&db, &keys)).await, Rig::new(Table::of(&db, &keys)).await, bare(&[r#"{"id":3,"note":"never"}"#]));
         let (mut writer, mut neighbour) = (rig.begin().await.unwrap(), other.begin().await.unwrap());
-        let sending = eventually("the writer fails", async || writer.invoke(&batch).await.is_err());
+        let sending = eventually("the writer fails", async || {
+            // After many gaps, the writer would collect the batches and not send them.
+            batch.first += 1;
+            writer.invoke(&batch).await.is_err()
+        });
         assert!(tokio::join!(sending, rig.abort()).1);
         assert!(writer.precommit().await.is_err());
         assert_eq!(rig.begin().await.err().unwrap().code(), codes::PLUGIN_CONFLICT);
