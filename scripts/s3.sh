@@ -6,6 +6,7 @@
 #   scripts/s3.sh serve PRODUCT [OPTION...]   starts a store, and prints its port and its folder. Then
 #                                             reads orders from stdin, and answers each with a line.
 #                                             Exits when stdin closes
+#   scripts/s3.sh keep-folders FOLDER BUCKET  makes the SeaweedFS in FOLDER keep a bucket's empty folders
 #   scripts/s3.sh rclone                      prints the path of rclone, and installs it if it is missing
 #
 # The programs come from conda-forge, because Debian has neither store. A store admits the access key
@@ -87,6 +88,11 @@ is_seaweedfs_ready() {
   answers "http://127.0.0.1:$port/healthz" && answers "$assign" && answers "$assign?collection=second"
 }
 
+# Its cleanup of empty folders can lose a new object; see docs/s3.md.
+keep_folders() { # FOLDER BUCKET
+  answers "$(< "$1/filer")/buckets/$2?tagging" --max-time 60 -X PUT -H 'Seaweed-X-Amz-Allow-Empty-Folders: true'
+}
+
 stop() {
   [ -n "$pid" ] || return 0
   kill -9 "$pid" 2>/dev/null || true
@@ -134,6 +140,7 @@ serve() { # PRODUCT [OPTION...]
     done
     printf '{"identities":[{"name":"weir","credentials":[{"accessKey":"%s","secretKey":"%s"}],"actions":["Admin"]}]}\n' \
       $access_key $secret_key > "$data/keys.json"
+    echo "http://127.0.0.1:${ports[6]}" > "$data/filer"
   fi
   port=${ports[0]}
   start
@@ -143,5 +150,6 @@ serve() { # PRODUCT [OPTION...]
 
 case ${1:-} in
   install | serve | rclone) "$@" ;;
-  *) die "say 'install', 'serve' or 'rclone'" ;;
+  keep-folders) keep_folders "${@:2}" ;;
+  *) die "say 'install', 'serve', 'keep-folders' or 'rclone'" ;;
 esac

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use weir_s3::{Bytes, Call, Condition, Object, Part, Stored, Transport as _, Upload};
-use weir_sdk::Error;
 use weir_sdk::error::broken;
+use weir_sdk::{Error, warn};
 
 use crate::link::{Link, Platform};
 use crate::note::File;
@@ -54,6 +54,13 @@ impl<P: Platform> Bucket<P> {
     /// For messages.
     pub(crate) fn name_of(&self, key: &str) -> String {
         format!("{}/{key}", self.client.bucket())
+    }
+
+    /// Call it after a request, whose answer names the store.
+    pub(crate) fn warn_about_store(&self) {
+        if let Some(warning) = self.client.store_warning() {
+            warn!("{warning}");
+        }
     }
 
     pub(crate) fn now_ms(&self) -> u64 {

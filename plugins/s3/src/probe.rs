@@ -17,6 +17,7 @@ pub(crate) fn run(bucket: &Bucket<impl Platform>) -> Result<(), Error> {
     if bucket.get(&key)?.is_some() {
         return Err(refused(format!("{} exists, although the sink never writes it; check `endpoint`", bucket.name_of(&key))));
     }
+    bucket.warn_about_store();
     // A commit would miss these rights only after the decision. Stores differ in their answer to an
     // unknown id, so only a denial counts.
     let upload = Upload { name: &key, id: "absent" };

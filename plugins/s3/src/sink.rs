@@ -65,6 +65,7 @@ impl<P: Platform> weir_sdk::Sink for Sink<P> {
         let stored = note::create(&self.bucket, label, format!("{:032x}", self.bucket.link.platform.random()?))?;
         if !self.has_checked_store {
             note::check_conditions(&self.bucket, label, &stored)?;
+            self.bucket.warn_about_store();
             if stored.expires && labels_kept_s.is_none() {
                 let notes = self.bucket.name_of(note::FOLDER);
                 warn!("a lifecycle rule deletes the notes in {notes}; set `labels_kept` to its time, which must exceed the longest outage");

@@ -9,8 +9,9 @@ use weir_tests::lake::{self, Lake};
 use weir_tests::moments::Moments;
 use weir_tests::pipeline::edit;
 use weir_tests::project::Project;
-use weir_tests::s3::{ACCESS_KEY, Bucket, SECRET_KEY, Store, credentials_file};
+use weir_tests::s3::{ACCESS_KEY, Bucket, SECRET_KEY, STORES, Store, credentials_file};
 use weir_tests::soak::size;
+use weir_tests::sql::target::check;
 use weir_tests::{parquet, paths};
 
 use super::stores;
@@ -148,4 +149,14 @@ async fn the_example_writes_orders_from_kafka_into_a_folder_for_each_day() {
 
 fn is_open(lake: &Lake, note: &str) -> bool {
     lake.bucket.get(note).unwrap().starts_with(br#"{"state":"open""#)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_check_and_a_host_warn_about_a_store_that_can_lose_files() {
+    for store in STORES {
+        let job = Job::start(store.bucket(), 10);
+        for said in [check(&job.lake.sink(), true).await, job.host.wait().await.log] {
+            assert_eq!(said.contains("can lose a new file"), store == Store::SeaweedFs, "{said}");
+        }
+    }
 }

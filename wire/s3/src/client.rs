@@ -1,12 +1,13 @@
 //! Signs calls, judges their answers, and retries.
 
 use std::collections::BTreeSet;
+use std::sync::OnceLock;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use crate::credentials::Keyring;
 use crate::refusal::Refusal;
 use crate::sign::{UNSIGNED, sign};
-use crate::{Bucket, Call, Error, ErrorKind, Method, Request, Response, Transport};
+use crate::{Bucket, Call, Error, ErrorKind, Method, Request, Response, Transport, stores};
 
 /// The pauses between them add up to three seconds at most. The caller waits out longer outages.
 const MAX_TRIES: u32 = 6;
@@ -21,6 +22,7 @@ pub struct Client {
     bucket: Bucket,
     keyring: Keyring,
     is_terse: bool,
+    store_warning: OnceLock<String>,
 }
 
 /// What became of one try.
@@ -37,7 +39,7 @@ pub enum Verdict<T> {
 impl Client {
     /// The first call gets the keys.
     pub fn new(bucket: Bucket) -> Self {
-        Self { bucket, keyring: Keyring::default(), is_terse: false }
+        Self { bucket, keyring: Keyring::default(), is_terse: false, store_warning: OnceLock::new() }
     }
 
     /// Its errors leave out "cannot read s3://…", for a caller that names the operation itself.
@@ -48,6 +50,11 @@ impl Client {
     /// Where the calls go.
     pub fn bucket(&self) -> &Bucket {
         &self.bucket
+    }
+
+    /// A warning, once an answer has come from a version of a store that can lose objects.
+    pub fn store_warning(&self) -> Option<&str> {
+        self.store_warning.get().map(String::as_str)
     }
 
     /// Sends a call until it has an answer or has failed.
@@ -112,6 +119,9 @@ impl Client {
     }
 
     fn read<T>(&self, call: &Call<T>, response: Response) -> Result<T, Error> {
+        if let Some(warning) = response.header("server").and_then(stores::warning) {
+            self.store_warning.get_or_init(|| warning);
+        }
         // The body of an object may look like an error. Only an object comes with an ETag.
         let is_object = response.is_success() && call.operation.method == Method::Get && response.header("etag").is_some();
         let refusal = if is_object { Refusal::bare(response.status) } else { Refusal::of(&response) };

@@ -5,7 +5,7 @@
 //! waits for one call. To have several in flight, use [`Client::sign`] and [`Client::judge`].
 //!
 //! Modules in reading order: `config`, `http`, `client` (retries), `call`, `objects` and `uploads`
-//! (the requests), `sign`, `refusal` (error answers), and `credentials`.
+//! (the requests), `sign`, `refusal` (error answers), `credentials`, and `stores`.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
@@ -18,6 +18,7 @@ mod http;
 mod objects;
 mod refusal;
 mod sign;
+mod stores;
 #[cfg(test)]
 mod tests;
 mod uploads;

@@ -28,12 +28,19 @@ struct Shared {
     transport: S3Transport,
     expiry_warning: Once,
     version_warning: Once,
+    store_warning: Once,
 }
 
 impl StateBucket {
     /// Nothing is sent yet.
     pub(crate) fn new(bucket: Bucket, transport: S3Transport) -> Self {
-        Self(Arc::new(Shared { client: Client::terse(bucket), transport, expiry_warning: Once::new(), version_warning: Once::new() }))
+        Self(Arc::new(Shared {
+            client: Client::terse(bucket),
+            transport,
+            expiry_warning: Once::new(),
+            version_warning: Once::new(),
+            store_warning: Once::new(),
+        }))
     }
 
     pub(crate) fn bucket(&self) -> &Bucket {
@@ -55,7 +62,11 @@ impl StateBucket {
         work: impl FnOnce(&Client, &S3Transport) -> Result<T, Error> + Send + 'static,
     ) -> io::Result<T> {
         let shared = self.0.clone();
-        tokio::task::spawn_blocking(move || work(&shared.client, &shared.transport)).await?.map_err(io::Error::other)
+        let outcome = tokio::task::spawn_blocking(move || work(&shared.client, &shared.transport)).await?;
+        if let Some(warning) = self.0.client.store_warning() {
+            self.0.store_warning.call_once(|| tracing::warn!(state = %self.bucket(), "{warning}"));
+        }
+        outcome.map_err(io::Error::other)
     }
 }
 

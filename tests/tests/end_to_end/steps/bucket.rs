@@ -174,3 +174,12 @@ async fn a_host_takes_new_keys_trusts_ca_file_and_warns_once_about_the_rules_of_
     assert_eq!(pipeline.counts(), ["12:00 1", "12:01 1"]);
     pipeline.succeeds(&["check", "--connect"]).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_check_and_a_host_warn_once_about_a_store_that_can_lose_files() {
+    let pipeline = counting_in(&Store::SeaweedFs.bucket().config("weir"));
+    pipeline.append("a", orders_at(&["12:00:10", "12:01:10"]));
+    pipeline.ends(&["check", "--connect"], 0, &["SeaweedFS 4.18 can lose"]).await;
+    let end = Host::start(&pipeline.config, &[]).wait().await;
+    assert_eq!((end.code, end.log.matches("SeaweedFS 4.18 can lose").count()), (Some(0), 1), "{}", end.log);
+}

@@ -124,3 +124,17 @@ fn a_listing_has_every_page_or_fails() {
     assert!(list(vec![page(&["p/a"], &next("")); 6]).is_err());
     assert!(list(vec![page(&["p/a"], &next("1")); 2]).unwrap_err().message.contains("repeats a page"));
 }
+
+#[test]
+fn only_a_version_that_loses_objects_gets_a_warning() {
+    let warning = |server: &str| {
+        let client = client(json!({}));
+        client.run(&World::answering([with(refusal(404, "NoSuchKey"), "Server", server)]), Call::get("a")).unwrap();
+        client.store_warning().map(str::to_owned)
+    };
+    assert!(warning("SeaweedFS 30GB 4.02").unwrap().starts_with("SeaweedFS 4.02 can lose"));
+    assert!(warning("SeaweedFS 8000GB 4.42").unwrap().starts_with("SeaweedFS 4.42 can lose"));
+    for server in ["SeaweedFS 30GB 4.01", "SeaweedFS 30GB 4.43", "SeaweedFS 30GB 5.10", "SeaweedFS S3", "Other 4.18", "MinIO", ""] {
+        assert_eq!(warning(server), None, "{server}");
+    }
+}
