@@ -77,6 +77,7 @@ impl Bucket {
         let transport = S3Transport::new(ca_file.as_deref().map(Path::new)).unwrap();
         let bucket = Self { name: name.to_owned(), endpoint, ca_file, client: Arc::new(client), transport };
         bucket.run(Call::other(Method::Put, None, &[], "".into()));
+        // Only SeaweedFS has a filer.
         if Path::new(folder).join("filer").exists() {
             assert!(script("s3.sh").args(["keep-folders", folder, name]).status().unwrap().success());
         }
