@@ -1,0 +1,3 @@
+create database shop;
+create user weir identified by 'PasswordOfTheTests';
+grant all on shop.* to weir;
