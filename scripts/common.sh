@@ -5,6 +5,11 @@
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 # Toolchains, builders and servers: slow to build, but safe to delete.
 cache=${WEIR_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/weir}
+# Root runs some servers as another user, who cannot read root's home.
+# shellcheck disable=SC2034 # for the scripts that source this
+if [ "$EUID" = 0 ]; then server_cache=${WEIR_SERVER_CACHE:-/var/cache/weir}; else server_cache=${WEIR_SERVER_CACHE:-$cache}; fi
+# The programs that tools.sh has installed.
+PATH=$cache/bin:$PATH
 # Compiled crates. The Makefile moves them into the cache folder if the user sets WEIR_CACHE.
 objects=${CARGO_TARGET_DIR:-$root/target}
 # shellcheck disable=SC2034 # for the scripts that source this
@@ -15,6 +20,13 @@ mkdir -p "$cache"
 # Messages go to stderr, because stdout carries results.
 say() { echo "$me: $*" >&2; }
 die() { say "$*"; exit 1; }
+
+at_least() { [ "$(printf '%s\n' "$1" "$2" | sort -V | head -n 1)" = "$1" ]; } # MINIMUM VERSION
+
+tools() { "$root/scripts/tools.sh" "$@"; } # TOOL...
+
+# `make test` sets this for its tests, so that a test in the wrong place also fails on a machine that has all servers.
+[ -z "${WEIR_TEST_WITHOUT_SERVERS:-}" ] || die "a test of 'make test' needs this script; move the test into a suite of tests/suites.txt"
 
 # Waits for the lock NAME, and holds it until this process exits. On systems without flock (macOS),
 # the caller must avoid concurrent builds.
@@ -63,7 +75,7 @@ obey_orders() {
   done
 }
 
-# Installs the given Debian packages if they are missing.
+# Installs the given Debian packages if they are missing. A package with a service belongs in tools.sh.
 debian_packages() { # PACKAGE...
   local package absent=()
   for package; do
@@ -90,9 +102,19 @@ unpack_debian() ( # RELEASE FOLDER PACKAGE...
   # The update fails if one source lacks the release. Only the download must succeed.
   "${apt[@]}" update >&2 || true
   "${apt[@]}" install -y --download-only --no-install-recommends "${@:3}" >&2 || exit
+  shopt -s nullglob
   # The packages of one product begin with the same word.
   for package in "$work"/archives/{lib,zlib,"${3%%-*}"}*.deb; do dpkg-deb -x "$package" "$2" || exit; done
 )
+
+# Writes a script that runs a program of `unpack_debian` with the libraries of its folder.
+wrap_unpacked() { # FOLDER PROGRAM SCRIPT
+  local loader libraries
+  loader=$(find "$1" -name 'ld-linux*' -type f -print -quit)
+  libraries=$(find "$1" -name 'lib*.so*' -printf '%h\n' | sort -u | paste -s -d :)
+  printf '#!/usr/bin/env bash\nexec %q --library-path %q %q "$@"\n' "$loader" "$libraries" "$1/$2" > "$3"
+  chmod +x "$3"
+}
 
 # Installs Python packages without their dependencies into a folder for PYTHONPATH, unless it exists.
 pip_packages() ( # FOLDER PACKAGE...
@@ -119,6 +141,7 @@ conda_packages() { # FOLDER PACKAGE...
 # FOLDER/{ca,server,client}.{pem,key}.
 certificates() { # FOLDER
   local signed=(-CA "$1/ca.pem" -CAkey "$1/ca.key" -addext basicConstraints=CA:FALSE)
+  tools openssl
   certificate "$1" ca
   certificate "$1" server "${signed[@]}" -addext subjectAltName=DNS:localhost
   certificate "$1" client "${signed[@]}"

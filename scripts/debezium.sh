@@ -15,9 +15,9 @@ classes=$cache/debezium-classes/$(cat "$sources"/*.java | cksum | tr ' ' -)
 # Runs in a subshell, so that no program inherits the lock.
 install() (
   lock debezium
-  command -v javac >/dev/null || debian_packages default-jdk-headless
+  tools java
   if [ ! -d "$jars" ]; then
-    command -v mvn >/dev/null || debian_packages maven
+    tools maven
     say "getting Debezium $version (42 MB)"
     rm -rf "$jars.partial"
     mvn -q -B -f "$sources/pom.xml" "-Ddebezium=$version" dependency:copy-dependencies -DincludeScope=runtime "-DoutputDirectory=$jars.partial" >&2

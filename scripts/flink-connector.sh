@@ -12,8 +12,7 @@ set -euo pipefail
 bundle=$root/build/flink/bundle
 
 maven() { # ARG...
-  command -v javac >/dev/null || debian_packages default-jdk-headless
-  command -v mvn >/dev/null || debian_packages maven
+  tools java maven
   local version
   version=$(sed -n 's/^version = "\(.*\)"/\1/p' "$root/Cargo.toml" | head -n 1)
   (cd "$root/connectors/flink" && mvn --batch-mode --no-transfer-progress "-Drevision=$version" "$@")

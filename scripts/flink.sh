@@ -15,15 +15,10 @@ home=$cache/flink-$version-kafka-$kafka_connector
 
 lacking() { say "$*"; exit 3; }
 
-need() { # PACKAGE COMMAND...
-  "${@:2}" >/dev/null 2>&1 || (debian_packages "$1") || lacking "$2 is missing"
-}
-
 install() {
-  need default-jdk-headless javac -version
+  tools java || lacking "Java is missing"
   [ ! -d "$home" ] || return 0
-  need python3-pip python3 -m pip --version
-  need maven mvn -version
+  tools python maven || lacking "pip or Maven is missing"
   say "getting Flink $version (330 MB)"
   rm -rf "$home.partial"
   # One package has the jars, and the other has bin/flink. No Python code runs, so any wheel will do.

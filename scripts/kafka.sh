@@ -25,20 +25,12 @@ jars=$cache/kafka-$version
 jvm=(java -XX:+UseSerialGC -XX:-UsePerfData -cp "$jars/*")
 quick=(-XX:TieredStopAtLevel=1)
 
-need() { # PROGRAM PACKAGE
-  command -v "$1" >/dev/null && return
-  if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then die "there is no $1 here (on Debian: apt-get install $2)"; fi
-  say "installing Debian's package $2"
-  { apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "$2"; } >&2
-}
-
 # Runs in a subshell, so that no broker inherits the lock.
 install() (
   lock kafka
-  need javac default-jdk-headless
-  need openssl openssl
+  tools java openssl
   if [ ! -d "$jars" ]; then
-    need mvn maven
+    tools maven
     say "getting Kafka $version (50 MB)"
     rm -rf "$jars.partial"
     mvn -q -B -f "$root/tests/kafka/pom.xml" "-Dkafka=$version" dependency:copy-dependencies -DincludeScope=runtime "-DoutputDirectory=$jars.partial" >&2

@@ -29,13 +29,9 @@ small_mariadb=(--innodb-log-file-size=32M)
 
 # Writes bin/server and bin/client, which run unpacked programs with their own libraries.
 wrap() { # FOLDER SERVER CLIENT
-  local loader libraries
-  loader=$(find "$1" -name 'ld-linux*' -type f -print -quit)
-  libraries=$(find "$1" -name '*.so.*' -printf '%h\n' | sort -u | paste -s -d :)
   mkdir -p "$1/bin"
-  printf '#!/usr/bin/env bash\nexec %q --library-path %q %q "$@"\n' "$loader" "$libraries" "$1/$2" > "$1/bin/server"
-  printf '#!/usr/bin/env bash\nexec %q --library-path %q %q "$@"\n' "$loader" "$libraries" "$1/$3" > "$1/bin/client"
-  chmod +x "$1"/bin/{server,client}
+  wrap_unpacked "$1" "$2" "$1/bin/server"
+  wrap_unpacked "$1" "$3" "$1/bin/client"
   ln -s usr "$1/base"
 }
 

@@ -1,14 +1,12 @@
 #!/usr/bin/env bash
 # Prints the folder of the newest PostgreSQL's programs, with pgvector. If it is missing, installs it
-# into a cache folder, and changes no package of the system but patchelf. It comes from conda-forge
+# into a cache folder, and changes no package of the system. It comes from conda-forge
 # or, if that fails, from Debian's testing release.
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
 version=18
-# Root runs the server as another user, who cannot read root's home.
-if [ "$(id -u)" = 0 ]; then place=${WEIR_SERVER_CACHE:-/var/cache/weir}; else place=${WEIR_SERVER_CACHE:-$cache}; fi
-dir=$place/postgres-$version
+dir=$server_cache/postgres-$version
 
 from_conda_forge() {
   conda_packages "$dir" "postgresql=$version" pgvector && ln -s bin "$dir/programs"
@@ -17,11 +15,11 @@ from_conda_forge() {
 # Unpacks the server with all its libraries, and lets its programs use those.
 from_debian() (
   command -v apt-get >/dev/null || die "this needs conda-forge, or Debian's apt-get"
-  command -v patchelf >/dev/null || debian_packages patchelf
+  tools patchelf
   unpack_debian testing "$dir" "postgresql-$version" "postgresql-$version-pgvector" ||
     die "neither conda-forge nor Debian's testing release has PostgreSQL $version here"
   loader=$(find "$dir/usr/lib" -name 'ld-linux*' -type f -print -quit)
-  for program in initdb pg_ctl postgres; do
+  for program in initdb pg_ctl postgres psql; do
     patchelf --set-interpreter "$loader" --force-rpath --set-rpath "$(dirname "$loader")" "$dir/usr/lib/postgresql/$version/bin/$program"
   done
   ln -s "usr/lib/postgresql/$version/bin" "$dir/programs"
@@ -33,7 +31,7 @@ if [ ! -e "$dir/programs" ]; then
     say "installing PostgreSQL $version into $dir"
     umask 022
     rm -rf "$dir"
-    mkdir -p "$place"
+    mkdir -p "$server_cache"
     if ! from_conda_forge; then
       rm -rf "$dir"
       from_debian

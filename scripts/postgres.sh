@@ -2,7 +2,7 @@
 # Runs a private PostgreSQL server for tests, on a free port of 127.0.0.1. Deletes its temporary
 # data folder on exit.
 #
-#   scripts/postgres.sh install            installs PostgreSQL, its newest version and PgBouncer if they are missing
+#   scripts/postgres.sh install            puts PostgreSQL and PgBouncer into the cache folder, if they are missing
 #   scripts/postgres.sh serve [OPTION...]  starts a server and prints its URL. Then reads orders from
 #                                          stdin, and answers each with a line. Exits when stdin closes
 #   scripts/postgres.sh sql URL [ARG...]   runs psql on a server, and prints unformatted rows
@@ -19,45 +19,21 @@
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
-# Prints the folder of initdb and pg_ctl. Searches PATH first, then Debian's location.
+# Prints the folder of initdb and pg_ctl. Searches PATH first, then Debian's location. A machine
+# without PostgreSQL gets the newest version.
 programs() {
   local folder
-  if folder=$(command -v initdb); then
+  if folder=$(command -v initdb || find /usr/lib/postgresql -maxdepth 3 -name initdb 2>/dev/null | sort -V | tail -n 1 | grep .); then
     dirname "$(readlink -f "$folder")"
   else
-    find /usr/lib/postgresql -maxdepth 2 -name bin 2>/dev/null | sort -V | tail -n 1
+    "$root/scripts/postgres-newest.sh"
   fi
 }
 
 install() {
-  install_server
-  pooler >/dev/null
-  "$root/scripts/postgres-newest.sh" >/dev/null
+  programs >/dev/null
+  tools pgbouncer
 }
-
-# Prints the path of PgBouncer, and installs it if necessary.
-pooler() (
-  PATH=$PATH:/usr/sbin
-  command -v pgbouncer || { lock postgres && debian_packages pgbouncer && command -v pgbouncer; }
-)
-
-# Runs in a subshell, so that no server inherits the lock.
-install_server() (
-  [ -z "$(programs)" ] || return 0
-  lock postgres
-  [ -z "$(programs)" ] || return 0
-  local remedy="install PostgreSQL's server (on Debian: apt-get install postgresql), or set WEIR_TEST_POSTGRES_URL to a database that tests may fill"
-  if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then die "there is no PostgreSQL here: $remedy"; fi
-  say "installing Debian's package postgresql"
-  # Stop the package from creating and starting its default cluster.
-  mkdir -p /etc/postgresql-common
-  [ -e /etc/postgresql-common/createcluster.conf ] || echo "create_main_cluster = false" > /etc/postgresql-common/createcluster.conf
-  {
-    apt-get update -q
-    DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends postgresql
-  } >&2 || die "that failed: $remedy"
-  [ -n "$(programs)" ] || die "the package has no initdb: $remedy"
-)
 
 # The server refuses to run as root, so root runs it as an unprivileged user.
 as_server() {
@@ -80,7 +56,8 @@ secure() {
 
 pool() { # MODE
   local program listen_port files limit
-  program=$(pooler)
+  tools pgbouncer
+  program=$(readlink -f "$(command -v pgbouncer)")
   listen_port=$(free_port)
   files=$data/pool-$listen_port
   as_server tee "$files.users" >/dev/null <<< "\"weir\" \"$password\""
@@ -108,7 +85,6 @@ CONF
 }
 
 serve() {
-  install_server
   poolers=()
   bin=$(programs)
   if [[ " $* " = *" --newest "* || -n ${WEIR_TEST_NEWEST_POSTGRES:-} ]]; then bin=$("$root/scripts/postgres-newest.sh"); fi
@@ -153,7 +129,7 @@ CONF
 sql() {
   local program
   # Debian's psql in PATH is a wrapper that is slow to start.
-  program=$(command -v "$(programs)/psql" || command -v psql) || { install_server; program=$(programs)/psql; }
+  program=$(command -v "$(programs)/psql" || command -v psql)
   exec "$program" --no-psqlrc --quiet --no-align --tuples-only --set=ON_ERROR_STOP=1 "${@:2}" "$1"
 }
 

@@ -115,7 +115,7 @@ start() {
 serve() { # PRODUCT [OPTION...]
   product=${1:-}
   bin=$(provide "$product")
-  command -v curl > /dev/null || debian_packages curl
+  tools curl
   pid=
   data=$(mktemp -d "${TMPDIR:-/tmp}/weir-$product.XXXXXX")
   trap 'stop; rm -rf "$data"' EXIT

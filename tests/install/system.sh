@@ -25,7 +25,8 @@ new_system() { # FOLDER
 }
 
 boot() {
-  debian_packages mmdebstrap systemd-container bubblewrap procps
+  debian_packages mmdebstrap bubblewrap procps
+  tools systemd-nspawn
   chmod 755 "$work"
   new_system "$system"
   echo localhost > "$system/etc/hostname"

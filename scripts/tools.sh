@@ -1,0 +1,64 @@
+#!/usr/bin/env bash
+# Installs the tools that this machine lacks into the cache folder. It needs no root, and changes no
+# package or service of the machine. The Makefile and common.sh put their programs on PATH.
+#
+#   tools.sh TOOL...
+set -euo pipefail
+. "$(dirname "$0")/common.sh"
+
+go_wanted=$(sed -n 's/^go //p' "$root/sdk/go/weir/go.mod")
+java_wanted=17
+node_wanted=20
+python_wanted=3.11
+
+has() { command -v "$1" >/dev/null; }
+
+# True if the command prints a version of at least MINIMUM.
+has_version() { # MINIMUM COMMAND...
+  local printed
+  printed=$("${@:2}" 2>/dev/null) && [[ $printed =~ [0-9][0-9.]* ]] && at_least "$1" "${BASH_REMATCH[0]}"
+}
+
+# Prints an empty place for a tool.
+new_home() { # CACHE TOOL
+  say "installing $2 into $1/toolchains"
+  rm -rf "$1/toolchains/$2"
+  mkdir -p "$1/toolchains" "$cache/bin"
+  echo "$1/toolchains/$2"
+}
+
+from_conda_forge() { # 'PROGRAM...' PACKAGE...
+  local home program
+  home=$(new_home "$cache" "$tool")
+  conda_packages "$home" "${@:2}" || die "cannot get ${*:2} from conda-forge; install $tool yourself"
+  for program in $1; do ln -sf "$home/bin/$program" "$cache/bin"; done
+}
+
+from_debian() { # 'PATH...' PACKAGE...
+  local home path
+  home=$(new_home "$server_cache" "$tool")
+  unpack_debian this "$home" "${@:2}" || die "cannot get ${*:2} from Debian; install $tool yourself"
+  for path in $1; do
+    wrap_unpacked "$home" "$path" "$home/${path##*/}"
+    ln -sf "$home/${path##*/}" "$cache/bin"
+  done
+}
+
+umask 022
+for tool; do
+  lock "tool-$tool"
+  case $tool in
+    go) has_version "$go_wanted" go version || from_conda_forge 'go gofmt' "go-nocgo>=$go_wanted" ;;
+    java) has_version $java_wanted javac -J-XX:TieredStopAtLevel=1 --version || from_conda_forge 'jar java javac' "openjdk=$java_wanted" ;;
+    maven) has mvn || from_conda_forge mvn maven=3 "openjdk=$java_wanted" ;;
+    node) { has_version $node_wanted node --version && has npm; } || from_conda_forge 'node npm' "nodejs>=$node_wanted" ;;
+    python) { has_version $python_wanted python3 --version && python3 -c 'import ensurepip, pip, venv' 2>/dev/null; } ||
+      from_conda_forge python3 "python=$python_wanted" pip ;;
+    curl | openssl | shellcheck | valgrind) has "$tool" || from_conda_forge "$tool" "$tool" ;;
+    patchelf) has patchelf || from_debian usr/bin/patchelf patchelf ;;
+    pgbouncer) has pgbouncer || from_debian usr/sbin/pgbouncer pgbouncer ;;
+    systemd-nspawn) has systemd-nspawn || from_debian usr/bin/systemd-nspawn systemd-container ;;
+    valkey) has valkey-server || has redis-server || from_debian 'usr/bin/redis-cli usr/bin/redis-server' redis-server ;;
+    *) die "no such tool: $tool" ;;
+  esac
+done
