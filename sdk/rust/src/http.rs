@@ -7,6 +7,7 @@
 #![allow(missing_docs, reason = "the parts of HTTP have their usual names")]
 
 mod client;
+mod exchange;
 mod flight;
 mod wasi;
 
