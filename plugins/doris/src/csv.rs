@@ -10,7 +10,7 @@
 
 use weir_sdk::formats::csv;
 
-use crate::shape::every;
+use crate::skip::every;
 
 /// NULL, as Doris reads it.
 const NULL: &[u8] = b"\\N";

@@ -5,7 +5,7 @@
 //! `settle` commits and aborts it, and `probe` runs the checks before a run. They reach Doris
 //! through `client`, which handles servers, redirects and retries. `reply`, `verdict` and
 //! `prepared` interpret responses; `headers`, `rows` and `csv` build requests. `writer` keeps the
-//! `table` up to date, and `objects` checks each JSON record against it, with `shape` as its fast path.
+//! `table` up to date, and `objects` checks each JSON record against it, with `skip` as its fast path.
 //! `changes` rewrites the records of a change stream, and `value` checks their values.
 
 mod changes;
@@ -22,8 +22,8 @@ mod probe;
 mod reply;
 mod rows;
 mod settle;
-mod shape;
 mod sink;
+mod skip;
 mod table;
 #[cfg(test)]
 mod testing;

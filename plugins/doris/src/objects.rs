@@ -7,7 +7,7 @@ use serde::de::IgnoredAny;
 use weir_sdk::formats::json;
 
 use crate::config::UnknownFields;
-use crate::shape::Shape;
+use crate::skip::skip_lines;
 
 /// How many unknown keys a writer names. Some records have a new key each.
 const MAX_UNKNOWN_KEYS: usize = 100;
@@ -21,7 +21,7 @@ pub(crate) struct Objects {
     known: BTreeSet<String>,
     unknown_fields: UnknownFields,
     /// The last line that passed.
-    shape: Shape,
+    layout: json::Layout,
     unknown: BTreeSet<String>,
     /// The unknown keys that appeared for the first time. The caller takes them.
     pub(crate) news: Vec<String>,
@@ -43,7 +43,7 @@ impl Objects {
     pub(crate) fn check(&mut self, mut lines: &[u8]) -> Vec<(usize, String)> {
         let (mut number, mut rejected) = (0, Vec::new());
         loop {
-            let (skipped, rest) = self.shape.skip_lines(lines);
+            let (skipped, rest) = skip_lines(&self.layout, lines);
             let Some(line) = rest.split_inclusive(|byte| *byte == b'\n').next() else { return rejected };
             rejected.extend(self.check_line(line).err().map(|reason| (number + skipped, reason)));
             (number, lines) = (number + skipped + 1, rest.get(line.len()..).unwrap_or_default());
@@ -67,7 +67,7 @@ impl Objects {
         if let (Some(key), UnknownFields::Reject) = (first_unknown, self.unknown_fields) {
             return Err(format!("the table has no column for the key `{key}`; add the column, or set `unknown_fields: ignore`"));
         }
-        self.shape.learn(line, members.iter().map(|(_, value)| *value));
+        self.layout.learn_members(line, members.iter().map(|(_, value)| *value));
         Ok(())
     }
 }

@@ -25,10 +25,7 @@ pub(crate) struct Layouts {
 }
 
 struct Layout {
-    /// The text before each value.
-    gaps: Vec<Vec<u8>>,
-    /// The text after the last value.
-    tail: Vec<u8>,
+    text: json::Layout,
     /// Sorted by name.
     members: Vec<Member>,
 }
@@ -83,44 +80,28 @@ impl Layouts {
 
 impl Layout {
     fn of(record: &[u8], uses: &Uses) -> Option<Self> {
-        let offset = |value: &str| value.as_ptr().addr() - record.as_ptr().addr();
-        let (mut gaps, mut starts, mut end) = (Vec::new(), Vec::new(), 0);
-        for (_, value) in json::members(record).ok()? {
-            gaps.push(record.get(end..offset(value))?.to_vec());
-            starts.push(offset(value));
-            end = offset(value) + value.len();
-        }
+        let values: Vec<&str> = json::members(record).ok()?.map(|(_, value)| value).collect();
+        let mut text = json::Layout::default();
+        text.learn_members(record, values.iter().copied());
         let members = input::members(record).ok()?.into_iter().map(|(name, value)| {
             let mut label = Vec::new();
             json::write_text(&name, &mut label);
             label.push(b':');
-            let index = starts.binary_search(&offset(value)).ok()?;
+            let index = values.binary_search_by_key(&value.as_ptr(), |value| value.as_ptr()).ok()?;
             Some(Member { is_used: uses.field(&name).is_some(), name: name.into_owned(), label, index })
         });
-        Some(Self { gaps, tail: record.get(end..)?.to_vec(), members: members.collect::<Option<_>>()? })
+        Some(Self { text, members: members.collect::<Option<_>>()? })
     }
 
-    /// Fails unless the record has these gaps, with valid values between them.
+    /// Fails unless the record has this layout, and valid values.
     fn cut(&self, record: &str, values: &mut Vec<Place>) -> Option<()> {
         values.clear();
-        let mut at = 0;
-        for gap in &self.gaps {
-            let start = at + gap.len();
-            is_same(record.as_bytes().get(at..start)?, gap).then_some(())?;
+        let end = self.text.walk(record.as_bytes(), 0, |start, ()| {
             let (length, spelt) = first_value(record.get(start..)?)?;
-            at = start + length;
-            values.push(Place { written: start..at, spelt_end: spelt.map(|length| start + length) });
-        }
-        record.as_bytes().get(at..)?.iter().eq(&self.tail).then_some(())
-    }
-}
-
-/// For texts of one length. In WebAssembly, `memcmp` compares byte by byte.
-fn is_same(one: &[u8], other: &[u8]) -> bool {
-    let word = |bytes: &[u8; 8]| u64::from_le_bytes(*bytes);
-    match one.first_chunk().zip(other.first_chunk()).zip(one.last_chunk().zip(other.last_chunk())) {
-        Some((first, last)) if one.len() <= 16 => word(first.0) == word(first.1) && word(last.0) == word(last.1),
-        _ => one.iter().zip(other).all(|(one, other)| one == other),
+            values.push(Place { written: start..start + length, spelt_end: spelt.map(|length| start + length) });
+            Some(start + length)
+        })?;
+        (end == record.len()).then_some(())
     }
 }
 
@@ -142,16 +123,5 @@ fn first_value(text: &str) -> Option<(usize, Option<usize>)> {
 
 /// The bytes before the closing quote, if none is a backslash or a control character.
 fn plain_text(bytes: &[u8]) -> Option<usize> {
-    let is_quote = |at: &usize| bytes.get(*at) == Some(&b'"');
-    let is_special = |byte: &u8| *byte == b'"' || *byte == b'\\' || *byte < b' ';
-    let has_below = |word: u64, limit: u8| word.wrapping_sub(u64::from_le_bytes([limit; 8])) & !word & 0x8080_8080_8080_8080;
-    let mut at = 0;
-    for word in bytes.as_chunks().0.iter().copied().map(u64::from_le_bytes) {
-        let marks = has_below(word ^ 0x2222_2222_2222_2222, 1) | has_below(word ^ 0x5c5c_5c5c_5c5c_5c5c, 1) | has_below(word, b' ');
-        at += marks.trailing_zeros() as usize / 8;
-        if marks != 0 {
-            return Some(at).filter(is_quote);
-        }
-    }
-    Some(at + bytes.get(at..)?.iter().position(is_special)?).filter(is_quote)
+    Some(json::plain_text(bytes, 0)).filter(|end| bytes.get(*end) == Some(&b'"'))
 }

@@ -1,7 +1,7 @@
 //! Checks a JSON record (RFC 8259), and finds fields in the same pass. With `serde_json`, a value
 //! can be kept as written or searched for fields, but not both. A test compares the two parsers.
 
-mod template;
+mod layout;
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -9,7 +9,7 @@ use std::ops::Range;
 use serde::de::IgnoredAny;
 
 use crate::Value;
-pub(crate) use template::Template;
+pub use layout::Layout;
 
 /// How many levels of objects and lists a field can reach into.
 pub const MAX_DEPTH: usize = 128;
@@ -52,27 +52,51 @@ impl Wanted {
     }
 }
 
+/// The last object that needed a full scan.
+#[derive(Debug, Default)]
+pub(crate) struct LastObject {
+    /// A wanted value has the index of its span.
+    layout: Layout<Option<usize>>,
+    /// A buffer for the full scan.
+    values: Vec<TopValue>,
+}
+
+impl LastObject {
+    /// Sets the spans if the record has the same layout, and valid values.
+    fn fits(&self, record: &[u8], allowed: Depth, spans: &mut [Range<usize>]) -> bool {
+        let mut scanner = Scanner { spans, depth: 1, allowed, top: &mut Vec::new() };
+        let end = self.layout.walk(record, 0, |start, index| {
+            let end = scanner.value(record, start, &[]).ok()?;
+            if let Some(index) = index {
+                scanner.set(*index, start..end);
+            }
+            Some(end)
+        });
+        end == Some(record.len())
+    }
+}
+
 /// Checks that a record is one JSON object, and sets the spans. A missing field gets an empty span.
 pub(crate) fn scan_object<'a>(
     record: &'a [u8],
     wanted: &Wanted,
-    template: &mut Template,
+    last: &mut LastObject,
     depth: Depth,
     spans: &mut [Range<usize>],
 ) -> Result<&'a str, String> {
     spans.fill(0..0);
-    if template.apply(record, depth, spans).is_some() {
+    if last.fits(record, depth, spans) {
         return Ok(utf8(record)?);
     }
     spans.fill(0..0);
-    template.values.clear();
-    let text = scan(record, &wanted.0, depth, spans, &mut template.values)?;
+    last.values.clear();
+    let text = scan(record, &wanted.0, depth, spans, &mut last.values)?;
     if !record.trim_ascii_start().starts_with(b"{") {
         return Err(NO_OBJECT.to_owned());
     }
-    // A template finds no nested fields.
+    // A layout finds no nested fields.
     if wanted.0.iter().all(|member| member.inside.0.is_empty()) {
-        template.learn(record);
+        last.layout.learn(record, last.values.drain(..));
     }
     Ok(text)
 }

@@ -45,14 +45,14 @@ pub struct Slot {
 /// Finds the same fields in many records.
 #[derive(Debug)]
 pub struct Picker {
-    layout: Layout,
+    syntax: Syntax,
     /// Where the values lie in the last record.
     spans: Vec<Range<usize>>,
 }
 
 #[derive(Debug)]
-enum Layout {
-    Json(json::Wanted, json::Template, json::Depth),
+enum Syntax {
+    Json(json::Wanted, json::LastObject, json::Depth),
     /// `needed` counts the fields up to the last wanted one.
     Csv {
         columns: Vec<String>,
@@ -69,24 +69,24 @@ impl Picker {
 
     /// Like [`Picker::json`], with a choice about deep records.
     pub fn json_with(depth: json::Depth) -> Self {
-        Self { layout: Layout::Json(json::Wanted::default(), json::Template::default(), depth), spans: Vec::new() }
+        Self { syntax: Syntax::Json(json::Wanted::default(), json::LastObject::default(), depth), spans: Vec::new() }
     }
 
     /// For CSV rows under this header. If it has a name twice, the first one counts.
     pub fn csv(columns: Vec<String>, rows: Rows) -> Self {
-        Self { layout: Layout::Csv { columns, rows, needed: 0 }, spans: Vec::new() }
+        Self { syntax: Syntax::Csv { columns, rows, needed: 0 }, spans: Vec::new() }
     }
 
     /// Adds a field, before the first record. It fails for a name that the CSV header lacks. An empty
     /// header takes any field, because `weir check` reads no header; then every row is rejected.
     pub fn want(&mut self, field: &Field) -> Result<Slot, String> {
-        let (index, others) = match &mut self.layout {
-            Layout::Json(wanted, ..) => {
+        let (index, others) = match &mut self.syntax {
+            Syntax::Json(wanted, ..) => {
                 let mut indexes = field.paths().map(|path| wanted.add(&path, &mut self.spans));
                 (indexes.next().unwrap_or(0), indexes.collect())
             }
-            Layout::Csv { columns, .. } if columns.is_empty() => (0, Vec::new()),
-            Layout::Csv { columns, needed, .. } => {
+            Syntax::Csv { columns, .. } if columns.is_empty() => (0, Vec::new()),
+            Syntax::Csv { columns, needed, .. } => {
                 let index = column(columns, &field.name())?;
                 *needed = (index + 1).max(*needed);
                 (index, Vec::new())
@@ -97,9 +97,9 @@ impl Picker {
 
     /// Checks a record, and finds its fields.
     pub fn pick<'a>(&'a mut self, record: &'a [u8]) -> Result<Picked<'a>, String> {
-        let record = match &mut self.layout {
-            Layout::Json(wanted, template, depth) => Record::Json(json::scan_object(record, wanted, template, *depth, &mut self.spans)?),
-            Layout::Csv { columns, rows, needed } => {
+        let record = match &mut self.syntax {
+            Syntax::Json(wanted, last, depth) => Record::Json(json::scan_object(record, wanted, last, *depth, &mut self.spans)?),
+            Syntax::Csv { columns, rows, needed } => {
                 csv::scan_row(record, columns.len(), *rows, *needed, &mut self.spans).map(|()| Record::Csv(record))?
             }
         };

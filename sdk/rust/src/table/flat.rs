@@ -1,37 +1,53 @@
 //! A fast path for the usual JSON record: a flat object with exactly the written fields, in their
 //! order, and without escapes. With the full parser alone, a sink takes as much CPU as the server.
 
-use weir_formats::json;
+use weir_formats::json::{self, Layout};
 
-use super::{Dialect, Value, Written};
+use super::{Dialect, Mapping, Value, Written};
 
-/// `None` leaves the record to the full parser, and the caller removes what was appended. The server
-/// checks UTF-8.
-pub(super) fn append<D: Dialect>(dialect: &D, columns: &[Written<D::Type>], record: &[u8], out: &mut Vec<u8>) -> Option<()> {
-    let (mut rest, mut before) = (record, b'{');
-    for column in columns {
-        let (key, behind) = string(skip(rest, before)?)?;
-        if key != column.field.as_bytes() || dialect.takes_json(&column.kind) {
-            return None;
+/// The layouts of such records, without and with a space after each comma. They come from the columns
+/// and not from an earlier record, so a record takes the same path in any batch.
+pub(super) fn layouts<T>(columns: &[Written<T>]) -> [Layout; 2] {
+    [",", ", "].map(|comma| {
+        let (mut layout, mut text, mut values) = (Layout::default(), Vec::new(), Vec::new());
+        for column in columns {
+            text.extend_from_slice(if text.is_empty() { "{" } else { comma }.as_bytes());
+            json::write_text(&column.field, &mut text);
+            text.extend_from_slice(b":0");
+            values.push((text.len() - 1..text.len(), ()));
         }
-        before = b',';
-        let value;
-        (value, rest) = match skip(behind, b':')? {
-            [b'n', b'u', b'l', b'l', rest @ ..] => (Value::Null, rest),
-            text @ [b'"', ..] => string(text).map(|(text, rest)| (Value::PlainText(text), rest))?,
-            text => literal(text).map(|(text, rest)| (Value::Literal(text), rest))?,
-        };
-        dialect.value(&column.kind, value, out).ok()?;
-    }
-    matches!(rest, b"}").then_some(())
+        text.push(b'}');
+        layout.learn(&text, values);
+        layout
+    })
 }
 
-/// Skips a mark, and one optional space.
+/// False leaves the record to the full parser, and appends nothing. The server checks UTF-8.
+pub(super) fn append<D: Dialect>(dialect: &D, mapping: &Mapping<D::Type>, record: &[u8], out: &mut Vec<u8>) -> bool {
+    let start = out.len();
+    for layout in &mapping.flat {
+        let mut columns = mapping.written.iter();
+        let end = layout.walk(record, 0, |at, ()| {
+            let column = columns.next().filter(|column| !dialect.takes_json(&column.kind))?;
+            let (value, rest) = first_value(record.get(at..)?)?;
+            dialect.value(&column.kind, value, out).ok().map(|()| record.len() - rest.len())
+        });
+        if end == Some(record.len()) {
+            return true;
+        }
+        out.truncate(start);
+    }
+    false
+}
+
+/// Skips one optional space.
 #[inline(always)]
-fn skip(text: &[u8], mark: u8) -> Option<&[u8]> {
+fn first_value(text: &[u8]) -> Option<(Value<'_>, &[u8])> {
+    let ([b' ', text @ ..] | text) = text;
     match text {
-        [first, b' ', rest @ ..] | [first, rest @ ..] if *first == mark => Some(rest),
-        _ => None,
+        [b'n', b'u', b'l', b'l', rest @ ..] => Some((Value::Null, rest)),
+        [b'"', ..] => string(text).map(|(text, rest)| (Value::PlainText(text), rest)),
+        _ => literal(text).map(|(text, rest)| (Value::Literal(text), rest)),
     }
 }
 

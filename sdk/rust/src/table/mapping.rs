@@ -4,10 +4,12 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use weir_formats::json::Layout;
+
 use super::changes::{Deletes, Part, no_mark};
 use super::names::{bare, has_indent, respell};
 use super::rules::Rules;
-use super::{Column, Fill, Keys, Missing, Unknown, Value};
+use super::{Column, Fill, Keys, Missing, Unknown, Value, flat};
 use crate::error::refused;
 use crate::{Error, Format, Input};
 
@@ -37,6 +39,8 @@ pub struct Mapping<T> {
     pub(super) takes_changes: bool,
     /// Each field's index in `written`.
     pub(super) places: BTreeMap<String, usize>,
+    /// For the fast path of JSON.
+    pub(super) flat: [Layout; 2],
     /// For CSV only.
     pub(super) header: Option<Vec<Use>>,
     /// For the field of each column that is not written: why, and how to write it.
@@ -150,9 +154,9 @@ impl<T> Mapping<T> {
             Mark { index: header.and_then(|all| all.iter().position(|one| *one == field)).unwrap_or(place), field }
         });
         let (key, deletes, takes_changes) = (config.key.clone(), config.deletes.clone(), mark.is_some() || version.is_some());
-        let (missing, unknown) = (*missing, *unknown);
+        let (missing, unknown, flat) = (*missing, *unknown, flat::layouts(&written));
         let mut mapping =
-            Self { written, defaulted, key, deletes, mark, takes_changes, places, unwritten, header: None, missing, unknown, origin };
+            Self { written, defaulted, key, deletes, mark, takes_changes, places, flat, unwritten, header: None, missing, unknown, origin };
         let fit = |header: &Vec<String>| {
             mapping.reads_any(header).and_then(|()| mapping.uses(header)).map_err(|why| refused(misfit(header, &why)))
         };

@@ -28,11 +28,8 @@ impl<'a, D: Dialect> Converter<'a, D> {
         let (record, start) = (record.ok_or("the record is null")?, out.len());
         match &self.mapping.header {
             Some(header) => self.csv(header, record, out),
-            None if !self.mapping.takes_changes && flat::append(&self.dialect, &self.mapping.written, record, out).is_some() => Ok(()),
-            None => {
-                out.truncate(start);
-                self.json(record, out)
-            }
+            None if !self.mapping.takes_changes && flat::append(&self.dialect, self.mapping, record, out) => Ok(()),
+            None => self.json(record, out),
         }
         .inspect_err(|_| out.truncate(start))?;
         if self.mapping.mark.is_some() {

@@ -2,77 +2,29 @@
 //! have the same keys and nothing behind their object. The shared reader also validates each value, which
 //! the benchmark cannot afford and Doris does anyway. A test compares the two.
 
-/// Room for a piece, a quote and three words of a value.
-const WINDOW_BYTES: usize = 48;
+use weir_sdk::formats::json::Layout;
 
-/// The text between the values of an object and up to its line feed, in pieces.
-#[derive(Debug, Default)]
-pub(crate) struct Shape(Vec<Piece>);
+/// Room for a quote and three words of a value.
+const WINDOW_BYTES: usize = 25;
 
-#[derive(Debug)]
-struct Piece {
-    text: u128,
-    mask: u128,
-    length: usize,
-    is_before_value: bool,
+/// Skips the lines of a layout, which includes the line feed. Returns their number and the other bytes.
+/// It reads ahead, so it may leave the last lines.
+#[inline(never)]
+pub(crate) fn skip_lines<'a>(layout: &Layout, lines: &'a [u8]) -> (usize, &'a [u8]) {
+    let (mut count, mut done) = (0, 0);
+    while let Some(end) = layout.walk(lines, done, |at, ()| value_end(lines, at)) {
+        (count, done) = (count + 1, end);
+    }
+    (count, lines.get(done..).unwrap_or_default())
 }
 
-impl Shape {
-    /// Takes a valid line with its line feed, and the values of its object as parts of that line.
-    pub(crate) fn learn<'a>(&mut self, line: &'a [u8], values: impl Iterator<Item = &'a str>) {
-        self.0.clear();
-        let mut done = 0;
-        for value in values {
-            let start = value.as_ptr().addr() - line.as_ptr().addr();
-            self.add(line.get(done..start).unwrap_or_default(), true);
-            done = start + value.len();
-        }
-        self.add(line.get(done..).unwrap_or_default(), false);
-    }
-
-    fn add(&mut self, gap: &[u8], is_before_value: bool) {
-        let mut pieces = gap.chunks(size_of::<u128>()).peekable();
-        while let Some(piece) = pieces.next() {
-            let mut text = [0; size_of::<u128>()];
-            text.iter_mut().zip(piece).for_each(|(to, from)| *to = *from);
-            let mask = u128::MAX >> (8 * (text.len() - piece.len()));
-            let is_before_value = is_before_value && pieces.peek().is_none();
-            self.0.push(Piece { text: u128::from_le_bytes(text), mask, length: piece.len(), is_before_value });
-        }
-    }
-
-    /// Skips the lines of this shape. Returns their number and the other bytes. It reads ahead, so it never
-    /// skips the last line.
-    #[inline(never)]
-    pub(crate) fn skip_lines<'a>(&self, lines: &'a [u8]) -> (usize, &'a [u8]) {
-        let (mut count, mut done) = (0, 0);
-        while !self.0.is_empty()
-            && let Some(end) = self.line_end(lines, done)
-        {
-            (count, done) = (count + 1, end);
-        }
-        (count, lines.get(done..).unwrap_or_default())
-    }
-
-    /// A short value needs no inner loop. In the sandbox, each turn of a loop also checks the time limit.
-    #[inline(always)]
-    fn line_end(&self, lines: &[u8], mut at: usize) -> Option<usize> {
-        for piece in &self.0 {
-            let window: &[u8; WINDOW_BYTES] = lines.get(at..)?.first_chunk()?;
-            if u128::from_le_bytes(*window.first_chunk()?) & piece.mask != piece.text {
-                return None;
-            }
-            // The limit spares a check of the bounds.
-            let length = piece.length.min(size_of::<u128>());
-            at += length;
-            if piece.is_before_value {
-                at = match short_value(window.get(length..)?) {
-                    0 => lines.len() - skip_value(lines.get(at..)?)?.len(),
-                    length => at + length,
-                };
-            }
-        }
-        Some(at)
+/// A short value needs no inner loop. In the sandbox, each turn of a loop also checks the time limit.
+#[inline(always)]
+fn value_end(lines: &[u8], at: usize) -> Option<usize> {
+    let value = lines.get(at..)?;
+    match short_value(value.first_chunk::<WINDOW_BYTES>()?) {
+        0 => Some(lines.len() - skip_value(value)?.len()),
+        length => Some(at + length),
     }
 }
 
@@ -186,16 +138,16 @@ mod tests {
     const LINE: &str = r#"{"id":-17.5, "a key of more than sixteen bytes":"ü \"x\\","n":{"a":["}",{}]},"t":true}"#;
 
     fn is_skipped(line: &[u8]) -> bool {
-        let (mut shape, learnt) = (Shape::default(), format!("{LINE}\n"));
-        shape.learn(learnt.as_bytes(), json::members(learnt.as_bytes()).unwrap().map(|(_, value)| value));
+        let (mut layout, learnt) = (Layout::default(), format!("{LINE}\n"));
+        layout.learn_members(learnt.as_bytes(), json::members(learnt.as_bytes()).unwrap().map(|(_, value)| value));
         let lines = [line, b"\n", &[b' '; WINDOW_BYTES]].concat();
-        let (count, rest) = shape.skip_lines(&lines);
+        let (count, rest) = skip_lines(&layout, &lines);
         assert_eq!(count, lines.strip_suffix(rest).unwrap().iter().filter(|byte| **byte == b'\n').count());
         count > 0 && rest.len() == WINDOW_BYTES
     }
 
     #[test]
-    fn other_values_keep_the_shape() {
+    fn other_values_keep_the_layout() {
         for length in 1..40 {
             for value in ["7".repeat(length), format!("\"{}\"", "x".repeat(length)), format!("\"{}\\\"\"", "x".repeat(length))] {
                 assert!(is_skipped(LINE.replace("-17.5", &value).as_bytes()), "{value}");
