@@ -26,6 +26,8 @@ pub mod step;
 pub mod codes;
 
 mod check;
+#[cfg(feature = "sql")]
+mod database;
 mod durable;
 mod error;
 mod lease;
@@ -38,6 +40,8 @@ mod reader;
 mod rights;
 #[cfg(feature = "sql")]
 mod rows;
+#[cfg(feature = "sql")]
+mod session;
 #[cfg(feature = "sql")]
 mod sql;
 mod times;
@@ -113,7 +117,7 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
     /// Stores the status of the holder's pipelines for operators, in a format that the holder
     /// chooses. The status replaces the previous one, and is removed with the lease. Does nothing
     /// if another host holds the lease. Costs no fsync.
-    async fn tell(&self, _holder: &Holder, _standing: &[u8]) -> Result<(), LedgerError> {
+    async fn write_status(&self, _holder: &Holder, _standing: &[u8]) -> Result<(), LedgerError> {
         Ok(())
     }
 

@@ -24,7 +24,7 @@ pub trait LedgerReader: Send + Sync + std::fmt::Debug {
     /// The holder of the lease, if any. It may be dead: see [`Holder::is_gone`].
     async fn holder(&self) -> Result<Option<Holder>, LedgerError>;
 
-    /// The pipeline status that the holder stored with [`Ledger::tell`](crate::Ledger::tell).
+    /// The pipeline status that the holder stored with [`Ledger::write_status`](crate::Ledger::write_status).
     async fn standing(&self) -> Result<Option<Vec<u8>>, LedgerError>;
 
     /// See [`Ledger::pipelines`](crate::Ledger::pipelines).

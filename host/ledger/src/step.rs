@@ -14,8 +14,8 @@ pub enum Step {
     TakeLease,
     /// [`Ledger::heartbeat`](crate::Ledger::heartbeat).
     Heartbeat,
-    /// [`Ledger::tell`](crate::Ledger::tell).
-    Tell,
+    /// [`Ledger::write_status`](crate::Ledger::write_status).
+    WriteStatus,
     /// [`Ledger::release_lease`](crate::Ledger::release_lease).
     ReleaseLease,
     /// [`Ledger::raise_generation`](crate::Ledger::raise_generation).
@@ -44,7 +44,7 @@ impl Step {
         Self::Create,
         Self::TakeLease,
         Self::Heartbeat,
-        Self::Tell,
+        Self::WriteStatus,
         Self::ReleaseLease,
         Self::RaiseGeneration,
         Self::Decide,
@@ -72,7 +72,7 @@ impl Step {
             Self::Create => ("ledger.create.before", "ledger.create.after"),
             Self::TakeLease => ("ledger.take-lease.before", "ledger.take-lease.after"),
             Self::Heartbeat => ("ledger.heartbeat.before", "ledger.heartbeat.after"),
-            Self::Tell => ("ledger.tell.before", "ledger.tell.after"),
+            Self::WriteStatus => ("ledger.write-status.before", "ledger.write-status.after"),
             Self::ReleaseLease => ("ledger.release-lease.before", "ledger.release-lease.after"),
             Self::RaiseGeneration => ("ledger.raise-generation.before", "ledger.raise-generation.after"),
             Self::Decide => ("ledger.decide.before", "ledger.decide.after"),

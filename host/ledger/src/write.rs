@@ -51,7 +51,7 @@ pub(crate) async fn beat(sql: &mut impl Sql, holder: &Holder) -> Result<bool, Le
     Ok(sql.run("UPDATE lease SET counter = counter + 1 WHERE holder_id = $1", &[Value::Text(&holder.id)]).await? == 1)
 }
 
-pub(crate) async fn tell(sql: &mut impl Sql, holder: &Holder, standing: &[u8]) -> Result<(), LedgerError> {
+pub(crate) async fn write_status(sql: &mut impl Sql, holder: &Holder, standing: &[u8]) -> Result<(), LedgerError> {
     sql.run("UPDATE lease SET standing = $2 WHERE holder_id = $1", &[Value::Text(&holder.id), Value::Bytes(standing)]).await?;
     Ok(())
 }

@@ -114,7 +114,7 @@ impl Host {
             None
         });
         let mut telling = JoinSet::new();
-        telling.spawn(standing::tell(self.ledger.clone(), self.holder.clone(), self.progress.subscribe()));
+        telling.spawn(standing::keep_writing(self.ledger.clone(), self.holder.clone(), self.progress.subscribe()));
         let outcome = Running::new(&self, lease.clone(), gone, unused_for, forgotten).run(&shutdown, has_stood_by).await;
         drop(telling);
         if outcome.is_ok()

@@ -95,7 +95,7 @@ impl PipelineStatus {
 }
 
 /// Writes status changes for as long as the host runs.
-pub async fn tell(ledger: Arc<dyn Ledger>, holder: Holder, mut progress: watch::Receiver<Progress>) {
+pub async fn keep_writing(ledger: Arc<dyn Ledger>, holder: Holder, mut progress: watch::Receiver<Progress>) {
     let mut told = HostStatus::default();
     let mut figures_due = clock::now();
     loop {
@@ -104,7 +104,7 @@ pub async fn tell(ledger: Arc<dyn Ledger>, holder: Holder, mut progress: watch::
         if !now.states().eq(told.states()) || has_news && clock::now() >= figures_due {
             // Names and texts cannot fail to serialize.
             let bytes = serde_json::to_vec(&now).unwrap_or_default();
-            if let Err(error) = ledger.tell(&holder, &bytes).await {
+            if let Err(error) = ledger.write_status(&holder, &bytes).await {
                 tracing::debug!(%error, "cannot write the status of the pipelines to the ledger");
                 clock::sleep(TRY_AGAIN).await;
                 continue;

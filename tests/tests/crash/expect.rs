@@ -99,7 +99,7 @@ impl Point {
             (LedgerStep::Create | LedgerStep::TakeLease, ledger) => ledger.is_none(),
             (LedgerStep::RaiseGeneration, None) => !done,
             // The host reports a pipeline while it starts, before or after its first generation.
-            (LedgerStep::Tell, _) => notes.has_status().await.unwrap() == done,
+            (LedgerStep::WriteStatus, _) => notes.has_status().await.unwrap() == done,
             (_, None) => false,
             // The first generation of a scenario that another one leads up to is the second one.
             (LedgerStep::RaiseGeneration, Some(ledger)) => ledger.generation == 1 + u64::from(done && ledger.decided > 0),

@@ -106,7 +106,7 @@ fn ledger(step: LedgerStep) -> &'static [Passed] {
         LedgerStep::Create => &[(Scenario::Run, &[1])],
         LedgerStep::TakeLease => &[(Scenario::Run, &[1]), (Scenario::Rewind, &[1])],
         LedgerStep::RaiseGeneration => &[(Scenario::Run, &[1]), (Scenario::Leftovers, &[1]), (Scenario::Rewind, &[1])],
-        LedgerStep::Heartbeat | LedgerStep::Tell => &[(Scenario::Slow, &[1])],
+        LedgerStep::Heartbeat | LedgerStep::WriteStatus => &[(Scenario::Slow, &[1])],
         LedgerStep::Decide => &[
             (Scenario::Run, &[1, 4]),
             (Scenario::Rewind, &[1]),

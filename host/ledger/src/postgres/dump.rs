@@ -39,8 +39,8 @@ impl PostgresReader {
     /// nothing, and fails if the schema has a ledger. `path` names `out` in errors.
     pub async fn dump(&self, path: &Path, out: &mut (impl Write + Send)) -> Result<Vec<PipelineFacts>, BackupError> {
         let failed = |error: io::Error| BackupError::Copy { path: path.to_owned(), message: error.to_string() };
-        let (url, mut session) = (self.seat.url(), self.seat.begin_reading().await?);
-        let line = session.line();
+        let (url, mut session) = (self.slot.url(), self.slot.begin_reading().await?);
+        let line = session.conn();
         // The server would otherwise write times in a style that the restoring one may read differently.
         line.execute("SET LOCAL DateStyle = ISO").await?;
         let newest = line.row("SELECT max(version) AS version FROM _sqlx_migrations", &[]).await?;
@@ -61,7 +61,7 @@ impl PostgresReader {
         for summary in rows::summaries(line).await? {
             facts.extend(rows::facts(line, self.id(), &summary.pipeline, Extent::Needed).await?);
         }
-        session.rollback().await;
+        session.rollback().await?;
         Ok(facts)
     }
 }

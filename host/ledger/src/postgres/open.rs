@@ -4,11 +4,11 @@ use std::cmp::Ordering;
 
 use sqlx::migrate::MigrateError;
 use sqlx::postgres::PgConnection;
-use sqlx::{AssertSqlSafe, Connection, Row, query, query_scalar};
+use sqlx::{AssertSqlSafe, Connection as _, Row, query, query_scalar};
 use tokio::time::timeout;
 use weir_protocol::LedgerId;
 
-use super::session::{ANSWER_TIMEOUT, Line, Purpose, answered, connect, explain};
+use super::session::{ANSWER_TIMEOUT, Connection, Purpose, answered, connect, explain};
 use super::url::PostgresUrl;
 use crate::LedgerError;
 use crate::migrations::POSTGRES as MIGRATIONS;
@@ -40,20 +40,20 @@ pub(super) enum Contents {
 
 /// Creates or migrates the ledger if needed. Returns its id, and whether it was created.
 pub(super) async fn prepare(url: &PostgresUrl, create: bool) -> Result<(LedgerId, bool), LedgerError> {
-    let mut line = connect(url, Purpose::Decide).await?;
-    line.check_server(Purpose::Decide).await?;
-    let created = match contents(&mut line, url).await? {
+    let mut connection = connect(url, Purpose::Decide).await?;
+    connection.check_server(Purpose::Decide).await?;
+    let created = match contents(&mut connection, url).await? {
         Contents::Ledger => false,
-        Contents::Nothing if create => write_schema(&mut line, url).await?,
-        Contents::OlderLedger => write_schema(&mut line, url).await?,
+        Contents::Nothing if create => write_schema(&mut connection, url).await?,
+        Contents::OlderLedger => write_schema(&mut connection, url).await?,
         other => return Err(refusal(url, other)),
     };
-    Ok((rows::ledger_id(&mut line).await?, created))
+    Ok((rows::ledger_id(&mut connection).await?, created))
 }
 
 /// Inspects a schema without changing it.
-pub(super) async fn contents(line: &mut Line, url: &PostgresUrl) -> Result<Contents, LedgerError> {
-    answered(url, ANSWER_TIMEOUT, timeout(ANSWER_TIMEOUT, look(line.conn(), url.schema())).await)
+pub(super) async fn contents(connection: &mut Connection, url: &PostgresUrl) -> Result<Contents, LedgerError> {
+    answered(url, ANSWER_TIMEOUT, timeout(ANSWER_TIMEOUT, look(connection.conn(), url.schema())).await)
 }
 
 async fn look(conn: &mut PgConnection, schema: &str) -> Result<Contents, sqlx::Error> {
@@ -136,8 +136,8 @@ impl Failure {
 }
 
 /// Creates or migrates the ledger. Returns whether it is new.
-async fn write_schema(line: &mut Line, url: &PostgresUrl) -> Result<bool, LedgerError> {
-    match timeout(ANSWER_TIMEOUT, migrate(line.conn(), url.schema())).await {
+async fn write_schema(connection: &mut Connection, url: &PostgresUrl) -> Result<bool, LedgerError> {
+    match timeout(ANSWER_TIMEOUT, migrate(connection.conn(), url.schema())).await {
         Ok(Ok(created)) => Ok(created),
         Ok(Err(failure)) => Err(failure.into_ledger_error(url)),
         Err(elapsed) => answered(url, ANSWER_TIMEOUT, Err(elapsed)),

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use weir_protocol::{LedgerId, PipelineFacts, PipelineId};
 
 use super::open::{Contents, contents, refusal};
-use super::session::{Purpose, Seat, connect};
+use super::session::{Purpose, Slot, connect};
 use super::url::PostgresUrl;
 use crate::rows::{self, Extent};
 use crate::times::{self, Times};
@@ -16,26 +16,26 @@ use crate::{Holder, LedgerError, LedgerReader, PipelineSummary, write};
 #[derive(Debug)]
 pub struct PostgresReader {
     id: LedgerId,
-    pub(super) seat: Seat,
+    pub(super) slot: Slot,
 }
 
 impl PostgresReader {
     pub(super) async fn open(url: &PostgresUrl) -> Result<Option<Self>, LedgerError> {
-        let mut line = connect(url, Purpose::Read).await?;
-        match contents(&mut line, url).await? {
+        let mut connection = connect(url, Purpose::Read).await?;
+        match contents(&mut connection, url).await? {
             // The reader's queries work on every schema version.
             Contents::Ledger | Contents::OlderLedger => {}
             Contents::Nothing => return Ok(None),
             other => return Err(refusal(url, other)),
         }
-        let id = rows::ledger_id(&mut line).await?;
-        Ok(Some(Self { id, seat: Seat::new(url, id, Purpose::Read, &Arc::default()) }))
+        let id = rows::ledger_id(&mut connection).await?;
+        Ok(Some(Self { id, slot: Slot::new(url, id, Purpose::Read, &Arc::default()) }))
     }
 
     async fn facts(&self, pipeline: &PipelineId, extent: Extent) -> Result<Option<PipelineFacts>, LedgerError> {
-        let mut session = self.seat.begin_reading().await?;
-        let facts = rows::facts(session.line(), self.id, pipeline, extent).await?;
-        session.rollback().await;
+        let mut session = self.slot.begin_reading().await?;
+        let facts = rows::facts(session.conn(), self.id, pipeline, extent).await?;
+        session.rollback().await?;
         Ok(facts)
     }
 }
@@ -55,30 +55,30 @@ impl LedgerReader for PostgresReader {
     }
 
     async fn times(&self, pipeline: &PipelineId) -> Result<Times, LedgerError> {
-        let mut session = self.seat.begin_reading().await?;
-        let times = times::read(session.line(), pipeline).await?;
-        session.rollback().await;
+        let mut session = self.slot.begin_reading().await?;
+        let times = times::read(session.conn(), pipeline).await?;
+        session.rollback().await?;
         Ok(times)
     }
 
     async fn holder(&self) -> Result<Option<Holder>, LedgerError> {
-        let mut session = self.seat.begin_reading().await?;
-        let lease = write::current_lease(session.line()).await?;
-        session.rollback().await;
+        let mut session = self.slot.begin_reading().await?;
+        let lease = write::current_lease(session.conn()).await?;
+        session.rollback().await?;
         Ok(lease.map(|(holder, _)| holder))
     }
 
     async fn standing(&self) -> Result<Option<Vec<u8>>, LedgerError> {
-        let mut session = self.seat.begin_reading().await?;
-        let standing = rows::standing(session.line()).await?;
-        session.rollback().await;
+        let mut session = self.slot.begin_reading().await?;
+        let standing = rows::standing(session.conn()).await?;
+        session.rollback().await?;
         Ok(standing)
     }
 
     async fn pipelines(&self) -> Result<Vec<PipelineSummary>, LedgerError> {
-        let mut session = self.seat.begin_reading().await?;
-        let summaries = rows::summaries(session.line()).await?;
-        session.rollback().await;
+        let mut session = self.slot.begin_reading().await?;
+        let summaries = rows::summaries(session.conn()).await?;
+        session.rollback().await?;
         Ok(summaries)
     }
 }

@@ -1,9 +1,5 @@
 //! Connections, each with one purpose, and the transactions on them.
 //!
-//! A transaction takes its connection out of the [`Seat`], and puts it back when it ends cleanly.
-//! After an error or a cancellation the connection is closed, and the server rolls back. The next
-//! transaction opens and checks a new one. So a connection in an unknown state is never reused.
-//!
 //! These limits bound every wait:
 //! * The client enforces [`CONNECT_TIMEOUT`] and [`ANSWER_TIMEOUT`]. If the server or the network
 //!   is silent for longer, the call fails and the connection is closed.
@@ -17,10 +13,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use futures_util::TryStreamExt;
 use sqlx::postgres::{PgArguments, PgConnectOptions, PgConnection, PgRow, Postgres};
 use sqlx::{ConnectOptions, Row, query, raw_sql};
-use tokio::sync::{Mutex, MutexGuard};
+use tokio::sync::Mutex;
 use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 use weir_protocol::{LedgerId, PipelineId};
@@ -29,6 +26,7 @@ use super::url::PostgresUrl;
 use crate::LedgerError;
 use crate::reached::Memory;
 use crate::rows;
+use crate::session::{Session, Transactional};
 use crate::sql::{Columns, OverLabels, Sql, Value};
 use crate::step::{self, Step};
 
@@ -59,17 +57,17 @@ pub(super) enum Purpose {
 
 /// A place for one connection to one ledger.
 #[derive(Debug)]
-pub(super) struct Seat {
+pub(super) struct Slot {
     url: PostgresUrl,
     ledger: LedgerId,
     purpose: Purpose,
-    slot: Mutex<Option<Line>>,
+    idle: Mutex<Option<Connection>>,
     memory: Arc<Memory>,
 }
 
-impl Seat {
+impl Slot {
     pub(super) fn new(url: &PostgresUrl, ledger: LedgerId, purpose: Purpose, memory: &Arc<Memory>) -> Self {
-        Self { url: url.clone(), ledger, purpose, slot: Mutex::new(None), memory: memory.clone() }
+        Self { url: url.clone(), ledger, purpose, idle: Mutex::new(None), memory: memory.clone() }
     }
 
     pub(super) fn url(&self) -> &PostgresUrl {
@@ -79,44 +77,44 @@ impl Seat {
     /// Runs one statement that commits by itself. In a transaction, the server would count the upload
     /// of a large value as idle time.
     pub(super) async fn run_alone(&self, sql: &'static str, values: &[Value<'_>]) -> Result<(), LedgerError> {
-        let Session { mut slot, mut line } = self.begin_with("SELECT id FROM ledger").await?;
-        line.run(sql, values).await?;
-        *slot = Some(line);
+        let mut session = self.begin_with("SELECT id FROM ledger").await?;
+        session.conn().run(sql, values).await?;
+        session.keep();
         Ok(())
     }
 
     /// Begins a write transaction. Each statement sees all commits made before it.
-    pub(super) async fn begin(&self) -> Result<Session<'_>, LedgerError> {
+    pub(super) async fn begin(&self) -> Result<Session<'_, Connection>, LedgerError> {
         self.begin_with("BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; SELECT id FROM ledger").await
     }
 
     /// Begins a transaction that reads one snapshot of the database.
-    pub(super) async fn begin_reading(&self) -> Result<Session<'_>, LedgerError> {
+    pub(super) async fn begin_reading(&self) -> Result<Session<'_, Connection>, LedgerError> {
         self.begin_with("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SELECT id FROM ledger").await
     }
 
     /// Every transaction first checks the ledger's id, because the schema can be replaced at any
     /// time.
-    async fn begin_with(&self, begin: &'static str) -> Result<Session<'_>, LedgerError> {
-        let mut slot = self.slot.lock().await;
+    async fn begin_with(&self, begin: &'static str) -> Result<Session<'_, Connection>, LedgerError> {
+        let mut slot = self.idle.lock().await;
         // The server may have closed the idle connection. Nothing was written yet, so it is safe to
         // reconnect.
-        if let Some(mut line) = slot.take()
-            && let Ok(found) = line.begin(begin).await
+        if let Some(mut connection) = slot.take()
+            && let Ok(found) = connection.begin(begin).await
         {
             self.check(found)?;
-            return Ok(Session { slot, line });
+            return Ok(Session::new(slot, connection, None));
         }
-        let mut line = connect(&self.url, self.purpose).await?;
+        let mut connection = connect(&self.url, self.purpose).await?;
         if self.purpose != Purpose::Read {
-            line.check_server(self.purpose).await?;
+            connection.check_server(self.purpose).await?;
         }
-        let found = line.begin(begin).await?;
+        let found = connection.begin(begin).await?;
         self.check(found)?;
         if self.purpose == Purpose::Decide {
-            self.memory.compare(&mut line).await?;
+            self.memory.compare(&mut connection).await?;
         }
-        Ok(Session { slot, line })
+        Ok(Session::new(slot, connection, None))
     }
 
     fn check(&self, found: LedgerId) -> Result<(), LedgerError> {
@@ -127,35 +125,22 @@ impl Seat {
     }
 }
 
-/// A transaction in use.
-pub(super) struct Session<'a> {
-    slot: MutexGuard<'a, Option<Line>>,
-    line: Line,
-}
-
-impl Session<'_> {
-    pub(super) fn line(&mut self) -> &mut Line {
-        &mut self.line
-    }
-
+#[async_trait]
+impl Transactional for Connection {
     /// After an error the outcome is unknown. A retry of the ledger call finds it out.
-    pub(super) async fn commit(mut self, step: Step) -> Result<(), LedgerError> {
-        step::commit(step, self.line.execute("COMMIT")).await.map_err(|error| LedgerError::Unavailable { message: error.to_string() })?;
-        *self.slot = Some(self.line);
-        Ok(())
+    async fn commit_step(&mut self, step: Step) -> Result<(), LedgerError> {
+        step::commit(step, self.execute("COMMIT")).await.map_err(|error| LedgerError::Unavailable { message: error.to_string() })
     }
 
-    /// Closes the connection if the rollback fails.
-    pub(super) async fn rollback(mut self) {
-        if self.line.execute("ROLLBACK").await.is_ok() {
-            *self.slot = Some(self.line);
-        }
+    /// If it fails, the server rolls back when the connection closes.
+    async fn roll_back(&mut self) -> Result<bool, LedgerError> {
+        Ok(self.execute("ROLLBACK").await.is_ok())
     }
 }
 
 /// A connection with a time limit on every answer.
 #[derive(Debug)]
-pub(super) struct Line {
+pub(crate) struct Connection {
     conn: PgConnection,
     /// For messages.
     url: PostgresUrl,
@@ -164,7 +149,7 @@ pub(super) struct Line {
 
 /// Connects with the settings for `purpose`, which go into the startup message. Most poolers refuse
 /// such a message. Some silently drop the settings, so they are checked afterwards.
-pub(super) async fn connect(url: &PostgresUrl, purpose: Purpose) -> Result<Line, LedgerError> {
+pub(super) async fn connect(url: &PostgresUrl, purpose: Purpose) -> Result<Connection, LedgerError> {
     let options = url.options().map_err(|error| explain(url, &error))?;
     let settings = settings(options, url, purpose);
     let conn = answered(url, CONNECT_TIMEOUT, timeout(CONNECT_TIMEOUT, settings.connect()).await)?;
@@ -176,9 +161,9 @@ pub(super) async fn connect(url: &PostgresUrl, purpose: Purpose) -> Result<Line,
         return Err(LedgerError::CannotOpen { url: url.to_string(), message });
     }
     let answer = if purpose == Purpose::Beat { BEAT_TIMEOUT } else { ANSWER_TIMEOUT };
-    let mut line = Line { conn, url: url.clone(), answer };
-    line.check_settings().await?;
-    Ok(line)
+    let mut connection = Connection { conn, url: url.clone(), answer };
+    connection.check_settings().await?;
+    Ok(connection)
 }
 
 fn settings(options: PgConnectOptions, url: &PostgresUrl, purpose: Purpose) -> PgConnectOptions {
@@ -198,7 +183,7 @@ fn settings(options: PgConnectOptions, url: &PostgresUrl, purpose: Purpose) -> P
     ])
 }
 
-impl Line {
+impl Connection {
     /// Begins a transaction and returns the ledger's id, in one round trip.
     async fn begin(&mut self, begin: &'static str) -> Result<LedgerId, LedgerError> {
         let rows = answered(&self.url, self.answer, timeout(self.answer, raw_sql(begin).fetch_all(&mut self.conn)).await)?;
@@ -258,7 +243,7 @@ impl Line {
     }
 }
 
-impl Sql for Line {
+impl Sql for Connection {
     type Row = PgRow;
 
     async fn run(&mut self, sql: &'static str, values: &[Value<'_>]) -> Result<u64, LedgerError> {

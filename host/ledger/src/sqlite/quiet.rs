@@ -9,7 +9,7 @@ use sqlx::{ConnectOptions, Connection, query};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::session::{FileIdentity, Seat, options};
+use super::session::{FileIdentity, Slot, options};
 
 /// Idle time before a checkpoint. Shorter than the one second after which confirmations are written
 /// without a decision.
@@ -17,8 +17,8 @@ const QUIET: Duration = Duration::from_millis(500);
 /// Checkpoint interval while there are no decisions. Heartbeats and sightings also fill the log.
 const AT_LEAST_EVERY: Duration = Duration::from_secs(600);
 
-/// Checkpoints in the background until the seat is dropped.
-pub(super) fn keep_file_whole(decides: &Seat) {
+/// Checkpoints in the background until the slot is dropped.
+pub(super) fn keep_file_whole(decides: &Slot) {
     let (path, file, commits) = decides.watch();
     tokio::spawn(async move { watch_over(&path, &file, commits).await });
 }

@@ -1,8 +1,4 @@
 //! Connections, each with one purpose, and the transactions on them.
-//!
-//! A transaction takes its connection out of the [`Seat`], and puts it back when it ends cleanly.
-//! After an error or a cancellation the connection is closed, which rolls back. The next
-//! transaction opens and checks a new one. So a connection in an unknown state is never reused.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -10,13 +6,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use async_trait::async_trait;
 use sqlx::sqlite::{SqliteArguments, SqliteConnectOptions, SqliteConnection, SqliteRow, SqliteSynchronous};
 use sqlx::{ConnectOptions, Row, query, query_scalar};
-use tokio::sync::{Mutex, MutexGuard, watch};
+use tokio::sync::{Mutex, watch};
 use tokio::time::sleep;
 use weir_protocol::PipelineId;
 
 use crate::LedgerError;
+use crate::session::{Session, Transactional};
 use crate::sql::{Columns, OverLabels, Sql, Value};
 use crate::step::{self, Step};
 
@@ -80,79 +78,59 @@ impl FileIdentity {
 
 /// A place for one connection.
 #[derive(Debug)]
-pub(super) struct Seat {
+pub(super) struct Slot {
     path: PathBuf,
     file: FileIdentity,
     purpose: Purpose,
-    slot: Mutex<Option<SqliteConnection>>,
+    idle: Mutex<Option<SqliteConnection>>,
     /// Signals every commit.
     commits: watch::Sender<()>,
 }
 
-impl Seat {
+impl Slot {
     pub(super) fn new(path: &Path, file: &FileIdentity, purpose: Purpose) -> Self {
-        Self { path: path.to_owned(), file: file.clone(), purpose, slot: Mutex::new(None), commits: watch::Sender::new(()) }
+        Self { path: path.to_owned(), file: file.clone(), purpose, idle: Mutex::new(None), commits: watch::Sender::new(()) }
     }
 
-    /// Returns the file, and a channel that signals each commit until the seat is dropped.
+    /// Returns the file, and a channel that signals each commit until the slot is dropped.
     pub(super) fn watch(&self) -> (PathBuf, FileIdentity, watch::Receiver<()>) {
         (self.path.clone(), self.file.clone(), self.commits.subscribe())
     }
 
     /// The connection, without a transaction.
-    pub(super) async fn connection(&self) -> Result<Session<'_>, LedgerError> {
-        let mut slot = self.slot.lock().await;
+    pub(super) async fn connection(&self) -> Result<Session<'_, SqliteConnection>, LedgerError> {
+        let mut slot = self.idle.lock().await;
         self.file.check(&self.path)?;
         let conn = match slot.take() {
             Some(conn) => conn,
             None => connect(&self.path, self.purpose).await?,
         };
-        Ok(Session { slot, conn, commits: &self.commits })
+        Ok(Session::new(slot, conn, Some(&self.commits)))
     }
 
     /// Begins a transaction. Except for [`Purpose::Read`], it takes the write lock at once, so that
     /// its reads stay valid.
-    pub(super) async fn begin(&self) -> Result<Session<'_>, LedgerError> {
+    pub(super) async fn begin(&self) -> Result<Session<'_, SqliteConnection>, LedgerError> {
         let mut session = self.connection().await?;
         let begin = match self.purpose {
             Purpose::Read => query("BEGIN"),
             Purpose::Decide | Purpose::Beat => query("BEGIN IMMEDIATE"),
         };
-        begin.execute(&mut session.conn).await.map_err(|error| before_commit(&error))?;
+        begin.execute(session.conn()).await.map_err(|error| before_commit(&error))?;
         Ok(session)
     }
 }
 
-/// A connection in use.
-pub(super) struct Session<'a> {
-    slot: MutexGuard<'a, Option<SqliteConnection>>,
-    conn: SqliteConnection,
-    commits: &'a watch::Sender<()>,
-}
-
-impl Session<'_> {
-    pub(super) fn conn(&mut self) -> &mut SqliteConnection {
-        &mut self.conn
-    }
-
+#[async_trait]
+impl Transactional for SqliteConnection {
     /// After [`LedgerError::MustRestart`], this process cannot find out whether the commit
     /// succeeded.
-    pub(super) async fn commit(mut self, step: Step) -> Result<(), LedgerError> {
-        step::commit(step, query("COMMIT").execute(&mut self.conn)).await.map_err(|error| at_commit(&error))?;
-        self.commits.send_replace(());
-        self.keep();
-        Ok(())
+    async fn commit_step(&mut self, step: Step) -> Result<(), LedgerError> {
+        step::commit(step, query("COMMIT").execute(self)).await.map(drop).map_err(|error| at_commit(&error))
     }
 
-    pub(super) async fn rollback(mut self) -> Result<(), LedgerError> {
-        query("ROLLBACK").execute(&mut self.conn).await.map_err(|error| before_commit(&error))?;
-        self.keep();
-        Ok(())
-    }
-
-    /// Puts back a connection that has no transaction open.
-    pub(super) fn keep(mut self) {
-        *self.slot = Some(self.conn);
+    async fn roll_back(&mut self) -> Result<bool, LedgerError> {
+        query("ROLLBACK").execute(self).await.map(|_| true).map_err(|error| before_commit(&error))
     }
 }
 

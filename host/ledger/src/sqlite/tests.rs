@@ -10,10 +10,11 @@ use std::task::{Context, Poll, Waker};
 
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, query, query_scalar};
 use tempfile::TempDir;
-use weir_protocol::{Delivery, LedgerId, Position, Positions, SplitId};
+use weir_protocol::{Decision, Delivery, Generation, LedgerId, Manifest, Position, Positions, SplitId};
 
 use super::*;
 use crate::memory::LostAnswer;
+use crate::{Decided, Ledger};
 
 fn pipeline() -> PipelineId {
     "orders".parse().unwrap()
@@ -128,8 +129,8 @@ async fn a_decision_that_nobody_waited_for_is_found_made_or_can_still_be_made() 
 #[tokio::test]
 async fn only_a_connection_that_decides_syncs_and_checkpoints() {
     let (_folder, ledger) = ledger().await;
-    for (seat, synchronous, checkpoint_pages) in [(&ledger.decides, 2, 1000), (&ledger.beats, 1, 0)] {
-        let mut session = seat.connection().await.unwrap();
+    for (slot, synchronous, checkpoint_pages) in [(&ledger.decides, 2, 1000), (&ledger.beats, 1, 0)] {
+        let mut session = slot.connection().await.unwrap();
         let found: i64 = query_scalar("PRAGMA synchronous").fetch_one(session.conn()).await.unwrap();
         let pages: i64 = query_scalar("PRAGMA wal_autocheckpoint").fetch_one(session.conn()).await.unwrap();
         assert_eq!((found, pages), (synchronous, checkpoint_pages));

@@ -22,7 +22,7 @@ const MOST_QUESTIONS: u64 = 100;
 enum Method {
     TakeLease,
     Heartbeat,
-    Tell,
+    WriteStatus,
     ReleaseLease,
     Peek,
     Times,
@@ -72,7 +72,7 @@ impl Scene {
         match method {
             Method::TakeLease => ledger.take_lease(&self.holder, None).await.map(|answer| format!("{answer:?}")),
             Method::Heartbeat => ledger.heartbeat(&self.holder).await.map(done),
-            Method::Tell => ledger.tell(&self.holder, b"well").await.map(done),
+            Method::WriteStatus => ledger.write_status(&self.holder, b"well").await.map(done),
             Method::ReleaseLease => ledger.release_lease(&self.holder).await.map(done),
             Method::Peek => ledger.peek(&name).await.map(|facts| format!("{facts:?}")),
             Method::Times => ledger.times(&name).await.map(|_| "done".to_owned()),
@@ -194,7 +194,7 @@ macro_rules! cut_everywhere {
 cut_everywhere! {
     of_take_lease: TakeLease from Begin,
     of_heartbeat: Heartbeat from Connecting,
-    of_tell: Tell from Begin,
+    of_write_status: WriteStatus from Begin,
     of_release_lease: ReleaseLease from Begin,
     of_peek: Peek from Connecting,
     of_times: Times from Begin,

@@ -1,0 +1,254 @@
+//! The [`Ledger`] on a SQL database. A [`Database`] decides only about connections, locks and syncs.
+
+use async_trait::async_trait;
+use weir_protocol::{
+    AttemptRecord, Confirmation, Decision, Durable, Generation, Label, LedgerId, Manifest, PipelineFacts, PipelineId, Replacement,
+    Resolution,
+};
+
+use crate::durable::vouch;
+use crate::lease::{self, Doubts};
+use crate::reached::Mark;
+use crate::rows::{self, Extent};
+use crate::session::{Session, Transactional};
+use crate::step::Step;
+use crate::{Decided, Holder, LeaseAnswer, Ledger, LedgerError, PipelineSummary, Times, check, times, write};
+
+/// What a transaction is for. A write is synced, unless its variant says otherwise.
+#[derive(Clone, Copy)]
+pub(crate) enum Work<'a> {
+    /// Reads one snapshot, beside a writer.
+    Read,
+    /// The same, for a pipeline's facts.
+    Peek(&'a PipelineId),
+    /// Reads on the connection that made the last synced commit.
+    ReadBack,
+    /// Must exclude other candidates, and the holder's heartbeat.
+    TakeLease,
+    /// A write to the lease that may be lost.
+    Heartbeat,
+    ReleaseLease,
+    /// Its commit must also make all earlier commits durable.
+    Raise(&'a PipelineId),
+    /// An operator's write, outside of any generation.
+    Resolve(&'a PipelineId),
+    /// A write of a running generation.
+    Write(&'a PipelineId),
+    /// The same, if it may be lost.
+    UnsyncedWrite(&'a PipelineId),
+}
+
+#[async_trait]
+pub(crate) trait Database: std::fmt::Debug + Send + Sync + 'static {
+    type Connection: Transactional;
+
+    fn ledger_id(&self) -> LedgerId;
+
+    fn doubts(&self) -> &Doubts;
+
+    /// Begins a transaction. It must refuse to write to a pipeline whose earlier writes it has lost.
+    async fn begin<'a>(&'a self, work: Work<'_>) -> Result<Session<'a, Self::Connection>, LedgerError>;
+
+    /// Remembers a durable write outside of the database, to detect an older copy later.
+    async fn note(&self, pipeline: &PipelineId, mark: Mark);
+
+    /// Whether such a note outlives the process.
+    fn has_witness(&self, _pipeline: &PipelineId) -> bool {
+        false
+    }
+
+    /// Runs in the transaction that takes the lease.
+    async fn with_new_lease(&self, _conn: &mut Self::Connection) -> Result<(), LedgerError> {
+        Ok(())
+    }
+
+    /// Runs after the host has released its lease.
+    async fn after_last_write(&self) {}
+
+    /// Only tests replace this.
+    async fn commit_decision(&self, session: Session<'_, Self::Connection>) -> Result<(), LedgerError> {
+        session.commit(Step::Decide).await
+    }
+}
+
+#[async_trait]
+impl<D: Database> Ledger for D {
+    fn id(&self) -> LedgerId {
+        self.ledger_id()
+    }
+
+    fn is_vouched_for(&self, pipeline: &PipelineId) -> bool {
+        self.has_witness(pipeline)
+    }
+
+    async fn take_lease(&self, holder: &Holder, stale: Option<&LeaseAnswer>) -> Result<LeaseAnswer, LedgerError> {
+        let answer = ask_for_lease(self, holder, stale).await?;
+        let Some(silence) = self.doubts().about(&answer, holder) else { return Ok(answer) };
+        tokio::time::sleep(silence).await;
+        let again = ask_for_lease(self, holder, Some(&answer)).await?;
+        self.doubts().dispel(&again);
+        Ok(again)
+    }
+
+    async fn heartbeat(&self, holder: &Holder) -> Result<(), LedgerError> {
+        let mut session = self.begin(Work::Heartbeat).await?;
+        if write::beat(session.conn(), holder).await? {
+            return session.commit(Step::Heartbeat).await;
+        }
+        let other = write::current_lease(session.conn()).await?;
+        session
+            .end_with(Err(LedgerError::LeaseLost { holder: other.map_or_else(|| "nobody".to_owned(), |(holder, _)| holder.to_string()) }))
+            .await
+    }
+
+    async fn write_status(&self, holder: &Holder, standing: &[u8]) -> Result<(), LedgerError> {
+        let mut session = self.begin(Work::Heartbeat).await?;
+        let written = write::write_status(session.conn(), holder, standing).await;
+        session.finish(written, Step::WriteStatus).await
+    }
+
+    async fn release_lease(&self, holder: &Holder) -> Result<(), LedgerError> {
+        let mut session = self.begin(Work::ReleaseLease).await?;
+        let written = write::release(session.conn(), holder).await;
+        session.finish(written, Step::ReleaseLease).await?;
+        self.after_last_write().await;
+        Ok(())
+    }
+
+    async fn peek(&self, pipeline: &PipelineId) -> Result<Option<PipelineFacts>, LedgerError> {
+        read_facts(self, Work::Peek(pipeline), pipeline).await
+    }
+
+    async fn times(&self, pipeline: &PipelineId) -> Result<Times, LedgerError> {
+        let mut session = self.begin(Work::Read).await?;
+        let times = times::read(session.conn(), pipeline).await?;
+        session.end_with(Ok(times)).await
+    }
+
+    async fn pipelines(&self) -> Result<Vec<PipelineSummary>, LedgerError> {
+        let mut session = self.begin(Work::Read).await?;
+        let summaries = rows::summaries(session.conn()).await?;
+        session.end_with(Ok(summaries)).await
+    }
+
+    async fn raise_generation(
+        &self,
+        pipeline: &PipelineId,
+        seen: Generation,
+        manifest: &Manifest,
+    ) -> Result<Durable<PipelineFacts>, LedgerError> {
+        let mut session = self.begin(Work::Raise(pipeline)).await?;
+        let written = write::raise(session.conn(), pipeline, seen, manifest).await;
+        let mark = session.finish(written, Step::RaiseGeneration).await?;
+        self.note(pipeline, mark).await;
+        // Read after the synced commit, which also makes all earlier commits durable.
+        let facts = read_facts(self, Work::ReadBack, pipeline).await?;
+        match facts {
+            Some(facts) if facts.generation == seen.next() => Ok(vouch(facts)),
+            Some(facts) => Err(LedgerError::Fenced { ours: seen.next(), found: facts.generation }),
+            None => Err(LedgerError::corrupt(format!("pipeline {pipeline} is gone"))),
+        }
+    }
+
+    async fn decide(&self, decision: &Decision, confirmations: &[Confirmation]) -> Result<Decided, LedgerError> {
+        let sealed = check::decision(decision)?;
+        let mut session = self.begin(Work::Write(&decision.pipeline)).await?;
+        match write::decide(session.conn(), decision, &sealed, confirmations).await {
+            Ok(write::Outcome::Write(mark)) => {
+                self.commit_decision(session).await?;
+                self.note(&decision.pipeline, mark).await;
+                Ok(Decided::Made(vouch(decision.clone())))
+            }
+            Ok(write::Outcome::Refused { generation, head }) => session.end_with(Ok(Decided::Refused { generation, head })).await,
+            Err(error) => session.end_with(Err(error)).await,
+        }
+    }
+
+    async fn confirm(&self, pipeline: &PipelineId, generation: Generation, confirmations: &[Confirmation]) -> Result<(), LedgerError> {
+        let mut session = self.begin(Work::Write(pipeline)).await?;
+        let written = write::confirm(session.conn(), pipeline, generation, confirmations).await;
+        session.finish(written, Step::Confirm).await
+    }
+
+    async fn replace(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        replacement: &Replacement,
+    ) -> Result<Durable<Replacement>, LedgerError> {
+        let mut session = self.begin(Work::Write(pipeline)).await?;
+        let written = write::replace(session.conn(), pipeline, generation, replacement).await;
+        let mark = session.finish(written, Step::Replace).await?;
+        self.note(pipeline, mark).await;
+        Ok(vouch(replacement.clone()))
+    }
+
+    async fn record_attempt(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        attempt: &AttemptRecord,
+        aborted: &[Label],
+    ) -> Result<(), LedgerError> {
+        let mut session = self.begin(Work::Write(pipeline)).await?;
+        let written = write::attempt(session.conn(), self.id(), pipeline, generation, attempt, aborted).await;
+        session.finish(written, Step::RecordAttempt).await
+    }
+
+    async fn save_sighting(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        sighting: &[u8],
+        durable: bool,
+    ) -> Result<(), LedgerError> {
+        let mut session = self.begin(if durable { Work::Write(pipeline) } else { Work::UnsyncedWrite(pipeline) }).await?;
+        let written = write::save_sighting(session.conn(), pipeline, generation, sighting, durable).await;
+        session.finish(written, Step::SaveSighting).await
+    }
+
+    async fn sighting(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
+        let mut session = self.begin(Work::Read).await?;
+        let sighting = rows::sighting(session.conn(), pipeline).await?;
+        session.end_with(Ok(sighting)).await
+    }
+
+    async fn discharge(&self, pipeline: &PipelineId, generation: Generation, owed_by: Generation) -> Result<(), LedgerError> {
+        let mut session = self.begin(Work::Write(pipeline)).await?;
+        let written = write::discharge(session.conn(), pipeline, generation, owed_by).await;
+        session.finish(written, Step::Discharge).await
+    }
+
+    async fn step_down(&self, pipeline: &PipelineId, generation: Generation) -> Result<(), LedgerError> {
+        let mut session = self.begin(Work::Write(pipeline)).await?;
+        let written = write::step_down(session.conn(), pipeline, generation).await;
+        session.finish(written, Step::StepDown).await
+    }
+
+    async fn resolve(&self, pipeline: &PipelineId, resolution: &Resolution) -> Result<(), LedgerError> {
+        let mut session = self.begin(Work::Resolve(pipeline)).await?;
+        let written = write::resolve(session.conn(), pipeline, resolution).await;
+        let mark = session.finish(written, Step::Resolve).await?;
+        self.note(pipeline, mark).await;
+        Ok(())
+    }
+}
+
+async fn ask_for_lease(database: &impl Database, holder: &Holder, stale: Option<&LeaseAnswer>) -> Result<LeaseAnswer, LedgerError> {
+    let mut session = database.begin(Work::TakeLease).await?;
+    let current = write::current_lease(session.conn()).await?;
+    let answer = lease::answer(current.as_ref().map(|(holder, counter)| (holder, *counter)), holder, stale);
+    if answer != LeaseAnswer::Taken {
+        return session.end_with(Ok(answer)).await;
+    }
+    write::lease(session.conn(), holder, current.map_or(0, |(_, counter)| counter + 1)).await?;
+    database.with_new_lease(session.conn()).await?;
+    session.commit(Step::TakeLease).await?;
+    Ok(answer)
+}
+
+async fn read_facts(database: &impl Database, work: Work<'_>, pipeline: &PipelineId) -> Result<Option<PipelineFacts>, LedgerError> {
+    let mut session = database.begin(work).await?;
+    let facts = rows::facts(session.conn(), database.ledger_id(), pipeline, Extent::Needed).await?;
+    session.end_with(Ok(facts)).await
+}
