@@ -7,8 +7,8 @@ use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
 use serde_json::{Value, json};
-use weir::config::S3Transport;
 use weir_s3::{Call, Client, Config, Method, Response, Upload};
+use weir_s3_transport::S3Transport;
 
 use crate::script::{Served, script};
 pub use mock::{Mock, Seen, answer, refusal};
@@ -69,19 +69,24 @@ impl Bucket {
 
     /// Creates a bucket on a store that has this region, or none.
     pub fn named(store: &Served, name: &str, region: &str) -> Self {
-        let (port, folder) = store.address.split_once(' ').unwrap();
-        let ca_file = Some(format!("{folder}/ca.pem")).filter(|file| Path::new(file).exists());
-        let endpoint = if ca_file.is_some() { format!("https://localhost:{port}") } else { format!("http://127.0.0.1:{port}") };
-        let config = json!({ "url": format!("s3://{name}"), "endpoint": endpoint, "region": region, "credentials": fixed_keys() });
-        let client = Client::new(serde_json::from_value::<Config>(config).unwrap().check().unwrap());
-        let transport = S3Transport::new(ca_file.as_deref().map(Path::new)).unwrap();
-        let bucket = Self { name: name.to_owned(), endpoint, ca_file, client: Arc::new(client), transport };
+        let (bucket, (_, folder)) = (Self::existing(store, name, region), store.address.split_once(' ').unwrap());
         bucket.run(Call::other(Method::Put, None, &[], "".into()));
         // Only SeaweedFS has a filer.
         if Path::new(folder).join("filer").exists() {
             assert!(script("s3.sh").args(["keep-folders", folder, name]).status().unwrap().success());
         }
         bucket
+    }
+
+    /// A bucket that the store has already.
+    pub fn existing(store: &Served, name: &str, region: &str) -> Self {
+        let (port, folder) = store.address.split_once(' ').unwrap();
+        let ca_file = Some(format!("{folder}/ca.pem")).filter(|file| Path::new(file).exists());
+        let endpoint = if ca_file.is_some() { format!("https://localhost:{port}") } else { format!("http://127.0.0.1:{port}") };
+        let config = json!({ "url": format!("s3://{name}"), "endpoint": endpoint, "region": region, "credentials": fixed_keys() });
+        let client = Client::new(serde_json::from_value::<Config>(config).unwrap().check().unwrap());
+        let transport = S3Transport::new(ca_file.as_deref().map(Path::new)).unwrap();
+        Self { name: name.to_owned(), endpoint, ca_file, client: Arc::new(client), transport }
     }
 
     /// The shared keys of a configuration, for a path in this bucket. As text, they are YAML too.
@@ -158,8 +163,12 @@ impl Bucket {
 
     /// Those of [`Bucket::uploads`] that have a part, and so take space.
     pub fn uploads_with_parts(&self) -> Vec<(String, String)> {
-        let has_parts = |(name, id): &(String, String)| self.run(Call::list_parts(Upload { name, id })).is_some_and(|all| !all.is_empty());
-        self.uploads().into_iter().filter(has_parts).collect()
+        self.uploads().into_iter().filter(|upload| self.has_parts(upload)).collect()
+    }
+
+    /// Whether an upload exists, and has a part.
+    pub fn has_parts(&self, (name, id): &(String, String)) -> bool {
+        self.run(Call::list_parts(Upload { name, id })).is_some_and(|parts| !parts.is_empty())
     }
 
     /// Aborts an upload, as a lifecycle rule would.

@@ -5,7 +5,7 @@
 //! names a role, it plays that role. Otherwise it runs the tests in sequence.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, missing_docs, reason = "a test may")]
-#![allow(clippy::print_stdout, reason = "the processes tell each other through pipes, and the tests are listed")]
+#![allow(clippy::print_stdout, reason = "the processes tell each other through pipes")]
 
 mod support;
 
@@ -19,6 +19,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use libtest_mimic::{Arguments, Trial};
 use proptest::prelude::Rng;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 use weir_ledger::{Holder, LeaseAnswer, Ledger, LedgerError, LedgerReader, SqliteLedger};
@@ -54,11 +55,15 @@ fn main() {
         ("of_processes_that_create_one_ledger_at_once_one_does", of_processes_that_create_one_ledger_at_once_one_does),
         ("what_this_user_may_not_write_is_refused_when_it_is_opened", what_this_user_may_not_write_is_refused_when_it_is_opened),
     ];
-    let filter = std::env::args().skip(1).find(|argument| !argument.starts_with('-')).unwrap_or_default();
-    for (name, test) in tests.iter().filter(|(name, _)| name.contains(&filter)) {
-        test(&runtime);
-        println!("test {name} ... ok");
-    }
+    let runtime = Arc::new(runtime);
+    let trials = tests.iter().map(|&(name, test)| {
+        let runtime = runtime.clone();
+        Trial::test(name, move || {
+            test(&runtime);
+            Ok(())
+        })
+    });
+    libtest_mimic::run(&Arguments { test_threads: Some(1), ..Arguments::from_args() }, trials.collect()).exit();
 }
 
 /// Starts this binary in a role.

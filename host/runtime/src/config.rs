@@ -23,6 +23,7 @@ mod deferred;
 mod each;
 mod example;
 mod explain;
+pub(crate) mod hints;
 mod node;
 mod own_output;
 mod passwords;
@@ -56,7 +57,7 @@ use weir_ledger::PostgresUrl;
 use weir_pipeline::Settings;
 use weir_protocol::{Hash, PipelineId, SinkId};
 
-pub use crate::state_store::{S3Transport, StateBucket, StatePlace};
+pub use crate::state_store::{StateBucket, StatePlace};
 pub use catalog::{Catalog, PluginFacts};
 pub(crate) use changes::has_key;
 pub use check::Draft;

@@ -59,10 +59,10 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
         let source = pipeline.source.kind();
         let problem = |message| Problem { pipeline: Some(id.clone()), code: code::CONFIG_BAD_VALUE, message };
         found.problems.extend(source.too_much().map(problem));
-        let of_window = pipeline.settings.steps.window.iter().flat_map(|window| window.doubts.clone());
-        let of_bucket = state_bucket(pipeline).into_iter().flat_map(|place| place.bucket().doubts());
-        let doubts = source.doubts().into_iter().chain(of_window).chain(of_bucket).chain(changes::doubts(pipeline, plugins));
-        found.notes.extend(doubts.map(|doubt| format!("pipeline {id}: {doubt}")));
+        let of_window = pipeline.settings.steps.window.iter().flat_map(|window| window.warnings.clone());
+        let of_bucket = state_bucket(pipeline).into_iter().flat_map(|place| place.bucket().warnings());
+        let warnings = source.warnings().into_iter().chain(of_window).chain(of_bucket).chain(changes::warnings(pipeline, plugins));
+        found.notes.extend(warnings.map(|warning| format!("pipeline {id}: {warning}")));
         let ends = Configured::new(id, pipeline, config, plugins);
         let inputs = match pipeline.settings.steps.inputs(&source.input()).await {
             Ok(inputs) => inputs,
@@ -77,9 +77,9 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
                 Ok(profile) => {
                     found.problems.extend(check_budget(id, &pipeline.settings, (&sink, sink_config), &profile));
                     let kept = profile.labels_kept.filter(|_| plugins.get(&sink_config.plugin).is_some_and(|plugin| plugin.is_deferred()));
-                    let doubt = kept.and_then(|kept| budget::keys_too_short(&pipeline.settings, &sink, kept, sink_config.limits.call));
-                    found.notes.extend(doubt.map(|doubt| format!("pipeline {id}: {doubt}")));
-                    labels.add(&profile, &pipeline.settings);
+                    let warning = kept.and_then(|kept| budget::keys_too_short(&pipeline.settings, &sink, kept, sink_config.limits.call));
+                    found.notes.extend(warning.map(|warning| format!("pipeline {id}: {warning}")));
+                    labels.add(plugins.get(&sink_config.plugin), &profile, &pipeline.settings);
                 }
                 Err(error) => {
                     tracing::debug!(pipeline = %id, %sink, %error, "cannot get the lifetime of prepared transactions offline")
@@ -87,7 +87,7 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
             }
         }
     }
-    found.notes.extend(labels.doubts());
+    found.notes.extend(labels.warnings());
     found
 }
 

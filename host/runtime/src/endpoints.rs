@@ -21,7 +21,8 @@ use weir_steps::Inputs;
 
 use crate::clock::SystemClock;
 use crate::config::{Config, LedgerConfig, PipelineConfig, SinkConfig};
-use crate::state_store::{DeferredFolder, StatePlace, Stores};
+use crate::spool_folder::SpoolFolder;
+use crate::state_store::{StatePlace, Stores};
 
 /// Tells a sink why its records have no order. wit/README.md describes it.
 const UNORDERED_VARIABLE: &str = "WEIR_UNORDERED";
@@ -109,7 +110,7 @@ impl Endpoints for Configured {
     }
 
     fn spool_folder(&self, ledger: LedgerId) -> Option<Arc<dyn Folder>> {
-        Some(Arc::new(DeferredFolder::of_spools(self.config.spool.as_ref()?, ledger, &self.id)))
+        Some(Arc::new(SpoolFolder::of_pipeline(self.config.spool.as_ref()?, ledger, &self.id)))
     }
 
     fn wall_clock(&self) -> Arc<dyn WallClock> {
@@ -229,7 +230,7 @@ impl DeferredSink for PluginSink {
 
     fn set_aside(&self) -> Option<SetAside> {
         let config = self.config.set_aside.as_ref()?;
-        Some(SetAside { folder: Arc::new(DeferredFolder::at(&config.folder)), at_most: config.at_most })
+        Some(SetAside { folder: Arc::new(SpoolFolder::at(&config.folder)), at_most: config.at_most })
     }
 
     async fn open_sender(&self) -> Result<Sender, PluginError> {

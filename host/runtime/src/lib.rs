@@ -18,6 +18,7 @@ pub mod config;
 mod built_in;
 mod endpoints;
 pub mod ledger;
+mod spool_folder;
 mod state_store;
 pub mod supervisor;
 

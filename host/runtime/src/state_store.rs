@@ -1,6 +1,6 @@
 //! The places that can keep the files of a window.
 
-mod folder;
+pub(crate) mod folder;
 mod ledger;
 mod s3;
 
@@ -14,9 +14,7 @@ use weir_protocol::{LedgerId, PipelineId};
 use folder::StateFolder;
 use ledger::{Connection, LedgerStore};
 use s3::BucketStore;
-pub use s3::{S3Transport, StateBucket};
-
-pub(crate) use folder::deferred::DeferredFolder;
+pub use s3::StateBucket;
 
 /// Where a pipeline keeps the files of its window.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 //! docs/design/0021-worker-protocol.md specifies the frames.
 //!
 //! In reading order: `requests` reads frames, with `fields` and `batch`. This file holds the open sink.
-//! `writing` fills transactions with the records that `sieve` lets through, each in an `output`. `part`
+//! `writing` fills transactions with the records that `prepare` lets through, each in an `output`. `sink`
 //! commits and aborts, and `sending` stands in for a deferred sink. `answers` writes frames, and `error`
 //! words failures.
 
@@ -11,10 +11,10 @@ mod batch;
 mod error;
 mod fields;
 mod output;
-mod part;
+mod prepare;
 pub(crate) mod requests;
 mod sending;
-mod sieve;
+mod sink;
 mod writing;
 
 use weir_pipeline::dead_letters;
@@ -25,13 +25,13 @@ use crate::config::worker::WorkerConfig;
 use crate::endpoints::Plugins;
 use answers::Answer;
 pub(crate) use error::WorkerError;
-use part::Part;
 use requests::{Open, Request};
+use sink::WorkerSink;
 use writing::Writing;
 
 /// An open sink, with its dead-letter sink.
 pub(crate) struct Worker {
-    parts: Vec<Part>,
+    parts: Vec<WorkerSink>,
     /// `None` in a committer.
     writing: Option<Writing>,
 }
@@ -41,7 +41,11 @@ impl Worker {
     pub(crate) async fn open(open: &Open, config: WorkerConfig, plugins: &Plugins) -> Result<(Self, Answer), WorkerError> {
         let part = |sink: &weir_protocol::SinkId, config: &SinkConfig, input| {
             let (pipeline, config_json) = (open.pipeline.clone(), config.config_json.clone());
-            Part::new(OpenRequest { pipeline, sink: sink.clone(), lane: open.lane, lanes: open.lanes, input, config_json }, config, plugins)
+            WorkerSink::new(
+                OpenRequest { pipeline, sink: sink.clone(), lane: open.lane, lanes: open.lanes, input, config_json },
+                config,
+                plugins,
+            )
         };
         let [sink, of_letters] = &open.sinks;
         let mut parts = vec![part(sink, &config.sink, config.sink_input.clone())?];
@@ -83,7 +87,7 @@ impl Worker {
     }
 
     /// A restored checkpoint can hold dead letters for a sink that the job no longer has.
-    fn part(&mut self, index: usize) -> Result<&mut Part, WorkerError> {
+    fn part(&mut self, index: usize) -> Result<&mut WorkerSink, WorkerError> {
         self.parts.get_mut(index).ok_or_else(|| {
             let message = "a transaction of dead letters is not settled, and the options have no dead-letter sink. Put it back";
             WorkerError::new(weir_pipeline::codes::UNSETTLED_OBLIGATIONS, message.to_owned())

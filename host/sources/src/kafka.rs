@@ -1,71 +1,48 @@
 //! Reads Apache Kafka topics. A split is a partition of a topic with a specific id, and a record's
 //! number is its offset. Positions come only from the ledger; Weir joins no consumer group.
 //!
-//! Modules in reading order: `config` holds the keys, `place` is a position, and `marks` are other
-//! facts in the ledger. `survey` holds the state of the partitions, and `look` keeps it up to date,
-//! with `topics`, `start` and `holder`. `reader` reads one partition, with `fetch` and `cursor` for
-//! one fetch, `columns` for one batch, and `decode` and `metadata` for one record. `losses` handles
-//! `abandon`, `group` consumer groups, and `own_output` loops. `probe` serves `check --connect`, and
-//! `brokers` and `network` manage connections. `departure` and `relay` serve a move to Flink.
-//!
-//! A record with a schema, or a change, goes through `convert`. `unpack` finds its schema, perhaps in
-//! the `registry`, and `halt` says why it stops the pipeline. `rehearse` serves `weir test`.
+//! Each module uses only those before it: `codes`; `config` for the keys; `position`; `network` and `brokers`
+//! for connections; `decode` for one record; `partitions` for their state; and `read` for batches. `probe`
+//! serves `check --connect`, and `handover` a move to Flink.
 
 mod brokers;
 pub mod codes;
-mod columns;
 mod config;
-mod convert;
-mod cursor;
 mod decode;
-mod departure;
-mod fetch;
-mod group;
-mod halt;
-mod holder;
-mod look;
-mod losses;
-mod marks;
-mod metadata;
+mod handover;
 mod network;
-mod own_output;
-mod place;
+mod partitions;
+mod position;
 mod probe;
-mod reader;
-mod registry;
-mod rehearse;
-mod relay;
-mod start;
-mod survey;
+mod read;
 #[cfg(test)]
 mod tests;
-mod topics;
-mod unpack;
 
-use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use weir_protocol::{Position, Positions, Slice, SplitId};
-use weir_records::Input;
 use weir_records::source::{BlockedSplit, Source, SourceError, SplitReader};
+use weir_records::{Format, Input};
 
+use crate::{Contradiction, Rehearsed, SourceKind};
 use brokers::Brokers;
 pub use config::KafkaSourceConfig;
-use decode::Decoder;
-pub use departure::{Departure, Subscription};
+pub use config::own_output::Output;
+pub use decode::Decoder;
+use decode::registry::Registry;
+pub(crate) use decode::registry::Schemas;
+pub use decode::supplied::Decoded;
+pub use handover::{Handover, Subscription};
 pub use network::{Socket, Sockets};
-pub use own_output::Output;
-use place::Place;
-use reader::{Fetching, KafkaReader, Purpose};
-use registry::Registry;
-pub(crate) use registry::Schemas;
-pub use relay::{Decoded, Relay};
-use survey::{HELD_AFTER, Survey};
+use partitions::state::HELD_AFTER;
+use partitions::{Shared, group, refresh};
+use position::Place;
+use read::Readers;
+use read::reader::{KafkaReader, Purpose};
 pub use weir_kafka::is_topic_name;
 
 /// The timeout for the first response. It is shorter than the source timeout of
@@ -74,51 +51,56 @@ const PREPARE_LIMIT: Duration = Duration::from_secs(5);
 
 struct KafkaSource {
     shared: Arc<Shared>,
-    /// These tasks update the survey and the group after the first discovery. They end with the
+    readers: Arc<Readers>,
+    /// These tasks update the state and the group after the first discovery. They end with the
     /// source.
     tasks: JoinSet<()>,
 }
 
-/// State shared by the source, its readers and its tasks.
-struct Shared {
-    config: KafkaSourceConfig,
-    brokers: Arc<Brokers>,
-    survey: Mutex<Survey>,
-    surveyed: Notify,
-    /// Asks for a new list of the topics.
-    misses_a_topic: Notify,
-    decoder: Decoder,
-    registry: Option<Registry>,
-    /// Fetches that their lanes no longer wait for, each with its position.
-    slow_fetches: Mutex<BTreeMap<SplitId, (Place, Fetching)>>,
-}
-
-impl Shared {
-    fn survey(&self) -> MutexGuard<'_, Survey> {
-        self.survey.lock().unwrap_or_else(PoisonError::into_inner)
+impl SourceKind for KafkaSourceConfig {
+    fn open(&self, folder: &Path, _lanes: u32, state: &crate::SourceState) -> Result<Box<dyn Source>, SourceError> {
+        Ok(Box::new(KafkaSource::new(self, folder, state.schemas.clone())?))
     }
 
-    fn slow_fetches(&self) -> MutexGuard<'_, BTreeMap<SplitId, (Place, Fetching)>> {
-        self.slow_fetches.lock().unwrap_or_else(PoisonError::into_inner)
+    fn format(&self) -> Format {
+        self.decoded_format()
+    }
+
+    fn contradiction(&self, _folder: &Path) -> Option<Contradiction> {
+        self.check().err().map(|wrong| *wrong)
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        self.risky_settings()
+    }
+
+    fn gives_changes(&self) -> bool {
+        self.changes.is_some()
+    }
+
+    fn version_field(&self) -> Option<&str> {
+        self.metadata.version.as_deref()
+    }
+
+    fn rehearse(&self, key: Option<&[u8]>, values: Vec<Option<Vec<u8>>>) -> Result<Rehearsed, SourceError> {
+        Decoder::new(self).decode_samples(self, key, values)
     }
 }
 
 impl KafkaSource {
     fn new(config: &KafkaSourceConfig, folder: &Path, schemas: Schemas) -> Result<Self, SourceError> {
         let brokers = Brokers::new(config, folder)?;
-        let (survey, surveyed, misses_a_topic, slow_fetches) = Default::default();
         let registry = config.registry.as_ref().map(|registry| Registry::new(registry, folder, config.timeout.0, schemas)).transpose()?;
-        let (config, decoder) = (config.clone(), Decoder::new(config));
-        let shared = Shared { config, brokers, survey, surveyed, misses_a_topic, decoder, registry, slow_fetches };
-        Ok(Self { shared: Arc::new(shared), tasks: JoinSet::new() })
+        let readers = Arc::new(Readers::new(Decoder::new(config), registry));
+        Ok(Self { shared: Arc::new(Shared::new(config.clone(), brokers)), readers, tasks: JoinSet::new() })
     }
 
     fn place(&self, split: &SplitId, from: Option<&Position>) -> Result<Place, SourceError> {
-        from.map_or_else(|| self.shared.survey().place(split), |position| Place::decode(split, position))
+        from.map_or_else(|| self.shared.state().place(split), |position| Place::decode(split, position))
     }
 
     fn reader(&self, split: &SplitId, place: Place, purpose: Purpose) -> Box<dyn SplitReader> {
-        Box::new(KafkaReader::new(self.shared.clone(), split.clone(), place, purpose))
+        Box::new(KafkaReader::new(self.shared.clone(), self.readers.clone(), split.clone(), place, purpose))
     }
 }
 
@@ -134,15 +116,15 @@ impl Source for KafkaSource {
     }
 
     fn recall(&mut self, decided: &Positions, sighting: Option<&[u8]>) {
-        let survey = &mut *self.shared.survey();
+        let state = &mut *self.shared.state();
         // `discover` reports a position of another source.
-        drop(survey.take_decided(decided));
-        survey.memory = sighting.and_then(|bytes| serde_json::from_slice(bytes).ok()).unwrap_or_default();
-        survey.memory.handover = survey.memory.handover.take().or_else(|| survey.marks.handover());
+        drop(state.take_decided(decided));
+        state.memory = sighting.and_then(|bytes| serde_json::from_slice(bytes).ok()).unwrap_or_default();
+        state.memory.handover = state.memory.handover.take().or_else(|| state.marks.handover());
     }
 
     fn sighting(&self) -> Option<Vec<u8>> {
-        Some(self.shared.survey().sighting())
+        Some(self.shared.state().sighting())
     }
 
     async fn prepare(&mut self) -> Result<Input, SourceError> {
@@ -153,32 +135,32 @@ impl Source for KafkaSource {
 
     async fn discover(&mut self, known: &Positions) -> Result<Vec<SplitId>, SourceError> {
         if self.tasks.is_empty() {
-            self.shared.survey().take_decided(known)?;
-            look::first_look(&self.shared, known.is_empty()).await?;
+            self.shared.state().take_decided(known)?;
+            refresh::first_refresh(&self.shared, known.is_empty()).await?;
             if self.shared.config.follow {
-                self.tasks.spawn(look::keep_looking(self.shared.clone()));
+                self.tasks.spawn(refresh::keep_refreshing(self.shared.clone()));
             }
             self.tasks.spawn(group::keep_reporting(self.shared.clone()));
             // A window must know the empty partitions too, because they hold its time back.
             if self.shared.config.follow {
-                return Ok(self.shared.survey().splits().map(|(split, ..)| split.clone()).collect());
+                return Ok(self.shared.state().splits().map(|(split, ..)| split.clone()).collect());
             }
         }
-        Ok(self.shared.survey().unread())
+        Ok(self.shared.state().unread())
     }
 
     fn beginnings(&self) -> Positions {
-        self.shared.survey().beginnings()
+        self.shared.state().beginnings()
     }
 
     async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
-        let end = self.shared.survey().end(split).filter(|_| self.bounded());
+        let end = self.shared.state().end(split).filter(|_| self.bounded());
         Ok(self.reader(split, self.place(split, from)?, end.map_or(Purpose::Follow, Purpose::ReadTo)))
     }
 
     async fn replay(&self, slice: &Slice) -> Result<Box<dyn SplitReader>, SourceError> {
         let (from, to) = (self.place(&slice.split, slice.from.as_ref())?, Place::decode(&slice.split, &slice.to)?);
-        let began = self.shared.survey().watched.get(&slice.split).and_then(|watch| watch.began.as_ref().map(Place::number));
+        let began = self.shared.state().watched.get(&slice.split).and_then(|watch| watch.began.as_ref().map(Place::number));
         // In this generation, the settings are those of the first read.
         let passes_all = began.is_none_or(|began| from.number() < began) && to.refused.is_none_or(|refused| refused < from.number());
         let end = from.offset.saturating_add_unsigned(slice.end().saturating_sub(from.number()));
@@ -187,15 +169,15 @@ impl Source for KafkaSource {
 
     fn decided(&self, positions: &Positions) {
         // `discover` reports a position of another source.
-        drop(self.shared.survey().take_decided(positions));
+        drop(self.shared.state().take_decided(positions));
     }
 
     fn lag(&self) -> Option<u64> {
-        self.shared.survey().lag()
+        self.shared.state().lag()
     }
 
     fn blocked(&self) -> Vec<BlockedSplit> {
-        self.shared.survey().blocked(if self.bounded() { Duration::ZERO } else { HELD_AFTER })
+        self.shared.state().blocked(if self.bounded() { Duration::ZERO } else { HELD_AFTER })
     }
 
     async fn close(&self) {
@@ -205,18 +187,18 @@ impl Source for KafkaSource {
     }
 
     async fn probe(&self, replay_within: Option<Duration>) -> Result<Vec<String>, SourceError> {
-        probe::probe(&self.shared, replay_within).await
+        probe::probe(&self.shared, self.readers.registry.as_ref(), replay_within).await
     }
 
     async fn changed(&self) -> Result<(), SourceError> {
-        self.shared.surveyed.notified().await;
-        self.shared.survey().failure.take().map_or(Ok(()), Err)
+        self.shared.refreshed.notified().await;
+        self.shared.state().failure.take().map_or(Ok(()), Err)
     }
 
     fn describe(&self, split: &SplitId, position: Option<&Position>) -> String {
         let described = match position {
             Some(position) => Place::decode(split, position).map(|place| place.to_string()),
-            None => self.shared.survey().place(split).map(|place| place.partition.to_string()),
+            None => self.shared.state().place(split).map(|place| place.partition.to_string()),
         };
         described.unwrap_or_else(|_| split.to_string())
     }

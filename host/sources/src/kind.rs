@@ -40,7 +40,7 @@ pub trait SourceKind: Debug + Send + Sync {
     }
 
     /// Warnings about settings that are probably mistakes.
-    fn doubts(&self) -> Vec<String> {
+    fn warnings(&self) -> Vec<String> {
         Vec::new()
     }
 

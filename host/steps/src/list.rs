@@ -47,7 +47,7 @@ pub struct WindowStep {
     /// The fields that no record has had. Generations share them, so that a warning comes once.
     pub missing: Arc<MissingFields>,
     /// Warnings about a configuration that is valid, but probably not meant.
-    pub doubts: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 /// Whether windows close while a source that ends is still read.
@@ -127,7 +127,7 @@ impl WindowStep {
             abandon: None,
             close_only: false,
             missing: Arc::default(),
-            doubts: Vec::new(),
+            warnings: Vec::new(),
         }
     }
 

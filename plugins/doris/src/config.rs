@@ -70,6 +70,14 @@ const FRONT_ENDS_IN_ANY_CHOICE: usize = 6;
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "Apache Doris sink")]
+// The numbers are the defaults of Doris's `label_num_threshold` and `streaming_label_keep_max_second`.
+#[schemars(extend("x-weir-shared-labels" = {
+    "scope": "^doris://([^.]*)[.].*@(.*)$",
+    "count": 2000,
+    "kept_s": 43200,
+    "keeper": "Doris keeps for database {scope}",
+    "advice": "Set `label_num_threshold = {count}` in fe.conf",
+}))]
 pub(crate) struct Raw {
     /// The base URLs of the front ends, http or https, for example http://fe1:8030. If one fails,
     /// the sink tries the next. Put the credentials in `user` and `password`, not in the URL.

@@ -6,8 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use http::Uri;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use weir_formats::url::HttpUrl;
 use weir_sdk::http::Endpoint;
 
 /// Percent-encodes everything except RFC 3986's unreserved characters.
@@ -19,7 +19,7 @@ const ERROR_LOG_PATH: &str = "/api/_load_error_log";
 /// Why an address cannot be used. Messages never contain credentials.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum EndpointError {
-    #[error("`{0}` is not an http:// or https:// URL with a host")]
+    #[error("`{0}` is not an http:// or https:// URL with a host and a valid port")]
     NotAUrl(String),
     #[error("the URL of {0} contains a user or a password; use the keys `user` and `password` instead")]
     Credentials(String),
@@ -37,15 +37,11 @@ pub(crate) enum EndpointError {
 
 /// Reads a base URL of the config, for example `http://fe1:8030`.
 pub(crate) fn parse(text: &str) -> Result<Endpoint, EndpointError> {
-    let (plain, credentials) = strip_user_info(text).ok_or_else(|| EndpointError::NotAUrl(hide(text)))?;
     // A password with `/`, `?` or `#` would pass as a port and a path.
-    if plain.contains('@') {
+    if text.contains('@') {
         return Err(EndpointError::Credentials(hide(text)));
     }
-    let (endpoint, path, query) = split(&plain)?;
-    if credentials {
-        return Err(EndpointError::Credentials(endpoint.authority));
-    }
+    let (endpoint, path, query) = split(text)?;
     if query.is_some() {
         return Err(EndpointError::Query(endpoint.authority));
     }
@@ -64,8 +60,7 @@ pub(crate) fn redirect(
     addresses: &BTreeMap<String, Endpoint>,
 ) -> Result<Endpoint, EndpointError> {
     let location = location.ok_or(EndpointError::NoLocation)?;
-    let (plain, _) = strip_user_info(location).ok_or_else(|| EndpointError::NotAUrl(hide(location)))?;
-    let (registered, found, _) = split(&plain)?;
+    let (registered, found, _) = split(location)?;
     if !same_path(&found, path) {
         return Err(EndpointError::OtherPath { authority: registered.authority, path: found });
     }
@@ -83,8 +78,7 @@ pub(crate) fn redirect(
 /// Splits an error log URL into server and path with query. `None`: the URL is not an error
 /// log, or is not allowed.
 pub(crate) fn of_error_log(url: &str, addresses: &BTreeMap<String, Endpoint>) -> Option<(Endpoint, String)> {
-    let (plain, _) = strip_user_info(url)?;
-    let (registered, path, query) = split(&plain).ok()?;
+    let (registered, path, query) = split(url).ok()?;
     if path != ERROR_LOG_PATH {
         return None;
     }
@@ -111,32 +105,13 @@ fn same_path(found: &str, asked: &str) -> bool {
     found == asked || percent_decode_str(found).eq(percent_decode_str(asked))
 }
 
-/// Returns the URL without user info, and whether it had any. Uses no URL parser, because Java
-/// leaves invalid characters in the user info.
-fn strip_user_info(text: &str) -> Option<(String, bool)> {
-    let (scheme, rest) = text.trim().split_once("://")?;
-    let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
-    let (authority, path) = rest.split_at(end);
-    Some(match authority.rsplit_once('@') {
-        Some((_, host)) => (format!("{scheme}://{host}{path}"), true),
-        None => (format!("{scheme}://{rest}"), false),
-    })
-}
-
-/// Endpoint without prefix, path, and the query when it is not empty.
-fn split(url: &str) -> Result<(Endpoint, String, Option<String>), EndpointError> {
-    let bad = || EndpointError::NotAUrl(hide(url));
-    let uri: Uri = url.parse().map_err(|_| bad())?;
-    let https = match uri.scheme_str() {
-        Some("http") => false,
-        Some("https") => true,
-        _ => return Err(bad()),
-    };
-    let host = uri.host().filter(|host| !host.is_empty()).ok_or_else(bad)?.to_ascii_lowercase();
-    let port = uri.port_u16().unwrap_or(if https { 443 } else { 80 });
-    let endpoint = Endpoint { https, authority: format!("{host}:{port}"), prefix: String::new() };
-    let query = uri.query().filter(|query| !query.is_empty()).map(str::to_owned);
-    Ok((endpoint, uri.path().to_owned(), query))
+/// Endpoint without prefix and user info, path, and the query when it is not empty.
+fn split(text: &str) -> Result<(Endpoint, String, Option<String>), EndpointError> {
+    let bad = || EndpointError::NotAUrl(hide(text));
+    let url = HttpUrl::parse(text.trim()).ok_or_else(bad)?;
+    let rest = url.path_and_query().ok_or_else(bad)?;
+    let endpoint = Endpoint { https: url.https, authority: url.address(), prefix: String::new() };
+    Ok((endpoint, rest.path().to_owned(), rest.query().filter(|query| !query.is_empty()).map(str::to_owned)))
 }
 
 /// Hides everything before the last `@`, for messages.
@@ -176,6 +151,7 @@ mod tests {
     fn base_urls_that_are_refused() {
         assert!(matches!(parse("fe1:8030"), Err(EndpointError::NotAUrl(_))));
         assert!(matches!(parse("ftp://fe1"), Err(EndpointError::NotAUrl(_))));
+        assert!(matches!(parse("http://fe1:80300"), Err(EndpointError::NotAUrl(_))));
         assert!(matches!(parse("http://"), Err(EndpointError::NotAUrl(_))));
         assert!(matches!(parse("http://fe1?x=1"), Err(EndpointError::Query(_))));
         let error = parse("http://root:hunter2@fe1:8030").unwrap_err();

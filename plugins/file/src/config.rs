@@ -34,6 +34,7 @@ pub struct Config {
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "Config of the file sink", extend("x-weir-needs-fields" = { "format": "parquet" }))]
+#[schemars(extend("x-weir-dated-names" = { "template": "prefix", "time": "time_field", "zone": "zone" }))]
 pub struct Raw {
     /// The folder to write into, as the plugin sees it: a folder from `grant: { folders: … }`, or
     /// one inside it. It must exist, because a missing folder often means a missing mount.

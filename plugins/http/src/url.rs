@@ -1,7 +1,7 @@
 //! Reads the `url` key. Its login, path and query may be secret, so no error quotes them.
 
-use http::Uri;
 use percent_encoding::percent_decode_str;
+use weir_formats::url::{HttpUrl, host_header};
 use weir_sdk::http::Endpoint;
 
 const NO_URL: &str = "needs a scheme and a host, as in https://api.example.com/orders; percent-encode any `/`, `?` or `@` in a password";
@@ -25,24 +25,14 @@ impl Url {
         if !text.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'#') {
             return Err(UNENCODED);
         }
-        let uri: Uri = text.parse().map_err(|_| NO_URL)?;
-        let (https, usual_port) = match uri.scheme_str() {
-            Some("https") => (true, 443),
-            Some("http") => (false, 80),
-            _ => return Err(NO_URL),
-        };
-        let (authority, host) = uri.authority().map(|all| (all.as_str(), all.host())).filter(|(_, host)| !host.is_empty()).ok_or(NO_URL)?;
-        let (login, place) = authority.rsplit_once('@').map_or((None, authority), |(login, place)| (Some(login), place));
-        // `Uri` takes an invalid port for none.
-        let port = if place == host { usual_port } else { uri.port_u16().filter(|port| *port > 0).ok_or(NO_URL)? };
-        let host = host.to_ascii_lowercase();
-        let address = format!("{host}:{port}");
+        let url = HttpUrl::parse(text).ok_or(NO_URL)?;
+        let rest = url.path_and_query().ok_or(NO_URL)?;
         Ok(Self {
-            server: Endpoint { https, authority: if port == usual_port { host } else { address.clone() }, prefix: String::new() },
-            address,
-            login: login.map(|login| percent_decode_str(login).chain((!login.contains(':')).then_some(b':')).collect()),
-            path: uri.path().to_owned(),
-            query: uri.query().unwrap_or_default().to_owned(),
+            server: Endpoint { https: url.https, authority: host_header(url.https, &url.host, url.port), prefix: String::new() },
+            address: url.address(),
+            login: url.login.map(|login| percent_decode_str(login).chain((!login.contains(':')).then_some(b':')).collect()),
+            path: rest.path().to_owned(),
+            query: rest.query().unwrap_or_default().to_owned(),
         })
     }
 

@@ -13,6 +13,7 @@ use weir_sdk::error::refused;
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "Apache Kafka sink")]
+#[schemars(extend("x-weir-kafka-output" = { "brokers": "brokers", "topic": "topic", "topic_field": "topic_field" }))]
 pub(crate) struct Config {
     /// The bootstrap brokers, each as host:port.
     #[schemars(length(min = 1))]

@@ -34,7 +34,7 @@ pub(crate) fn check_topic(client: &mut Client, config: &Config) -> Result<(), Er
 }
 
 pub(crate) fn check_all(client: &mut Client, config: &Config, pipeline: &str) -> Result<(), Error> {
-    config.sasl.iter().flat_map(|login| login.doubts(config.tls)).for_each(|doubt| weir_sdk::warn!("{doubt}"));
+    config.sasl.iter().flat_map(|login| login.warnings(config.tls)).for_each(|warning| weir_sdk::warn!("{warning}"));
     check_topic(client, config)?;
     // Any broker may become a leader or a coordinator, so each must be granted.
     for broker in client.brokers() {

@@ -18,6 +18,7 @@ const LONGEST_NAME_BYTES: usize = 640;
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "S3 sink", extend("x-weir-needs-fields" = { "format": "parquet" }))]
+#[schemars(extend("x-weir-dated-names" = { "template": "prefix", "time": "time_field", "zone": "zone" }))]
 #[schemars(example = serde_json::json!({
     "url": "s3://lake/orders", "region": "eu-west-1", "credentials": { "file": "/aws/credentials" }, "prefix": "orders",
 }))]

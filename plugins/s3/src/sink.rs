@@ -29,7 +29,7 @@ impl<P: Platform> Sink<P> {
         let config = raw.check(limits)?;
         config.files.check_input(&setup.input, setup.role)?;
         if setup.role != Role::Committer {
-            config.place.doubts().iter().for_each(|doubt| warn!("{doubt}"));
+            config.place.warnings().iter().for_each(|warning| warn!("{warning}"));
         }
         let bucket = Bucket::new(config.place.clone(), Link::new(platform, setup.call_limit_ms));
         if setup.role == Role::Probe {

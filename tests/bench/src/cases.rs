@@ -49,7 +49,7 @@ pub(crate) enum Case {
     Formats,
     /// `filter` and `map` beside a native program that runs the same VRL
     Vrl,
-    /// Files to files, exactly once: in the sandbox, natively, and copied
+    /// Files to files, exactly once: beside a plain copy
     File,
     /// JSON orders into Parquet files, beside DuckDB with one thread
     Parquet,

@@ -65,7 +65,7 @@ pub(crate) struct Row {
     pub(crate) percentiles: Option<Percentiles>,
     /// What that figure should be: of percentiles the 99th.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) target: Option<Target>,
+    pub(crate) goal: Option<Goal>,
     /// How it compares.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) ratios: Vec<Ratio>,
@@ -119,20 +119,20 @@ pub(crate) struct Ratio {
     pub(crate) times: Spread,
     /// What it should be.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) target: Option<Target>,
+    pub(crate) goal: Option<Goal>,
 }
 
 /// What a figure should be.
 #[derive(Clone, Copy, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Target {
+pub(crate) enum Goal {
     /// At most this.
     AtMost(f64),
     /// At least this.
     AtLeast(f64),
 }
 
-impl Target {
+impl Goal {
     fn verdict(self, found: f64) -> String {
         let (words, limit, met) = match self {
             Self::AtMost(limit) => ("at most", limit, found <= limit),
@@ -175,20 +175,20 @@ impl Row {
 
     /// With the ratio of a figure to another's.
     #[must_use]
-    pub(crate) fn against(mut self, runs: &Runs, other: &Runs, figure: Figure, target: Option<Target>) -> Self {
+    pub(crate) fn against(mut self, runs: &Runs, other: &Runs, figure: Figure, goal: Option<Goal>) -> Self {
         let of = match figure {
             Figure::Wall => "time",
             Figure::Cpu => "CPU",
             Figure::Peak => "memory",
         };
-        self.ratios.push(Ratio { to: other.what.clone(), of, times: runs.ratio_to(other, figure), target });
+        self.ratios.push(Ratio { to: other.what.clone(), of, times: runs.ratio_to(other, figure), goal });
         self
     }
 
     /// With what its value should be.
     #[must_use]
-    pub(crate) fn held_to(mut self, target: Target) -> Self {
-        self.target = Some(target);
+    pub(crate) fn held_to(mut self, goal: Goal) -> Self {
+        self.goal = Some(goal);
         self
     }
 
@@ -287,14 +287,14 @@ fn lines(named: &Named) -> Vec<[String; 8]> {
     let runs = if row.runs > 0 { row.runs.to_string() } else { String::new() };
     let peak = row.peak_bytes.filter(|peak| peak.max > 0.0).map_or_else(String::new, |peak| bracketed(peak, 1e-6, 0));
     let mut remarks: Vec<String> = Vec::new();
-    let judged = |target: Option<Target>, found: f64| target.map_or_else(String::new, |target| target.verdict(found));
+    let judged = |goal: Option<Goal>, found: f64| goal.map_or_else(String::new, |goal| goal.verdict(found));
     remarks.extend(row.value.map(|value| {
         let Value { spread, unit } = value;
-        format!("{} {unit}{}", bracketed(spread, 1.0, 2), judged(row.target, spread.median))
+        format!("{} {unit}{}", bracketed(spread, 1.0, 2), judged(row.goal, spread.median))
     }));
     remarks.extend(row.percentiles.map(|times| {
         let Percentiles { count, p50, p99 } = times;
-        format!("p50 {p50:.2} ms, p99 {p99:.2} ms of {count}{}", judged(row.target, p99))
+        format!("p50 {p50:.2} ms, p99 {p99:.2} ms of {count}{}", judged(row.goal, p99))
     }));
     remarks.extend(row.ratios.iter().map(compared));
     remarks.extend(row.note.clone());
@@ -318,7 +318,7 @@ fn bracketed(spread: Spread, scale: f64, digits: usize) -> String {
 }
 
 fn compared(ratio: &Ratio) -> String {
-    let verdict = ratio.target.map_or_else(String::new, |target| target.verdict(ratio.times.median));
+    let verdict = ratio.goal.map_or_else(String::new, |goal| goal.verdict(ratio.times.median));
     format!("{}: {} times {}{verdict}", ratio.of, bracketed(ratio.times, 1.0, 2), ratio.to)
 }
 

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use serde_json::Value;
-use weir::config::DEAD_LETTER_SINK;
+use weir_pipeline::settings::DEAD_LETTER_SINK;
 use weir_tests::compare::{Comparison, Records};
 use weir_tests::host::Host;
 use weir_tests::letters::{cut_off, poisoned, visible_in_folder};

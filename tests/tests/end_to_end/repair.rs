@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use ::weir::config::DEAD_LETTER_SINK;
+use weir_pipeline::settings::DEAD_LETTER_SINK;
 use weir_tests::compare::Records;
 use weir_tests::emulator::{Emulator, ORDERS_COLUMNS};
 use weir_tests::host::{Host, HostEnd, eventually, weir};

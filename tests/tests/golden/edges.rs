@@ -9,8 +9,9 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("weir-records", &["weir-protocol"]),
     ("weir-tls", &[]),
     ("weir-formats", &[]),
-    ("weir-kafka", &[]),
+    ("weir-kafka", &["weir-formats"]),
     ("weir-s3", &["weir-formats"]),
+    ("weir-s3-transport", &["weir-s3", "weir-tls"]),
     ("weir-sources", &["weir-protocol", "weir-records", "weir-tls", "weir-formats", "weir-kafka"]),
     ("weir-steps", &["weir-protocol", "weir-records", "weir-formats"]),
     ("weir-ledger", &["weir-protocol"]),
@@ -27,13 +28,12 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weir-engine",
             "weir-pipeline",
             "weir-s3",
-            "weir-tls",
+            "weir-s3-transport",
         ],
     ),
     ("doris-emulator", &[]),
-    ("weir-native-file", &[]),
     ("weir-instructions", &["weir-protocol", "weir-records", "weir-sources", "weir-ledger"]),
-    ("weir-bench", &["weir-protocol", "weir-records", "weir-engine", "weir", "doris-emulator", "weir-native-file", "weir-tests"]),
+    ("weir-bench", &["weir-protocol", "weir-records", "weir-engine", "weir", "doris-emulator", "weir-tests"]),
     ("weir-simulation", &["weir-protocol", "weir-records", "weir-steps", "weir-ledger", "weir-pipeline"]),
     (
         "weir-tests",
@@ -46,7 +46,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "weir-pipeline",
             "weir-kafka",
             "weir-s3",
-            "weir",
+            "weir-s3-transport",
             "doris-emulator",
         ],
     ),
@@ -107,9 +107,9 @@ fn only_one_crate_knows_sql_and_only_one_knows_wasmtime() {
 }
 
 #[test]
-fn only_the_benchmark_uses_the_sdk() {
+fn the_host_and_its_tests_do_not_use_the_sdk() {
     let users: Vec<String> = dependencies().into_iter().filter(|(_, all)| all.contains("weir-sdk")).map(|(name, _)| name).collect();
-    assert_eq!(users, ["weir-bench", "weir-native-file"]);
+    assert_eq!(users, [""; 0]);
 }
 
 /// Nothing below the pipelines, however deep, may bring in what they keep out: a simulation runs
@@ -135,4 +135,24 @@ fn the_protocol_depends_on_nothing_that_does_io_or_asks_the_time() {
     let allowed = ["serde", "serde_json", "sha2", "data-encoding", "thiserror", "proptest", "trybuild"];
     let more: Vec<&String> = found["weir-protocol"].iter().filter(|name| !allowed.contains(&name.as_str())).collect();
     assert!(more.is_empty(), "{more:?}");
+}
+
+/// Modules name another folder of that source only by its full path, or by `super` from the top file of a folder.
+#[test]
+fn the_folders_of_the_kafka_source_form_no_circle() {
+    let base = ["codes", "config", "position", "network"];
+    let allowed: [(&str, &[&str]); 4] =
+        [("config", &[]), ("decode", &[]), ("partitions", &["brokers"]), ("read", &["brokers", "decode", "partitions"])];
+    let files = super::manual::files();
+    for (folder, more) in allowed {
+        let mut used = BTreeSet::new();
+        for file in files.iter().filter(|file| file.to_str().unwrap().contains(&format!("host/sources/src/kafka/{folder}"))) {
+            let text = std::fs::read_to_string(file).unwrap();
+            let text = if file.parent().unwrap().ends_with("kafka") { text.replace("super::", "crate::kafka::") } else { text };
+            used.extend(text.split("crate::kafka::").skip(1).map(|rest| rest.split([':', ';']).next().unwrap().to_owned()));
+        }
+        assert!(!used.is_empty(), "{folder} has moved");
+        used.retain(|name| name != folder && !base.contains(&name.as_str()) && !more.contains(&name.as_str()));
+        assert_eq!(used, BTreeSet::new(), "{folder} uses a module above it");
+    }
 }

@@ -6,7 +6,7 @@
 //! [`guess`] finds the types of fields. An error in a record is a text: the reason for rejecting it.
 //! With the feature `cut`, the module `cut` finds the records in the bytes of a file. With `decode`, the
 //! module of that name turns Avro, Kafka Connect's JSON and change events into plain JSON. With `zones`,
-//! time zones have names.
+//! time zones have names. With `url`, the module of that name splits the URLs of HTTP servers.
 //!
 //! ```
 //! use weir_formats::{Field, Picker, Value};
@@ -31,6 +31,8 @@ pub mod json;
 mod number;
 mod picker;
 pub mod time;
+#[cfg(feature = "url")]
+pub mod url;
 
 pub use field::Field;
 pub use number::Number;

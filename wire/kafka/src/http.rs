@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use httparse::Status;
 use serde_json::Value;
+use weir_formats::url::HttpUrl;
 
 use crate::{Address, Stream};
 
@@ -34,11 +35,9 @@ pub enum NoAnswer {
 impl<'a> Url<'a> {
     /// `None` for any other text.
     pub fn parse(url: &'a str) -> Option<Self> {
-        let (scheme, rest) = url.split_once("://").filter(|_| url.bytes().all(|byte| byte.is_ascii_graphic()))?;
-        let (tls, port) = [("https", (true, 443)), ("http", (false, 80))].into_iter().find(|(name, _)| *name == scheme)?.1;
-        let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
-        let address = authority.parse().or_else(|_| format!("{authority}:{port}").parse()).ok()?;
-        (!authority.contains(['@', '?', '#'])).then_some(Self { tls, address, authority, path })
+        let url = HttpUrl::parse(url).filter(|url| url.login.is_none() && url.rest.bytes().all(|byte| byte.is_ascii_graphic()))?;
+        let path = if url.rest.is_empty() { "" } else { url.rest.strip_prefix('/')? };
+        Some(Self { tls: url.https, address: url.address().parse().ok()?, authority: url.authority, path })
     }
 }
 

@@ -151,7 +151,7 @@ impl Login {
     }
 
     /// Warnings about secrets that travel unencrypted. `tls` is about the connections to brokers.
-    pub fn doubts(&self, tls: bool) -> Vec<String> {
+    pub fn warnings(&self, tls: bool) -> Vec<String> {
         let to_broker = match self.mechanism {
             Mechanism::Plain if !tls => Some("SASL PLAIN sends the password unencrypted; add `tls: true`"),
             Mechanism::Bearer if !tls => Some("SASL OAUTHBEARER sends the token unencrypted; add `tls: true`"),

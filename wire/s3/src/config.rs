@@ -222,7 +222,7 @@ impl Bucket {
     }
 
     /// Warnings about secrets that travel unencrypted.
-    pub fn doubts(&self) -> Vec<String> {
+    pub fn warnings(&self) -> Vec<String> {
         let is_open = matches!(&self.source, Source::WebIdentity { sts, .. } if !sts.server.https && !sts.server.is_loopback());
         is_open.then(|| "`sts` gets the token and returns the keys unencrypted; use `https`".to_owned()).into_iter().collect()
     }

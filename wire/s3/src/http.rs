@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use weir_formats::url::{HttpUrl, host_header};
 
 use crate::Error;
 
@@ -53,24 +54,19 @@ impl Server {
     /// Splits an `http` or `https` URL into its server and the rest, which is empty or begins with `/`.
     /// `None` for other text, and for a URL with a login or a fragment.
     pub fn parse(url: &str) -> Option<(Self, &str)> {
-        let (scheme, rest) = url.split_once("://").filter(|_| url.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'#'))?;
-        let (_, https, usual_port) = [("https", true, 443), ("http", false, 80)].into_iter().find(|(name, ..)| *name == scheme)?;
-        let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-        let (host, port) = match authority.rsplit_once(':').filter(|_| !authority.ends_with(']')) {
-            Some((host, port)) => (host, port.parse().ok().filter(|port| *port > 0)?),
-            None => (authority, usual_port),
-        };
+        let HttpUrl { https, login: None, host, port, rest, .. } = HttpUrl::parse(url)? else { return None };
+        let is_path = !rest.starts_with('?') && rest.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'#');
         let is_host = match host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
             Some(address) => address.parse::<Ipv6Addr>().is_ok(),
-            None => is_word(host, "-._"),
+            None => is_word(&host, "-._"),
         };
-        is_host.then(|| (Self { https, host: host.to_ascii_lowercase(), port }, path))
+        (is_host && is_path).then_some((Self { https, host, port }, rest))
     }
 
     /// The header `Host`, which a transport must send exactly so. It leaves out the usual port, as
     /// proxies do, because a signature covers it.
     pub fn authority(&self) -> String {
-        if self.port == if self.https { 443 } else { 80 } { self.host.clone() } else { self.address() }
+        host_header(self.https, &self.host, self.port)
     }
 
     /// `host:port`, as in a grant.

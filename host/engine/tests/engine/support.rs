@@ -14,7 +14,7 @@ use weir_records::{Batch, CommitFailure, CommitProblem, Format, Framing, Input, 
 pub(crate) fn component(path: &str) -> PathBuf {
     let build = std::env::var_os("WEIR_BUILD").map_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("../../build"), PathBuf::from);
     let file = build.join(path);
-    assert!(file.is_file(), "{} is not there: build it with `make plugins guests test-guests`", file.display());
+    assert!(file.is_file(), "{} is not there: build it with `make plugins guests`", file.display());
     file
 }
 

@@ -47,14 +47,6 @@ async fn sinks_for_every_version_write_and_commit_the_same_epoch() {
     assert_eq!(PLUGINS.map(|(_, _, ending)| shown(ending)), ["one\ntwo\n", "2\n"]);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_examples_are_of_the_newest_version() {
-    for example in ["count-rust", "valkey-c", "valkey-go", "valkey-python", "valkey-rust", "valkey-typescript"] {
-        let plugin = plugin(&format!("guests/{example}.wasm")).await;
-        assert_eq!(Some(&plugin.inspection().contract), SUPPORTED_CONTRACTS.last(), "{example}: people copy it");
-    }
-}
-
 async fn profile(component: &str, config: Value) -> Result<Profile, PluginError> {
     let (_folder, grants) = folder();
     let (plugin, request) = (plugin(component).await, request(config));
@@ -86,5 +78,17 @@ async fn other_names_that_a_ledger_should_not_hold_are_the_plugins_fault() {
         let error = profile("test-guests/profile.wasm", json!({ "also_known_as": names })).await.unwrap_err();
         assert_eq!((error.code(), error.fault()), (codes::PLUGIN_PROFILE, Fault::Plugin), "{error}");
         assert!(error.message().contains(words), "{error}");
+    }
+}
+
+mod with_all_plugins {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_examples_are_of_the_newest_version() {
+        for example in ["count-rust", "valkey-c", "valkey-go", "valkey-python", "valkey-rust", "valkey-typescript"] {
+            let plugin = plugin(&format!("guests/{example}.wasm")).await;
+            assert_eq!(Some(&plugin.inspection().contract), SUPPORTED_CONTRACTS.last(), "{example}: people copy it");
+        }
     }
 }

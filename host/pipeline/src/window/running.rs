@@ -44,7 +44,7 @@ impl Window {
         let Some(step) = context.settings.steps.window.clone() else {
             return load::check_removed(&context.pipeline, decided).map(|()| None);
         };
-        context.progress.warn(step.doubts.iter().filter(|doubt| context.progress.is_news(doubt)).cloned());
+        context.progress.warn(step.warnings.iter().filter(|warning| context.progress.is_news(warning)).cloned());
         let setup = Arc::new(setup(&context, step).await);
         let merger = load::load(setup.clone(), decided).await?;
         let (mut closed, mut sums) = (Vec::new(), Vec::new());

@@ -46,9 +46,9 @@ async fn submit(args: &SubmitArgs, output: Output) -> Result<Exit, Failure> {
     check_repeat(id, args, has_moved)?;
     let prepare = async || {
         known.iter().try_for_each(require_settled).map_err(not_possible)?;
-        let departure = job.departure(known.as_ref(), sighting.as_deref(), args.savepoint.is_none()).await?;
-        let description = client.check(&job.description(&departure, &args.option)).await?;
-        Ok::<_, Failure>((departure.beginnings, description))
+        let handover = job.handover(known.as_ref(), sighting.as_deref(), args.savepoint.is_none()).await?;
+        let description = client.check(&job.description(&handover, &args.option)).await?;
+        Ok::<_, Failure>((handover.beginnings, description))
     };
     let record = async |ledger: &Arc<dyn Ledger>, lease: &Lease, beginnings| {
         let mut manifest = known.as_ref().map_or_else(|| job.first_manifest(), |facts| Manifest { window: None, ..facts.manifest.clone() });

@@ -26,6 +26,9 @@ pub trait Catalog {
 
 /// The parts of a plugin's description that a configuration depends on.
 pub trait PluginFacts {
+    /// As it describes itself, whatever its file is called.
+    fn name_and_version(&self) -> (&str, &str);
+
     /// The JSON Schema of its config.
     fn config_schema(&self) -> &Json;
 
@@ -114,6 +117,10 @@ impl Catalog for LoadedPlugins {
 }
 
 impl PluginFacts for Plugin {
+    fn name_and_version(&self) -> (&str, &str) {
+        (&self.description().name, &self.description().version)
+    }
+
     fn config_schema(&self) -> &Json {
         &self.description().config_schema
     }

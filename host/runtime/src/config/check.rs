@@ -245,7 +245,7 @@ impl Draft {
     async fn read_pipeline(&mut self, name: &str, ledger: Option<&LedgerConfig>, catalog: &dyn Catalog) -> Option<PipelineConfig> {
         let at = &[Segment::Key("pipelines".to_owned()), Segment::Key(name.to_owned())];
         let mut source = self.read_source(&under(at, "source"));
-        super::own_output::check(self, at, source.as_mut());
+        super::own_output::check(self, at, source.as_mut(), catalog);
         let lanes = self.field(at, "lanes", 1);
         let checkpoint = self.read_checkpoint(&under(at, "checkpoint"));
         let restart = self.read_restart(&under(at, "restart"));

@@ -3,11 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use weir_protocol::PipelineId;
+use weir_s3_transport::S3Transport;
 
 use super::bucket::StateS3;
 use super::check::{Draft, under};
 use super::node::Segment;
-use super::{LedgerConfig, Report, S3Transport, StateBucket, StatePlace};
+use super::{LedgerConfig, Report, StateBucket, StatePlace};
 use crate::error::code;
 
 /// The default state folder of a SQLite ledger.

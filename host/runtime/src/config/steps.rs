@@ -1,9 +1,9 @@
 //! Reads a pipeline's `steps`, and opens each with the format that the step before it gives.
 
-mod doubts;
 mod plugin;
 pub(super) mod raw;
 mod span;
+mod warnings;
 mod window;
 
 use std::sync::Arc;
@@ -68,7 +68,7 @@ impl StepsReader<'_> {
             }
         }
         if let Some(window) = &mut steps.window {
-            window.doubts = self.doubts(window);
+            window.warnings = self.warnings(window);
         }
         (steps, digests)
     }

@@ -11,7 +11,7 @@ use serde_json::Value as Json;
 use weir_pipeline::dead_letters::limits::Limits;
 use weir_protocol::{Delivery, PipelineId};
 use weir_records::{Guarantee, Input};
-use weir_sources::kafka::{KafkaSourceConfig, Relay};
+use weir_sources::kafka::{Decoder, KafkaSourceConfig};
 use weir_steps::Steps;
 
 use super::catalog::Catalog;
@@ -31,7 +31,7 @@ pub(crate) struct WorkerConfig {
     pub(crate) sink: SinkConfig,
     pub(crate) dead_letter: Option<(SinkConfig, Limits)>,
     /// Decodes the values of Kafka records.
-    pub(crate) relay: Option<Relay>,
+    pub(crate) decoder: Option<Decoder>,
     /// The format before the steps.
     pub(crate) input: Input,
     pub(crate) steps: Steps,
@@ -104,8 +104,9 @@ pub(crate) async fn check(
     let mut draft = Draft::by_schema(Path::new("options"), options.folder(), options.text(), variables, &schema())?;
     draft.refuse_for_worker(&[]);
     let delivery = draft.field(&[], "delivery", raw::DeliveryName::default()).map(Delivery::from);
-    let relay = draft.section(&under(&[], "kafka")).map(|source: KafkaSourceConfig| Relay::new(&source));
-    let input = relay.as_ref().map(|relay| relay.input().clone()).or_else(|| read_input(&mut draft));
+    let source: Option<KafkaSourceConfig> = draft.section(&under(&[], "kafka"));
+    let decoder = source.as_ref().map(Decoder::new);
+    let input = source.as_ref().map(KafkaSourceConfig::decoded_input).or_else(|| read_input(&mut draft));
     let (steps, _) = StepsReader { draft: &mut draft, catalog, pipeline: pipeline.as_str(), at: &[], input: input.clone() }.read().await;
     let sink = sinks::read(&mut draft, &[], delivery, catalog);
     let dead_letter = sinks::read_dead_letter(&mut draft, &[], delivery, catalog);
@@ -130,7 +131,7 @@ pub(crate) async fn check(
         return Err(draft.report());
     };
     match steps.inputs(&input).await {
-        Ok(inputs) => Ok(WorkerConfig { sink, dead_letter, relay, input, steps, sink_input: inputs.sinks, drops_unreadable }),
+        Ok(inputs) => Ok(WorkerConfig { sink, dead_letter, decoder, input, steps, sink_input: inputs.sinks, drops_unreadable }),
         Err(error) => {
             draft.refuse::<()>(&under(&[], "steps"), error.code, error.message, error.code.remedy);
             Err(draft.report())

@@ -6,13 +6,13 @@ use weir_sources::DELETED;
 use crate::config::{PipelineConfig, has_key};
 use crate::endpoints::Plugins;
 
-pub(super) fn doubts(pipeline: &PipelineConfig, plugins: &Plugins) -> Vec<String> {
+pub(super) fn warnings(pipeline: &PipelineConfig, plugins: &Plugins) -> Vec<String> {
     let source = pipeline.source.kind();
     if !source.gives_changes() {
         return Vec::new();
     }
     let filters = pipeline.settings.steps.before.iter().filter(|step| step.is_filter());
-    let mut doubts = Vec::from_iter(filters.map(|step| {
+    let mut warnings = Vec::from_iter(filters.map(|step| {
         format!(
             "{} can drop a delete, and leaves a row in the targets when an update makes it fail the condition. Unless the condition \
              reads only the key, let a `map` set `.{DELETED} = true` instead",
@@ -25,10 +25,10 @@ pub(super) fn doubts(pipeline: &PipelineConfig, plugins: &Plugins) -> Vec<String
         let ignores_version =
             has_key(plugin, "version") && config.get("deleted").is_some_and(Value::is_string) && config.get("version").is_none();
         if !has_key(plugin, "deleted") {
-            doubts.push(format!("sink {id} deletes nothing: it gets every change as a record with the field `{DELETED}`"));
+            warnings.push(format!("sink {id} deletes nothing: it gets every change as a record with the field `{DELETED}`"));
         } else if let Some(field) = source.version_field().filter(|_| ignores_version) {
-            doubts.push(format!("sink {id} does not compare versions; add `version: {field}` to its config"));
+            warnings.push(format!("sink {id} does not compare versions; add `version: {field}` to its config"));
         }
     }
-    doubts
+    warnings
 }

@@ -1,7 +1,5 @@
 //! Keeps the files of a window in a folder.
 
-pub(super) mod deferred;
-
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
@@ -19,7 +17,7 @@ const LEVELS: usize = 3;
 /// The folder of one pipeline. Its first file creates it.
 #[derive(Clone)]
 pub(crate) struct StateFolder {
-    path: PathBuf,
+    pub(crate) path: PathBuf,
     /// Whether the folder's own name is synced. An earlier host may have died before it got that far.
     is_durable: Arc<AtomicBool>,
 }
@@ -27,15 +25,19 @@ pub(crate) struct StateFolder {
 impl StateFolder {
     /// `root` is absolute.
     pub(crate) fn new(root: &Path, ledger: LedgerId, pipeline: &PipelineId) -> Self {
-        Self { path: root.join(ledger.to_string()).join(pipeline.as_str()), is_durable: Arc::default() }
+        Self::at(root.join(ledger.to_string()).join(pipeline.as_str()))
     }
 
-    fn file(&self, name: &str) -> PathBuf {
+    pub(crate) fn at(path: PathBuf) -> Self {
+        Self { path, is_durable: Arc::default() }
+    }
+
+    pub(crate) fn file(&self, name: &str) -> PathBuf {
         self.path.join(name)
     }
 
     /// Creates a file durably, or not at all. It blocks.
-    fn write(&self, name: &str, mut contents: impl Read) -> io::Result<()> {
+    pub(crate) fn write(&self, name: &str, mut contents: impl Read) -> io::Result<()> {
         self.create_folder()?;
         let path = self.file(name);
         let mut file = File::create_new(&path)?;
@@ -48,7 +50,7 @@ impl StateFolder {
         written
     }
 
-    fn create_folder(&self) -> io::Result<()> {
+    pub(crate) fn create_folder(&self) -> io::Result<()> {
         if self.is_durable.load(Ordering::Acquire) && self.path.is_dir() {
             return Ok(());
         }
@@ -96,11 +98,11 @@ impl StateStore for StateFolder {
     }
 }
 
-fn sync(folder: &Path) -> io::Result<()> {
+pub(crate) fn sync(folder: &Path) -> io::Result<()> {
     File::open(folder)?.sync_all()
 }
 
-fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+pub(crate) fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         result => result.map(Some),

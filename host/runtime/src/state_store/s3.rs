@@ -1,8 +1,5 @@
 //! Keeps the files of a window in a bucket, as `PATH/LEDGER-ID/PIPELINE/NAME`.
 
-mod http;
-mod tls;
-
 use std::sync::{Arc, Once};
 use std::{fmt, io};
 
@@ -11,11 +8,8 @@ use bytes::Bytes;
 use weir_pipeline::window::StateStore;
 use weir_protocol::{LedgerId, PipelineId};
 use weir_s3::{Bucket, Call, Client, Error, Stored};
+use weir_s3_transport::{MAX_FILE_BYTES, S3Transport};
 
-pub use http::S3Transport;
-
-/// The most that one PUT may carry.
-const MAX_FILE_BYTES: u64 = 5 << 30;
 /// No ledger has this id.
 const UNUSED_FOLDER: &str = "weir-check/";
 

@@ -8,7 +8,7 @@ use weir_records::{Batch, OpenWriter, PluginError, Profile, Rejection, Writer};
 
 use super::WorkerError;
 use super::answers::PreparedPart;
-use super::part::Part;
+use super::sink::WorkerSink;
 
 pub(super) struct Output {
     pub(super) sink: SinkId,
@@ -26,7 +26,7 @@ enum State {
 }
 
 impl Output {
-    pub(super) async fn open(part: &Part) -> Result<Self, WorkerError> {
+    pub(super) async fn open(part: &WorkerSink) -> Result<Self, WorkerError> {
         let (writer, format) = (part.open_writer().await?, part.plugin.description().written_format().to_owned());
         Ok(Self { sink: part.request.sink.clone(), profile: writer.profile().clone(), format, state: State::Idle(writer), records: 0 })
     }

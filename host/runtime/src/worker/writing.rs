@@ -12,13 +12,13 @@ use super::WorkerError;
 use super::answers::Answer;
 use super::batch::Incoming;
 use super::output::Output;
-use super::part::Part;
-use super::sieve::{Refused, Sieve};
+use super::prepare::{Prepare, Refused};
+use super::sink::WorkerSink;
 use crate::config::worker::WorkerConfig;
 
 pub(super) struct Writing {
     steps: Steps,
-    sieve: Sieve,
+    prepare: Prepare,
     sink: Output,
     letters: Option<(Output, LetterStream)>,
     /// Whether another worker writes the dead letters of decoding and steps.
@@ -42,8 +42,8 @@ struct Epoch {
 }
 
 impl Writing {
-    pub(super) async fn open(parts: &[Part], config: WorkerConfig) -> Result<Self, WorkerError> {
-        let WorkerConfig { steps, input, relay, dead_letter, drops_unreadable, .. } = config;
+    pub(super) async fn open(parts: &[WorkerSink], config: WorkerConfig) -> Result<Self, WorkerError> {
+        let WorkerConfig { steps, input, decoder, dead_letter, drops_unreadable, .. } = config;
         let chain = if steps.before.is_empty() { None } else { Some(steps.open_before(&input).await?) };
         let sink = Output::open(parts.first().ok_or_else(|| Stop::internal("a worker has no sink".to_owned()))?).await?;
         let mut letters = None;
@@ -51,7 +51,7 @@ impl Writing {
             let stream = LetterStream::new(part.request.pipeline.clone(), part.request.sink.clone(), limits);
             letters = Some((Output::open(part).await?, stream));
         }
-        Ok(Self { sieve: Sieve::new(relay, chain, &sink.profile), steps, sink, letters, drops_unreadable, state: State::Idle })
+        Ok(Self { prepare: Prepare::new(decoder, chain, &sink.profile), steps, sink, letters, drops_unreadable, state: State::Idle })
     }
 
     pub(super) fn profile(&self, part: usize) -> Option<&Profile> {
@@ -77,7 +77,7 @@ impl Writing {
 
     pub(super) async fn precommit(&mut self) -> Result<Answer, WorkerError> {
         let epoch = self.take_epoch()?;
-        self.sieve.forget(&epoch.unnamed.0);
+        self.prepare.forget(&epoch.unnamed.0);
         self.steps.take_warnings(RECORDS_BEFORE_WARNING).for_each(|warning| tracing::warn!("{warning}"));
         let prepared = self.prepare().await;
         self.conclude(prepared, State::Idle).await
@@ -132,13 +132,13 @@ impl Writing {
             epoch.unnamed.1 += u64::from(batch.count);
         }
         let place = if place.is_empty() { batch.split.as_str() } else { &place };
-        let sifted = self.sieve.sift(&batch, place).await?;
+        let ready = self.prepare.apply(&batch, place).await?;
         let mut letters = Vec::new();
-        for refused in sifted.refused {
+        for refused in ready.refused {
             letters.extend(self.unreadable(&batch, place, refused)?);
         }
         let (mut records, mut bytes) = (0, 0);
-        for part in &sifted.batches {
+        for part in &ready.batches {
             let rejections = self.sink.write(epoch.transaction(0)?, part).await?;
             (records, bytes) = (records + part.count - rejections.len() as u32, bytes + part.bytes.len() as u64);
             for Rejection { index, reason } in rejections {

@@ -16,24 +16,8 @@ fn transcripts() -> trycmd::TestCases {
 
 #[test]
 fn commands_answer_as_their_transcripts_say() {
-    let cases = super::root().join("tests/golden/cli");
+    let cases = crate::root().join("tests/golden/cli");
     transcripts().case(cases.join("*.trycmd")).case(cases.join("*.toml"));
-}
-
-#[test]
-fn steps_are_checked_tested_and_tried_without_writing_anything() {
-    let (scratch, plugins) = (tempfile::tempdir().unwrap(), super::root().join("build/steps"));
-    assert!(plugins.is_dir(), "{} is not there; run `make steps` first", plugins.display());
-    let text = |path: &Path| path.to_str().unwrap().to_owned();
-    transcripts()
-        .env("PLUGINS", text(&plugins))
-        .env("SCRATCH", text(scratch.path()))
-        .env("SECRET", "hunter2")
-        .insert_var("[SCRATCH]", text(scratch.path()))
-        .unwrap()
-        .case(super::root().join("tests/golden/steps/*.trycmd"))
-        .run();
-    assert_eq!(std::fs::read_dir(scratch.path()).unwrap().count(), 0);
 }
 
 /// The transcripts' configurations find the ledgers in `LEDGERS`: one that no host runs, and one
@@ -47,7 +31,7 @@ async fn commands_on_a_ledger_answer_as_their_transcripts_say() {
     let holder = Holder { lease_ms: 10_000, ..Holder::this_process().unwrap() };
     held.take_lease(&holder, None).await.unwrap();
 
-    let plugins = super::root().join("build/plugins");
+    let plugins = crate::root().join("build/plugins");
     assert!(plugins.is_dir(), "{} is not there; run `make plugins` first", plugins.display());
     let text = |path: &Path| path.to_str().unwrap().to_owned();
     let cases = transcripts();
@@ -62,7 +46,7 @@ async fn commands_on_a_ledger_answer_as_their_transcripts_say() {
         .unwrap()
         .insert_var("[HOLDER]", holder.to_string())
         .unwrap()
-        .case(super::root().join("tests/golden/operators/*.trycmd"));
+        .case(crate::root().join("tests/golden/operators/*.trycmd"));
     tokio::task::spawn_blocking(move || cases.run()).await.unwrap();
 }
 
@@ -95,4 +79,31 @@ fn every_shell_gets_a_script_that_completes_and_an_editor_the_schema() {
     let schema: serde_json::Value = serde_json::from_str(&weir(&["schema"])).unwrap();
     assert_eq!(schema, weir::config::file_schema());
     assert!(jsonschema::meta::is_valid(&schema), "the schema of the configuration is not a JSON Schema");
+}
+
+mod with_vrl {
+    use super::*;
+
+    #[test]
+    fn steps_are_checked_tested_and_tried_without_writing_anything() {
+        let (scratch, plugins) = (tempfile::tempdir().unwrap(), crate::root().join("build/steps"));
+        assert!(plugins.is_dir(), "{} is not there; run `make steps` first", plugins.display());
+        let text = |path: &Path| path.to_str().unwrap().to_owned();
+        transcripts()
+            .env("PLUGINS", text(&plugins))
+            .env("SCRATCH", text(scratch.path()))
+            .env("SECRET", "hunter2")
+            .insert_var("[SCRATCH]", text(scratch.path()))
+            .unwrap()
+            .case(crate::root().join("tests/golden/steps/*.trycmd"))
+            .run();
+        assert_eq!(std::fs::read_dir(scratch.path()).unwrap().count(), 0);
+    }
+}
+
+mod with_all_plugins {
+    #[test]
+    fn the_built_in_sinks_are_listed() {
+        super::transcripts().case(crate::root().join("tests/golden/built-in/*.trycmd"));
+    }
 }

@@ -61,6 +61,10 @@ impl Catalog for Described {
 }
 
 impl PluginFacts for Facts {
+    fn name_and_version(&self) -> (&str, &str) {
+        ("described", "1")
+    }
+
     fn config_schema(&self) -> &Value {
         &self.config_schema
     }
@@ -171,7 +175,7 @@ fn accepted(config: &Config) -> String {
             writeln!(text, "wait {:?}, silence {:?}, late {:?}", step.wait, step.silence, step.late).unwrap();
             writeln!(text, "before the end {:?}, at the end {:?}", step.before_end, step.at_end).unwrap();
             writeln!(text, "state in {:?}, {} bytes, abandon {:?}", pipeline.state, step.memory, step.abandon).unwrap();
-            step.doubts.iter().for_each(|doubt| writeln!(text, "doubt: {doubt}").unwrap());
+            step.warnings.iter().for_each(|warning| writeln!(text, "warning: {warning}").unwrap());
         }
         if let Some(config) = &settings.dead_letters {
             let (after, share, window, most) = (config.stop_after, config.stop_at_share, config.window, config.narrow_at_most);

@@ -418,9 +418,9 @@ impl SourceKind for FileSourceConfig {
         (!self.ordered && (lanes > 1 || self.follow)).then(|| format!("{cause}; add `ordered: true` to the file source"))
     }
 
-    fn doubts(&self) -> Vec<String> {
-        let doubt = |text: &String| Some(format!("in `{text}`, {}", scan::pattern_doubt(text)?));
-        self.path.0.iter().filter_map(doubt).collect()
+    fn warnings(&self) -> Vec<String> {
+        let warning = |text: &String| Some(format!("in `{text}`, {}", scan::pattern_doubt(text)?));
+        self.path.0.iter().filter_map(warning).collect()
     }
 }
 

@@ -4,11 +4,12 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use weir_kafka::{Address, Cluster, Error, ErrorKind, Login};
+use weir_kafka::{Address, Cluster, Error, Login};
 use weir_records::source::SourceError;
 
+use super::codes::{self, coded};
 use super::config::{KafkaSourceConfig, unchecked};
-use super::{Sockets, codes};
+use super::network::Sockets;
 use crate::cut_off;
 
 pub(super) type Client = Cluster<Sockets>;
@@ -69,15 +70,5 @@ impl Brokers {
             answer
         });
         async { job.await.map_err(|error| cut_off(&error))?.map_err(coded) }
-    }
-}
-
-pub(super) fn coded(error: Error) -> SourceError {
-    match error.kind {
-        _ if error.is_denial() => SourceError::stop(codes::NOT_AUTHORIZED, format!("{error}. {}", codes::NOT_AUTHORIZED.remedy)),
-        ErrorKind::Unreadable { .. } => SourceError::stop(codes::UNREADABLE, error.message),
-        _ if error.is_lasting() => SourceError::stop(codes::REFUSED, error.message),
-        ErrorKind::Malformed => SourceError { code: codes::MALFORMED, message: error.message, retry: true },
-        _ => SourceError { code: codes::UNAVAILABLE, message: error.message, retry: true },
     }
 }

@@ -1,5 +1,8 @@
 //! The error codes of the Kafka source.
 
+use weir_kafka::{Error, ErrorKind};
+use weir_records::source::SourceError;
+
 weir_protocol::codes! {
     UNAVAILABLE = "kafka-unavailable", Target, Later,
         "No broker answers, or a partition has no leader.",
@@ -61,4 +64,14 @@ weir_protocol::codes! {
     CHANGE_INCOMPLETE = "change-incomplete", User, Never,
         "A change has Debezium's placeholder instead of a large value.",
         "Set `REPLICA IDENTITY FULL` on the source table. To make such changes dead letters, add the entry from the message to `abandon`. Then update their rows again, or take a new snapshot.";
+}
+
+pub(super) fn coded(error: Error) -> SourceError {
+    match error.kind {
+        _ if error.is_denial() => SourceError::stop(NOT_AUTHORIZED, format!("{error}. {}", NOT_AUTHORIZED.remedy)),
+        ErrorKind::Unreadable { .. } => SourceError::stop(UNREADABLE, error.message),
+        _ if error.is_lasting() => SourceError::stop(REFUSED, error.message),
+        ErrorKind::Malformed => SourceError { code: MALFORMED, message: error.message, retry: true },
+        _ => SourceError { code: UNAVAILABLE, message: error.message, retry: true },
+    }
 }

@@ -1,6 +1,11 @@
-//! The keys of a Kafka source.
+//! The keys of a Kafka source, and their checks. This is only data.
 
-use std::path::{Path, PathBuf};
+pub(super) mod metadata;
+pub(super) mod own_output;
+pub(super) mod registry;
+pub(super) mod start;
+
+use std::path::PathBuf;
 use std::time::Duration;
 
 use regex_lite::Regex;
@@ -8,15 +13,16 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use weir_formats::decode::changes::{DELETED, Events};
 use weir_kafka::{Address, Login, is_topic_name};
-use weir_records::source::{Source, SourceError};
+use weir_records::source::SourceError;
 use weir_records::{Format, Input};
 
-use super::metadata::MetadataConfig;
-use super::registry::RegistryConfig;
-use super::start::{Origin, Start};
-use super::{KafkaSource, Output, codes};
+use self::metadata::MetadataConfig;
+use self::own_output::Output;
+use self::registry::RegistryConfig;
+use self::start::{Origin, Start};
+use super::codes;
+use crate::Contradiction;
 use crate::values::Time;
-use crate::{Contradiction, Rehearsed, SourceKind};
 
 const LONGEST_TIMEOUT: Duration = Duration::from_secs(3600);
 
@@ -251,7 +257,7 @@ impl KafkaSourceConfig {
         )?;
         let has_changes = self.changes.is_some();
         let help = "add `format: json`, `format: connect-json` or `format: registry`";
-        refuse(has_changes && self.format() != Format::Json, "changes", "this format cannot hold changes", help)?;
+        refuse(has_changes && self.decoded_format() != Format::Json, "changes", "this format cannot hold changes", help)?;
         refuse(!has_changes && self.key_field.is_some(), "key_field", "`key_field` has no effect without `changes`", "remove it")?;
         refuse(
             self.metadata.before.is_some() && self.changes != Some(Changes::Debezium),
@@ -260,28 +266,47 @@ impl KafkaSourceConfig {
             "add `changes: debezium`, or remove `before`",
         )?;
         refuse(
-            has_changes && self.metadata.fields().names().any(|name| name == DELETED),
+            has_changes && self.metadata.names().any(|name| name == DELETED),
             "metadata",
             "the field `__deleted` is the mark of deletes",
             "choose another name",
         )
     }
 
+    pub(super) fn decoded_format(&self) -> Format {
+        match self.format {
+            ValueFormat::Opaque => Format::Opaque,
+            ValueFormat::Lines => Format::Lines,
+            ValueFormat::Json | ValueFormat::Registry | ValueFormat::ConnectJson => Format::Json,
+            ValueFormat::Csv => Format::Csv,
+        }
+    }
+
+    pub(super) fn risky_settings(&self) -> Vec<String> {
+        let untyped = (self.changes == Some(Changes::Debezium) && self.format == ValueFormat::Json).then(|| {
+            "Debezium's JSON without a schema has decimals in base64, and dates and times as numbers. Set its \
+             `decimal.handling.mode=string` and convert the times in a `map`, or send schemas and write `format: connect-json`"
+                .to_owned()
+        });
+        let logins = self.sasl.iter().flat_map(|login| login.warnings(self.tls));
+        logins.chain(self.registry.as_ref().and_then(RegistryConfig::warning)).chain(untyped).collect()
+    }
+
     /// The format of the records, with the columns that `metadata` adds.
-    pub(super) fn decoded_input(&self) -> Input {
+    pub fn decoded_input(&self) -> Input {
         let columns = match self.columns.as_slice() {
             [] => Vec::new(),
-            columns => columns.iter().chain(self.metadata.fields().names()).cloned().collect(),
+            columns => columns.iter().chain(self.metadata.names()).cloned().collect(),
         };
-        Input { format: self.format(), columns }
+        Input { format: self.decoded_format(), columns }
     }
 
     fn check_new_fields(&self) -> Result<(), Box<Contradiction>> {
-        let (fields, mut names) = (self.metadata.fields(), self.columns.iter().collect::<Vec<_>>());
-        if !fields.is_empty() && !matches!(self.format(), Format::Json | Format::Csv) {
+        let (fields, mut names) = (self.metadata.parts(), self.columns.iter().collect::<Vec<_>>());
+        if !fields.is_empty() && !matches!(self.decoded_format(), Format::Json | Format::Csv) {
             return Err(wrong("metadata", "only JSON and CSV have fields for `metadata`", "add `format: json` or `format: csv`"));
         }
-        for name in fields.names() {
+        for (name, _) in fields {
             if names.contains(&name) {
                 return Err(wrong(
                     "metadata",
@@ -294,7 +319,7 @@ impl KafkaSourceConfig {
         Ok(())
     }
 
-    fn check(&self) -> Result<(), Box<Contradiction>> {
+    pub(super) fn check(&self) -> Result<(), Box<Contradiction>> {
         let has_files = self.ca_file.is_some() || self.cert_file.is_some() || self.key_file.is_some();
         self.brokers()?;
         self.check_changes()?;
@@ -350,45 +375,4 @@ pub(super) fn wrong(key: &'static str, message: &str, help: &str) -> Box<Contrad
 pub(super) fn unchecked(wrong: impl AsRef<Contradiction>) -> SourceError {
     let Contradiction { message, help, .. } = wrong.as_ref();
     SourceError::stop(codes::REFUSED, format!("{message}; {help}"))
-}
-
-impl SourceKind for KafkaSourceConfig {
-    fn open(&self, folder: &Path, _lanes: u32, state: &crate::SourceState) -> Result<Box<dyn Source>, SourceError> {
-        Ok(Box::new(KafkaSource::new(self, folder, state.schemas.clone())?))
-    }
-
-    fn format(&self) -> Format {
-        match self.format {
-            ValueFormat::Opaque => Format::Opaque,
-            ValueFormat::Lines => Format::Lines,
-            ValueFormat::Json | ValueFormat::Registry | ValueFormat::ConnectJson => Format::Json,
-            ValueFormat::Csv => Format::Csv,
-        }
-    }
-
-    fn contradiction(&self, _folder: &Path) -> Option<Contradiction> {
-        self.check().err().map(|wrong| *wrong)
-    }
-
-    fn doubts(&self) -> Vec<String> {
-        let untyped = (self.changes == Some(Changes::Debezium) && self.format == ValueFormat::Json).then(|| {
-            "Debezium's JSON without a schema has decimals in base64, and dates and times as numbers. Set its \
-             `decimal.handling.mode=string` and convert the times in a `map`, or send schemas and write `format: connect-json`"
-                .to_owned()
-        });
-        let logins = self.sasl.iter().flat_map(|login| login.doubts(self.tls));
-        logins.chain(self.registry.as_ref().and_then(RegistryConfig::doubt)).chain(untyped).collect()
-    }
-
-    fn gives_changes(&self) -> bool {
-        self.changes.is_some()
-    }
-
-    fn version_field(&self) -> Option<&str> {
-        self.metadata.version.as_deref()
-    }
-
-    fn rehearse(&self, key: Option<&[u8]>, values: Vec<Option<Vec<u8>>>) -> Result<Rehearsed, SourceError> {
-        super::rehearse::rehearse(self, key, values)
-    }
 }

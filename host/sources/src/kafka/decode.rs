@@ -1,4 +1,16 @@
-//! Turns a Kafka record's value into the one that steps and sinks get, or says why it cannot.
+//! Turns a Kafka record's value into the one that steps and sinks get, or says why it cannot. No
+//! module here knows a broker.
+//!
+//! `metadata` adds fields. A record with a schema, or a change, goes through `convert`. `unpack` finds its
+//! schema, perhaps in the `registry`, and `halt` says why it stops the pipeline. `supplied` takes the
+//! records of Flink and of `weir test`.
+
+pub(super) mod convert;
+pub(super) mod halt;
+pub(super) mod metadata;
+pub(super) mod registry;
+pub(super) mod supplied;
+mod unpack;
 
 use serde::de::IgnoredAny;
 use weir_formats::decode::changes::next_version;
@@ -7,11 +19,10 @@ use weir_kafka::batch::Record;
 use weir_protocol::Code;
 use weir_records::Format;
 
-use super::KafkaSourceConfig;
-use super::config::{SchemaPrefix, Tombstones};
-use super::metadata::{Fields, Origin};
-use super::place::Place;
-use crate::{SourceKind as _, codes};
+use self::metadata::{Fields, Origin};
+use super::config::{KafkaSourceConfig, SchemaPrefix, Tombstones};
+use super::position::Place;
+use crate::codes;
 
 /// A schema registry's serializers write a zero byte and a four-byte schema id before each value.
 const PREFIX_BYTES: usize = 5;
@@ -19,8 +30,9 @@ const PREFIX_BYTES: usize = 5;
 /// Why a record cannot be decoded.
 pub(super) type Problem = (Code, String);
 
+/// Decodes values as a configuration describes them.
 #[derive(Debug)]
-pub(super) struct Decoder {
+pub struct Decoder {
     pub(super) is_json: bool,
     pub(super) skips_tombstones: bool,
     /// Whether it may change a value.
@@ -35,10 +47,11 @@ pub(super) struct Decoder {
 }
 
 impl Decoder {
-    pub(super) fn new(config: &KafkaSourceConfig) -> Self {
-        let (fields, strips_prefix) = (config.metadata.fields(), config.schema_prefix == SchemaPrefix::Strip);
+    /// Uses only the keys that describe values.
+    pub fn new(config: &KafkaSourceConfig) -> Self {
+        let (fields, strips_prefix) = (Fields::new(&config.metadata), config.schema_prefix == SchemaPrefix::Strip);
         Self {
-            is_json: config.format() == Format::Json,
+            is_json: config.decoded_format() == Format::Json,
             skips_tombstones: config.tombstones == Tombstones::Skip,
             rewrites: strips_prefix || !fields.is_empty() || config.converts(),
             has_changes: config.changes.is_some(),

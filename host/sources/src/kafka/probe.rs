@@ -9,10 +9,11 @@ use weir_kafka::{Error, Fetch, Fetched, Isolation, Moment, Partition, Resource, 
 use weir_records::source::SourceError;
 
 use super::brokers::Client;
+use super::config::start::Origin;
 use super::config::{SchemaPrefix, unchecked};
-use super::halt::entry_for_schema;
-use super::start::Origin;
-use super::{Shared, group, topics};
+use super::decode::halt::entry_for_schema;
+use super::decode::registry::Registry;
+use super::partitions::{Shared, group, topics};
 
 /// Enough to reach the first record after a few markers.
 const SAMPLE_BYTES: i32 = 64 * 1024;
@@ -20,14 +21,18 @@ const SAMPLE_BYTES: i32 = 64 * 1024;
 const GROUP_LIMIT: Duration = Duration::from_secs(2);
 
 /// Fails where a run would fail, and returns warnings.
-pub(super) async fn probe(shared: &Shared, replay_within: Option<Duration>) -> Result<Vec<String>, SourceError> {
+pub(super) async fn probe(
+    shared: &Shared,
+    registry: Option<&Registry>,
+    replay_within: Option<Duration>,
+) -> Result<Vec<String>, SourceError> {
     let topics: Vec<Topic> = topics::topics(shared).await?.into_iter().map(|(topic, _)| topic).collect();
     let mut all = Vec::from_iter(topics.is_empty().then(|| "no topic matches `pattern` yet".to_owned()));
     all.extend(group_warnings(shared, topics.iter().flat_map(Topic::partitions).collect()).await?);
     if topics.iter().any(|topic| topic.id.is_stand_in()) {
         all.push("the brokers have no topic ids, so Weir may not notice a topic that is deleted and created again".to_owned());
     }
-    let (expects_id, mut ids) = (shared.config.schema_prefix == SchemaPrefix::Strip || shared.registry.is_some(), Vec::new());
+    let (expects_id, mut ids) = (shared.config.schema_prefix == SchemaPrefix::Strip || registry.is_some(), Vec::new());
     for topic in topics {
         let (name, asked) = (topic.name.clone(), topic.clone());
         let id = shared.brokers.ask(move |cluster| first_schema_id(cluster, &asked)).await?;
@@ -40,7 +45,7 @@ pub(super) async fn probe(shared: &Shared, replay_within: Option<Duration>) -> R
         ids.extend(id.filter(|id| !shared.config.abandon.contains(&entry_for_schema(*id))));
         all.extend(shared.brokers.ask(move |cluster| warnings(cluster, &topic, replay_within)).await?);
     }
-    if let Some(registry) = &shared.registry {
+    if let Some(registry) = registry {
         if ids.is_empty() {
             registry.probe().await?;
         }

@@ -22,7 +22,7 @@ fn whole(work: Work, times: u32) -> anyhow::Result<u64> {
     command.args(["--tool=callgrind", "--callgrind-out-file=/dev/null"]).arg(std::env::current_exe()?);
     command.args(["do", &work.name().0, &times.to_string()]).env_clear();
     command.env("PATH", std::env::var_os("PATH").unwrap_or_default());
-    let output = command.output().context("cannot start valgrind; scripts/instructions.sh installs it")?;
+    let output = command.output().context("cannot start valgrind; `make instructions` installs it")?;
     let said = String::from_utf8_lossy(&output.stderr);
     if !output.status.success() {
         bail!("valgrind ended with {}:\n{said}", output.status);

@@ -10,7 +10,7 @@ use weir_tests::kafka::Kafka;
 use super::{Bench, null};
 use crate::host::Host;
 use crate::measure;
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, Runs, rehearse, rounds};
 
 /// The id of the recorded schema of `items`.
@@ -46,12 +46,12 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let [avro, again, java, rows, plain, typed] = series.as_slice() else { bail!("six series were expected") };
     let rate = |runs: &Runs| {
         let rates = runs.usages.iter().map(|usage| runs.records as f64 / usage.cpu / 1e6);
-        Row::value(&runs.what, rates, "million a CPU-second").held_to(Target::AtLeast(0.4))
+        Row::value(&runs.what, rates, "million a CPU-second").held_to(Goal::AtLeast(0.4))
     };
     Ok(vec![
         Row::of(avro),
         Row::of(again).against(again, avro, Figure::Cpu, None),
-        Row::of(java).against(java, avro, Figure::Cpu, Some(Target::AtLeast(3.0))),
+        Row::of(java).against(java, avro, Figure::Cpu, Some(Goal::AtLeast(3.0))),
         Row::of(rows),
         rate(plain),
         rate(typed),

@@ -16,7 +16,7 @@ use super::null::committed;
 use crate::epochs::{Times, log_epochs};
 use crate::host::{Host, Runner};
 use crate::measure::{self, Process};
-use crate::report::{Percentiles, Row, Target};
+use crate::report::{Goal, Percentiles, Row};
 
 /// How many sinks the epochs have.
 const SINKS: &[usize] = &[1, 4, 16];
@@ -74,7 +74,7 @@ fn of(project: &Runner, url: &str, name: &str, sinks: usize, epochs: u64) -> any
     let decided = Row::percentiles(format!("barrier to decision, {with}"), times.between(&times.barriers, &times.decided)?);
     let visible = Row::percentiles(format!("decision to visible, {with}"), times.between(&times.decided, &times.visible)?);
     let synced = Row::percentiles("meanwhile, a write of 8 KiB and its sync", syncs);
-    Ok([decided.held_to(Target::AtMost(SYNCS * syncs.p99)), visible, synced])
+    Ok([decided.held_to(Goal::AtMost(SYNCS * syncs.p99)), visible, synced])
 }
 
 /// How many records the host says that it has read.

@@ -11,17 +11,17 @@ use crate::content::Content;
 use crate::data::expected;
 use crate::flink::{self, Cluster, Flink, Found, SLOTS};
 use crate::measure::{Usage, private_memory};
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rehearse, rounds};
 
 /// The null sink's CPU time, as a multiple of Flink's empty sink.
-const TO_EMPTY: Target = Target::AtMost(2.0);
+const TO_EMPTY: Goal = Goal::AtMost(2.0);
 /// The file sink's, as a multiple of the tuned `FileSink`.
-const TO_FILE_SINK: Target = Target::AtMost(1.5);
+const TO_FILE_SINK: Goal = Goal::AtMost(1.5);
 /// A record's cost at parallelism 8, as a multiple of that at 2.
-const SCALING: Target = Target::AtMost(1.3);
+const SCALING: Goal = Goal::AtMost(1.3);
 /// An idle worker's private memory, in MB.
-const IDLE_MEMORY: Target = Target::AtMost(30.0);
+const IDLE_MEMORY: Goal = Goal::AtMost(30.0);
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     // The first worker may have to compile the plugin.

@@ -11,7 +11,7 @@ use weir_tests::emulator::Emulator;
 use super::Bench;
 use super::doris::run;
 use crate::measure::Usage;
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rounds};
 
 /// The delay of each answer.
@@ -25,7 +25,7 @@ const TIMES: u64 = 3;
 /// An epoch.
 const INTERVAL: &str = "2s";
 /// The allowed slowdown. It excludes the last epoch's two answers, which the host always waits for.
-const TARGET: Target = Target::AtMost(1.10);
+const TARGET: Goal = Goal::AtMost(1.10);
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let records = bench.arguments.records() * TIMES;

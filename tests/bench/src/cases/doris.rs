@@ -14,11 +14,11 @@ use super::Bench;
 use crate::bare::{self, Upload};
 use crate::host::{Host, Runner};
 use crate::measure::{self, Usage};
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rounds};
 
 /// The plugin may take this many times the client's CPU time.
-const TARGET: Target = Target::AtMost(2.8);
+const TARGET: Goal = Goal::AtMost(2.8);
 /// Records, as a part of those of the large cases: Doris gets orders, which are made first.
 const PART: u64 = 4;
 /// Where the loads go.

@@ -1,5 +1,5 @@
-//! Files to files, exactly once, with an epoch each second: the plugin in the sandbox, the same
-//! natively, and the floor: a copy that is synced.
+//! Files to files, exactly once, with an epoch each second: the plugin in the sandbox, and the floor:
+//! a copy that is synced.
 
 use std::process::Command;
 
@@ -11,17 +11,15 @@ use crate::content::Content;
 use crate::data::Input;
 use crate::host::{Host, Runner};
 use crate::measure::{self, Usage};
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, Runs, rehearse, rounds};
 
-/// The plugin compiled to WebAssembly may take this many times what it takes natively ...
-const TO_NATIVE: Target = Target::AtMost(1.25);
-/// ... and this many times what a copy takes.
-const TO_COPY: Target = Target::AtMost(2.0);
+/// The plugin may take this many times what a copy takes.
+const TO_COPY: Goal = Goal::AtMost(2.0);
 /// Its most memory, in MB ...
-const MEMORY: Target = Target::AtMost(100.0);
+const MEMORY: Goal = Goal::AtMost(100.0);
 /// ... which is the same however long an epoch is.
-const FLAT: Target = Target::AtMost(1.25);
+const FLAT: Goal = Goal::AtMost(1.25);
 /// An epoch, and one that does not end before the input.
 const INTERVALS: (&str, &str) = ("1s", "1h");
 /// More than any input. The default of 4 GiB would cut the one epoch of a large run.
@@ -30,27 +28,24 @@ const EPOCH_BYTES: &str = "1000GiB";
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let input = bench.input()?;
     let project = bench.project("file");
-    let run = |host: Host, interval: &'static str| {
+    let run = |interval: &'static str| {
         let project = &project;
-        move || one(input, project, host, interval)
+        move || one(input, project, interval)
     };
     configure(input, &project, INTERVALS.0)?;
     project.warm()?;
     let mut contestants = vec![
-        Contestant::new("native", input.records, run(Host::Native, INTERVALS.0)),
-        Contestant::new("WebAssembly", input.records, run(Host::Weir, INTERVALS.0)),
-        Contestant::new("WebAssembly, one epoch", input.records, run(Host::Weir, INTERVALS.1)),
+        Contestant::new("WebAssembly", input.records, run(INTERVALS.0)),
+        Contestant::new("WebAssembly, one epoch", input.records, run(INTERVALS.1)),
         Contestant::new("cp and sync", input.records, || copy(bench, input)),
     ];
     rehearse(&mut contestants)?;
     let series = rounds(bench.arguments.runs, contestants)?;
-    let [native, again, wasm, long, copy] = series.as_slice() else { bail!("five series were expected") };
+    let [wasm, again, long, copy] = series.as_slice() else { bail!("four series were expected") };
     let peaks = |runs: &Runs| runs.usages.iter().map(|usage| usage.peak as f64 / 1e6).collect::<Vec<_>>();
-    let compare = |runs, target| Row::of(runs).against(runs, native, Figure::Wall, target).against(runs, native, Figure::Cpu, None);
     Ok(vec![
-        Row::of(native),
-        compare(again, None),
-        compare(wasm, Some(TO_NATIVE)).against(wasm, copy, Figure::Wall, Some(TO_COPY)),
+        Row::of(wasm).against(wasm, copy, Figure::Wall, Some(TO_COPY)),
+        Row::of(again).against(again, wasm, Figure::Wall, None),
         Row::of(long).against(long, wasm, Figure::Peak, Some(FLAT)),
         Row::value("peak memory, WebAssembly", peaks(wasm), "MB").held_to(MEMORY),
         Row::of(copy),
@@ -66,9 +61,9 @@ fn configure(input: &Input, project: &Runner, interval: &str) -> anyhow::Result<
     project.write("ledger: sqlite://weir.db", &paths::plugins(), &pipeline, &["out"])
 }
 
-fn one(input: &Input, project: &Runner, host: Host, interval: &str) -> anyhow::Result<Usage> {
+fn one(input: &Input, project: &Runner, interval: &str) -> anyhow::Result<Usage> {
     configure(input, project, interval)?;
-    let usage = project.run(host)?;
+    let usage = project.run(Host::Weir)?;
     Content::of_folder(&project.join("out"))?.expect(&input.content)?;
     Ok(usage)
 }

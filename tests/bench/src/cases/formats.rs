@@ -8,7 +8,7 @@ use anyhow::bail;
 use super::{Bench, null};
 use crate::data::{scattered, write_lines};
 use crate::host::Host;
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rehearse, rounds};
 
 /// Records, as a part of those of the large cases.
@@ -70,7 +70,7 @@ fn compare(bench: &Bench, records: u64, readings: [(&str, &Path, &str); 2], most
     let series = rounds(bench.arguments.short_runs(), contestants.into())?;
     let [first, again, second] = series.as_slice() else { bail!("three series were expected") };
     let compare = |runs, target| Row::of(runs).against(runs, first, Figure::Cpu, target);
-    Ok([Row::of(first), compare(again, None), compare(second, Some(Target::AtMost(most)))])
+    Ok([Row::of(first), compare(again, None), compare(second, Some(Goal::AtMost(most)))])
 }
 
 /// About 50 bytes.

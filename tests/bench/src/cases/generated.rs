@@ -10,13 +10,13 @@ use crate::data::expected;
 use crate::flink::{self, Cluster, Flink, Found};
 use crate::host::{Host, Runner};
 use crate::measure::Usage;
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rehearse, rounds};
 
 /// Weir's target in records per CPU-second, as a multiple of Flink's row format.
-const TO_ROW: Target = Target::AtLeast(10.0);
+const TO_ROW: Goal = Goal::AtLeast(10.0);
 /// ... and a bulk writer that was tuned by hand.
-const TO_BULK: Target = Target::AtLeast(1.5);
+const TO_BULK: Goal = Goal::AtLeast(1.5);
 /// By row Flink gets this part of the records: it makes a system call for each.
 const ROW_PART: u64 = 5;
 

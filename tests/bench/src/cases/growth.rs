@@ -7,7 +7,7 @@ use super::null::{committed, configure};
 use crate::data::Input;
 use crate::host::{Host, Runner};
 use crate::measure::Usage;
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rounds};
 
 /// How many times the records of the smallest run the others have.
@@ -24,7 +24,7 @@ const MANY_FILES_TIMES: u64 = 10;
 /// start and its end, which are taken off.
 const SMALL_RUNS: u32 = 10;
 /// A record may take this many times as much CPU time, once all is open.
-const FLAT: Target = Target::AtMost(1.25);
+const FLAT: Goal = Goal::AtMost(1.25);
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let least = (bench.arguments.records() / PART).max(2);

@@ -14,11 +14,11 @@ use super::doris::make_orders;
 use crate::content::Content;
 use crate::host::{Host, Runner};
 use crate::measure::{self, Usage};
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rounds};
 
 /// Weir may take this many times the client's CPU time.
-const TARGET: Target = Target::AtMost(3.5);
+const TARGET: Goal = Goal::AtMost(3.5);
 /// Records, as a part of those of the large cases.
 const PART: u64 = 4;
 /// So many orders have more than 1 MiB, so the bytes end each part.
@@ -26,7 +26,7 @@ const LIMITS: &str = "max_records: 16384, max_bytes: 1MiB";
 /// The two times in an outage at which the peak memory is read.
 const OUTAGE: [Duration; 2] = [Duration::from_secs(6), Duration::from_secs(30)];
 /// The peak memory at the later time, divided by that at the earlier one.
-const FLAT: Target = Target::AtMost(1.1);
+const FLAT: Goal = Goal::AtMost(1.1);
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let records = (bench.arguments.records() / PART).max(1);

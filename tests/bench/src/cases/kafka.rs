@@ -11,7 +11,7 @@ use super::{Bench, null};
 use crate::content::Content;
 use crate::host::Host;
 use crate::measure::{self, Usage};
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, Runs, rehearse, rounds};
 
 /// A topic that is read.
@@ -62,7 +62,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let [weir, again, java, null, wide, short, whole, sparse, holed] = series.as_slice() else { bail!("nine series were expected") };
     let rate = |runs: &Runs, least| {
         let rates = runs.usages.iter().map(|usage| runs.records as f64 / usage.cpu / 1e6);
-        Row::value(&runs.what, rates, "million a CPU-second").held_to(Target::AtLeast(least))
+        Row::value(&runs.what, rates, "million a CPU-second").held_to(Goal::AtLeast(least))
     };
     Ok(vec![
         Row::of(null),
@@ -70,13 +70,13 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         Row::of(weir),
         rate(weir, 1.5),
         Row::of(again).against(again, weir, Figure::Cpu, None),
-        Row::of(java).against(java, weir, Figure::Cpu, Some(Target::AtLeast(5.0))),
+        Row::of(java).against(java, weir, Figure::Cpu, Some(Goal::AtLeast(5.0))),
         Row::of(wide),
-        Row::value(&wide.what, wide.usages.iter().map(|usage| usage.peak as f64 / 1e6), "MB").held_to(Target::AtMost(150.0)),
+        Row::value(&wide.what, wide.usages.iter().map(|usage| usage.peak as f64 / 1e6), "MB").held_to(Goal::AtMost(150.0)),
         Row::of(short).against(short, wide, Figure::Peak, None),
         Row::of(whole),
-        Row::of(sparse).against(sparse, whole, Figure::Wall, Some(Target::AtMost(1.3))),
-        Row::of(holed).against(holed, whole, Figure::Wall, Some(Target::AtMost(4.0))),
+        Row::of(sparse).against(sparse, whole, Figure::Wall, Some(Goal::AtMost(1.3))),
+        Row::of(holed).against(holed, whole, Figure::Wall, Some(Goal::AtMost(4.0))),
     ])
 }
 

@@ -12,11 +12,11 @@ use super::doris::make_orders;
 use super::null::committed;
 use crate::host::{Host, Runner};
 use crate::measure::Usage;
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rounds};
 
 /// The target speedup of two lanes over one.
-const TARGET: Target = Target::AtLeast(1.7);
+const TARGET: Goal = Goal::AtLeast(1.7);
 /// Records, as a part of those of the large cases.
 const PART: u64 = 2;
 

@@ -9,13 +9,13 @@ use crate::content::Content;
 use crate::data::Input;
 use crate::host::{Host, Runner};
 use crate::measure::Usage;
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, Runs, rehearse, rounds};
 
 /// The least share of C's records a CPU-second.
 const SHARES: [(&str, f64); 4] = [("rust", 0.9), ("go", 0.45), ("python", 0.13), ("typescript", 0.08)];
 /// Ten times the records may take this many times the memory.
-const FLAT: Target = Target::AtMost(1.1);
+const FLAT: Goal = Goal::AtMost(1.1);
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let records = (bench.arguments.records() / 20).max(1);
@@ -29,8 +29,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let series = rounds(bench.arguments.runs, contestants)?;
     let [c, again, others @ ..] = series.as_slice() else { bail!("two series of C were expected") };
     let mut rows = vec![Row::of(c), Row::of(again).against(again, c, Figure::Cpu, None)];
-    let against_c =
-        |(runs, (_, share)): (&Runs, (&str, f64))| Row::of(runs).against(runs, c, Figure::Cpu, Some(Target::AtMost(1.0 / share)));
+    let against_c = |(runs, (_, share)): (&Runs, (&str, f64))| Row::of(runs).against(runs, c, Figure::Cpu, Some(Goal::AtMost(1.0 / share)));
     rows.extend(others.iter().zip(SHARES).map(against_c));
     for (language, base) in languages().zip([c].into_iter().chain(others)) {
         let usages = vec![fill(valkey, project, language, long)?];

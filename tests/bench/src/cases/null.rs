@@ -10,14 +10,14 @@ use super::Bench;
 use crate::data::Input;
 use crate::host::{Host, Runner};
 use crate::measure::{self, Usage};
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rounds};
 
 /// The plugin compiled to WebAssembly may take this many times the CPU time that it takes natively.
 /// The copy into its memory alone makes it 1.15.
-const TO_NATIVE: Target = Target::AtMost(1.35);
+const TO_NATIVE: Goal = Goal::AtMost(1.35);
 /// ... and this many times that of the bare loop.
-const TO_LOOP: Target = Target::AtMost(1.45);
+const TO_LOOP: Goal = Goal::AtMost(1.45);
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let input = bench.input()?;

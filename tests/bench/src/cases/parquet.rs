@@ -13,12 +13,12 @@ use super::Bench;
 use crate::content::Content;
 use crate::host::{Host, Runner};
 use crate::measure::{self, Usage};
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rehearse, rounds};
 
 /// Weir's CPU time and the size of its files, as multiples of DuckDB's.
-const CPU: Option<Target> = Some(Target::AtMost(1.75));
-const SIZE: Target = Target::AtMost(1.15);
+const CPU: Option<Goal> = Some(Goal::AtMost(1.75));
+const SIZE: Goal = Goal::AtMost(1.15);
 /// Orders, as a part of the records of the large cases.
 const PART: u64 = 20;
 /// [`ORDERS`] for DuckDB. It reads a time without a zone faster than one with a zone.

@@ -9,7 +9,7 @@ use super::Bench;
 use super::null::committed;
 use crate::host::{Host, Runner};
 use crate::measure::{Usage, memory};
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rounds};
 
 /// At rest and at work.
@@ -18,7 +18,7 @@ const COUNTS: &[u64] = &[1, 10, 100];
 const MANY: u64 = 1000;
 /// A record may take this many times as much CPU time beside many pipelines as in one alone, once
 /// all have started.
-const FLAT: Target = Target::AtMost(1.25);
+const FLAT: Goal = Goal::AtMost(1.25);
 /// The time limit for all pipelines to start.
 const START_WAIT: Duration = Duration::from_secs(120);
 /// How long they are left alone before their memory is looked at.

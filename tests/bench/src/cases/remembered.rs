@@ -6,14 +6,14 @@ use super::Bench;
 use super::null::{committed, configure};
 use crate::data::{Input, empty};
 use crate::host::Host;
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 
 /// The most deleted files that a pipeline remembers.
 const FILES: u64 = 20_000;
 /// CPU time of one run, in milliseconds.
-const CPU: Target = Target::AtMost(1000.0);
+const CPU: Goal = Goal::AtMost(1000.0);
 /// Peak memory of one run, in megabytes.
-const MEMORY: Target = Target::AtMost(120.0);
+const MEMORY: Goal = Goal::AtMost(120.0);
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let (project, input) = (bench.project("remembered"), Input::make(bench.join("remembered-input"), FILES, FILES)?);

@@ -14,14 +14,14 @@ use crate::content::Content;
 use crate::data::{scattered, write_lines};
 use crate::host::{Host, Runner};
 use crate::measure::{self, Usage};
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, Runs, rehearse, rounds};
 
-const TO_RCLONE: Target = Target::AtMost(1.0);
+const TO_RCLONE: Goal = Goal::AtMost(1.0);
 /// Every input outgrows this buffer, except with `--quick`.
 const BUFFER_BYTES: u64 = 32 << 20;
 /// Ten times the records or folders may take a buffer's memory more, and no more.
-const GROWTH: Target = Target::AtMost(BUFFER_BYTES as f64 / 1e6);
+const GROWTH: Goal = Goal::AtMost(BUFFER_BYTES as f64 / 1e6);
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let (records, server) = ((bench.arguments.records() / 20).max(1), Store::MinIo.start(&[]));

@@ -9,7 +9,7 @@ use weir_tests::sql::{Database, Product};
 
 use crate::host::{Host, Runner};
 use crate::measure::{self, Usage};
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, Runs, rehearse, rounds};
 
 /// The table `orders`.
@@ -78,10 +78,10 @@ impl<P: Product> Table<P> {
             let server = self.server_runs(runs);
             rows.extend([
                 Row::of(runs),
-                rate(runs).against(runs, client, Figure::Wall, load.max_wall.map(Target::AtMost)),
-                cpu(&server).against(&server, &base, Figure::Cpu, load.max_server_cpu.map(Target::AtMost)),
+                rate(runs).against(runs, client, Figure::Wall, load.max_wall.map(Goal::AtMost)),
+                cpu(&server).against(&server, &base, Figure::Cpu, load.max_server_cpu.map(Goal::AtMost)),
             ]);
-            rows.extend(load.max_own_cpu.map(|most| own(runs).held_to(Target::AtMost(most))));
+            rows.extend(load.max_own_cpu.map(|most| own(runs).held_to(Goal::AtMost(most))));
         }
         Ok(rows)
     }

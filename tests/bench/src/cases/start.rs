@@ -11,12 +11,12 @@ use weir_tests::paths;
 
 use super::Bench;
 use crate::host::{Host, Runner};
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 
 /// A warm start to the first record, in milliseconds.
-const WARM: Target = Target::AtMost(100.0);
+const WARM: Goal = Goal::AtMost(100.0);
 /// A start that has an epoch to commit, until that is visible.
-const RECOVERY: Target = Target::AtMost(1000.0);
+const RECOVERY: Goal = Goal::AtMost(1000.0);
 /// How long a host may take to do what is waited for.
 const WAIT: Duration = Duration::from_secs(60);
 /// How long between two looks.

@@ -15,13 +15,13 @@ use crate::content::Content;
 use crate::data::{scattered, write_lines};
 use crate::host::{Host, Runner};
 use crate::measure::Usage;
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rehearse, rounds};
 
 /// Ten times the keys may take 13 times the CPU time.
-const A_KEY: Target = Target::AtMost(1.3);
+const A_KEY: Goal = Goal::AtMost(1.3);
 /// An epoch's state file, in percent of the state.
-const WRITTEN: Target = Target::AtMost(1.0);
+const WRITTEN: Goal = Goal::AtMost(1.0);
 const CHANGED_KEYS: u64 = 100;
 /// Enough for several folds.
 const EPOCHS: u64 = 100;

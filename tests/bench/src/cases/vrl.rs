@@ -12,7 +12,7 @@ use crate::content::Content;
 use crate::data::{scattered, write_lines};
 use crate::host::Host;
 use crate::measure::{self, Usage};
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rehearse, rounds};
 
 struct Job {
@@ -58,7 +58,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         let series = rounds(bench.arguments.runs, contestants)?;
         let [native, again, weir] = series.as_slice() else { bail!("three series were expected") };
         let compare = |runs, target| Row::of(runs).against(runs, native, Figure::Cpu, target);
-        rows.extend([Row::of(native), compare(again, None), compare(weir, Some(Target::AtMost(job.most)))]);
+        rows.extend([Row::of(native), compare(again, None), compare(weir, Some(Goal::AtMost(job.most)))]);
     }
     std::fs::remove_file(input)?;
     Ok(rows)

@@ -14,13 +14,13 @@ use crate::epochs::{Times, log_epochs};
 use crate::flink::{self, Cluster, Flink, Found};
 use crate::host::{Host, Runner};
 use crate::measure::{self, Usage};
-use crate::report::{Row, Target};
+use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rehearse, rounds};
 
 /// Million records a CPU-second.
-const RATE: Target = Target::AtLeast(1.3);
+const RATE: Goal = Goal::AtLeast(1.3);
 /// Flink's CPU time, as a multiple of Weir's.
-const TO_FLINK: Target = Target::AtLeast(3.0);
+const TO_FLINK: Goal = Goal::AtLeast(3.0);
 /// Orders, as a part of the records of the large cases.
 const PART: u64 = 2;
 const PRODUCTS: u64 = 1_000;

@@ -2,6 +2,8 @@
 
 use std::time::SystemTime;
 
+use weir_tests::paths;
+
 use super::fixture::{COUNT, JSON, Pipeline, orders_at};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -29,6 +31,18 @@ async fn a_run_says_that_it_closes_the_present_and_its_last_line_counts_dropped_
     pipeline.append("a", record.repeat(2));
     let log = pipeline.ends(&["run"], 0, &["An earlier run has closed their windows"]).await.stderr;
     assert!(log.trim_end().lines().last().unwrap().contains("2 records read, 2 late records dropped"), "{log}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn any_sink_that_dates_its_files_by_the_clock_gets_the_warning() {
+    let pipeline = Pipeline::new(JSON, COUNT);
+    std::fs::copy(paths::plugins().join("file.wasm"), pipeline.project.folder("own").join("renamed.wasm")).unwrap();
+    pipeline.edit(paths::steps().to_str().unwrap(), "own");
+    pipeline.edit("plugin: file", "plugin: renamed");
+    pipeline.edit("prefix: p", "prefix: '%F/p'");
+    let config = "url: 's3://lake/p', endpoint: 'http://127.0.0.1:9', credentials: { access_key: KEY, secret_key: SECRET }, prefix: '%F/p'";
+    pipeline.edit("sinks: {", &format!("sinks: {{ lake: {{ plugin: s3, config: {{ {config} }}, grant: {{ http: ['127.0.0.1:9'] }} }},"));
+    pipeline.ends(&["check"], 0, &["sink out takes the date in its `prefix`", "sink lake takes the date in its `prefix`"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,8 +2,8 @@
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
-mod changes;
 mod damaged;
+mod events;
 mod java;
 mod recorded;
 mod spellings;

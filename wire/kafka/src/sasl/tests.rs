@@ -217,5 +217,5 @@ fn keys_that_do_not_fit_the_mechanism_are_named() {
     }
     let plain = login(at("http://[::1]:8080"));
     plain.check().unwrap();
-    assert_eq!([plain.doubts(false).len(), plain.doubts(true).len(), client().doubts(true).len()], [2, 1, 0]);
+    assert_eq!([plain.warnings(false).len(), plain.warnings(true).len(), client().warnings(true).len()], [2, 1, 0]);
 }

@@ -72,5 +72,5 @@ fn a_bucket_names_what_a_login_needs() {
     let bucket = with_sts("https://sts.test").in_folder(Path::new("/etc/weir"));
     assert!(matches!(&bucket.source, crate::credentials::Source::WebIdentity { sts, token_file, .. }
         if sts.server.address() == "sts.test:443" && token_file == Path::new("/etc/weir/token")));
-    assert_eq!(["https://sts.test", "http://127.0.0.1:1", "http://sts.test"].map(|sts| with_sts(sts).doubts().len()), [0, 0, 1]);
+    assert_eq!(["https://sts.test", "http://127.0.0.1:1", "http://sts.test"].map(|sts| with_sts(sts).warnings().len()), [0, 0, 1]);
 }

@@ -9,7 +9,7 @@ use weir_pipeline::changes;
 use weir_pipeline::stop::Stop;
 use weir_protocol::{Delivery, Manifest, PipelineFacts, PipelineId, PipelineState, SinkId};
 use weir_records::Guarantee;
-use weir_sources::kafka::{Departure, KafkaSourceConfig, Subscription};
+use weir_sources::kafka::{Handover, KafkaSourceConfig, Subscription};
 use weir_steps::position;
 
 use super::args::SubmitArgs;
@@ -69,21 +69,21 @@ impl Job {
     }
 
     /// Where the job starts. `needs_records` is false if a savepoint has newer offsets.
-    pub(super) async fn departure(
+    pub(super) async fn handover(
         &self,
         known: Option<&PipelineFacts>,
         sighting: Option<&[u8]>,
         needs_records: bool,
-    ) -> Result<Departure, Failure> {
+    ) -> Result<Handover, Failure> {
         let state = known.map(PipelineState::from_facts).transpose().map_err(refused)?;
         let decided = state.as_ref().map(PipelineState::positions).cloned().unwrap_or_default();
         let of_source = position::all_of_source(&decided);
-        let departure = self.source.departure(&self.pipeline.folder, (&of_source, sighting), needs_records).await;
-        let departure = departure.map_err(|error| not_possible(Stop::from_discovery(error)))?;
-        if !departure.numbers_are_offsets || decided.values().any(position::is_behind_steps) {
+        let handover = self.source.handover(&self.pipeline.folder, (&of_source, sighting), needs_records).await;
+        let handover = handover.map_err(|error| not_possible(Stop::from_discovery(error)))?;
+        if !handover.numbers_are_offsets || decided.values().any(position::is_behind_steps) {
             self.refuse_idempotent("the host's record numbers are no longer Kafka's offsets, which Flink uses")?;
         }
-        Ok(departure)
+        Ok(handover)
     }
 
     /// Under other ids, such a sink would overwrite records or keep them twice.
@@ -131,7 +131,7 @@ impl Job {
     }
 
     /// docs/design/0021-worker-protocol.md lists the keys. `extra` are options for every sink.
-    pub(super) fn description(&self, departure: &Departure, extra: &[(String, String)]) -> Properties {
+    pub(super) fn description(&self, handover: &Handover, extra: &[(String, String)]) -> Properties {
         let mut all = Properties::new();
         let mut add = |key: &str, value: &dyn ToString| drop(all.insert(key.to_owned(), value.to_string()));
         add("version", &1);
@@ -141,7 +141,7 @@ impl Job {
             Subscription::Topics(topics) => add("topics", &topics.join(",")),
             Subscription::Pattern(pattern) => add("pattern", &pattern),
         }
-        for (partition, offset) in &departure.offsets {
+        for (partition, offset) in &handover.offsets {
             add(&format!("offset.{}.{}", partition.topic, partition.index), offset);
             add(&format!("topic-id.{}", partition.topic), &partition.id);
         }

@@ -48,7 +48,7 @@ impl StepsReader<'_> {
             abandon,
             close_only: false,
             missing: Arc::default(),
-            doubts: Vec::new(),
+            warnings: Vec::new(),
         })
     }
 

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::kafka::codes;
-use crate::kafka::place::Place;
+use crate::kafka::position::Place;
 
 /// The version of a first record with the timestamp that the cluster gives to all.
 const FIRST: i64 = 1_772_366_400_250 << 20;

@@ -3,7 +3,7 @@
 use weir_protocol::{Position, Slice};
 
 use super::*;
-use crate::kafka::place::Place;
+use crate::kafka::position::Place;
 
 async fn read(cluster: &Cluster, keys: Value) -> Run {
     Run::to_end(cluster, keys, &Ledger::default()).await.unwrap()

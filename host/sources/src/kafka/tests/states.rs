@@ -109,7 +109,7 @@ async fn a_pattern_in_abandon_covers_only_topics_that_were_read_to_their_last_kn
     let mut run = Run::new(&cluster, keys.clone(), &Ledger::default());
     run.until_records(3).await;
     cluster.state().topics.remove("day-1");
-    run.until(|run| run.source.shared.survey().watched.values().any(|watch| watch.is_deleted)).await.unwrap();
+    run.until(|run| run.source.shared.state().watched.values().any(|watch| watch.is_deleted)).await.unwrap();
     // A crash now loses the record, so the next start must not pass over that.
     let error = Run::to_end(&cluster, keys.clone(), &run.ledger).await.err().unwrap();
     assert!(

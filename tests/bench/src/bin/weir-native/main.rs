@@ -1,7 +1,6 @@
-//! The host with the sinks `file` and `null` compiled in. Comparing it with `weir` gives the cost
+//! The host with the sink `null` compiled in. Comparing it with `weir` gives the cost
 //! of the sandbox. It reads the same configurations and looks for the same plugin files.
 
-mod file;
 mod null;
 
 use std::process::ExitCode;
@@ -9,5 +8,5 @@ use std::process::ExitCode;
 use weir_engine::Natives;
 
 fn main() -> ExitCode {
-    weir::cli::start_with(Natives::default().with("file", file::make).with("null", null::make))
+    weir::cli::start_with(Natives::default().with("null", null::make))
 }

@@ -1,0 +1,117 @@
+//! Decodes a batch, applies the steps, and cuts the result to the sink's limits.
+
+use std::collections::BTreeMap;
+
+use weir_protocol::{Code, SplitId};
+use weir_records::batch::Metadata;
+use weir_records::source::{BatchLimits, MAX_BATCH_RECORDS, MAX_RECORD_BYTES};
+use weir_records::{Batch, BatchBuilder, Profile};
+use weir_sources::codes::RECORD_TOO_LONG;
+use weir_sources::kafka::{Decoded, Decoder};
+use weir_steps::Chain;
+use weir_steps::codes::STEP_REJECTED;
+
+use super::WorkerError;
+
+pub(super) struct Prepare {
+    decoder: Option<Decoder>,
+    chain: Option<Chain>,
+    limits: BatchLimits,
+    /// Behind steps: the number of each split's next record. A step may make many of one.
+    numbers: BTreeMap<SplitId, u64>,
+}
+
+/// What one batch became.
+#[derive(Default)]
+pub(super) struct Ready {
+    pub(super) batches: Vec<Batch>,
+    pub(super) refused: Vec<Refused>,
+}
+
+/// A record that does not reach the sink.
+pub(super) struct Refused {
+    /// Its index in the caller's batch.
+    pub(super) index: u32,
+    /// Its number among the sink's records.
+    pub(super) record: u64,
+    pub(super) code: Code,
+    pub(super) reason: String,
+}
+
+impl Prepare {
+    pub(super) fn new(decoder: Option<Decoder>, chain: Option<Chain>, profile: &Profile) -> Self {
+        let bytes = profile.batch_bytes();
+        let record_bytes = if profile.long_records { MAX_RECORD_BYTES } else { bytes };
+        let limits = BatchLimits { bytes, record_bytes, records: profile.max_batch_records.unwrap_or(MAX_BATCH_RECORDS), ends: true };
+        Self { decoder, chain, limits, numbers: BTreeMap::new() }
+    }
+
+    /// No record of this split will follow.
+    pub(super) fn forget(&mut self, split: &SplitId) {
+        self.numbers.remove(split);
+    }
+
+    pub(super) async fn apply(&mut self, input: &Batch, place: &str) -> Result<Ready, WorkerError> {
+        let decoded = self.decoder.as_ref().map(|decoder| decoder.decode_batch(input, place)).transpose()?.flatten();
+        if decoded.is_none() && self.chain.is_none() && input.count <= self.limits.records && size(input) <= self.limits.bytes {
+            return Ok(Ready { batches: vec![input.clone()], refused: Vec::new() });
+        }
+        let unchanged = || Decoded { values: input.values().collect(), origins: (0..input.count).collect(), refused: Vec::new() };
+        let mut decoded = decoded.unwrap_or_else(unchanged);
+        if let Some(chain) = self.chain.as_mut().filter(|_| !decoded.origins.is_empty()) {
+            let (passed, _) = chain.apply(&decoded.values).await?;
+            let origin = |index: u32| decoded.origins.get(index as usize).copied();
+            decoded.refused.extend(passed.rejected.into_iter().filter_map(|bad| Some((origin(bad.index)?, STEP_REJECTED, bad.reason))));
+            (decoded.origins, decoded.values) = (passed.origins.into_iter().filter_map(origin).collect(), passed.values);
+        }
+        Ok(self.cut(input, decoded))
+    }
+
+    fn cut(&mut self, input: &Batch, Decoded { values, origins, refused }: Decoded) -> Ready {
+        let kept = origins.into_iter().zip(values.values().map(Ok));
+        let mut outcomes: Vec<_> = kept.chain(refused.into_iter().map(|(index, code, reason)| (index, Err((code, reason))))).collect();
+        outcomes.sort_by_key(|(index, _)| *index);
+        let (mut ready, mut open, mut first, mut next) = (Ready::default(), BatchBuilder::default(), 0, 0);
+        for (index, outcome) in outcomes {
+            let (record, metadata) = (self.number(input, index), input.metadata(index));
+            let value = match outcome.and_then(|value| self.check_length(value, metadata.as_ref())) {
+                Ok(value) => value,
+                Err((code, reason)) => {
+                    ready.refused.push(Refused { index, record, code, reason });
+                    continue;
+                }
+            };
+            if !open.is_empty() && (record != next || !open.has_room(value, &self.limits)) {
+                ready.batches.push(std::mem::take(&mut open).finish(input.split.clone(), first));
+            }
+            (first, next) = (if open.is_empty() { record } else { first }, record + 1);
+            open.push(value, metadata.as_ref());
+        }
+        ready.batches.extend((!open.is_empty()).then(|| open.finish(input.split.clone(), first)));
+        ready
+    }
+
+    /// Behind steps, numbers have no gaps, so that a filter does not make many small batches.
+    fn number(&mut self, input: &Batch, index: u32) -> u64 {
+        if self.chain.is_none() {
+            return input.first + u64::from(index);
+        }
+        let next = self.numbers.entry(input.split.clone()).or_insert(input.first);
+        std::mem::replace(next, *next + 1)
+    }
+
+    fn check_length<'a>(&self, value: Option<&'a [u8]>, metadata: Option<&Metadata<'_>>) -> Result<Option<&'a [u8]>, (Code, String)> {
+        let envelope = metadata.into_iter().flat_map(|metadata| metadata.headers.iter().flatten().chain([&metadata.key]));
+        let (bytes, limit) = (envelope.chain([&value]).flatten().map(|part| part.len()).sum::<usize>(), self.limits.record_bytes);
+        if bytes > limit {
+            Err((RECORD_TOO_LONG, format!("the record has {bytes} bytes, and the sink takes at most {limit}")))
+        } else {
+            Ok(value)
+        }
+    }
+}
+
+fn size(batch: &Batch) -> usize {
+    let headers = batch.headers.iter().flat_map(|headers| [&headers.names, &headers.values]);
+    batch.bytes.len() + batch.keys.iter().chain(headers).map(|column| column.bytes.len()).sum::<usize>()
+}

@@ -1,0 +1,102 @@
+//! The keys under `metadata`.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+
+/// Each key names the field or column that gets that part of the Kafka record.
+#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+#[schemars(inline)]
+pub(crate) struct MetadataConfig {
+    /// The field for the topic's name.
+    #[schemars(with = "String", length(min = 1))]
+    pub(crate) topic: Option<String>,
+    /// The field for the partition's number.
+    #[schemars(with = "String", length(min = 1))]
+    partition: Option<String>,
+    /// The field for the offset.
+    #[schemars(with = "String", length(min = 1))]
+    offset: Option<String>,
+    /// The field for the timestamp, such as `2026-03-01T12:00:00.250Z`.
+    #[schemars(with = "String", length(min = 1))]
+    timestamp: Option<String>,
+    /// The field for the key as text. With `format: registry` or `connect-json`, it gets the decoded key.
+    #[schemars(with = "String", length(min = 1))]
+    pub(crate) key: Option<String>,
+    /// The field for the key in base64, for keys that are not UTF-8.
+    #[schemars(with = "String", length(min = 1))]
+    key_base64: Option<String>,
+    /// The field for all headers as a JSON object, or a field for each of some headers.
+    #[schemars(with = "Headers")]
+    headers: Option<Headers>,
+    /// Like `headers`, with the values in base64.
+    #[schemars(with = "Headers")]
+    headers_base64: Option<Headers>,
+    /// For `changes: debezium`: the field for the old row.
+    #[schemars(with = "String", length(min = 1))]
+    pub(crate) before: Option<String>,
+    /// The field for a number that rises with each record of a partition, and follows the timestamps
+    /// across partitions. A sink's `version` takes it.
+    #[schemars(with = "String", length(min = 1))]
+    pub(crate) version: Option<String>,
+}
+
+#[derive(Clone, Debug, Deserialize, JsonSchema)]
+#[serde(untagged)]
+#[schemars(inline, title = "a field, or a mapping from headers to fields")]
+enum Headers {
+    /// One field for all.
+    All(String),
+    /// A field for each named header.
+    Some(BTreeMap<String, String>),
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Part {
+    Topic,
+    Partition,
+    Offset,
+    Timestamp,
+    Key(Spelling),
+    Headers(Spelling),
+    Header(String, Spelling),
+    Before,
+    Version,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Spelling {
+    Text,
+    Base64,
+}
+
+impl MetadataConfig {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &String> {
+        self.parts().into_iter().map(|(name, _)| name)
+    }
+
+    /// The fields to add, in their order.
+    pub(crate) fn parts(&self) -> Vec<(&String, Part)> {
+        let plain = [
+            (&self.topic, Part::Topic),
+            (&self.partition, Part::Partition),
+            (&self.offset, Part::Offset),
+            (&self.timestamp, Part::Timestamp),
+            (&self.key, Part::Key(Spelling::Text)),
+            (&self.key_base64, Part::Key(Spelling::Base64)),
+            (&self.before, Part::Before),
+            (&self.version, Part::Version),
+        ];
+        let mut all: Vec<(&String, Part)> = plain.into_iter().filter_map(|(name, part)| Some((name.as_ref()?, part))).collect();
+        for (headers, spelling) in [(&self.headers, Spelling::Text), (&self.headers_base64, Spelling::Base64)] {
+            match headers {
+                Some(Headers::All(name)) => all.push((name, Part::Headers(spelling))),
+                Some(Headers::Some(some)) => all.extend(some.iter().map(|(header, name)| (name, Part::Header(header.clone(), spelling)))),
+                None => {}
+            }
+        }
+        all
+    }
+}

@@ -1,0 +1,78 @@
+//! The keys under `registry`.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+use weir_kafka::http::Url;
+
+use super::wrong;
+use crate::Contradiction;
+
+/// A schema registry with Confluent's HTTP interface.
+#[derive(Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(inline)]
+pub(crate) struct RegistryConfig {
+    /// Its base URL, which may have a path.
+    #[schemars(extend("examples" = ["https://registry:8081"]))]
+    url: String,
+    /// The user, or the API key, for basic authentication.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "String", length(min = 1))]
+    pub(crate) user: Option<String>,
+    /// The user's password, or the API key's secret.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "String")]
+    pub(crate) password: Option<String>,
+    /// A PEM file of certificate authorities to trust in addition to the public ones. The brokers'
+    /// files do not apply to the registry.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "String")]
+    ca_file: Option<PathBuf>,
+    /// A PEM file with the client certificate, for mutual TLS.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "String")]
+    cert_file: Option<PathBuf>,
+    /// A PEM file with the private key for `cert_file`, without a passphrase.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "String")]
+    key_file: Option<PathBuf>,
+}
+
+impl RegistryConfig {
+    /// Checks all keys, and returns the URL.
+    pub(crate) fn check(&self) -> Result<Url<'_>, Box<Contradiction>> {
+        let refuse = |message, help| Err(wrong("registry", message, help));
+        match Url::parse(&self.url).filter(|url| !url.path.contains(['?', '#', ',', '@'])) {
+            None => refuse(
+                "the registry's `url` is not valid",
+                "write one URL such as `https://registry:8081`, and put a login into `user` and `password`",
+            ),
+            Some(_) if self.user.is_some() != self.password.is_some() => {
+                refuse("the registry's `user` and `password` must be used together", "write both or neither")
+            }
+            Some(url) if !url.tls && self.files().iter().any(|file| file.is_some()) => {
+                refuse("the registry has certificate files, but no TLS", "begin its `url` with `https://`")
+            }
+            Some(url) => Ok(url),
+        }
+    }
+
+    pub(crate) fn files(&self) -> [&Option<PathBuf>; 3] {
+        [&self.ca_file, &self.cert_file, &self.key_file]
+    }
+
+    pub(crate) fn warning(&self) -> Option<String> {
+        let is_open = self.password.is_some() && self.check().is_ok_and(|url| !url.tls);
+        is_open.then(|| "the schema registry gets the password unencrypted; use `https`".to_owned())
+    }
+}
+
+impl fmt::Debug for RegistryConfig {
+    /// Without the login.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RegistryConfig").finish_non_exhaustive()
+    }
+}

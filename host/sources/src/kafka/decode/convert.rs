@@ -1,0 +1,120 @@
+//! Makes plain JSON of a record that has a schema, or that is a change.
+
+use weir_formats::decode::changes::{Change, Rows};
+use weir_kafka::batch::Record;
+
+use super::halt::{self, Halt};
+use super::metadata::Origin;
+use super::registry::Registry;
+use super::unpack::{Encoding, Unpacker};
+use super::{Decoder, Problem};
+use crate::kafka::codes;
+use crate::kafka::config::{KafkaSourceConfig, ValueFormat};
+use crate::kafka::position::Place;
+
+/// Why a record gives no value.
+pub(crate) enum Refusal {
+    /// It cannot be decoded.
+    Bad(Problem),
+    /// It is a truncate that `abandon` lists. The warning is missing in a replay.
+    Skip(Option<String>),
+    Halt(Halt),
+}
+
+impl From<String> for Refusal {
+    fn from(why: String) -> Self {
+        Self::Bad((codes::BAD_RECORD, format!("the record cannot be decoded: {why}")))
+    }
+}
+
+/// One reader's schemas and buffers.
+pub(crate) struct Buffers {
+    keys: Unpacker,
+    values: Unpacker,
+    rows: Option<Rows>,
+    /// The row before it gets the metadata.
+    row: Vec<u8>,
+    key: Vec<u8>,
+}
+
+pub(crate) struct Converter<'a> {
+    pub(crate) config: &'a KafkaSourceConfig,
+    pub(crate) decoder: &'a Decoder,
+    pub(crate) registry: Option<&'a Registry>,
+    pub(crate) buffers: &'a mut Buffers,
+    pub(crate) reading: Reading,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reading {
+    First,
+    /// The first read has passed every record here, so `abandon` may have lost its entries since.
+    Replay,
+    /// The input of `weir test`.
+    Test,
+}
+
+impl Buffers {
+    /// `None` if the source needs no [`Converter`].
+    pub(crate) fn new(config: &KafkaSourceConfig) -> Option<Self> {
+        let rows = config.changes.map(|changes| Rows::new(changes.into(), config.key_field.clone()));
+        let (keys, values, row, key) = Default::default();
+        config.converts().then_some(Self { keys, values, rows, row, key })
+    }
+}
+
+impl Converter<'_> {
+    /// Writes the JSON of the record at `place`, with its metadata.
+    pub(crate) fn convert(&mut self, record: &Record<'_>, place: &Place, version: Option<i64>, out: &mut Vec<u8>) -> Result<(), Refusal> {
+        let Self { config, decoder, registry, reading, .. } = *self;
+        let Buffers { keys, values, rows, row, key } = &mut *self.buffers;
+        let encoding = match (registry, config.format) {
+            (Some(registry), _) => Encoding::Registry(registry, &config.abandon),
+            (None, ValueFormat::ConnectJson) if reading == Reading::Test => Encoding::ConnectOrJson,
+            (None, ValueFormat::ConnectJson) => Encoding::Connect,
+            (None, _) => Encoding::Json,
+        };
+        let value = record.value.map(|value| values.value(value, record, encoding, decoder)).transpose()?;
+        let mut write_key = |out: &mut Vec<u8>| keys.write_key(record, encoding, decoder, out);
+        out.clear();
+        let change = match rows {
+            Some(rows) => rows.write(value, &mut write_key, out)?,
+            None => value.map_or(Ok(()), |value| value.write(out)).map(|()| Change::Row { before: None })?,
+        };
+        let before = match change {
+            Change::Row { before } => before,
+            Change::Truncate => return Err(truncate(config, reading, place, version)),
+            Change::Incomplete(field) => return Err(incomplete(config, reading, place, &field)),
+        };
+        if decoder.fields.is_empty() {
+            return Ok(());
+        }
+        key.clear();
+        if config.metadata.key.is_some() && config.format != ValueFormat::Json {
+            write_key(key)?;
+        }
+        std::mem::swap(row, out);
+        let key = Some(key.as_slice()).filter(|key| !key.is_empty());
+        decoder.add_fields(row, &Origin { record, partition: &place.partition, version, before, key }, out).map_err(Refusal::Bad)
+    }
+}
+
+fn truncate(config: &KafkaSourceConfig, reading: Reading, place: &Place, version: Option<i64>) -> Refusal {
+    let version = config.metadata.version.as_deref().zip(version);
+    if reading == Reading::Replay {
+        Refusal::Skip(None)
+    } else if config.abandon.contains(&halt::entry_for_truncate(place)) {
+        Refusal::Skip(Some(format!("{place}: passing a truncate, as configured in `abandon`. {}", halt::after_truncate(version))))
+    } else {
+        Refusal::Halt(halt::truncate(place, version))
+    }
+}
+
+fn incomplete(config: &KafkaSourceConfig, reading: Reading, place: &Place, field: &str) -> Refusal {
+    let what = format!("the change has Debezium's placeholder for the unchanged, large value of {field}");
+    if reading == Reading::Replay || config.abandon.contains(&halt::entry_for_incomplete(place)) {
+        Refusal::Bad((codes::CHANGE_INCOMPLETE, what))
+    } else {
+        Refusal::Halt(halt::incomplete(place, &what))
+    }
+}

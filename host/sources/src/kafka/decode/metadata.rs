@@ -1,0 +1,139 @@
+//! Copies a record's topic, partition, offset, timestamp, key, headers and version into its value.
+//! The spellings never change, because a repair must give the same bytes.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::io::Write as _;
+use std::time::{Duration, UNIX_EPOCH};
+
+use data_encoding::BASE64;
+use serde::Serialize;
+use weir_formats::{csv, json};
+use weir_kafka::Partition;
+use weir_kafka::batch::Record;
+
+use crate::kafka::config::metadata::{MetadataConfig, Part, Spelling};
+
+/// The first millisecond of the year 10000, which RFC 3339 cannot write.
+const END_OF_TIME: u64 = 253_402_300_800_000;
+
+/// A record, and what the source has found out about it.
+pub(crate) struct Origin<'a> {
+    pub(crate) record: &'a Record<'a>,
+    pub(crate) partition: &'a Partition,
+    pub(crate) version: Option<i64>,
+    /// The old row as JSON.
+    pub(crate) before: Option<&'a [u8]>,
+    /// The key as JSON, if it is decoded.
+    pub(crate) key: Option<&'a [u8]>,
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Value<'a> {
+    Number(i64),
+    Text(Option<Cow<'a, str>>),
+    Object(BTreeMap<Cow<'a, str>, Option<Cow<'a, str>>>),
+    /// Only for JSON records.
+    #[serde(skip)]
+    Json(&'a [u8]),
+}
+
+/// The fields to add, in their order.
+#[derive(Debug, Default)]
+pub(crate) struct Fields(Vec<Field>);
+
+#[derive(Debug)]
+struct Field {
+    name: String,
+    part: Part,
+}
+
+impl Fields {
+    pub(crate) fn new(config: &MetadataConfig) -> Self {
+        Self(config.parts().into_iter().map(|(name, part)| Field { name: name.clone(), part }).collect())
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn names(&self) -> impl Iterator<Item = &String> {
+        self.0.iter().map(|field| &field.name)
+    }
+
+    /// Writes a JSON object with the fields at its end. They replace fields of the same names.
+    pub(super) fn add_to_json(&self, value: &[u8], origin: &Origin<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+        let members = json::members(value).map_err(|why| format!("`metadata` cannot add fields to the value: {why}"))?;
+        out.push(b'{');
+        for (name, written) in members.filter(|(name, _)| self.names().all(|field| field != name)) {
+            json::write_name(&name, out);
+            out.extend_from_slice(written.as_bytes());
+        }
+        for Field { name, part } in &self.0 {
+            json::write_name(name, out);
+            match part.of(origin)? {
+                Value::Json(written) => out.extend_from_slice(written),
+                value => serde_json::to_writer(&mut *out, &value).map_err(|error| error.to_string())?,
+            }
+        }
+        out.push(b'}');
+        Ok(())
+    }
+
+    /// Writes a CSV row with the fields at its end. Null is an empty field without quotes.
+    pub(super) fn add_to_csv(&self, row: &[u8], origin: &Origin<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+        out.extend_from_slice(csv::without_line_end(row));
+        for field in &self.0 {
+            let written = match field.part.of(origin)? {
+                Value::Number(number) => write!(out, ",{number}"),
+                Value::Text(None) | Value::Json(_) => write!(out, ","),
+                Value::Text(Some(text)) => write!(out, ",\"{}\"", text.replace('"', "\"\"")),
+                object @ Value::Object(_) => write!(out, ",\"{}\"", serde_json::json!(object).to_string().replace('"', "\"\"")),
+            };
+            written.map_err(|error| error.to_string())?;
+        }
+        Ok(())
+    }
+}
+
+impl Part {
+    /// Of several headers with one name, the last counts.
+    fn of<'a>(&self, origin: &Origin<'a>) -> Result<Value<'a>, String> {
+        let Origin { record, partition, version, before, key } = *origin;
+        Ok(match self {
+            Self::Topic => Value::Text(Some(partition.topic.as_str().into())),
+            Self::Partition => Value::Number(partition.index.into()),
+            Self::Offset => Value::Number(record.offset),
+            Self::Timestamp => {
+                let millis = u64::try_from(record.timestamp).ok().filter(|millis| *millis < END_OF_TIME);
+                Value::Text(
+                    millis.map(|millis| humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(millis)).to_string().into()),
+                )
+            }
+            Self::Key(spelling) => match (spelling, key) {
+                (Spelling::Text, Some(decoded)) => Value::Json(decoded),
+                _ => Value::Text(spelling.spell(record.key, "the key", "key_base64")?),
+            },
+            Self::Header(name, spelling) => Value::Text(spelling.spell(record.header(name.as_bytes()), "a header", "headers_base64")?),
+            Self::Before => before.map_or(Value::Text(None), Value::Json),
+            Self::Version => version.map_or(Value::Text(None), Value::Number),
+            Self::Headers(spelling) => {
+                let spell = |(name, value)| Ok((String::from_utf8_lossy(name), spelling.spell(value, "a header", "headers_base64")?));
+                Value::Object(record.headers().map(spell).collect::<Result<_, String>>()?)
+            }
+        })
+    }
+}
+
+impl Spelling {
+    fn spell<'a>(self, bytes: Option<&'a [u8]>, what: &str, other_key: &str) -> Result<Option<Cow<'a, str>>, String> {
+        let spell = |bytes| match self {
+            Self::Text => {
+                std::str::from_utf8(bytes).map(Cow::from).map_err(|_| format!("{what} is not UTF-8; use `{other_key}` under `metadata`"))
+            }
+            Self::Base64 => Ok(BASE64.encode(bytes).into()),
+        };
+        bytes.map(spell).transpose()
+    }
+}

@@ -1,0 +1,138 @@
+//! Gets the writers' schemas from a schema registry. An id's schema never changes, so the process
+//! keeps it, and the ledger holds nothing about it.
+
+mod client;
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::Instant;
+use weir_formats::decode::avro;
+use weir_formats::decode::frame::SchemaId;
+use weir_protocol::Retry;
+use weir_records::source::SourceError;
+
+use super::Problem;
+use crate::kafka::codes;
+use crate::kafka::config::registry::RegistryConfig;
+use client::Client;
+
+/// Schemas that a pipeline keeps. With more, it begins again.
+const SCHEMAS_KEPT: usize = 1000;
+/// A replica of a registry may learn of a new schema after the producer has used it.
+const UNKNOWN_AFTER: Duration = Duration::from_secs(3);
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+
+/// What a record was written with.
+#[derive(Debug)]
+pub(crate) enum Schema {
+    Avro(avro::Schema),
+    /// Weir needs nothing of a JSON Schema.
+    Json,
+}
+
+/// The schemas that a pipeline has got, in any generation. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Schemas(Arc<Mutex<BTreeMap<SchemaId, Arc<Schema>>>>);
+
+pub(crate) struct Registry {
+    client: Arc<Client>,
+    schemas: Schemas,
+    timeout: Duration,
+    /// All readers that need a schema share one look-up. It ends when its entry is dropped.
+    lookups: Mutex<BTreeMap<SchemaId, (Instant, watch::Receiver<Progress>)>>,
+}
+
+#[derive(Clone, Default)]
+struct Progress {
+    is_over: bool,
+    /// Of the last attempt.
+    failure: Option<Problem>,
+}
+
+impl Registry {
+    pub(crate) fn new(config: &RegistryConfig, folder: &Path, timeout: Duration, schemas: Schemas) -> Result<Self, SourceError> {
+        Ok(Self { client: Client::new(config, folder, timeout).map_err(error)?.into(), schemas, timeout, lookups: Mutex::default() })
+    }
+
+    pub(crate) fn known(&self, id: SchemaId) -> Option<Arc<Schema>> {
+        lock(&self.schemas.0).get(&id).cloned()
+    }
+
+    /// Makes a schema known, and retries for the source's `timeout`. `patience` counts from the first
+    /// call for this id. After it, the look-up goes on without the caller. Cancel-safe.
+    pub(crate) async fn load(&self, id: SchemaId, patience: Option<Duration>) -> Result<(), SourceError> {
+        let (since, mut progress) = lock(&self.lookups).entry(id).or_insert_with(|| self.look_up(id)).clone();
+        let over = async { drop(progress.wait_for(|progress| progress.is_over).await) };
+        match patience {
+            Some(patience) => drop(tokio::time::timeout_at(since + patience, over).await),
+            None => over.await,
+        }
+        let Progress { is_over, failure } = progress.borrow().clone();
+        if is_over {
+            lock(&self.lookups).remove(&id);
+            return failure.map_or(Ok(()), |failure| Err(error(failure)));
+        }
+        let outage = failure.filter(|(code, _)| code.retry == Retry::Later);
+        Err(error(outage.unwrap_or_else(|| self.client.unavailable(&format!("has not sent schema {id} yet")))))
+    }
+
+    fn look_up(&self, id: SchemaId) -> (Instant, watch::Receiver<Progress>) {
+        let ((sender, receiver), since) = (watch::channel(Progress::default()), Instant::now());
+        let (client, schemas, timeout) = (self.client.clone(), self.schemas.clone(), self.timeout);
+        tokio::spawn(async move {
+            for pause in std::iter::successors(Some(FIRST_PAUSE), |pause| Some(LONGEST_PAUSE.min(*pause * 2))) {
+                let failure = ask(&client, move |client| client.schema(id)).await.map(|schema| schemas.keep(id, schema)).err();
+                let retries_for = match &failure {
+                    Some((code, _)) if code.retry == Retry::Later => timeout,
+                    Some((code, _)) if *code == codes::REGISTRY_UNKNOWN_SCHEMA => timeout.min(UNKNOWN_AFTER),
+                    _ => Duration::ZERO,
+                };
+                let is_over = since.elapsed() >= retries_for;
+                if sender.send(Progress { is_over, failure }).is_err() || is_over {
+                    break;
+                }
+                tokio::time::sleep(pause).await;
+            }
+        });
+        (since, receiver)
+    }
+
+    /// Tries the address and the login, for a topic that has no record yet.
+    pub(crate) async fn probe(&self) -> Result<(), SourceError> {
+        ask(&self.client, Client::probe).await.map_err(error)
+    }
+}
+
+impl Schemas {
+    fn keep(&self, id: SchemaId, schema: Schema) {
+        let mut all = lock(&self.0);
+        if all.len() >= SCHEMAS_KEPT {
+            all.clear();
+        }
+        all.insert(id, schema.into());
+    }
+}
+
+/// Runs requests on a thread that may block.
+async fn ask<T: Send + 'static>(
+    client: &Arc<Client>,
+    work: impl FnOnce(&Client) -> Result<T, Problem> + Send + 'static,
+) -> Result<T, Problem> {
+    let own = client.clone();
+    tokio::task::spawn_blocking(move || work(&own))
+        .await
+        .unwrap_or_else(|error| Err(client.unavailable(&format!("was not asked: {error}"))))
+}
+
+fn error((code, message): Problem) -> SourceError {
+    SourceError { code, message, retry: code.retry == Retry::Later }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

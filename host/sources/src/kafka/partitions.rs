@@ -1,0 +1,41 @@
+//! Which partitions there are, and how far each is read. No module here knows a record.
+//!
+//! `state` holds that, and `refresh` keeps it up to date, with `topics`, `start` and `open_transaction`.
+//! `marks` are facts about topics in the ledger. `losses` handles `abandon`, and `group` consumer groups.
+
+pub(super) mod group;
+pub(super) mod losses;
+mod marks;
+mod open_transaction;
+pub(super) mod refresh;
+mod start;
+pub(super) mod state;
+pub(super) mod topics;
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::Notify;
+
+use super::brokers::Brokers;
+use super::config::KafkaSourceConfig;
+use state::State;
+
+/// What the source, its readers and its tasks share.
+pub(crate) struct Shared {
+    pub(super) config: KafkaSourceConfig,
+    pub(super) brokers: Arc<Brokers>,
+    state: Mutex<State>,
+    pub(super) refreshed: Notify,
+    /// Asks for a new list of the topics.
+    pub(super) misses_a_topic: Notify,
+}
+
+impl Shared {
+    pub(super) fn new(config: KafkaSourceConfig, brokers: Arc<Brokers>) -> Self {
+        Self { config, brokers, state: Mutex::default(), refreshed: Notify::new(), misses_a_topic: Notify::new() }
+    }
+
+    pub(super) fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

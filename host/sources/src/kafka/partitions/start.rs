@@ -1,0 +1,135 @@
+//! Where a pipeline's first run begins: at a moment, or where another tool has ended.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use weir_kafka::{Moment, Partition};
+use weir_protocol::SplitId;
+use weir_records::source::SourceError;
+
+use super::{Shared, group};
+use crate::kafka::codes;
+use crate::kafka::config::start::{ByName, Origin};
+use crate::kafka::config::unchecked;
+use crate::kafka::position::Place;
+
+/// The offsets that a group had when Weir took over. A rewind needs them after the group has moved
+/// on or expired.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct GroupOffsets {
+    group: String,
+    offsets: BTreeMap<SplitId, i64>,
+}
+
+/// Gives the new partitions their places. Those that are left out begin at their earliest offset.
+pub(crate) async fn begin(shared: &Shared, new: &BTreeMap<SplitId, Partition>, is_first_run: bool) -> Result<(), SourceError> {
+    let offsets = |moment| {
+        let partitions: Vec<Partition> = new.values().cloned().collect();
+        shared.brokers.ask(move |cluster| cluster.offsets(&partitions, moment))
+    };
+    let by_split =
+        |found: BTreeMap<Partition, i64>| new.iter().filter_map(|(split, one)| Some((split.clone(), *found.get(one)?))).collect();
+    let origin = shared.config.start.origin().map_err(unchecked)?;
+    let places: BTreeMap<SplitId, i64> = match &origin {
+        Origin::Moment(Moment::Earliest) => BTreeMap::new(),
+        Origin::Moment(moment) => {
+            // A partition with no record at or after the start time begins at its end. Fetch the end
+            // first, so that no record is missed between the requests.
+            let mut found = offsets(Moment::Latest).await?;
+            found.extend(offsets(*moment).await?);
+            by_split(found)
+        }
+        Origin::Group(group) => of_group(shared, group, new, is_first_run).await?,
+        Origin::Offsets(given) => of_list(given, new, is_first_run)?,
+    };
+    if !matches!(origin, Origin::Moment(_)) && !new.is_empty() {
+        check_and_tell(new, &places, &by_split(offsets(Moment::End).await?))?;
+    }
+    let state = &mut *shared.state();
+    if let Origin::Group(group) = origin
+        && !places.is_empty()
+    {
+        let earlier = state.memory.handover.clone().filter(|earlier| earlier.group == group).map(|earlier| earlier.offsets);
+        let offsets = earlier.into_iter().flatten().chain(places.clone()).collect();
+        state.new_handover = Some(GroupOffsets { group: group.to_owned(), offsets });
+    }
+    state.marks.set_started(state.new_handover.as_ref());
+    for (split, offset) in places {
+        if let Some(partition) = state.watched.get(&split).map(|watch| Partition { id: watch.id, ..watch.partition.clone() }) {
+            state.begin(&split, Place::at(partition, offset));
+        }
+    }
+    Ok(())
+}
+
+async fn of_group(
+    shared: &Shared,
+    name: &str,
+    new: &BTreeMap<SplitId, Partition>,
+    is_first_run: bool,
+) -> Result<BTreeMap<SplitId, i64>, SourceError> {
+    let earlier = shared.state().memory.handover.clone().filter(|earlier| earlier.group == name);
+    let remembered = |split: &SplitId| earlier.as_ref()?.offsets.get(split).copied();
+    let mut committed = BTreeMap::new();
+    if new.keys().any(|split| remembered(split).is_none()) {
+        let (group, partitions) = (name.to_owned(), new.values().cloned().collect::<Vec<_>>());
+        committed = shared
+            .brokers
+            .ask(move |cluster| group::await_empty(cluster, &group).and_then(|()| group::committed(cluster, &group, &partitions)))
+            .await?;
+    }
+    // Since the handover, Weir may have reported its own progress to this group.
+    let stored = |partition: &Partition| committed.get(partition).filter(|one| earlier.is_none() || !one.is_ours).map(|one| one.offset);
+    let places: BTreeMap<_, _> =
+        new.iter().filter_map(|(split, partition)| Some((split.clone(), remembered(split).or_else(|| stored(partition))?))).collect();
+    if places.is_empty() && is_first_run && earlier.is_none() {
+        let what = "Check its name: Kafka Connect calls it `connect-` and the connector's name. By default, offsets expire after 7 days";
+        return Err(SourceError::stop(codes::BAD_START, format!("group {name} has no offset for the source's topics. {what}")));
+    }
+    Ok(places)
+}
+
+fn of_list(given: &ByName, new: &BTreeMap<SplitId, Partition>, is_first_run: bool) -> Result<BTreeMap<SplitId, i64>, SourceError> {
+    let splits: BTreeMap<_, _> = new.iter().map(|(split, partition)| ((partition.topic.clone(), partition.index), split)).collect();
+    let applies = |topic: &String| is_first_run || new.values().any(|partition| partition.topic == *topic);
+    let place = |(key @ (topic, index), offset): (&(String, i32), &i64)| {
+        let unknown =
+            || SourceError::stop(codes::BAD_START, format!("`start` names topic {topic}, partition {index}, which does not exist"));
+        splits.get(key).map(|split| ((*split).clone(), *offset)).ok_or_else(unknown)
+    };
+    given.iter().filter(|((topic, _), _)| applies(topic)).map(place).collect()
+}
+
+/// Refuses an offset that its partition has never reached, and logs the others.
+fn check_and_tell(
+    new: &BTreeMap<SplitId, Partition>,
+    places: &BTreeMap<SplitId, i64>,
+    ends: &BTreeMap<SplitId, i64>,
+) -> Result<(), SourceError> {
+    let (mut given, mut left_out) = (Vec::new(), Vec::new());
+    for (split, partition) in new {
+        match (places.get(split), ends.get(split)) {
+            (Some(offset), Some(end)) if offset > end => {
+                let message =
+                    format!("`start` gives offset {offset} for {partition}, which ends at offset {end}. {}", codes::BAD_START.remedy);
+                return Err(SourceError::stop(codes::BAD_START, message));
+            }
+            (Some(offset), _) => given.push((partition, *offset)),
+            (None, _) => left_out.push(format!("{}/{}", partition.topic, partition.index)),
+        }
+    }
+    tracing::info!("starting at {}", as_yaml(given));
+    if !left_out.is_empty() {
+        tracing::warn!("`start` has no offset for these partitions, so they begin at their earliest: {}", left_out.join(", "));
+    }
+    Ok(())
+}
+
+/// Offsets as `start` takes them.
+pub(super) fn as_yaml<'a>(offsets: impl IntoIterator<Item = (&'a Partition, i64)>) -> String {
+    let mut topics: BTreeMap<&str, BTreeMap<i32, i64>> = BTreeMap::new();
+    for (partition, offset) in offsets {
+        topics.entry(&partition.topic).or_default().insert(partition.index, offset);
+    }
+    format!("{{ offsets: {topics:?} }}")
+}

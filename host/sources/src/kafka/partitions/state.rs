@@ -1,0 +1,252 @@
+//! What the source knows of its partitions: their decided offsets, their ends, and why some cannot
+//! be read. The tasks of `refresh` update it, so the driver never waits for a broker.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+use weir_kafka::{Partition, TopicId};
+use weir_protocol::{Code, Positions, SplitId};
+use weir_records::source::{BlockCause, BlockedSplit, SourceError};
+
+use super::marks::Marks;
+use super::start::GroupOffsets;
+use crate::kafka::position::{Place, foreign, json};
+
+/// An election takes less time, so it raises no warning.
+const DOWN_AFTER: Duration = Duration::from_secs(3);
+/// A transaction that is open for this long holds its partition back.
+pub(crate) const HELD_AFTER: Duration = Duration::from_secs(10);
+/// The pause after a fetch has failed.
+const FETCH_PAUSE: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(crate) struct State {
+    /// The decided position of each split, or its beginning.
+    pub(crate) places: BTreeMap<SplitId, Place>,
+    /// Splits whose beginning is not decided yet.
+    undecided: BTreeSet<SplitId>,
+    /// The partitions to read. One that has never had a leader has no place yet.
+    pub(crate) watched: BTreeMap<SplitId, Watch>,
+    pub(crate) marks: Marks,
+    pub(crate) memory: Memory,
+    /// It enters the memory once its offsets are decided. After a start that fails before that, the
+    /// old tool may run again and move them.
+    pub(super) new_handover: Option<GroupOffsets>,
+    /// Why the task has ended.
+    pub(crate) failure: Option<SourceError>,
+}
+
+/// The source's sighting. Unlike positions, it outlasts a rewind.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Memory {
+    /// The last known end of each split with undecided records.
+    pub(crate) ends: BTreeMap<SplitId, i64>,
+    pub(crate) handover: Option<GroupOffsets>,
+}
+
+/// The state of one partition.
+pub(crate) struct Watch {
+    /// With the id that the brokers know.
+    pub(crate) partition: Partition,
+    /// The topic's id in positions.
+    pub(crate) id: TopicId,
+    /// Its position when this generation first saw it.
+    pub(crate) began: Option<Place>,
+    pub(crate) ends: Option<Ends>,
+    /// Why its leader does not tell its ends.
+    pub(crate) outage: Option<Trouble>,
+    /// Why its records cannot be fetched.
+    pub(crate) failed_fetch: Option<Trouble>,
+    pub(super) held: Option<Held>,
+    /// Its topic was deleted, and records that were read may still wait for their decision.
+    pub(crate) is_deleted: bool,
+    /// Whether Weir has looked for another program's offset in `group`, and may overwrite it.
+    pub(super) is_announced: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Ends {
+    /// Where the oldest open transaction begins, or else the end.
+    pub(crate) stable: i64,
+    /// The high watermark.
+    pub(super) high: i64,
+}
+
+/// A failure that may pass.
+pub(crate) struct Trouble {
+    since: Instant,
+    latest: Instant,
+    code: Code,
+    message: String,
+}
+
+/// The open transaction at the stable offset.
+pub(crate) struct Held {
+    pub(crate) since: Instant,
+    /// Its name for messages, once the brokers were asked.
+    pub(crate) name: Option<String>,
+}
+
+impl Trouble {
+    /// Like [`Trouble::note`], but keeps an earlier cause.
+    pub(crate) fn prolong(trouble: &mut Option<Self>, error: SourceError) {
+        match trouble {
+            Some(known) => known.latest = Instant::now(),
+            None => Self::note(trouble, error),
+        }
+    }
+
+    /// Begins or continues a trouble.
+    pub(crate) fn note(trouble: &mut Option<Self>, SourceError { code, message, .. }: SourceError) {
+        let since = trouble.as_ref().map_or_else(Instant::now, |known| known.since);
+        *trouble = Some(Self { since, latest: Instant::now(), code, message });
+    }
+}
+
+impl Watch {
+    pub(crate) fn new(partition: Partition, id: TopicId) -> Self {
+        Self {
+            partition,
+            id,
+            began: None,
+            ends: None,
+            outage: None,
+            failed_fetch: None,
+            held: None,
+            is_deleted: false,
+            is_announced: false,
+        }
+    }
+
+    fn trouble(&self) -> Option<&Trouble> {
+        self.outage.as_ref().or(self.failed_fetch.as_ref())
+    }
+
+    /// Its trouble, if that has lasted this long. A lane that waits for a sink does not fetch, so a
+    /// failed fetch counts only up to the last try.
+    fn troubled_for(&self, time: Duration) -> Option<&Trouble> {
+        let outage = self.outage.as_ref().filter(|outage| outage.since.elapsed() >= time);
+        outage.or(self.failed_fetch.as_ref().filter(|failed| failed.latest - failed.since >= time))
+    }
+
+    /// Whether a fetch would only keep the lane waiting.
+    pub(crate) fn is_down(&self) -> bool {
+        self.outage.is_some() || self.failed_fetch.as_ref().is_some_and(|failed| failed.latest.elapsed() < FETCH_PAUSE)
+    }
+
+    fn blocked(&self, held_after: Duration) -> Option<(BlockCause, String)> {
+        let partition = &self.partition;
+        if let Some(Trouble { code, message, .. }) = self.troubled_for(DOWN_AFTER) {
+            return Some((BlockCause::Unavailable, format!("{partition} cannot be read, and Weir retries: {message} [{code}]")));
+        }
+        let (held, Ends { stable, high }) = self.held.as_ref().filter(|held| held.since.elapsed() >= held_after).zip(self.ends)?;
+        let message = format!(
+            "{partition} is held back by {}, which is open since offset {stable}; {} records wait behind it. If its producer has died, \
+             wait for the transaction's timeout, or abort it with `kafka-transactions.sh`",
+            held.name.as_ref()?,
+            high - stable
+        );
+        Some((BlockCause::OpenTransaction, message))
+    }
+}
+
+impl State {
+    pub(crate) fn take_decided(&mut self, positions: &Positions) -> Result<(), SourceError> {
+        for (split, position) in positions {
+            if !self.marks.take_decided(split, position) {
+                self.places.insert(split.clone(), Place::decode(split, position)?);
+                self.undecided.remove(split);
+            }
+        }
+        if let Some(handover) = self.new_handover.take_if(|_| self.undecided.is_empty()) {
+            self.memory.handover = Some(handover);
+        }
+        Ok(())
+    }
+
+    /// Gives a watched partition its first place.
+    pub(crate) fn begin(&mut self, split: &SplitId, place: Place) {
+        if !self.places.contains_key(split) {
+            self.undecided.insert(split.clone());
+            self.places.insert(split.clone(), place);
+        }
+    }
+
+    pub(super) fn set_ends(&mut self, split: &SplitId, ends: Ends) {
+        let Some(watch) = self.watched.get_mut(split).filter(|watch| !watch.is_deleted) else { return };
+        let same = watch.held.take().filter(|_| watch.ends.is_some_and(|known| known.stable == ends.stable));
+        watch.held = (ends.stable < ends.high).then(|| same.unwrap_or_else(|| Held { since: Instant::now(), name: None }));
+        (watch.ends, watch.outage) = (Some(ends), None);
+        if watch.began.is_none() {
+            watch.began = self.places.get(split).cloned();
+        }
+    }
+
+    pub(crate) fn beginnings(&self) -> Positions {
+        let places = self.undecided.iter().filter_map(|split| Some((split.clone(), self.places.get(split)?.encode())));
+        places.chain(self.marks.undecided()).collect()
+    }
+
+    pub(crate) fn place(&self, split: &SplitId) -> Result<Place, SourceError> {
+        self.places.get(split).cloned().ok_or_else(|| foreign(split))
+    }
+
+    /// The offset up to which a split can be read now.
+    pub(crate) fn end(&self, split: &SplitId) -> Option<i64> {
+        Some(self.watched.get(split)?.ends?.stable)
+    }
+
+    /// The furthest that a split is known to reach, also from an earlier generation.
+    pub(crate) fn last_known_end(&self, split: &SplitId) -> Option<i64> {
+        self.watched.get(split).and_then(|watch| Some(watch.ends?.high)).or_else(|| self.memory.ends.get(split).copied())
+    }
+
+    /// The splits being read.
+    pub(crate) fn splits(&self) -> impl Iterator<Item = (&SplitId, &Place, &Watch)> {
+        self.watched.iter().filter_map(|(split, watch)| Some((split, self.places.get(split)?, watch)))
+    }
+
+    /// The splits being read that a decision names.
+    pub(crate) fn decided(&self) -> impl Iterator<Item = (&SplitId, &Place, &Watch)> {
+        self.splits().filter(|(split, ..)| !self.undecided.contains(split))
+    }
+
+    /// Includes a split whose end is before its position. Its reader checks whether the log was
+    /// truncated.
+    pub(crate) fn unread(&self) -> Vec<SplitId> {
+        let is_read =
+            |place: &Place, watch: &Watch| watch.trouble().is_none() && watch.ends.is_some_and(|ends| ends.stable == place.offset);
+        self.splits().filter(|(_, place, watch)| !is_read(place, watch)).map(|(split, ..)| split.clone()).collect()
+    }
+
+    pub(crate) fn lag(&self) -> Option<u64> {
+        let behind = |(split, place, _): (_, &Place, _)| self.last_known_end(split).map_or(0, |end| end - place.offset);
+        self.splits().map(|split| u64::try_from(behind(split)).unwrap_or(0)).reduce(u64::saturating_add)
+    }
+
+    pub(crate) fn blocked(&self, held_after: Duration) -> Vec<BlockedSplit> {
+        let blocked = self.watched.iter().filter_map(|(split, watch)| Some((split.clone(), watch.blocked(held_after)?)));
+        blocked.map(|(split, (cause, message))| BlockedSplit { split, cause, message }).collect()
+    }
+
+    /// The error to restart with, if no partition could be read for this long.
+    pub(super) fn total_outage(&self, limit: Duration) -> Option<SourceError> {
+        let is_total = self.watched.values().all(|watch| watch.troubled_for(limit).is_some());
+        is_total.then(|| self.first_trouble())?
+    }
+
+    pub(crate) fn first_trouble(&self) -> Option<SourceError> {
+        let Trouble { code, message, .. } = self.watched.values().find_map(Watch::trouble)?;
+        Some(SourceError { code: *code, message: message.clone(), retry: true })
+    }
+
+    pub(crate) fn sighting(&self) -> Vec<u8> {
+        let ends =
+            self.watched.keys().chain(self.memory.ends.keys()).filter_map(|split| Some((split.clone(), self.last_known_end(split)?)));
+        let is_ahead = |place: &Place, end: i64| place.offset < end && !self.marks.is_gone(place.partition.id);
+        let ends = ends.filter(|(split, end)| self.places.get(split).is_none_or(|place| is_ahead(place, *end))).collect();
+        json(&Memory { ends, handover: self.memory.handover.clone() }).0.to_vec()
+    }
+}

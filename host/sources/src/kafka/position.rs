@@ -1,0 +1,97 @@
+//! The read position in a partition.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use weir_kafka::{Fetch, Partition};
+use weir_protocol::{Position, SplitId};
+use weir_records::source::SourceError;
+
+use crate::codes::BAD_POSITION;
+
+const UNKNOWN_EPOCH: i32 = -1;
+
+/// A position, as the ledger keeps it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Place {
+    pub(super) partition: Partition,
+    /// The first offset that has not been read.
+    pub(super) offset: i64,
+    /// The leader epoch of the last batch that was read. An offset alone does not name a record: a
+    /// truncated log uses offsets again.
+    epoch: i32,
+    /// The number of offsets skipped since the last record.
+    pub(super) skipped: u64,
+    /// Added to an offset to make a record's number. 0 unless the user has accepted a truncation.
+    shift: u64,
+    /// The number of the last record whose value could not be rewritten. See `Purpose::Replay`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) refused: Option<u64>,
+    /// The version of the last record, if `metadata` asks for versions. A replay counts on from it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) version: Option<i64>,
+}
+
+impl Place {
+    pub(super) fn at(partition: Partition, offset: i64) -> Self {
+        Self { partition, offset, epoch: UNKNOWN_EPOCH, skipped: 0, shift: 0, refused: None, version: None }
+    }
+
+    pub(super) fn number(&self) -> u64 {
+        self.offset.unsigned_abs() + self.shift
+    }
+
+    /// `partition` is this one, as the brokers know it.
+    pub(super) fn fetch(&self, partition: Partition) -> Fetch {
+        Fetch { partition, offset: self.offset, epoch: self.epoch }
+    }
+
+    /// Moves past one record.
+    #[inline]
+    pub(super) fn step(&mut self, epoch: i32) {
+        (self.offset, self.epoch, self.skipped) = (self.offset + 1, epoch, 0);
+    }
+
+    /// Moves forward over offsets without records.
+    pub(super) fn skip_to(&mut self, offset: i64, epoch: i32) {
+        self.skipped += offset.abs_diff(self.offset);
+        (self.offset, self.epoch) = (offset, epoch);
+    }
+
+    /// Continues at another offset after a loss. Record numbers never decrease, and a gap of at
+    /// least one keeps any slice from spanning the jump.
+    pub(super) fn jump_to(&mut self, offset: i64) {
+        let number = (offset.unsigned_abs() + self.shift).max(self.number() + 1);
+        self.skipped += number - self.number();
+        (self.offset, self.epoch, self.shift) = (offset, UNKNOWN_EPOCH, number - offset.unsigned_abs());
+    }
+
+    pub(super) fn encode(&self) -> Position {
+        json(self)
+    }
+
+    pub(super) fn decode(split: &SplitId, position: &Position) -> Result<Self, SourceError> {
+        serde_json::from_slice(&position.0).map_err(|_| foreign(split))
+    }
+}
+
+pub(super) fn foreign(split: impl fmt::Display) -> SourceError {
+    SourceError::stop(BAD_POSITION, format!("split {split} is not a partition that this Kafka source knows. {}", BAD_POSITION.remedy))
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}, offset {}", self.partition, self.offset)
+    }
+}
+
+/// Numbers and strings cannot fail to serialize.
+pub(super) fn json(value: &impl Serialize) -> Position {
+    Position(serde_json::to_vec(value).unwrap_or_default().into())
+}
+
+/// The entry of `abandon` that accepts a loss at this place.
+pub(super) fn entry_for_place(place: &Place) -> String {
+    format!("{}/{}@{}", place.partition.topic, place.partition.index, place.number())
+}

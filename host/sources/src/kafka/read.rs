@@ -1,0 +1,35 @@
+//! Turns a partition into batches. `reader` reads one partition, with `fetch` and `cursor` for one fetch,
+//! and `columns` for one batch.
+
+mod columns;
+mod cursor;
+mod fetch;
+pub(super) mod reader;
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use weir_protocol::SplitId;
+
+use super::decode::Decoder;
+use super::decode::registry::Registry;
+use super::position::Place;
+use reader::Fetching;
+
+/// What only the readers share.
+pub(crate) struct Readers {
+    decoder: Decoder,
+    pub(super) registry: Option<Registry>,
+    /// Fetches that their lanes no longer wait for, each with its position.
+    slow_fetches: Mutex<BTreeMap<SplitId, (Place, Fetching)>>,
+}
+
+impl Readers {
+    pub(super) fn new(decoder: Decoder, registry: Option<Registry>) -> Self {
+        Self { decoder, registry, slow_fetches: Mutex::default() }
+    }
+
+    fn slow_fetches(&self) -> MutexGuard<'_, BTreeMap<SplitId, (Place, Fetching)>> {
+        self.slow_fetches.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,255 @@
+//! Reads one partition from its position, and stops if the log no longer contains that position.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use weir_kafka::{Error, ErrorKind};
+use weir_protocol::{Position, SplitId};
+use weir_records::source::{BatchLimits, Read, SourceError, SplitReader};
+
+use super::Readers;
+use super::columns::Columns;
+use super::cursor::{Cursor, Obstacle};
+use super::fetch::{Answer, fetch};
+use crate::kafka::codes;
+use crate::kafka::codes::coded;
+use crate::kafka::decode::convert::{Buffers, Converter, Reading};
+use crate::kafka::decode::halt::Halt;
+use crate::kafka::partitions::Shared;
+use crate::kafka::partitions::losses::{self, Loss};
+use crate::kafka::partitions::state::{Trouble, Watch};
+use crate::kafka::partitions::topics::{self, Fate};
+use crate::kafka::position::{Place, entry_for_place};
+
+/// Bytes that the readers of all partitions hold together, unless single batches are larger than
+/// their share.
+const ALL_FETCH_BYTES: usize = 16 * 1024 * 1024;
+const MIN_FETCH_BYTES: usize = 64 * 1024;
+const MAX_FETCH_BYTES: usize = 2 * 1024 * 1024;
+/// How long a fetch or the registry keeps a lane from the other partitions. The request then goes on
+/// without the lane.
+const LANE_PATIENCE: Duration = Duration::from_secs(2);
+
+/// How far a reader goes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Purpose {
+    Follow,
+    /// Up to this offset.
+    ReadTo(i64),
+    /// Re-reads records up to this offset.
+    Replay {
+        end: i64,
+        /// Whether the first read passed on the values that cannot be rewritten, as Weir 0.2.0 did,
+        /// or had other settings. Leaving them out now would lose them unnoticed.
+        passes_all: bool,
+    },
+}
+
+pub(crate) struct KafkaReader {
+    shared: Arc<Shared>,
+    readers: Arc<Readers>,
+    split: SplitId,
+    place: Place,
+    purpose: Purpose,
+    cursor: Cursor,
+    buffers: Option<Box<Buffers>>,
+    /// Stored here, so that a cancelled read loses nothing.
+    fetching: Option<Fetching>,
+}
+
+pub(super) type Fetching = Pin<Box<dyn Future<Output = Result<Answer, SourceError>> + Send>>;
+
+impl KafkaReader {
+    pub(crate) fn new(shared: Arc<Shared>, readers: Arc<Readers>, split: SplitId, place: Place, purpose: Purpose) -> Self {
+        let buffers = Buffers::new(&shared.config).map(Box::new);
+        Self { shared, readers, split, place, purpose, cursor: Cursor::default(), buffers, fetching: None }
+    }
+
+    /// The offset at which it ends.
+    fn end(&self) -> Option<i64> {
+        match self.purpose {
+            Purpose::Follow => None,
+            Purpose::ReadTo(end) | Purpose::Replay { end, .. } => Some(end),
+        }
+    }
+
+    fn watch<T>(&self, look: impl FnOnce(&mut Watch) -> T) -> Option<T> {
+        self.shared.state().watched.get_mut(&self.split).map(look)
+    }
+
+    /// Reads from the last fetch.
+    fn read_fetched(&mut self, limits: &BatchLimits) -> Result<Option<Read>, Obstacle> {
+        let (end, passes_all) = (self.end().unwrap_or(i64::MAX), matches!(self.purpose, Purpose::Replay { passes_all: true, .. }));
+        let (config, Readers { decoder, registry, .. }) = (&self.shared.config, &*self.readers);
+        let reading = if matches!(self.purpose, Purpose::Replay { .. }) { Reading::Replay } else { Reading::First };
+        let converter =
+            self.buffers.as_deref_mut().map(|buffers| Converter { config, decoder, registry: registry.as_ref(), buffers, reading });
+        self.cursor.read(&mut self.place, end, Columns::new(decoder, converter, passes_all, &self.split, limits))
+    }
+
+    /// Fetches once, and reads from that.
+    async fn read_on(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
+        let nothing = if self.end().is_some() { Read::End } else { Read::Idle };
+        let (before, end) = (self.place.offset, self.end().or_else(|| self.shared.state().end(&self.split)));
+        if end == Some(before) {
+            self.watch(|watch| watch.failed_fetch = None);
+            return Ok(nothing);
+        }
+        let read = match self.fetch().await.transpose()? {
+            None => return Ok(nothing),
+            Some(Answer::Nothing) => Some(nothing),
+            Some(Answer::Lost(loss)) => return self.after_loss(loss).await,
+            Some(Answer::NoTopic) => return self.without_topic().await,
+            Some(Answer::Records(cursor)) => {
+                self.cursor = cursor;
+                match self.read_fetched(limits) {
+                    Ok(None) if end.is_some_and(|end| self.place.offset >= end) => Some(nothing),
+                    Ok(None) if self.place.offset > before => Some(Read::Skipped),
+                    Ok(read) => read,
+                    Err(obstacle) => Some(self.after_obstacle(obstacle, limits).await?),
+                }
+            }
+        };
+        let read = read.ok_or_else(|| coded(Error::unavailable(format!("{}: the broker sent no complete batch", self.place))))?;
+        self.watch(|watch| watch.failed_fetch = None);
+        Ok(read)
+    }
+
+    /// `None`: the answer is not here yet, and the lane should read other partitions meanwhile.
+    async fn fetch(&mut self) -> Option<Result<Answer, SourceError>> {
+        let (follows, mut patience) = (self.end().is_none(), LANE_PATIENCE);
+        if follows && self.fetching.is_none() {
+            let slow = self.readers.slow_fetches().remove(&self.split).filter(|(place, _)| *place == self.place);
+            let (is_down, has_failed) = self.watch(|watch| (watch.is_down(), watch.failed_fetch.is_some()))?;
+            if is_down && slow.is_none() {
+                return None;
+            }
+            patience = if has_failed || slow.is_some() { Duration::ZERO } else { patience };
+            self.fetching = slow.map(|(_, fetching)| fetching);
+        }
+        let end = self.end();
+        let fetching = self.fetching.get_or_insert_with(|| {
+            let state = self.shared.state();
+            let wanted = self.place.fetch(state.marks.real(&self.place.partition));
+            let share = (ALL_FETCH_BYTES / state.watched.len().max(1)).clamp(MIN_FETCH_BYTES, MAX_FETCH_BYTES);
+            // A slice may have a single record.
+            let is_short = end.is_some_and(|end| end - wanted.offset < 100);
+            let bytes = if is_short { MIN_FETCH_BYTES } else { share } as i32;
+            Box::pin(self.shared.brokers.ask(move |cluster| fetch(cluster, &wanted, end, bytes)))
+        });
+        let answer = if follows { tokio::time::timeout(patience, fetching).await.ok() } else { Some(fetching.await) };
+        if let Some(slow) = self.fetching.take().filter(|_| answer.is_none()) {
+            // The lane may close this reader before the split's next turn.
+            self.readers.slow_fetches().insert(self.split.clone(), (self.place.clone(), slow));
+            let waiting = coded(Error::unavailable("the leader has not answered the last fetch"));
+            self.watch(|watch| Trouble::prolong(&mut watch.failed_fetch, waiting));
+        }
+        answer
+    }
+
+    /// Continues behind a loss if `abandon` lists exactly this one.
+    async fn after_loss(&mut self, loss: Loss) -> Result<Read, SourceError> {
+        let Loss { code, what, next } = &loss;
+        if matches!(self.purpose, Purpose::Replay { .. }) {
+            return Err(SourceError::stop(*code, format!("{}: {what}", self.place)));
+        }
+        if !self.shared.config.abandon.contains(&entry_for_place(&self.place)) {
+            return Err(losses::error(&self.shared, &self.split, &self.place, loss).await);
+        }
+        tracing::warn!(code = code.text, "{}: {what}. Continuing at offset {next}, as configured in `abandon`", self.place);
+        self.place.jump_to(*next);
+        Ok(Read::Skipped)
+    }
+
+    /// Reads on once the registry has sent the schemas of the next record's value and key.
+    async fn after_obstacle(&mut self, mut obstacle: Obstacle, limits: &BatchLimits) -> Result<Read, SourceError> {
+        loop {
+            let id = match obstacle {
+                Obstacle::Batch(error) => return self.after_bad_batch(error).await,
+                Obstacle::Record(halt) => match *halt {
+                    Halt::Stop(error) => return Err(error),
+                    Halt::NeedsSchema(id) => id,
+                },
+            };
+            if let Some(registry) = &self.readers.registry
+                && let Err(error) = registry.load(id, self.end().is_none().then_some(LANE_PATIENCE)).await
+            {
+                // The next read begins with a fetch, so it pauses as after any failure.
+                self.cursor = Cursor::default();
+                return Err(SourceError { message: format!("{}: {error}", self.place), ..error });
+            }
+            match self.read_fetched(limits) {
+                Ok(read) => return Ok(read.unwrap_or(Read::Skipped)),
+                Err(next) => obstacle = next,
+            }
+        }
+    }
+
+    async fn after_bad_batch(&mut self, error: Error) -> Result<Read, SourceError> {
+        self.cursor = Cursor::default();
+        match error.kind {
+            ErrorKind::Unreadable { last_offset } => {
+                self.after_loss(Loss { code: codes::UNREADABLE, what: error.message, next: last_offset.saturating_add(1) }).await
+            }
+            _ => Err(coded(Error { message: format!("{}: {error}", self.place.partition), ..error })),
+        }
+    }
+
+    /// No broker knew the topic. That may pass.
+    async fn without_topic(&mut self) -> Result<Read, SourceError> {
+        let (shared, partition) = (&*self.shared, &self.place.partition);
+        let is_gone = if self.end().is_some() {
+            let real = shared.state().marks.real(partition);
+            !matches!(topics::fates(shared, vec![real]).await?.as_slice(), [Fate::Exists(_)])
+        } else {
+            shared.misses_a_topic.notify_one();
+            self.watch(|watch| watch.is_deleted) == Some(true)
+        };
+        if !is_gone {
+            return Err(coded(Error::unavailable(format!("the brokers do not show topic {}", partition.topic))));
+        }
+        let state = shared.state();
+        let is_read = state.last_known_end(&self.split).is_some_and(|end| end <= self.place.offset);
+        match self.purpose {
+            Purpose::Follow if is_read => Ok(Read::Idle),
+            _ if shared.config.abandon.contains(&losses::entry_for_topic(&partition.topic, partition.id)) => Ok(Read::End),
+            _ => Err(losses::replaced(shared, &state, &[(partition.topic.clone(), partition.id)])),
+        }
+    }
+}
+
+#[async_trait]
+impl SplitReader for KafkaReader {
+    async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
+        let read = match self.read_fetched(limits) {
+            Ok(Some(read)) => return Ok(read),
+            Ok(None) => {
+                self.cursor = Cursor::default();
+                Box::pin(self.read_on(limits)).await
+            }
+            Err(obstacle) => Box::pin(self.after_obstacle(obstacle, limits)).await,
+        };
+        match read {
+            // The other partitions go on, and the state shows this one.
+            Err(error) if error.retry && self.end().is_none() => {
+                self.watch(|watch| Trouble::note(&mut watch.failed_fetch, error));
+                Ok(Read::Idle)
+            }
+            read => read,
+        }
+    }
+
+    fn position(&self) -> Position {
+        self.place.encode()
+    }
+
+    fn next_record(&self) -> u64 {
+        self.place.number()
+    }
+
+    fn skipped(&self) -> u64 {
+        self.place.skipped
+    }
+}
