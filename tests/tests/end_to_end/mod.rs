@@ -41,5 +41,6 @@ mod status_page;
 mod steps;
 mod target_down;
 mod timers;
+mod tutorial;
 mod watch;
 mod zombie;

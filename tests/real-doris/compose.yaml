@@ -1,4 +1,4 @@
-# One FE and one BE of Apache Doris for the end-to-end test in doris.md. Not a setup for data that matters.
+# One FE and one BE of Apache Doris for the end-to-end test in README.md. Not a setup for data that matters.
 services:
   fe:
     image: apache/doris:fe-4.1.4
