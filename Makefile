@@ -6,23 +6,24 @@ MAKEFLAGS += --no-print-directory
 
 .PHONY: help
 help: ## List the targets
-	@awk -F ':.*## ' '/^[a-z][a-z-]*:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z][a-z0-9-]*:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-.PHONY: setup setup-plugins setup-host
+.PHONY: setup setup-host
 setup: ## Check for the required tools, and install the plugin toolchain
 	@scripts/setup.sh
-setup-plugins:
-	@scripts/setup.sh plugins
 setup-host:
 	@scripts/setup.sh host
 
 # Toolchains, builders and servers: slow to get, but safe to delete.
 CACHE := $(or $(WEIR_CACHE),$(or $(XDG_CACHE_HOME),$(HOME)/.cache)/weir)
+export PATH := $(CACHE)/bin:$(PATH)
 # Checkouts with the same WEIR_CACHE also share their compiled crates.
 export CARGO_TARGET_DIR ?= $(or $(WEIR_CACHE),$(CURDIR))/target
 # The host's build script uses the same target folder and fallback compiler as `make plugins`.
 export WEIR_PLUGIN_TARGET_DIR := $(CARGO_TARGET_DIR)/plugins
 export WEIR_PLUGIN_RUSTC := $(CACHE)/wasm-toolchain/bin/rustc
+# VRL takes minutes to build, and cargo locks a folder meanwhile.
+STEP_TARGET_DIR := $(CARGO_TARGET_DIR)/steps
 DEBUG := $(CARGO_TARGET_DIR)/debug
 RELEASE := $(CARGO_TARGET_DIR)/release
 
@@ -35,8 +36,13 @@ SHIP := --release -p weir -p doris-emulator $(LOCKED)
 # would also reach the tests that compare the compiler's messages.
 WORK_CARGO := cargo $(if $(CI),--config 'build.rustc-workspace-wrapper="clippy-driver"')
 
-SINKS := $(filter-out plugins/vrl/,$(dir $(wildcard plugins/*/Cargo.toml)))
-EXAMPLE_GUESTS := $(dir $(wildcard guest-examples/*/Cargo.toml))
+ALL_SINKS := $(filter-out vrl,$(patsubst plugins/%/Cargo.toml,%,$(wildcard plugins/*/Cargo.toml)))
+# A first `make demo` or `make test` builds only the sinks that it runs. Once all are built, both share that host.
+NEEDS_ALL_SINKS := $(CI)$(filter-out demo test,$(MAKECMDGOALS))$(wildcard $(WEIR_PLUGIN_TARGET_DIR)/wasm32-wasip2/release/kafka.wasm)
+ifeq ($(NEEDS_ALL_SINKS),)
+export WEIR_BUILT_IN_SINKS := doris file http
+endif
+SINKS := $(addprefix plugins/,$(or $(WEIR_BUILT_IN_SINKS),$(ALL_SINKS)))
 TEST_GUESTS := $(dir $(wildcard tests/guests/*/Cargo.toml))
 TEST_GUEST_NAMES := $(notdir $(TEST_GUESTS:/=))
 # The SDKs for other languages. They, their examples and their test plugins each have a Makefile.
@@ -71,11 +77,9 @@ package: build steps flink ## Make a tarball and a Debian package: build/package
 test-install: package ## Install Weir by each method on a fresh Debian system, and run it there; needs root
 	@tests/install/run.sh
 
-# A first demo builds as little as it can. Once all sinks are built, it shares the build of `make dev`.
-DEMO_CONFIG = $(if $(wildcard $(WEIR_PLUGIN_TARGET_DIR)/wasm32-wasip2/release/kafka.wasm),,--config .cargo/demo.toml)
 .PHONY: demo
-demo: setup-plugins objects ## Run the main job end to end, kill the host during the run, and verify the output's content
-	@$(WORK_CARGO) $(DEMO_CONFIG) build $(WORK) --bin weir --bin doris-emulator --bin demo && "$(DEBUG)/demo"
+demo: setup objects ## Run the main job end to end, kill the host during the run, and verify the output's content
+	@$(WORK_CARGO) build $(WORK) --bin weir --bin doris-emulator --bin demo && "$(DEBUG)/demo"
 
 .PHONY: demo-kafka
 demo-kafka: dev plugins ## Copy a million orders from Kafka to Kafka, and kill the host and the broker during the run
@@ -90,38 +94,15 @@ all: build ## Build the release binaries of the benchmarks and soak tests, too
 	@cargo build $(SHIP) -p weir-tests -p weir-bench
 
 .PHONY: soak
-soak: all test-all soak-mysql soak-deferred soak-s3 soak-flink ## Run every test. Then verify the output's content after a thousand kills, then after kills of hosts, brokers, databases, new sinks and Flink; takes hours
-	@"$(RELEASE)/soak"
-	@"$(RELEASE)/kafka" soak
-	@"$(RELEASE)/kafka" restarts
-	@"$(RELEASE)/postgres_soak"
-	@"$(RELEASE)/debezium_soak"
-	@"$(RELEASE)/languages_soak"
-	@"$(RELEASE)/flink" soak
-	@if [ "$$(id -u)" = 0 ]; then tests/install/run.sh cargo_git; else echo "soak: only root can test the installation from Git"; fi
-
-# The tests of the MySQL sink at their full size. Its jobs take turns, because each has deadlines.
-.PHONY: soak-mysql
-soak-mysql: build servers faults compiled
-	@WEIR_SOAK=1 WEIR_TEST_BINARIES="$(CURDIR)/build" $(WORK_CARGO) test $(WORK) --test system -- --test-threads 1 --nocapture mysql
-
-# The tests of deferred delivery at their full size, with a hundred kills.
-.PHONY: soak-deferred
-soak-deferred: build servers faults compiled
-	@WEIR_SOAK=1 WEIR_TEST_BINARIES="$(CURDIR)/build" $(WORK_CARGO) test $(WORK) --test system -- --nocapture deferred::
-
-# The same for the S3 sink, after its native tests at their full size.
-.PHONY: soak-s3
-soak-s3: build servers faults compiled
-	@$(IN_PLUGINS) WEIR_SOAK=1 cargo test $(LOCKED) --release -p weir-plugin-s3
-	@WEIR_SOAK=1 WEIR_TEST_BINARIES="$(CURDIR)/build" $(WORK_CARGO) test $(WORK) --test system -- --test-threads 1 --nocapture s3_plugin s3_sink
+soak: all for-tests steps guests ## Verify the output's content after hundreds of kills; takes hours. SUITE=mysql runs one; see docs/testing.md
+	@scripts/soak.sh $(SUITE)
 
 .PHONY: bench
 bench: all plugins steps guests flink ## Run the side-by-side benchmarks of docs/performance.md; for example BENCH="--quick" or BENCH="--case file --runs 5"
 	@"$(RELEASE)/bench" $(BENCH)
 
 .PHONY: real-doris
-real-doris: all plugins ## Run the main job against a real Doris; see docs/doris.md
+real-doris: all plugins ## Run the main job against a real Doris; see tests/real-doris/README.md
 	@"$(RELEASE)/real_doris"
 
 # Builds a second host binary with fault points. It uses the same target folder, so cargo rebuilds
@@ -130,45 +111,88 @@ real-doris: all plugins ## Run the main job against a real Doris; see docs/doris
 faults: objects
 	@$(WORK_CARGO) build $(WORK) --features weir/faults --bin weir-faults
 
-.PHONY: servers
-servers:
-	@scripts/postgres.sh install
-	@scripts/mysql.sh install
-	@scripts/s3.sh install
-	@scripts/kafka.sh install >/dev/null
-	@scripts/debezium.sh install >/dev/null
-	@scripts/valkey.sh install
-	@scripts/parquet.sh install
-
+# tests/suites.txt says which tests each of these commands runs. A test fails if that leaves one out.
+SUITES := postgres mysql s3 clickhouse kafka languages steps flink
+PARTS := 1 2 3 4 5 6
+CARGO_TEST := $(WORK_CARGO) test $(WORK)
+RUN_TESTS = scripts/suites.py run $(1) $(CARGO_TEST)
 # Fills the host's cache of compiled plugins. Otherwise parallel tests would each compile the same plugin.
-.PHONY: compiled
-compiled: dev plugins steps guests
-	@for folder in plugins steps; do "$(DEBUG)/weir" plugins --folder build/$$folder >/dev/null || exit; done
+COMPILE = "$(DEBUG)/weir" plugins --folder build/$(1) >/dev/null
+
+.PHONY: for-tests test-programs
+for-tests: setup objects
+	@scripts/side-by-side.sh '$(MAKE) test-programs' '$(MAKE) plugins rust-guests'
+	@$(call COMPILE,plugins)
+test-programs: dev faults
+	@$(CARGO_TEST) --no-run --quiet
+
+# The sinks' own tests use the processors while the host's tests wait.
+.PHONY: test quick-tests host-tests all-tests-run
+test: ## Run the tests that need no server; ONLY=text runs those with that text in their names, here and in each suite
+	@scripts/timed.sh 'make test' $(MAKE) quick-tests
+	@echo "Left out: $(addprefix test-,$(SUITES)) test-long"
+quick-tests: for-tests
+	@scripts/side-by-side.sh '$(MAKE) host-tests' '$(if $(ONLY),true,nice -n 19 $(MAKE) -k all-tests-run test-plugins)'
+host-tests:
+	@scripts/tools.sh curl openssl
+	@WEIR_TEST_WITHOUT_SERVERS=1 $(call RUN_TESTS,test)
+all-tests-run:
+	@WEIR_TEST_COMMANDS='$(SUITES) $(addprefix long-,$(PARTS))' scripts/suites.py check $(CARGO_TEST)
+
+test-postgres: ## Test the PostgreSQL ledger and sink
+test-mysql: ## Test the MySQL sink, on MySQL and MariaDB
+test-s3: ## Test the S3 client and sink, and Parquet
+test-clickhouse: ## Test the HTTP sink on ClickHouse's engine
+test-kafka: ## Test the Kafka source and sink, and change streams
+test-languages: ## Test the SDKs, new sinks and the examples
+test-steps: ## Test filter, map and window
+test-flink: ## Test the worker, and the connector on a MiniCluster
+.PHONY: $(foreach prefix,test- suite- for-,$(addprefix $(prefix),$(SUITES)))
+$(addprefix test-,$(SUITES)): test-%:
+	@scripts/timed.sh 'make $@' $(MAKE) suite-$*
+$(addprefix suite-,$(SUITES)): suite-%: for-tests for-%
+	@scripts/side-by-side.sh '$(MAKE) tests-of-$*' '$(or $(if $(ONLY),,$(BESIDE_$*)),true)'
+tests-of-%:
+	@$(call RUN_TESTS,$*)
+BESIDE_languages := nice -n 19 $(MAKE) test-sdks
+BESIDE_flink := scripts/flink-connector.sh test
+
+# What each suite needs beyond `make test`.
+for-postgres: install-postgres
+for-mysql: install-mysql
+for-s3: install-s3 install-parquet install-kafka
+for-clickhouse: install-clickhouse
+for-kafka: install-kafka install-debezium install-postgres compiled-steps
+for-languages: guests steps
+	@scripts/tools.sh valkey && $(call COMPILE,guests)
+for-steps: install-postgres install-s3 compiled-steps
+for-flink: install-kafka install-postgres install-mysql install-s3 compiled-steps flink-dev
+	@scripts/tools.sh valkey python && scripts/build-on-sdk.sh build/guests guest-examples/valkey-c
+
+.PHONY: servers compiled-steps
+servers: $(addprefix install-,postgres mysql s3 parquet clickhouse kafka debezium)
+install-%:
+	@scripts/$*.sh install >/dev/null
+compiled-steps: dev steps
+	@$(call COMPILE,steps)
+
+.PHONY: test-long test-all $(addprefix long-,$(PARTS))
+test-long: ## Run a part of the long tests, from PART=1 to 6
+	@$(if $(filter $(PART),$(PARTS)),,$(error say PART=1, or another of $(PARTS)))scripts/timed.sh 'make $@ PART=$(PART)' $(MAKE) long-$(PART)
+test-all: test $(addprefix test-,$(SUITES)) ## Run `make test`, every suite, and all parts of the long tests
+	@for part in $(PARTS); do $(MAKE) test-long PART=$$part || exit; done
+$(filter-out long-6,$(addprefix long-,$(PARTS))): for-tests
+	@$(call RUN_TESTS,$@)
+long-2: servers
+long-4: install-parquet
+long-5: servers sdk-tools compiled-steps
+long-6: for-tests for-flink build instructions flink
+	@WEIR_TEST_BINARIES="$(CURDIR)/build" $(call RUN_TESTS,$@) && scripts/flink-connector.sh test
+	@if [ "$$(id -u)" = 0 ]; then $(MAKE) test-install; else echo "test-long: only root can test the packages"; fi
 
 .PHONY: crash
 crash: servers dev faults plugins ## Crash and restart the host at every fault point, verify the output's content, and print a table
-	@$(WORK_CARGO) test $(WORK) --test crash
-
-# Builds and lints use the processors while downloads and tests wait. `make ci` sets LINTS_BESIDE.
-.PHONY: test
-test: setup objects ## Test every component, on the unoptimised host
-	@scripts/side-by-side.sh '$(MAKE) test-programs' '$(MAKE) servers test-sdks guests plugins steps'
-	@scripts/side-by-side.sh '$(MAKE) -k test-host test-flink' 'nice -n 19 $(MAKE) -k -j2 --output-sync $(LINTS_BESIDE) test-plugins'
-
-.PHONY: test-all
-test-all: build servers faults compiled test-plugins test-sdks test-flink instructions ## Run the long tests too, on the release binaries; count instructions, and as root test the packages
-	@build/weir plugins --folder build/guests >/dev/null
-	@WEIR_TEST_BINARIES="$(CURDIR)/build" $(WORK_CARGO) test $(WORK) --no-fail-fast
-	@if [ "$$(id -u)" = 0 ]; then $(MAKE) test-install; else echo "test-all: only root can test the packages"; fi
-
-.PHONY: test-programs
-test-programs: dev faults
-	@$(WORK_CARGO) test $(WORK) --no-run
-
-# Leaves out the long tests, and crashes the host once at each fault point.
-.PHONY: test-host
-test-host: servers faults compiled
-	@WEIR_CRASH_SHORT=1 $(WORK_CARGO) test $(WORK) --no-fail-fast -- $$(sed -n 's/^[a-z]/--skip &/p' tests/long.txt)
+	@$(CARGO_TEST) --test crash
 
 .PHONY: sim
 SEEDS ?= 10000
@@ -192,40 +216,45 @@ bless: dev plugins steps ## Regenerate the expected outputs of the golden tests
 	@BLESS=1 TRYCMD=overwrite cargo test $(WORK) --test golden
 	@BLESS=1 cargo test $(WORK) --test system golden::
 
+# Builds and lints use the processors while tests wait. The first suites need none of those builds.
+FIRST_SUITES := postgres mysql s3 clickhouse
 .PHONY: ci
-ci: ## Run `make test` and all lints
-	@$(MAKE) test LINTS_BESIDE="lint-sdks lint-plugins lint-steps lint-scripts"
-	@$(MAKE) -j2 --output-sync lint-host lint-flink
+ci: setup objects ## Run `make test`, every suite and all lints
+	@scripts/side-by-side.sh '$(MAKE) -k test $(addprefix test-,$(FIRST_SUITES))' 'nice -n 19 $(MAKE) servers steps sdk-guests'
+	@scripts/side-by-side.sh '$(MAKE) -k $(addprefix test-,$(filter-out $(FIRST_SUITES),$(SUITES))) lint-host lint-flink' 'nice -n 19 $(MAKE) -k lint-sdks lint-plugins lint-scripts' && $(MAKE) lint-steps
 
 .PHONY: instructions bless-instructions
 instructions bless-instructions: objects
 	@cargo build $(SHIP) -p weir-instructions --bin instructions
-	@scripts/instructions.sh "$(RELEASE)/instructions" $(if $(filter bless-%,$@),--bless)
+	@scripts/tools.sh valgrind && "$(RELEASE)/instructions" $(if $(filter bless-%,$@),--bless)
 instructions: ## Count the instructions of the hot paths, and compare them with the committed figures
 bless-instructions: ## Regenerate the committed instruction counts
 
 .PHONY: plugins
-plugins: setup-plugins objects ## Build the shipped sinks: build/plugins/*.wasm
+plugins: setup objects ## Build the shipped sinks: build/plugins/*.wasm
 	@scripts/build-rust.sh build/plugins $(SINKS)
 
 .PHONY: steps
-steps: setup-plugins objects ## Build the plugin for `filter` and `map`: build/steps/vrl.wasm
-	@scripts/build-rust.sh build/steps plugins/vrl
+steps: setup objects ## Build the plugin for `filter` and `map`: build/steps/vrl.wasm
+	@CARGO_TARGET_DIR=$(STEP_TARGET_DIR) scripts/build-rust.sh build/steps plugins/vrl
 
-.PHONY: guests example-guests test-guests
-guests: example-guests test-guests ## Build the example plugins and the misbehaving test plugins: build/guests, build/test-guests
-example-guests: setup objects
-	@scripts/build-rust.sh build/guests $(EXAMPLE_GUESTS)
-	@scripts/build-on-sdk.sh build/guests $(addprefix guest-examples/valkey-,$(SDKS))
-	@scripts/build-python.sh guest-examples/words-python wit/step/since-v0.1.0 step build/guests/words-python.wasm
-test-guests: setup objects
+.PHONY: guests rust-guests sdk-guests sdk-tools
+guests: rust-guests sdk-guests ## Build the example plugins and the misbehaving test plugins: build/guests, build/test-guests
+	@scripts/build-rust.sh build/guests guest-examples/valkey-rust
+rust-guests: setup objects
+	@scripts/build-rust.sh build/guests guest-examples/{count,words}-rust
 	@scripts/build-rust.sh build/test-guests $(TEST_GUESTS)
+sdk-guests: sdk-tools
+	@scripts/build-on-sdk.sh build/guests $(addprefix guest-examples/valkey-,$(SDKS))
 	@scripts/build-on-sdk.sh build/test-guests $(addprefix tests/sdk-guests/network-,$(SDKS))
+	@scripts/build-python.sh guest-examples/words-python wit/step/since-v0.1.0 step build/guests/words-python.wasm
+sdk-tools:
+	@scripts/tools.sh go node python
 
 .PHONY: test-sdks lint-sdks
-test-sdks: setup ## Run the native tests of the SDKs for C, Go, Python and TypeScript
+test-sdks: sdk-tools ## Run the native tests of the SDKs for C, Go, Python and TypeScript
 	@$(call IN_EACH_SDK,test)
-lint-sdks: setup ## Check formatting and types, and lint these SDKs
+lint-sdks: sdk-tools ## Check formatting and types, and lint these SDKs
 	@$(call IN_EACH_SDK,lint)
 
 .PHONY: test-plugins
@@ -238,23 +267,19 @@ lint-plugins: objects ## Check formatting and lint the SDK and all plugins
 	@$(IN_PLUGINS) cargo clippy $(WORK) $(addprefix --exclude ,$(TEST_GUEST_NAMES)) --all-targets -- -D warnings
 	@$(IN_PLUGINS) cargo clippy $(LOCKED) $(addprefix -p ,$(TEST_GUEST_NAMES)) --all-targets -- -D warnings $(MAY_PANIC)
 
-.PHONY: flink flink-dev test-flink soak-flink lint-flink format-flink
+.PHONY: flink flink-dev lint-flink format-flink
 flink: build ## Build the Flink connector, with build/weir inside: build/weir-flink.jar
 	@scripts/flink-connector.sh build build/weir
 flink-dev: dev
 	@scripts/flink-connector.sh build "$(DEBUG)/weir"
-test-flink: flink-dev servers compiled ## Run the connector's tests, without a cluster and on a MiniCluster
-	@scripts/flink-connector.sh test
-soak-flink: flink servers compiled ## Run all its failure sequences, on Flink 2 and on Flink 1.20
-	@scripts/flink-connector.sh soak
 lint-flink: ## Check formatting and lint the connector
 	@scripts/flink-connector.sh lint
 format-flink: ## Format the connector
 	@scripts/flink-connector.sh format
 
 .PHONY: lint-steps
-lint-steps: setup-plugins objects
-	@scripts/lint-steps.sh
+lint-steps: setup objects
+	@CARGO_TARGET_DIR=$(STEP_TARGET_DIR) scripts/lint-steps.sh
 
 .PHONY: lint-scripts
 lint-scripts: ## Check the scripts with shellcheck

@@ -175,6 +175,7 @@
         <flink.version>1.20.3</flink.version>
         <!-- The oldest Kafka connector that is tested. It runs on Flink 1.20, too. -->
         <flink.kafka.version>3.2.0-1.19</flink.kafka.version>
+        <excludedGroups>flink-2</excludedGroups>
         <maven.main.skip>true</maven.main.skip>
         <test.classes>test-classes-1.20</test.classes>
       </properties>

@@ -10,7 +10,8 @@ MYPY := mypy==2.5.0 ast-serialize==0.13.1 librt==0.17.0 mypy-extensions==1.2.0 p
 TESTED := template/staged template/keyed template/deferred ../../guest-examples/valkey-python
 SINKS := $(TESTED) ../../tests/sdk-guests/network-python
 C_SCRIPTS := ../c/weir/scripts/strip-dwarf.py
-TEST_SCRIPTS := ../../scripts/conda.py ../../scripts/parquet.py ../../tests/clickhouse ../../tests/debezium
+TYPED_SCRIPTS := ../../scripts/suites.py ../../tests/data/upgrade-0.3.0/webhook.py
+TEST_SCRIPTS := $(TYPED_SCRIPTS) ../../scripts/conda.py ../../scripts/parquet.py ../../tests/clickhouse ../../tests/debezium
 
 # The steps also run in the sinks' folders, so their paths are absolute.
 override TOOLS := $(shell mkdir -p "$(TOOLS)" && cd "$(TOOLS)" && pwd)
@@ -35,7 +36,7 @@ test-sinks: python
 lint: bindings
 	@$(RUN_RUFF) format --check $(RUFF_FLAGS)
 	@$(RUN_RUFF) check $(RUFF_FLAGS)
-	@$(RUN_MYPY) weir tests $(C_SCRIPTS)
+	@$(RUN_MYPY) weir tests $(C_SCRIPTS) $(TYPED_SCRIPTS)
 	@for sink in $(SINKS); do (cd $$sink || exit; $(RUN_MYPY) *.py) || exit; done
 
 format: python

@@ -76,7 +76,7 @@ impl Product for Postgres {
     }
 
     fn run(session: &mut Client, sql: &str) -> Vec<String> {
-        session.run(&format!("set client_min_messages = warning; {sql}")).iter().map(|row| row.trim_end().to_owned()).collect()
+        crate::postgres::rows(session, &format!("set client_min_messages = warning; {sql}"))
     }
 
     fn run_as_owner(db: &Database, sql: &str) -> Vec<String> {

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 use weir_engine::Grants;
-use weir_s3::{Call, Upload};
 
 use crate::compare::Comparison;
 use crate::host::{Host, weir};
@@ -79,9 +78,22 @@ impl Lake {
     pub async fn resolve(&self, project: &Project, log: &str) {
         let label = log.rsplit_once("no longer remembers transaction ").and_then(|(_, rest)| rest.split(' ').next());
         let label = label.unwrap_or_else(|| panic!("the host has failed:\n{log}"));
+        assert!(self.has_lost_a_file(label), "the store has an upload or an object for each file of {label}:\n{log}");
         self.files().iter().filter(|key| key.contains(&format!("-{label}."))).for_each(|key| self.bucket.delete(key));
         let resolved = weir(&project.join("weir.yaml"), &["resolve", "orders", label, "--as", "lost", "--yes"]).await;
         assert_eq!(resolved.code, Some(0), "{resolved:?}\n{log}");
+    }
+
+    fn has_lost_a_file(&self, label: &str) -> bool {
+        let uploads = self.uploads_in(&format!("orders/_weir/labels/{label}"));
+        uploads.iter().any(|upload| !self.bucket.has_parts(upload) && self.bucket.get(&upload.0).is_none())
+    }
+
+    /// The key and the id of each upload that a note lists.
+    fn uploads_in(&self, note: &str) -> Vec<(String, String)> {
+        let note: Value = serde_json::from_slice(&self.bucket.get(note).unwrap()).unwrap();
+        let files = note["files"].as_array().into_iter().flatten();
+        files.map(|file| (format!("orders/{}", file["key"].as_str().unwrap()), file["upload"].as_str().unwrap().to_owned())).collect()
     }
 
     /// Runs the pipeline `orders` to its end. Returns how often it needed [`Lake::resolve`].
@@ -118,14 +130,8 @@ impl Target for Lake {
     /// process, so this also asks for those in the notes.
     fn leftovers(&self) -> Vec<String> {
         let mut uploads: BTreeSet<_> = self.bucket.uploads().into_iter().collect();
-        for key in self.bucket.keys("orders/_weir/") {
-            let note: Value = serde_json::from_slice(&self.bucket.get(&key).unwrap()).unwrap();
-            let files = note["files"].as_array().into_iter().flatten();
-            uploads.extend(
-                files.map(|file| (format!("orders/{}", file["key"].as_str().unwrap()), file["upload"].as_str().unwrap().to_owned())),
-            );
-        }
-        uploads.retain(|(name, id)| self.bucket.run(Call::list_parts(Upload { name, id })).is_some_and(|parts| !parts.is_empty()));
+        uploads.extend(self.bucket.keys("orders/_weir/").iter().flat_map(|note| self.uploads_in(note)));
+        uploads.retain(|upload| self.bucket.has_parts(upload));
         uploads.into_iter().map(|(key, _)| key).collect()
     }
 }

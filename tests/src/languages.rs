@@ -38,16 +38,26 @@ pub async fn write_a_sink(language: &str, pattern: &str) {
     let (outside, commands) = (Project::default(), block_of_the_page("sh"));
     assert!(commands.contains(CHOICE), "{commands}");
     run(outside.path(), &commands.replace(CHOICE, &format!("--lang {language} --pattern {pattern}"))).await;
+    delivers_through_kills(&outside, "orders").await;
+}
 
-    let project = Project::at(outside.join("orders"));
+/// A project that version 0.3.0 wrote must pass its own tests and work, with today's SDK and no other change.
+pub async fn update_a_sink(language: &str) {
+    let (outside, name) = (Project::unpack(&paths::released("0.3.0", "sinks.tar.gz")), format!("in-{language}"));
+    run(&outside.join(&name), "weir new --update; make test; make").await;
+    delivers_through_kills(&outside, &name).await;
+}
+
+async fn delivers_through_kills(outside: &Project, name: &str) {
+    let project = Project::at(outside.join(name));
     let out = project.folder("killed");
-    let sink = "plugin: orders, config: { directory: /out }, grant: { folders: { /out: ./killed } }";
-    let config = project.config_with("ledger: sqlite://killed.db", &project.join("plugins"), &slow_pipeline(sink));
+    let sink = format!("plugin: {name}, config: {{ directory: /out }}, grant: {{ folders: {{ /out: ./killed }} }}");
+    let config = project.config_with("ledger: sqlite://killed.db", &project.join("plugins"), &slow_pipeline(&sink));
     let files = || std::fs::read_dir(&out).unwrap().filter(|entry| entry.as_ref().unwrap().file_name().as_encoded_bytes()[0] != b'.');
     let read = run_with_kills(&config, || files().count() as u64).await;
     let mut shown = read.same_hashes();
     shown.add_folder(&out, None);
-    assert_eq!(read.compare(&shown), Comparison { found: RECORDS, missing: 0, duplicated: 0 }, "{language}, {pattern}");
+    assert_eq!(read.compare(&shown), Comparison { found: RECORDS, missing: 0, duplicated: 0 });
 }
 
 async fn run(folder: &Path, commands: &str) {

@@ -46,6 +46,7 @@ pub fn plugins() -> PathBuf {
 
 /// The folder of the shipped steps' components.
 pub fn steps() -> PathBuf {
+    assert!(std::env::var_os("WEIR_TEST_WITHOUT_SERVERS").is_none(), "`make test` builds no VRL; move the test into a suite");
     built("steps", "make steps")
 }
 
@@ -57,6 +58,11 @@ pub fn guests() -> PathBuf {
 /// The folder of the badly behaved components.
 pub fn test_guests() -> PathBuf {
     built("test-guests", "make guests")
+}
+
+/// A file of the data that a released version wrote.
+pub fn released(version: &str, name: &str) -> PathBuf {
+    root().join(format!("tests/data/upgrade-{version}/{name}"))
 }
 
 /// The jar of the Flink connector.

@@ -70,8 +70,13 @@ impl Session {
 
     /// Runs a statement, and returns the rows of its answer.
     pub fn run(&mut self, sql: &str) -> Vec<String> {
-        self.0.run(sql).iter().map(|row| row.trim_end().to_owned()).collect()
+        rows(&mut self.0, sql)
     }
+}
+
+/// Runs statements in a session of [`psql`].
+pub(crate) fn rows(session: &mut Client, sql: &str) -> Vec<String> {
+    session.run(sql).iter().map(|row| row.trim_end().to_owned()).collect()
 }
 
 /// The command `psql` for a database. It takes more arguments.

@@ -26,6 +26,13 @@ impl Project {
         Self { folder, _temporary: None }
     }
 
+    /// With the files of a `.tar.gz`.
+    pub fn unpack(archive: &Path) -> Self {
+        let (project, mut tar) = (Self::default(), std::process::Command::new("tar"));
+        assert!(tar.arg("-xzf").arg(archive).arg("--no-same-owner").current_dir(project.path()).status().unwrap().success());
+        project
+    }
+
     /// Its folder.
     pub fn path(&self) -> &Path {
         &self.folder

@@ -1,4 +1,4 @@
-//! Runs the main job against an external Doris. See docs/doris.md.
+//! Runs the main job against an external Doris. See tests/real-doris/README.md.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
 
@@ -60,7 +60,7 @@ impl Doris {
     fn from_environment() -> Self {
         let get = |name: &str, default: Option<&str>| {
             let value = std::env::var(format!("WEIR_DORIS_{name}")).ok().or_else(|| default.map(str::to_owned));
-            value.unwrap_or_else(|| panic!("WEIR_DORIS_{name} is not set; docs/doris.md lists the variables"))
+            value.unwrap_or_else(|| panic!("WEIR_DORIS_{name} is not set; tests/real-doris/README.md lists the variables"))
         };
         let fe = get("FE", None);
         let host = fe.trim_start_matches("http://").trim_start_matches("https://").rsplit_once(':').map_or("127.0.0.1", |(host, _)| host);

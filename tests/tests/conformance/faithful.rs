@@ -30,12 +30,6 @@ const EXAMPLES: &[&str] =
 /// Prints the files that readers may look at.
 const READ_FILES: &str = r#"read: [find, out, -name, "orders-*", -exec, cat, "{}", +]"#;
 
-#[test]
-fn every_plugin_and_every_example_is_put_to_the_test() {
-    assert_eq!(components(&paths::plugins()), PLUGINS, "a shipped plugin is not in this file's lists");
-    assert_eq!(components(&paths::guests()), EXAMPLES, "an example is not in this file's lists");
-}
-
 /// The plugin passes, and only these cases and those for idempotent sinks have nothing to say.
 async fn passes(plugin: &Path, project: &Project, config: &str, not_applicable: &[&str]) {
     let reads = config.lines().any(|line| line.starts_with("read:"));
@@ -189,24 +183,6 @@ async fn valkey(language: &str) {
     assert_eq!(valkey.staged(), [""; 0], "the suite leaves transactions behind");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_valkey_sink_in_each_language() {
-    for language in LANGUAGES {
-        valkey(language).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_kafka_sink() {
-    let kafka = Kafka::shared();
-    let (brokers, topic) = (&kafka.brokers, kafka.topic(3));
-    let read = [env!("CARGO_BIN_EXE_kafka"), "read", &brokers.join(","), &topic].map(str::to_owned);
-    let config =
-        format!("config: {{ brokers: {brokers:?}, topic: {topic}, timestamp: now }}\ngrant: {{ tcp: {brokers:?} }}\nread: {read:?}\n");
-    passes(&paths::plugins().join("kafka.wasm"), &Project::default(), &config, &[]).await;
-    assert_eq!(kafka.open_labels(&topic), [""; 0], "the suite leaves transactions behind");
-}
-
 /// `keys` replace the prefix in the sink's config.
 async fn s3(keys: &str, read: impl Fn(&Lake) -> Vec<String>) {
     for store in stores() {
@@ -215,19 +191,6 @@ async fn s3(keys: &str, read: impl Fn(&Lake) -> Vec<String>) {
         passes(&paths::plugins().join("s3.wasm"), &Project::default(), &config.replace(lake::PREFIX, keys), &[]).await;
         assert_eq!(lake.leftovers(), [""; 0], "the suite leaves transactions behind");
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_s3_sink_with_json() {
-    // Each file is downloaded once.
-    let fetch = r#"mkdir -p out && env -i "$0" "$1" sync --include '*.jsonl' "$2" out && find out -type f -exec cat {} +"#;
-    s3("prefix: orders", |lake| ["sh", "-c", fetch, &lake::rclone(), lake::NO_RCLONE_CONFIG, &lake.remote()].map(str::to_owned).to_vec())
-        .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_s3_sink_with_parquet() {
-    s3(&format!("prefix: orders, format: parquet, columns: {}", weir_tests::parquet::ORDERS), |lake| lake.place().read_command()).await;
 }
 
 /// The suite repeats keys, so the rows of an upsert say little. This copies the staged rows of each
@@ -259,21 +222,6 @@ async fn postgres(mode: &str, format: &str) {
     passes_at(&db, &keys, format, &["-c", &query]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_postgres_sink_with_prepared_transactions() {
-    postgres("prepared", "json").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_postgres_sink_with_staging_tables_and_csv() {
-    postgres("staged", "csv").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_postgres_sink_with_upserts() {
-    postgres("upsert", "json").await;
-}
-
 /// With `missing_fields: default`, an upsert applies each record, so a trigger can copy them all.
 async fn mysql(flavor: Flavor, mode: &str) {
     let db = flavor.database();
@@ -299,16 +247,90 @@ async fn passes_at<P: sql::Product>(db: &sql::Database<P>, keys: &serde_json::Va
     assert_eq!(db.unfinished(), 0, "the suite leaves transactions behind");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_mysql_sink_at_mysql() {
-    for mode in size(&MODES[..1], &MODES) {
-        mysql(Flavor::MySql, mode).await;
+mod with_all_plugins {
+    use super::*;
+
+    #[test]
+    fn every_plugin_and_every_example_is_put_to_the_test() {
+        assert_eq!(components(&paths::plugins()), PLUGINS, "a shipped plugin is not in this file's lists");
+        assert_eq!(components(&paths::guests()), EXAMPLES, "an example is not in this file's lists");
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_valkey_sink_in_each_language() {
+        for language in LANGUAGES {
+            valkey(language).await;
+        }
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_mysql_sink_at_mariadb() {
-    for mode in size(&MODES[..1], &MODES) {
-        mysql(Flavor::MariaDb, mode).await;
+mod on_kafka {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_kafka_sink() {
+        let kafka = Kafka::shared();
+        let (brokers, topic) = (&kafka.brokers, kafka.topic(3));
+        let read = [env!("CARGO_BIN_EXE_kafka"), "read", &brokers.join(","), &topic].map(str::to_owned);
+        let config =
+            format!("config: {{ brokers: {brokers:?}, topic: {topic}, timestamp: now }}\ngrant: {{ tcp: {brokers:?} }}\nread: {read:?}\n");
+        passes(&paths::plugins().join("kafka.wasm"), &Project::default(), &config, &[]).await;
+        assert_eq!(kafka.open_labels(&topic), [""; 0], "the suite leaves transactions behind");
+    }
+}
+
+mod on_s3 {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_s3_sink_with_json() {
+        // Each file is downloaded once.
+        let fetch = r#"mkdir -p out && env -i "$0" "$1" sync --include '*.jsonl' "$2" out && find out -type f -exec cat {} +"#;
+        s3("prefix: orders", |lake| {
+            ["sh", "-c", fetch, &lake::rclone(), lake::NO_RCLONE_CONFIG, &lake.remote()].map(str::to_owned).to_vec()
+        })
+        .await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_s3_sink_with_parquet() {
+        s3(&format!("prefix: orders, format: parquet, columns: {}", weir_tests::parquet::ORDERS), |lake| lake.place().read_command()).await;
+    }
+}
+
+mod on_postgres {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_postgres_sink_with_prepared_transactions() {
+        postgres("prepared", "json").await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_postgres_sink_with_staging_tables_and_csv() {
+        postgres("staged", "csv").await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_postgres_sink_with_upserts() {
+        postgres("upsert", "json").await;
+    }
+}
+
+mod on_mysql {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_mysql_sink_at_mysql() {
+        for mode in size(&MODES[..1], &MODES) {
+            mysql(Flavor::MySql, mode).await;
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_mysql_sink_at_mariadb() {
+        for mode in size(&MODES[..1], &MODES) {
+            mysql(Flavor::MariaDb, mode).await;
+        }
     }
 }

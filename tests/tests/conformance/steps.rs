@@ -32,21 +32,6 @@ async fn the_example_in_rust() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_example_in_python() {
-    passes(&paths::guests().join("words-python.wasm"), "{ min_length: 2 }", "lines").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn vrl_filters_and_maps_each_format() {
-    assert_eq!(components(&paths::steps()), ["vrl"], "a shipped step has no test here");
-    for format in ["json", "csv", "lines"] {
-        for config in [r#"{ filter: 'contains(encode_json(.), "77")' }"#, "{ map: .seen = true }"] {
-            passes(&paths::steps().join("vrl.wasm"), config, format).await;
-        }
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn the_unruly_step_passes_without_a_breach() {
     for format in ["csv", "opaque"] {
         passes(&paths::test_guests().join("unruly-step.wasm"), "{}", format).await;
@@ -93,5 +78,28 @@ async fn bad_use_is_told_with_a_code() {
     ] {
         let run = unruly(config, &["--only", case]).await;
         assert!(run.code == Some(code) && run.stderr.contains(words), "{config}: {run:#?}");
+    }
+}
+
+mod with_all_plugins {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_example_in_python() {
+        passes(&paths::guests().join("words-python.wasm"), "{ min_length: 2 }", "lines").await;
+    }
+}
+
+mod with_vrl {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn vrl_filters_and_maps_each_format() {
+        assert_eq!(components(&paths::steps()), ["vrl"], "a shipped step has no test here");
+        for format in ["json", "csv", "lines"] {
+            for config in [r#"{ filter: 'contains(encode_json(.), "77")' }"#, "{ map: .seen = true }"] {
+                passes(&paths::steps().join("vrl.wasm"), config, format).await;
+            }
+        }
     }
 }

@@ -22,6 +22,8 @@ pub(crate) struct Case {
     pass: u64,
     /// Whether the restart is ended, too, when it comes to the same point.
     again: bool,
+    /// Whether CI runs it on every change.
+    is_short: bool,
 }
 
 impl Case {
@@ -38,28 +40,34 @@ impl Case {
                     let last = passes.last().copied();
                     let once = passes.iter().map(|pass| (*pass, false));
                     for (pass, again) in once.chain(last.map(|pass| (pass, true))) {
-                        cases.push(Self { order: cases.len(), database, point, scenario: *scenario, pass, again });
+                        cases.push(Self { order: cases.len(), database, point, scenario: *scenario, pass, again, is_short: false });
                     }
                 }
             }
         }
+        Self::choose_short(&mut cases);
         cases
     }
 
-    /// One case for each point, with the second crash. The points take turns at their scenarios and
-    /// ledgers.
-    pub(crate) fn short_list() -> Vec<Self> {
-        let mut by_point = BTreeMap::<_, Vec<Self>>::new();
-        for case in Self::all().into_iter().filter(|case| case.again) {
-            by_point.entry(case.point.name).or_default().push(case);
+    /// One case for each point and ledger, with the second crash. The points take turns at their scenarios.
+    fn choose_short(cases: &mut [Self]) {
+        let mut by_point = BTreeMap::<_, Vec<&mut Self>>::new();
+        for case in cases.iter_mut().filter(|case| case.again) {
+            by_point.entry((case.database.name(), case.point.name)).or_default().push(case);
         }
-        by_point.into_values().enumerate().map(|(turn, mut cases)| cases.swap_remove(turn % cases.len())).collect()
+        by_point.into_values().enumerate().for_each(|(turn, mut cases)| cases.swap_remove(turn % cases.len()).is_short = true);
     }
 
     /// The name as a test.
     pub(crate) fn name(&self) -> String {
         let again = if self.again { "+again" } else { "" };
-        format!("{}::{}::{}:{}{again}", self.database.name(), self.scenario.name(), self.point.name, self.pass)
+        format!(
+            "{}::{}::{}:{}{again}",
+            crate::modules(self.is_short, self.database.name()),
+            self.scenario.name(),
+            self.point.name,
+            self.pass
+        )
     }
 
     /// Runs it. The row tells what happened, also if something is wrong.

@@ -29,21 +29,25 @@ pub(crate) fn passes(step: Step) -> bool {
     OWN_STEPS.iter().any(|(own, _)| step == Step::Effect(*own))
 }
 
-/// With `is_short`, only the last pass of each of the [`OWN_STEPS`].
-pub(crate) fn trials(runtime: &Arc<Runtime>, rows: &Arc<Mutex<Vec<Row>>>, is_short: bool) -> Vec<Trial> {
-    let trial = |case: Case, own: Option<(Effect, Side)>| {
+/// The short cases are the last pass of each of the [`OWN_STEPS`].
+pub(crate) fn trials(runtime: &Arc<Runtime>, rows: &Arc<Mutex<Vec<Row>>>) -> Vec<Trial> {
+    let trial = |case: Case, own: Option<(Effect, Side)>, is_short: bool| {
         let (runtime, rows) = (runtime.clone(), rows.clone());
-        Trial::test(format!("sqlite::deferred::{}:{}", case.point, case.pass), move || {
+        Trial::test(format!("{}::deferred::{}:{}", crate::modules(is_short, "webhook"), case.point, case.pass), move || {
             let row = runtime.block_on(run(case, own));
             rows.lock().unwrap().push(row);
             Ok(())
         })
     };
-    let mut trials: Vec<Trial> = Case::list(false).into_iter().filter(|_| !is_short).map(|case| trial(case, None)).collect();
+    let mut trials: Vec<Trial> = Case::all().into_iter().map(|case| trial(case, None, false)).collect();
     for (step, passes) in OWN_STEPS {
-        for &pass in passes.iter().filter(|pass| !is_short || passes.last() == Some(*pass)) {
+        for &pass in passes {
             for point in Step::Effect(step).points() {
-                trials.push(trial(Case { before: Before::Nothing, point: point.name, pass }, Some((step, point.side))));
+                trials.push(trial(
+                    Case { before: Before::Nothing, point: point.name, pass },
+                    Some((step, point.side)),
+                    passes.last() == Some(&pass),
+                ));
             }
         }
     }

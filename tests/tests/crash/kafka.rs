@@ -8,7 +8,7 @@ use weir_tests::kafka::{Kafka, Pipe, Record};
 use crate::point::Step;
 use crate::table::Row;
 
-/// The points of the short list.
+/// The points that CI tries on every change.
 const AROUND_A_DECISION: [&str; 3] = ["sink.precommit.after", "ledger.decide.after", "sink.commit.after"];
 /// What has happened before the run that is ended.
 #[derive(Clone, Copy, Debug)]
@@ -29,7 +29,7 @@ pub(crate) struct Case {
 }
 
 impl Case {
-    pub(crate) fn list(is_short: bool) -> Vec<Self> {
+    pub(crate) fn all() -> Vec<Self> {
         let mut cases = Vec::new();
         for step in Step::all() {
             let (before, passes): (_, &[u64]) = match step {
@@ -48,12 +48,15 @@ impl Case {
             };
             cases.extend(passes.iter().flat_map(|&pass| step.points().map(|point| Self { before, point: point.name, pass })));
         }
-        cases.retain(|case| !is_short || AROUND_A_DECISION.contains(&case.point));
         cases
     }
 
+    pub(crate) fn is_short(self) -> bool {
+        AROUND_A_DECISION.contains(&self.point)
+    }
+
     pub(crate) fn name(self) -> String {
-        format!("sqlite::kafka::{}:{}", self.point, self.pass)
+        format!("{}::{}:{}", crate::modules(self.is_short(), "kafka"), self.point, self.pass)
     }
 
     pub(crate) async fn run(self) -> Row {

@@ -40,8 +40,6 @@ use table::Row;
 /// Cases at the same time, for each processor: most of a case is waiting until what a dead host
 /// sent must have settled.
 const CASES_PER_PROCESSOR: usize = 4;
-/// The variable that chooses [`Case::short_list`], for `make test`.
-const SHORT: &str = "WEIR_CRASH_SHORT";
 
 fn main() {
     let mut arguments = Arguments::from_args();
@@ -57,10 +55,8 @@ fn main() {
     }
     let runtime = Arc::new(tokio::runtime::Runtime::new().unwrap());
     let rows = Arc::new(Mutex::new(Vec::new()));
-    let is_short = std::env::var_os(SHORT).is_some();
-    let cases = if is_short { Case::short_list() } else { Case::all() };
-    let cases = cases.into_iter().map(|case| trial(case, runtime.clone(), rows.clone()));
-    let on_kafka = kafka::Case::list(is_short).into_iter().map(|case| {
+    let cases = Case::all().into_iter().map(|case| trial(case, runtime.clone(), rows.clone()));
+    let on_kafka = kafka::Case::all().into_iter().map(|case| {
         let (runtime, rows) = (runtime.clone(), rows.clone());
         // On the test's own thread, since its Kafka client blocks.
         Trial::test(case.name(), move || {
@@ -69,15 +65,20 @@ fn main() {
             Ok(())
         })
     });
-    let on_sql = sql::trials(&runtime, &rows, is_short);
-    let on_webhook = deferred::trials(&runtime, &rows, is_short);
-    let on_s3 = s3::trials(&runtime, &rows, is_short);
+    let on_sql = sql::trials(&runtime, &rows);
+    let on_webhook = deferred::trials(&runtime, &rows);
+    let on_s3 = s3::trials(&runtime, &rows);
     let all = cases.chain(on_kafka).chain(on_sql).chain(on_webhook).chain(on_s3).chain(sources::trials());
     let conclusion = libtest_mimic::run(&arguments, all.collect());
     let mut rows = std::mem::take(&mut *rows.lock().unwrap());
     rows.sort_by_key(|row: &Row| row.order);
     print!("{}", table::render(&rows));
     conclusion.exit();
+}
+
+/// The modules in a case's name, by which tests/suites.txt gives it to a suite or to the long tests.
+fn modules(is_short: bool, server: &str) -> String {
+    format!("crash::{}::on_{server}", if is_short { "short" } else { "further" })
 }
 
 /// One case as a test.

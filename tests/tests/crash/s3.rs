@@ -15,18 +15,18 @@ use crate::table::Row;
 
 const RECORDS: u64 = 4900;
 
-/// With `is_short`, only on MinIO.
-pub(crate) fn trials(runtime: &Arc<Runtime>, rows: &Arc<Mutex<Vec<Row>>>, is_short: bool) -> Vec<Trial> {
+/// The short cases are on MinIO.
+pub(crate) fn trials(runtime: &Arc<Runtime>, rows: &Arc<Mutex<Vec<Row>>>) -> Vec<Trial> {
     let trial = |case: Case, store: Store| {
         let (runtime, rows) = (runtime.clone(), rows.clone());
-        Trial::test(format!("sqlite::{}::{}:{}", store.name(), case.point, case.pass), move || {
+        let modules = crate::modules(case.is_short() && store == Store::MinIo, "s3");
+        Trial::test(format!("{modules}::{}::{}:{}", store.name(), case.point, case.pass), move || {
             let row = runtime.block_on(run(store, case));
             rows.lock().unwrap().push(row);
             Ok(())
         })
     };
-    let stores = STORES.into_iter().filter(|store| !is_short || *store == Store::MinIo);
-    stores.flat_map(|store| Case::list(is_short).into_iter().map(move |case| trial(case, store))).collect()
+    STORES.into_iter().flat_map(|store| Case::all().into_iter().map(move |case| trial(case, store))).collect()
 }
 
 async fn run(store: Store, Case { before, point, pass }: Case) -> Row {

@@ -15,11 +15,11 @@ use crate::table::Row;
 const RECORDS: u64 = 4900;
 const OF_MYSQL: [&str; 4] = ["mysql-prepared", "mariadb-prepared", "mariadb-staged", "mysql-staged"];
 
-/// With `is_short`, the cases take turns at the scenarios of the MySQL sink.
-pub(crate) fn trials(runtime: &Arc<Runtime>, rows: &Arc<Mutex<Vec<Row>>>, is_short: bool) -> Vec<Trial> {
-    let trial = |case: Case, scenario: &'static str| {
+/// The short cases take turns at the scenarios of the MySQL sink.
+pub(crate) fn trials(runtime: &Arc<Runtime>, rows: &Arc<Mutex<Vec<Row>>>) -> Vec<Trial> {
+    let trial = |case: Case, scenario: &'static str, modules: String| {
         let (runtime, rows) = (runtime.clone(), rows.clone());
-        Trial::test(format!("sqlite::{scenario}::{}:{}", case.point, case.pass), move || {
+        Trial::test(format!("{modules}::{scenario}::{}:{}", case.point, case.pass), move || {
             let row = match scenario.split_once('-').unwrap() {
                 ("postgres", mode) => runtime.block_on(run(weir_tests::database::Database::default(), mode, case, scenario)),
                 ("mysql", mode) => runtime.block_on(run(Flavor::MySql.database(), mode, case, scenario)),
@@ -29,15 +29,15 @@ pub(crate) fn trials(runtime: &Arc<Runtime>, rows: &Arc<Mutex<Vec<Row>>>, is_sho
             Ok(())
         })
     };
-    let scenarios = |turn: usize| {
-        let of_mysql = OF_MYSQL.into_iter().cycle().skip(turn).take(if is_short { 1 } else { OF_MYSQL.len() });
-        ["postgres-prepared", "postgres-staged"].into_iter().chain(of_mysql)
-    };
-    Case::list(is_short)
-        .into_iter()
-        .enumerate()
-        .flat_map(|(turn, case)| scenarios(turn).map(move |scenario| trial(case, scenario)))
-        .collect()
+    let (mut trials, mut turns) = (Vec::new(), OF_MYSQL.into_iter().cycle());
+    for case in Case::all() {
+        let short = if case.is_short() { turns.next() } else { None };
+        trials.extend(
+            ["postgres-prepared", "postgres-staged"].map(|scenario| trial(case, scenario, crate::modules(case.is_short(), "postgres"))),
+        );
+        trials.extend(OF_MYSQL.map(|scenario| trial(case, scenario, crate::modules(short == Some(scenario), "mysql"))));
+    }
+    trials
 }
 
 async fn run<P: Product>(db: Database<P>, mode: &str, Case { before, point, pass }: Case, scenario: &'static str) -> Row {

@@ -44,47 +44,51 @@ async fn the_webhook_gets_wrapped_arrays_and_a_rejected_part_is_set_aside() {
     assert_eq!(aside, orders[2..4]);
 }
 
-/// The example with an empty table.
-fn into_clickhouse(server: &ClickHouse) -> Project {
-    server.sql("DROP TABLE IF EXISTS orders SYNC");
-    server.sql(&read("files-to-clickhouse", "orders.sql"));
-    let project = copy("files-to-clickhouse", "CLICKHOUSE", &server.address);
-    project.write("password", format!("{}\n", clickhouse::PASSWORD));
-    project
-}
+mod on_clickhouse {
+    use super::*;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn clickhouse_gets_the_orders_once_if_its_table_has_the_window() {
-    let server = ClickHouse::start();
-    let project = into_clickhouse(&server);
-    let check = weir(&project.join("weir.yaml"), &["check", "--connect"]).await;
-    assert!(check.code == Some(0) && !format!("{check:?}").contains("ClickHouse"), "{check:?}");
-    project.crash_at("sink.send.after").await;
-    project.run(0).await;
-    assert_eq!(
-        server.sql("SELECT id, product, price, created FROM orders ORDER BY id"),
-        ["1\tdrill\t347.72\t2024-01-01 09:00:00", "2\tscrews, 4 mm\t0.05\t2024-01-31 23:30:00", "3\tladder\t89\t2024-02-01 10:00:00"]
-    );
+    /// The example with an empty table.
+    fn into_clickhouse(server: &ClickHouse) -> Project {
+        server.sql("DROP TABLE IF EXISTS orders SYNC");
+        server.sql(&read("files-to-clickhouse", "orders.sql"));
+        let project = copy("files-to-clickhouse", "CLICKHOUSE", &server.address);
+        project.write("password", format!("{}\n", clickhouse::PASSWORD));
+        project
+    }
 
-    let project = into_clickhouse(&server);
-    server.sql("ALTER TABLE orders MODIFY SETTING non_replicated_deduplication_window = 0");
-    project.crash_at("sink.send.after").await;
-    project.run(0).await;
-    assert_eq!(server.sql("SELECT count(), uniqExact(id) FROM orders"), ["6\t3"]);
+    #[tokio::test(flavor = "multi_thread")]
+    async fn clickhouse_gets_the_orders_once_if_its_table_has_the_window() {
+        let server = ClickHouse::start();
+        let project = into_clickhouse(&server);
+        let check = weir(&project.join("weir.yaml"), &["check", "--connect"]).await;
+        assert!(check.code == Some(0) && !format!("{check:?}").contains("ClickHouse"), "{check:?}");
+        project.crash_at("sink.send.after").await;
+        project.run(0).await;
+        assert_eq!(
+            server.sql("SELECT id, product, price, created FROM orders ORDER BY id"),
+            ["1\tdrill\t347.72\t2024-01-01 09:00:00", "2\tscrews, 4 mm\t0.05\t2024-01-31 23:30:00", "3\tladder\t89\t2024-02-01 10:00:00"]
+        );
 
-    edit(&project.join("weir.yaml"), "{ query: insert_deduplication_token }", "{ header: Idempotency-Key }");
-    says(&format!("{:?}", weir(&project.join("weir.yaml"), &["check", "--connect"]).await), &["ClickHouse ignores this key"]);
-}
+        let project = into_clickhouse(&server);
+        server.sql("ALTER TABLE orders MODIFY SETTING non_replicated_deduplication_window = 0");
+        project.crash_at("sink.send.after").await;
+        project.run(0).await;
+        assert_eq!(server.sql("SELECT count(), uniqExact(id) FROM orders"), ["6\t3"]);
 
-#[tokio::test(flavor = "multi_thread")]
-async fn clickhouse_drops_the_repeats_after_lost_answers_and_a_deleted_spool() {
-    let server = ClickHouse::start();
-    let project = into_clickhouse(&server);
-    project.write("orders.jsonl", orders::lines(200).await);
-    edit(&project.join("weir.yaml"), "max_records: 65536", "max_records: 50");
-    server.drop_answers(3);
-    project.crash_at("sink.send.after:2").await;
-    with_extension(project.path(), "spool").iter().for_each(|spool| fs::remove_file(spool).unwrap());
-    says(&project.run(0).await, &[REPAIR, "broke"]);
-    assert_eq!(server.sql("SELECT count(), uniqExact(id), max(id) FROM orders"), ["200\t200\t199"]);
+        edit(&project.join("weir.yaml"), "{ query: insert_deduplication_token }", "{ header: Idempotency-Key }");
+        says(&format!("{:?}", weir(&project.join("weir.yaml"), &["check", "--connect"]).await), &["ClickHouse ignores this key"]);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn clickhouse_drops_the_repeats_after_lost_answers_and_a_deleted_spool() {
+        let server = ClickHouse::start();
+        let project = into_clickhouse(&server);
+        project.write("orders.jsonl", orders::lines(200).await);
+        edit(&project.join("weir.yaml"), "max_records: 65536", "max_records: 50");
+        server.drop_answers(3);
+        project.crash_at("sink.send.after:2").await;
+        with_extension(project.path(), "spool").iter().for_each(|spool| fs::remove_file(spool).unwrap());
+        says(&project.run(0).await, &[REPAIR, "broke"]);
+        assert_eq!(server.sql("SELECT count(), uniqExact(id), max(id) FROM orders"), ["200\t200\t199"]);
+    }
 }

@@ -79,8 +79,8 @@ impl Pipeline {
             "orders:\n  source: {{ {source} }}\n  lanes: {lanes}\n  checkpoint: {{ {checkpoint} }}\n  \
              restart: {{ backoff: 100ms, max_backoff: 1s }}\n  sinks: {{ out: {{ {http}, {sink} }} }}\n{more}"
         );
-        // The folder has the plugin of `filter`. The sinks are the built-in ones.
-        self.project.config_with(&format!("ledger: sqlite://weir.db\n{head}"), &paths::steps(), &pipeline);
+        let plugins = if more.contains("filter:") { paths::steps() } else { paths::plugins() };
+        self.project.config_with(&format!("ledger: sqlite://weir.db\n{head}"), &plugins, &pipeline);
     }
 
     /// Adds a file with these [records](record).

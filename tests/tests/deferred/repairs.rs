@@ -122,15 +122,6 @@ async fn partitions_with_gaps_and_undecodable_records_give_the_same_parts_again(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_repair_behind_a_filter_gives_the_same_parts() {
-    let keys = Keys { more: "  steps: [filter: .a == 1]", ..USUAL };
-    let mut pipeline = Pipeline::with_files(keys);
-    pipeline.read = pipeline.read.same_hashes();
-    (0..RECORDS).filter(|id| !id.is_multiple_of(3)).for_each(|id| pipeline.read.add(record(id).as_bytes()));
-    repair(&pipeline, Harm::Delete, edited(keys)).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_repair_behind_a_window_gives_the_same_parts() {
     let steps = window::yaml("drop");
     let keys = Keys { more: &steps, ..USUAL };
@@ -152,4 +143,17 @@ async fn five_generations_in_a_row_lose_the_spool_of_one_transaction() {
     }
     let log = pipeline.finish().await;
     assert_eq!((log.matches(REPAIR).count(), pipeline.repeats()), (5, 1 + 2 + 3 + 4 + 5), "{log}");
+}
+
+mod with_vrl {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_repair_behind_a_filter_gives_the_same_parts() {
+        let keys = Keys { more: "  steps: [filter: .a == 1]", ..USUAL };
+        let mut pipeline = Pipeline::with_files(keys);
+        pipeline.read = pipeline.read.same_hashes();
+        (0..RECORDS).filter(|id| !id.is_multiple_of(3)).for_each(|id| pipeline.read.add(record(id).as_bytes()));
+        repair(&pipeline, Harm::Delete, edited(keys)).await;
+    }
 }

@@ -60,31 +60,35 @@ async fn init_overwrites_nothing_and_explain_knows_its_error() {
 }
 
 #[tokio::test]
-async fn a_file_in_the_plugin_folder_adds_a_sink_or_replaces_a_built_in_one() {
-    let project = Project::default();
-    expect(&project, "init", 0).await;
-    assert!(expect(&project, "plugins inspect file", 0).await.contains("built-in"));
-    let other = std::fs::read(paths::guests().join("count-rust.wasm")).unwrap();
-    project.folder("plugins");
-    project.write("plugins/mine.wasm", &other);
-    project.write("plugins/file.wasm", &other);
-    let listed: Value = serde_json::from_str(&expect(&project, "plugins --json", 0).await).unwrap();
-    let found = |name: &str| {
-        let file = &listed["plugins"].as_array().unwrap().iter().find(|plugin| plugin["name"] == name).unwrap()["file"];
-        (file["built_in"] == true, file["digest"] == Hash::of(&other).to_string())
-    };
-    assert_eq!(["doris", "http", "kafka", "mysql", "postgres", "s3"].map(found), [(true, false); 6]);
-    assert_eq!(["file", "mine"].map(found), [(false, true); 2]);
-    assert!(expect(&project, "plugins inspect file", 0).await.contains("plugins/file.wasm"));
-    assert!(expect(&project, "run", 3).await.contains("prefix"), "the replacement has no such key");
-
-    std::fs::remove_file(project.join("plugins/file.wasm")).unwrap();
-    std::os::unix::fs::symlink("missing", project.join("plugins/file.wasm")).unwrap();
-    assert!(expect(&project, "run", 3).await.contains("plugin-file"), "a broken replacement is an error");
-}
-
-#[tokio::test]
 async fn output_that_cannot_be_written_is_a_failure() {
     let (project, full) = (Project::default(), std::fs::File::options().write(true).open("/dev/full").unwrap());
     assert_eq!(weir(&project, "schema").stdout(full).stderr(Stdio::null()).status().await.unwrap().code(), Some(1));
+}
+
+mod with_all_plugins {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_file_in_the_plugin_folder_adds_a_sink_or_replaces_a_built_in_one() {
+        let project = Project::default();
+        expect(&project, "init", 0).await;
+        assert!(expect(&project, "plugins inspect file", 0).await.contains("built-in"));
+        let other = std::fs::read(paths::guests().join("count-rust.wasm")).unwrap();
+        project.folder("plugins");
+        project.write("plugins/mine.wasm", &other);
+        project.write("plugins/file.wasm", &other);
+        let listed: Value = serde_json::from_str(&expect(&project, "plugins --json", 0).await).unwrap();
+        let found = |name: &str| {
+            let file = &listed["plugins"].as_array().unwrap().iter().find(|plugin| plugin["name"] == name).unwrap()["file"];
+            (file["built_in"] == true, file["digest"] == Hash::of(&other).to_string())
+        };
+        assert_eq!(["doris", "http", "kafka", "mysql", "postgres", "s3"].map(found), [(true, false); 6]);
+        assert_eq!(["file", "mine"].map(found), [(false, true); 2]);
+        assert!(expect(&project, "plugins inspect file", 0).await.contains("plugins/file.wasm"));
+        assert!(expect(&project, "run", 3).await.contains("prefix"), "the replacement has no such key");
+
+        std::fs::remove_file(project.join("plugins/file.wasm")).unwrap();
+        std::os::unix::fs::symlink("missing", project.join("plugins/file.wasm")).unwrap();
+        assert!(expect(&project, "run", 3).await.contains("plugin-file"), "a broken replacement is an error");
+    }
 }

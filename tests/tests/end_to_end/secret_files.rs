@@ -48,26 +48,6 @@ async fn a_mistake_gets_one_coded_error_without_the_files_contents() {
     }
 }
 
-#[tokio::test]
-async fn numbers_and_booleans_come_from_files_too() {
-    let project = Project::default();
-    for (name, text) in [("port", "5432\n"), ("yes", "True"), ("digits", "1234"), ("large", "70000"), ("half", "1.5")] {
-        project.write(name, text);
-    }
-    let check = async |port: &str| {
-        let config = format!("host: db, port: '{port}', tls: '${{file:yes}}', database: '${{file:digits}}', user: u, table: t");
-        let sink = format!("{{ plugin: postgres, config: {{ {config} }}, grant: {{ tcp: ['db:5432'] }} }}");
-        let source = "{ file: { path: a.csv, format: csv, follow: '${file:yes}' } }";
-        weir(&project.config(&paths::plugins(), &format!("orders: {{ source: {source}, sinks: {{ db: {sink} }} }}")), &["check"]).await
-    };
-    let end = check("${file:port}").await;
-    assert_eq!(end.code, Some(0), "{end:?}");
-    for (port, why) in [("${file:large}", "is too large"), ("${file:half}", "is not a whole number"), ("5432", "is not a whole number")] {
-        let end = check(port).await;
-        assert!(end.code == Some(3) && end.stderr.contains(&format!("`'{port}'` {why}")), "{end:?}");
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_password_in_the_wrong_key_is_in_no_log_error_or_status() {
     const PASSWORD: &str = "Correct-horse-7";
@@ -115,4 +95,29 @@ async fn plugins_run_under_a_limit_on_address_space() {
     // Each thread and each arena of glibc takes addresses too, and a large machine has many.
     let end = command.env("TOKIO_WORKER_THREADS", "2").env("RAYON_NUM_THREADS", "2").env("MALLOC_ARENA_MAX", "4").output().await.unwrap();
     assert!(end.status.success() && !project.epochs("orders").is_empty(), "{end:?}");
+}
+
+mod on_postgres {
+    use super::*;
+
+    #[tokio::test]
+    async fn numbers_and_booleans_come_from_files_too() {
+        let project = Project::default();
+        for (name, text) in [("port", "5432\n"), ("yes", "True"), ("digits", "1234"), ("large", "70000"), ("half", "1.5")] {
+            project.write(name, text);
+        }
+        let check = async |port: &str| {
+            let config = format!("host: db, port: '{port}', tls: '${{file:yes}}', database: '${{file:digits}}', user: u, table: t");
+            let sink = format!("{{ plugin: postgres, config: {{ {config} }}, grant: {{ tcp: ['db:5432'] }} }}");
+            let source = "{ file: { path: a.csv, format: csv, follow: '${file:yes}' } }";
+            weir(&project.config(&paths::plugins(), &format!("orders: {{ source: {source}, sinks: {{ db: {sink} }} }}")), &["check"]).await
+        };
+        let end = check("${file:port}").await;
+        assert_eq!(end.code, Some(0), "{end:?}");
+        for (port, why) in [("${file:large}", "is too large"), ("${file:half}", "is not a whole number"), ("5432", "is not a whole number")]
+        {
+            let end = check(port).await;
+            assert!(end.code == Some(3) && end.stderr.contains(&format!("`'{port}'` {why}")), "{end:?}");
+        }
+    }
 }

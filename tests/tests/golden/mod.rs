@@ -2,6 +2,6 @@
 
 mod edges;
 mod features;
-mod long;
 mod manual;
+mod suites;
 mod wit;

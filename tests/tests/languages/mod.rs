@@ -2,4 +2,5 @@
 
 mod network;
 mod new;
+mod released;
 mod valkey;

@@ -1,4 +1,4 @@
-//! The S3 sink against MinIO and SeaweedFS. `make test` runs most tests only on MinIO, and small.
+//! The S3 sink against MinIO and SeaweedFS. `make test-s3` runs most tests only on MinIO, and small.
 //! `WEIR_SOAK=1` runs them on both stores, and at their full size.
 
 mod access;

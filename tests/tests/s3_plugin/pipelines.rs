@@ -52,6 +52,25 @@ impl Job {
         }
     }
 
+    /// Leaves the host frozen at a moment when the store holds parts that are in no file yet.
+    async fn freeze_with_parts(&mut self) {
+        eventually("the host has uploaded parts", async || {
+            self.keep_running().await;
+            if self.lake.bucket.uploads_with_parts().is_empty() {
+                return false;
+            }
+            self.host.freeze().await;
+            // Completions may be on their way.
+            tokio::time::sleep(KILL_WITHIN).await;
+            let has_parts = !self.lake.bucket.uploads_with_parts().is_empty();
+            if !has_parts {
+                self.host.wake();
+            }
+            has_parts
+        })
+        .await;
+    }
+
     /// An unknown transaction takes half a minute to stop the host, so each one resets the time limit.
     async fn await_new_file(&mut self) {
         loop {
@@ -68,7 +87,7 @@ impl Job {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn kills_of_host_and_store_lose_and_double_nothing() {
-    let (orders, host_kills, store_kills) = size((20_000, 5, 1), (300_000, 100, 20));
+    let (orders, host_kills, store_kills) = size((20_000, 5, 1), (300_000, 100_usize, 20));
     for &store in stores() {
         let (mut server, mut moments) = (store.start(&[]), Moments::new(store.name()));
         let (mut job, mut interrupted) = (Job::start(Bucket::on(&server), orders), 0);
@@ -85,6 +104,10 @@ async fn kills_of_host_and_store_lose_and_double_nothing() {
             }
             tokio::time::sleep(moments.within(KILL_WITHIN)).await;
             job.keep_running().await;
+            // A few random kills may all miss the uploads.
+            if kill + 1 == host_kills {
+                job.freeze_with_parts().await;
+            }
             assert!(job.host.kill().await, "the orders did not outlast the kills");
             interrupted += usize::from(!job.lake.bucket.uploads_with_parts().is_empty());
             if kill + 1 < host_kills {
@@ -99,10 +122,9 @@ async fn kills_of_host_and_store_lose_and_double_nothing() {
             "{store:?}: {orders} orders once; {host_kills} kills of the host ({interrupted} left parts), {store_kills} of the store; \
              {resolved} transactions needed `weir resolve`; no part is left"
         );
-        // The first binds only the soak, because a few random kills may all miss.
-        assert!(interrupted >= host_kills / 10);
-        // A kill of MinIO can destroy an upload of each lane's commit. A kill of the host rarely does.
-        assert!(resolved <= if store == Store::MinIo { 2 * store_kills + host_kills / 20 } else { 0 });
+        assert!(interrupted >= host_kills.div_ceil(10));
+        // A kill of MinIO can destroy an upload of each lane's commit. `resolve` checks that it did.
+        assert!(resolved <= if store == Store::MinIo { size(2, 10) } else { 0 });
     }
 }
 

@@ -134,16 +134,6 @@ async fn a_sqlite_ledger_goes_on_exactly_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_postgresql_ledger_goes_on_exactly_once() {
-    let url = postgres::url_of_new_schema();
-    let schema = url.rsplit_once("schema=").unwrap().1;
-    let left = Left::copy("postgres", &url);
-    let dump = fs::read_to_string(left.project.join("ledger.sql")).unwrap().replace(SCHEMA, schema);
-    block_in_place(|| postgres::Session::new(&url).run(&dump));
-    left.goes_on_exactly_once().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_ledger_is_as_it_was_if_its_host_is_killed_before_it_is_up_to_date() {
     killed_in_migration("ledger.create.before:1").await;
 }
@@ -163,4 +153,18 @@ async fn killed_in_migration(point: &str) {
     assert!(file() == bytes, "what is not committed is in the log alone");
     assert_eq!(weir(&left.config, &["epochs", "orders"]).await.stdout, before);
     left.goes_on_exactly_once().await;
+}
+
+mod on_postgres {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_postgresql_ledger_goes_on_exactly_once() {
+        let url = postgres::url_of_new_schema();
+        let schema = url.rsplit_once("schema=").unwrap().1;
+        let left = Left::copy("postgres", &url);
+        let dump = fs::read_to_string(left.project.join("ledger.sql")).unwrap().replace(SCHEMA, schema);
+        block_in_place(|| postgres::Session::new(&url).run(&dump));
+        left.goes_on_exactly_once().await;
+    }
 }

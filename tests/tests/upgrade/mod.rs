@@ -2,3 +2,5 @@
 
 mod from_0_1_0;
 mod from_0_2_0;
+mod from_0_3_0;
+mod left;

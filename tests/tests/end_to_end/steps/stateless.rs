@@ -80,20 +80,6 @@ async fn a_rejected_record_stops_the_pipeline_until_it_has_dead_letters() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn steps_in_rust_and_python_split_lines_into_words() {
-    for plugin in ["words-rust", "words-python"] {
-        let keys = format!("steps: [{{ plugin: {plugin}, config: {{ min_length: 2 }} }}]\ndead_letter: {}", files("dead"));
-        let pipeline = Pipeline::new(LINES, &keys);
-        pipeline.edit(paths::steps().to_str().unwrap(), paths::guests().to_str().unwrap());
-        pipeline.append("a", b"a low dam\n\xff\nriver\n");
-        pipeline.succeeds(&["run"]).await;
-        assert_eq!(pipeline.lines("out"), ["dam", "low", "river"].map(|word| json!({ "word": word }).to_string()), "{plugin}");
-        let [letter] = letters::in_folder(&pipeline.project.join("dead")).try_into().unwrap();
-        assert_eq!(letter.value(), b"\xff", "{plugin}");
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_column_of_format_that_no_record_has_is_named_once() {
     const WARNING: &str = "step 1 (format) reads the field `prize`, but no record has it so far";
     let pipeline = Pipeline::new(JSON, "steps: [format: { to: csv, columns: [id, prize] }]");
@@ -110,4 +96,22 @@ async fn a_column_of_format_that_no_record_has_is_named_once() {
     host.terminate();
     let end = host.wait().await;
     assert_eq!((end.code, end.log.matches(WARNING).count()), (Some(0), 1), "{}", end.log);
+}
+
+mod with_all_plugins {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn steps_in_rust_and_python_split_lines_into_words() {
+        for plugin in ["words-rust", "words-python"] {
+            let keys = format!("steps: [{{ plugin: {plugin}, config: {{ min_length: 2 }} }}]\ndead_letter: {}", files("dead"));
+            let pipeline = Pipeline::new(LINES, &keys);
+            pipeline.edit(paths::steps().to_str().unwrap(), paths::guests().to_str().unwrap());
+            pipeline.append("a", b"a low dam\n\xff\nriver\n");
+            pipeline.succeeds(&["run"]).await;
+            assert_eq!(pipeline.lines("out"), ["dam", "low", "river"].map(|word| json!({ "word": word }).to_string()), "{plugin}");
+            let [letter] = letters::in_folder(&pipeline.project.join("dead")).try_into().unwrap();
+            assert_eq!(letter.value(), b"\xff", "{plugin}");
+        }
+    }
 }
