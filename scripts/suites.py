@@ -12,6 +12,7 @@ import os
 import subprocess
 import sys
 from collections import Counter
+from itertools import accumulate
 from pathlib import Path
 
 TABLE = Path(os.environ.get("WEIR_TEST_SUITES") or Path(__file__).parents[1] / "tests/suites.txt")
@@ -54,22 +55,31 @@ def claim(names: list[str]) -> dict[str, list[str]]:
     return claimed
 
 
-def selection(command: str, claimed: dict[str, list[str]], only: str = "") -> list[str]:
-    """The arguments with which cargo runs a command's tests."""
-    if command == QUICK:
-        skipped = [f"--skip={name}" for names in claimed.values() for name in names]
-        return ["--tests", "--", only, *skipped] if only else ["--", "--exact", *skipped]
-    names = [name for name in claimed.get(command, []) if only in name]
-    if not names:
-        sys.exit(f"suites: {TABLE} gives [{command}] no such test")
-    return [*CLAIMABLE, "--", "--exact", *names]
+def skips(unwanted: set[str], wanted: set[str]) -> list[str]:
+    """Skips whole modules where it can, because cargo prints the command line of a failed test."""
+    kept, skipped = "\n".join(wanted), set()
+    for name in unwanted:
+        modules = accumulate(f"{module}::" for module in name.split("::")[:-1])
+        skipped.add(next((path for path in modules if path not in kept), name))
+    return [f"--skip={text}" for text in sorted(skipped)]
 
 
-def check(cargo: list[str], claimed: dict[str, list[str]]) -> None:
+def selections(cargo: list[str]) -> dict[str, list[str]]:
+    """Cargo's arguments for each command. They skip tests, as libtest-mimic takes one filter."""
+    names = listed([*cargo, *CLAIMABLE, "--"])
+    claimed = {command: set(own) for command, own in claim(names).items()}
+    slow = {name for own in claimed.values() for name in own}
+    return {
+        QUICK: ["--", *skips(slow, set(listed([*cargo, "--tests", "--"])) - slow)],
+        **{one: [*CLAIMABLE, "--", *skips(set(names) - own, own)] for one, own in claimed.items()},
+    }
+
+
+def check(cargo: list[str]) -> None:
     """Asks the test programs themselves what each of the Makefile's commands would run."""
-    everything = Counter(listed([*cargo, "--"]))
+    everything, arguments = Counter(listed([*cargo, "--"])), selections(cargo)
     commands = [QUICK, *os.environ["WEIR_TEST_COMMANDS"].split()]
-    run = Counter(name for one in commands for name in listed(cargo + selection(one, claimed)))
+    run = Counter(name for one in commands for name in listed(cargo + arguments[one]))
     never = [*(everything - run), *listed([*cargo, "--tests", "--", "--ignored"])]
     mistakes = [f"no command runs {name}" for name in never]
     mistakes += [f"several commands run {name}" for name in run - everything]
@@ -78,16 +88,17 @@ def check(cargo: list[str], claimed: dict[str, list[str]]) -> None:
     print(f"suites: each of {sum(run.values())} tests runs in one of {len(commands)} commands")
 
 
-def main(action: str = "", *rest: str) -> None:
-    if action not in ("run", "check") or len(rest) < 2:
-        sys.exit(__doc__)
-    cargo = list(rest[1:] if action == "run" else rest)
-    claimed = claim(listed([*cargo, *CLAIMABLE, "--"]))
-    if action == "check":
-        check(cargo, claimed)
-    else:
-        chosen = selection(rest[0], claimed, os.environ.get("ONLY", ""))
-        os.execvp(cargo[0], [*cargo, "--no-fail-fast", *chosen])
+def run(command: str, cargo: list[str]) -> None:
+    only = os.environ.get("ONLY", "")
+    whole = [*cargo, "--no-fail-fast", *selections(cargo)[command], *([only] if only else [])]
+    if only and not listed(whole):
+        sys.exit(f"suites: no test of `{command}` has `{only}` in its name; see {TABLE}")
+    os.execvp(whole[0], whole)
 
 
-main(*sys.argv[1:])
+if len(sys.argv) > 3 and sys.argv[1] == "run":
+    run(sys.argv[2], sys.argv[3:])
+elif len(sys.argv) > 2 and sys.argv[1] == "check":
+    check(sys.argv[2:])
+else:
+    sys.exit(__doc__)
