@@ -97,7 +97,7 @@ fn pipelines(project: &Project, emulator: &Emulator) -> String {
 
 /// Has no deadline, because an unoptimised host on a slow machine needs minutes.
 fn compile_sinks(config: &Path) {
-    eprintln!("demo: compiling the sinks; the first time, this takes about a minute");
+    eprintln!("demo: compiling the sinks");
     let check = Command::new(paths::binary("weir")).args(["check", "--config"]).arg(config).output().unwrap();
     assert!(check.status.success(), "{}", String::from_utf8_lossy(&check.stderr));
 }

@@ -55,10 +55,10 @@ impl Reloader {
                     self.follow_files().await;
                 }
                 Some(files) => {
-                    for file in files.into_iter().filter(|file| told.insert(file.clone())) {
+                    for file in files.iter().filter(|&file| told.insert(file.clone())) {
                         tracing::info!("{} has changed, and waits for SIGHUP; `weir run --watch` reloads by itself", file.display());
                     }
-                    self.watcher.ignore_changes().await;
+                    self.watcher.ignore_changes(&files).await;
                 }
             }
         }

@@ -87,9 +87,10 @@ impl Watcher {
         self.look().await == self.known
     }
 
-    /// Takes the files as they are now for unchanged.
-    pub(super) async fn ignore_changes(&mut self) {
-        self.known = self.look().await;
+    /// Takes these files as they are now for unchanged. Another file may have changed a moment ago.
+    pub(super) async fn ignore_changes(&mut self, files: &[PathBuf]) {
+        let now = self.look().await;
+        self.known.extend(now.into_iter().filter(|(path, _)| files.contains(path)));
     }
 
     /// Runs on another thread, since a network mount may not answer.
