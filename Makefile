@@ -112,7 +112,7 @@ faults: objects
 	@$(WORK_CARGO) build $(WORK) --features weir/faults --bin weir-faults
 
 # tests/suites.txt says which tests each of these commands runs. A test fails if that leaves one out.
-SUITES := postgres mysql s3 clickhouse kafka languages steps flink
+SUITES := disks postgres mysql s3 clickhouse kafka languages steps flink
 PARTS := 1 2 3 4 5 6
 CARGO_TEST := $(WORK_CARGO) test $(WORK)
 RUN_TESTS = scripts/suites.py run $(1) $(CARGO_TEST)
@@ -139,6 +139,7 @@ host-tests:
 all-tests-run:
 	@WEIR_TEST_COMMANDS='$(SUITES) $(addprefix long-,$(PARTS))' scripts/suites.py check $(CARGO_TEST)
 
+test-disks: ## Test full and read-only disks; needs root
 test-postgres: ## Test the PostgreSQL ledger and sink
 test-mysql: ## Test the MySQL sink, on MySQL and MariaDB
 test-s3: ## Test the S3 client and sink, and Parquet
@@ -158,6 +159,7 @@ BESIDE_languages := nice -n 19 $(MAKE) test-sdks
 BESIDE_flink := scripts/flink-connector.sh test
 
 # What each suite needs beyond `make test`.
+for-disks:
 for-postgres: install-postgres
 for-mysql: install-mysql
 for-s3: install-s3 install-parquet install-kafka
@@ -217,7 +219,7 @@ bless: dev plugins steps ## Regenerate the expected outputs of the golden tests
 	@BLESS=1 cargo test $(WORK) --test system golden::
 
 # Builds and lints use the processors while tests wait. The first suites need none of those builds.
-FIRST_SUITES := postgres mysql s3 clickhouse
+FIRST_SUITES := disks postgres mysql s3 clickhouse
 .PHONY: ci
 ci: setup objects ## Run `make test`, every suite and all lints
 	@scripts/side-by-side.sh '$(MAKE) -k test $(addprefix test-,$(FIRST_SUITES))' 'nice -n 19 $(MAKE) servers steps sdk-guests'
