@@ -51,7 +51,7 @@ for tool; do
     go) has_version "$go_wanted" go version || from_conda_forge 'go gofmt' "go-nocgo>=$go_wanted" ;;
     java) has_version $java_wanted javac -J-XX:TieredStopAtLevel=1 --version || from_conda_forge 'jar java javac' "openjdk=$java_wanted" ;;
     maven) has mvn || from_conda_forge mvn maven=3 "openjdk=$java_wanted" ;;
-    node) { has_version $node_wanted node --version && has npm; } || from_conda_forge 'node npm' "nodejs>=$node_wanted" ;;
+    node) { has_version $node_wanted node --version && has npm; } || from_conda_forge 'node npm' "nodejs=$node_wanted" ;;
     python) { has_version $python_wanted python3 --version && python3 -c 'import ensurepip, pip, venv' 2>/dev/null; } ||
       from_conda_forge python3 "python=$python_wanted" pip ;;
     curl | openssl | shellcheck | valgrind) has "$tool" || from_conda_forge "$tool" "$tool" ;;
