@@ -8,8 +8,8 @@ STATICCHECK_VERSION := v0.7.0
 export STATICCHECK := $(if $(filter /%,$(firstword $(TOOLS))),,$(CURDIR)/)$(TOOLS)/staticcheck-$(STATICCHECK_VERSION)/staticcheck
 
 EXAMPLE := ../../guest-examples/valkey-go
-GUEST := ../../tests/sdk-guests/network-go
-SOURCES := weir template $(EXAMPLE) $(GUEST)
+GUESTS := ../../tests/sdk-guests/network-go ../../tests/sdk-guests/libraries-go
+SOURCES := weir template $(EXAMPLE) $(GUESTS)
 
 export CGO_ENABLED := 0
 # The flag of build.mk lets the checks share its compiled standard library.
@@ -22,7 +22,7 @@ for pattern in template/*/; do \
 	project="$$projects/$$(basename "$$pattern")"; mkdir "$$project"; \
 	cp template/go.mod template/*.go "$$pattern"* "$$project"; ln -s "$$PWD/weir" "$$project/weir"; \
 done; \
-for module in weir $(EXAMPLE) $(GUEST) "$$projects"/*; do (cd "$$module"; $(1)); done
+for module in weir $(EXAMPLE) $(GUESTS) "$$projects"/*; do (cd "$$module"; $(1)); done
 endef
 
 .PHONY: test lint format staticcheck

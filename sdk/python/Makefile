@@ -8,7 +8,10 @@ RUFF := ruff==0.17.8
 MYPY := mypy==2.5.0 ast-serialize==0.13.1 librt==0.17.0 mypy-extensions==1.2.0 pathspec==1.1.1 \
 	typing-extensions==4.16.0
 TESTED := template/staged template/keyed template/deferred ../../guest-examples/valkey-python
-SINKS := $(TESTED) ../../tests/sdk-guests/network-python
+SINKS := $(TESTED) ../../tests/sdk-guests/network-python ../../guest-examples/boto3-python \
+	../../guest-examples/pg8000-python
+# It imports a dozen large packages, whose types would take minutes to read.
+LIBRARIES := ../../tests/sdk-guests/libraries-python
 C_SCRIPTS := ../c/weir/scripts/strip-dwarf.py
 TYPED_SCRIPTS := ../../scripts/suites.py ../../tests/data/upgrade-0.3.0/webhook.py
 TEST_SCRIPTS := $(TYPED_SCRIPTS) ../../scripts/conda.py ../../scripts/parquet.py ../../tests/clickhouse ../../tests/debezium
@@ -19,7 +22,7 @@ SDK_PARENT := $(CURDIR)
 BINDINGS := $(TOOLS)/python-bindings
 PYTEST_FLAGS := -o "pythonpath='$(BINDINGS)'" tests
 RUN_RUFF = $(STEP) --tool "$(RUFF)" run ruff
-RUFF_FLAGS := --no-cache --config pyproject.toml weir tests $(SINKS) $(C_SCRIPTS) $(TEST_SCRIPTS)
+RUFF_FLAGS := --no-cache --config pyproject.toml weir tests $(SINKS) $(LIBRARIES) $(C_SCRIPTS) $(TEST_SCRIPTS)
 RUN_MYPY = MYPYPATH="$(CURDIR):$(BINDINGS)"; export MYPYPATH; \
 	$(STEP) --tool "$(MYPY) $(PYTEST)" run mypy --config-file "$(CURDIR)/pyproject.toml" \
 	--cache-dir "$(TOOLS)/mypy-cache"

@@ -4,15 +4,18 @@
 
 EXAMPLE := ../../guest-examples/valkey-typescript
 GUEST := ../../tests/sdk-guests/network-typescript
+FETCH := ../../guest-examples/fetch-typescript/sink.ts
+# Its build checks its types, after it has installed the libraries.
+LIBRARIES := ../../tests/sdk-guests/libraries-typescript/sink.ts
 TESTS := $(wildcard test/*.test.ts template/*/*.test.ts $(EXAMPLE)/*.test.ts)
-SINKS := $(wildcard template/*/sink.ts) $(EXAMPLE)/sink.ts $(GUEST)/sink.ts
+SINKS := $(wildcard template/*/sink.ts) $(EXAMPLE)/sink.ts $(GUEST)/sink.ts $(FETCH)
 
 .DEFAULT_GOAL := test
 include weir/build.mk
 
 PINS += @biomejs/biome@2.6.11
 BIOME = $(TASK) run @biomejs/biome biome check --error-on-warnings --config-path=biome.json \
-  weir template test $(EXAMPLE) $(GUEST)
+  weir template test test-sinks $(EXAMPLE) $(GUEST) $(FETCH) $(LIBRARIES)
 
 .PHONY: lint format
 

@@ -76,12 +76,29 @@ func AsError(err error) *Error {
 	failure := Error{Kind: kindOf(err), Message: withoutURL(err), cause: err}
 	if own, ok := errors.AsType[*Error](err); ok {
 		failure.Kind, failure.Code, failure.RetryAfter = own.Kind, own.Code, own.RetryAfter
-	} else if runtime.GOOS == "wasip1" && strings.Contains(failure.Message, "dial tcp") {
-		// These are the words of package net, whose network is only simulated here.
-		failure.Kind = Broken
-		failure.Message += "; Go's own dialer reaches nothing in a plugin: use weirnet.Dial, or for HTTP import weir/weirhttp"
+	} else if runtime.GOOS == "wasip1" {
+		failure.explainSandbox()
 	}
 	return &failure
+}
+
+// explainSandbox knows the words of packages net and crypto/x509. Naming their types would link
+// them into every sink.
+func (e *Error) explainSandbox() {
+	says := func(words string) bool { return strings.Contains(e.Message, words) }
+	switch {
+	case says("dial tcp"):
+		e.Kind = Broken
+		e.Message += "; Go's own dialer reaches nothing in a plugin: use weirnet.Dial, or for HTTP import weir/weirhttp"
+	case says("lookup ") && (says(":53: ") || says("no such host")):
+		e.Kind = Broken
+		e.Message += "; Go's own resolver reaches nothing in a plugin: use weirnet.LookupHost, in pgx as LookupFunc"
+	case says("x509: certificate signed by unknown authority"), says("x509: failed to load system roots"):
+		e.Kind = Refused
+		e.Message += "; Go's own TLS trusts only `grant.ca_file`, and only if the sink imports weir/weirtls"
+	case says("x509: "):
+		e.Kind = Refused
+	}
 }
 
 // systemError is a net.Error or a syscall.Errno. Naming the first would link package net into

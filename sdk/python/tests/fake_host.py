@@ -6,6 +6,7 @@ from typing import Any, Self
 import pytest
 from componentize_py_types import Err
 from wit_world.imports import (
+    certificates,
     instance_network,
     ip_name_lookup,
     monotonic_clock,
@@ -40,6 +41,7 @@ class Host:
         patch.setattr(tcp_create_socket, "create_tcp_socket", lambda _: Tcp(self))
         patch.setattr(monotonic_clock, "subscribe_duration", self.timer)
         patch.setattr(poll, "poll", lambda all: [i for i, p in enumerate(all) if p.is_ready()])
+        patch.setattr(certificates, "last_server", lambda: b"certificate")
         patch.setattr(tls, "handshake", self.handshake)
 
     def look_up(self, _: object, name: str) -> "Answers":

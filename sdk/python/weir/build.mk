@@ -5,7 +5,7 @@ OUT ?= plugins/$(NAME).wasm
 TOOLS ?= .tools
 WEIR ?= weir
 PYTHON ?= python3
-# Files that sink.py reads while it is imported, besides modules and packages.
+# Files that sink.py reads, besides modules and packages.
 FILES ?=
 
 # Each tool, followed by its dependencies.

@@ -3,12 +3,15 @@
 import email.utils
 import errno
 import inspect
+import re
 import time
 import traceback
 import urllib.error
 from collections.abc import Iterator
 from pathlib import PurePath
+from typing import Any
 
+from . import hints
 from .errors import Broken, Error, Refused, Unavailable
 from .sink import Plugin
 
@@ -27,28 +30,28 @@ RETRIED_STATUSES = {408, 409, 425, 429, *range(500, 600)}
 KINDS_BY_NAME: dict[str, type[Error]] = {
     "SSLCertVerificationError": Refused,
     "InvalidURL": Refused,
+    "InvalidSchema": Refused,
+    "MissingSchema": Refused,
+    "UnsupportedProtocol": Refused,
+    "TransportError": Unavailable,
     "HTTPException": Unavailable,
     "ConnectionError": Unavailable,
     "TimeoutError": Unavailable,
     "SSLError": Unavailable,
     "gaierror": Unavailable,
 }
-LATE_IMPORT = (
-    ". A plugin holds only the modules that were imported during its build. "
-    "Add `import {}` at the top of sink.py, and its package, if any, to requirements.txt"
-)
-UNKNOWN_ENCODING = "unknown encoding: "
-LATE_ENCODING = (
-    ". A plugin holds only the encodings that were used during its build. "
-    "Add `codecs.lookup({!r})` at the top of sink.py"
-)
+PASSING_IN_SQLITE = ("SQLITE_BUSY", "SQLITE_LOCKED", "SQLITE_FULL", "SQLITE_IOERR")
+# HTTP clients quote the whole URL, whose login, path or query may be secret.
+URL = re.compile(r"""(https?://)(?:[^/\s]*@)?([^/?#\s'"]*)[^\s'"]*| with url: /\S*""")
 
 
 def explain(exception: BaseException, plugin: type[Plugin]) -> Error:
     """Returns the error for the host. An exception that has no known kind is a bug."""
     if isinstance(exception, Error):
         return exception
-    message = f"{_place(exception, plugin)}{headline(exception)}{_hint(exception)}"
+    message = f"{_place(exception, plugin)}{headline(exception)}"
+    if advice := hints.advice(list(_causes(exception))):
+        message += f". {advice}"
     for base in type(exception).__mro__:
         if base in plugin.errors:
             return plugin.errors[base](message)
@@ -62,7 +65,7 @@ def explain(exception: BaseException, plugin: type[Plugin]) -> Error:
 def headline(exception: BaseException) -> str:
     """The exception's class and text."""
     try:
-        text = str(exception)
+        text = URL.sub(r"\1\2", str(exception))
     except Exception:
         text = ""
     return f"{type(exception).__name__}: {text}" if text else type(exception).__name__
@@ -85,11 +88,14 @@ def _causes(exception: BaseException | None) -> Iterator[BaseException]:
 def _classify(cause: BaseException, message: str) -> Error | None:
     if isinstance(cause, Error):
         return type(cause)(message, code=cause.code, retry_after_ms=cause.retry_after_ms)
-    if isinstance(cause, urllib.error.HTTPError):
-        if cause.code not in RETRIED_STATUSES:
-            return Refused(message, code=cause.code)
-        pause = _retry_after_ms(cause.headers.get("Retry-After", "") if cause.headers else "")
-        return Unavailable(message, code=cause.code, retry_after_ms=pause)
+    status, headers = _response(cause)
+    if isinstance(status, int) and status >= 300:
+        if status not in RETRIED_STATUSES:
+            return Refused(message, code=status)
+        pause = _retry_after_ms(headers.get("retry-after", "") if headers else "")
+        return Unavailable(message, code=status, retry_after_ms=pause)
+    if (code := getattr(cause, "sqlite_errorname", "")).startswith(PASSING_IN_SQLITE):
+        return Unavailable(message, code=code)
     if isinstance(cause, urllib.error.URLError):
         return Refused(message)  # Without an OSError inside, the URL is wrong.
     for base in type(cause).__mro__:
@@ -99,6 +105,21 @@ def _classify(cause: BaseException, message: str) -> Error | None:
         kind = Refused if cause.errno in REFUSED_ERRNOS else Unavailable
         return kind(message, code=errno.errorcode.get(cause.errno or 0, ""))
     return None
+
+
+def _response(cause: BaseException) -> tuple[Any, Any]:
+    """The HTTP status and the headers, if the exception has them."""
+    response = getattr(cause, "response", None)
+    if isinstance(cause, urllib.error.HTTPError):
+        return cause.code, cause.headers
+    if isinstance(response, dict):  # botocore
+        metadata = response.get("ResponseMetadata", {})
+        # Many services of AWS throttle with the status 400.
+        code = str(response.get("Error", {}).get("Code"))
+        is_busy = re.search("Throttl|ThroughputExceeded|RequestLimitExceeded|RequestTimeout", code)
+        return 429 if is_busy else metadata.get("HTTPStatusCode"), metadata.get("HTTPHeaders")
+    holder = cause if response is None else response
+    return getattr(holder, "status_code", None), getattr(holder, "headers", None)
 
 
 def _retry_after_ms(header: str) -> int:
@@ -122,19 +143,3 @@ def _place(exception: BaseException, plugin: type[Plugin]) -> str:
             if not name.startswith("."):  # Installed packages are in a hidden folder.
                 return f"{name}:{line}: "
     return ""
-
-
-def _hint(exception: BaseException) -> str:
-    """Explains the failures that only a built plugin has."""
-    for cause in _causes(exception):
-        if isinstance(cause, ImportError) and cause.name:
-            return LATE_IMPORT.format(_missing_module(cause))
-        if isinstance(cause, LookupError) and str(cause).startswith(UNKNOWN_ENCODING):
-            return LATE_ENCODING.format(str(cause).removeprefix(UNKNOWN_ENCODING))
-    return ""
-
-
-def _missing_module(error: ImportError) -> str:
-    """After `from package import module`, the error's name is only the package."""
-    part = getattr(error, "name_from", None)
-    return f"{error.name}.{part}" if part else str(error.name)

@@ -66,9 +66,9 @@ test('an empty part is not sent, and a probe sends nothing', () => {
   assert.throws(() => openDeferred(down, {}, { role: 'probe' }).send('k', batch(['a'])), { kind: 'broken' });
 });
 
-test('a send that is async or returns rejections is a bug', () => {
+test('a send that waits on the loop of Node or returns rejections is a bug', () => {
   const send = (work: () => unknown) => () => openDeferred(plugin(work), {}).send('k', batch(['a']));
   const [waiting, rejecting] = [async () => {}, () => [{ index: 0, reason: 'no' }]].map(send);
-  assert.throws(waiting, /remove `async`/);
+  assert.throws(waiting, /never settles/);
   assert.throws(rejecting, { kind: 'broken', message: /badData/ });
 });

@@ -52,7 +52,7 @@ test('rejections must name records of the batch, each once', () => {
   }
 });
 
-test('an async function fails, because its records are not written yet', () => {
+test('a promise of the loop of Node fails, because its records are not written yet', () => {
   assert.throws(() => opened({ async flush() {} }).prepare('t', batch(['a'])), /`flush` returned a promise/);
 });
 

@@ -23,8 +23,14 @@ async function listen(): Promise<void> {
     const { method, url, headers } = request;
     const body = Buffer.concat(await request.toArray()).toString();
     if (url === '/silent') return;
-    response.writeHead(Number(headers.status ?? 200), { 'Retry-After': headers.later ?? '', Twice: ['a', 'b'] });
-    response.end(JSON.stringify({ method, url, body, length: headers['content-length'] }));
+    response.writeHead(Number((url === '/moved' ? undefined : headers.status) ?? 200), {
+      Location: headers.next ?? '',
+      'Retry-After': headers.later ?? '',
+      Twice: ['a', 'b'],
+    });
+    response.end(
+      JSON.stringify({ method, url, body, length: headers['content-length'], login: headers.authorization }),
+    );
   });
   const all = [echo, web, net.createServer()];
   await Promise.all(all.map((server) => new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))));

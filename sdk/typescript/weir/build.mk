@@ -10,6 +10,8 @@ TESTS ?= $(wildcard *.test.ts test/*.test.ts)
 
 # npm packages. Each is installed into $(TOOLS) when it is first needed.
 PINS := componentize-qjs@0.5.0 esbuild@0.28.2 typescript@7.1.2 @types/node@20.19.43
+# URL, streams and hashes, for the sinks that use them.
+PINS += core-js-pure@3.51.0 web-streams-polyfill@4.5.1 @noble/hashes@2.5.1
 
 WEIR_SDK := $(dir $(lastword $(MAKEFILE_LIST)))
 TASK = WEIR_TOOLS="$(TOOLS)" WEIR_PINS="$(PINS)" node "$(WEIR_SDK)tools/main.mjs"

@@ -25,3 +25,7 @@ export function concat(data: Data): Uint8Array {
   }
   return bytes;
 }
+
+/** The same memory, as bytes. */
+export const view = (data: ArrayBuffer | ArrayBufferView): Uint8Array =>
+  ArrayBuffer.isView(data) ? new Uint8Array(data.buffer, data.byteOffset, data.byteLength) : new Uint8Array(data);

@@ -3,10 +3,10 @@
 import type { Batch } from './batch.ts';
 import type { Fields } from './config.ts';
 import type { Profile, Setup } from './contract.ts';
-import { withinLimit } from './deadline.ts';
 import { broken } from './error.ts';
+import { runCall } from './loop.ts';
 import { Part } from './part.ts';
-import { type About, described, finished, type Plugin } from './plugin.ts';
+import { type About, described, type Opening, type Plugin } from './plugin.ts';
 
 /** The host sends only decided records. A repeat has the same key and the same records. */
 export interface DeferredSink {
@@ -27,8 +27,11 @@ export interface DeferredPlugin extends Plugin<DeferredSink> {
  * Makes a plugin that delivers exactly once, as long as the target remembers the keys. The project's Makefile needs
  * `PATTERN := deferred`.
  */
-export function deferred<F extends Fields>(about: About<F, DeferredSink>): DeferredPlugin {
-  return { ...described({ ...about, guarantee: 'exactly-once', handleFormats: [] }), isDeferred: true };
+export function deferred<F extends Fields>(about: About<F, Opening<DeferredSink>>): DeferredPlugin {
+  return {
+    ...described<F, DeferredSink>({ ...about, guarantee: 'exactly-once', handleFormats: [] }),
+    isDeferred: true,
+  };
 }
 
 /** A deferred sink as the host calls it. */
@@ -39,7 +42,7 @@ export class DeferredInstance {
 
   constructor(plugin: DeferredPlugin, config: unknown, setup: Setup) {
     this.#setup = setup;
-    this.#sink = withinLimit(setup.callLimitMs, () => plugin.open(config, setup));
+    this.#sink = runCall('open', setup.callLimitMs, () => plugin.open(config, setup));
     this.profile = this.#sink.profile;
   }
 
@@ -48,7 +51,7 @@ export class DeferredInstance {
     if (this.#setup.role === 'probe') throw broken('send in a probe');
     if (runs.every(({ count }) => count === 0)) return;
     const send = (): unknown => this.#sink.send(key, new Part(input, runs));
-    const result = finished('send', withinLimit(this.#setup.callLimitMs, send));
+    const result = runCall('send', this.#setup.callLimitMs, send);
     // The host would take rejected records as sent.
     if (Array.isArray(result) && result.length > 0) {
       throw broken(

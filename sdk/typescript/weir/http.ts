@@ -6,6 +6,8 @@ import { refused, SinkError, whileDoing } from './error.ts';
 import type { HttpRequest, HttpResponse } from './platform.ts';
 
 const TOKEN = /^[\w!#$%&'*+.^`|~-]+$/;
+/** Only the host sets these. */
+export const HEADERS_OF_HOST = ['connection', 'host', 'keep-alive', 'transfer-encoding', 'upgrade'];
 
 export interface RequestOptions {
   /** The default is POST with a body, and else GET. */
@@ -71,11 +73,22 @@ export class Response {
    * of `Retry-After`. Others are `refused`. The error leaves the body out, because it can repeat credentials.
    */
   check(): this {
-    if (this.ok) return this;
-    const kind = this.status >= 500 || [408, 409, 425, 429].includes(this.status) ? 'unavailable' : 'refused';
-    const details = { code: `${this.status}`, retryAfterMs: retryAfterMs(this.headers.get('retry-after') ?? '') };
-    throw new SinkError(kind, `${this.#request} got the status ${this.status}`, details);
+    return check(this, this.#request);
   }
+}
+
+interface Status {
+  status: number;
+  headers: { get(name: string): string | null | undefined };
+}
+
+/** `Response.check`, for a response of `fetch`. */
+export function check<R extends Status>(response: R, request = 'a request'): R {
+  const { status, headers } = response;
+  if (status >= 200 && status < 300) return response;
+  const kind = status >= 500 || [408, 409, 425, 429].includes(status) ? 'unavailable' : 'refused';
+  const details = { code: `${status}`, retryAfterMs: retryAfterMs(headers.get('retry-after') ?? '') };
+  throw new SinkError(kind, `${request} got the status ${status}`, details);
 }
 
 function retryAfterMs(header: string): number {
@@ -98,7 +111,7 @@ function parseHeaders(given: Record<string, string>): HttpRequest['headers'] {
     if (/[^\t -~\x80-\uffff]/.test(value)) {
       throw refused(`the HTTP header ${name} holds a line break or another control character; remove it`);
     }
-    if (/^(connection|host|keep-alive|transfer-encoding|upgrade)$/i.test(name)) {
+    if (HEADERS_OF_HOST.includes(name.toLowerCase())) {
       throw refused(`a sink cannot set the HTTP header ${name}; remove it`);
     }
     return [name.toLowerCase(), value];

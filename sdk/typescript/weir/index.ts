@@ -1,4 +1,4 @@
-// The SDK for sinks in TypeScript. Every call blocks: the sandbox has no event loop.
+// The SDK for sinks in TypeScript.
 
 export { Batch, type Header, type SinkRecord } from './batch.ts';
 export { concat, type Data, decode, encode } from './bytes.ts';
@@ -8,10 +8,10 @@ export { type DeferredPlugin, type DeferredSink, deferred } from './deferred.ts'
 export { env } from './env.ts';
 export { badData, broken, conflict, type ErrorDetails, refused, SinkError, unavailable } from './error.ts';
 export { Folder } from './folder.ts';
-export { type RequestOptions, Response, request } from './http.ts';
+export { check, type RequestOptions, Response, request } from './http.ts';
 export { log } from './log.ts';
 export type { Part } from './part.ts';
-export { type About, bare, type Plugin, type Rejections, type Sink } from './plugin.ts';
+export { type About, type Async, bare, type Plugin, type Rejections, type Sink } from './plugin.ts';
 export { sha256 } from './sha256.ts';
 export { type KeyedSink, keyed, type SimpleSink, simple } from './simple.ts';
 export { Socket, type SocketOptions } from './socket.ts';

@@ -1,8 +1,8 @@
 import type { Batch } from './batch.ts';
 import type { Prepared, Profile, Rejection, Setup, Transaction, Verdict } from './contract.ts';
-import { withinLimit } from './deadline.ts';
 import { broken } from './error.ts';
-import { finished, type Plugin, type Rejections, type Sink } from './plugin.ts';
+import { runCall } from './loop.ts';
+import type { Plugin, Rejections, Sink } from './plugin.ts';
 
 /** A sink as the host calls it. It refuses the calls that the contract forbids. */
 export class Instance {
@@ -59,7 +59,7 @@ export class Instance {
   }
 
   #call<T>(name: string, call: () => T): T {
-    return finished(name, withinLimit(this.#setup.callLimitMs, call));
+    return runCall(name, this.#setup.callLimitMs, call);
   }
 
   #take(call: string, label: string): void {

@@ -7,6 +7,9 @@ export interface Platform {
   env(name: string): string | undefined;
   /** An error's frames, with the author's files and lines. */
   trace(error: Error): string;
+  sleep(ms: number): void;
+  /** The sandbox always has these globals. A test has them only during the call. */
+  withGlobals<T>(globals: object, call: () => T): T;
   openFolder(path: string): Files;
   connect(host: string, port: number, until: number): Connection;
   request(request: HttpRequest, until: number): HttpResponse;

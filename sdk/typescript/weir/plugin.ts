@@ -3,10 +3,22 @@
 import type { Batch } from './batch.ts';
 import { type Config, type Fields, field } from './config.ts';
 import type { Description, Guarantee, Prepared, Profile, Rejection, Setup, Transaction, Verdict } from './contract.ts';
+import { finished } from './loop.ts';
 
 /** The records that the target can never take, each at most once. Return nothing if it took all. */
 // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` must fit
 export type Rejections = readonly Rejection[] | void;
+
+/** A sink whose methods may also return promises. */
+export type Async<S> = { [Name in keyof S]: MayWait<S[Name]> } & ThisType<S>;
+// A method without a result may return anything already.
+type MayWait<M> = M extends (...given: infer A) => infer R
+  ? ((...given: A) => unknown) extends M
+    ? M
+    : (...given: A) => R | Promise<R>
+  : M;
+/** The result of `open`. */
+export type Opening<S> = Async<S> | Promise<Async<S>>;
 
 /** An opened sink. The SDK checks the order of the calls. */
 export interface Sink {
@@ -55,25 +67,18 @@ interface Promises {
 }
 
 /** Makes a plugin that implements the whole contract itself. */
-export function bare<F extends Fields>(about: About<F, Sink> & Promises): Plugin {
-  return described(about);
+export function bare<F extends Fields>(about: About<F, Opening<Sink>> & Promises): Plugin {
+  return described<F, Sink>(about);
 }
 
-/** Makes the description, and an `open` that reads the config. */
-export function described<F extends Fields, S>(about: About<F, S> & Promises): Plugin<S> {
+/** Makes the description, and an `open` that reads the config. The caller must pass each result to `finished`. */
+export function described<F extends Fields, S>(about: About<F, Opening<S>> & Promises): Plugin<S> {
   const { name, version = '0.1.0', summary, documentation = summary, guarantee, handleFormats } = about;
   const config = field.object(about.config);
   const configSchema = JSON.stringify({ $schema: 'https://json-schema.org/draft/2020-12/schema', ...config.schema });
   const needs = Object.entries(about.needs ?? {}).map(([name, why]) => ({ name, why }));
   return {
     description: { name, version, summary, documentation, configSchema, guarantee, handleFormats, needs },
-    open: (given, setup) => finished('open', about.open(config.read(given, 'config'), setup)),
+    open: (given, setup) => finished('open', about.open(config.read(given, 'config'), setup)) as S,
   };
-}
-
-/** Refuses a promise. Its work is not done yet, and the host would take the records as written. */
-export function finished<T>(call: string, result: T): T {
-  if (!(result instanceof Promise)) return result;
-  result.catch(() => {});
-  throw new TypeError(`\`${call}\` returned a promise; remove \`async\`, because every call of a sink must block`);
 }

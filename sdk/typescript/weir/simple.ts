@@ -3,7 +3,8 @@
 import type { Batch } from './batch.ts';
 import type { Fields } from './config.ts';
 import type { Guarantee, Profile } from './contract.ts';
-import { type About, bare, finished, type Plugin, type Rejections, type Sink } from './plugin.ts';
+import { finished } from './loop.ts';
+import { type About, bare, type Opening, type Plugin, type Rejections, type Sink } from './plugin.ts';
 
 /** After a failure, the host writes the records since the last checkpoint again. */
 export interface SimpleSink {
@@ -22,7 +23,7 @@ export interface KeyedSink {
 }
 
 /** Makes the smallest plugin. It delivers at least once. */
-export function simple<F extends Fields>(about: About<F, SimpleSink>): Plugin {
+export function simple<F extends Fields>(about: About<F, Opening<SimpleSink>>): Plugin {
   return direct(about, 'at-least-once', (sink) => ({
     profile: sink.profile,
     write: (batch) => finished('write', sink.write(batch)),
@@ -31,14 +32,18 @@ export function simple<F extends Fields>(about: About<F, SimpleSink>): Plugin {
 }
 
 /** Makes an idempotent plugin. */
-export function keyed<F extends Fields>(about: About<F, KeyedSink>): Plugin {
+export function keyed<F extends Fields>(about: About<F, Opening<KeyedSink>>): Plugin {
   return direct(about, 'idempotent', (sink) => ({
     profile: sink.profile,
     write: (batch) => finished('put', sink.put(batch)),
   }));
 }
 
-function direct<F extends Fields, S>(about: About<F, S>, guarantee: Guarantee, adapt: (sink: S) => SimpleSink): Plugin {
+function direct<F extends Fields, S>(
+  about: About<F, S>,
+  guarantee: Guarantee,
+  adapt: (sink: Awaited<S>) => SimpleSink,
+): Plugin {
   const open: About<F, Sink>['open'] = (config, setup) => counting(adapt(finished('open', about.open(config, setup))));
   return bare({ ...about, guarantee, handleFormats: ['empty/1'], open });
 }

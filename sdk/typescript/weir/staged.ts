@@ -5,7 +5,8 @@ import { decode, encode } from './bytes.ts';
 import type { Fields } from './config.ts';
 import type { Prepared, Profile, Transaction, Verdict } from './contract.ts';
 import { broken, conflict, refused, unavailable } from './error.ts';
-import { type About, bare, finished, type Plugin, type Rejections, type Sink } from './plugin.ts';
+import { finished } from './loop.ts';
+import { type About, type Async, bare, type Opening, type Plugin, type Rejections, type Sink } from './plugin.ts';
 
 const SETTLE_MS = 1000;
 
@@ -29,17 +30,17 @@ export interface StagedSink {
 }
 
 /** Makes a plugin that delivers exactly once. */
-export function staged<F extends Fields>(about: About<F, StagedSink>): Plugin {
+export function staged<F extends Fields>(about: About<F, Opening<StagedSink>>): Plugin {
   const open: About<F, Sink>['open'] = (config, setup) => new Staging(finished('open', about.open(config, setup)));
   return bare({ ...about, guarantee: 'exactly-once', handleFormats: ['staged/1'], open });
 }
 
 class Staging implements Sink {
   readonly profile: Profile;
-  readonly #target: StagedSink;
+  readonly #target: Async<StagedSink>;
   #count = 0;
 
-  constructor(target: StagedSink) {
+  constructor(target: Async<StagedSink>) {
     this.#target = target;
     this.profile = { ...target.profile, settleMs: target.profile.settleMs ?? SETTLE_MS };
   }

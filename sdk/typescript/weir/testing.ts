@@ -1,5 +1,6 @@
 // Drives a sink natively, as the host would. Import it as `weir/testing`.
 
+import './web.ts';
 import { Batch, column, ends, LINE_FEED, UNKNOWN_TIME } from './batch.ts';
 import { concat } from './bytes.ts';
 import type { Prepared, Profile, Rejection, Setup, Verdict } from './contract.ts';

@@ -37,6 +37,12 @@ func DialContext(ctx context.Context, network, address string) (net.Conn, error)
 	return dial(ctx, network, host, port)
 }
 
+// LookupHost is like [net.Resolver.LookupHost], for libraries that resolve a name before they dial.
+// It returns the name itself. [Dial] resolves it later, and can then name a missing grant.
+func LookupHost(_ context.Context, host string) ([]string, error) {
+	return []string{host}, nil
+}
+
 // DialTLS is [Dial], followed by [StartTLS] with the address's host.
 func DialTLS(network, address string) (net.Conn, error) {
 	return DialTLSContext(context.Background(), network, address)

@@ -13,6 +13,10 @@ from . import leak, packages, wasm
 
 SDK = Path(__file__).resolve().parent.parent
 WORLDS = ["sink", "deferred"]
+RANDOM_DRAW = (
+    "warning: {} drew random numbers during the build, so every instance has the same. "
+    "If they make ids or keys, move that code or its import into `open`"
+)
 
 
 def build(out: Path, files: list[Path], tools: Path, pins: list[str], world: str) -> None:
@@ -72,6 +76,8 @@ def _componentize(
     shutil.copytree(SDK, sdk / "weir", ignore=shutil.ignore_patterns("wit", "__pycache__"))
     paths = [f"--python-path={folder}" for folder in (project, sdk, *requirements)]
     call_builder(builder, [world], ["componentize", *paths, f"--output={out}", "weir._guest.app"])
+    for place in (project / ".random-draws").read_text().splitlines():
+        print(RANDOM_DRAW.format(place), file=sys.stderr)
     return out.read_bytes()
 
 

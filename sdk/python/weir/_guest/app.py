@@ -1,19 +1,17 @@
-"""The entry point. The builder imports it, and stores the interpreter's memory in the plugin.
-
-A plugin has no files of its own, so everything that it needs must be loaded here.
-"""
+"""The entry point. The builder imports it, and stores the interpreter's memory in the plugin."""
 
 import importlib
-import linecache
 import logging
 import os
 import sys
 
 import wit_world.exports
 
-from .. import description, log
-from . import exports, stdlib, zones
+from .. import description, hints, log
+from . import draws, exports, files, stdlib
 
+# The builder numbers the folders that it gets.
+PROJECT, REQUIREMENTS = "/0", "/2"
 # The standard library imports these inside functions.
 LATE_MODULES = """
     _strptime ast base64 copy email.generator email.header email.iterators
@@ -27,35 +25,36 @@ ENCODINGS = """
 
 def import_sink() -> None:
     try:
-        importlib.import_module("sink")
-    except ModuleNotFoundError as error:
-        error.add_note(
-            "If it is a package, add it to requirements.txt. A plugin cannot hold native code, and "
-            "its standard library lacks ctypes, bz2, lzma and the modules for Unix."
-        )
+        with draws.watched() as places:
+            importlib.import_module("sink")
+    except Exception as error:
+        error.add_note(hints.advice([error]))
         raise
+    # The builder shows the output only of a failed import.
+    with open(f"{PROJECT}/.random-draws", "w") as report:
+        report.write("\n".join(sorted(places)))
     if len(description.exported) != 1:
         raise TypeError("sink.py must mark exactly one class with @weir.export")
 
 
-def keep_source_lines() -> None:
-    """Lets tracebacks quote the author's code."""
-    project = os.path.dirname(sys.modules["sink"].__file__ or "") + "/"
-    for module in list(sys.modules.values()):
-        file = vars(module).get("__file__") if hasattr(module, "__dict__") else None
-        if isinstance(file, str) and file.startswith(project):
-            # Without a time, the cache does not look for the file again.
-            linecache.cache[file] = 0, None, linecache.getlines(file), file
+def keep_files() -> None:
+    """Libraries also import the standard library late. Without them, the plugin stays smaller."""
+    files.keep(PROJECT)
+    if os.path.isdir(REQUIREMENTS) and any(n.endswith("-info") for n in os.listdir(REQUIREMENTS)):
+        files.keep(REQUIREMENTS)
+        files.keep(os.path.dirname(logging.__path__[0]))
+    sys.dont_write_bytecode = True
+    vars(sys.modules["tokenize"]).update(_builtin_open=open)
 
 
+files.install()
 stdlib.install()
 for name in LATE_MODULES.split():
     importlib.import_module(name)
 for name in ENCODINGS.split():
     importlib.import_module(f"encodings.{name}")
 import_sink()
-zones.install()
-keep_source_lines()
+keep_files()
 logging.basicConfig(level=logging.INFO, format="%(message)s", handlers=[log.Handler()])
 exported = exports.exports_of(description.exported[0], hasattr(wit_world.exports, "Sender"))
 

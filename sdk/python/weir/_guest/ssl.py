@@ -10,7 +10,7 @@ import errno
 import ipaddress
 from typing import Any
 
-from wit_world.imports import tls
+from wit_world.imports import certificates, tls
 
 from ..errors import Refused
 from .sockets import Socket, _by_number
@@ -125,8 +125,12 @@ class SSLContext:
     def set_alpn_protocols(self, protocols: object) -> None:
         """The host offers none, so the server selects none."""
 
-    def load_verify_locations(self, *_: object, **__: object) -> None:
-        raise Refused("a plugin cannot load authorities; name their file in `grant.ca_file`")
+    def load_verify_locations(
+        self, cafile: object = None, capath: object = None, cadata: object = None
+    ) -> None:
+        """Takes only certifi's list of the public authorities, which the host trusts already."""
+        if capath or cadata or not str(cafile).endswith("/certifi/cacert.pem"):
+            raise Refused("a plugin cannot load authorities; name their file in `grant.ca_file`")
 
     def load_cert_chain(self, *_: object, **__: object) -> None:
         raise Refused("a plugin cannot load a certificate; use `grant.cert_file` and `key_file`")
@@ -169,6 +173,16 @@ class SSLContext:
             raise Refused("a plugin cannot check revocation lists; remove that setting")
 
 
+class SSLObject:
+    """Libraries name it in checks of types. Only `wrap_bio` would make one."""
+
+
+class MemoryBIO: ...
+
+
+class SSLSession: ...
+
+
 class SSLSocket(Socket):
     """Never sends plain text: a read or write starts the handshake if it is still due."""
 
@@ -183,6 +197,7 @@ class SSLSocket(Socket):
             raise Refused("a plugin cannot use TLS inside TLS")
         self.context = context
         self.server_hostname = name
+        self._certificate: bytes | None = None
         self._suppress_ragged_eofs = suppress_ragged_eofs
         self._timeout, self._options = plain._timeout, plain._options
         if plain._connection:
@@ -208,6 +223,12 @@ class SSLSocket(Socket):
             raise SSLCertVerificationError(SSL_ERROR_SSL, f"TLS with {name}: {failure.value}")
         if failure:
             raise ConnectionAbortedError(errno.ECONNABORTED, f"TLS with {name}: {failure.value}")
+        self._certificate = certificates.last_server()
+
+    @property
+    def _sslobj(self) -> "SSLSocket":
+        """httpx asks this private object for the protocol."""
+        return self
 
     def send(self, data: Any, flags: int = 0, /) -> int:
         try:
@@ -224,11 +245,11 @@ class SSLSocket(Socket):
     def pending(self) -> int:
         return len(self._peeked)
 
-    def getpeercert(self, binary_form: bool = False) -> dict[str, Any]:
-        """Has only the name that the host has checked."""
-        if binary_form:
-            raise Refused("a plugin cannot read certificates; turn off pinning and channel binding")
+    def getpeercert(self, binary_form: bool = False) -> Any:
+        """The decoded form has only the name that the host has checked."""
         self.do_handshake()
+        if binary_form:
+            return self._certificate
         try:
             name = "IP Address", str(ipaddress.ip_address(self.server_hostname or ""))
         except ValueError:
@@ -273,7 +294,7 @@ def create_default_context(
 ) -> SSLContext:
     context = SSLContext()
     if cafile or capath or cadata:
-        context.load_verify_locations()
+        context.load_verify_locations(cafile, capath, cadata)
     return context
 
 

@@ -1,12 +1,13 @@
 """Connects the standard library's network modules to the host."""
 
+import hashlib
 import select
 import selectors
 import socket
 import sys
 from typing import Any
 
-from . import addresses, sockets, ssl
+from . import addresses, pbkdf2, sockets, ssl
 
 
 def install() -> None:
@@ -17,6 +18,7 @@ def install() -> None:
         getaddrinfo=addresses.getaddrinfo,
         gethostbyname=addresses.gethostbyname,
     )
+    vars(hashlib).setdefault("pbkdf2_hmac", pbkdf2.pbkdf2_hmac)
     _install_select()
     _install_http()
 

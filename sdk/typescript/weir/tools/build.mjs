@@ -1,9 +1,10 @@
 import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
+import { bundle } from './bundle.mjs';
 import { ENTRY, origins, placesStatement } from './places.mjs';
-import { esbuild, Failure, run, SDK, tool } from './run.mjs';
-import { bundling, checkTypes } from './types.mjs';
+import { Failure, SDK, tool } from './run.mjs';
+import { checkTypes } from './types.mjs';
 
 /**
  * Builds the plugin, unless it is newer than all its inputs.
@@ -12,11 +13,11 @@ import { bundling, checkTypes } from './types.mjs';
  * @param {string} world `sink` or `deferred`
  * @param {string} scratch
  */
-export function build(sink, out, world, scratch) {
+export async function build(sink, out, world, scratch) {
   if (!fs.existsSync(sink)) throw new Failure(`${sink} is missing; set SINK in the Makefile to the sink's file`);
   const started = new Date();
   const script = join(scratch, 'bundle.js');
-  const inputs = [...bundle(sink, world, script), ...filesBelow(SDK), 'Makefile', 'tsconfig.json'];
+  const inputs = [...(await bundleSink(sink, world, script)), ...filesBelow(SDK), 'Makefile', 'tsconfig.json'];
   if (inputs.every((input) => changed(input) <= changed(out))) return console.log(`${out} is up to date`);
   checkTypes('sandbox', [sink], scratch);
   const component = componentize(script, world);
@@ -45,22 +46,29 @@ const filesBelow = (path) =>
  * @param {string} sink
  * @param {string} world
  * @param {string} script
- * @returns {string[]} the files that went into it
+ * @returns {Promise<string[]>} the files that went into it
  */
-function bundle(sink, world, script) {
+function bundleSink(sink, world, script) {
   const name = world === 'deferred' ? 'sender' : 'sink';
   const entry = [
     `import ${JSON.stringify(`${SDK}wasi/globals.ts`)};`,
+    `import ${JSON.stringify(`${SDK}wasi/web-globals.ts`)};`,
     `import { ${name} as exported } from ${JSON.stringify(`${SDK}wasi/export.ts`)};`,
     `import plugin from ${JSON.stringify(resolve(sink))};`,
     `export const ${name} = exported(plugin);`,
   ];
-  const sandbox = ['--platform=neutral', '--main-fields=browser,module,main', '--external:wasi:*', '--external:weir:*'];
-  const output = [`--outfile=${script}`, `--metafile=${script}.json`, '--sourcemap=external'];
-  const args = [...bundling(), ...sandbox, ...output, `--sourcefile=${ENTRY}`];
-  const failure = `esbuild cannot bundle ${sink}. It needs a default export, and cannot import the modules of Node`;
-  run(esbuild(), args, failure, entry.join('\n'));
-  return Object.keys(JSON.parse(fs.readFileSync(`${script}.json`, 'utf8')).inputs);
+  const sandbox = { platform: 'neutral', mainFields: ['browser', 'module', 'main'], external: ['wasi:*', 'weir:*'] };
+  const advice =
+    'It needs a default export, and cannot import the modules of Node. Choose libraries for browsers or edge runtimes, which are built on `fetch`';
+  return bundle(
+    {
+      ...sandbox,
+      outfile: script,
+      sourcemap: 'external',
+      stdin: { contents: entry.join('\n'), sourcefile: ENTRY, resolveDir: '.' },
+    },
+    `esbuild cannot bundle ${sink}. ${advice}`,
+  );
 }
 
 /**

@@ -11,7 +11,7 @@ import { checkTypes } from './types.mjs';
 const [task, ...given] = process.argv.slice(2);
 const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'weir-')));
 
-/** @type {Record<string, () => void>} */
+/** @type {Record<string, () => unknown>} */
 const tasks = {
   build: () => build(given[0], given[1], given[2], scratch),
   test: () => test(given, scratch),
@@ -22,7 +22,7 @@ const tasks = {
 };
 
 try {
-  tasks[task]();
+  await tasks[task]();
 } catch (error) {
   if (!(error instanceof Failure)) throw error;
   console.error(`error: ${error.message}`);

@@ -1,7 +1,7 @@
 // Installs and runs the pinned tools.
 
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -15,10 +15,9 @@ export class Failure extends Error {}
  * @param {string} program
  * @param {string[]} args
  * @param {string} failure the message if the program fails
- * @param {string} [input] its standard input
  */
-export function run(program, args, failure, input = '') {
-  const { status, error } = spawnSync(program, args, { input, stdio: ['pipe', 'inherit', 'inherit'] });
+export function run(program, args, failure) {
+  const { status, error } = spawnSync(program, args, { stdio: ['ignore', 'inherit', 'inherit'] });
   if (status !== 0) throw new Failure(error ? `cannot run ${program}: ${error.message}` : failure);
 }
 
@@ -41,12 +40,6 @@ export function modules(name) {
  * @param {string} [program]
  */
 export const tool = (name, program = name) => join(modules(name), '.bin', program);
-
-/** The path of esbuild's own program. Its wrapper would add a stack trace to each error. */
-export function esbuild() {
-  const platforms = join(modules('esbuild'), '@esbuild');
-  return join(platforms, readdirSync(platforms)[0], 'bin', 'esbuild');
-}
 
 /**
  * @param {string} pin

@@ -3,6 +3,7 @@
 import './encoding.ts';
 import { getRandomBytes, getRandomU64 } from 'wasi:random/random@0.2.12';
 import { log } from '../log.ts';
+import { globals } from '../loop.ts';
 
 function getRandomValues<T extends ArrayBufferView>(array: T): T {
   new Uint8Array(array.buffer, array.byteOffset, array.byteLength).set(getRandomBytes(BigInt(array.byteLength)));
@@ -22,7 +23,18 @@ export function renewRandom(): void {
   Math.random = () => Number(getRandomU64() >> 11n) / 2 ** 53;
 }
 
-Object.assign(globalThis, {
+// QuickJS ignores the zone, and would give another day.
+for (const name of ['toLocaleString', 'toLocaleDateString', 'toLocaleTimeString'] as const) {
+  const inUtc = Date.prototype[name];
+  Date.prototype[name] = function (_locales?: unknown, options?: { timeZone?: string }): string {
+    if (/^(Etc\/)?(UTC|GMT)$/i.test(options?.timeZone ?? 'UTC')) return inUtc.call(this);
+    throw new RangeError(
+      `the sandbox has no time zone ${options?.timeZone}; use UTC, or moment-timezone, which has its own zones`,
+    );
+  };
+}
+
+Object.assign(globalThis, globals, {
   console: { debug: log.info, log: log.info, info: log.info, warn: log.warn, error: log.warn },
   crypto: { getRandomValues, randomUUID },
 });

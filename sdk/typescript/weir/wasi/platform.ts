@@ -4,6 +4,7 @@ import { encode } from '../bytes.ts';
 import type { Platform } from '../platform.ts';
 import { openFolder } from './files.ts';
 import { request } from './http.ts';
+import { sleep } from './streams.ts';
 import { connect } from './tcp.ts';
 import { trace } from './trace.ts';
 
@@ -20,4 +21,13 @@ function log(line: string): void {
 
 const env = (name: string): string | undefined => new Map(getEnvironment()).get(name);
 
-export const platform: Platform = { log, env, trace, openFolder, connect, request };
+export const platform: Platform = {
+  log,
+  env,
+  trace,
+  sleep,
+  withGlobals: (_, call) => call(),
+  openFolder,
+  connect,
+  request,
+};

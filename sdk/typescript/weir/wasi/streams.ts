@@ -62,6 +62,11 @@ export function wait(until: number, ...sources: { subscribe(): Pollable }[]): vo
   if (ready.every((index) => index === sources.length)) throw unavailable('timed out');
 }
 
+export function sleep(ms: number): void {
+  using timer = subscribeDuration(BigInt(Math.ceil(ms * 1_000_000)));
+  poll([timer]);
+}
+
 /** Returns the bytes that have arrived, or null at the end. */
 export function readNow(stream: InputStream): Uint8Array | null {
   try {

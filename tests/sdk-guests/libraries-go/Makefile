@@ -1,0 +1,4 @@
+NAME := libraries-go
+
+# make          builds plugins/libraries-go.wasm, or OUT
+include ../../../sdk/go/weir/build.mk
