@@ -145,7 +145,7 @@ test-mysql: ## Test the MySQL sink, on MySQL and MariaDB
 test-s3: ## Test the S3 client and sink, and Parquet
 test-clickhouse: ## Test the HTTP sink on ClickHouse's engine
 test-kafka: ## Test the Kafka source and sink, and change streams
-test-languages: ## Test the SDKs, new sinks and the examples
+test-languages: ## Test the SDKs, libraries, new sinks, the examples, and registries
 test-steps: ## Test filter, map and window
 test-flink: ## Test the worker, and the connector on a MiniCluster
 .PHONY: $(foreach prefix,test- suite- for-,$(addprefix $(prefix),$(SUITES)))
@@ -165,14 +165,14 @@ for-mysql: install-mysql
 for-s3: install-s3 install-parquet install-kafka
 for-clickhouse: install-clickhouse
 for-kafka: install-kafka install-debezium install-postgres compiled-steps
-for-languages: guests steps
+for-languages: guests steps $(addprefix install-,postgres mysql s3 clickhouse registry)
 	@scripts/tools.sh valkey && $(call COMPILE,guests)
 for-steps: install-postgres install-s3 compiled-steps
 for-flink: install-kafka install-postgres install-mysql install-s3 compiled-steps flink-dev
 	@scripts/tools.sh valkey python && scripts/build-on-sdk.sh build/guests guest-examples/valkey-c
 
 .PHONY: servers compiled-steps
-servers: $(addprefix install-,postgres mysql s3 parquet clickhouse kafka debezium)
+servers: $(addprefix install-,postgres mysql s3 parquet clickhouse kafka debezium registry)
 install-%:
 	@scripts/$*.sh install >/dev/null
 compiled-steps: dev steps
@@ -247,8 +247,8 @@ rust-guests: setup objects
 	@scripts/build-rust.sh build/guests guest-examples/{count,words}-rust
 	@scripts/build-rust.sh build/test-guests $(TEST_GUESTS)
 sdk-guests: sdk-tools
-	@scripts/build-on-sdk.sh build/guests $(addprefix guest-examples/valkey-,$(SDKS))
-	@scripts/build-on-sdk.sh build/test-guests $(addprefix tests/sdk-guests/network-,$(SDKS))
+	@scripts/build-on-sdk.sh build/guests $(addprefix guest-examples/valkey-,$(SDKS)) guest-examples/{boto3-python,pg8000-python,fetch-typescript}
+	@scripts/build-on-sdk.sh build/test-guests $(addprefix tests/sdk-guests/network-,$(SDKS)) tests/sdk-guests/libraries-*
 	@scripts/build-python.sh guest-examples/words-python wit/step/since-v0.1.0 step build/guests/words-python.wasm
 sdk-tools:
 	@scripts/tools.sh go node python

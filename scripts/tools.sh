@@ -54,7 +54,8 @@ for tool; do
     node) { has_version $node_wanted node --version && has npm; } || from_conda_forge 'node npm' "nodejs=$node_wanted" ;;
     python) { has_version $python_wanted python3 --version && python3 -c 'import ensurepip, pip, venv' 2>/dev/null; } ||
       from_conda_forge python3 "python=$python_wanted" pip ;;
-    curl | openssl | shellcheck | valgrind) has "$tool" || from_conda_forge "$tool" "$tool" ;;
+    curl | openssl | oras | shellcheck | valgrind) has "$tool" || from_conda_forge "$tool" "$tool" ;;
+    docker-registry) has docker-registry || from_debian usr/bin/docker-registry docker-registry ;;
     patchelf) has patchelf || from_debian usr/bin/patchelf patchelf ;;
     pgbouncer) has pgbouncer || from_debian usr/sbin/pgbouncer pgbouncer ;;
     systemd-nspawn) has systemd-nspawn || from_debian usr/bin/systemd-nspawn systemd-container ;;

@@ -7,6 +7,7 @@ and other parameters are settings. `POST /drop-answers?every=N` is its own: from
 each Nth insert, and closes the connection without an answer.
 """
 
+import base64
 import gzip
 import http.server
 import pathlib
@@ -32,12 +33,13 @@ drops = {"every": 0, "inserts": 0}
 
 
 def run(statement, settings):
-    """Returns the result as tab-separated text."""
+    """Returns the result as tab-separated text, unless the statement names a format."""
+    named = re.search(r"\sFORMAT (\w+)\s*$", statement)
     try:
         for name, value in settings.items():
             quoted = value.replace("\\", "\\\\").replace("'", "\\'")
             session.query(f"SET `{name}` = '{quoted}'")
-        return session.query(statement, "TabSeparated").bytes()
+        return session.query(statement, named[1] if named else "TabSeparated").bytes()
     finally:
         for name in settings:
             session.query(f"SET `{name}` = DEFAULT")
@@ -52,15 +54,13 @@ class Front(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         url = urllib.parse.urlsplit(self.path)
         settings = dict(urllib.parse.parse_qsl(url.query))
+        settings.pop("query_id", None)
         try:
             body = self.body()
         except ValueError:
             self.close_connection = True
             return
-        if (self.headers["X-ClickHouse-User"], self.headers["X-ClickHouse-Key"]) != (
-            "weir",
-            password,
-        ):
+        if self.login() != f"weir:{password}":
             self.answer(403, b"Code: 516. Authentication failed", 516)
             return
         with turn:
@@ -69,6 +69,11 @@ class Front(http.server.BaseHTTPRequestHandler):
                 self.answer(200)
             else:
                 self.query(f"{settings.pop('query', '')}\n{body.decode()}", settings)
+
+    def login(self):
+        if basic := self.headers["Authorization"]:
+            return base64.b64decode(basic.removeprefix("Basic ")).decode()
+        return f"{self.headers['X-ClickHouse-User']}:{self.headers['X-ClickHouse-Key']}"
 
     def query(self, statement, settings):
         try:

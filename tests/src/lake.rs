@@ -58,6 +58,12 @@ impl Lake {
         Place::bucket(&self.bucket.endpoint, &format!("{}/orders", self.bucket.name), ACCESS_KEY, SECRET_KEY)
     }
 
+    /// A command that prints the lines of its files, for `weir verify`. It downloads each file once.
+    pub fn read_command(&self) -> Vec<String> {
+        let fetch = r#"mkdir -p out && env -i "$0" "$1" sync --include '*.jsonl' "$2" out && find out -type f -exec cat {} +"#;
+        ["sh", "-c", fetch, &rclone(), NO_RCLONE_CONFIG, &self.remote()].map(str::to_owned).to_vec()
+    }
+
     /// Its name for [`rclone`], with a last slash.
     pub fn remote(&self) -> String {
         let Bucket { endpoint, name, .. } = &self.bucket;

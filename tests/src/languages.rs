@@ -83,8 +83,13 @@ pub fn slow_pipeline(sink: &str) -> String {
 
 /// Kills each host soon after `progress` has grown, and lets the last one finish. Returns the input.
 pub async fn run_with_kills(config: &Path, progress: impl Fn() -> u64) -> Records {
+    run_with_so_many_kills(KILLS, config, progress).await
+}
+
+/// Like [`run_with_kills`].
+pub async fn run_with_so_many_kills(kills: u32, config: &Path, progress: impl Fn() -> u64) -> Records {
     let mut moments = Moments::new("kills of a sink");
-    for _ in 0..KILLS {
+    for _ in 0..kills {
         let (before, mut host) = (progress(), Host::start(config, &[]));
         host.runs_until("the sink shows more", async || progress() > before).await;
         tokio::time::sleep(moments.within(Duration::from_millis(200))).await;

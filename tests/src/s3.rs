@@ -7,8 +7,8 @@ use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
 use serde_json::{Value, json};
+use weir_http::S3Transport;
 use weir_s3::{Call, Client, Config, Method, Response, Upload};
-use weir_s3_transport::S3Transport;
 
 use crate::script::{Served, script};
 pub use mock::{Mock, Seen, answer, refusal};

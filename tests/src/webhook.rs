@@ -126,6 +126,11 @@ impl Webhook {
         format!("http://{}{path}", self.address)
     }
 
+    /// A command that prints the stored records, for `weir verify`.
+    pub fn read_command(&self) -> [String; 5] {
+        ["curl", "-sS", "--noproxy", "*", &self.url("/records")].map(str::to_owned)
+    }
+
     /// The `grant` key of a sink, for a YAML mapping.
     pub fn grant(&self) -> String {
         format!("grant: {{ http: ['{}'] }}", self.address)

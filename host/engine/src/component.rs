@@ -27,8 +27,8 @@ const NAMED_IMPORTS: usize = 10;
 #[derive(Clone)]
 pub(crate) struct Location {
     pub(crate) path: PathBuf,
-    /// The contents of a built-in plugin. Its `path` only names it.
-    pub(crate) built_in: Option<&'static [u8]>,
+    /// The contents, if `path` only names them. Those of a built-in plugin are borrowed.
+    pub(crate) bytes: Option<Cow<'static, [u8]>>,
 }
 
 /// The facts about a plugin's file that are known without compiling it.
@@ -54,14 +54,14 @@ pub struct Inspection {
 }
 
 /// Reads and checks a file, which must be of the `wanted` kind. Returns the inspection and the bytes.
-pub(crate) fn read(Location { path, built_in }: &Location, wanted: Option<Kind>) -> Result<(Inspection, Cow<'static, [u8]>), EngineError> {
+pub(crate) fn read(Location { path, bytes }: &Location, wanted: Option<Kind>) -> Result<(Inspection, Cow<'static, [u8]>), EngineError> {
     let subject = path.display();
     let name = stem_of(path).filter(|_| path.extension().is_some_and(|ext| ext == "wasm")).ok_or_else(|| {
         let message = "a plugin's file is named `NAME.wasm`, where NAME is lower-case letters, digits, `-` and `_`";
         EngineError::load(codes::PLUGIN_FILE, subject.to_string(), message)
     })?;
-    let bytes = match *built_in {
-        Some(bytes) => Cow::Borrowed(bytes),
+    let bytes = match bytes {
+        Some(bytes) => bytes.clone(),
         None => Cow::Owned(read_bounded(path)?),
     };
     let refuse = |(code, message): (Code, String)| EngineError::load(code, &subject, message);
@@ -74,7 +74,7 @@ pub(crate) fn read(Location { path, built_in }: &Location, wanted: Option<Kind>)
     outline.check(contract).map_err(refuse)?;
     let inspection = Inspection {
         path: path.clone(),
-        built_in: built_in.is_some(),
+        built_in: matches!(bytes, Cow::Borrowed(_)),
         name,
         bytes: bytes.len() as u64,
         digest: Hash::of(&bytes),
@@ -123,7 +123,7 @@ impl Outline {
         names.extend((unknown.len() > NAMED_IMPORTS).then(|| format!("and {} more", unknown.len() - NAMED_IMPORTS)));
         let advice = match self.module {
             Some(_) => "link the library that defines such a function, or build without the code that calls it",
-            None => "a plugin may import the interfaces of WASI 0.2 and `weir:net/tls`",
+            None => "a plugin may import the interfaces of WASI 0.2, `weir:net` and `weir:trust`",
         };
         Err((codes::PLUGIN_IMPORT, format!("it imports {}, which this host does not offer; {advice}", names.join(", "))))
     }

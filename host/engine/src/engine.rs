@@ -12,7 +12,7 @@ use crate::bindings::Maker;
 use crate::cache::Cache;
 use crate::component::{self, Inspection, Location};
 use crate::error::EngineError;
-use crate::imports::{file, http, tcp, tls};
+use crate::imports::{file, http, sqlite_lock, tcp, tls};
 use crate::kind::{AnyPlugin, Kind};
 use crate::limits::{EPOCH_TICK, GUARD_BYTES, SPARE_ADDRESS_BYTES, address_space_limit};
 use crate::names::stem_of;
@@ -61,23 +61,28 @@ impl Engine {
     /// Checks a sink's file, compiles it or takes it from the cache, and calls `describe` without
     /// grants.
     pub async fn load(&self, path: &Path) -> Result<Plugin, EngineError> {
-        self.load_from(Location { path: path.to_owned(), built_in: None }, Some(Kind::Sink)).await?.into_sink()
+        self.load_from(Location { path: path.to_owned(), bytes: None }, Some(Kind::Sink)).await?.into_sink()
     }
 
     /// Like [`Engine::load`], for a step.
     pub async fn load_step(&self, path: &Path) -> Result<StepPlugin, EngineError> {
-        self.load_from(Location { path: path.to_owned(), built_in: None }, Some(Kind::Step)).await?.into_step()
+        self.load_from(Location { path: path.to_owned(), bytes: None }, Some(Kind::Step)).await?.into_step()
     }
 
     /// Like [`Engine::load`], for a sink or a step.
     pub async fn load_any(&self, path: &Path) -> Result<AnyPlugin, EngineError> {
-        self.load_from(Location { path: path.to_owned(), built_in: None }, None).await
+        self.load_from(Location { path: path.to_owned(), bytes: None }, None).await
     }
 
     /// Loads a plugin that is inside the host's binary. It passes the same checks as a file, and
     /// runs in the same sandbox.
     pub async fn load_built_in(&self, name: &str, component: &'static [u8]) -> Result<Plugin, EngineError> {
-        self.load_from(Location { path: format!("{name}.wasm").into(), built_in: Some(component) }, Some(Kind::Sink)).await?.into_sink()
+        self.load_from(Location { path: format!("{name}.wasm").into(), bytes: Some(component.into()) }, Some(Kind::Sink)).await?.into_sink()
+    }
+
+    /// Like [`Engine::load_any`], for a file that is not on disk yet.
+    pub async fn load_bytes(&self, name: &str, component: Vec<u8>) -> Result<AnyPlugin, EngineError> {
+        self.load_from(Location { path: format!("{name}.wasm").into(), bytes: Some(component.into()) }, None).await
     }
 
     async fn load_from(&self, location: Location, wanted: Option<Kind>) -> Result<AnyPlugin, EngineError> {
@@ -167,6 +172,7 @@ pub(crate) fn linker(wasm: &wasmtime::Engine) -> wasmtime::Result<Linker<State>>
     wasmtime_wasi_http::p2::add_only_http_to_linker_async(&mut linker)?;
     file::add_to_linker(&mut linker)?;
     http::add_to_linker(&mut linker)?;
+    sqlite_lock::add_to_linker(&mut linker)?;
     tcp::add_to_linker(&mut linker)?;
     tls::add_to_linker(&mut linker)?;
     Ok(linker)

@@ -5,5 +5,6 @@ pub(crate) mod file;
 pub(crate) mod frozen;
 pub(crate) mod http;
 pub(crate) mod log;
+pub(crate) mod sqlite_lock;
 pub(crate) mod tcp;
 pub(crate) mod tls;

@@ -36,9 +36,9 @@ use crate::imports::log::{Log, Origin};
 use crate::imports::tcp::Sockets;
 use crate::kind::Kind;
 use crate::limits::{CLOSE_LIMIT, Limits, MAX_BLOCKING_THREADS, MAX_MESSAGE_BYTES, MAX_RETRY_AFTER, MAX_TARGET_CODE_BYTES};
-use crate::secrets::hide;
 use crate::store::{Opened, State, new_store};
 use crate::trap;
+use weir_records::secrets::hide;
 use weir_records::text::clean;
 
 /// An instance, alive or dead.

@@ -6,7 +6,7 @@
 //! conformance suites, and a [`NativeSink`] runs without a sandbox, for measurements. A
 //! [`StepPlugin`] opens steps in the same sandbox. A failure is
 //! a `PluginError` or an [`EngineError`], with a code for `weir explain <code>`. All text of a
-//! plugin passes [`secrets`].
+//! plugin passes [`weir_records::secrets`].
 //!
 //! A plugin cannot end the host. Each call is bounded in time, memory and transferred bytes, and a
 //! trap ends only its instance.
@@ -17,7 +17,6 @@ mod error;
 mod kind;
 pub mod limits;
 mod names;
-pub mod secrets;
 mod version;
 
 mod component;
@@ -44,7 +43,7 @@ pub use capabilities::{Folder, Grants, HostPort, MissingGrant, Remedy, TcpGrant}
 pub use component::Inspection;
 pub use engine::{Engine, EngineOptions};
 pub use error::EngineError;
-pub use imports::faults::{Activity, Fault};
+pub use imports::faults::{Activity, Fault, WriteFailure};
 pub use kind::{AnyPlugin, Kind};
 pub use limits::Limits;
 pub use native::{NativeFactory, NativeSink, Natives};

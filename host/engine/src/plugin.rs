@@ -122,6 +122,12 @@ impl Plugin {
         Ok(Committer::new(Box::new(instance), profile, request, self.shared.description.handle_formats.clone()))
     }
 
+    /// A name of its target, as a ledger or a checkpoint may keep it. A built-in sink puts no password
+    /// there, so a table that is called like one keeps its name.
+    pub fn stored_name(&self, name: &str) -> String {
+        if self.inspection().built_in { name.to_owned() } else { weir_records::secrets::hide_in_name(name) }
+    }
+
     /// Opens the sender of a deferred sink, in the role of a committer.
     pub async fn open_sender(&self, request: &OpenRequest, grants: &Grants, limits: &Limits) -> Result<Sender, PluginError> {
         let (instance, profile) = self.open(&self.shared.maker, request, Role::Committer, grants, limits).await?;

@@ -18,6 +18,7 @@ use crate::imports::file::is_local;
 use crate::imports::frozen;
 use crate::imports::http::{Client, Hooks};
 use crate::imports::log::Log;
+use crate::imports::sqlite_lock::Databases;
 use crate::imports::tcp::Sockets;
 use crate::kind::Kind;
 use crate::limits::{MAX_CORE_ITEMS, MAX_RANDOM_BYTES, MAX_RESOURCES, MAX_TABLE_ELEMENTS};
@@ -26,9 +27,14 @@ use crate::limits::{MAX_CORE_ITEMS, MAX_RANDOM_BYTES, MAX_RESOURCES, MAX_TABLE_E
 pub(crate) struct State {
     wasi: WasiCtx,
     http: WasiHttpCtx,
-    hooks: Hooks,
+    pub(crate) hooks: Hooks,
     pub(crate) tls: TlsConnector,
+    /// The certificates of `grant.ca_file`, in DER.
+    pub(crate) authorities: Vec<Vec<u8>>,
     pub(crate) sockets: Arc<Sockets>,
+    /// The server's certificate in the last handshake.
+    pub(crate) last_server: Option<Vec<u8>>,
+    pub(crate) databases: Databases,
     /// Stays untouched unless a conformance suite has opened the instance.
     pub(crate) faults: Faults,
     table: ResourceTable,
@@ -59,6 +65,8 @@ impl State {
 /// The granted files and folders, opened.
 pub(crate) struct Opened {
     pub(crate) tls: TlsConnector,
+    /// The certificates of `grant.ca_file`, in DER.
+    pub(crate) authorities: Vec<Vec<u8>>,
     pub(crate) sockets: Arc<Sockets>,
     wasi: WasiCtx,
     /// Where to wait for a network mount, if a folder is on one.
@@ -69,15 +77,17 @@ impl Opened {
     /// Runs on a thread for file operations of the instance, since a network mount may not answer.
     /// The error is a message with its code.
     pub(crate) fn open(kind: Kind, grants: &Grants, log: &Arc<Log>) -> Result<Self, (Code, String)> {
-        let tls = weir_tls::client(grants.ca_file.as_deref(), grants.cert_file.as_deref(), grants.key_file.as_deref());
-        let tls = tls.map(TlsConnector::from).map_err(|error| match error {
+        let coded = |error| match error {
             TlsError::Authorities(_) => (codes::GRANT_CA, error.to_string()),
             TlsError::Identity(_) => (codes::GRANT_CERTIFICATE, error.to_string()),
-        })?;
+        };
+        let tls =
+            weir_tls::client(grants.ca_file.as_deref(), grants.cert_file.as_deref(), grants.key_file.as_deref()).map_err(coded)?.into();
+        let authorities = grants.ca_file.as_deref().map(weir_tls::authorities).transpose().map_err(coded)?.unwrap_or_default();
         let sockets = Sockets::new(grants.tcp.clone(), log.clone());
         let wasi = wasi(kind, grants, log, &sockets)?;
         let all_local = grants.folders.iter().all(|folder| is_local(&folder.host));
-        Ok(Self { tls, sockets, wasi, mount_threads: (!all_local).then(Handle::current) })
+        Ok(Self { tls, authorities, sockets, wasi, mount_threads: (!all_local).then(Handle::current) })
     }
 }
 
@@ -88,9 +98,12 @@ pub(crate) fn new_store(engine: &wasmtime::Engine, kind: Kind, opened: Opened, m
     let state = State {
         wasi: opened.wasi,
         http: WasiHttpCtx::new(),
-        hooks: Hooks(client.clone()),
+        hooks: Hooks { client: client.clone(), failure: None },
         tls: opened.tls,
+        authorities: opened.authorities,
         sockets: opened.sockets,
+        last_server: None,
+        databases: Databases::new(opened.mount_threads.is_none()),
         faults: Faults::default(),
         table,
         limiter: Limiter { memory_limit: memory_bytes, memory: 0, table_elements: 0 },

@@ -1,5 +1,7 @@
 //! The [`Ledger`] on a SQL database. A [`Database`] decides only about connections, locks and syncs.
 
+use std::collections::BTreeMap;
+
 use async_trait::async_trait;
 use weir_protocol::{
     AttemptRecord, Confirmation, Decision, Durable, Generation, Label, LedgerId, Manifest, PipelineFacts, PipelineId, Replacement,
@@ -59,6 +61,11 @@ pub(crate) trait Database: std::fmt::Debug + Send + Sync + 'static {
 
     /// Runs in the transaction that takes the lease.
     async fn with_new_lease(&self, _conn: &mut Self::Connection) -> Result<(), LedgerError> {
+        Ok(())
+    }
+
+    /// Runs in a transaction that has removed passwords.
+    async fn with_removed_secrets(&self, _conn: &mut Self::Connection) -> Result<(), LedgerError> {
         Ok(())
     }
 
@@ -148,6 +155,18 @@ impl<D: Database> Ledger for D {
             Some(facts) => Err(LedgerError::Fenced { ours: seen.next(), found: facts.generation }),
             None => Err(LedgerError::corrupt(format!("pipeline {pipeline} is gone"))),
         }
+    }
+
+    async fn replace_names(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        names: &BTreeMap<String, String>,
+    ) -> Result<(), LedgerError> {
+        let mut session = self.begin(Work::Raise(pipeline)).await?;
+        write::replace_names(session.conn(), pipeline, generation, names).await?;
+        self.with_removed_secrets(session.conn()).await?;
+        session.commit(Step::RaiseGeneration).await
     }
 
     async fn decide(&self, decision: &Decision, confirmations: &[Confirmation]) -> Result<Decided, LedgerError> {

@@ -48,6 +48,8 @@ mod times;
 #[cfg(feature = "sql")]
 mod write;
 
+use std::collections::BTreeMap;
+
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use weir_protocol::{
@@ -155,6 +157,15 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
         seen: Generation,
         manifest: &Manifest,
     ) -> Result<Durable<PipelineFacts>, LedgerError>;
+
+    /// Replaces names of targets in all manifests of a pipeline, to remove their passwords. SQLite also
+    /// erases the old bytes, before it raises the next generation.
+    async fn replace_names(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        names: &BTreeMap<String, String>,
+    ) -> Result<(), LedgerError>;
 
     /// Writes a decision, and the confirmations since the previous one, in one transaction with one
     /// sync. The confirmations may include this decision's handles, which under at-least-once are

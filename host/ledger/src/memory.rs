@@ -323,6 +323,23 @@ impl Ledger for MemoryLedger {
         Ok(vouch(known.facts(pipeline, self.id)))
     }
 
+    async fn replace_names(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        names: &BTreeMap<String, String>,
+    ) -> Result<(), LedgerError> {
+        let mut store = self.lock();
+        let known = store.fenced(pipeline, generation)?;
+        known
+            .debts
+            .values_mut()
+            .map(|debt| &mut debt.manifest)
+            .chain([&mut known.manifest])
+            .for_each(|manifest| manifest.replace_names(names));
+        Ok(())
+    }
+
     async fn decide(&self, decision: &Decision, confirmations: &[Confirmation]) -> Result<Decided, LedgerError> {
         let Sealed { head, .. } = check::decision(decision)?;
         let mut store = self.lock();

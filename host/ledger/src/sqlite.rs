@@ -6,6 +6,7 @@
 //! wait five seconds, and then fail with an error that names the lease holder.
 
 mod backup;
+mod erase;
 mod open;
 mod quiet;
 mod reader;
@@ -178,6 +179,7 @@ impl Database for SqliteLedger {
             Work::ReadBack | Work::ReleaseLease | Work::Resolve(_) | Work::Write(_) => self.decides.begin().await,
             Work::Raise(_) => {
                 self.make_whole().await?;
+                erase::if_requested(&self.decides, &self.reads).await;
                 self.decides.begin().await
             }
             Work::TakeLease => match self.decides.begin().await {
@@ -197,6 +199,10 @@ impl Database for SqliteLedger {
 
     async fn with_new_lease(&self, conn: &mut SqliteConnection) -> Result<(), LedgerError> {
         open::take_copy(conn, &self.path).await
+    }
+
+    async fn with_removed_secrets(&self, conn: &mut SqliteConnection) -> Result<(), LedgerError> {
+        erase::request(conn).await
     }
 
     /// Checkpoints, so that a copy of the main file alone is complete.

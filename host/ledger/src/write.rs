@@ -95,6 +95,23 @@ pub(crate) async fn raise(sql: &mut impl Sql, pipeline: &PipelineId, seen: Gener
     Mark::of(&raised)
 }
 
+pub(crate) async fn replace_names(
+    sql: &mut impl Sql,
+    pipeline: &PipelineId,
+    generation: Generation,
+    names: &BTreeMap<String, String>,
+) -> Result<(), LedgerError> {
+    fenced(sql, pipeline, generation).await?;
+    for row in sql.rows("SELECT generation, manifest AS body, hash FROM generation WHERE pipeline = $1", &[pipeline.into()]).await? {
+        let (mut manifest, _) = rows::body::<Manifest>(&row, "manifest")?;
+        manifest.replace_names(names);
+        let (body, hash) = body(&manifest, "manifest")?;
+        let update = "UPDATE generation SET manifest = $3, hash = $4 WHERE pipeline = $1 AND generation = $2";
+        sql.run(update, &[pipeline.into(), Value::Number(row.signed("generation")?), Value::Bytes(&body), Value::Text(&hash)]).await?;
+    }
+    Ok(())
+}
+
 pub(crate) async fn decide(
     sql: &mut impl Sql,
     decision: &Decision,

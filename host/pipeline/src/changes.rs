@@ -11,6 +11,7 @@ use weir_records::source::{Source, describe_slices};
 
 use crate::settings::{DEAD_LETTER_SINK, Settings};
 use crate::stop::{Owing, Stop};
+use crate::target_names::clean;
 
 /// The effects of a configuration change on the next start.
 #[derive(Debug, Default)]
@@ -52,9 +53,10 @@ pub fn manifest(settings: &Settings, source: String, sinks: Vec<SinkManifest>) -
     let past = Past { config: Some(settings.file.clone()), ..Past::default() };
     let steps = settings.steps.before.iter().map(|step| Hash::of(step.definition().as_bytes()));
     let window = settings.steps.window.as_ref().map(|window| WindowManifest { late: window.late.clone(), steps: steps.collect() });
+    let same: Vec<_> = settings.same_target.iter().map(|(was, now)| (clean(was, &sinks), clean(now, &sinks))).collect();
     let mut manifest =
         Manifest { lanes: settings.all_lanes(), source, delivery: settings.delivery, sinks, after_silence: false, window, past };
-    manifest.rename_targets(&settings.same_target);
+    manifest.rename_targets(&same);
     manifest
 }
 
@@ -62,14 +64,16 @@ impl Changes {
     /// Compares the new manifest with the ledger, and adds the history that it inherits. `facts` is
     /// `None` for a new pipeline.
     pub fn find(facts: Option<&PipelineFacts>, manifest: &mut Manifest, settings: &Settings) -> Result<Self, ProtocolError> {
+        let abandon: Vec<_> =
+            settings.abandon.iter().map(|line| Abandoned { target: clean(&line.target, &manifest.sinks), ..line.clone() }).collect();
         let Some(facts) = facts else {
-            manifest.begin(&settings.abandon);
-            return Ok(Self { abandoned: settings.abandon.iter().map(|line| (line.clone(), false)).collect(), ..Self::default() });
+            manifest.begin(&abandon);
+            return Ok(Self { abandoned: abandon.iter().map(|line| (line.clone(), false)).collect(), ..Self::default() });
         };
         if facts.manifest.past.moved {
             return Ok(Self { moved: Some(Stop::moved(&facts.pipeline)), ..Self::default() });
         }
-        let gaps = manifest.succeed(facts, &settings.abandon)?.into_iter().map(|gap| {
+        let gaps = manifest.succeed(facts, &abandon)?.into_iter().map(|gap| {
             let missing = Missing::of(&gap, facts);
             (gap, missing)
         });

@@ -30,6 +30,7 @@ pub mod progress;
 pub mod rewind;
 pub mod shutdown;
 pub mod standing;
+pub mod target_names;
 pub mod window;
 
 mod ask;

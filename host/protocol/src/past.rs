@@ -144,6 +144,22 @@ impl Manifest {
         }
     }
 
+    /// Every name of a target that it holds.
+    pub fn target_names(&mut self) -> impl Iterator<Item = &mut String> {
+        let current = self.sinks.iter_mut().flat_map(|sink| std::iter::once(&mut sink.target).chain(&mut sink.also_known_as));
+        let given_up = self.past.given_up.iter_mut().map(|line| &mut line.what.target);
+        current.chain(given_up).chain(self.past.left.iter_mut().flat_map(|sink| &mut sink.target))
+    }
+
+    /// Replaces each name that is a key of `names`.
+    pub fn replace_names(&mut self, names: &BTreeMap<String, String>) {
+        for name in self.target_names() {
+            if let Some(new) = names.get(name) {
+                name.clone_from(new);
+            }
+        }
+    }
+
     /// Records the abandoned targets of a pipeline's first configuration. Nothing is owed yet.
     pub fn begin(&mut self, abandoned: &[Abandoned]) {
         let since = Generation(1);

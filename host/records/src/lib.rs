@@ -10,6 +10,7 @@
 pub mod batch;
 pub mod codes;
 pub mod error;
+pub mod secrets;
 pub mod sink;
 pub mod source;
 pub mod step;

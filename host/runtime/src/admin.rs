@@ -93,7 +93,7 @@ async fn without_passwords(response: Response) -> Response {
     let (mut head, body) = response.into_parts();
     let body = axum::body::to_bytes(body, usize::MAX).await.unwrap_or_default();
     head.headers.remove(header::CONTENT_LENGTH);
-    Response::from_parts(head, weir_engine::secrets::hide(&String::from_utf8_lossy(&body)).into_owned().into())
+    Response::from_parts(head, weir_records::secrets::hide(&String::from_utf8_lossy(&body)).into_owned().into())
 }
 
 async fn status_page(State(host): State<Arc<Host>>, RawQuery(query): RawQuery) -> Response {

@@ -27,6 +27,7 @@ pub(crate) mod hints;
 mod node;
 mod own_output;
 mod passwords;
+pub(crate) mod pin;
 mod raw;
 mod schema;
 mod sinks;

@@ -217,7 +217,11 @@ async fn check_pipeline(ends: &Configured, facts: Option<&(PipelineFacts, Times)
         Err(error) => found.problems.push(Problem::of(Some(id), Stop::from_discovery(error))),
     }
     let mut manifest = manifest(&config.settings, source.identity(), sinks);
-    match Changes::find(facts.map(|(facts, _)| facts), &mut manifest, &config.settings) {
+    let mut known = facts.map(|(facts, _)| facts.clone());
+    if let Some(known) = &mut known {
+        weir_pipeline::target_names::clean_facts(known, &manifest.sinks);
+    }
+    match Changes::find(known.as_ref(), &mut manifest, &config.settings) {
         Ok(changes) => {
             found.notes.extend(changes.sacrifices().map(|sacrifice| format!("pipeline {id}: the next start gives up, {sacrifice}")));
             let warnings = changes

@@ -122,6 +122,9 @@ pub mod code {
         USAGE_BAD_NAME = "usage-bad-name", User, Never, "The name of a new project is invalid.";
         NEW_NOT_WRITTEN = "new-not-written", User, Never, "`weir new` cannot create the project.";
         NEW_NOT_UPDATED = "new-not-updated", User, Never, "`weir new --update` cannot replace the project's SDK.";
+        PLUGIN_DIGEST = "plugin-digest", User, Never, "A plugin's file does not have the expected SHA-256.";
+        PLUGIN_NOT_FETCHED = "plugin-not-fetched", User, Later, "`weir plugins add` cannot get the plugin from its source.";
+        PLUGIN_NOT_ADDED = "plugin-not-added", User, Never, "`weir plugins add` cannot put the plugin into the folder.";
         RELOAD_REFUSED = "reload-refused", User, Never, "The host refused a changed configuration, and keeps the old one.";
         VERIFY_TARGET = "verify-target", User, Never, "The plugin does not open with the config given to `weir verify`.";
         VERIFY_SAMPLE = "verify-sample", User, Never, "A record of the conformance suite is larger than the plugin takes in one batch.";

@@ -34,6 +34,7 @@ mod clock;
 pub mod error;
 #[cfg(feature = "faults")]
 pub mod faults;
+mod fetch;
 mod signals;
 pub mod telemetry;
 mod tunables;

@@ -10,7 +10,7 @@ use clap::ValueEnum;
 use indicatif::MultiProgress;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::MakeWriter;
-use weir_engine::secrets::hide;
+use weir_records::secrets::hide;
 
 /// The environment variable with the log filter. `--log` overrides it.
 pub const LOG_VARIABLE: &str = "WEIR_LOG";

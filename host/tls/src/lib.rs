@@ -46,6 +46,11 @@ pub fn client(ca_file: Option<&Path>, cert_file: Option<&Path>, key_file: Option
     config.map(Arc::new).map_err(TlsError::Identity)
 }
 
+/// The certificates in `ca_file`, in DER.
+pub fn authorities(ca_file: &Path) -> Result<Vec<Vec<u8>>, TlsError> {
+    Ok(certificates(ca_file).map_err(TlsError::Authorities)?.iter().map(|certificate| certificate.to_vec()).collect())
+}
+
 fn verifier(ca_file: Option<&Path>, provider: &Arc<CryptoProvider>) -> Result<server::Verifier, String> {
     let mut roots = RootCertStore { roots: webpki_roots::TLS_SERVER_ROOTS.to_vec() };
     let mut listed = Vec::new();

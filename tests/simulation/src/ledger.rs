@@ -252,6 +252,19 @@ impl Ledger for HostLedger {
         discharged.await
     }
 
+    async fn replace_names(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        names: &std::collections::BTreeMap<String, String>,
+    ) -> Result<(), LedgerError> {
+        self.about_to_write().await;
+        let (pipeline, names) = (pipeline.clone(), names.clone());
+        let replaced =
+            call(&self.host, "replace names".to_owned(), move |world| now(world.ledger.replace_names(&pipeline, generation, &names)));
+        replaced.await
+    }
+
     async fn step_down(&self, pipeline: &PipelineId, generation: Generation) -> Result<(), LedgerError> {
         self.about_to_write().await;
         let pipeline = pipeline.clone();

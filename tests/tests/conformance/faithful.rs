@@ -19,13 +19,24 @@ use weir_tests::sql::{self, MODES, Product as _};
 use weir_tests::valkey::{LIST, Valkey};
 use weir_tests::webhook::Webhook;
 
-use crate::conformance::verification::{REPLAYS, components, sender_cases, sink_cases, verify};
+use crate::conformance::verification::{AWKWARD, REPLAYS, components, sender_cases, sink_cases, verify};
 use crate::s3_plugin::stores;
 
-/// What this file and `steps.rs` test. A component that is missing here fails a test below.
+/// What this file, `steps.rs` and `languages/examples.rs` test. A component that is missing here fails a test below.
 const PLUGINS: &[&str] = &["doris", "file", "http", "kafka", "mysql", "postgres", "s3"];
-const EXAMPLES: &[&str] =
-    &["count-rust", "valkey-c", "valkey-go", "valkey-python", "valkey-rust", "valkey-typescript", "words-python", "words-rust"];
+const EXAMPLES: &[&str] = &[
+    "boto3-python",
+    "count-rust",
+    "fetch-typescript",
+    "pg8000-python",
+    "valkey-c",
+    "valkey-go",
+    "valkey-python",
+    "valkey-rust",
+    "valkey-typescript",
+    "words-python",
+    "words-rust",
+];
 
 /// Prints the files that readers may look at.
 const READ_FILES: &str = r#"read: [find, out, -name, "orders-*", -exec, cat, "{}", +]"#;
@@ -42,6 +53,7 @@ async fn passes(plugin: &Path, project: &Project, config: &str, not_applicable: 
     let all = sink_cases().await;
     assert_eq!(run.cases("passed").len() + skipped.len(), all.len(), "{run:#?}");
     assert_eq!((run.code, run.report()["counted"].as_bool()), (Some(0), Some(true)), "{run:#?}");
+    assert!(run.not_checked().iter().all(|what| !what.starts_with("a record with")), "{run:#?}");
     assert_eq!(run.report()["compared"], reads, "{run:#?}");
     // The suite has seen the plugin's way to its target, be it files, sockets or HTTP.
     for points in ["writes", "answers"] {
@@ -84,14 +96,10 @@ async fn the_file_sink_with_bytes() {
     file("{ format: opaque }", "", &["records-with-and-without-line-feeds-are-taken"]).await;
 }
 
-/// Prints the records of the webhook at the address in its argument.
-const READ_WEBHOOK: &str = "import http.client as h, sys; c = h.HTTPConnection(sys.argv[1]); c.request('GET', '/records'); \
-                            sys.stdout.buffer.write(c.getresponse().read())";
-
 /// `keys` has more keys of the sink's config.
 async fn http(format: &str, keys: &str) {
     let (project, webhook) = (Project::default(), Webhook::start());
-    let read = serde_json::json!(["python3", "-c", READ_WEBHOOK, webhook.address]);
+    let read = serde_json::json!(webhook.read_command());
     let (url, grant) = (webhook.url("/orders"), webhook.grant());
     let config = format!("config: {{ url: '{url}', {keys} }}\n{grant}\ninput: {{ format: {format} }}\nread: {read}\n");
     let config = project.write("verify.yaml", config);
@@ -148,7 +156,7 @@ read: ["{read}", "{control}", shop, orders]
         read = paths::binary("read_rows").display(),
         control = emulator.control(),
     );
-    passes(&paths::plugins().join("doris.wasm"), &project, &config, &[]).await;
+    passes(&paths::plugins().join("doris.wasm"), &project, &config, if input.contains("records:") { &[AWKWARD] } else { &[] }).await;
     assert_eq!(emulator.unfinished().await, 0, "the suite leaves transactions behind");
 }
 
@@ -284,12 +292,7 @@ mod on_s3 {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn the_s3_sink_with_json() {
-        // Each file is downloaded once.
-        let fetch = r#"mkdir -p out && env -i "$0" "$1" sync --include '*.jsonl' "$2" out && find out -type f -exec cat {} +"#;
-        s3("prefix: orders", |lake| {
-            ["sh", "-c", fetch, &lake::rclone(), lake::NO_RCLONE_CONFIG, &lake.remote()].map(str::to_owned).to_vec()
-        })
-        .await;
+        s3("prefix: orders", Lake::read_command).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]

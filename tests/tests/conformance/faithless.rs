@@ -4,14 +4,17 @@ use std::collections::BTreeSet;
 
 use weir_tests::paths;
 use weir_tests::project::Project;
+use weir_tests::webhook::Webhook;
 
 use crate::conformance::server::Server;
-use crate::conformance::verification::{REPLAYS, Verification, sender_cases, sink_cases, verify};
+use crate::conformance::verification::{AWKWARD, REPLAYS, Verification, sender_cases, sink_cases, verify};
 
 const SEVERAL_BATCHES: &str = "an-epoch-of-several-batches-is-prepared-with-the-right-count";
 const ENDED_COMMIT: &str = "a-commit-whose-answer-was-lost-is-settled-by-another-instance";
 const DROPPED_COMMIT: &str = "a-commit-whose-answer-was-dropped-succeeds-when-it-is-retried";
 const DROPPED_EARLIER: &str = "a-dropped-answer-before-the-decision-loses-and-doubles-nothing";
+const FAILED_EARLIER: &str = "a-failed-write-before-the-decision-loses-nothing";
+const FAILED_COMMIT: &str = "a-failed-write-in-a-commit-loses-nothing";
 
 const MANY_RUNS: &str = "a-sender-delivers-a-part-with-many-runs";
 const REPEATED_KEY: &str = "a-sender-repeats-a-key-without-effect";
@@ -32,6 +35,7 @@ const BREACHES: &[(&str, &[&str])] = &[
     ("drops-records", &[SEVERAL_BATCHES]),
     ("changes-bytes", &[SEVERAL_BATCHES]),
     ("repeats-a-record", &[SEVERAL_BATCHES]),
+    ("ignores-failed-writes", &[FAILED_EARLIER]),
     ("refuses-one-record", &["an-epoch-of-one-record-is-prepared-and-committed"]),
     ("refuses-many-batches", &["many-small-batches-make-one-epoch"]),
     ("refuses-large-batches", &["the-largest-batch-that-the-profile-allows-is-taken"]),
@@ -87,6 +91,8 @@ const KEYED: &[(&str, &str)] = &[
     ("ids-by-content", REPLAYS[2]),
     ("cuts-large-numbers", REPLAYS[2]),
     ("trusts-existing-files", REPLAYS[3]),
+    ("ignores-failed-writes", FAILED_EARLIER),
+    ("drops-quotes", AWKWARD),
 ];
 
 /// The breaches of `faithless-deferred`.
@@ -95,6 +101,9 @@ const DEFERRED: &[(&str, &str)] = &[
     ("open-cleans", "a-sender-changes-nothing-in-open"),
     ("probe-writes", "a-probe-writes-nothing"),
     ("changes-bytes", "a-sender-delivers-small-parts"),
+    ("reads-escapes", AWKWARD),
+    ("takes-only-ascii", AWKWARD),
+    ("rounds-numbers", AWKWARD),
     ("drops-later-runs", MANY_RUNS),
     ("ignores-framing", MANY_RUNS),
     ("traps-on-null", "a-sender-takes-empty-and-null-values-or-answers-bad-data"),
@@ -108,6 +117,7 @@ const DEFERRED: &[(&str, &str)] = &[
     ("notes-then-shows", ENDED_SEND),
     ("large-parts-in-steps", ENDED_SEND),
     ("swallows-errors", DROPPED_SEND),
+    ("swallows-errors", "a-sender-whose-write-fails-loses-nothing"),
     ("bad-data-on-errors", DROPPED_SEND),
     ("keeps-parts", "a-sender-does-not-grow-with-the-number-of-parts"),
     ("never-returns", "every-call-ends-within-its-limit"),
@@ -121,6 +131,8 @@ const REMOTE: &[(&str, &str)] = &[
     ("rejects-on-errors", DROPPED_EARLIER),
     ("conflict-on-errors", DROPPED_EARLIER),
     ("lost-on-errors", DROPPED_COMMIT),
+    ("ignores-silence", FAILED_COMMIT),
+    ("ignores-broken-writes", FAILED_EARLIER),
 ];
 
 /// Components of their own, because `describe` knows no config.
@@ -254,6 +266,29 @@ async fn each_broken_promise_is_caught_by_the_case_that_is_meant_for_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn so_is_each_broken_promise_of_a_deferred_sink() {
     are_caught(deferred_rows()).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_ignored_failure_of_http_is_caught_also_on_a_socket() {
+    let mut runs = tokio::task::JoinSet::new();
+    for sockets in [false, true] {
+        for (ignored, after) in [("nothing", ""), ("silence", "reach the target"), ("429", "429"), ("500", "500"), ("503", "503")] {
+            runs.spawn(async move {
+                let (project, webhook) = (Project::default(), Webhook::start());
+                let (server, read) = (&webhook.address, webhook.read_command());
+                let config = format!(
+                    "config: {{ server: '{server}', sockets: {sockets}, breach: ignores-{ignored} }}\n\
+                     grant: {{ http: ['{server}'], tcp: ['{server}'] }}\nread: {read:?}"
+                );
+                let (plugin, config) = (paths::test_guests().join("faithless-http.wasm"), project.write("verify.yaml", config));
+                let run =
+                    verify(&[plugin.to_str().unwrap(), "--config", config.to_str().unwrap(), "--json", "--only", FAILED_EARLIER]).await;
+                assert_eq!(run.cases(if after.is_empty() { "passed" } else { "failed" }), [FAILED_EARLIER], "{ignored}: {run:#?}");
+                assert!(run.report()["cases"][0]["after"].as_str().unwrap_or_default().ends_with(after), "{run:#?}");
+            });
+        }
+    }
+    runs.join_all().await;
 }
 
 async fn are_caught(rows: Vec<Row>) {

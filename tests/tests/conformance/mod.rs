@@ -6,4 +6,4 @@ mod faithless;
 mod server;
 mod steps;
 mod using;
-mod verification;
+pub(crate) mod verification;

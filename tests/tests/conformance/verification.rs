@@ -14,6 +14,9 @@ const PATIENCE: Duration = Duration::from_secs(600);
 /// The beginning of the cases that only deferred sinks have.
 const SENDER: &str = "a-sender-";
 
+/// The case that does not apply to a config with records of its own.
+pub(crate) const AWKWARD: &str = "awkward-values-arrive-unchanged";
+
 /// The cases that apply only to idempotent sinks.
 pub(crate) const REPLAYS: [&str; 4] = [
     "a-replay-with-other-cuts-shows-each-record-once",

@@ -195,7 +195,8 @@ fn a_worker_shows_that_it_is_busy_and_ends_within_a_call_when_its_pipe_closes() 
 
 #[test]
 fn a_wrong_option_gives_one_error_that_names_it_and_no_secret() {
-    let cases: [(&[(&str, &str)], &str); 8] = [
+    let cases: [(&[(&str, &str)], &str); 9] = [
+        (&[("sha256", &"ab".repeat(32))], "plugin-digest (): option `sha256`"),
         (&[("plugin", "fiel")], "config-plugin-missing (): option `plugin`"),
         (&[("config.prefx", "a")], "config-plugin-refuses (): option `config.prefx`"),
         (&[("limits.call", "soon")], "option `limits.call`"),

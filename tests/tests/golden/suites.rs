@@ -28,7 +28,7 @@ fn a_test_without_a_command_and_a_line_that_claims_too_few_or_too_many_are_found
 
 #[test]
 fn the_crates_that_no_command_tests_have_no_tests() {
-    let untested = ["plugins/vrl", "tests/bench/native-vrl", "tests/fuzz", "tests/guests", "tests/src/bin", "host/s3"];
+    let untested = ["plugins/vrl", "tests/bench/native-vrl", "tests/fuzz", "tests/guests", "tests/src/bin", "host/http"];
     let mut files = super::manual::files();
     files.retain(|file| untested.iter().any(|folder| file.starts_with(root().join(folder))));
     assert!(!files.is_empty());

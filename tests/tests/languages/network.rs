@@ -14,14 +14,14 @@ use weir_tests::project::Project;
 use weir_tests::{letters, paths};
 
 /// Answers one request on each connection, until the test ends.
-struct Server {
-    port: u16,
+pub(super) struct Server {
+    pub(super) port: u16,
     received: mpsc::Receiver<String>,
 }
 
 impl Server {
     /// With TLS, it writes its certificate to the project's `ca.pem`.
-    fn start(project: &Project, tls: bool) -> Self {
+    pub(super) fn start(project: &Project, tls: bool) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let (port, (sender, received)) = (listener.local_addr().unwrap().port(), mpsc::channel());
         let identity = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();

@@ -8,8 +8,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use data_encoding::BASE64URL_NOPAD;
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde_json::{Value, json};
+use weir_http::S3Transport;
 use weir_s3::{Call, ErrorKind, Method, Request, Server, Transport as _};
-use weir_s3_transport::S3Transport;
 use weir_tests::s3::{ACCESS_KEY, Bucket, Mock, SECRET_KEY, Store, answer, credentials_file};
 use weir_tests::script::Served;
 

@@ -6,8 +6,8 @@ mod credentials;
 use std::path::Path;
 
 use serde_json::Value;
+use weir_http::S3Transport;
 use weir_s3::{Call, Client, Config, Error};
-use weir_s3_transport::S3Transport;
 
 /// A client with a configuration of its own.
 struct Caller {

@@ -1,24 +1,28 @@
 //! Interrupts a call at a chosen write or answer, for the conformance suite.
 //!
 //! Only the suite's instances are linked to these functions, so a pipeline never runs them. Each
-//! one counts, and calls the function that it replaces. `files` and `network` say what counts.
+//! one counts, and calls the function that it replaces. `files`, `network` and `http` say what counts.
 
 mod files;
+mod http;
 mod network;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use wasmtime::component::{Linker, Resource, ResourceTable};
 use wasmtime_wasi::WasiView as _;
 use wasmtime_wasi::p2::bindings::io::streams::{self, HostOutputStream};
-use wasmtime_wasi::p2::{DynInputStream, DynOutputStream, StreamResult};
+use wasmtime_wasi::p2::{DynInputStream, DynOutputStream, StreamError, StreamResult};
 
 use crate::store::State;
 
+pub(crate) use http::fail_request;
+
 /// The interface, as wasmtime-wasi adds it to a linker.
 const STREAMS: &str = "wasi:io/streams@0.2.12";
-/// The most pauses that one [`Activity`] lists.
+/// The most pauses, and the most requests, that one [`Activity`] lists.
 const MAX_PAUSES: usize = 4096;
 
 /// What happens to an instance. Writes and answers count from 1.
@@ -29,6 +33,19 @@ pub enum Fault {
     EndAfterWrite(u32),
     /// The target has done the work, but the plugin gets an error in place of this answer.
     DropAnswer(u32),
+    /// The target does not get this write.
+    FailWrite(u32, WriteFailure),
+}
+
+/// How a write fails. For a file, each of them is an I/O error.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WriteFailure {
+    /// The network takes the bytes and loses them. The plugin can notice only that no answer comes.
+    Lost,
+    /// The connection breaks after half of the bytes.
+    Cut,
+    /// An HTTP request gets this status.
+    Status(u16),
 }
 
 /// What an instance has done to its target.
@@ -41,6 +58,10 @@ pub struct Activity {
     /// The writes after which the plugin took an answer, or wrote elsewhere. A request that is sent
     /// in many pieces ends at one of them.
     pub pauses: Vec<u32>,
+    /// The writes that begin an HTTP request, through wasi:http or on a socket.
+    pub requests: Vec<u32>,
+    /// Whether any write went to the network.
+    pub uses_network: bool,
     /// Whether the planned fault has happened.
     pub struck: bool,
 }
@@ -59,6 +80,8 @@ struct Counters {
     sockets: BTreeSet<u32>,
     /// Those that were written to since their last answer.
     waiting: BTreeSet<u32>,
+    /// The sockets that have failed a write, each with what the plugin reads in place of an answer.
+    failed: BTreeMap<u32, WriteFailure>,
     /// The index of the parent of all streams that write to files.
     file_streams: Option<u32>,
 }
@@ -76,7 +99,7 @@ impl Faults {
 
     /// Called before a write, with the index of its stream or file if it has one. The error is the
     /// trap that ends the instance.
-    fn write(&self, to: Option<u32>) -> wasmtime::Result<()> {
+    fn write(&self, to: Option<u32>) -> wasmtime::Result<Option<WriteFailure>> {
         let Counters { planned, activity, writing_to, .. } = &mut *self.counters();
         if *planned == Some(Fault::EndAfterWrite(activity.writes)) {
             activity.struck = true;
@@ -88,7 +111,24 @@ impl Faults {
         }
         activity.writes = activity.writes.saturating_add(1);
         *writing_to = to;
-        Ok(())
+        Ok(match *planned {
+            Some(Fault::FailWrite(write, failure)) if write == activity.writes => {
+                activity.struck = true;
+                Some(failure)
+            }
+            _ => None,
+        })
+    }
+
+    /// Like `write`, for the network. A status can answer only a write that begins a request.
+    fn send(&self, to: Option<u32>, begins_request: bool) -> wasmtime::Result<Option<WriteFailure>> {
+        let failure = self.write(to)?;
+        let activity = &mut self.counters().activity;
+        activity.uses_network = true;
+        if begins_request && activity.requests.len() < MAX_PAUSES {
+            activity.requests.push(activity.writes);
+        }
+        Ok(failure.map(|failure| if matches!(failure, WriteFailure::Status(_)) && !begins_request { WriteFailure::Lost } else { failure }))
     }
 
     /// Called when an answer is there. Returns whether the plugin must not get it.
@@ -111,6 +151,7 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
     linker.allow_shadowing(true);
     files::add_to_linker(linker)?;
     network::add_to_linker(linker)?;
+    http::add_to_linker(linker)?;
     add_stream_writes(linker)?;
     linker.allow_shadowing(false);
     Ok(())
@@ -119,14 +160,17 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
 fn add_stream_writes(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     let mut interface = linker.instance(STREAMS)?;
     macro_rules! writes {
-        ($($name:literal $method:ident($($argument:ident: $kind:ty),*) $(.$wait:tt)?;)*) => {$(
+        ($($name:literal $method:ident($($argument:ident: $kind:ty),*) $(.$wait:tt)? => $bytes:expr;)*) => {$(
             interface.func_wrap_async(
                 concat!("[method]output-stream.", $name),
                 |mut store, (stream, $($argument,)*): (Resource<DynOutputStream>, $($kind,)*)| {
                     Box::new(async move {
-                        count_write(store.data_mut(), &stream)?;
+                        let allowed = before_write(store.data_mut(), &stream, $bytes).await?;
                         let table = store.data_mut().ctx().table;
-                        let written = HostOutputStream::$method(table, stream, $($argument),*)$(.$wait)?;
+                        let written = match allowed {
+                            Ok(()) => HostOutputStream::$method(table, stream, $($argument),*)$(.$wait)?,
+                            Err(error) => Err(StreamError::LastOperationFailed(error.into())),
+                        };
                         Ok((for_plugin(table, written)?,))
                     })
                 },
@@ -134,27 +178,30 @@ fn add_stream_writes(linker: &mut Linker<State>) -> wasmtime::Result<()> {
         )*};
     }
     writes! {
-        "write" write(bytes: Vec<u8>);
-        "write-zeroes" write_zeroes(length: u64);
-        "splice" splice(from: Resource<DynInputStream>, length: u64);
-        "blocking-write-and-flush" blocking_write_and_flush(bytes: Vec<u8>).await;
-        "blocking-write-zeroes-and-flush" blocking_write_zeroes_and_flush(length: u64).await;
-        "blocking-splice" blocking_splice(from: Resource<DynInputStream>, length: u64).await;
+        "write" write(bytes: Vec<u8>) => &bytes;
+        "write-zeroes" write_zeroes(length: u64) => &[];
+        "splice" splice(from: Resource<DynInputStream>, length: u64) => &[];
+        "blocking-write-and-flush" blocking_write_and_flush(bytes: Vec<u8>).await => &bytes;
+        "blocking-write-zeroes-and-flush" blocking_write_zeroes_and_flush(length: u64).await => &[];
+        "blocking-splice" blocking_splice(from: Resource<DynInputStream>, length: u64).await => &[];
     }
     Ok(())
 }
 
 /// The log does not count, and the body of an HTTP request counts as a part of that request.
-fn count_write(state: &mut State, stream: &Resource<DynOutputStream>) -> wasmtime::Result<()> {
-    let faults = state.faults.clone();
-    let table = state.ctx().table;
-    let parent = {
-        let mut counters = faults.counters();
-        let socket = parent_of(table, stream, &counters.sockets);
-        counters.waiting.extend(socket);
-        socket.or_else(|| parent_of(table, stream, &counters.file_streams))
-    };
-    if parent.is_some() { faults.write(Some(stream.rep())) } else { Ok(()) }
+/// The inner error goes to the plugin.
+async fn before_write(state: &mut State, stream: &Resource<DynOutputStream>, bytes: &[u8]) -> wasmtime::Result<io::Result<()>> {
+    let (faults, table) = (state.faults.clone(), state.ctx().table);
+    let socket = parent_of(table, stream, &faults.counters().sockets);
+    if let Some(socket) = socket {
+        faults.counters().waiting.insert(socket);
+        return match faults.send(Some(stream.rep()), http::begins_request(bytes))? {
+            Some(failure) => network::fail_write(state, socket, stream, bytes, failure).await,
+            None => Ok(Ok(())),
+        };
+    }
+    let is_file = parent_of(table, stream, &faults.counters().file_streams).is_some();
+    Ok(if is_file && faults.write(Some(stream.rep()))?.is_some() { Err(rustix::io::Errno::IO.into()) } else { Ok(()) })
 }
 
 /// Which of these entries of the table owns a stream. The streams of a TLS connection belong to its
@@ -189,7 +236,7 @@ mod tests {
         faults.write(None).unwrap();
         assert!(!faults.drops_answer() && !faults.activity().struck);
         assert!(faults.write(None).is_err());
-        assert_eq!(faults.activity(), Activity { writes: 2, answers: 1, pauses: vec![1], struck: true });
+        assert_eq!(faults.activity(), Activity { writes: 2, answers: 1, pauses: vec![1], struck: true, ..Activity::default() });
     }
 
     #[test]
@@ -203,9 +250,9 @@ mod tests {
     #[test]
     fn the_pieces_of_a_request_have_no_pause_between_them() {
         let faults = Faults::default();
-        (0..3).for_each(|_| faults.write(Some(7)).unwrap());
+        (0..3).for_each(|_| assert_eq!(faults.write(Some(7)).unwrap(), None));
         faults.drops_answer();
-        [7, 7, 8].into_iter().for_each(|stream| faults.write(Some(stream)).unwrap());
+        [7, 7, 8].into_iter().for_each(|stream| assert_eq!(faults.write(Some(stream)).unwrap(), None));
         assert_eq!(faults.activity().pauses, [3, 5]);
     }
 }

@@ -15,6 +15,7 @@ use wasmtime::component::{Linker, Resource, WasmList};
 use wasmtime_wasi::FsPerms;
 use wasmtime_wasi::WasiView as _;
 use wasmtime_wasi::filesystem::Descriptor;
+use wasmtime_wasi::p2::FsResult;
 use wasmtime_wasi::p2::bindings::filesystem::types::ErrorCode;
 
 use crate::store::State;
@@ -58,6 +59,14 @@ pub(super) async fn write(
         tokio::task::spawn_blocking(move || file.write_at(&copy, offset)).await?
     };
     Ok(written.map(|written| written as u64).map_err(ErrorCode::from))
+}
+
+/// Parts the errors that a plugin gets from those that end it.
+pub(super) fn for_plugin<T>(result: FsResult<T>) -> wasmtime::Result<Result<T, ErrorCode>> {
+    Ok(match result {
+        Ok(value) => Ok(value),
+        Err(error) => Err(error.downcast()?),
+    })
 }
 
 /// Whether a folder is on a local file system. An unknown one counts as a network mount, which

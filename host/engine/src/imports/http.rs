@@ -36,6 +36,7 @@ use self::body::{ReceivedBody, SentBody};
 use self::expect::Expectations;
 use self::pool::{Endpoint, Pool};
 use crate::capabilities::{Asked, Grants, HostPort};
+use crate::imports::faults::{WriteFailure, fail_request};
 use crate::imports::log::Log;
 use crate::limits::{
     HTTP_BETWEEN_BYTES_LIMIT, HTTP_BUFFERED_WRITES, HTTP_CONNECT_LIMIT, HTTP_FIRST_BYTE_LIMIT, HTTP_WRITE_BYTES, MAX_HOST_BYTES,
@@ -240,7 +241,11 @@ fn origin(uri: &Uri) -> String {
 }
 
 /// The client as wasmtime-wasi-http calls it.
-pub(crate) struct Hooks(pub(crate) Arc<Client>);
+pub(crate) struct Hooks {
+    pub(crate) client: Arc<Client>,
+    /// How the next request fails. Only the conformance suite sets it.
+    pub(crate) failure: Option<WriteFailure>,
+}
 
 type Sent = Result<(Response<WasiBody>, Box<dyn Future<Output = Result<(), Error>> + Send>), Error>;
 
@@ -251,9 +256,12 @@ impl WasiHttpHooks for Hooks {
         options: Option<RequestOptions>,
         _processed: Box<dyn Future<Output = Result<(), Error>> + Send>,
     ) -> Box<dyn Future<Output = Sent> + Send> {
-        let client = self.0.clone();
+        let (client, failure) = (self.client.clone(), self.failure.take());
         Box::new(async move {
-            let response = client.send(request, options).await?;
+            let response = match failure {
+                None => client.send(request, options).await?,
+                Some(failure) => fail_request(request, failure, |request| client.send(request, options)).await?,
+            };
             // The connection already has a task, so that bodies flow between calls of the plugin.
             let nothing_left: Box<dyn Future<Output = Result<(), Error>> + Send> = Box::new(std::future::ready(Ok(())));
             Ok((response, nothing_left))
@@ -270,7 +278,7 @@ impl WasiHttpHooks for Hooks {
 
     fn p2_error_from_hyper(&mut self, error: &hyper::Error) -> ErrorCode {
         let failure = plugin_error(error);
-        self.0.log.note(&format!("reading a response: {error}"));
+        self.client.log.note(&format!("reading a response: {error}"));
         match failure {
             Error::HttpResponseTimeout => ErrorCode::HttpResponseTimeout,
             Error::ConnectionTerminated => ErrorCode::ConnectionTerminated,

@@ -15,7 +15,7 @@ use wasmtime_wasi::p2::{OutputStream, Pollable, StreamResult};
 
 use crate::crash::{Crash, CrashReader};
 use crate::limits::{LOG_BYTES_PER_SECOND, LOG_LINES_PER_SECOND, LOG_TAIL_LINES, MAX_LOG_LINE_BYTES};
-use crate::secrets::hide;
+use weir_records::secrets::hide;
 use weir_records::text::{clean, clean_line};
 
 /// How much a plugin is told that it may write at once. Nothing is buffered beyond a line, so the

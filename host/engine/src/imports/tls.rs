@@ -20,6 +20,8 @@ use crate::store::State;
 
 /// Its name in a component's imports.
 pub(crate) const INTERFACE: &str = "weir:net/tls@0.1.0";
+/// The interface for libraries that look at certificates.
+pub(crate) const CERTIFICATES: &str = "weir:trust/certificates@0.1.0";
 /// Bytes that wait at each stage between the plugin and the socket.
 const BUFFER_BYTES: usize = 256 * 1024;
 /// How long the relay reads on after a failed write. The server's alert says why it hung up.
@@ -39,6 +41,9 @@ enum Failure {
 }
 
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
+    let mut certificates = linker.instance(CERTIFICATES)?;
+    certificates.func_wrap("last-server", |store, (): ()| Ok((store.data().last_server.clone(),)))?;
+    certificates.func_wrap("authorities", |store, (): ()| Ok((store.data().authorities.clone(),)))?;
     linker.instance(INTERFACE)?.func_wrap_async("handshake", |mut store, arguments: Arguments| {
         Box::new(async move { Ok((handshake(store.data_mut(), arguments).await?,)) })
     })
@@ -58,7 +63,10 @@ async fn handshake(state: &mut State, (socket, input, output, name, timeout_ms):
     tokio::spawn(relay(input, output, far));
     let connected = tokio::time::timeout(Duration::from_millis(timeout_ms.into()), connector.connect(server, near)).await;
     let (reader, writer) = match connected.unwrap_or_else(|late| Err(late.into())) {
-        Ok(stream) => tokio::io::split(stream),
+        Ok(stream) => {
+            state.last_server = stream.get_ref().1.peer_certificates().and_then(<[_]>::first).map(|certificate| certificate.to_vec());
+            tokio::io::split(stream)
+        }
         // rustls's own errors have this kind.
         Err(error) if error.kind() == std::io::ErrorKind::InvalidData => return Ok(Err(Failure::Refused(weir_tls::explain(&error)))),
         Err(error) => return Ok(Err(Failure::Unavailable(error.to_string()))),

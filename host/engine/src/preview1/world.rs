@@ -17,8 +17,9 @@ pub(super) fn exporting(exports: &[&str]) -> Result<(Resolve, WorldId), String> 
     let mut resolve = Resolve::default();
     resolve.push_groups(parse(&["package weir:empty;"])?, packages).map_err(|error| error.to_string())?;
     let interfaces = resolve.interfaces.iter().filter_map(|(id, _)| resolve.id_of(id));
-    let imports =
-        interfaces.filter(|name| name.starts_with("wasi:") || name.starts_with("weir:net/")).map(|name| format!("import {name};"));
+    let imports = interfaces
+        .filter(|name| ["wasi:", "weir:net/", "weir:trust/"].iter().any(|package| name.starts_with(package)))
+        .map(|name| format!("import {name};"));
     let items: String = imports.chain(exports.iter().map(|name| format!("export {name};"))).collect();
     let package =
         resolve.push_group(parse(&[&format!("package weir:module; world plugin {{ {items} }}")])?).map_err(|error| error.to_string())?;

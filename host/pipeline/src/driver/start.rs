@@ -24,7 +24,7 @@ use crate::replay::{Attempts, Replay};
 use crate::settings::{CheckpointConfig, Settings};
 use crate::stop::Stop;
 use crate::sweep::Sweeper;
-use crate::{clock, codes, restored};
+use crate::{clock, codes, restored, target_names};
 
 use super::delivery::{self, Deliveries};
 use super::{COMMIT_GRACE, Commits, Decisions, Driver, Ending, GenerationSetup, Lanes, Phase, Purpose, SightingSaver, SourceFigures};
@@ -182,8 +182,27 @@ async fn tell(setup: &GenerationSetup<'_>, changes: &Changes) {
     }
 }
 
+async fn remove_passwords(setup: &GenerationSetup<'_>, facts: &mut PipelineFacts, manifest: &Manifest) -> Result<(), Stop> {
+    let names = target_names::clean_facts(facts, &manifest.sinks);
+    let Some(name) = names.values().next() else { return Ok(()) };
+    setup.lease.ready().await.map_err(Stop::from_lease)?;
+    setup.ledger.replace_names(setup.pipeline, facts.generation, &names).await.map_err(Stop::from_ledger)?;
+    tracing::warn!(
+        pipeline = %setup.pipeline,
+        "removed a password from the ledger, where it stood in the target's name {name}. Earlier backups still hold it, so change it"
+    );
+    Ok(())
+}
+
 /// Checks that the manifest can settle what is owed, and raises the generation.
-async fn raise(setup: &GenerationSetup<'_>, known: Option<PipelineFacts>, mut manifest: Manifest) -> Result<Durable<PipelineFacts>, Stop> {
+async fn raise(
+    setup: &GenerationSetup<'_>,
+    mut known: Option<PipelineFacts>,
+    mut manifest: Manifest,
+) -> Result<Durable<PipelineFacts>, Stop> {
+    if let Some(facts) = &mut known {
+        remove_passwords(setup, facts, &manifest).await?;
+    }
     let changes = Changes::find(known.as_ref(), &mut manifest, setup.settings)?;
     if let Some(stop) = changes.refusal(&manifest) {
         return Err(stop);

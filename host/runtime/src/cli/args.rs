@@ -265,6 +265,9 @@ pub(super) enum PluginsCommand {
     /// Show a plugin's guarantee, the grants that it needs, and its config keys
     #[command(after_help = "Example: weir plugins inspect doris")]
     Inspect(InspectArgs),
+    /// Fetch a plugin into the plugin folder, and print the lines that pin it
+    #[command(after_help = "Example: weir plugins add oci://registry.example/team/orders:1.0")]
+    Add(Box<super::plugins::AddArgs>),
 }
 
 #[derive(Debug, Args)]

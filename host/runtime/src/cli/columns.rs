@@ -33,7 +33,7 @@ pub(super) async fn guess_columns(config: &Config, output: Output) -> Exit {
                 if !output.json {
                     output.tell(&format!("error[{}]: pipeline {id}: {error}", error.code));
                 }
-                let message = weir_engine::secrets::hide(&error.message).to_string();
+                let message = weir_records::secrets::hide(&error.message).to_string();
                 problems.push(Problem { pipeline: Some(id.clone()), code: error.code, message });
             }
         }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use tokio::sync::watch;
 use tokio::time::Instant;
-use weir_engine::secrets::hide;
 use weir_protocol::PipelineId;
+use weir_records::secrets::hide;
 
 use crate::clock;
 use crate::units::{grouped, size};

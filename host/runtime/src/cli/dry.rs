@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use serde_json::{Map, Value, json};
-use weir_engine::secrets::hide;
 use weir_protocol::PipelineId;
+use weir_records::secrets::hide;
 use weir_records::source::SourceError;
 
 use super::Failure;

@@ -4,7 +4,7 @@ use std::io::{self, IsTerminal, Write};
 use std::sync::OnceLock;
 
 use serde_json::json;
-use weir_engine::secrets::hide;
+use weir_records::secrets::hide;
 
 use super::Failure;
 use crate::config::Report;

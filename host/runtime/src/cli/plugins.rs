@@ -1,5 +1,7 @@
 //! `weir plugins` and `weir plugins inspect PLUGIN`.
 
+mod add;
+
 use serde_json::{Value, json};
 use weir_engine::{AnyPlugin, StepDescription};
 use weir_records::Description;
@@ -13,10 +15,14 @@ use crate::built_in;
 use crate::error::Exit;
 use crate::units::size;
 
-/// Lists the built-in and packaged plugins and those of the folder, or inspects one.
+pub(super) use add::AddArgs;
+
+/// Lists the built-in and packaged plugins and those of the folder, or runs a subcommand.
 pub(super) async fn plugins(args: PluginsArgs, output: Output) -> Result<Exit, Failure> {
-    if let Some(PluginsCommand::Inspect(args)) = args.command {
-        return inspect(args, output).await;
+    match args.command {
+        Some(PluginsCommand::Inspect(args)) => return inspect(args, output).await,
+        Some(PluginsCommand::Add(add)) => return add::add(*add, args.folder, output).await,
+        None => {}
     }
     let (folder, must_exist) = match args.folder {
         Some(folder) => (folder, true),
@@ -105,12 +111,20 @@ fn origin(plugin: &AnyPlugin) -> String {
     if file.built_in { "built-in".to_owned() } else { file.path.display().to_string() }
 }
 
-fn as_json(plugin: &AnyPlugin) -> Value {
-    let description = match plugin {
+fn description(plugin: &AnyPlugin) -> Value {
+    match plugin {
         AnyPlugin::Sink(sink) => json!(sink.description()),
         AnyPlugin::Step(step) => json!(step.description()),
-    };
-    json!({ "name": plugin.inspection().name, "file": plugin.inspection(), "description": description })
+    }
+}
+
+fn needs(plugin: &AnyPlugin) -> Vec<String> {
+    let AnyPlugin::Sink(sink) = plugin else { return Vec::new() };
+    sink.description().needs.iter().map(|need| format!("needs      {}: {}", need.name, need.why)).collect()
+}
+
+fn as_json(plugin: &AnyPlugin) -> Value {
+    json!({ "name": plugin.inspection().name, "file": plugin.inspection(), "description": description(plugin) })
 }
 
 fn as_text(plugin: &AnyPlugin) -> String {
@@ -125,8 +139,8 @@ fn as_text(plugin: &AnyPlugin) -> String {
     ];
     if let AnyPlugin::Sink(sink) = plugin {
         lines.push(format!("handles    {}", sink.description().handle_formats.join(", ")));
-        lines.extend(sink.description().needs.iter().map(|need| format!("needs      {}: {}", need.name, need.why)));
     }
+    lines.extend(needs(plugin));
     lines.push(format!("imports    {}", file.imports.join("\n           ")));
     lines.push(format!("\nConfig, as a JSON Schema:\n{:#}", about.config_schema));
     if !about.documentation.trim().is_empty() {

@@ -29,6 +29,9 @@ pub trait PluginFacts {
     /// As it describes itself, whatever its file is called.
     fn name_and_version(&self) -> (&str, &str);
 
+    /// The SHA-256 of its file.
+    fn digest(&self) -> Hash;
+
     /// The JSON Schema of its config.
     fn config_schema(&self) -> &Json;
 
@@ -119,6 +122,10 @@ impl Catalog for LoadedPlugins {
 impl PluginFacts for Plugin {
     fn name_and_version(&self) -> (&str, &str) {
         (&self.description().name, &self.description().version)
+    }
+
+    fn digest(&self) -> Hash {
+        Plugin::digest(self)
     }
 
     fn config_schema(&self) -> &Json {

@@ -41,8 +41,8 @@ const READING: &[&str] =
 const METADATA: &[&str] = &["topic", "partition", "offset", "timestamp", "key", "key_base64", "headers", "headers_base64"];
 const FORMATS: &[&str] = &["opaque", "lines", "json", "csv"];
 const MECHANISMS: &[&str] = &["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"];
-const STEP: &[&str] = &["filter", "map", "format", "plugin", "config", "limits"];
-const SINK: &[&str] = &["plugin", "config", "grant", "limits"];
+const STEP: &[&str] = &["filter", "map", "format", "plugin", "sha256", "config", "limits"];
+const SINK: &[&str] = &["plugin", "sha256", "config", "grant", "limits"];
 const LETTER_LIMITS: &[&str] = &["stop_after", "stop_at_share", "window"];
 /// Where Flink's Kafka connector keeps Kafka's classes.
 const KAFKA_PACKAGE: &str = "org.apache.flink.kafka.shaded.org.apache.kafka.common";

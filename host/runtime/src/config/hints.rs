@@ -45,6 +45,10 @@ mod tests {
             (self.0, self.1)
         }
 
+        fn digest(&self) -> weir_protocol::Hash {
+            weir_protocol::Hash::GENESIS
+        }
+
         fn config_schema(&self) -> &Value {
             &self.2
         }

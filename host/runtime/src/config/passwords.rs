@@ -5,29 +5,15 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use percent_encoding::percent_decode_str;
-use weir_engine::secrets;
+use weir_records::secrets::{self, is_secret_name};
 
 use super::node::{Node, Origin, Value};
 
-/// The last words of names that hold a password.
-const ENDINGS: [&str; 8] = ["password", "passwd", "passphrase", "secret", "token", "authorization", "apikey", "credentials"];
 /// The keys of these mappings are names of fields, and their values are no passwords.
 const FIELD_MAPS: [&str; 4] = ["columns", "metadata", "rows", "tests"];
 /// A shorter text is hidden only inside a connection string. Elsewhere it would match ordinary words,
 /// ports and counts.
 const MIN_BYTES: usize = 6;
-
-/// Whether a key, a variable or a file with this name holds a password.
-pub(super) fn is_secret_name(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    let words: Vec<&str> = name.split(|letter: char| !letter.is_ascii_alphabetic()).filter(|word| !word.is_empty()).collect();
-    match words.as_slice() {
-        // `PWD` alone is the working directory.
-        [.., "pass" | "pw"] | [.., _, "pwd"] | [.., "api" | "access" | "private" | "secret", "key"] => true,
-        [.., "file" | "path" | "dir" | "url" | "name"] | [] => false,
-        [first @ .., last] => first.contains(&"password") || ENDINGS.iter().any(|ending| last.ends_with(ending)),
-    }
-}
 
 /// Hides all passwords of a file from now on.
 pub(super) fn register(root: &Node) {
@@ -186,17 +172,6 @@ mod tests {
 
     use super::*;
     use crate::config::Draft;
-
-    #[test]
-    fn names_say_what_is_secret() {
-        for name in ["password", "PGPASSWORD", "DB_PASSWORD_2", "DB_PASSWORD_PROD", "client_secret", "Authorization", "DB_PW", "x-api-key"]
-        {
-            assert!(is_secret_name(name), "{name}");
-        }
-        for name in ["key", "PWD", "token_file", "token_url", "PASSWORD_FILE", "SECRETS_DIR", "bypass", "user", ""] {
-            assert!(!is_secret_name(name), "{name}");
-        }
-    }
 
     #[test]
     fn an_excerpt_of_the_file_shows_no_password() {

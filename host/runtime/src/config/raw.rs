@@ -262,6 +262,9 @@ pub(crate) struct Sink {
     /// The plugin: `doris`, `file`, `http`, `kafka`, `mysql`, `postgres`, `s3`, or the name of a file in the plugin folder.
     #[schemars(extend("examples" = ["file"]))]
     plugin: String,
+    /// The SHA-256 of the plugin's file. Weir refuses any other file.
+    #[serde(default, skip_serializing)]
+    sha256: String,
     /// The plugin's own config. `weir plugins inspect PLUGIN` prints its schema.
     #[serde(default)]
     config: BTreeMap<String, serde_json::Value>,
@@ -288,6 +291,9 @@ pub(crate) struct DeadLetter {
     /// It gets JSON lines, whatever the source reads.
     #[schemars(extend("examples" = ["file"]))]
     plugin: String,
+    /// The SHA-256 of the plugin's file. Weir refuses any other file.
+    #[serde(default, skip_serializing)]
+    sha256: String,
     /// The plugin's own config. `weir plugins inspect PLUGIN` prints its schema.
     #[serde(default)]
     config: BTreeMap<String, serde_json::Value>,

@@ -15,7 +15,7 @@ use super::check::{Draft, keys, under};
 use super::node::{Node, Segment};
 use super::schema::{Owner, Schema};
 use super::spelling::{list, nearest};
-use super::{DEAD_LETTER_SINK, SinkConfig, passwords, raw};
+use super::{DEAD_LETTER_SINK, SinkConfig, passwords, pin, raw};
 use crate::error::code;
 
 /// Smallest `limits.memory`, in bytes: below it not even an empty plugin starts.
@@ -29,6 +29,7 @@ pub(super) fn read(draft: &mut Draft, at: &[Segment], delivery: Option<Delivery>
     let plugin: Option<String> = draft.section(&at_plugin);
     let facts = plugin.as_ref().and_then(|plugin| usable(draft, &at_plugin, plugin, catalog.facts(plugin), &catalog.names()));
     if let (Some(plugin), Some(facts)) = (&plugin, facts) {
+        pin::check(draft, at, plugin, facts.digest());
         refuse_guarantee(draft, &at_plugin, plugin, facts, delivery);
     }
     read_entry(draft, at, plugin.as_deref().zip(facts))
@@ -117,7 +118,7 @@ pub(super) fn read_config(draft: &mut Draft, at: &[Segment], plugin: &str, schem
     for entry in draft.node(at).map(Node::entries).unwrap_or_default() {
         let is_secret = schema.pointer(&format!("/properties/{}/writeOnly", entry.key)).is_some_and(|mark| *mark == true);
         if is_secret
-            && !passwords::is_secret_name(&entry.key)
+            && !weir_records::secrets::is_secret_name(&entry.key)
             && let Some(text) = entry.node.text()
         {
             passwords::add(&text.text);

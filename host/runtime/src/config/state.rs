@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use weir_http::S3Transport;
 use weir_protocol::PipelineId;
-use weir_s3_transport::S3Transport;
 
 use super::bucket::StateS3;
 use super::check::{Draft, under};

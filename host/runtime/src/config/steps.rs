@@ -83,6 +83,7 @@ impl StepsReader<'_> {
                 }
                 if matches!(kind, "window" | "format") {
                     self.refuse_unused(at, "limits", &format!("beside `{kind}`"));
+                    self.refuse_unused(at, "sha256", &format!("beside `{kind}`"));
                 }
                 Some(kind)
             }

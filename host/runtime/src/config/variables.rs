@@ -6,10 +6,10 @@ mod secret;
 use std::path::{Path, PathBuf};
 
 use super::node::{Node, Origin, Replaced, Segment, Value, path_text};
-use super::passwords::is_secret_name;
 use super::report::ConfigError;
 use super::spelling::nearest;
 use crate::error::code;
+use weir_records::secrets::is_secret_name;
 
 const FILE_PREFIX: &str = "file:";
 

@@ -47,6 +47,9 @@ pub(crate) struct WorkerConfig {
 struct Keys {
     /// The plugin: `doris`, `file`, `http`, `kafka`, `mysql`, `postgres`, `s3`, or one of your own.
     plugin: String,
+    /// The SHA-256 of the plugin's file. Weir refuses any other file.
+    #[serde(default, skip_serializing)]
+    sha256: String,
     /// The folder with more plugins.
     #[serde(default)]
     plugins: String,

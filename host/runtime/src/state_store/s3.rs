@@ -5,10 +5,10 @@ use std::{fmt, io};
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use weir_http::{MAX_FILE_BYTES, S3Transport};
 use weir_pipeline::window::StateStore;
 use weir_protocol::{LedgerId, PipelineId};
 use weir_s3::{Bucket, Call, Client, Error, Stored};
-use weir_s3_transport::{MAX_FILE_BYTES, S3Transport};
 
 /// No ledger has this id.
 const UNUSED_FOLDER: &str = "weir-check/";

@@ -3,6 +3,7 @@
 
 mod crashing;
 pub(super) mod describing;
+mod failing;
 mod handles;
 mod keys;
 mod limits;
@@ -10,6 +11,7 @@ mod order;
 mod parts;
 mod replaying;
 mod settling;
+mod values;
 mod writing;
 
 use std::pin::Pin;
@@ -66,6 +68,8 @@ cases! {
         two_lanes_write_at_the_same_time
         an_epoch_is_written_while_the_one_before_waits_for_its_commit
         a_label_of_64_characters_is_taken;
+    values:
+        awkward_values_arrive_unchanged;
     settling:
         a_prepared_transaction_is_invisible_until_its_commit
         a_commit_again_from_the_same_instance_is_already_committed
@@ -89,6 +93,9 @@ cases! {
         records_of_two_splits_with_the_same_numbers_are_kept_apart
         equal_records_with_other_numbers_are_kept_apart
         a_replay_after_an_interrupted_write_shows_each_record_once;
+    failing:
+        a_failed_write_before_the_decision_loses_nothing
+        a_failed_write_in_a_commit_loses_nothing;
     crashing:
         an_instance_that_dies_before_the_decision_leaves_nothing_that_an_abort_does_not_take_away
         a_call_that_is_cut_off_before_the_decision_leaves_nothing_either
@@ -118,6 +125,8 @@ cases! {
         a_sender_delivers_small_parts
         a_sender_delivers_a_part_with_many_runs
         a_sender_takes_empty_and_null_values_or_answers_bad_data;
+    values:
+        awkward_values_arrive_unchanged;
     keys:
         a_sender_repeats_a_key_without_effect
         a_sender_repeats_the_key_of_another_instance_without_effect
@@ -125,6 +134,8 @@ cases! {
         a_sender_delivers_equal_records_under_a_new_key_again
         a_sender_that_dies_during_a_part_loses_and_doubles_nothing
         a_sender_whose_answer_is_dropped_loses_and_doubles_nothing;
+    failing:
+        a_sender_whose_write_fails_loses_nothing;
     parts:
         a_sender_delivers_the_largest_part;
     limits:

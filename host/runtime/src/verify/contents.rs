@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use weir_engine::secrets::hide;
+use weir_records::secrets::hide;
 use weir_records::text::clean_line;
 use weir_records::{Format, Input};
 

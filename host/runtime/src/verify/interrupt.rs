@@ -1,7 +1,7 @@
 //! Plays a scene once undisturbed, and then once for each point at which it can be interrupted.
 //! After each interruption, another instance does what a host would do.
 
-use weir_engine::{Activity, Fault};
+use weir_engine::{Activity, Fault, WriteFailure};
 use weir_ledger::Claim;
 use weir_protocol::Verdict;
 use weir_records::Batch;
@@ -71,7 +71,7 @@ impl<'t> Interrupter<'t> {
         let played = self.play(scene, None).await;
         match self.mishap {
             Mishap::Death => played.map_err(|halt| halt.after(&format!("an instance ended after the last write of {}", scene.words()))),
-            Mishap::DroppedAnswer => played,
+            Mishap::DroppedAnswer | Mishap::FailedWrite => played,
         }
     }
 
@@ -82,15 +82,22 @@ impl<'t> Interrupter<'t> {
             let what = match fault {
                 Fault::EndAfterWrite(write) => format!("an instance ended after write {write} of {all} in {calls}"),
                 Fault::DropAnswer(answer) => format!("the suite dropped answer {answer} of {all} in {calls}"),
+                Fault::FailWrite(write, WriteFailure::Lost) => format!("write {write} of {all} in {calls} did not reach the target"),
+                Fault::FailWrite(write, WriteFailure::Cut) => format!("the connection broke during write {write} of {all} in {calls}"),
+                Fault::FailWrite(write, WriteFailure::Status(status)) => {
+                    format!("the suite answered write {write} of {all} in {calls} with the HTTP status {status}")
+                }
             };
             self.play(scene, Some(*fault)).await.map_err(|halt| halt.after(&what))?;
         }
         let (tried, points) = match self.mishap {
             Mishap::Death => (faults.len() + usize::from(all > 0), "writes"),
             Mishap::DroppedAnswer => (faults.len(), "answers"),
+            Mishap::FailedWrite => (most.min(all as usize), "writes"),
         };
         if tried < all as usize {
-            let what = format!("an interruption at each of the {all} {points} in {calls}");
+            let mishap = if self.mishap == Mishap::FailedWrite { "a failure" } else { "an interruption" };
+            let what = format!("{mishap} at each of the {all} {points} in {calls}");
             self.trial.bench.skip(what, format!("that would take too long, so the suite tried {tried}"));
         }
         if all > 0 {
@@ -119,7 +126,7 @@ impl<'t> Interrupter<'t> {
         let written = try_to_prepare(&mut writer, &claim, &batches).await?;
         let activity = writer.activity();
         writer.end().await?;
-        match written.ready.filter(|_| self.mishap == Mishap::DroppedAnswer) {
+        match written.ready.filter(|_| self.mishap != Mishap::Death) {
             Some(mut ready) => {
                 let expected = "committed, already-committed or lost: it is prepared and decided";
                 let verdict = self.trial.verdict(&mut self.successor, &mut ready, expected, |verdict| verdict != Verdict::Unknown).await?;
@@ -170,7 +177,7 @@ impl<'t> Interrupter<'t> {
         committer.end().await?;
         let expected = "success or an error, but not lost: it is prepared, and a retry can commit it";
         let answer = said.in_time_and(expected, |answer| *answer != Ok::<_, Kind>(Verdict::Lost))?;
-        if self.mishap == Mishap::DroppedAnswer && matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted)) {
+        if self.mishap != Mishap::Death && matches!(answer, Ok(Verdict::Committed | Verdict::AlreadyCommitted)) {
             self.trial.tally(&mut ready);
             self.trial.shows_exactly("after the commit succeeded all the same").await?;
         } else {

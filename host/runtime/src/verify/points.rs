@@ -3,10 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use weir_engine::{Activity, Fault};
+use weir_engine::{Activity, Fault, WriteFailure};
 
 /// Each point costs an instance and a transaction. Beyond this number, the suite takes a sample.
 pub(crate) const MAX_POINTS: usize = 32;
+
+/// Too many requests, an internal error, and an outage.
+const STATUSES: [u16; 3] = [429, 500, 503];
 
 /// What interrupts a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,18 +18,20 @@ pub(crate) enum Mishap {
     Death,
     /// The answer to a write does not arrive.
     DroppedAnswer,
+    /// A write does not arrive.
+    FailedWrite,
 }
 
 impl Mishap {
     /// The number of points in the undisturbed call.
     pub(crate) fn points(self, whole: &Activity) -> u32 {
         match self {
-            Self::Death => whole.writes,
+            Self::Death | Self::FailedWrite => whole.writes,
             Self::DroppedAnswer => whole.answers,
         }
     }
 
-    /// At most `most` faults, in their order. A death after the last write is not among them: the
+    /// At most `most` faults of each kind. A death after the last write is not among them: the
     /// undisturbed call has shown that one.
     pub(crate) fn faults(self, whole: &Activity, most: usize) -> Vec<Fault> {
         match self {
@@ -38,6 +43,14 @@ impl Mishap {
                 chosen.into_iter().map(Fault::EndAfterWrite).collect()
             }
             Self::DroppedAnswer => sample(&(1..=whole.answers).collect::<Vec<_>>(), most).into_iter().map(Fault::DropAnswer).collect(),
+            Self::FailedWrite => {
+                let writes: Vec<u32> = (1..=whole.writes).collect();
+                let failing = |all: &[u32], most, failure| sample(all, most).into_iter().map(move |write| Fault::FailWrite(write, failure));
+                let cuts = failing(if whole.uses_network { &writes } else { &[] }, most.div_ceil(4), WriteFailure::Cut);
+                let statuses =
+                    STATUSES.into_iter().flat_map(|status| failing(&whole.requests, most.div_ceil(4), WriteFailure::Status(status)));
+                failing(&writes, most, WriteFailure::Lost).chain(cuts).chain(statuses).collect()
+            }
         }
     }
 }
@@ -60,7 +73,7 @@ mod tests {
     #[test]
     fn a_short_call_is_interrupted_at_every_point() {
         for writes in 0..=33 {
-            let whole = Activity { writes, answers: writes.min(32), pauses: (1..writes).collect(), struck: false };
+            let whole = Activity { writes, answers: writes.min(32), pauses: (1..writes).collect(), ..Activity::default() };
             assert_eq!(Mishap::Death.faults(&whole, MAX_POINTS), (1..writes).map(Fault::EndAfterWrite).collect::<Vec<_>>());
             assert_eq!(Mishap::DroppedAnswer.faults(&whole, MAX_POINTS), (1..=whole.answers).map(Fault::DropAnswer).collect::<Vec<_>>());
         }
@@ -68,7 +81,7 @@ mod tests {
 
     #[test]
     fn a_long_call_is_interrupted_at_its_edges_and_between_its_requests() {
-        let whole = Activity { writes: 10_000, answers: 5_000, pauses: vec![4_321], struck: false };
+        let whole = Activity { writes: 10_000, answers: 5_000, pauses: vec![4_321], ..Activity::default() };
         let deaths = Mishap::Death.faults(&whole, MAX_POINTS);
         assert!([1, 4_321, 9_999].iter().all(|write| deaths.contains(&Fault::EndAfterWrite(*write))), "{deaths:?}");
         let drops = Mishap::DroppedAnswer.faults(&whole, MAX_POINTS);

@@ -83,7 +83,7 @@ impl Program {
 
 /// Secrets are hidden first, because a cut could leave a part of one.
 fn shown(output: &[u8]) -> String {
-    clean_line(weir_engine::secrets::hide(&String::from_utf8_lossy(output)).trim(), SHOWN_BYTES)
+    clean_line(weir_records::secrets::hide(&String::from_utf8_lossy(output)).trim(), SHOWN_BYTES)
 }
 
 #[cfg(test)]

@@ -23,6 +23,7 @@ const FIRST_TIMESTAMP_MS: i64 = 1_700_000_000_000;
 pub(crate) struct Samples {
     input: Input,
     records: Vec<Bytes>,
+    are_generated: bool,
 }
 
 /// How large a batch may be for one profile, in bytes and in records.
@@ -47,7 +48,11 @@ impl Samples {
     pub(crate) async fn new(config: &VerifyConfig) -> Result<Self, Trouble> {
         let (input, records) =
             or_generated(Input { format: config.format, columns: config.columns.clone() }, config.samples.clone()).await?;
-        Ok(Self { input, records })
+        Ok(Self { input, records, are_generated: config.samples.is_empty() })
+    }
+
+    pub(crate) fn are_generated(&self) -> bool {
+        self.are_generated
     }
 
     pub(crate) fn input(&self) -> &Input {

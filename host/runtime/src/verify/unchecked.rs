@@ -45,7 +45,7 @@ pub(super) fn of(bench: &Bench) -> Vec<Unchecked> {
             "the suite compares only values",
         ),
         (bench.plugin.exports_timer(), "the plugin's timer", "the suite does not call it"),
-        (true, "that records survive a crash of the target", "the suite interrupts only the plugin"),
+        (true, "that records survive a crash of the target", "the suite fails only the way to the target"),
     ];
     rows.into_iter().filter(|(applies, ..)| *applies).map(|(_, what, why)| Unchecked::new(what, why)).collect()
 }

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use bytes::BufMut as _;
-use weir_engine::secrets::hide;
 use weir_protocol::{Retry, Verdict};
+use weir_records::secrets::hide;
 use weir_records::source::MAX_BATCH_RECORDS;
 use weir_records::{Call, Guarantee, Profile};
 

@@ -29,7 +29,13 @@ impl WorkerSink {
         Ok(Self { request, plugin: plugin.clone(), config: config.clone(), committer: None })
     }
 
-    pub(super) fn describe(&self, profile: Profile) -> PartProfile {
+    pub(super) fn describe(&self, mut profile: Profile) -> PartProfile {
+        // Flink stores only `target`. The state of Weir 0.3.0 has the names with their passwords.
+        let given: Vec<String> = [profile.target.clone()].into_iter().chain(profile.also_known_as.drain(..)).collect();
+        profile.target = self.plugin.stored_name(&profile.target);
+        profile.also_known_as =
+            given.into_iter().flat_map(|name| [self.plugin.stored_name(&name), name]).filter(|name| *name != profile.target).collect();
+        profile.also_known_as.dedup();
         let (guarantee, has_timer) = (self.plugin.description().guarantee, self.plugin.exports_timer());
         PartProfile { profile, guarantee, call_limit: self.config.limits.call, has_timer }
     }

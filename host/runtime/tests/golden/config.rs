@@ -65,6 +65,10 @@ impl PluginFacts for Facts {
         ("described", "1")
     }
 
+    fn digest(&self) -> weir_protocol::Hash {
+        weir_protocol::Hash::GENESIS
+    }
+
     fn config_schema(&self) -> &Value {
         &self.config_schema
     }

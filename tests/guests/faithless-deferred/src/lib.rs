@@ -42,6 +42,9 @@ enum Breach {
     OpenCleans,
     ProbeWrites,
     ChangesBytes,
+    ReadsEscapes,
+    TakesOnlyAscii,
+    RoundsNumbers,
     DropsLaterRuns,
     IgnoresFraming,
     TrapsOnNull,
@@ -121,7 +124,14 @@ impl Faithless {
             text.extend_from_slice(value.ok_or_else(|| error::bad_data("a null value is no line"))?);
             text.push(b'\n');
         }
-        Ok(if self.is(Breach::ChangesBytes) { text.to_ascii_uppercase() } else { text })
+        let rounded = |word: &str| word.parse::<f64>().map_or_else(|_| word.to_owned(), |number| number.to_string());
+        Ok(match self.config.breach {
+            Some(Breach::ChangesBytes) => text.to_ascii_uppercase(),
+            Some(Breach::ReadsEscapes) => String::from_utf8_lossy(&text).replace("\\t", "\t").into(),
+            Some(Breach::TakesOnlyAscii) => text.into_iter().filter(u8::is_ascii).collect(),
+            Some(Breach::RoundsNumbers) => String::from_utf8_lossy(&text).split(' ').map(rounded).collect::<Vec<_>>().join(" ").into(),
+            _ => text,
+        })
     }
 
     fn store(&mut self, key: &str, text: &[u8], is_large: bool) -> io::Result<()> {

@@ -43,6 +43,8 @@ enum Breach {
     IdsByContent,
     CutsLargeNumbers,
     TrustsExistingFiles,
+    IgnoresFailedWrites,
+    DropsQuotes,
 }
 
 thread_local! {
@@ -134,6 +136,8 @@ impl Config {
             Some(Breach::Appends) => write(File::options().append(true).create(true).open(path)?),
             Some(Breach::TrustsExistingFiles) if path.exists() => Ok(()),
             Some(Breach::TrustsExistingFiles) => write(File::create(path)?),
+            Some(Breach::IgnoresFailedWrites) => write(File::create(path)?).or(Ok(())),
+            Some(Breach::DropsQuotes) => fs::write(path, String::from_utf8_lossy(line).replace('"', "")),
             _ => {
                 let hidden = self.directory.join(format!(".{label}.new"));
                 write(File::create(&hidden)?)?;

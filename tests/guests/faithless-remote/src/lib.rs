@@ -38,6 +38,8 @@ enum Breach {
     RejectsOnErrors,
     LostOnErrors,
     ConflictOnErrors,
+    IgnoresSilence,
+    IgnoresBrokenWrites,
 }
 
 thread_local! {
@@ -135,8 +137,14 @@ impl Config {
         let exchange = || {
             let (mut server, mut answer) = (TcpStream::connect(self.server)?, String::new());
             let piece = if self.bytewise { 1 } else { 1 << 16 };
-            [request, b"\n"].concat().chunks(piece).try_for_each(|piece| server.write_all(piece))?;
-            BufReader::with_capacity(piece, server).read_line(&mut answer)?;
+            let written = [request, b"\n"].concat().chunks(piece).try_for_each(|piece| server.write_all(piece));
+            if written.is_err() && self.breach == Some(Breach::IgnoresBrokenWrites) {
+                return Ok("staged".to_owned());
+            }
+            written?;
+            if BufReader::with_capacity(piece, server).read_line(&mut answer)? == 0 && self.breach == Some(Breach::IgnoresSilence) {
+                return Ok("staged".to_owned());
+            }
             answer.strip_suffix('\n').map(str::to_owned).ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))
         };
         exchange().map_err(|found| error(ErrorKind::Unavailable, &found))

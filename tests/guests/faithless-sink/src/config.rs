@@ -25,6 +25,7 @@ pub(crate) enum Breach {
     DropsRecords,
     ChangesBytes,
     RepeatsARecord,
+    IgnoresFailedWrites,
     RefusesOneRecord,
     RefusesManyBatches,
     RefusesLargeBatches,

@@ -82,7 +82,7 @@ impl Writer {
             return Ok(rejections);
         }
         let (buffers, drops, keeps) = (self.is(Breach::BuffersEpochs), self.is(Breach::DropsRecords), self.is(Breach::KeepsEpochs));
-        let too_many = self.is(Breach::RefusesManyBatches);
+        let (too_many, ignores) = (self.is(Breach::RefusesManyBatches), self.is(Breach::IgnoresFailedWrites));
         let open = self.open.as_mut().filter(|open| open.label == label);
         let open = open.ok_or_else(|| broken(format!("invoke of {label}, which is not open")))?;
         open.batches += 1;
@@ -96,7 +96,7 @@ impl Writer {
         if buffers {
             open.buffer.extend_from_slice(&lines);
         } else if !(drops && open.batches == 2) {
-            open.file.write_all(&lines).map_err(|found| io("write", &found))?;
+            open.file.write_all(&lines).or_else(|found| if ignores { Ok(()) } else { Err(io("write", &found)) })?;
         }
         Ok(rejections)
     }

@@ -2,6 +2,7 @@
 //!
 //! A dropped answer is an I/O error after the operation has taken effect, as a network mount can
 //! give it. A write of data has no answer of its own: file systems report its failure in the sync.
+//! A failed write is an I/O error without any effect.
 
 use wasmtime::StoreContextMut;
 use wasmtime::component::{Linker, LinkerInstance, Resource, WasmList};
@@ -10,7 +11,8 @@ use wasmtime_wasi::filesystem::{Descriptor, WasiFilesystemView as _};
 use wasmtime_wasi::p2::bindings::filesystem::types::{DescriptorFlags, ErrorCode, HostDescriptor, OpenFlags, PathFlags};
 use wasmtime_wasi::p2::{DynOutputStream, FsResult};
 
-use crate::imports::file::{INTERFACE, write};
+use crate::imports::file::{INTERFACE, for_plugin, write};
+use crate::imports::sqlite_lock;
 use crate::store::State;
 
 type File = Resource<Descriptor>;
@@ -22,15 +24,20 @@ pub(super) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
 }
 
 fn add_answered(interface: &mut LinkerInstance<'_, State>) -> wasmtime::Result<()> {
+    macro_rules! call {
+        (create_directory_at $($all:expr),*) => { sqlite_lock::create_folder($($all),*) };
+        (remove_directory_at $($all:expr),*) => { sqlite_lock::remove_folder($($all),*) };
+        ($method:ident $state:expr, $($rest:expr),*) => { HostDescriptor::$method(&mut $state.filesystem(), $($rest),*) };
+    }
     macro_rules! answered {
         (changes: $changes:literal; $($name:literal $method:ident($($argument:ident: $kind:ty),*);)*) => {$(
             interface.func_wrap_async(concat!("[method]descriptor.", $name), |mut store, (file, $($argument,)*): (File, $($kind,)*)| {
                 Box::new(async move {
                     let faults = store.data().faults.clone();
-                    if $changes {
-                        faults.write(None)?;
+                    if $changes && faults.write(None)?.is_some() {
+                        return Ok((Err(ErrorCode::Io),));
                     }
-                    let done = for_plugin(HostDescriptor::$method(&mut store.data_mut().filesystem(), file, $($argument),*).await)?;
+                    let done = for_plugin(call!($method store.data_mut(), file $(, $argument)*).await)?;
                     Ok((if done.is_ok() && faults.drops_answer() { Err(ErrorCode::Io) } else { done },))
                 })
             })?;
@@ -59,8 +66,9 @@ fn add_unanswered(interface: &mut LinkerInstance<'_, State>) -> wasmtime::Result
         "[method]descriptor.open-at",
         |mut store, (folder, follow, path, how, access): (File, PathFlags, String, OpenFlags, DescriptorFlags)| {
             Box::new(async move {
-                if how.contains(OpenFlags::CREATE) || how.contains(OpenFlags::TRUNCATE) {
-                    store.data().faults.write(None)?;
+                let changes = how.contains(OpenFlags::CREATE) || how.contains(OpenFlags::TRUNCATE);
+                if changes && store.data().faults.write(None)?.is_some() {
+                    return Ok((Err(ErrorCode::Io),));
                 }
                 Ok((for_plugin(store.data_mut().filesystem().open_at(folder, follow, path, how, access).await)?,))
             })
@@ -70,7 +78,9 @@ fn add_unanswered(interface: &mut LinkerInstance<'_, State>) -> wasmtime::Result
         "[method]descriptor.write",
         |store: StoreContextMut<'_, State>, (file, bytes, offset): (File, WasmList<u8>, u64)| {
             Box::new(async move {
-                store.data().faults.write(Some(file.rep()))?;
+                if store.data().faults.write(Some(file.rep()))?.is_some() {
+                    return Ok((Err(ErrorCode::Io),));
+                }
                 Ok((write(store, &file, &bytes, offset).await?,))
             })
         },
@@ -100,11 +110,4 @@ fn marked(
         table.add_child(Resource::<DynOutputStream>::new_borrow(stream.rep()), Resource::<()>::new_borrow(parent))?;
     }
     for_plugin(stream)
-}
-
-fn for_plugin<T>(result: FsResult<T>) -> wasmtime::Result<Result<T, ErrorCode>> {
-    Ok(match result {
-        Ok(value) => Ok(value),
-        Err(error) => Err(error.downcast()?),
-    })
 }

@@ -1,4 +1,4 @@
-//! Requests and their answers.
+//! Writes to sockets, and their answers.
 //!
 //! On a socket, an answer is the first bytes that the plugin reads after a write. They show that
 //! the server has the request. To drop them, the host breaks the connection for both sides.
@@ -9,27 +9,17 @@ use wasmtime::component::{Linker, Resource};
 use wasmtime_wasi::WasiView as _;
 use wasmtime_wasi::p2::bindings::io::streams::{self, HostInputStream};
 use wasmtime_wasi::p2::bindings::sockets::tcp::{HostTcpSocket as _, ShutdownType};
-use wasmtime_wasi::p2::pipe::ClosedInputStream;
-use wasmtime_wasi::p2::{DynInputStream, StreamError, StreamResult, TcpSocket};
+use wasmtime_wasi::p2::pipe::{ClosedInputStream, ClosedOutputStream, MemoryInputPipe, SinkOutputStream};
+use wasmtime_wasi::p2::{DynInputStream, DynOutputStream, StreamError, StreamResult, TcpSocket};
 use wasmtime_wasi::sockets::WasiSocketsView as _;
-use wasmtime_wasi_http::p2::bindings::http::{outgoing_handler, types};
-use wasmtime_wasi_http::p2::types::{HostFutureIncomingResponse, HostOutgoingRequest};
-use wasmtime_wasi_http::{RequestOptions, WasiHttpView as _};
 
-use super::{STREAMS, for_plugin, parent_of};
+use super::{STREAMS, WriteFailure, for_plugin, parent_of};
 use crate::store::State;
 
-/// The interfaces, as wasmtime adds them to a linker.
+/// The interface, as wasmtime adds it to a linker.
 const TCP: &str = "wasi:sockets/tcp@0.2.12";
-const HTTP_HANDLER: &str = "wasi:http/outgoing-handler@0.2.12";
-const HTTP_TYPES: &str = "wasi:http/types@0.2.12";
 
 pub(super) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    add_sockets(linker)?;
-    add_http(linker)
-}
-
-fn add_sockets(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     linker.instance(TCP)?.func_wrap("[method]tcp-socket.finish-connect", |mut store, (socket,): (Resource<TcpSocket>,)| {
         let index = socket.rep();
         let streams = match store.data_mut().sockets().finish_connect(socket) {
@@ -39,15 +29,18 @@ fn add_sockets(linker: &mut Linker<State>) -> wasmtime::Result<()> {
         let mut counters = store.data().faults.counters();
         counters.sockets.insert(index);
         counters.waiting.remove(&index);
+        counters.failed.remove(&index);
         Ok((Ok(streams),))
     })?;
     let mut interface = linker.instance(STREAMS)?;
     interface.func_wrap("[method]input-stream.read", |mut store, (stream, length): (Resource<DynInputStream>, u64)| {
+        replace_input(store.data_mut(), &stream)?;
         let read = HostInputStream::read(store.data_mut().ctx().table, Resource::new_borrow(stream.rep()), length);
         Ok((unless_dropped(store.data_mut(), &stream, read)?,))
     })?;
     interface.func_wrap_async("[method]input-stream.blocking-read", |mut store, (stream, length): (Resource<DynInputStream>, u64)| {
         Box::new(async move {
+            replace_input(store.data_mut(), &stream)?;
             let read = HostInputStream::blocking_read(store.data_mut().ctx().table, Resource::new_borrow(stream.rep()), length).await;
             Ok((unless_dropped(store.data_mut(), &stream, read)?,))
         })
@@ -63,9 +56,7 @@ fn unless_dropped(
         && let Some(socket) = answering(state, stream)
         && state.faults.drops_answer()
     {
-        // The server must notice, or it would keep the locks of the session. This fails only if the
-        // connection is gone already.
-        let _ = state.sockets().shutdown(Resource::new_borrow(socket), ShutdownType::Both);
+        disconnect(state, socket);
         // TLS may hold more of the answer.
         *state.ctx().table.get_mut(stream)? = Box::new(ClosedInputStream);
         read = Err(StreamError::LastOperationFailed(io::Error::from(io::ErrorKind::ConnectionReset).into()));
@@ -81,25 +72,39 @@ fn answering(state: &mut State, stream: &Resource<DynInputStream>) -> Option<u32
     counters.waiting.take(&socket)
 }
 
-/// A request is one write. Its response may come in a later call.
-fn add_http(linker: &mut Linker<State>) -> wasmtime::Result<()> {
-    type Arguments = (Resource<HostOutgoingRequest>, Option<Resource<RequestOptions>>);
-    linker.instance(HTTP_HANDLER)?.func_wrap("handle", |mut store, (request, options): Arguments| {
-        store.data().faults.write(None)?;
-        Ok((match outgoing_handler::Host::handle(&mut store.data_mut().http(), request, options) {
-            Ok(response) => Ok(response),
-            Err(error) => Err(error.downcast()?),
-        },))
-    })?;
-    let mut interface = linker.instance(HTTP_TYPES)?;
-    interface.func_wrap("[method]future-incoming-response.get", |mut store, (future,): (Resource<HostFutureIncomingResponse>,)| {
-        let state = store.data_mut();
-        Ok((match types::HostFutureIncomingResponse::get(&mut state.http(), future)? {
-            Some(Ok(Ok(response))) if state.faults.drops_answer() => {
-                types::HostIncomingResponse::drop(&mut state.http(), response)?;
-                Some(Ok(Err(types::ErrorCode::ConnectionTerminated)))
-            }
-            other => other,
-        },))
-    })
+/// Breaks the connection. Unless it is cut, the stream goes on to take bytes, as a socket's buffer does.
+pub(super) async fn fail_write(
+    state: &mut State,
+    socket: u32,
+    stream: &Resource<DynOutputStream>,
+    bytes: &[u8],
+    failure: WriteFailure,
+) -> wasmtime::Result<io::Result<()>> {
+    let (output, is_cut) = (state.ctx().table.get_mut(stream)?, failure == WriteFailure::Cut);
+    if is_cut {
+        // The connection ends next, whether this arrives or not.
+        let _ = output.blocking_write_and_flush(bytes.split_at(bytes.len() / 2).0.to_vec().into()).await;
+    }
+    *output = if is_cut { Box::new(ClosedOutputStream) } else { Box::new(SinkOutputStream) };
+    disconnect(state, socket);
+    state.faults.counters().failed.insert(socket, failure);
+    Ok(if is_cut { Err(io::ErrorKind::ConnectionReset.into()) } else { Ok(()) })
+}
+
+/// After a failed write, the plugin reads only the status, if there is one.
+fn replace_input(state: &mut State, stream: &Resource<DynInputStream>) -> wasmtime::Result<()> {
+    let (faults, table) = (state.faults.clone(), state.ctx().table);
+    let mut counters = faults.counters();
+    match parent_of(table, stream, counters.failed.keys()).and_then(|socket| counters.failed.remove(&socket)) {
+        Some(WriteFailure::Status(status)) => *table.get_mut(stream)? = Box::new(MemoryInputPipe::new(super::http::response(status))),
+        Some(WriteFailure::Lost | WriteFailure::Cut) => *table.get_mut(stream)? = Box::new(ClosedInputStream),
+        None => {}
+    }
+    Ok(())
+}
+
+/// The server must notice, or it would keep the locks of the session.
+fn disconnect(state: &mut State, socket: u32) {
+    // This fails only if the connection is gone already.
+    let _ = state.sockets().shutdown(Resource::new_borrow(socket), ShutdownType::Both);
 }

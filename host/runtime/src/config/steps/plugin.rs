@@ -11,7 +11,7 @@ use weir_records::{Input, codes};
 use super::{StepsReader, json_records, span};
 use crate::config::check::under;
 use crate::config::node::{Node, Segment, path_text};
-use crate::config::{ConfigError, sinks};
+use crate::config::{ConfigError, pin, sinks};
 use crate::error::code;
 
 /// The keys whose value is a program.
@@ -41,6 +41,7 @@ impl StepsReader<'_> {
             None if name == VRL => return self.refuse_missing_vrl(&at_kind),
             found => sinks::usable(self.draft, &at_kind, name, found, &self.catalog.step_names())?,
         };
+        pin::check(self.draft, at, name, plugin.digest())?;
         let config_json = match is_program {
             true => json!({ kind: value }).to_string(),
             false => sinks::read_config(self.draft, &at_config, name, &plugin.description().config_schema)?,

@@ -35,6 +35,9 @@ pub(crate) struct Step {
     /// A step plugin: the name of a file in the plugin folder. It gets no grants.
     #[serde(default, skip_serializing)]
     plugin: String,
+    /// The SHA-256 of the plugin's file. Weir refuses any other file.
+    #[serde(default, skip_serializing)]
+    sha256: String,
     /// For `plugin`: its own config. `weir plugins inspect PLUGIN` prints its schema.
     #[serde(default)]
     config: BTreeMap<String, Json>,

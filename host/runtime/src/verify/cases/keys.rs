@@ -80,7 +80,7 @@ pub(super) async fn a_sender_whose_answer_is_dropped_loses_and_doubles_nothing(t
     interrupted(trial, Mishap::DroppedAnswer).await
 }
 
-async fn interrupted(trial: &mut Trial, mishap: Mishap) -> Checked {
+pub(super) async fn interrupted(trial: &mut Trial, mishap: Mishap) -> Checked {
     trial.needs_a_view()?;
     let large = trial.affordable(LARGE_SENDS).await?.min(LARGE_RECORDS);
     let mut interrupter = Interrupter::new(trial, mishap).await?;

@@ -1,26 +1,15 @@
-//! Sends the requests of an S3 client, on blocking sockets. This crate keeps the rest of the host out,
-//! so that tests can use it without waiting for the binary and its sinks.
-
-mod tls;
+//! Sends the requests of an S3 client.
 
 use std::io;
 use std::path::Path;
 use std::time::Duration;
 
 use ureq::Agent;
-use ureq::config::Config;
-use ureq::unversioned::resolver::DefaultResolver;
-use ureq::unversioned::transport::{Connector as _, TcpConnector};
 use weir_s3::{Error, Request, Response, Transport};
 use weir_tls::TlsError;
 
-use tls::TlsConnector;
-
 /// The most that one PUT may carry.
 pub const MAX_FILE_BYTES: u64 = 5 << 30;
-const CONNECT_LIMIT: Duration = Duration::from_secs(5);
-/// A large file may take any time, as long as bytes move.
-const SILENCE_LIMIT: Duration = Duration::from_secs(20);
 const LOGIN_LIMIT: Duration = Duration::from_secs(10);
 const MAX_LOGIN_BYTES: u64 = 1024 * 1024;
 /// A store that refuses a larger body closes the connection, and its reason would be lost.
@@ -33,18 +22,7 @@ pub struct S3Transport(Agent);
 impl S3Transport {
     /// Trusts the public authorities and those in `ca_file`.
     pub fn new(ca_file: Option<&Path>) -> Result<Self, TlsError> {
-        let config = Config::builder()
-            .http_status_as_error(false)
-            .max_redirects(0)
-            .proxy(None)
-            .user_agent(concat!("weir/", env!("CARGO_PKG_VERSION")))
-            .timeout_resolve(Some(CONNECT_LIMIT))
-            .timeout_connect(Some(CONNECT_LIMIT))
-            .timeout_per_read(Some(SILENCE_LIMIT))
-            .timeout_per_write(Some(SILENCE_LIMIT))
-            .build();
-        let connector = ().chain(TcpConnector::default()).chain(TlsConnector(weir_tls::client(ca_file, None, None)?));
-        Ok(Self(Agent::with_parts(config, connector, DefaultResolver::default())))
+        crate::agent(ca_file, None).map(Self)
     }
 
     fn send(&self, request: &Request) -> Result<Response, ureq::Error> {

@@ -1,0 +1,64 @@
+//! Gets a plugin's file from a path, a web server or a registry. Only `weir plugins add` uses it.
+
+mod client;
+mod registry;
+
+use std::fs::File;
+use std::io::Read;
+use std::path::PathBuf;
+
+use url::Url;
+use weir_engine::limits::MAX_COMPONENT_BYTES;
+
+use client::Client;
+
+/// How to reach a source. It has no `Debug`, because it holds a token.
+pub(crate) struct Access {
+    pub(crate) user: Option<String>,
+    pub(crate) token: Option<String>,
+    pub(crate) ca_file: Option<PathBuf>,
+    pub(crate) plain_http: bool,
+}
+
+impl Access {
+    /// The header `Authorization`, if there is a token.
+    fn authorization(&self) -> Option<String> {
+        let token = self.token.as_ref()?;
+        Some(match &self.user {
+            Some(user) => format!("Basic {}", data_encoding::BASE64.encode(format!("{user}:{token}").as_bytes())),
+            None => format!("Bearer {token}"),
+        })
+    }
+}
+
+/// Blocks. An error never shows a URL's path, which may be secret.
+pub(crate) fn fetch(source: &str, access: &Access) -> Result<Vec<u8>, String> {
+    match source.split_once("://") {
+        None => {
+            let file = File::open(source);
+            let file = file.map_err(|error| format!("cannot open {source}: {error}. For a download, begin with `https://` or `oci://`"))?;
+            read_limited(file, MAX_COMPONENT_BYTES)
+        }
+        Some(("oci", reference)) => registry::pull(reference, access),
+        Some(("http" | "https", _)) => {
+            let url = Url::parse(source).map_err(|error| format!("the address is invalid: {error}"))?;
+            Client::new(access)?.get(&url, "application/octet-stream, */*", access.authorization().as_deref())?.bytes(MAX_COMPONENT_BYTES)
+        }
+        Some(_) => Err("the source must be a path, `https://…` or `oci://HOST/NAME:TAG`".to_owned()),
+    }
+}
+
+fn read_limited(from: impl Read, limit: u64) -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::new();
+    let read = from.take(limit + 1).read_to_end(&mut bytes);
+    read.map_err(|error| format!("the transfer broke off after {} bytes: {error}. Try again", bytes.len()))?;
+    check_size(bytes.len() as u64, limit).map(|()| bytes)
+}
+
+fn check_size(bytes: u64, limit: u64) -> Result<(), String> {
+    if bytes > limit {
+        Err(format!("the file exceeds the limit of {} MiB. Check that the source is a plugin", limit >> 20))
+    } else {
+        Ok(())
+    }
+}

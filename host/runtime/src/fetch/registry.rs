@@ -1,0 +1,154 @@
+//! Pulls a file from an OCI registry, in the CNCF's layout for Wasm. The crates for OCI would add a
+//! second HTTP client and TLS stack for these three requests.
+
+use regex_lite::Regex;
+use serde::Deserialize;
+use url::Url;
+use weir_engine::limits::MAX_COMPONENT_BYTES;
+use weir_protocol::Hash;
+
+use super::client::Client;
+use super::{Access, check_size};
+use crate::config::pin;
+
+/// The size that the distribution specification asks clients to take.
+const MAX_MANIFEST_BYTES: u64 = 4 << 20;
+const ACCEPTED: &str = "application/vnd.oci.image.manifest.v1+json, application/vnd.oci.image.index.v1+json, application/vnd.docker.distribution.manifest.v2+json, */*";
+const REFERENCE: &str = r"^([^/@?#\\]+)/([a-z0-9][a-z0-9._/-]*)(?::(\w[\w.-]*))?(?:@(sha256:[0-9a-f]{64}))?$";
+
+/// A manifest, or an index of manifests.
+#[derive(Deserialize)]
+struct Manifest {
+    #[serde(default)]
+    layers: Vec<Descriptor>,
+    #[serde(default)]
+    manifests: Vec<Descriptor>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Descriptor {
+    media_type: String,
+    digest: String,
+    size: u64,
+    platform: Option<Platform>,
+}
+
+#[derive(Deserialize)]
+struct Platform {
+    architecture: String,
+}
+
+#[derive(Deserialize)]
+struct Token {
+    token: Option<String>,
+    access_token: Option<String>,
+}
+
+struct Repository<'a> {
+    client: Client,
+    access: &'a Access,
+    host: &'a str,
+    name: &'a str,
+    authorization: Option<String>,
+}
+
+/// `reference` is `HOST/NAME`, perhaps with `:TAG` and `@DIGEST`.
+pub(super) fn pull(reference: &str, access: &Access) -> Result<Vec<u8>, String> {
+    let (host, name, version) = parse(reference).ok_or("the reference is invalid. Write `oci://HOST/NAME:TAG`, with NAME in lower case")?;
+    let mut repository = Repository { client: Client::new(access)?, access, host, name, authorization: None };
+    let mut manifest = repository.manifest(version)?;
+    let is_for_wasm = |entry: &&Descriptor| entry.platform.as_ref().is_none_or(|platform| platform.architecture.starts_with("wasm"));
+    if let Some(entry) = manifest.manifests.iter().find(is_for_wasm) {
+        manifest = repository.manifest(&entry.reference()?)?;
+    }
+    manifest.layers.retain(|layer| layer.media_type == "application/wasm" || layer.media_type.ends_with("+wasm"));
+    let [layer] = manifest.layers.as_slice() else {
+        let found = manifest.layers.len();
+        return Err(format!(
+            "{name} has {found} layers of the type `application/wasm`, and a plugin has one. Push it as docs/sharing.md says"
+        ));
+    };
+    check_size(layer.size, MAX_COMPONENT_BYTES)?;
+    repository.get("blobs", &layer.reference()?, MAX_COMPONENT_BYTES)
+}
+
+/// Host, name, and digest or tag.
+fn parse(reference: &str) -> Option<(&str, &str, &str)> {
+    let parts = Regex::new(REFERENCE).ok()?.captures(reference)?;
+    let part = |index| parts.get(index).map(|part| part.as_str());
+    Some((part(1)?, part(2)?, part(4).or(part(3)).unwrap_or("latest")))
+}
+
+impl Descriptor {
+    fn reference(&self) -> Result<String, String> {
+        Ok(format!("sha256:{}", pin::parse(&self.digest).map_err(|_| "the manifest has a digest that is no SHA-256")?))
+    }
+}
+
+impl Repository<'_> {
+    fn manifest(&mut self, version: &str) -> Result<Manifest, String> {
+        let bytes = self.get("manifests", version, MAX_MANIFEST_BYTES)?;
+        serde_json::from_slice(&bytes).map_err(|_| format!("{} sends no OCI manifest. Check that it is a registry", self.host))
+    }
+
+    /// Logs in if the registry asks for that. If `version` is a digest, the bytes must have it.
+    fn get(&mut self, kind: &str, version: &str, limit: u64) -> Result<Vec<u8>, String> {
+        let Self { host, name, .. } = *self;
+        let scheme = if self.access.plain_http { "http" } else { "https" };
+        let url = Url::parse(&format!("{scheme}://{host}/v2/{name}/{kind}/{version}"))
+            .map_err(|error| format!("the host is invalid: {error}"))?;
+        let mut answer = self.client.get(&url, ACCEPTED, self.authorization.as_deref())?;
+        if let Some(challenge) = answer.challenge() {
+            self.authorization = self.log_in(challenge)?;
+            answer = self.client.get(&url, ACCEPTED, self.authorization.as_deref())?;
+        }
+        let bytes = answer.bytes(limit)?;
+        if version.strip_prefix("sha256:").is_some_and(|digest| digest != Hash::of(&bytes).to_string()) {
+            return Err(format!("{host} sends other bytes than those of {version}. Ask the author to push the plugin again"));
+        }
+        Ok(bytes)
+    }
+
+    /// Most registries name a service that gives a short-lived token, also to anonymous users. A token
+    /// without a user is such a token already.
+    fn log_in(&self, challenge: &str) -> Result<Option<String>, String> {
+        let own = self.access.authorization();
+        if !challenge.to_ascii_lowercase().starts_with("bearer ") || (own.is_some() && self.access.user.is_none()) {
+            return Ok(own);
+        }
+        let unusable = || format!("{} asks for a login, but its service gives no token", self.host);
+        let mut service = parameter(challenge, "realm").and_then(|realm| Url::parse(realm).ok()).ok_or_else(unusable)?;
+        let scope = parameter(challenge, "scope").map_or_else(|| format!("repository:{}:pull", self.name), str::to_owned);
+        service.query_pairs_mut().extend_pairs(parameter(challenge, "service").map(|name| ("service", name))).append_pair("scope", &scope);
+        let answer = self.client.get(&service, "application/json", own.as_deref())?.bytes(MAX_MANIFEST_BYTES)?;
+        let token = serde_json::from_slice(&answer).ok().and_then(|Token { token, access_token }| token.or(access_token));
+        Ok(Some(format!("Bearer {}", token.ok_or_else(unusable)?)))
+    }
+}
+
+fn parameter<'c>(challenge: &'c str, name: &str) -> Option<&'c str> {
+    let found = Regex::new(&format!(r#"(?i)[ ,]{name}=(?:"([^"]*)"|([^, ]+))"#)).ok()?.captures(challenge)?;
+    Some(found.get(1).or(found.get(2))?.as_str())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reference_has_a_tag_or_a_digest() {
+        let digest = format!("sha256:{}", Hash::GENESIS);
+        assert_eq!(parse("localhost:5000/a/b-c"), Some(("localhost:5000", "a/b-c", "latest")));
+        assert_eq!(parse("[::1]:5000/a:1.0_RC-1"), Some(("[::1]:5000", "a", "1.0_RC-1")));
+        assert_eq!(parse(&format!("r.example/a:1@{digest}")), Some(("r.example", "a", digest.as_str())));
+        assert_eq!(["a:1", "r/A", "me:word@r/a", "r/a@sha256:12"].map(parse), [None; 4]);
+    }
+
+    #[test]
+    fn a_challenge_may_have_commas_in_its_values() {
+        let challenge = r#"Bearer Realm="https://a.example/t?service=x",scope="repository:a:pull,push", service=b"#;
+        let found = ["realm", "scope", "service", "error"].map(|name| parameter(challenge, name));
+        assert_eq!(found, [Some("https://a.example/t?service=x"), Some("repository:a:pull,push"), Some("b"), None]);
+    }
+}
