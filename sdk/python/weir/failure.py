@@ -78,6 +78,8 @@ def _causes(exception: BaseException | None) -> Iterator[BaseException]:
         yield exception
         if isinstance(exception, urllib.error.URLError) and isinstance(exception.reason, OSError):
             exception = exception.reason
+        elif exception.args and isinstance(exception.args[0], OSError):
+            exception = exception.args[0]  # httpcore keeps the cause only here.
         elif exception.__suppress_context__ or type(exception).__module__ == "builtins":
             # A KeyError in a handler for network errors is still a bug.
             exception = exception.__cause__

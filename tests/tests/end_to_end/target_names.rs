@@ -12,8 +12,10 @@ const STORED: &str = "folder /db?password=***";
 fn configure(project: &Project, ledger: &str, password: &str) {
     let folder = format!("'/db?password={password}'");
     let sink = format!("plugin: faithless-deferred, config: {{ directory: {folder} }}, grant: {{ folders: {{ {folder}: ./out }} }}");
-    let pipeline = format!("orders: {{ source: {{ generate: {{ records: 100 }} }}, sinks: {{ out: {{ {sink} }} }} }}");
+    let pipeline =
+        format!("orders: {{ source: {{ generate: {{ records: 100 }} }}, spool: {{ folder: ./spool }}, sinks: {{ out: {{ {sink} }} }} }}");
     project.folder("out");
+    project.folder("spool");
     project.config_with(&format!("ledger: {ledger}"), &paths::test_guests(), &pipeline);
 }
 

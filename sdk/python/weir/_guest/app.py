@@ -56,6 +56,8 @@ for name in ENCODINGS.split():
 import_sink()
 keep_files()
 logging.basicConfig(level=logging.INFO, format="%(message)s", handlers=[log.Handler()])
+# It would log the whole URL of each request, whose path or query may be secret.
+logging.getLogger("httpx").setLevel(logging.WARNING)
 exported = exports.exports_of(description.exported[0], hasattr(wit_world.exports, "Sender"))
 
 
