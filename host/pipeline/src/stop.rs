@@ -87,6 +87,11 @@ impl Stop {
         [plugin_codes::PLUGIN_MEMORY, plugin_codes::PLUGIN_TABLE].contains(&self.code)
     }
 
+    /// Whether a sink says that it met the locks of another transaction, as wit/README.md describes.
+    pub(crate) fn is_lock_conflict(&self) -> bool {
+        self.code == plugin_codes::PLUGIN_UNAVAILABLE && self.message.contains(": lock conflict: ")
+    }
+
     /// Whether a repair failed because the source or the sink treats a record differently now.
     pub(crate) fn is_change_of_records(&self) -> bool {
         [codes::RANGE_GONE, codes::RANGE_CHANGED, codes::RECORD_REJECTED, plugin_codes::PLUGIN_BAD_DATA].contains(&self.code)

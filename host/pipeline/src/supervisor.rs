@@ -95,6 +95,9 @@ impl Supervisor {
                 Then::Restart if self.shutdown.asked() => return self.settle_and_stop().await,
                 Then::Restart => {}
             }
+            if failures > 1 && stop.is_lock_conflict() {
+                self.keep_to_one_lane();
+            }
             let pause = backoff.pause();
             tracing::warn!(pipeline = %self.id, code = stop.code.text, ?pause, "{}; reading again from the last decision", stop.message);
             self.publisher.update(|progress| {
@@ -108,6 +111,15 @@ impl Supervisor {
                 () = self.shutdown.wait() => return self.settle_and_stop().await,
                 () = clock::sleep(pause) => {}
             }
+        }
+    }
+
+    /// Lanes that wait for each other's locks would do so in each attempt. A window has its own lanes for sinks.
+    fn keep_to_one_lane(&mut self) {
+        let settings = &mut self.pipeline.settings;
+        if settings.lanes > 1 && settings.steps.window.is_none() {
+            settings.lanes = 1;
+            tracing::warn!(pipeline = %self.id, "the lanes may block each other in the target, so the pipeline has one lane until its next start");
         }
     }
 

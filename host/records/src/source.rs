@@ -157,6 +157,8 @@ pub enum BlockCause {
     Unavailable,
     /// Its records lie behind a producer's open transaction.
     OpenTransaction,
+    /// It stands for a topic that does not exist yet.
+    NoTopic,
 }
 
 impl BlockCause {
@@ -165,6 +167,7 @@ impl BlockCause {
         match self {
             Self::Unavailable => "unavailable",
             Self::OpenTransaction => "open-transaction",
+            Self::NoTopic => "no-topic",
         }
     }
 }

@@ -24,6 +24,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use tokio::task::JoinSet;
+use weir_formats::decode::changes::Rules;
 use weir_protocol::{Position, Positions, Slice, SplitId};
 use weir_records::source::{BlockedSplit, Source, SourceError, SplitReader};
 use weir_records::{Format, Input};
@@ -78,6 +79,10 @@ impl SourceKind for KafkaSourceConfig {
         self.changes.is_some()
     }
 
+    fn omits_unchanged(&self) -> bool {
+        self.shaping().omits_unchanged
+    }
+
     fn version_field(&self) -> Option<&str> {
         self.metadata.version.as_deref()
     }
@@ -90,7 +95,11 @@ impl SourceKind for KafkaSourceConfig {
 impl KafkaSource {
     fn new(config: &KafkaSourceConfig, folder: &Path, schemas: Schemas) -> Result<Self, SourceError> {
         let brokers = Brokers::new(config, folder)?;
-        let registry = config.registry.as_ref().map(|registry| Registry::new(registry, folder, config.timeout.0, schemas)).transpose()?;
+        let registry = config
+            .registry
+            .as_ref()
+            .map(|registry| Registry::new(registry, folder, config.timeout.0, config.bytes.into(), schemas))
+            .transpose()?;
         let readers = Arc::new(Readers::new(Decoder::new(config), registry));
         Ok(Self { shared: Arc::new(Shared::new(config.clone(), brokers)), readers, tasks: JoinSet::new() })
     }
@@ -164,7 +173,8 @@ impl Source for KafkaSource {
         // In this generation, the settings are those of the first read.
         let passes_all = began.is_none_or(|began| from.number() < began) && to.refused.is_none_or(|refused| refused < from.number());
         let end = from.offset.saturating_add_unsigned(slice.end().saturating_sub(from.number()));
-        Ok(self.reader(&slice.split, from, Purpose::Replay { end, passes_all }))
+        let rules = if to.second_rules { Rules::Second } else { Rules::First };
+        Ok(self.reader(&slice.split, from, Purpose::Replay { end, passes_all, rules }))
     }
 
     fn decided(&self, positions: &Positions) {

@@ -49,6 +49,11 @@ pub trait SourceKind: Debug + Send + Sync {
         false
     }
 
+    /// Whether a change can lack a field whose stored value must stay.
+    fn omits_unchanged(&self) -> bool {
+        false
+    }
+
     /// The field for a record's version, if it adds one.
     fn version_field(&self) -> Option<&str> {
         None

@@ -46,6 +46,18 @@ pub fn client(ca_file: Option<&Path>, cert_file: Option<&Path>, key_file: Option
     config.map(Arc::new).map_err(TlsError::Identity)
 }
 
+/// The same client, for any server that these [`authorities`] have signed, and for no other. `None` without one.
+pub fn trusting_only(client: &ClientConfig, authorities: &[Vec<u8>]) -> Option<Arc<ClientConfig>> {
+    let (mut client, mut roots) = (client.clone(), RootCertStore::empty());
+    let listed: Vec<_> = authorities.iter().cloned().map(CertificateDer::from).collect();
+    roots.add_parsable_certificates(listed.clone());
+    let web = WebPkiServerVerifier::builder_with_provider(roots.into(), client.crypto_provider().clone()).build().ok()?;
+    client.dangerous().set_certificate_verifier(Arc::new(server::Verifier { web, listed, checks_name: false }));
+    // A session must not pass between the two rules.
+    client.resumption = rustls::client::Resumption::disabled();
+    Some(client.into())
+}
+
 /// The certificates in `ca_file`, in DER.
 pub fn authorities(ca_file: &Path) -> Result<Vec<Vec<u8>>, TlsError> {
     Ok(certificates(ca_file).map_err(TlsError::Authorities)?.iter().map(|certificate| certificate.to_vec()).collect())
@@ -59,7 +71,7 @@ fn verifier(ca_file: Option<&Path>, provider: &Arc<CryptoProvider>) -> Result<se
         listed.iter().try_for_each(|certificate| roots.add(certificate.clone())).map_err(|error| about(path, error))?;
     }
     let web = WebPkiServerVerifier::builder_with_provider(roots.into(), provider.clone()).build().map_err(|error| error.to_string())?;
-    Ok(server::Verifier { web, listed })
+    Ok(server::Verifier { web, listed, checks_name: true })
 }
 
 /// The server judges a client certificate, so only its key is checked here. The check of rustls would

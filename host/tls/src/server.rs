@@ -20,6 +20,7 @@ pub(crate) struct Verifier {
     pub(crate) web: Arc<WebPkiServerVerifier>,
     /// The certificates of `ca_file`.
     pub(crate) listed: Vec<CertificateDer<'static>>,
+    pub(crate) checks_name: bool,
 }
 
 impl ServerCertVerifier for Verifier {
@@ -32,18 +33,18 @@ impl ServerCertVerifier for Verifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let checked = self.web.verify_server_cert(certificate, intermediates, name, ocsp, now);
-        if !self.listed.iter().any(|listed| listed == certificate) {
-            return checked;
-        }
+        let is_listed = self.listed.iter().any(|listed| listed == certificate);
         let checked = match checked {
             // webpki has checked the dates before it gives this error. A test fails if that changes.
-            Err(error) if cause(&error) == Some(&webpki::Error::CaUsedAsEndEntity) => {
+            Err(error) if is_listed && cause(&error) == Some(&webpki::Error::CaUsedAsEndEntity) => {
                 verify_server_name(&ParsedCertificate::try_from(certificate)?, name)
             }
             other => other.map(drop),
         };
         match checked {
-            Err(error) if lacks_names(&error) && has_common_name(certificate, &name.to_str()) => Ok(()),
+            // The name is checked last.
+            Err(Error::InvalidCertificate(CertificateError::NotValidForNameContext { .. })) if !self.checks_name => Ok(()),
+            Err(error) if is_listed && lacks_names(&error) && has_common_name(certificate, &name.to_str()) => Ok(()),
             other => other,
         }
         .map(|()| ServerCertVerified::assertion())

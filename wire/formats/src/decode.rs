@@ -14,6 +14,7 @@ mod temporal;
 use std::ops::Range;
 
 use crate::json::{self, Depth};
+pub use scalar::Bytes;
 
 /// The most JSON that one record may become, in bytes.
 pub const MAX_OUTPUT_BYTES: usize = 32 * 1024 * 1024;
@@ -40,6 +41,15 @@ impl Datum<'_> {
             Self::Json(text) => connect::Type::PLAIN.write_checked(text, out),
             Self::Connect(kind, text) => kind.write_checked(text, out),
             Self::Avro(schema, bytes) => schema.write(bytes, out),
+        }
+    }
+
+    /// The fields of a change's row that hold lists, as far as a schema tells.
+    pub fn lists_in_row(&self) -> Vec<&str> {
+        match self {
+            Self::Json(_) => Vec::new(),
+            Self::Connect(kind, _) => kind.field("after").lists(),
+            Self::Avro(schema, _) => schema.lists_in("after"),
         }
     }
 

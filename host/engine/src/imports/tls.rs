@@ -22,6 +22,7 @@ use crate::store::State;
 pub(crate) const INTERFACE: &str = "weir:net/tls@0.1.0";
 /// The interface for libraries that look at certificates.
 pub(crate) const CERTIFICATES: &str = "weir:trust/certificates@0.1.0";
+pub(crate) const PRIVATE_AUTHORITY: &str = "weir:trust/private-authority@0.1.0";
 /// Bytes that wait at each stage between the plugin and the socket.
 const BUFFER_BYTES: usize = 256 * 1024;
 /// How long the relay reads on after a failed write. The server's alert says why it hung up.
@@ -44,6 +45,10 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
     let mut certificates = linker.instance(CERTIFICATES)?;
     certificates.func_wrap("last-server", |store, (): ()| Ok((store.data().last_server.clone(),)))?;
     certificates.func_wrap("authorities", |store, (): ()| Ok((store.data().authorities.clone(),)))?;
+    linker.instance(PRIVATE_AUTHORITY)?.func_wrap("trust-alone", |mut store, (): ()| {
+        let state = store.data_mut();
+        Ok((weir_tls::trusting_only(state.tls.config(), &state.authorities).map(|config| state.tls = config.into()).is_some(),))
+    })?;
     linker.instance(INTERFACE)?.func_wrap_async("handshake", |mut store, arguments: Arguments| {
         Box::new(async move { Ok((handshake(store.data_mut(), arguments).await?,)) })
     })

@@ -89,9 +89,11 @@ pub fn reasons(progress: &Progress, now: Instant) -> Vec<Reason> {
         }
         let mut blocked: Vec<_> = pipeline.blocked.iter().collect();
         blocked.sort_by_key(|blocked| blocked.since);
-        for Blocked { message, since, .. } in blocked {
-            // A pipeline that has ended no longer looks at its source.
-            let is_stuck = pipeline.state != PipelineState::Done && now.saturating_duration_since(*since) >= SPLIT_STUCK_AFTER;
+        for Blocked { message, since, cause, .. } in blocked {
+            // A pipeline that has ended no longer looks at its source. A table may stay empty for ever.
+            let is_stuck = *cause != weir_records::source::BlockCause::NoTopic
+                && pipeline.state != PipelineState::Done
+                && now.saturating_duration_since(*since) >= SPLIT_STUCK_AFTER;
             reasons.push(about(if is_stuck { Kind::SplitStuck } else { Kind::SplitBlocked }, message.clone()));
         }
         if pipeline.state == PipelineState::Stalled && pipeline.prepared.is_some_and(|prepared| prepared.age(now) >= STALLED_AFTER) {

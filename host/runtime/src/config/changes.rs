@@ -24,6 +24,18 @@ pub(super) fn check(draft: &mut Draft, at_pipeline: &[Segment], source: Option<&
         if !plugin.and_then(|plugin| catalog.facts(&plugin.text)?.ok()).is_some_and(|facts| has_key(facts, "deleted")) {
             continue;
         }
+        let setting = |key: &str| draft.node(&under(&at, key)).and_then(Node::text).map(|value| value.text.as_str());
+        let keeps_missing = setting("deleted").is_none() || setting("missing_fields") == Some("default");
+        if source.is_some_and(|source| source.kind().omits_unchanged()) && !keeps_missing {
+            let help =
+                "write `missing_fields: default` in its config. If it has no such key, remove `unchanged`, and use `REPLICA IDENTITY FULL`";
+            draft.refuse::<()>(
+                &at,
+                code::CONFIG_CHANGES,
+                format!("sink {name} would not keep the values that `unchanged: omit` leaves out"),
+                help,
+            );
+        }
         let help = format!("write `deleted: {DELETED}` in its config, or `deleted: false` to keep every change as a row");
         match draft.node(&under(&at, "deleted")) {
             None => draft.refuse(&at, code::CONFIG_CHANGES, format!("sink {name} would ignore the deletes of the change stream"), &help),

@@ -10,7 +10,6 @@ use super::report::ConfigError;
 use crate::error::code;
 
 const KEY: &str = "each";
-const VARIABLE: &str = "${each}";
 /// For all lists of a file together.
 const MAX_NAMES: usize = 1000;
 
@@ -39,7 +38,7 @@ impl Expansion<'_> {
         let problem = match list.node.items() {
             0 => Some(("`each` takes a list of names", "write one such as `each: [items, stock]`")),
             _ if self.names > MAX_NAMES => Some(("the lists of `each` have more than 1,000 names", "divide them among several hosts")),
-            _ if !is_used => {
+            _ if !is_used && !list.node.list().iter().all(Node::is_map) => {
                 Some(("the pipeline does not use `${each}`, so its copies would be the same", "put it into the topic and the table"))
             }
             _ => None,
@@ -53,8 +52,17 @@ impl Expansion<'_> {
     }
 
     fn copy(&mut self, template: &Entry, item: &Node) -> Option<Entry> {
+        let (name, own) = match item.entries() {
+            [] => (item.text().map(|text| text.text.as_str()), None),
+            [Entry { key, node, .. }] if node.is_map() && node.get(KEY).is_none() => (Some(key.as_str()), Some(node)),
+            _ => {
+                let help = "write a name, or one name with keys of the pipeline, such as `items: { lanes: 2 }`";
+                self.refuse(template, item.place, code::CONFIG_BAD_VALUE, "this is not an entry of `each`".to_owned(), help);
+                return None;
+            }
+        };
         // These are the characters of a topic's name. None of them can end a string in a program.
-        let Some(name) = item.text().map(|text| text.text.as_str()).filter(|name| weir_sources::kafka::is_topic_name(name)) else {
+        let Some(name) = name.filter(|name| weir_sources::kafka::is_topic_name(name)) else {
             let help = "write letters, digits, `.`, `_` and `-`, without variables; put a number in quotes";
             self.refuse(template, item.place, code::CONFIG_BAD_NAME, "this is not a name for `each`".to_owned(), help);
             return None;
@@ -66,6 +74,7 @@ impl Expansion<'_> {
             return None;
         }
         let mut node = template.node.clone();
+        own.into_iter().for_each(|own| merge(&mut node, own));
         substitute(&mut node, name);
         Some(Entry { key, key_place: item.place, node })
     }
@@ -76,12 +85,24 @@ impl Expansion<'_> {
     }
 }
 
-/// Replaces the variable in every string value, except after a `$`. Returns true if it found one.
+/// Mappings merge key by key, and null removes a key. Any other value replaces the old one.
+fn merge(node: &mut Node, own: &Node) {
+    let (Value::Map(entries), Value::Map(others)) = (&mut node.value, &own.value) else { return node.clone_from(own) };
+    for other in others {
+        match entries.iter_mut().find(|entry| entry.key == other.key) {
+            _ if other.node.value == Value::Null => entries.retain(|entry| entry.key != other.key),
+            Some(entry) => merge(&mut entry.node, &other.node),
+            None => entries.push(other.clone()),
+        }
+    }
+}
+
+/// Replaces the variables in every string value, except after a `$`. Returns true if it found one.
 fn substitute(node: &mut Node, name: &str) -> bool {
     match &mut node.value {
         Value::Text(text) => {
-            let escape = format!("${VARIABLE}");
-            let replaced = text.text.split(&escape).map(|part| part.replace(VARIABLE, name)).collect::<Vec<_>>().join(&escape);
+            let replace = |part: &str| part.replace("${each}", name).replace("${each.lower}", &name.to_ascii_lowercase());
+            let replaced = text.text.split("$${").map(replace).collect::<Vec<_>>().join("$${");
             std::mem::replace(&mut text.text, replaced) != text.text
         }
         Value::List(items) => items.iter_mut().map(|item| usize::from(substitute(item, name))).sum::<usize>() > 0,

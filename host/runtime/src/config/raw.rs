@@ -95,9 +95,10 @@ pub(crate) struct AdminAccess {
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct Pipeline {
     /// Makes one pipeline for each of these names, such as `shop-items` of the pipeline `shop`. In
-    /// its strings, `${each}` stands for the name. See docs/changes.md.
+    /// its strings, `${each}` stands for the name. A name can have its own keys of the pipeline, such as
+    /// `items: { lanes: 2 }`. See docs/changes.md.
     #[serde(default, skip_serializing)]
-    #[schemars(extend("examples" = [["items", "stock"]]))]
+    #[schemars(extend("examples" = [["items", "stock"]], "items" = { "type": ["string", "object"] }))]
     each: Vec<String>,
     /// The source of the records.
     source: SourceConfig,

@@ -28,6 +28,15 @@ pub(super) fn warnings(pipeline: &PipelineConfig, plugins: &Plugins) -> Vec<Stri
             warnings.push(format!("sink {id} deletes nothing: it gets every change as a record with the field `{DELETED}`"));
         } else if let Some(field) = source.version_field().filter(|_| ignores_version) {
             warnings.push(format!("sink {id} does not compare versions; add `version: {field}` to its config"));
+        } else if let Some(column) =
+            config.get("version").and_then(Value::as_str).filter(|_| config.get("deleted").is_some_and(Value::is_string))
+            && let field = config.get("columns").and_then(|columns| columns.get(column)?.as_str()).unwrap_or(column)
+            && source.version_field().is_none_or(|own| !own.eq_ignore_ascii_case(field) && pipeline.settings.steps.before.is_empty())
+        {
+            warnings.push(format!(
+                "sink {id} takes its version from the row's field `{field}`. A tombstone lacks it, and Debezium can invent it in a delete, \
+                 which then loses. Add `metadata: {{ version: __version }}` to the source, and use that field"
+            ));
         }
     }
     warnings

@@ -1,5 +1,6 @@
 //! The keys of a Kafka source, and their checks. This is only data.
 
+pub(super) mod changes;
 pub(super) mod metadata;
 pub(super) mod own_output;
 pub(super) mod registry;
@@ -11,11 +12,11 @@ use std::time::Duration;
 use regex_lite::Regex;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
-use weir_formats::decode::changes::{DELETED, Events};
 use weir_kafka::{Address, Login, is_topic_name};
 use weir_records::source::SourceError;
 use weir_records::{Format, Input};
 
+use self::changes::{ByteSpelling, Changes, KeyFormat, Names, Unchanged};
 use self::metadata::MetadataConfig;
 use self::own_output::Output;
 use self::registry::RegistryConfig;
@@ -70,6 +71,29 @@ pub struct KafkaSourceConfig {
     #[serde(default, skip_serializing)]
     #[schemars(with = "String", length(min = 1), extend("examples" = ["id"]))]
     pub(super) key_field: Option<String>,
+    /// How keys are written. `auto`: with a schema, as JSON, or else as text. `text` and `json`: only
+    /// so. `integer`: in 2, 4 or 8 bytes, as Kafka's serializers write. `bytes`: any bytes.
+    #[serde(default)]
+    pub(super) key_format: KeyFormat,
+    /// For `changes: debezium`: add the fields that only the record's key has, such as the name of a
+    /// shard. With `false`, Weir does not warn of such fields.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "bool")]
+    pub(super) whole_key: Option<bool>,
+    /// For `changes`: what an update does that lacks an unchanged, large value. `stop`: it stops the
+    /// pipeline. `omit`: its row lacks that field, so a sink with `missing_fields: default` keeps the value.
+    #[serde(default)]
+    pub(super) unchanged: Unchanged,
+    /// For `changes`: fields that are not copied.
+    #[serde(default)]
+    pub(super) omit: Vec<String>,
+    /// For `changes`: the names of a row's fields. `exact`: as they come. `lower`: in lower case.
+    #[serde(default)]
+    pub(super) names: Names,
+    /// For records with a schema: how bytes are spelled. `hex` is in upper case, as the Doris Kafka
+    /// connector writes.
+    #[serde(default)]
+    pub(super) bytes: ByteSpelling,
     /// The column names. Required for `format: csv`.
     #[serde(default)]
     pub(super) columns: Vec<String>,
@@ -179,26 +203,6 @@ pub(super) enum ValueFormat {
     ConnectJson,
 }
 
-/// How a record describes a change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-#[schemars(inline)]
-pub(super) enum Changes {
-    /// Debezium's envelope.
-    Debezium,
-    /// The new row.
-    Upsert,
-}
-
-impl From<Changes> for Events {
-    fn from(changes: Changes) -> Self {
-        match changes {
-            Changes::Debezium => Self::Debezium,
-            Changes::Upsert => Self::Upsert,
-        }
-    }
-}
-
 fn earliest() -> Start {
     Start::Moment("earliest".to_owned())
 }
@@ -242,35 +246,14 @@ impl KafkaSourceConfig {
         self.abandon.iter().any(|entry| glob::Pattern::new(entry).is_ok_and(|pattern| pattern.matches(topic)))
     }
 
+    /// Debezium creates a table's topic with its first row. With `start: latest`, a restart could skip that row.
+    pub(super) fn awaits_topics(&self) -> bool {
+        self.follow && self.changes.is_some() && !matches!(self.start.origin(), Ok(Origin::Moment(weir_kafka::Moment::Latest)))
+    }
+
     /// Whether values have a schema or are changes.
     pub(super) fn converts(&self) -> bool {
         self.changes.is_some() || matches!(self.format, ValueFormat::Registry | ValueFormat::ConnectJson)
-    }
-
-    fn check_changes(&self) -> Result<(), Box<Contradiction>> {
-        self.registry.iter().try_for_each(|registry| registry.check().map(drop))?;
-        refuse(
-            (self.format == ValueFormat::Registry) != self.registry.is_some(),
-            "format",
-            "`format: registry` and `registry` must be used together",
-            "write both, such as `registry: { url: \"https://registry:8081\" }`, or neither",
-        )?;
-        let has_changes = self.changes.is_some();
-        let help = "add `format: json`, `format: connect-json` or `format: registry`";
-        refuse(has_changes && self.decoded_format() != Format::Json, "changes", "this format cannot hold changes", help)?;
-        refuse(!has_changes && self.key_field.is_some(), "key_field", "`key_field` has no effect without `changes`", "remove it")?;
-        refuse(
-            self.metadata.before.is_some() && self.changes != Some(Changes::Debezium),
-            "metadata",
-            "only Debezium's envelopes have `before`",
-            "add `changes: debezium`, or remove `before`",
-        )?;
-        refuse(
-            has_changes && self.metadata.names().any(|name| name == DELETED),
-            "metadata",
-            "the field `__deleted` is the mark of deletes",
-            "choose another name",
-        )
     }
 
     pub(super) fn decoded_format(&self) -> Format {
@@ -283,13 +266,8 @@ impl KafkaSourceConfig {
     }
 
     pub(super) fn risky_settings(&self) -> Vec<String> {
-        let untyped = (self.changes == Some(Changes::Debezium) && self.format == ValueFormat::Json).then(|| {
-            "Debezium's JSON without a schema has decimals in base64, and dates and times as numbers. Set its \
-             `decimal.handling.mode=string` and convert the times in a `map`, or send schemas and write `format: connect-json`"
-                .to_owned()
-        });
         let logins = self.sasl.iter().flat_map(|login| login.warnings(self.tls));
-        logins.chain(self.registry.as_ref().and_then(RegistryConfig::warning)).chain(untyped).collect()
+        logins.chain(self.registry.as_ref().and_then(RegistryConfig::warning)).chain(self.risks_of_changes()).collect()
     }
 
     /// The format of the records, with the columns that `metadata` adds.

@@ -10,6 +10,7 @@ pub(super) mod halt;
 pub(super) mod metadata;
 pub(super) mod registry;
 pub(super) mod supplied;
+mod traps;
 mod unpack;
 
 use serde::de::IgnoredAny;
@@ -40,6 +41,7 @@ pub struct Decoder {
     /// Whether a null value becomes a row.
     pub(super) has_changes: bool,
     pub(super) fields: Fields,
+    traps: traps::Traps,
     has_registry: bool,
     has_versions: bool,
     validate: bool,
@@ -59,6 +61,7 @@ impl Decoder {
             has_versions: config.metadata.version.is_some(),
             validate: config.validate,
             strips_prefix,
+            traps: traps::Traps::default(),
             fields,
         }
     }

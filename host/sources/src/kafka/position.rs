@@ -31,11 +31,14 @@ pub(crate) struct Place {
     /// The version of the last record, if `metadata` asks for versions. A replay counts on from it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) version: Option<i64>,
+    /// Whether the last record was converted by the second edition of the decoder's rules.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) second_rules: bool,
 }
 
 impl Place {
     pub(super) fn at(partition: Partition, offset: i64) -> Self {
-        Self { partition, offset, epoch: UNKNOWN_EPOCH, skipped: 0, shift: 0, refused: None, version: None }
+        Self { partition, offset, epoch: UNKNOWN_EPOCH, skipped: 0, shift: 0, refused: None, version: None, second_rules: false }
     }
 
     pub(super) fn number(&self) -> u64 {

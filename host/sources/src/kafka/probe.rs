@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use humantime::format_duration;
-use weir_formats::decode::frame::{self, SchemaId};
+use weir_formats::decode::changes::Rules;
+use weir_formats::decode::frame::SchemaId;
 use weir_kafka::batch::Batch;
 use weir_kafka::{Error, Fetch, Fetched, Isolation, Moment, Partition, Resource, Topic};
 use weir_records::source::SourceError;
@@ -12,7 +13,7 @@ use super::brokers::Client;
 use super::config::start::Origin;
 use super::config::{SchemaPrefix, unchecked};
 use super::decode::halt::entry_for_schema;
-use super::decode::registry::Registry;
+use super::decode::registry::{Frames, Registry, Wanted};
 use super::partitions::{Shared, group, topics};
 
 /// Enough to reach the first record after a few markers.
@@ -27,7 +28,10 @@ pub(super) async fn probe(
     replay_within: Option<Duration>,
 ) -> Result<Vec<String>, SourceError> {
     let topics: Vec<Topic> = topics::topics(shared).await?.into_iter().map(|(topic, _)| topic).collect();
-    let mut all = Vec::from_iter(topics.is_empty().then(|| "no topic matches `pattern` yet".to_owned()));
+    let mut all =
+        Vec::from_iter((topics.is_empty() && shared.config.pattern.is_some()).then(|| "no topic matches `pattern` yet".to_owned()));
+    all.extend(shared.state().awaited_topics().map(|topic| topic.message));
+    let frames = registry.map(|registry| registry.frames).unwrap_or_default();
     all.extend(group_warnings(shared, topics.iter().flat_map(Topic::partitions).collect()).await?);
     if topics.iter().any(|topic| topic.id.is_stand_in()) {
         all.push("the brokers have no topic ids, so Weir may not notice a topic that is deleted and created again".to_owned());
@@ -35,14 +39,18 @@ pub(super) async fn probe(
     let (expects_id, mut ids) = (shared.config.schema_prefix == SchemaPrefix::Strip || registry.is_some(), Vec::new());
     for topic in topics {
         let (name, asked) = (topic.name.clone(), topic.clone());
-        let id = shared.brokers.ask(move |cluster| first_schema_id(cluster, &asked)).await?;
+        let id = shared.brokers.ask(move |cluster| first_schema_id(cluster, &asked, frames)).await?;
         if !expects_id && matches!(id, Some(SchemaId::Number(_))) {
             all.push(format!(
                 "the first record of topic {name} begins with the magic byte of a schema registry. `format: registry` reads Avro and \
                  JSON Schema, and `format: opaque` passes such records on unchanged"
             ));
         }
-        ids.extend(id.filter(|id| !shared.config.abandon.contains(&entry_for_schema(*id))));
+        ids.extend(id.filter(|id| !shared.config.abandon.contains(&entry_for_schema(*id))).map(|id| Wanted {
+            id,
+            topic: Some(name),
+            is_key: false,
+        }));
         all.extend(shared.brokers.ask(move |cluster| warnings(cluster, &topic, replay_within)).await?);
     }
     if let Some(registry) = registry {
@@ -50,7 +58,7 @@ pub(super) async fn probe(
             registry.probe().await?;
         }
         for id in ids {
-            registry.load(id, None).await?;
+            registry.load(&id, None).await?;
         }
     }
     Ok(all)
@@ -90,7 +98,7 @@ fn warnings(cluster: &mut Client, topic: &Topic, replay_within: Option<Duration>
     Ok(warnings)
 }
 
-fn first_schema_id(cluster: &mut Client, topic: &Topic) -> Result<Option<SchemaId>, Error> {
+fn first_schema_id(cluster: &mut Client, topic: &Topic, frames: Frames) -> Result<Option<SchemaId>, Error> {
     let starts = cluster.offsets(&topic.partitions().collect::<Vec<_>>(), Moment::Earliest)?;
     let wanted: Vec<Fetch> = starts.into_iter().map(|(partition, offset)| Fetch { partition, offset, epoch: -1 }).collect();
     for fetched in cluster.fetch_all(&wanted, Isolation::Committed, SAMPLE_BYTES)? {
@@ -99,7 +107,7 @@ fn first_schema_id(cluster: &mut Client, topic: &Topic) -> Result<Option<SchemaI
             let records = batch.records()?;
             if !aborted.hides(&batch) && !records.is_empty() {
                 let record = batch.record(&mut &*records)?;
-                return Ok(record.value.and_then(|value| frame::open(value, record.header(frame::VALUE_HEADER))).map(|(id, _)| id));
+                return Ok(record.value.and_then(|value| frames.open(value, &record, false, Rules::default())).map(|(id, _)| id));
             }
         }
     }

@@ -6,6 +6,7 @@ mod read;
 
 use std::ops::Range;
 
+use super::Bytes;
 use super::temporal::Temporal;
 use read::Reader;
 
@@ -13,6 +14,8 @@ use read::Reader;
 pub const MAX_DEPTH: usize = 100;
 /// How many fields and items of one record may take no bytes, as `null` does outside a union.
 pub const MAX_EMPTY_VALUES: usize = 65_536;
+
+pub(super) const NO_RECORD: &str = "its Avro schema is not a record";
 
 /// The schema that a record was written with.
 #[derive(Debug)]
@@ -51,7 +54,7 @@ enum Node {
 /// What bytes stand for.
 #[derive(Clone, Copy, Debug)]
 enum Meaning {
-    Plain,
+    Plain(Bytes),
     /// With its scale.
     Decimal(i64),
     /// The bytes of a decimal, and then a scale.
@@ -71,13 +74,41 @@ struct Field {
 impl Schema {
     /// Parses a schema. It may use the named types of `references`, each of which may use those before it.
     pub fn parse(text: &str, references: &[String]) -> Result<Self, String> {
-        parse::schema(text, references)
+        Self::parse_with(text, references, Bytes::default())
+    }
+
+    /// The same, with another spelling of bytes.
+    pub fn parse_with(text: &str, references: &[String], bytes: Bytes) -> Result<Self, String> {
+        parse::schema(text, references, bytes)
+    }
+
+    pub(super) fn is_union(&self) -> bool {
+        matches!(self.root, Node::Union(_))
+    }
+
+    /// The fields that hold lists, in the record under this field of the root.
+    pub(super) fn lists_in(&self, name: &str) -> Vec<&str> {
+        let fields = |node| if let Node::Record(fields) = self.bare(node) { fields.as_slice() } else { &[] };
+        let inner = fields(&self.root).iter().filter(|field| field.name == name).flat_map(|field| fields(&field.node));
+        inner.filter(|field| matches!(self.bare(&field.node), Node::Array(_))).map(|field| field.name.as_str()).collect()
+    }
+
+    /// The type behind a name, and behind a union with null.
+    fn bare<'a>(&'a self, node: &'a Node) -> &'a Node {
+        match node {
+            Node::Named(index) => self.named.get(*index).unwrap_or(node),
+            Node::Union(branches) => match branches.as_slice() {
+                [Node::Null, only] | [only, Node::Null] | [only] => self.bare(only),
+                _ => node,
+            },
+            _ => node,
+        }
     }
 
     pub(super) fn write(&self, bytes: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
         // A registry's serializers write no length before a value that is only bytes.
-        if let Node::Bytes(None, Meaning::Plain) = self.root {
-            super::scalar::write_bytes(bytes, out);
+        if let Node::Bytes(None, Meaning::Plain(spelling)) = self.root {
+            spelling.write(bytes, out);
             return Ok(());
         }
         Reader::read_all(self, bytes, out, |reader| reader.value(&self.root))
@@ -85,8 +116,7 @@ impl Schema {
 
     /// Appends the values of a record's fields, and reports the name and the place of each.
     pub(super) fn write_fields(&self, bytes: &[u8], out: &mut Vec<u8>, found: impl FnMut(&str, Range<usize>)) -> Result<(), String> {
-        let root = if let Node::Named(index) = self.root { self.named.get(index) } else { None };
-        let Some(Node::Record(fields)) = root else { return Err("its Avro schema is not a record".to_owned()) };
-        Reader::read_all(self, bytes, out, |reader| reader.each_field(fields, found))
+        let Node::Record(fields) = self.bare(&self.root) else { return Err(NO_RECORD.to_owned()) };
+        Reader::read_all(self, bytes, out, |reader| reader.each_field(&self.root, fields, found))
     }
 }

@@ -1,16 +1,19 @@
 //! Turns a change event into a flat row with the field [`DELETED`].
 
 mod placeholder;
+mod row;
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use super::{Datum, quoted};
+use super::{Datum, avro};
 use crate::json;
+pub use row::Shaping;
 
 /// The field that says whether a change deletes its row.
 pub const DELETED: &str = "__deleted";
 
+const NO_KEY: &str = "it deletes a row, and has no key; for a table without a primary key, set `tombstones: skip`";
 /// Leaves room for a million changes in each millisecond.
 const COUNTER_BITS: u32 = 20;
 /// The year 2109. A later timestamp is in another unit, and would leave no room to count.
@@ -32,23 +35,43 @@ pub enum Events {
     Upsert,
 }
 
+/// Which edition of the decoder's rules applies. A repair follows those of the first read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Rules {
+    /// Those of Weir 0.3.0.
+    First,
+    /// They also know placeholders in lists of times, optional envelopes, subjects, and Apicurio's headers.
+    #[default]
+    Second,
+}
+
 /// What an event became.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Change<'a> {
     /// The row was appended.
-    Row {
-        /// The old row as JSON, if the event has one.
-        before: Option<&'a [u8]>,
-    },
+    Row(Envelope<'a>),
     /// The table was emptied.
     Truncate,
     /// The event lacks the value of a field. This is its name in backticks.
     Incomplete(String),
 }
 
+/// What an event says besides its row, each part as JSON.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Envelope<'a> {
+    /// The old row.
+    pub before: Option<&'a [u8]>,
+    /// The operation. That of a tombstone is `"d"`.
+    pub op: Option<&'a [u8]>,
+    /// Only with [`Shaping::reads_source`].
+    pub source: Option<&'a [u8]>,
+}
+
 /// Reads events, and keeps its buffers between them.
 #[derive(Debug)]
 pub struct Rows {
+    /// What happens to the fields.
+    pub shaping: Shaping,
     events: Events,
     key_field: Option<String>,
     key: Vec<u8>,
@@ -57,10 +80,20 @@ pub struct Rows {
 
 type Members<'a> = Vec<(Cow<'a, str>, &'a str)>;
 
+const DELETE: &[u8] = br#""d""#;
+const UPDATE: &[u8] = br#""u""#;
+
+impl Envelope<'_> {
+    /// Whether it is an update without the old row, as PostgreSQL sends by default.
+    pub fn is_bare_update(&self) -> bool {
+        self.op == Some(UPDATE) && self.before.is_none()
+    }
+}
+
 impl Rows {
     /// `key_field` is the field for a key that is not an object.
     pub fn new(events: Events, key_field: Option<String>) -> Self {
-        Self { events, key_field, key: Vec::new(), value: Vec::new() }
+        Self { shaping: Shaping::default(), events, key_field, key: Vec::new(), value: Vec::new() }
     }
 
     /// Appends the row of an event. `write_key` appends the record's key as JSON, or nothing if it has
@@ -71,54 +104,53 @@ impl Rows {
         write_key: impl FnOnce(&mut Vec<u8>) -> Result<(), E>,
         out: &mut Vec<u8>,
     ) -> Result<Change<'_>, E> {
+        let (shaping, deletion) = (&self.shaping, Envelope { op: Some(DELETE), ..Envelope::default() });
         self.key.clear();
         self.value.clear();
-        let row = match (value.filter(|value| !value.is_null()), self.events) {
+        let (row, envelope) = match (value.filter(|value| !value.is_null()), self.events) {
+            (Some(Datum::Avro(schema, _)), Events::Debezium) if shaping.rules == Rules::First && schema.is_union() => {
+                return Err(avro::NO_RECORD.to_owned().into());
+            }
             (Some(value), Events::Debezium) => {
-                let [op, before, after] = value.pick(["op", "before", "after"], &mut self.value)?.map(|place| self.value.get(place));
-                let [before, after] = [before, after].map(|row| row.filter(|row| row.starts_with(b"{")));
-                match (op.unwrap_or_default(), before, after) {
-                    (br#""c""# | br#""r""# | br#""u""#, _, Some(after)) => return Ok(write_image(after, before, false, out)?),
-                    (br#""d""#, Some(image), _) => return Ok(write_image(image, before, true, out)?),
-                    (br#""d""#, None, _) => None,
-                    (br#""t""#, ..) => return Ok(Change::Truncate),
+                // A repeated name finds nothing, and so costs nothing.
+                let names = ["op", "before", "after", if shaping.reads_source { "source" } else { "op" }];
+                let [op, objects @ ..] = value.pick(names, &mut self.value)?.map(|place| self.value.get(place));
+                let [before, after, source] = objects.map(|object| object.filter(|object| object.starts_with(b"{")));
+                let image = match op.unwrap_or_default() {
+                    br#""c""# | br#""r""# | UPDATE if after.is_some() => after,
+                    DELETE => before,
+                    br#""t""# => return Ok(Change::Truncate),
                     _ => return Err(no_event(value).into()),
+                };
+                match (image, Envelope { before, op, source }) {
+                    (Some(image), envelope) if !shaping.whole_key => return Ok(shaping.write_image(image, envelope, out)?),
+                    keyed => keyed,
                 }
             }
             (Some(value), Events::Upsert) => {
                 value.write(&mut self.value)?;
-                Some(self.value.as_slice()).filter(|row| *row != b"null")
+                if self.value == b"null" { (None, deletion) } else { (Some(self.value.as_slice()), Envelope::default()) }
             }
-            (None, _) => None,
+            (None, _) => (None, deletion),
         };
         write_key(&mut self.key)?;
-        Ok(write_keyed(key_members(&self.key, self.key_field.as_deref())?, row, out)?)
+        let key = key_members(&self.key, self.key_field.as_deref())?;
+        let members = match row.map(json::members).transpose()? {
+            None if key.is_empty() => return Err(NO_KEY.to_owned().into()),
+            None => key,
+            Some(row) if self.events == Events::Upsert => joined(key, row),
+            // The row's own values have their types, also if the key has no schema.
+            Some(row) => joined(row.collect(), key),
+        };
+        Ok(shaping.write_members(members, envelope, out)?)
     }
 }
 
-/// One of the two rows in Debezium's envelope.
-fn write_image<'a>(image: &[u8], before: Option<&'a [u8]>, is_delete: bool, out: &mut Vec<u8>) -> Result<Change<'a>, String> {
-    match image.split_last() {
-        Some((_, open)) if !placeholder::may_be_in(image) => {
-            out.extend_from_slice(open.trim_ascii_end());
-            close(is_delete, out);
-            Ok(Change::Row { before })
-        }
-        _ => write_members(json::members(image)?.collect(), before, is_delete, out),
-    }
-}
-
-/// The key's fields, and then the other fields of the row. Without a row, it is a delete.
-fn write_keyed<'a>(mut members: Members<'a>, row: Option<&'a [u8]>, out: &mut Vec<u8>) -> Result<Change<'static>, String> {
-    let Some(row) = row else {
-        if members.is_empty() {
-            return Err("it deletes a row, and has no key".to_owned());
-        }
-        return write_members(members, None, true, out);
-    };
-    let of_key: BTreeSet<_> = members.iter().map(|(name, _)| name.clone()).collect();
-    members.extend(json::members(row)?.filter(|(name, _)| !of_key.contains(name)));
-    write_members(members, None, false, out)
+/// All of `first`, and then the other fields of `second`.
+fn joined<'a>(mut first: Members<'a>, second: impl IntoIterator<Item = (Cow<'a, str>, &'a str)>) -> Members<'a> {
+    let taken: BTreeSet<_> = first.iter().map(|(name, _)| name.clone()).collect();
+    first.extend(second.into_iter().filter(|(name, _)| !taken.contains(name)));
+    first
 }
 
 fn key_members<'a>(key: &'a [u8], key_field: Option<&'a str>) -> Result<Members<'a>, String> {
@@ -128,35 +160,6 @@ fn key_members<'a>(key: &'a [u8], key_field: Option<&'a str>) -> Result<Members<
         (_, Some(name)) => Ok(vec![(name.into(), json::utf8(key)?)]),
         (_, None) => Err("its key is not an object; name the key's column with `key_field`".to_owned()),
     }
-}
-
-/// A row that is marked already stays a delete. Debezium's unwrapping transform writes that mark as a
-/// string.
-fn write_members<'a>(members: Members<'_>, before: Option<&'a [u8]>, is_delete: bool, out: &mut Vec<u8>) -> Result<Change<'a>, String> {
-    let is_delete = is_delete || members.iter().any(|(name, written)| name == DELETED && matches!(*written, "true" | r#""true""#));
-    let mut old: Option<BTreeMap<_, _>> = None;
-    out.push(b'{');
-    for (name, mut written) in members.into_iter().filter(|(name, _)| name != DELETED) {
-        if placeholder::is(written) {
-            if is_delete {
-                continue;
-            }
-            let old = old.get_or_insert_with(|| before.and_then(|before| json::members(before).ok()).into_iter().flatten().collect());
-            match old.get(&*name).filter(|old| placeholder::may_stand_for(old)) {
-                Some(old) => written = old,
-                None => return Ok(Change::Incomplete(quoted(&name))),
-            }
-        }
-        json::write_name(&name, out);
-        out.extend_from_slice(written.as_bytes());
-    }
-    close(is_delete, out);
-    Ok(Change::Row { before })
-}
-
-fn close(is_delete: bool, out: &mut Vec<u8>) {
-    json::write_name(DELETED, out);
-    out.extend_from_slice(if is_delete { b"true}" } else { b"false}" });
 }
 
 #[cold]

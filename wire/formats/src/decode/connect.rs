@@ -8,7 +8,7 @@ use data_encoding::BASE64;
 use serde_json::Value as Json;
 
 use super::temporal::Temporal;
-use super::{Datum, MAX_OUTPUT_BYTES, TOO_LARGE, checked_json, parse_schema, scalar};
+use super::{Bytes, Datum, MAX_OUTPUT_BYTES, TOO_LARGE, checked_json, parse_schema, scalar};
 use crate::{Value, json};
 
 /// A topic rarely mixes more schemas.
@@ -16,7 +16,7 @@ const SCHEMAS_KEPT: usize = 8;
 
 /// The schemas of the last records, each with its text. Every record repeats its schema.
 #[derive(Debug, Default)]
-pub struct Schemas(Vec<(String, Type)>);
+pub struct Schemas(Vec<(String, Type)>, Bytes);
 
 /// A parsed schema.
 #[derive(Debug)]
@@ -25,6 +25,10 @@ pub struct Type(Kind);
 #[derive(Debug)]
 enum Kind {
     Plain,
+    /// A list of plain values.
+    List,
+    /// Bytes that are spelled in hexadecimal.
+    Hex,
     Float,
     Double,
     Document,
@@ -35,11 +39,19 @@ enum Kind {
     Array(Box<Type>),
     /// The types of keys and values.
     Map(Box<Type>, Box<Type>),
-    /// Only the fields that are not plain.
-    Struct(BTreeMap<String, Type>),
+    /// Without its plain scalars. `is_plain`: no field needs another spelling.
+    Struct {
+        fields: BTreeMap<String, Type>,
+        is_plain: bool,
+    },
 }
 
 impl Schemas {
+    /// With another spelling of bytes.
+    pub fn spelling(bytes: Bytes) -> Self {
+        Self(Vec::new(), bytes)
+    }
+
     /// A record's payload with its type. `None` if the record is not such an envelope.
     pub fn open<'a>(&'a mut self, record: &'a [u8]) -> Result<Option<Datum<'a>>, String> {
         let found = self.0.iter().enumerate().find_map(|(index, (text, _))| Some((index, behind_schema(record, text)?)));
@@ -57,7 +69,7 @@ impl Schemas {
         if let Some(index) = self.0.iter().position(|(known, _)| known == text) {
             return Ok(index);
         }
-        self.0.insert(0, (text.to_owned(), Type::parse(&parse_schema(text)?)?));
+        self.0.insert(0, (text.to_owned(), Type::parse(&parse_schema(text)?, self.1)?));
         self.0.truncate(SCHEMAS_KEPT);
         Ok(0)
     }
@@ -83,9 +95,9 @@ fn split(record: &[u8]) -> Option<(&str, &str)> {
 impl Type {
     pub(super) const PLAIN: Self = Self(Kind::Plain);
 
-    fn parse(schema: &Json) -> Result<Self, String> {
+    fn parse(schema: &Json, bytes: Bytes) -> Result<Self, String> {
         let text = |key| schema.get(key).and_then(Json::as_str);
-        let inner = |key| Self::parse(schema.get(key).unwrap_or(&Json::Null));
+        let inner = |key| Self::parse(schema.get(key).unwrap_or(&Json::Null), bytes);
         Ok(Self(match (text("type"), text("name").unwrap_or_default()) {
             (None, _) if schema.is_null() => Kind::Plain,
             (None, _) => return Err("a schema has no `type`".to_owned()),
@@ -97,32 +109,36 @@ impl Type {
                 let scale = schema.pointer("/parameters/scale").and_then(|scale| scale.as_str()?.parse().ok());
                 Kind::Decimal(scale.ok_or("a decimal has no `scale`")?)
             }
+            (Some("bytes"), "") if bytes == Bytes::Hex => Kind::Hex,
             (Some("struct"), scalar::VARIABLE_DECIMAL) => Kind::VariableDecimal,
-            (Some("struct"), _) => Self::fields(schema)?,
-            (Some("array"), _) => {
-                Some(inner("items")?).filter(|item| !item.is_plain()).map_or(Kind::Plain, |item| Kind::Array(item.into()))
-            }
+            (Some("struct"), _) => Self::fields(schema, bytes)?,
+            (Some("array"), _) => Some(inner("items")?).filter(|item| !item.is_plain()).map_or(Kind::List, |item| Kind::Array(item.into())),
             (Some("map"), _) => Kind::Map(inner("keys")?.into(), inner("values")?.into()),
             _ => Kind::Plain,
         }))
     }
 
-    fn fields(schema: &Json) -> Result<Kind, String> {
+    fn fields(schema: &Json, bytes: Bytes) -> Result<Kind, String> {
         let mut fields = BTreeMap::new();
         for field in schema.get("fields").and_then(Json::as_array).ok_or("a struct has no `fields`")? {
-            let (name, kind) = (field.get("field").and_then(Json::as_str).ok_or("a field has no name")?, Self::parse(field)?);
-            fields.extend((!kind.is_plain()).then(|| (name.to_owned(), kind)));
+            let (name, kind) = (field.get("field").and_then(Json::as_str).ok_or("a field has no name")?, Self::parse(field, bytes)?);
+            fields.extend((!matches!(kind.0, Kind::Plain)).then(|| (name.to_owned(), kind)));
         }
-        Ok(if fields.is_empty() { Kind::Plain } else { Kind::Struct(fields) })
+        Ok(if fields.is_empty() { Kind::Plain } else { Kind::Struct { is_plain: fields.values().all(Self::is_plain), fields } })
     }
 
     fn is_plain(&self) -> bool {
-        matches!(self.0, Kind::Plain)
+        matches!(self.0, Kind::Plain | Kind::List | Kind::Struct { is_plain: true, .. })
+    }
+
+    pub(super) fn lists(&self) -> Vec<&str> {
+        let Kind::Struct { fields, .. } = &self.0 else { return Vec::new() };
+        fields.iter().filter(|(_, kind)| matches!(kind.0, Kind::List | Kind::Array(_))).map(|(name, _)| name.as_str()).collect()
     }
 
     pub(super) fn field(&self, name: &str) -> &Self {
         static PLAIN: Type = Type::PLAIN;
-        if let Kind::Struct(fields) = &self.0 { fields.get(name).unwrap_or(&PLAIN) } else { &PLAIN }
+        if let Kind::Struct { fields, .. } = &self.0 { fields.get(name).unwrap_or(&PLAIN) } else { &PLAIN }
     }
 
     /// Appends bytes that should be JSON.
@@ -141,7 +157,8 @@ impl Type {
             Kind::Float if is_number() => scalar::write_float(number::<f32>(written)?, out),
             Kind::Double if is_number() => scalar::write_float(number::<f64>(written)?, out),
             // NaN and the infinities are strings already.
-            Kind::Plain | Kind::Float | Kind::Double => out.extend_from_slice(written.as_bytes()),
+            Kind::Plain | Kind::List | Kind::Float | Kind::Double => out.extend_from_slice(written.as_bytes()),
+            Kind::Hex => Bytes::Hex.write(&bytes(written)?, out),
             Kind::Document => scalar::write_document(&string(written)?, out),
             Kind::Temporal(temporal) => temporal.write(number(written)?, out),
             // As written with `decimal.format=NUMERIC`.
@@ -151,7 +168,7 @@ impl Type {
                 let field = |wanted| json::members(written.as_bytes())?.find(|(name, _)| name == wanted).ok_or_else(misfit);
                 write_decimal(field("value")?.1, number(field("scale")?.1)?, out)?;
             }
-            Kind::Struct(_) => write_object(written, out, |name| self.field(name))?,
+            Kind::Struct { .. } => write_object(written, out, |name| self.field(name))?,
             Kind::Array(item) => write_list(written, out, |written, out| item.write(written, out))?,
             Kind::Map(_, values) if written.starts_with('{') => write_object(written, out, |_| values)?,
             Kind::Map(keys, values) => write_list(written, out, |pair, out| write_pair(pair, [keys, values], out))?,
@@ -193,8 +210,11 @@ fn write_pair(pair: &str, types: [&Type; 2], out: &mut Vec<u8>) -> Result<(), St
 }
 
 fn write_decimal(written: &str, scale: i64, out: &mut Vec<u8>) -> Result<(), String> {
-    let unscaled = BASE64.decode(string(written)?.as_bytes()).map_err(|_| misfit())?;
-    Ok(scalar::write_decimal(&unscaled, scale, out)?)
+    Ok(scalar::write_decimal(&bytes(written)?, scale, out)?)
+}
+
+fn bytes(written: &str) -> Result<Vec<u8>, String> {
+    BASE64.decode(string(written)?.as_bytes()).map_err(|_| misfit())
 }
 
 /// Java writes some decimals with an exponent, such as `0E-8`.

@@ -15,6 +15,33 @@ pub enum SchemaId {
     Number(u32),
     /// Valid in all.
     Guid(u128),
+    /// Apicurio's id of an artifact's version.
+    Global(u64),
+    /// Apicurio's id of a schema's text.
+    Content(u64),
+}
+
+/// The id in one of the headers of Apicurio's serializers. The key or the value then has no prefix.
+pub fn in_apicurio_header<'a>(is_key: bool, header: impl Fn(&[u8]) -> Option<&'a [u8]>) -> Option<SchemaId> {
+    let [global, content] = match is_key {
+        true => ["apicurio.key.globalId", "apicurio.key.contentId"],
+        false => ["apicurio.value.globalId", "apicurio.value.contentId"],
+    };
+    let id = |name: &str| {
+        let bytes = header(name.as_bytes()).filter(|bytes| (1..=8).contains(&bytes.len()))?;
+        Some(bytes.iter().fold(0, |id, byte| id << 8 | u64::from(*byte)))
+    };
+    id(global).map(SchemaId::Global).or_else(|| id(content).map(SchemaId::Content))
+}
+
+/// Like [`open`], for Apicurio's prefix: a zero byte, and a global id in eight bytes.
+pub fn open_apicurio(bytes: &[u8]) -> Option<(SchemaId, &[u8])> {
+    bytes.strip_prefix(&[0])?.split_first_chunk().map(|(id, rest)| (SchemaId::Global(u64::from_be_bytes(*id)), rest))
+}
+
+/// Whether it begins as the serializers of AWS Glue write: a version, a compression, and an id of 16 bytes.
+pub fn is_of_glue(bytes: &[u8]) -> bool {
+    matches!(bytes, [3, 0 | 5, rest @ ..] if rest.len() >= 16)
 }
 
 /// The schema id and the encoded value, if there is an id. With an id in `header`, the value has no
@@ -40,6 +67,8 @@ impl fmt::Display for SchemaId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Number(number) => number.fmt(f),
+            Self::Global(id) => write!(f, "apicurio-global-{id}"),
+            Self::Content(id) => write!(f, "apicurio-content-{id}"),
             Self::Guid(guid) => f.write_str(&super::scalar::uuid(*guid)),
         }
     }

@@ -1,6 +1,6 @@
 //! Spells floats, decimals, bytes and embedded JSON.
 
-use data_encoding::BASE64;
+use data_encoding::{BASE64, HEXUPPER};
 
 use crate::json;
 
@@ -29,12 +29,26 @@ pub(super) fn write_float<F: Copy + Into<f64> + serde::Serialize>(float: F, out:
     }
 }
 
-pub(super) fn write_bytes(bytes: &[u8], out: &mut Vec<u8>) {
-    out.push(b'"');
-    let start = out.len();
-    out.resize(start + BASE64.encode_len(bytes.len()), 0);
-    BASE64.encode_mut(bytes, out.split_at_mut(start).1);
-    out.push(b'"');
+/// The spelling of bytes that have no further meaning.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Bytes {
+    /// With padding.
+    #[default]
+    Base64,
+    /// In upper case.
+    Hex,
+}
+
+impl Bytes {
+    /// Appends a JSON string.
+    pub fn write(self, bytes: &[u8], out: &mut Vec<u8>) {
+        let encoding = if self == Self::Hex { &HEXUPPER } else { &BASE64 };
+        out.push(b'"');
+        let start = out.len();
+        out.resize(start + encoding.encode_len(bytes.len()), 0);
+        encoding.encode_mut(bytes, out.split_at_mut(start).1);
+        out.push(b'"');
+    }
 }
 
 /// Appends a document as it is written. Any other text, such as Debezium's placeholder, stays a string.

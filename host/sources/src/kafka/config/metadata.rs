@@ -41,6 +41,15 @@ pub(crate) struct MetadataConfig {
     /// across partitions. A sink's `version` takes it.
     #[schemars(with = "String", length(min = 1))]
     pub(crate) version: Option<String>,
+    /// For `changes: debezium`: the field for the operation, which is `c`, `r`, `u` or `d`.
+    #[schemars(with = "String", length(min = 1))]
+    pub(crate) op: Option<String>,
+    /// For `changes: debezium`: the field for the name of the source's table.
+    #[schemars(with = "String", length(min = 1))]
+    source_table: Option<String>,
+    /// For `changes: debezium`: the field for the time of the change in the source's database.
+    #[schemars(with = "String", length(min = 1))]
+    source_time: Option<String>,
 }
 
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -64,6 +73,9 @@ pub(crate) enum Part {
     Header(String, Spelling),
     Before,
     Version,
+    Op,
+    SourceTable,
+    SourceTime,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -77,6 +89,10 @@ impl MetadataConfig {
         self.parts().into_iter().map(|(name, _)| name)
     }
 
+    pub(crate) fn reads_source(&self) -> bool {
+        self.source_table.is_some() || self.source_time.is_some()
+    }
+
     /// The fields to add, in their order.
     pub(crate) fn parts(&self) -> Vec<(&String, Part)> {
         let plain = [
@@ -88,6 +104,9 @@ impl MetadataConfig {
             (&self.key_base64, Part::Key(Spelling::Base64)),
             (&self.before, Part::Before),
             (&self.version, Part::Version),
+            (&self.op, Part::Op),
+            (&self.source_table, Part::SourceTable),
+            (&self.source_time, Part::SourceTime),
         ];
         let mut all: Vec<(&String, Part)> = plain.into_iter().filter_map(|(name, part)| Some((name.as_ref()?, part))).collect();
         for (headers, spelling) in [(&self.headers, Spelling::Text), (&self.headers_base64, Spelling::Base64)] {

@@ -26,6 +26,13 @@ pub(crate) struct RegistryConfig {
     #[serde(default, skip_serializing)]
     #[schemars(with = "String")]
     pub(crate) password: Option<String>,
+    /// A bearer token, in place of `user` and `password`.
+    #[serde(default, skip_serializing)]
+    #[schemars(with = "String", length(min = 1))]
+    pub(crate) token: Option<String>,
+    /// Whether records begin with Apicurio's global id of eight bytes.
+    #[serde(default)]
+    pub(crate) apicurio_prefix: bool,
     /// A PEM file of certificate authorities to trust in addition to the public ones. The brokers'
     /// files do not apply to the registry.
     #[serde(default, skip_serializing)]
@@ -53,6 +60,12 @@ impl RegistryConfig {
             Some(_) if self.user.is_some() != self.password.is_some() => {
                 refuse("the registry's `user` and `password` must be used together", "write both or neither")
             }
+            Some(_) if self.user.is_some() && self.token.is_some() => {
+                refuse("the registry has two logins", "remove `token`, or `user` and `password`")
+            }
+            Some(_) if self.token.iter().any(|token| !token.trim().bytes().all(|byte| byte.is_ascii_graphic())) => {
+                refuse("the registry's `token` is not valid", "write it without `Bearer`, spaces and line breaks")
+            }
             Some(url) if !url.tls && self.files().iter().any(|file| file.is_some()) => {
                 refuse("the registry has certificate files, but no TLS", "begin its `url` with `https://`")
             }
@@ -65,8 +78,8 @@ impl RegistryConfig {
     }
 
     pub(crate) fn warning(&self) -> Option<String> {
-        let is_open = self.password.is_some() && self.check().is_ok_and(|url| !url.tls);
-        is_open.then(|| "the schema registry gets the password unencrypted; use `https`".to_owned())
+        let secret = self.password.as_ref().map(|_| "password").or(self.token.as_ref().map(|_| "token"))?;
+        self.check().is_ok_and(|url| !url.tls).then(|| format!("the schema registry gets the {secret} unencrypted; use `https`"))
     }
 }
 

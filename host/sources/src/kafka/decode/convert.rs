@@ -1,14 +1,15 @@
 //! Makes plain JSON of a record that has a schema, or that is a change.
 
-use weir_formats::decode::changes::{Change, Rows};
+use weir_formats::decode::changes::{Change, Envelope, Rows, Rules, Shaping};
 use weir_kafka::batch::Record;
 
 use super::halt::{self, Halt};
 use super::metadata::Origin;
 use super::registry::Registry;
-use super::unpack::{Encoding, Unpacker};
+use super::unpack::{Encoding, Lookup, Unpacker};
 use super::{Decoder, Problem};
 use crate::kafka::codes;
+use crate::kafka::config::changes::KeyFormat;
 use crate::kafka::config::{KafkaSourceConfig, ValueFormat};
 use crate::kafka::position::Place;
 
@@ -32,9 +33,13 @@ pub(crate) struct Buffers {
     keys: Unpacker,
     values: Unpacker,
     rows: Option<Rows>,
+    shaping: Shaping,
     /// The row before it gets the metadata.
     row: Vec<u8>,
     key: Vec<u8>,
+    /// The rows since the last look at a key.
+    unchecked: u8,
+    has_null_list: bool,
 }
 
 pub(crate) struct Converter<'a> {
@@ -49,17 +54,24 @@ pub(crate) struct Converter<'a> {
 pub(crate) enum Reading {
     First,
     /// The first read has passed every record here, so `abandon` may have lost its entries since.
-    Replay,
+    Replay(Rules),
     /// The input of `weir test`.
     Test,
+}
+
+impl Reading {
+    pub(crate) fn rules(self) -> Rules {
+        if let Self::Replay(rules) = self { rules } else { Rules::default() }
+    }
 }
 
 impl Buffers {
     /// `None` if the source needs no [`Converter`].
     pub(crate) fn new(config: &KafkaSourceConfig) -> Option<Self> {
-        let rows = config.changes.map(|changes| Rows::new(changes.into(), config.key_field.clone()));
-        let (keys, values, row, key) = Default::default();
-        config.converts().then_some(Self { keys, values, rows, row, key })
+        let mut rows = config.changes.map(|changes| Rows::new(changes.into(), config.key_field.clone()));
+        rows.iter_mut().for_each(|rows| rows.shaping = config.shaping());
+        let (keys, values, (row, key)) = (Unpacker::new(config), Unpacker::new(config), Default::default());
+        config.converts().then_some(Self { keys, values, rows, shaping: config.shaping(), row, key, unchecked: 0, has_null_list: false })
     }
 }
 
@@ -67,9 +79,10 @@ impl Converter<'_> {
     /// Writes the JSON of the record at `place`, with its metadata.
     pub(crate) fn convert(&mut self, record: &Record<'_>, place: &Place, version: Option<i64>, out: &mut Vec<u8>) -> Result<(), Refusal> {
         let Self { config, decoder, registry, reading, .. } = *self;
-        let Buffers { keys, values, rows, row, key } = &mut *self.buffers;
+        let Buffers { keys, values, rows, shaping, row, key, unchecked, has_null_list } = &mut *self.buffers;
+        let (topic, rules) = (place.partition.topic.as_str(), reading.rules());
         let encoding = match (registry, config.format) {
-            (Some(registry), _) => Encoding::Registry(registry, &config.abandon),
+            (Some(registry), _) => Encoding::Registry(Lookup { registry, abandon: &config.abandon, topic, rules }),
             (None, ValueFormat::ConnectJson) if reading == Reading::Test => Encoding::ConnectOrJson,
             (None, ValueFormat::ConnectJson) => Encoding::Connect,
             (None, _) => Encoding::Json,
@@ -78,30 +91,53 @@ impl Converter<'_> {
         let mut write_key = |out: &mut Vec<u8>| keys.write_key(record, encoding, decoder, out);
         out.clear();
         let change = match rows {
-            Some(rows) => rows.write(value, &mut write_key, out)?,
-            None => value.map_or(Ok(()), |value| value.write(out)).map(|()| Change::Row { before: None })?,
+            Some(rows) => {
+                rows.shaping.rules = rules;
+                rows.write(value, &mut write_key, out)?
+            }
+            None => value.map_or(Ok(()), |value| value.write(out)).map(|()| Change::Row(Envelope::default()))?,
         };
-        let before = match change {
-            Change::Row { before } => before,
+        let envelope = match change {
+            Change::Row(envelope) => envelope,
             Change::Truncate => return Err(truncate(config, reading, place, version)),
             Change::Incomplete(field) => return Err(incomplete(config, reading, place, &field)),
         };
+        if let Some(value) = value.filter(|_| reading == Reading::First && envelope.op.is_some()) {
+            // The keys of a topic have one shape, so a sample is enough.
+            if *unchecked == 0 && config.whole_key.is_none() {
+                key.clear();
+                match write_key(key) {
+                    Ok(()) => decoder.traps.check_key(topic, key, out, shaping),
+                    Err(Refusal::Halt(Halt::NeedsSchema(wanted))) if decoder.traps.is_new(&format!("schema of {topic}")) => {
+                        return Err(Refusal::Halt(Halt::WantsSchema(wanted)));
+                    }
+                    Err(_) => {}
+                }
+            }
+            *unchecked = unchecked.wrapping_add(1);
+            if envelope.is_bare_update()
+                && !*has_null_list
+                && let lists @ [_, ..] = &*value.lists_in_row()
+            {
+                *has_null_list = decoder.traps.check_lists(topic, lists, out, shaping);
+            }
+        }
         if decoder.fields.is_empty() {
             return Ok(());
         }
         key.clear();
-        if config.metadata.key.is_some() && config.format != ValueFormat::Json {
+        if config.metadata.key.is_some() && (config.format != ValueFormat::Json || config.key_format != KeyFormat::Auto) {
             write_key(key)?;
         }
         std::mem::swap(row, out);
         let key = Some(key.as_slice()).filter(|key| !key.is_empty());
-        decoder.add_fields(row, &Origin { record, partition: &place.partition, version, before, key }, out).map_err(Refusal::Bad)
+        decoder.add_fields(row, &Origin { record, partition: &place.partition, version, envelope, key }, out).map_err(Refusal::Bad)
     }
 }
 
 fn truncate(config: &KafkaSourceConfig, reading: Reading, place: &Place, version: Option<i64>) -> Refusal {
     let version = config.metadata.version.as_deref().zip(version);
-    if reading == Reading::Replay {
+    if matches!(reading, Reading::Replay(_)) {
         Refusal::Skip(None)
     } else if config.abandon.contains(&halt::entry_for_truncate(place)) {
         Refusal::Skip(Some(format!("{place}: passing a truncate, as configured in `abandon`. {}", halt::after_truncate(version))))
@@ -112,7 +148,7 @@ fn truncate(config: &KafkaSourceConfig, reading: Reading, place: &Place, version
 
 fn incomplete(config: &KafkaSourceConfig, reading: Reading, place: &Place, field: &str) -> Refusal {
     let what = format!("the change has Debezium's placeholder for the unchanged, large value of {field}");
-    if reading == Reading::Replay || config.abandon.contains(&halt::entry_for_incomplete(place)) {
+    if matches!(reading, Reading::Replay(_)) || config.abandon.contains(&halt::entry_for_incomplete(place)) {
         Refusal::Bad((codes::CHANGE_INCOMPLETE, what))
     } else {
         Refusal::Halt(halt::incomplete(place, &what))

@@ -4,6 +4,7 @@
 use weir_formats::decode::frame::SchemaId;
 use weir_records::source::SourceError;
 
+use super::registry::Wanted;
 use crate::kafka::codes;
 use crate::kafka::position::{Place, entry_for_place};
 
@@ -11,7 +12,9 @@ use crate::kafka::position::{Place, entry_for_place};
 #[derive(Debug)]
 pub(crate) enum Halt {
     /// The registry must be asked first.
-    NeedsSchema(SchemaId),
+    NeedsSchema(Wanted),
+    /// The same, only for a warning. The record is read also without an answer.
+    WantsSchema(Wanted),
     Stop(SourceError),
 }
 
@@ -45,7 +48,9 @@ pub(crate) fn truncate(place: &Place, version: Option<(&str, i64)>) -> Halt {
 /// `what` says which field is missing.
 pub(crate) fn incomplete(place: &Place, what: &str) -> Halt {
     let message = format!(
-        "{place}: {what}. Run `ALTER TABLE … REPLICA IDENTITY FULL` at the source. To make such changes dead letters, add \
+        "{place}: {what}. Run `ALTER TABLE … REPLICA IDENTITY FULL` at the source. With PostgreSQL or MySQL as the target, \
+         `unchanged: omit` lets an update keep the stored value. If no sink needs the field, list it under `omit`. To make such \
+         changes dead letters, add \
          `abandon: [{:?}]` to the source; then update their rows again, or take a new snapshot",
         entry_for_incomplete(place)
     );

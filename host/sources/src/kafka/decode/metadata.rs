@@ -4,10 +4,12 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io::Write as _;
+use std::sync::Once;
 use std::time::{Duration, UNIX_EPOCH};
 
 use data_encoding::BASE64;
 use serde::Serialize;
+use weir_formats::decode::changes::Envelope;
 use weir_formats::{csv, json};
 use weir_kafka::Partition;
 use weir_kafka::batch::Record;
@@ -22,8 +24,7 @@ pub(crate) struct Origin<'a> {
     pub(crate) record: &'a Record<'a>,
     pub(crate) partition: &'a Partition,
     pub(crate) version: Option<i64>,
-    /// The old row as JSON.
-    pub(crate) before: Option<&'a [u8]>,
+    pub(crate) envelope: Envelope<'a>,
     /// The key as JSON, if it is decoded.
     pub(crate) key: Option<&'a [u8]>,
 }
@@ -47,30 +48,34 @@ pub(crate) struct Fields(Vec<Field>);
 struct Field {
     name: String,
     part: Part,
+    clash: Once,
 }
 
 impl Fields {
     pub(crate) fn new(config: &MetadataConfig) -> Self {
-        Self(config.parts().into_iter().map(|(name, part)| Field { name: name.clone(), part }).collect())
+        Self(config.parts().into_iter().map(|(name, part)| Field { name: name.clone(), part, clash: Once::new() }).collect())
     }
 
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub(crate) fn names(&self) -> impl Iterator<Item = &String> {
-        self.0.iter().map(|field| &field.name)
-    }
-
     /// Writes a JSON object with the fields at its end. They replace fields of the same names.
     pub(super) fn add_to_json(&self, value: &[u8], origin: &Origin<'_>, out: &mut Vec<u8>) -> Result<(), String> {
         let members = json::members(value).map_err(|why| format!("`metadata` cannot add fields to the value: {why}"))?;
         out.push(b'{');
-        for (name, written) in members.filter(|(name, _)| self.names().all(|field| field != name)) {
+        for (name, written) in members {
+            if let Some(Field { clash, .. }) = self.0.iter().find(|field| field.name == name) {
+                let topic = &origin.partition.topic;
+                clash.call_once(|| {
+                    tracing::warn!("`metadata` replaces the field `{name}` of the records in topic {topic}; to keep it, choose another name, such as `__{name}`");
+                });
+                continue;
+            }
             json::write_name(&name, out);
             out.extend_from_slice(written.as_bytes());
         }
-        for Field { name, part } in &self.0 {
+        for Field { name, part, .. } in &self.0 {
             json::write_name(name, out);
             match part.of(origin)? {
                 Value::Json(written) => out.extend_from_slice(written),
@@ -100,23 +105,24 @@ impl Fields {
 impl Part {
     /// Of several headers with one name, the last counts.
     fn of<'a>(&self, origin: &Origin<'a>) -> Result<Value<'a>, String> {
-        let Origin { record, partition, version, before, key } = *origin;
+        let Origin { record, partition, version, envelope, key } = *origin;
+        let of_source =
+            |names: &[&str]| json::members(envelope.source?).ok()?.find(|(name, _)| names.contains(&&**name)).map(|(_, written)| written);
+        let json = |written: Option<&'a [u8]>| written.map_or(Value::Text(None), Value::Json);
         Ok(match self {
             Self::Topic => Value::Text(Some(partition.topic.as_str().into())),
             Self::Partition => Value::Number(partition.index.into()),
             Self::Offset => Value::Number(record.offset),
-            Self::Timestamp => {
-                let millis = u64::try_from(record.timestamp).ok().filter(|millis| *millis < END_OF_TIME);
-                Value::Text(
-                    millis.map(|millis| humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(millis)).to_string().into()),
-                )
-            }
+            Self::Timestamp => time(record.timestamp.try_into().ok()),
             Self::Key(spelling) => match (spelling, key) {
                 (Spelling::Text, Some(decoded)) => Value::Json(decoded),
                 _ => Value::Text(spelling.spell(record.key, "the key", "key_base64")?),
             },
             Self::Header(name, spelling) => Value::Text(spelling.spell(record.header(name.as_bytes()), "a header", "headers_base64")?),
-            Self::Before => before.map_or(Value::Text(None), Value::Json),
+            Self::Before => json(envelope.before),
+            Self::Op => json(envelope.op),
+            Self::SourceTable => json(of_source(&["table", "collection"]).map(str::as_bytes)),
+            Self::SourceTime => time(of_source(&["ts_ms"]).and_then(|millis| millis.parse().ok())),
             Self::Version => version.map_or(Value::Text(None), Value::Number),
             Self::Headers(spelling) => {
                 let spell = |(name, value)| Ok((String::from_utf8_lossy(name), spelling.spell(value, "a header", "headers_base64")?));
@@ -124,6 +130,11 @@ impl Part {
             }
         })
     }
+}
+
+fn time(millis: Option<u64>) -> Value<'static> {
+    let spell = |millis| humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(millis)).to_string().into();
+    Value::Text(millis.filter(|millis| *millis < END_OF_TIME).map(spell))
 }
 
 impl Spelling {

@@ -10,8 +10,10 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::time::Instant;
-use weir_formats::decode::avro;
-use weir_formats::decode::frame::SchemaId;
+use weir_formats::decode::changes::Rules;
+use weir_formats::decode::frame::{self, SchemaId};
+use weir_formats::decode::{Bytes, avro};
+use weir_kafka::batch::Record;
 use weir_protocol::Retry;
 use weir_records::source::SourceError;
 
@@ -21,11 +23,38 @@ use crate::kafka::config::registry::RegistryConfig;
 use client::Client;
 
 /// Schemas that a pipeline keeps. With more, it begins again.
-const SCHEMAS_KEPT: usize = 1000;
+const SCHEMAS_KEPT: usize = 4000;
 /// A replica of a registry may learn of a new schema after the producer has used it.
 const UNKNOWN_AFTER: Duration = Duration::from_secs(3);
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+
+/// Names a schema. Each context of a registry counts its own ids, and the subject tells the context.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Wanted {
+    pub(crate) id: SchemaId,
+    /// `None` asks without a subject.
+    pub(crate) topic: Option<String>,
+    pub(crate) is_key: bool,
+}
+
+/// Where records have their schema ids.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Frames {
+    has_apicurio_prefix: bool,
+}
+
+impl Frames {
+    /// The schema id of a record's key or value, and the bytes behind it.
+    #[inline]
+    pub(crate) fn open<'a>(self, bytes: &'a [u8], record: &Record<'_>, is_key: bool, rules: Rules) -> Option<(SchemaId, &'a [u8])> {
+        match frame::in_apicurio_header(is_key, |name| record.header(name)) {
+            Some(id) if rules == Rules::Second => Some((id, bytes)),
+            _ if self.has_apicurio_prefix => frame::open_apicurio(bytes),
+            _ => frame::open(bytes, record.header(if is_key { frame::KEY_HEADER } else { frame::VALUE_HEADER })),
+        }
+    }
+}
 
 /// What a record was written with.
 #[derive(Debug)]
@@ -37,14 +66,15 @@ pub(crate) enum Schema {
 
 /// The schemas that a pipeline has got, in any generation. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Schemas(Arc<Mutex<BTreeMap<SchemaId, Arc<Schema>>>>);
+pub(crate) struct Schemas(Arc<Mutex<BTreeMap<Wanted, Arc<Schema>>>>);
 
 pub(crate) struct Registry {
     client: Arc<Client>,
+    pub(crate) frames: Frames,
     schemas: Schemas,
     timeout: Duration,
     /// All readers that need a schema share one look-up. It ends when its entry is dropped.
-    lookups: Mutex<BTreeMap<SchemaId, (Instant, watch::Receiver<Progress>)>>,
+    lookups: Mutex<BTreeMap<Wanted, (Instant, watch::Receiver<Progress>)>>,
 }
 
 #[derive(Clone, Default)]
@@ -55,18 +85,30 @@ struct Progress {
 }
 
 impl Registry {
-    pub(crate) fn new(config: &RegistryConfig, folder: &Path, timeout: Duration, schemas: Schemas) -> Result<Self, SourceError> {
-        Ok(Self { client: Client::new(config, folder, timeout).map_err(error)?.into(), schemas, timeout, lookups: Mutex::default() })
+    pub(crate) fn new(
+        config: &RegistryConfig,
+        folder: &Path,
+        timeout: Duration,
+        bytes: Bytes,
+        schemas: Schemas,
+    ) -> Result<Self, SourceError> {
+        Ok(Self {
+            client: Client::new(config, folder, timeout, bytes).map_err(error)?.into(),
+            frames: Frames { has_apicurio_prefix: config.apicurio_prefix },
+            schemas,
+            timeout,
+            lookups: Mutex::default(),
+        })
     }
 
-    pub(crate) fn known(&self, id: SchemaId) -> Option<Arc<Schema>> {
-        lock(&self.schemas.0).get(&id).cloned()
+    pub(crate) fn known(&self, wanted: &Wanted) -> Option<Arc<Schema>> {
+        lock(&self.schemas.0).get(wanted).cloned()
     }
 
     /// Makes a schema known, and retries for the source's `timeout`. `patience` counts from the first
     /// call for this id. After it, the look-up goes on without the caller. Cancel-safe.
-    pub(crate) async fn load(&self, id: SchemaId, patience: Option<Duration>) -> Result<(), SourceError> {
-        let (since, mut progress) = lock(&self.lookups).entry(id).or_insert_with(|| self.look_up(id)).clone();
+    pub(crate) async fn load(&self, wanted: &Wanted, patience: Option<Duration>) -> Result<(), SourceError> {
+        let (since, mut progress) = lock(&self.lookups).entry(wanted.clone()).or_insert_with(|| self.look_up(wanted.clone())).clone();
         let over = async { drop(progress.wait_for(|progress| progress.is_over).await) };
         match patience {
             Some(patience) => drop(tokio::time::timeout_at(since + patience, over).await),
@@ -74,19 +116,21 @@ impl Registry {
         }
         let Progress { is_over, failure } = progress.borrow().clone();
         if is_over {
-            lock(&self.lookups).remove(&id);
+            lock(&self.lookups).remove(wanted);
             return failure.map_or(Ok(()), |failure| Err(error(failure)));
         }
         let outage = failure.filter(|(code, _)| code.retry == Retry::Later);
-        Err(error(outage.unwrap_or_else(|| self.client.unavailable(&format!("has not sent schema {id} yet")))))
+        Err(error(outage.unwrap_or_else(|| self.client.unavailable(&format!("has not sent schema {} yet", wanted.id)))))
     }
 
-    fn look_up(&self, id: SchemaId) -> (Instant, watch::Receiver<Progress>) {
+    fn look_up(&self, wanted: Wanted) -> (Instant, watch::Receiver<Progress>) {
         let ((sender, receiver), since) = (watch::channel(Progress::default()), Instant::now());
         let (client, schemas, timeout) = (self.client.clone(), self.schemas.clone(), self.timeout);
         tokio::spawn(async move {
             for pause in std::iter::successors(Some(FIRST_PAUSE), |pause| Some(LONGEST_PAUSE.min(*pause * 2))) {
-                let failure = ask(&client, move |client| client.schema(id)).await.map(|schema| schemas.keep(id, schema)).err();
+                let asked = wanted.clone();
+                let failure =
+                    ask(&client, move |client| client.schema(&asked)).await.map(|schema| schemas.keep(wanted.clone(), schema)).err();
                 let retries_for = match &failure {
                     Some((code, _)) if code.retry == Retry::Later => timeout,
                     Some((code, _)) if *code == codes::REGISTRY_UNKNOWN_SCHEMA => timeout.min(UNKNOWN_AFTER),
@@ -109,12 +153,12 @@ impl Registry {
 }
 
 impl Schemas {
-    fn keep(&self, id: SchemaId, schema: Schema) {
+    fn keep(&self, wanted: Wanted, schema: Schema) {
         let mut all = lock(&self.0);
         if all.len() >= SCHEMAS_KEPT {
             all.clear();
         }
-        all.insert(id, schema.into());
+        all.insert(wanted, schema.into());
     }
 }
 

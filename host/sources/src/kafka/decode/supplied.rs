@@ -79,7 +79,7 @@ impl Decoder {
                     Ok(()) => done.records.push(Some(out)),
                     Err(Refusal::Bad((_, why))) => done.undecodable.push((record.value.map(Vec::from), why)),
                     Err(Refusal::Halt(Halt::Stop(error))) => return Err(error),
-                    Err(Refusal::Skip(_) | Refusal::Halt(Halt::NeedsSchema(_))) => {}
+                    Err(Refusal::Skip(_) | Refusal::Halt(Halt::NeedsSchema(_) | Halt::WantsSchema(_))) => {}
                 }
             }
             place.step(0);
@@ -96,7 +96,7 @@ impl Decoder {
 
     fn value<'a>(&self, record: &Record<'a>, partition: &Partition, scratch: &'a mut Vec<u8>) -> Result<Option<&'a [u8]>, (Code, String)> {
         let Some(value) = record.value else { return Ok(None) };
-        let value = self.rewrite(value, &Origin { record, partition, version: None, before: None, key: None }, scratch)?;
+        let value = self.rewrite(value, &Origin { record, partition, version: None, envelope: Default::default(), key: None }, scratch)?;
         if self.is_json {
             self.check_json(value)?;
         }

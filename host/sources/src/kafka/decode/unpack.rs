@@ -2,15 +2,18 @@
 
 use std::sync::Arc;
 
+use weir_formats::decode::changes::Rules;
 use weir_formats::decode::frame::{self, SchemaId};
-use weir_formats::decode::{Datum, connect};
+use weir_formats::decode::{Bytes, Datum, connect};
 use weir_formats::json;
 use weir_kafka::batch::Record;
 
 use super::Decoder;
 use super::convert::Refusal;
 use super::halt::{Halt, entry_for_schema};
-use super::registry::{Registry, Schema};
+use super::registry::{Registry, Schema, Wanted};
+use crate::kafka::config::KafkaSourceConfig;
+use crate::kafka::config::changes::KeyFormat;
 
 /// How values are written.
 #[derive(Clone, Copy)]
@@ -19,18 +22,32 @@ pub(super) enum Encoding<'a> {
     Connect,
     /// For `weir test`, whose input may leave out the schema.
     ConnectOrJson,
-    /// With the entries of `abandon`.
-    Registry(&'a Registry, &'a [String]),
+    Registry(Lookup<'a>),
+}
+
+/// What it takes to find a registered schema.
+#[derive(Clone, Copy)]
+pub(super) struct Lookup<'a> {
+    pub(super) registry: &'a Registry,
+    pub(super) abandon: &'a [String],
+    pub(super) topic: &'a str,
+    pub(super) rules: Rules,
 }
 
 /// Keeps the schemas of a reader's last keys, or of its last values.
-#[derive(Default)]
 pub(super) struct Unpacker {
+    key_format: KeyFormat,
+    bytes: Bytes,
     connect: connect::Schemas,
     registered: Option<(SchemaId, Arc<Schema>)>,
 }
 
 impl Unpacker {
+    pub(super) fn new(config: &KafkaSourceConfig) -> Self {
+        let bytes = config.bytes.into();
+        Self { key_format: config.key_format, bytes, connect: connect::Schemas::spelling(bytes), registered: None }
+    }
+
     pub(super) fn value<'a>(
         &'a mut self,
         value: &'a [u8],
@@ -46,15 +63,17 @@ impl Unpacker {
                 .connect
                 .open(value)?
                 .ok_or_else(|| refuse("it is not JSON with just `schema` and `payload`; `format: json` reads other JSON")),
-            Encoding::Registry(registry, abandon) => {
-                let framed = frame::open(value, record.header(frame::VALUE_HEADER));
-                self.registered(framed.ok_or_else(|| refuse("it has no schema id, at its start or in a header"))?, registry, abandon)
-            }
+            Encoding::Registry(lookup) => match lookup.registry.frames.open(value, record, false, lookup.rules) {
+                Some(framed) => self.registered(framed, lookup, false),
+                None if frame::is_of_glue(value) => {
+                    Err(refuse("it has the prefix of AWS Glue's registry, which Weir cannot ask; use another converter"))
+                }
+                None => Err(refuse("it has no schema id, at its start or in a header")),
+            },
         }
     }
 
-    /// Appends the key as JSON, if there is one. Keys often have another converter than values, so one
-    /// without a schema id is read as Kafka Connect's JSON, as JSON, or else as text.
+    /// Appends the key as JSON, if there is one.
     pub(super) fn write_key(
         &mut self,
         record: &Record<'_>,
@@ -63,10 +82,33 @@ impl Unpacker {
         out: &mut Vec<u8>,
     ) -> Result<(), Refusal> {
         let Some(key) = record.key else { return Ok(()) };
-        if let Encoding::Registry(registry, abandon) = encoding
-            && let Some(framed) = frame::open(key, record.header(frame::KEY_HEADER))
+        let misfit = |what: &str| format!("its key is not {what}, as `key_format` says");
+        match self.key_format {
+            KeyFormat::Auto => return self.write_any_key(key, record, encoding, decoder, out),
+            KeyFormat::Text => json::write_text(json::utf8(key).map_err(|_| misfit("text"))?, out),
+            KeyFormat::Json => self.connect.open(key)?.unwrap_or(Datum::Json(key)).write(out).map_err(|_| misfit("JSON"))?,
+            KeyFormat::Integer => {
+                out.extend_from_slice(integer(key).ok_or_else(|| misfit("an integer of 2, 4 or 8 bytes"))?.to_string().as_bytes())
+            }
+            KeyFormat::Bytes => self.bytes.write(key, out),
+        }
+        Ok(())
+    }
+
+    /// Keys often have another converter than values, so one without a schema id is read as Kafka
+    /// Connect's JSON, as JSON, or else as text.
+    fn write_any_key(
+        &mut self,
+        key: &[u8],
+        record: &Record<'_>,
+        encoding: Encoding<'_>,
+        decoder: &Decoder,
+        out: &mut Vec<u8>,
+    ) -> Result<(), Refusal> {
+        if let Encoding::Registry(lookup) = encoding
+            && let Some(framed) = lookup.registry.frames.open(key, record, true, lookup.rules)
         {
-            return Ok(self.registered(framed, registry, abandon)?.write(out).map_err(|why| format!("in its key, {why}"))?);
+            return Ok(self.registered(framed, lookup, true)?.write(out).map_err(|why| format!("in its key, {why}"))?);
         }
         let (key, start) = (decoder.without_prefix(key).unwrap_or(key), out.len());
         for datum in self.connect.open(key).ok().flatten().into_iter().chain([Datum::Json(key)]) {
@@ -76,7 +118,12 @@ impl Unpacker {
             out.truncate(start);
         }
         let text = json::utf8(key).ok().filter(|text| !text.contains('\0'));
-        json::write_text(text.ok_or_else(|| "its key is neither JSON nor text".to_owned())?, out);
+        if text.is_some_and(|text| text.contains(char::is_control)) && decoder.traps.is_new("binary key") {
+            tracing::warn!(
+                "a key has control characters, and Weir reads it as text. If keys are numbers or bytes, set the source's `key_format`"
+            );
+        }
+        json::write_text(text.ok_or_else(|| "its key is neither JSON nor text; set the source's `key_format`".to_owned())?, out);
         Ok(())
     }
 
@@ -84,19 +131,26 @@ impl Unpacker {
     fn registered<'a>(
         &'a mut self,
         (id, bytes): (SchemaId, &'a [u8]),
-        registry: &Registry,
-        abandon: &[String],
+        Lookup { registry, abandon, topic, rules }: Lookup<'_>,
+        is_key: bool,
     ) -> Result<Datum<'a>, Refusal> {
+        let wanted = || Wanted { id, topic: (rules == Rules::Second).then(|| topic.to_owned()), is_key };
         if self.registered.as_ref().is_none_or(|(last, _)| *last != id) {
             if !abandon.is_empty() && abandon.contains(&entry_for_schema(id)) {
                 return Err(format!("`abandon` lists its schema, {id}").into());
             }
-            self.registered = registry.known(id).map(|schema| (id, schema));
+            self.registered = registry.known(&wanted()).map(|schema| (id, schema));
         }
         match self.registered.as_ref().map(|(_, schema)| &**schema) {
             Some(Schema::Avro(schema)) => Ok(Datum::Avro(schema, bytes)),
             Some(Schema::Json) => Ok(Datum::Json(bytes)),
-            None => Err(Refusal::Halt(Halt::NeedsSchema(id))),
+            None => Err(Refusal::Halt(Halt::NeedsSchema(wanted()))),
         }
     }
+}
+
+/// Big-endian, with a sign.
+fn integer(bytes: &[u8]) -> Option<i64> {
+    let sign = -i64::from(*bytes.first()? >= 0x80);
+    matches!(bytes.len(), 2 | 4 | 8).then(|| bytes.iter().fold(sign, |number, byte| number << 8 | i64::from(*byte)))
 }

@@ -21,6 +21,8 @@ use crate::kafka::position::{Place, foreign};
 const REFRESH_EVERY: Duration = Duration::from_millis(200);
 /// The shortest time between two lists of the topics.
 const DISCOVERY_PAUSE: Duration = Duration::from_secs(1);
+/// How often Weir asks for a topic that does not exist yet.
+const AWAITED_EVERY: Duration = Duration::from_secs(3);
 /// How long a leader may keep the others waiting.
 const LEADER_PATIENCE: Duration = Duration::from_secs(3);
 
@@ -63,7 +65,7 @@ pub(crate) async fn first_refresh(shared: &Shared, is_first_run: bool) -> Result
     if !config.follow {
         name_holders(shared, Duration::ZERO).await;
     }
-    if shared.state().watched.is_empty() {
+    if shared.state().watched.is_empty() && config.pattern.is_some() {
         tracing::warn!("no Kafka topic matches `pattern` yet; waiting for one");
     }
     Ok(())
@@ -100,6 +102,7 @@ async fn watch_troubled(shared: &Shared) -> Result<Infallible, SourceError> {
 async fn watch_topics(shared: &Shared) -> Result<Infallible, SourceError> {
     loop {
         let every = shared.config.discover_every.0.max(REFRESH_EVERY);
+        let every = if shared.state().awaited.is_empty() { every } else { every.min(AWAITED_EVERY) };
         let is_urgent = tokio::time::timeout(every, shared.misses_a_topic.notified()).await.is_ok();
         match refresh_topics(shared).await {
             // The other loops report an outage, as long as they have a partition to look at.

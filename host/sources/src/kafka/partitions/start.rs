@@ -82,7 +82,7 @@ async fn of_group(
     let stored = |partition: &Partition| committed.get(partition).filter(|one| earlier.is_none() || !one.is_ours).map(|one| one.offset);
     let places: BTreeMap<_, _> =
         new.iter().filter_map(|(split, partition)| Some((split.clone(), remembered(split).or_else(|| stored(partition))?))).collect();
-    if places.is_empty() && is_first_run && earlier.is_none() {
+    if places.is_empty() && is_first_run && earlier.is_none() && (!new.is_empty() || shared.state().awaited.is_empty()) {
         let what = "Check its name: Kafka Connect calls it `connect-` and the connector's name. By default, offsets expire after 7 days";
         return Err(SourceError::stop(codes::BAD_START, format!("group {name} has no offset for the source's topics. {what}")));
     }

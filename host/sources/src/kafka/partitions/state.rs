@@ -29,6 +29,8 @@ pub(crate) struct State {
     undecided: BTreeSet<SplitId>,
     /// The partitions to read. One that has never had a leader has no place yet.
     pub(crate) watched: BTreeMap<SplitId, Watch>,
+    /// The named topics that do not exist yet.
+    pub(super) awaited: Vec<String>,
     pub(crate) marks: Marks,
     pub(crate) memory: Memory,
     /// It enters the memory once its offsets are decided. After a start that fails before that, the
@@ -228,7 +230,14 @@ impl State {
 
     pub(crate) fn blocked(&self, held_after: Duration) -> Vec<BlockedSplit> {
         let blocked = self.watched.iter().filter_map(|(split, watch)| Some((split.clone(), watch.blocked(held_after)?)));
-        blocked.map(|(split, (cause, message))| BlockedSplit { split, cause, message }).collect()
+        blocked.map(|(split, (cause, message))| BlockedSplit { split, cause, message }).chain(self.awaited_topics()).collect()
+    }
+
+    pub(crate) fn awaited_topics(&self) -> impl Iterator<Item = BlockedSplit> {
+        self.awaited.iter().filter_map(|topic| {
+            let message = format!("topic {topic} does not exist, and Weir waits for it. Unless its table is still empty, correct `topics`");
+            Some(BlockedSplit { split: topic.clone().try_into().ok()?, cause: BlockCause::NoTopic, message })
+        })
     }
 
     /// The error to restart with, if no partition could be read for this long.

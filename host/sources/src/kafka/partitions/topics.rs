@@ -56,7 +56,15 @@ pub(crate) async fn topics(shared: &Shared) -> Result<Vec<(Topic, TopicId)>, Sou
         if !topics.contains_key(name) {
             let asked = name.clone();
             let found = shared.brokers.ask(move |cluster| Ok(cluster.topic(&asked)?.cloned())).await?;
-            topics.insert(name.clone(), found.ok_or_else(|| stop(codes::NO_TOPIC, &format!("topic {name} does not exist")))?);
+            match found {
+                Some(found) => drop(topics.insert(name.clone(), found)),
+                None if config.awaits_topics() => {}
+                None if config.changes.is_some() => {
+                    let how = "For an empty table, Weir waits with `follow`, unless `start` is `latest`";
+                    return Err(stop(codes::NO_TOPIC, &format!("topic {name} does not exist. {how}")));
+                }
+                None => return Err(stop(codes::NO_TOPIC, &format!("topic {name} does not exist"))),
+            }
         }
     }
     if let Some(forbidden) = topics.values().find(|topic| !topic.may_read()) {
@@ -66,6 +74,7 @@ pub(crate) async fn topics(shared: &Shared) -> Result<Vec<(Topic, TopicId)>, Sou
         return Err(stop(codes::NO_TOPIC, "no topic matches `pattern`"));
     }
     let mut state = shared.state();
+    state.awaited = config.topics.iter().filter(|name| !topics.contains_key(*name)).cloned().collect();
     Ok(topics.into_values().map(|topic| (id_in_positions(&mut state, &known, &topic), topic)).map(|(id, topic)| (topic, id)).collect())
 }
 

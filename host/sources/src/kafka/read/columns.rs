@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use weir_formats::decode::changes::Rules;
 use weir_kafka::batch::Record;
 use weir_protocol::SplitId;
 use weir_records::batch::UNKNOWN_TIMESTAMP;
@@ -159,7 +160,7 @@ impl<'a> Columns<'a> {
     #[inline(never)]
     fn add_rewritten(&mut self, record: &Record<'_>, place: &mut Place) -> Added {
         let (mut scratch, version) = (std::mem::take(&mut self.scratch), self.decoder.version(record, place));
-        let origin = Origin { record, partition: &place.partition, version, before: None, key: None };
+        let origin = Origin { record, partition: &place.partition, version, envelope: Default::default(), key: None };
         let rewritten = match &mut self.converter {
             Some(converter) => converter.convert(record, place, version, &mut scratch).map(|()| scratch.as_slice()),
             None => self.decoder.rewrite(record.value.unwrap_or_default(), &origin, &mut scratch).map_err(Refusal::Bad),
@@ -176,6 +177,7 @@ impl<'a> Columns<'a> {
         };
         if !matches!(added, Added::No | Added::Halted(_)) {
             place.version = version;
+            place.second_rules = self.converter.as_ref().is_some_and(|converter| converter.reading.rules() == Rules::Second);
         }
         self.scratch = scratch;
         added

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use weir_formats::decode::changes::Rules;
 use weir_kafka::{Error, ErrorKind};
 use weir_protocol::{Position, SplitId};
 use weir_records::source::{BatchLimits, Read, SourceError, SplitReader};
@@ -44,6 +45,8 @@ pub(crate) enum Purpose {
         /// Whether the first read passed on the values that cannot be rewritten, as Weir 0.2.0 did,
         /// or had other settings. Leaving them out now would lose them unnoticed.
         passes_all: bool,
+        /// Those of the first read.
+        rules: Rules,
     },
 }
 
@@ -83,7 +86,7 @@ impl KafkaReader {
     fn read_fetched(&mut self, limits: &BatchLimits) -> Result<Option<Read>, Obstacle> {
         let (end, passes_all) = (self.end().unwrap_or(i64::MAX), matches!(self.purpose, Purpose::Replay { passes_all: true, .. }));
         let (config, Readers { decoder, registry, .. }) = (&self.shared.config, &*self.readers);
-        let reading = if matches!(self.purpose, Purpose::Replay { .. }) { Reading::Replay } else { Reading::First };
+        let reading = if let Purpose::Replay { rules, .. } = self.purpose { Reading::Replay(rules) } else { Reading::First };
         let converter =
             self.buffers.as_deref_mut().map(|buffers| Converter { config, decoder, registry: registry.as_ref(), buffers, reading });
         self.cursor.read(&mut self.place, end, Columns::new(decoder, converter, passes_all, &self.split, limits))
@@ -166,15 +169,17 @@ impl KafkaReader {
     /// Reads on once the registry has sent the schemas of the next record's value and key.
     async fn after_obstacle(&mut self, mut obstacle: Obstacle, limits: &BatchLimits) -> Result<Read, SourceError> {
         loop {
-            let id = match obstacle {
+            let (wanted, is_needed) = match obstacle {
                 Obstacle::Batch(error) => return self.after_bad_batch(error).await,
                 Obstacle::Record(halt) => match *halt {
                     Halt::Stop(error) => return Err(error),
-                    Halt::NeedsSchema(id) => id,
+                    Halt::NeedsSchema(wanted) => (wanted, true),
+                    Halt::WantsSchema(wanted) => (wanted, false),
                 },
             };
             if let Some(registry) = &self.readers.registry
-                && let Err(error) = registry.load(id, self.end().is_none().then_some(LANE_PATIENCE)).await
+                && let Err(error) = registry.load(&wanted, (self.end().is_none() || !is_needed).then_some(LANE_PATIENCE)).await
+                && is_needed
             {
                 // The next read begins with a fetch, so it pauses as after any failure.
                 self.cursor = Cursor::default();

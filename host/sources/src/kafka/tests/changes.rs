@@ -17,6 +17,23 @@ fn versions(run: &Run) -> Vec<i64> {
     run.records.iter().map(|(_, row)| serde_json::from_str::<Value>(row).unwrap()["v"].as_i64().unwrap() - FIRST).collect()
 }
 
+/// Reads the first partition of a run again. Without `second_rules`, Weir 0.3.0 has made that run.
+pub(super) async fn replay(cluster: &Cluster, keys: Value, first: &Run, second_rules: bool) -> Run {
+    let (split, reader) = first.readers.first_key_value().unwrap();
+    let mut to = Place::decode(split, &reader.position()).unwrap();
+    assert!(std::mem::replace(&mut to.second_rules, second_rules));
+    let (from, tail) = (Place::at(to.partition.clone(), 0).encode(), weir_protocol::Hash::of(&[]));
+    let records = first.records.len() + first.undecodable.len();
+    let gaps = to.offset as usize - records;
+    let slice =
+        json!({ "split": split, "from": from, "to": to.encode(), "first": 0, "records": records, "gaps": gaps, "bytes": 0, "tail": tail });
+    let mut again = Run::new(cluster, keys, &first.ledger);
+    again.read().await.unwrap();
+    let mut reader = again.source.replay(&serde_json::from_value(slice).unwrap()).await.unwrap();
+    again.drain(reader.as_mut()).await.unwrap();
+    again
+}
+
 #[tokio::test]
 async fn a_delete_and_its_tombstone_become_rows_unless_tombstones_are_skipped() {
     let cluster = cluster_with(&[&[r#"{"op":"d","before":{"id":1,"a":2},"after":null}"#]]);
@@ -60,15 +77,7 @@ async fn a_truncate_and_a_placeholder_stop_the_first_read_but_no_replay() {
     let first = Run::to_end(&cluster, keys(&json!(abandon)), &Ledger::default()).await.unwrap();
     assert_eq!((versions(&first), &*first.undecodable[0].bytes), (vec![0, 3], INCOMPLETE.as_bytes()));
 
-    let (split, reader) = first.readers.first_key_value().unwrap();
-    let from = Place::at(Place::decode(split, &reader.position()).unwrap().partition, 0).encode();
-    let tail = weir_protocol::Hash::of(&[]);
-    let slice =
-        json!({ "split": split, "from": from, "to": reader.position(), "first": 0, "records": 3, "gaps": 1, "bytes": 0, "tail": tail });
-    let mut again = Run::new(&cluster, keys(&json!([])), &first.ledger);
-    again.read().await.unwrap();
-    let mut reader = again.source.replay(&serde_json::from_value(slice).unwrap()).await.unwrap();
-    again.drain(reader.as_mut()).await.unwrap();
+    let again = replay(&cluster, keys(&json!([])), &first, true).await;
     assert_eq!((again.records, again.undecodable.len()), (first.records, 1));
 }
 
@@ -79,4 +88,55 @@ fn a_test_gets_the_rows_of_its_events() {
     let done = config.rehearse(Some(br#"{"id":2}"#), values.map(|value| value.map(String::into_bytes)).into()).unwrap();
     let rows = [r#"{"id":1,"__deleted":false,"v":1}"#, r#"{"id":1,"__deleted":false,"v":2}"#, r#"{"id":2,"__deleted":true,"v":4}"#];
     assert_eq!((done.records, done.undecodable.len()), (rows.map(|row| Some(row.into())).into(), 1));
+}
+
+#[tokio::test]
+async fn a_placeholder_in_a_list_of_times_passes_only_in_a_repair_for_the_old_version() {
+    for name in ["Date", "MicroTimestamp", "Time"] {
+        let list = json!({ "field": "a", "type": "array", "items": { "type": "int64", "name": format!("io.debezium.time.{name}") } });
+        let event = json!({ "schema": { "type": "struct", "fields": [list] }, "payload": { "a": b"__debezium_unavailable_value" } });
+        let cluster = cluster_with(&[&[&event.to_string()]]);
+        let keys = json!({ "format": "connect-json", "changes": "upsert", "abandon": ["incomplete:t"] });
+        let first = Run::to_end(&cluster, keys.clone(), &Ledger::default()).await.unwrap();
+        assert_eq!(first.undecodable[0].error.code, codes::CHANGE_INCOMPLETE);
+        assert_eq!(replay(&cluster, keys.clone(), &first, true).await.undecodable.len(), 1);
+        assert_eq!(replay(&cluster, keys, &first, false).await.values()[0].split(',').count(), 29);
+    }
+}
+
+#[tokio::test]
+async fn a_missing_topic_is_waited_for_unless_a_restart_could_skip_its_rows() {
+    let (cluster, mut keys) =
+        (cluster_with(&[]), json!({ "format": "json", "changes": "debezium", "topics": ["late"], "discover_every": "1s" }));
+    let mut run = Run::new(&cluster, keys.clone(), &Ledger::default());
+    run.until(|run| run.source.blocked().iter().any(|split| split.cause.name() == "no-topic")).await.unwrap();
+    keys["start"] = json!("latest");
+    assert_eq!(Run::new(&cluster, keys, &Ledger::default()).read().await.unwrap_err().code, codes::NO_TOPIC);
+    cluster.state().create("late", 1);
+    cluster.state().log("late", 0).write(&[INSERT]);
+    run.until_records(1).await;
+    assert_eq!(run.source.blocked(), []);
+}
+
+#[test]
+fn keys_shape_the_row() {
+    let bytes =
+        json!({ "type": "struct", "fields": [{ "field": "after", "type": "struct", "fields": [{ "field": "A", "type": "bytes" }] }] });
+    let payload = json!({ "op": "r", "after": { "A": "3q0=" }, "source": { "table": "T", "ts_ms": 1 } });
+    let keyed = |format| json!({ "whole_key": true, "key_field": "id", "key_format": format, "omit": ["A"] });
+    let metadata = json!({ "omit": ["A"], "metadata": { "op": "o", "source_table": "t", "source_time": "at" } });
+    for (mut keys, key, mut row) in [
+        (json!({ "bytes": "hex", "names": "lower" }), &b""[..], json!({ "a": "DEAD" })),
+        (metadata, b"", json!({ "o": "r", "t": "T", "at": "1970-01-01T00:00:00.001Z" })),
+        (keyed("text"), b"7", json!({ "id": "7" })),
+        (keyed("json"), b"7", json!({ "id": 7 })),
+        (keyed("integer"), &(-2_i32).to_be_bytes(), json!({ "id": -2 })),
+        (keyed("integer"), &258_i64.to_be_bytes(), json!({ "id": 258 })),
+        (keyed("bytes"), b"\xff", json!({ "id": "/w==" })),
+    ] {
+        (keys["format"], keys["changes"], row["__deleted"]) = (json!("connect-json"), json!("debezium"), json!(false));
+        let event = json!({ "schema": bytes, "payload": payload }).to_string();
+        let done = config(&cluster_with(&[]), keys).rehearse(Some(key), vec![Some(event.into())]).unwrap();
+        assert_eq!(serde_json::from_slice::<Value>(done.records[0].as_ref().unwrap()).unwrap(), row);
+    }
 }

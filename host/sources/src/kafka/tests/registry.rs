@@ -17,6 +17,7 @@ struct Script {
     /// The answer to every request.
     status: Option<u16>,
     paths: Vec<String>,
+    last_head: Vec<String>,
 }
 
 struct Registry {
@@ -38,6 +39,7 @@ impl Registry {
                 let (path, mut script) = (head[0].split(' ').nth(1).unwrap().to_owned(), script.lock().unwrap());
                 let body = script.answers.get(&path).map(Value::to_string);
                 script.paths.push(path);
+                script.last_head = head;
                 match script.status.unwrap_or(if body.is_some() { 200 } else { 404 }) {
                     SILENT => silent.push(client),
                     status => drop(write!(client, "HTTP/1.1 {status} X\r\n\r\n{}", body.unwrap_or_default())),
@@ -92,7 +94,7 @@ async fn each_record_is_read_with_its_own_schema_which_is_asked_for_once() {
     assert_eq!(letters, [&b"\0\0\0\0\x01"[..], b"{}", b"\0\0\0\0\x02{"].map(|bytes| (bytes, codes::BAD_RECORD)));
     let rewound = Ledger { positions: Positions::new(), ..first.ledger };
     let second = Run::to_end(&cluster, registry.keys(json!({})), &rewound).await.unwrap();
-    assert_eq!((second.records, registry.requests()), (first.records, 5));
+    assert_eq!((second.records, registry.requests()), (first.records, 7));
 }
 
 #[tokio::test]
@@ -167,4 +169,37 @@ async fn a_new_schema_may_reach_the_registry_after_its_first_record() {
     let ledger = Ledger::default();
     let (run, ()) = tokio::join!(Run::to_end(&cluster, registry.keys(json!({})), &ledger), late);
     assert_eq!(run.unwrap().values(), [r#"{"n":1}"#]);
+}
+
+#[tokio::test]
+async fn the_subject_finds_the_context_except_in_a_repair_for_the_old_version() {
+    let (cluster, registry) = (cluster_with(&[&["\0\0\0\0\x01\x02"]]), Registry::start());
+    let (mut linked, mut keys) = (record("Linked", "One", &["one"]), registry.keys(json!({})));
+    (linked["subject"], keys["registry"]["token"]) = (json!(":.far:t-value"), json!("abc\n"));
+    registry.serve("schemas/ids/1?subject=t-value", linked);
+    registry.serve("subjects/%3A.far%3Aone/versions/1?deleted=true", record("One", "int", &[]));
+    let first = Run::to_end(&cluster, keys.clone(), &Ledger::default()).await.unwrap();
+    assert_eq!(first.values(), [r#"{"n":{"n":1}}"#]);
+    assert_eq!(super::changes::replay(&cluster, keys, &first, false).await.values(), [r#"{"n":1}"#]);
+    assert!(registry.script.lock().unwrap().last_head.contains(&"Authorization: Bearer abc".to_owned()));
+}
+
+#[tokio::test]
+async fn other_frames_are_read_or_named() {
+    let (cluster, registry) = (cluster_with(&[&["\0\0\0\0\0\0\0\0\x09\x02\x02c\x02", "\x03\0sixteen bytes of id"]]), Registry::start());
+    let row = json!({ "type": "record", "name": "Row", "fields": [{ "name": "n", "type": "int" }] });
+    let fields = json!([{ "name": "op", "type": "string" }, { "name": "after", "type": row }]);
+    for (kind, value) in [("global", b"\x02\x02c\x04"), ("content", b"\x02\x02c\x06")] {
+        registry.serve(
+            &format!("apis/registry/v2/ids/{kind}Ids/9?dereference=true"),
+            json!(["null", { "type": "record", "name": "E", "fields": fields }]),
+        );
+        cluster.state().log("t", 0).push(None, Some(value), &[(format!("apicurio.value.{kind}Id").as_bytes(), Some(&9_u64.to_be_bytes()))]);
+    }
+    let mut keys = registry.keys(json!({ "timeout": "1s", "changes": "debezium" }));
+    assert!(stop(&cluster, keys.clone()).await.message.contains("`apicurio_prefix: true`"));
+    keys["registry"]["apicurio_prefix"] = json!(true);
+    let run = Run::to_end(&cluster, keys, &Ledger::default()).await.unwrap();
+    assert_eq!(run.values(), [1, 2, 3].map(|n| format!(r#"{{"n":{n},"__deleted":false}}"#)));
+    assert!(run.undecodable[0].error.message.contains("Glue"));
 }

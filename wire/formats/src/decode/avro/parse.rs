@@ -7,14 +7,14 @@ use serde_json::Value as Json;
 
 use super::{Field, Meaning, Node, Schema};
 use crate::decode::temporal::Temporal;
-use crate::decode::{parse_schema, quoted, scalar};
+use crate::decode::{Bytes, parse_schema, quoted, scalar};
 use crate::json;
 
 /// Each name holds its namespace, so a long one would multiply a schema's size.
 const MAX_NAME_BYTES: usize = 1024;
 
-pub(super) fn schema(text: &str, references: &[String]) -> Result<Schema, String> {
-    let mut parser = Parser::default();
+pub(super) fn schema(text: &str, references: &[String], bytes: Bytes) -> Result<Schema, String> {
+    let mut parser = Parser { bytes, ..Parser::default() };
     for reference in references {
         parse_schema(reference).and_then(|json| parser.node(&json, "")).map_err(|why| format!("in a reference, {why}"))?;
     }
@@ -24,6 +24,7 @@ pub(super) fn schema(text: &str, references: &[String]) -> Result<Schema, String
 
 #[derive(Default)]
 struct Parser {
+    bytes: Bytes,
     named: Vec<Node>,
     /// The index of each full name.
     names: BTreeMap<String, usize>,
@@ -57,7 +58,7 @@ impl Parser {
             },
             "string" if connect == scalar::JSON => Node::Document,
             "string" => Node::String,
-            "bytes" => bytes(json, None),
+            "bytes" => bytes(json, None, self.bytes),
             "array" => Node::Array(self.node(part(json, "items")?, namespace)?.into()),
             "map" => Node::Map(self.node(part(json, "values")?, namespace)?.into()),
             "record" | "error" | "enum" | "fixed" if json.is_object() => self.define(kind, json, namespace)?,
@@ -80,7 +81,7 @@ impl Parser {
             "enum" => Node::Enum(list(json, "symbols")?.iter().map(|symbol| string(symbol).map(spelled)).collect::<Result<_, _>>()?),
             "fixed" => {
                 let size = part(json, "size")?.as_u64().and_then(|size| usize::try_from(size).ok());
-                bytes(json, Some(size.ok_or("a `size` is not a whole number")?))
+                bytes(json, Some(size.ok_or("a `size` is not a whole number")?), self.bytes)
             }
             _ => self.record(json, &name)?,
         };
@@ -104,7 +105,9 @@ impl Parser {
 }
 
 /// The specification tells a reader to ignore a logical type that is unknown or invalid.
-fn bytes(json: &Json, size: Option<usize>) -> Node {
+fn bytes(json: &Json, size: Option<usize>, spelling: Bytes) -> Node {
+    // Named bytes, such as Debezium's bits, have one spelling.
+    let plain = Meaning::Plain(if text(json, "connect.name").is_empty() { spelling } else { Bytes::Base64 });
     let parameter = json.pointer("/connect.parameters/scale").and_then(|scale| scale.as_str()?.parse().ok());
     let scale = json.get("scale").map_or(Some(0), Json::as_i64);
     let precision = json.get("precision").and_then(Json::as_i64).filter(|precision| *precision > 0);
@@ -112,12 +115,12 @@ fn bytes(json: &Json, size: Option<usize>) -> Node {
         (Some(scale), ..) => Meaning::Decimal(scale),
         (_, "decimal", _) => match scale.zip(precision) {
             Some((scale, precision)) if (0..=precision).contains(&scale) => Meaning::Decimal(scale),
-            _ => Meaning::Plain,
+            _ => plain,
         },
         (_, "big-decimal", None) => Meaning::BigDecimal,
         (_, "uuid", Some(16)) => Meaning::Uuid,
         (_, "duration", Some(12)) => Meaning::Duration,
-        _ => Meaning::Plain,
+        _ => plain,
     };
     Node::Bytes(size, meaning)
 }

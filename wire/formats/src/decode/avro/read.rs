@@ -33,7 +33,12 @@ impl<'a> Reader<'a> {
         read.map_err(|why| format!("its Avro cannot be read after byte {}: {why}", bytes.len() - reader.input.0.len()))
     }
 
-    pub(super) fn each_field(&mut self, fields: &[Field], mut found: impl FnMut(&str, Range<usize>)) -> Step {
+    pub(super) fn each_field(&mut self, root: &Node, fields: &[Field], mut found: impl FnMut(&str, Range<usize>)) -> Step {
+        if let Node::Union(branches) = root
+            && matches!(self.input.choice(branches)?, None | Some(Node::Null))
+        {
+            return Err("it holds no record");
+        }
         for Field { name, node, .. } in fields {
             let start = self.out.len();
             self.member(node)?;
@@ -135,7 +140,7 @@ impl<'a> Reader<'a> {
 fn write_bytes(bytes: &[u8], meaning: Meaning, out: &mut Vec<u8>) -> Step {
     let mut input = Input(bytes);
     match meaning {
-        Meaning::Plain => scalar::write_bytes(bytes, out),
+        Meaning::Plain(spelling) => spelling.write(bytes, out),
         Meaning::Decimal(scale) => scalar::write_decimal(bytes, scale, out)?,
         Meaning::BigDecimal => scalar::write_decimal(input.bytes()?, input.long()?, out).and(input.end())?,
         Meaning::Uuid => json::write_text(&scalar::uuid(u128::from_be_bytes(input.array()?)), out),

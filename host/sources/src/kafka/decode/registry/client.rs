@@ -9,11 +9,11 @@ use data_encoding::BASE64;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use weir_formats::decode::frame::SchemaId;
-use weir_formats::decode::{MAX_SCHEMA_BYTES, avro};
+use weir_formats::decode::{Bytes, MAX_SCHEMA_BYTES, avro};
 use weir_kafka::Address;
 use weir_kafka::http::{self, NoAnswer};
 
-use super::{RegistryConfig, Schema};
+use super::{RegistryConfig, Schema, Wanted};
 use crate::kafka::codes;
 use crate::kafka::decode::Problem;
 use crate::kafka::decode::halt::entry_for_schema;
@@ -23,6 +23,7 @@ use crate::kafka::network::Sockets;
 const MAX_ANSWER_BYTES: usize = 2 * MAX_SCHEMA_BYTES;
 /// For one schema, with the references of its references.
 const MAX_REFERENCES: usize = 256;
+const CHECK_URL: &str = "Check that its `url` names the producer's registry, with the right path";
 const IN_PATH: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 pub(super) struct Client {
@@ -33,15 +34,20 @@ pub(super) struct Client {
     /// Holds the login.
     headers: String,
     timeout: Duration,
+    bytes: Bytes,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 struct Registered {
     schema: String,
     /// Missing for Avro.
     #[serde(rename = "schemaType")]
     kind: Option<String>,
     references: Option<Vec<Reference>>,
+    /// It begins with its context, such as `:.shop:`, unless that is the default one.
+    subject: Option<String>,
+    #[serde(default, rename = "ruleSet")]
+    rules: serde_json::Value,
 }
 
 #[derive(Clone, Deserialize, PartialEq, Eq, PartialOrd, Ord)]
@@ -59,13 +65,15 @@ struct References {
 }
 
 impl Client {
-    pub(super) fn new(config: &RegistryConfig, folder: &Path, timeout: Duration) -> Result<Self, Problem> {
+    pub(super) fn new(config: &RegistryConfig, folder: &Path, timeout: Duration, bytes: Bytes) -> Result<Self, Problem> {
         let url = config.check().map_err(|wrong| (codes::REGISTRY_REFUSED, wrong.message))?;
         let [ca, cert, key] = config.files().map(|file| file.as_ref().map(|file| folder.join(file)));
         let tls = url.tls.then(|| weir_tls::client(ca.as_deref(), cert.as_deref(), key.as_deref())).transpose();
         let tls = tls.map_err(|error| (codes::REGISTRY_REFUSED, format!("under `registry`, {error}")))?;
         let login = config.user.as_ref().zip(config.password.as_ref()).map(|(user, password)| format!("{user}:{password}"));
-        let login = login.map(|login| format!("Authorization: Basic {}\r\n", BASE64.encode(login.as_bytes()))).unwrap_or_default();
+        let login = login.map(|login| format!("Basic {}", BASE64.encode(login.as_bytes())));
+        let login = login.or_else(|| config.token.as_ref().map(|token| format!("Bearer {}", token.trim())));
+        let login = login.map(|login| format!("Authorization: {login}\r\n")).unwrap_or_default();
         let accept = "application/vnd.schemaregistry.v1+json, application/json";
         Ok(Self {
             sockets: Sockets { tls, has_tls_brokers: false },
@@ -73,17 +81,20 @@ impl Client {
             base: format!("/{}", url.path).trim_end_matches('/').to_owned(),
             address: url.address,
             timeout,
+            bytes,
         })
     }
 
-    pub(super) fn schema(&self, id: SchemaId) -> Result<Schema, Problem> {
-        let kind = if matches!(id, SchemaId::Guid(_)) { "guids" } else { "ids" };
-        let found = self.registered(&format!("schemas/{kind}/{id}"), &format!("schema {id}"), id)?;
+    pub(super) fn schema(&self, wanted: &Wanted) -> Result<Schema, Problem> {
+        let (id, found) = (wanted.id, self.find(wanted)?);
+        if found.rules.to_string().contains("\"ENCRYPT") {
+            tracing::warn!("schema {id} has a rule that encrypts fields, and Weir passes them on encrypted");
+        }
         match found.kind.as_deref().unwrap_or("AVRO") {
             "AVRO" => {
                 let mut references = References { of: id, seen: BTreeSet::new(), texts: Vec::new() };
-                self.follow(found.references, &mut references)?;
-                avro::Schema::parse(&found.schema, &references.texts).map(Schema::Avro).map_err(|why| unusable(id, &why))
+                self.follow(&found, &mut references)?;
+                avro::Schema::parse_with(&found.schema, &references.texts, self.bytes).map(Schema::Avro).map_err(|why| unusable(id, &why))
             }
             "JSON" => Ok(Schema::Json),
             "PROTOBUF" => {
@@ -94,8 +105,12 @@ impl Client {
         }
     }
 
-    fn follow(&self, references: Option<Vec<Reference>>, all: &mut References) -> Result<(), Problem> {
-        for reference in references.into_iter().flatten() {
+    fn follow(&self, schema: &Registered, all: &mut References) -> Result<(), Problem> {
+        let context = schema.subject.as_deref().and_then(|subject| subject.strip_prefix(":.")?.split_once(':')).map(|(context, _)| context);
+        for mut reference in schema.references.iter().flatten().cloned() {
+            if let Some(context) = context.filter(|_| !reference.subject.starts_with(":.")) {
+                reference.subject = format!(":.{context}:{}", reference.subject);
+            }
             if !all.seen.insert(reference.clone()) {
                 continue;
             }
@@ -104,40 +119,86 @@ impl Client {
             }
             let (subject, version) = (utf8_percent_encode(&reference.subject, IN_PATH), reference.version);
             let name = format!("version {version} of subject {subject}, which schema {} needs", all.of);
-            let found = self.registered(&format!("subjects/{subject}/versions/{version}?deleted=true"), &name, all.of)?;
-            self.follow(found.references, all)?;
+            let found = self.registered(&self.body(
+                self.get(&format!("subjects/{subject}/versions/{version}?deleted=true"))?,
+                &name,
+                CHECK_URL,
+                all.of,
+            )?)?;
+            self.follow(&found, all)?;
             all.texts.push(found.schema);
         }
         Ok(())
     }
 
-    fn registered(&self, path: &str, name: &str, of: SchemaId) -> Result<Registered, Problem> {
-        match self.get(path)? {
-            (200, body) => serde_json::from_slice(&body).map_err(|_| self.refused("answers without a schema. Check its `url`")),
+    fn find(&self, Wanted { id, topic, is_key }: &Wanted) -> Result<Registered, Problem> {
+        let (name, part) = (format!("schema {id}"), if *is_key { "key" } else { "value" });
+        let of_apicurio = |kind: &str, number: &u64| {
+            let root = self.base.split("/apis/").next().unwrap_or_default();
+            let answer = self.get_under(root, &format!("apis/registry/v2/ids/{kind}/{number}?dereference=true"))?;
+            let body = self.body(answer, &name, "Apicurio's serializer wrote the record, so `url` must name its registry", *id)?;
+            let is_json = serde_json::from_slice::<serde_json::Value>(&body)
+                .is_ok_and(|schema| schema.get("type").is_some_and(|kind| kind == "object"));
+            Ok(Registered { schema: String::from_utf8_lossy(&body).into(), kind: is_json.then(|| "JSON".into()), ..Registered::default() })
+        };
+        let answer = match id {
+            SchemaId::Global(number) => return of_apicurio("globalIds", number),
+            SchemaId::Content(number) => return of_apicurio("contentIds", number),
+            SchemaId::Guid(_) => self.get(&format!("schemas/guids/{id}"))?,
+            SchemaId::Number(_) => {
+                match topic.as_ref().map(|topic| self.get(&format!("schemas/ids/{id}?subject={topic}-{part}"))).transpose()? {
+                    // The producer may name its subjects in another way, or the topic may be a mirror.
+                    None | Some((400 | 403 | 404 | 422, _)) => self.get(&format!("schemas/ids/{id}"))?,
+                    Some(answer) => answer,
+                }
+            }
+        };
+        let advice = match (is_key, id) {
+            (true, _) => format!("The record's key seems to name it. If keys have no schema, set the source's `key_format`. {CHECK_URL}"),
+            (false, SchemaId::Number(0)) => {
+                "Apicurio's ids of eight bytes look so; for them, set `apicurio_prefix: true` under `registry`".into()
+            }
+            (false, _) => CHECK_URL.into(),
+        };
+        self.registered(&self.body(answer, &name, &advice, *id)?)
+    }
+
+    fn body(&self, answer: (u16, Vec<u8>), name: &str, advice: &str, of: SchemaId) -> Result<Vec<u8>, Problem> {
+        match answer {
+            (200, body) => Ok(body),
             (404, _) => {
-                let check = "Check that its `url` names the producer's registry, with the right path";
-                let message = format!("the schema registry {} does not know {name}. {check}. {}", self.address, way_on(of));
+                let message = format!("the schema registry {} does not know {name}. {advice}. {}", self.address, way_on(of));
                 Err((codes::REGISTRY_UNKNOWN_SCHEMA, message))
             }
             (status, _) => Err(self.failed(status)),
         }
     }
 
+    fn registered(&self, body: &[u8]) -> Result<Registered, Problem> {
+        serde_json::from_slice(body).map_err(|_| self.refused("answers without a schema. Check its `url`"))
+    }
+
     /// A user who may read schemas may lack the right for this request.
     pub(super) fn probe(&self) -> Result<(), Problem> {
         match self.get("schemas/types")? {
             (200 | 403, _) => Ok(()),
+            // Apicurio's own interface has no such request.
+            (404, _) if self.base.contains("/apis/registry/") => Ok(()),
             (status, _) => Err(self.failed(status)),
         }
     }
 
     fn get(&self, path: &str) -> Result<(u16, Vec<u8>), Problem> {
+        self.get_under(&self.base, path)
+    }
+
+    fn get_under(&self, base: &str, path: &str) -> Result<(u16, Vec<u8>), Problem> {
         let deadline = Instant::now() + self.timeout;
         let stream = self.sockets.open(&self.address, self.sockets.tls.is_some(), http::time_left(deadline)).map_err(|error| {
             let code = if error.is_lasting() { codes::REGISTRY_REFUSED } else { codes::REGISTRY_UNAVAILABLE };
             (code, format!("cannot reach the schema registry: {error}"))
         })?;
-        let request = format!("GET {}/{path} HTTP/1.1\r\n{}\r\n", self.base, self.headers);
+        let request = format!("GET {base}/{path} HTTP/1.1\r\n{}\r\n", self.headers);
         http::exchange(stream, &request, MAX_ANSWER_BYTES, deadline).map_err(|failure| match failure {
             NoAnswer::Incomplete(why) => self.unavailable(&format!("gives no complete answer: {why}")),
             NoAnswer::Invalid => self.refused("does not answer with HTTP of at most 8 MiB. Check its `url`, and whether it needs `https`"),
@@ -147,7 +208,8 @@ impl Client {
     fn failed(&self, status: u16) -> Problem {
         match status {
             408 | 429 | 500.. => self.unavailable(&format!("answers HTTP {status}")),
-            401 | 403 => self.refused(&format!("answers HTTP {status}. Check its `user` and `password`, and the right to read schemas")),
+            401 | 403 => self
+                .refused(&format!("answers HTTP {status}. Check its `user` and `password` or its `token`, and the right to read schemas")),
             _ => self.refused(&format!("answers HTTP {status}. Check its `url`; Weir follows no redirect")),
         }
     }

@@ -1,0 +1,154 @@
+//! The words and checks of the keys for schemas and change streams.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use weir_formats::decode::Bytes;
+use weir_formats::decode::changes::{DELETED, Events, Shaping};
+use weir_records::Format;
+
+use super::{KafkaSourceConfig, Tombstones, ValueFormat, refuse};
+use crate::Contradiction;
+
+/// How a record describes a change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub(crate) enum Changes {
+    /// Debezium's envelope.
+    Debezium,
+    /// The new row.
+    Upsert,
+}
+
+impl From<Changes> for Events {
+    fn from(changes: Changes) -> Self {
+        match changes {
+            Changes::Debezium => Self::Debezium,
+            Changes::Upsert => Self::Upsert,
+        }
+    }
+}
+
+/// How the keys of records are written.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub(crate) enum KeyFormat {
+    #[default]
+    Auto,
+    Text,
+    Json,
+    Integer,
+    Bytes,
+}
+
+/// What an unchanged large value does.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub(crate) enum Unchanged {
+    #[default]
+    Stop,
+    Omit,
+}
+
+/// How the fields of a row are named.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub(crate) enum Names {
+    #[default]
+    Exact,
+    Lower,
+}
+
+/// How bytes are spelled.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+pub(crate) enum ByteSpelling {
+    #[default]
+    Base64,
+    Hex,
+}
+
+impl From<ByteSpelling> for Bytes {
+    fn from(spelling: ByteSpelling) -> Self {
+        match spelling {
+            ByteSpelling::Base64 => Self::Base64,
+            ByteSpelling::Hex => Self::Hex,
+        }
+    }
+}
+
+impl KafkaSourceConfig {
+    pub(crate) fn shaping(&self) -> Shaping {
+        Shaping {
+            whole_key: self.whole_key == Some(true),
+            omits_unchanged: self.unchanged == Unchanged::Omit,
+            omit: self.omit.clone(),
+            lowers_names: self.names == Names::Lower,
+            reads_source: self.metadata.reads_source(),
+            ..Shaping::default()
+        }
+    }
+
+    pub(super) fn check_changes(&self) -> Result<(), Box<Contradiction>> {
+        self.registry.iter().try_for_each(|registry| registry.check().map(drop))?;
+        refuse(
+            (self.format == ValueFormat::Registry) != self.registry.is_some(),
+            "format",
+            "`format: registry` and `registry` must be used together",
+            "write both, such as `registry: { url: \"https://registry:8081\" }`, or neither",
+        )?;
+        let has_changes = self.changes.is_some();
+        let help = "add `format: json`, `format: connect-json` or `format: registry`";
+        refuse(has_changes && self.decoded_format() != Format::Json, "changes", "this format cannot hold changes", help)?;
+        let (is_debezium, has_schema) = (self.changes == Some(Changes::Debezium), self.converts() && self.format != ValueFormat::Json);
+        for (key, is_set, has_effect, needed) in [
+            ("key_field", self.key_field.is_some(), has_changes, "`changes`"),
+            ("unchanged", self.unchanged != Unchanged::Stop, has_changes, "`changes`"),
+            ("omit", !self.omit.is_empty(), has_changes, "`changes`"),
+            ("names", self.names != Names::Exact, has_changes, "`changes`"),
+            ("whole_key", self.whole_key.is_some(), is_debezium, "`changes: debezium`"),
+            ("key_format", self.key_format != KeyFormat::Auto, self.converts(), "`changes` or a schema"),
+            ("bytes", self.bytes != ByteSpelling::Base64, has_schema, "a schema"),
+        ] {
+            refuse(is_set && !has_effect, key, &format!("`{key}` has no effect without {needed}"), "remove it")?;
+        }
+        refuse(
+            (self.metadata.op.is_some() || self.metadata.reads_source()) && !is_debezium,
+            "metadata",
+            "only Debezium's envelopes have `op` and `source`",
+            "add `changes: debezium`, or remove `op`, `source_table` and `source_time`",
+        )?;
+        refuse(
+            self.metadata.before.is_some() && !is_debezium,
+            "metadata",
+            "only Debezium's envelopes have `before`",
+            "add `changes: debezium`, or remove `before`",
+        )?;
+        refuse(
+            has_changes && self.metadata.names().any(|name| name == DELETED),
+            "metadata",
+            "the field `__deleted` is the mark of deletes",
+            "choose another name",
+        )
+    }
+
+    pub(super) fn risks_of_changes(&self) -> impl Iterator<Item = String> {
+        let untyped = "Debezium's JSON without a schema has decimals in base64, and dates and times as numbers. Set its \
+                       `decimal.handling.mode=string` and convert the times in a `map`, or send schemas and write `format: connect-json`";
+        let invented = "PostgreSQL sends only the primary key of an old row, and Debezium invents the other values. Run \
+                        `ALTER TABLE … REPLICA IDENTITY FULL` at such a source";
+        let risks = [
+            (self.format == ValueFormat::Json, untyped.to_owned()),
+            (
+                self.tombstones == Tombstones::Skip,
+                format!("with `tombstones: skip`, a delete can miss a row that has a wider key. {invented}"),
+            ),
+            (self.metadata.before.is_some(), format!("`before` can be wrong. {invented}")),
+        ];
+        risks.into_iter().filter(|(applies, _)| *applies && self.changes == Some(Changes::Debezium)).map(|(_, warning)| warning)
+    }
+}

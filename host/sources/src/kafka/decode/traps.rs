@@ -1,0 +1,46 @@
+//! Warns of Debezium's events that give a wrong copy, although they can be decoded.
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
+
+use weir_formats::decode::changes::Shaping;
+use weir_formats::json;
+
+/// The warnings that a generation has given.
+#[derive(Debug, Default)]
+pub(crate) struct Traps(Mutex<BTreeSet<String>>);
+
+impl Traps {
+    /// True only at the first call with this name.
+    pub(super) fn is_new(&self, name: &str) -> bool {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(name.to_owned())
+    }
+
+    /// Debezium's router tells the rows of shards apart by a field that only their key has.
+    pub(super) fn check_key(&self, topic: &str, key: &[u8], row: &[u8], shaping: &Shaping) {
+        let given: BTreeSet<_> = json::members(row).into_iter().flatten().map(|(name, _)| name).collect();
+        let lost =
+            json::members(key).into_iter().flatten().find(|(name, _)| shaping.name(name).is_some_and(|name| !given.contains(&*name)));
+        if let Some((name, _)) = lost.filter(|_| self.is_new(&format!("key of {topic}"))) {
+            tracing::warn!(
+                "the keys in topic {topic} have the field {name:?}, and the rows lack it, so different rows can overwrite each other. Set \
+                 `whole_key: true` at the source, and make that field part of the target's key"
+            );
+        }
+    }
+
+    /// For an update without its old row. Returns whether one of the lists is null.
+    pub(super) fn check_lists(&self, topic: &str, lists: &[&str], row: &[u8], shaping: &Shaping) -> bool {
+        let is_list = |name: &str| lists.iter().any(|list| shaping.name(list).is_some_and(|list| list == name));
+        let Some((name, _)) = json::members(row).into_iter().flatten().find(|(name, written)| *written == "null" && is_list(name)) else {
+            return false;
+        };
+        if self.is_new(&format!("list of {topic}")) {
+            tracing::warn!(
+                "an update in topic {topic} sets the list {name:?} to null. Debezium also sends that for a large list or vector that has not \
+                 changed, and the copy then loses it. Run `ALTER TABLE … REPLICA IDENTITY FULL` at the source"
+            );
+        }
+        true
+    }
+}
