@@ -164,7 +164,7 @@ for-postgres: install-postgres
 for-mysql: install-mysql
 for-s3: install-s3 install-parquet install-kafka
 for-clickhouse: install-clickhouse
-for-kafka: install-kafka install-debezium install-postgres compiled-steps
+for-kafka: install-kafka install-debezium install-postgres install-mysql compiled-steps
 for-languages: guests steps $(addprefix install-,postgres mysql s3 clickhouse registry)
 	@scripts/tools.sh valkey && $(call COMPILE,guests)
 for-steps: install-postgres install-s3 compiled-steps

@@ -7,8 +7,8 @@ set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
 version=3.7.1.Final
-jars=$cache/debezium-$version
 sources=$root/tests/debezium
+jars=$cache/debezium-$version-$(cksum <"$sources/pom.xml" | tr ' ' -)
 # Checkouts with other programs can share the cache.
 classes=$cache/debezium-classes/$(cat "$sources"/*.java | cksum | tr ' ' -)
 
@@ -18,7 +18,7 @@ install() (
   tools java
   if [ ! -d "$jars" ]; then
     tools maven
-    say "getting Debezium $version (42 MB)"
+    say "getting Debezium $version (51 MB)"
     rm -rf "$jars.partial"
     mvn -q -B -f "$sources/pom.xml" "-Ddebezium=$version" dependency:copy-dependencies -DincludeScope=runtime "-DoutputDirectory=$jars.partial" >&2
     mv "$jars.partial" "$jars"

@@ -9,7 +9,7 @@ pipelines:
         topics: ["${PREFIX}.public.${each}"]
         format: connect-json
         changes: debezium
-        metadata: { version: version }
+        metadata: { version: __version }
     sinks:
       doris:
         plugin: doris
@@ -19,5 +19,5 @@ pipelines:
           table: "${each}"
           user: root
           deleted: __deleted
-          version: version
+          version: __version
         grant: { http: ["${DORIS_FE}", "${DORIS_BE}"] }

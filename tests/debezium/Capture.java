@@ -22,7 +22,7 @@ import org.apache.kafka.connect.json.JsonConverter;
 import org.apache.kafka.connect.source.SourceRecord;
 
 /**
- * Runs Debezium's PostgreSQL connector until stdin closes. Each event goes to two topics: TOPIC.json gets Kafka Connect's JSON, and
+ * Runs a connector of Debezium, by default for PostgreSQL, until stdin closes. Each event goes to two topics: TOPIC.json gets Kafka Connect's JSON, and
  * TOPIC.avro gets Avro. A new row of the table `marks` is printed instead, once all earlier events are in Kafka.
  * Arguments: BROKERS SCHEMA_FOLDER SETTING=VALUE...
  */

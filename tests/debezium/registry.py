@@ -19,7 +19,7 @@ schemas, *secure = sys.argv[1:]
 
 class Registry(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
-        route, _, name = self.path.rpartition("/")
+        route, _, name = self.path.partition("?")[0].rpartition("/")
         file = pathlib.Path(schemas, name)
         login = base64.b64decode(self.headers.get("Authorization", "")[6:]).decode()
         if secure and login != secure[1]:

@@ -3,6 +3,7 @@
 
 pub mod job;
 pub mod replica;
+pub mod types;
 pub mod workload;
 
 use std::io::{BufRead as _, BufReader};
@@ -13,7 +14,8 @@ use data_encoding::BASE64;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::kafka::Record;
+use crate::database::Database;
+use crate::kafka::{Kafka, Record};
 use crate::paths;
 
 /// The events of one table in a file of `tests/data/changes`, for partition 0.
@@ -33,6 +35,13 @@ pub fn recorded(file: &str, table: &str) -> Vec<Record<Vec<u8>>> {
 /// Runs `scripts/debezium.sh`. It takes more arguments.
 pub fn script() -> Command {
     Command::new(paths::root().join("scripts/debezium.sh"))
+}
+
+/// Debezium's settings for a database.
+fn reading_postgres(source: &Database) -> String {
+    let (login, server) = source.url.trim_start_matches("postgres://").split_once('@').unwrap();
+    let ((user, password), port) = (login.split_once(':').unwrap(), server.split([':', '/']).nth(1).unwrap());
+    format!("database.port={port} database.user={user} database.password={password} database.dbname={}", source.name)
 }
 
 /// `tests/debezium/registry.py`.
@@ -82,6 +91,16 @@ impl Program {
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let lines = BufReader::new(child.stdout.take().unwrap());
         Self(child, lines)
+    }
+
+    /// Returns once the snapshot has sent the row of `marks`. Spaces separate the settings.
+    fn debezium(prefix: &str, registry: &Registry, settings: &str) -> Self {
+        let mut command = script();
+        command.args(["run", "Capture", &Kafka::shared().brokers.join(",")]).arg(registry.schemas.path());
+        let mut debezium =
+            Self::start(command.args([&format!("topic.prefix={prefix}"), "database.hostname=127.0.0.1"]).args(settings.split_whitespace()));
+        debezium.line();
+        debezium
     }
 
     fn line(&mut self) -> String {

@@ -109,8 +109,12 @@ impl Product for Flavor {
         own.into_iter().filter(|label| all.iter().any(|row| row.ends_with(&format!("|{label}")))).collect()
     }
 
+    /// A lasting table counts while it has rows or a label.
     fn staged(db: &Database) -> Vec<String> {
-        db.admin("show tables like 'weir_stage%'")
+        let is_used = |table: &String| {
+            table.matches('_').count() < 5 || db.count(table) + db.count(&format!("weir_labels where label = '({table})'")) > 0
+        };
+        db.admin("show tables like 'weir_stage%'").into_iter().filter(is_used).collect()
     }
 
     fn has_sessions(db: &Database) -> bool {

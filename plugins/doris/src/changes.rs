@@ -104,6 +104,12 @@ impl Changes {
                  give the table {} the property `function_column.sequence_col`",
                 config.table
             );
+        } else if table.has_sequence.is_none() {
+            weir_sdk::warn!(
+                "this version of Doris does not report the sequence column of {0}. Unless `version` names it, deletes are lost; compare it with \
+                 `SHOW CREATE TABLE {0}`",
+                config.table
+            );
         }
     }
 
@@ -145,12 +151,12 @@ impl Changes {
         out.push(b'{');
         for (slot, value) in self.slots.iter().zip(values) {
             let value = match slot.part {
-                Part::Mark => Some(flag(is_delete)),
-                Part::Value if is_delete => slot.kind.zero().filter(|_| slot.is_nullable != Some(true)),
+                Part::Mark => Some(flag(is_delete).into()),
+                Part::Value if is_delete => slot.kind.zero().filter(|_| slot.is_nullable != Some(true)).map(Cow::from),
                 Part::Key | Part::Version | Part::Value => self.checked(slot, value)?,
             };
             // A missing key stays missing, so that Doris uses the column's default.
-            value.into_iter().for_each(|value| push_member(&slot.field, value, out));
+            value.into_iter().for_each(|value| push_member(&slot.field, &value, out));
         }
         if self.mark.is_some() {
             push_member(DELETE_SIGN, flag(is_delete && self.slots.iter().all(|slot| slot.part != Part::Mark)), out);
@@ -161,11 +167,11 @@ impl Changes {
         Ok(())
     }
 
-    fn checked<'a>(&self, slot: &Slot, value: Option<&'a str>) -> Result<Option<&'a str>, String> {
+    fn checked<'a>(&self, slot: &Slot, value: Option<&'a str>) -> Result<Option<Cow<'a, str>>, String> {
         let blame = |why| format!("column {}: {why}", slot.field);
         match value {
             Some("null") if slot.part == Part::Value && slot.is_nullable == Some(false) => Err(blame("it is NOT NULL")),
-            None | Some("null") => slot.part.allow_none(&slot.field).map(|()| value),
+            None | Some("null") => slot.part.allow_none(&slot.field).map(|()| value.map(Cow::from)),
             // A changed key or version would hit the wrong row, so `strict` does not count for them.
             Some(value) if self.is_strict || slot.part != Part::Value => {
                 slot.kind.check(value).map(|()| Some(slot.kind.respell(value))).map_err(blame)
@@ -197,6 +203,12 @@ fn check_table(table: &Table, config: &Config) -> Result<Vec<String>, Error> {
             format!("this version of Doris does not report the key of the table {name}; list its columns in `key`")
         }
         (Some(false), Some(_)) => format!("the table {name} has no sequence column; {NEEDS_SEQUENCE}"),
+        (_, Some(version)) if table.column(version).zip(table.sequence_kind.as_ref()).is_some_and(|(own, kind)| own.kind != *kind) => {
+            format!(
+                "the sequence column of the table {name} has another type than {version}, so it is another column, and Doris would ignore deletes; \
+             name that column in `version`, or create the table with `function_column.sequence_col` set to {version}"
+            )
+        }
         (Some(true), None) if config.deleted.is_some() => {
             format!(
                 "the table {name} has a sequence column, and Doris ignores a delete without a value in it; name that column in `version`"

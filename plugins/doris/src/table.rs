@@ -13,7 +13,7 @@ use crate::reply::Reply;
 
 pub(crate) const DELETE_SIGN: &str = "__DORIS_DELETE_SIGN__";
 const SEQUENCE: &str = "__DORIS_SEQUENCE_COL__";
-/// Columns of a unique-key table that a load may name, and that `_schema` does not list.
+/// Columns of a unique-key table that a load may name, and that `_schema` lists only under `show_hidden_columns`.
 const HIDDEN_COLUMNS: [&str; 2] = [DELETE_SIGN, SEQUENCE];
 
 /// What a `_schema` reply says. It has no columns if the user may not read it.
@@ -23,6 +23,8 @@ pub(crate) struct Table {
     pub(crate) is_unique: bool,
     /// Whether it has a sequence column. Only versions that list the table's indexes report this.
     pub(crate) has_sequence: Option<bool>,
+    /// The type of that column.
+    pub(crate) sequence_kind: Option<String>,
 }
 
 #[derive(PartialEq, Eq)]
@@ -32,7 +34,7 @@ pub(crate) struct Column {
     pub(crate) kind: String,
     /// The decimals of a DECIMAL.
     pub(crate) scale: Option<i64>,
-    /// Versions before 2025 do not report these two.
+    /// Versions before 2025 do not report it.
     pub(crate) is_nullable: Option<bool>,
     pub(crate) is_key: Option<bool>,
 }
@@ -57,18 +59,34 @@ impl Table {
             return (words.contains("access denied; you need") && words.contains("select")).then(Self::default);
         };
         let text = |object: &Value, key: &str| object.get(key).and_then(Value::as_str).unwrap_or_default().to_ascii_uppercase();
+        let properties = data.get("properties")?.as_array()?;
+        // Versions before 2025 have no `is_key`. There, only the key's columns lack an aggregation.
+        let aggregates = |column: &Value| !text(column, "aggregation_type").is_empty();
+        let shows_key = properties.iter().any(aggregates);
         let column = |column: &Value| {
-            let name = column.get("name")?.as_str()?.to_owned();
+            let name = column.get("name")?.as_str().filter(|name| !name.starts_with("__DORIS_"))?.to_owned();
             let flag = |key: &str| column.get(key).map(|_| text(column, key) == "YES");
             let (kind, scale) = (text(column, "type"), text(column, "scale").parse().ok());
-            Some(Column { name, kind, scale, is_nullable: flag("is_nullable"), is_key: flag("is_key") })
+            Some(Column {
+                name,
+                kind,
+                scale,
+                is_nullable: flag("is_nullable"),
+                is_key: flag("is_key").or(shows_key.then(|| !aggregates(column))),
+            })
         };
-        let columns = data.get("properties")?.as_array()?.iter().filter_map(column).collect();
+        let columns = properties.iter().filter_map(column).collect();
         let indexes = data.get("materialized_indexes").and_then(Value::as_object).into_iter().flat_map(|all| all.values());
-        let indexed: Vec<_> = indexes.filter_map(|index| index.get("columns")?.as_array()).flatten().map(|it| text(it, "name")).collect();
+        let indexed: Vec<_> = indexes.filter_map(|index| index.get("columns")?.as_array()).flatten().chain(properties).collect();
         // The delete sign shows that the lists have the hidden columns.
-        let has = |hidden: &str| indexed.iter().any(|name| name == hidden);
-        Some(Self { columns, is_unique: text(data, "keysType") == "UNIQUE_KEYS", has_sequence: has(DELETE_SIGN).then(|| has(SEQUENCE)) })
+        let [sign, sequence] = HIDDEN_COLUMNS.map(|hidden| indexed.iter().find(|column| text(column, "name") == hidden));
+        let sequence_kind = sequence.map(|column| text(column, "type")).filter(|kind| !kind.is_empty());
+        Some(Self {
+            columns,
+            is_unique: text(data, "keysType") == "UNIQUE_KEYS",
+            has_sequence: sign.map(|_| sequence.is_some()),
+            sequence_kind,
+        })
     }
 
     /// The column that SQL means by this name.

@@ -1,7 +1,9 @@
 //! The values of changes. Doris would silently change some values, and fail a whole load for others.
 
-use weir_sdk::formats::Number;
-use weir_sdk::table::number;
+use std::borrow::Cow;
+
+use weir_sdk::formats::{Number, json};
+use weir_sdk::table::{number, time};
 
 use crate::table::Column;
 
@@ -22,6 +24,7 @@ pub(crate) enum Kind {
     },
     Date,
     Datetime,
+    Json,
     /// With its zero as JSON, if the sink knows one.
     Other(Option<&'static str>),
 }
@@ -41,7 +44,8 @@ impl Kind {
             "DATETIME" | "DATETIMEV2" | "TIMESTAMPTZ" => Self::Datetime,
             "FLOAT" | "DOUBLE" => Self::Other(Some("0")),
             "ARRAY" => Self::Other(Some("[]")),
-            "MAP" | "STRUCT" | "JSON" | "JSONB" | "VARIANT" => Self::Other(Some("{}")),
+            "JSON" | "JSONB" => Self::Json,
+            "MAP" | "STRUCT" | "VARIANT" => Self::Other(Some("{}")),
             "IPV4" => Self::Other(Some(r#""0.0.0.0""#)),
             "IPV6" => Self::Other(Some(r#""::""#)),
             _ => Self::Other((!column.is_no_text()).then_some(r#""""#)),
@@ -54,18 +58,29 @@ impl Kind {
             Self::Boolean | Self::Integer { .. } | Self::Decimal { .. } => Some("0"),
             Self::Date => Some(r#""1970-01-01""#),
             Self::Datetime => Some(r#""1970-01-01 00:00:00""#),
+            Self::Json => Some("{}"),
             Self::Other(zero) => zero,
         }
     }
 
-    /// Doris has no infinite times, so they become the ends of its calendar.
-    pub(crate) fn respell(self, written: &str) -> &str {
-        match (self, written) {
-            (Self::Date, r#""infinity""#) => r#""9999-12-31""#,
-            (Self::Date, r#""-infinity""#) => r#""0001-01-01""#,
-            (Self::Datetime, r#""infinity""#) => r#""9999-12-31 23:59:59""#,
-            (Self::Datetime, r#""-infinity""#) => r#""0001-01-01 00:00:00""#,
-            _ => written,
+    /// Spells a value so that Doris keeps its meaning.
+    pub(crate) fn respell(self, written: &str) -> Cow<'_, str> {
+        let text = written.trim_matches('"').as_bytes();
+        match self {
+            // Doris has no infinite times, so they become the ends of its calendar.
+            Self::Date | Self::Datetime => match (self, time::infinity(text), time::without_zone_of_day(text)) {
+                (Self::Date, Some("infinity"), _) => r#""9999-12-31""#.into(),
+                (Self::Date, Some(_), _) => r#""0001-01-01""#.into(),
+                (_, Some("infinity"), _) => r#""9999-12-31 23:59:59""#.into(),
+                (_, Some(_), _) => r#""0001-01-01 00:00:00""#.into(),
+                (_, None, day) if day.len() < text.len() => written.replace('Z', "").into(),
+                _ => written.into(),
+            },
+            // Doris parses a string's contents, and reads `true` as 1. A string that holds JSON stays so.
+            Self::Json if matches!(written, "true" | "false") || is_plain_string(written) => {
+                serde_json::Value::from(written).to_string().into()
+            }
+            _ => written.into(),
         }
     }
 
@@ -89,7 +104,12 @@ impl Kind {
             }
             // Text may be a date such as 20240131.
             Self::Date | Self::Datetime => require(written.starts_with('"'), COUNT),
-            Self::Other(_) => Ok(()),
+            Self::Json | Self::Other(_) => Ok(()),
         }
     }
+}
+
+fn is_plain_string(written: &str) -> bool {
+    written.starts_with('"')
+        && json::unescape(written.as_bytes()).is_some_and(|text| json::check(text.as_bytes(), json::Depth::Any).is_err())
 }

@@ -5,6 +5,7 @@ mod url;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use weir_sdk::Error;
+use weir_sdk::table::bytes::{Decoder, Spelling};
 use weir_sdk::table::{Keys, Missing, Mode, Product, Server};
 
 use crate::sql::name;
@@ -28,18 +29,28 @@ pub(crate) struct Config {
     pub(crate) keys: Keys,
     /// How values of BINARY, VARBINARY and BLOB columns are spelled. text: they are the field's bytes. By
     /// default base64 with `deleted`, as in change streams, and else text.
-    binary: Option<Binary>,
+    binary: Option<Spelling>,
     /// Accept a server that confirms a commit before it is on disk. A crash of the server can then lose
     /// records, unless its storage prevents that.
     #[serde(default)]
     pub(crate) trust_durability: bool,
+    /// Write rows without a look at foreign keys, for copies whose tables do not arrive together. Deletes then do not cascade.
+    #[serde(default)]
+    pub(crate) ignore_foreign_keys: bool,
+    /// The time zone that defaults and triggers see.
+    #[serde(default)]
+    pub(crate) defaults_zone: Zone,
+    /// Whether `url` has `ssl-mode=VERIFY_CA`.
+    #[serde(skip)]
+    pub(crate) verifies_only_authority: bool,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-enum Binary {
-    Text,
-    Base64,
+pub(crate) enum Zone {
+    #[default]
+    Server,
+    Utc,
 }
 
 impl Config {
@@ -55,8 +66,8 @@ impl Config {
         self.trust_server_key.unwrap_or_default()
     }
 
-    pub(crate) fn takes_base64(&self) -> bool {
-        self.binary.map_or(self.keys.deleted.field().is_some(), |binary| binary == Binary::Base64)
+    pub(crate) fn bytes(&self) -> Option<Decoder> {
+        Decoder::new("binary", self.binary, &self.keys)
     }
 
     pub(crate) fn stages(&self) -> bool {

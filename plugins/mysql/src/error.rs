@@ -4,13 +4,16 @@
 use weir_sdk::{Error, ErrorKind};
 
 pub(crate) const ACCESS_DENIED: u16 = 1045;
+pub(crate) const NO_SUCH_COLUMN: u16 = 1054;
 pub(crate) const DUPLICATE_KEY: u16 = 1062;
 pub(crate) const NO_SUCH_SESSION: u16 = 1094;
 pub(crate) const NO_PRIVILEGE: u16 = 1142;
 pub(crate) const NO_SUCH_TABLE: u16 = 1146;
 pub(crate) const LOCK_TIMEOUT: u16 = 1205;
 pub(crate) const DEADLOCK: u16 = 1213;
+pub(crate) const RESTRICTED: u16 = 1227;
 pub(crate) const READ_ONLY: u16 = 1290;
+pub(crate) const NO_SUCH_ZONE: u16 = 1298;
 pub(crate) const UNKNOWN_XID: u16 = 1397;
 pub(crate) const XA_ROLLED_BACK: u16 = 1402;
 pub(crate) const DUPLICATE_XID: u16 = 1440;
@@ -18,8 +21,11 @@ pub(crate) const COUNTER_ENDED: u16 = 1467;
 pub(crate) const NEEDS_TLS: u16 = 3159;
 
 /// Their SQLSTATE is general: a row that is too large, a bad value or character, a row without a
-/// partition, a failed check, and a bad value for a functional index.
-const OF_A_ROW: [u16; 9] = [1118, 1300, 1366, 1411, 1526, 3819, 3854, 3903, 3907];
+/// partition, a failed check, a cascade that goes too deep, a shape in another reference system, and a bad
+/// value for a functional index.
+const OF_A_ROW: [u16; 17] = [1118, 1300, 1301, 1366, 1411, 1525, 1526, 1591, 3008, 3548, 3643, 3819, 3854, 3903, 3905, 3906, 3907];
+/// The same, from MariaDB's JSON functions. MySQL has these numbers for other errors, which do not name JSON.
+const OF_JSON: std::ops::RangeInclusive<u16> = 4035..=4044;
 /// The same: a host or a `KILL` that is not allowed, a column without a default, a table without a primary
 /// key, and a login that is expired, locked or insecure.
 const OF_THE_OPERATOR: [u16; 9] = [1130, 1095, 1364, 3750, 1820, 1862, 3118, 4151, NEEDS_TLS];
@@ -30,7 +36,7 @@ pub(crate) struct ServerError {
     pub(crate) number: u16,
     /// Empty before the login.
     state: String,
-    words: String,
+    pub(crate) words: String,
 }
 
 impl ServerError {
@@ -48,7 +54,9 @@ impl ServerError {
 
     /// Whether a row of an INSERT caused the error. The server has then undone only that statement.
     pub(crate) fn blames_a_row(&self) -> bool {
-        self.is_in(&["01", "22", "23", "45"]) || OF_A_ROW.contains(&self.number)
+        self.is_in(&["01", "22", "23", "45"])
+            || OF_A_ROW.contains(&self.number)
+            || OF_JSON.contains(&self.number) && self.words.contains("JSON")
     }
 
     pub(crate) fn reason(&self) -> String {

@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::stage::Staged;
 
-pub(crate) const FORMAT: &str = "mysql-1";
+/// The second format adds fields to the first.
+pub(crate) const FORMATS: &[&str] = &["mysql-2", "mysql-1"];
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

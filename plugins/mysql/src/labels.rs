@@ -35,7 +35,7 @@ pub(crate) fn create_if_missing(db: &mut Connection) -> Result<(), Error> {
         Some(_) => {}
         None => drop(db.run(CREATE)?),
     }
-    db.run_unless(&[DUPLICATE_KEY], &format!("insert into weir_labels values ({HORIZON}, '', now(6), '9999-01-01')")).map(drop)
+    db.run_unless(&[DUPLICATE_KEY], &format!("insert into weir_labels values ({HORIZON}, '', utc_timestamp(6), '9999-01-01')")).map(drop)
 }
 
 /// Moves the horizon past expired rows, and then deletes them. Each gets its own statement, because a
@@ -43,7 +43,7 @@ pub(crate) fn create_if_missing(db: &mut Connection) -> Result<(), Error> {
 pub(crate) fn clean(db: &mut Connection) -> Result<(), Error> {
     for _ in 0..MAX_CLEANED_ROWS / ROWS_PER_DELETE {
         let mut expired = db.rows(&format!(
-            "select label, began_at from weir_labels where expires_at < now(6) and state in ('committed', 'aborted')
+            "select label, began_at from weir_labels where expires_at < utc_timestamp(6) and state in ('committed', 'aborted')
              limit {ROWS_PER_DELETE}"
         ))?;
         // Two lanes may clean at once.
@@ -131,15 +131,15 @@ pub(crate) fn release(label: &str) -> String {
     format!("do release_lock({})", text(label))
 }
 
-/// Whether the server has lately refused a statement of several batches for this table.
+/// Whether the server has lately refused a statement of several batches, or too many rows of one, for this table.
 pub(crate) fn is_careful(db: &mut Connection, config: &Config) -> Result<bool, Error> {
-    db.exists(&format!("weir_labels where label = {} and expires_at > now(6)", careful_row(config)))
+    db.exists(&format!("weir_labels where label = {} and expires_at > utc_timestamp(6)", careful_row(config)))
 }
 
 /// Notes such a refusal. The row has no state, so it is never cleaned and never moves the horizon.
 pub(crate) fn become_careful(db: &mut Connection, config: &Config) -> Result<(), Error> {
     db.run(&format!(
-        "replace into weir_labels values ({}, '', now(6), now(6) + interval {} minute)",
+        "replace into weir_labels values ({}, '', utc_timestamp(6), utc_timestamp(6) + interval {} minute)",
         careful_row(config),
         Gaps::CAREFUL_MINUTES
     ))
@@ -151,9 +151,9 @@ fn careful_row(config: &Config) -> String {
 }
 
 fn insert(config: &Config, label: &str, state: &str) -> String {
-    format!("insert into weir_labels values ({}, '{state}', now(6), {})", text(label), expiry(config))
+    format!("insert into weir_labels values ({}, '{state}', utc_timestamp(6), {})", text(label), expiry(config))
 }
 
 fn expiry(config: &Config) -> String {
-    format!("now(6) + interval {} second", config.keys.labels_kept_s)
+    format!("utc_timestamp(6) + interval {} second", config.keys.labels_kept_s)
 }

@@ -35,7 +35,7 @@ impl Plugin for sink::Sink {
         summary: "Exactly-once writes to a MySQL or MariaDB table, in XA or staged transactions",
         documentation: include_str!("../README.md"),
         guarantee: Guarantee::ExactlyOnce,
-        handle_formats: &[handle::FORMAT],
+        handle_formats: handle::FORMATS,
         needs: &[("wasi:sockets/tcp", "grant host:port of the server")],
     };
     type Config = config::Config;

@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use weir_sdk::error::{refused, unavailable};
 use weir_sdk::table::Gaps;
-use weir_sdk::table::search::{Refusal, search};
+use weir_sdk::table::search::{Deadline, Refusal, lock_conflict, search};
 use weir_sdk::{Batch, Error, Rejection};
 
 use crate::config::Config;
@@ -23,11 +23,13 @@ const STATEMENT_BYTES: usize = 128 << 10;
 const SAVEPOINT: &str = "savepoint weir";
 const NO_NUMBERS: &str = "the AUTO_INCREMENT column has passed its last number; make it a BIGINT";
 const LOCKED: &str = "another transaction holds a lock; if two lanes or epochs have the same unique key, use one lane or `mode: upsert`. \
-    If a later epoch blocks a repair, end it with XA ROLLBACK";
+    A refused duplicate also locks its neighbours until the epoch ends. If a later epoch blocks a repair, end it with XA ROLLBACK";
 
 /// Writes the rows of one transaction.
 pub(crate) struct Loader {
     pub(crate) target: Rc<Table>,
+    /// `None` in `prepared`.
+    pub(crate) stage: Option<Names>,
     /// The records that were not rejected.
     pub(crate) taken: u64,
     /// The server has refused a statement of several batches.
@@ -38,22 +40,22 @@ pub(crate) struct Loader {
 }
 
 impl Loader {
-    pub(crate) fn new(db: Session, target: Rc<Table>, config: &Config, label: &str) -> Self {
-        let (insert, delete) = match &target.layout {
-            Some(layout) => layout.inserts(&Names::of(label), db.server.is_mariadb()),
+    pub(crate) fn new(db: Session, target: Rc<Table>, config: &Config, stage: Option<Names>) -> Self {
+        let (insert, delete) = match target.layout.as_ref().zip(stage.as_ref()) {
+            Some((layout, stage)) => layout.inserts(stage, db.server.is_mariadb()),
             None => (Insert::plain(&config.relation(), &target.mapping.columns().cloned().collect::<Vec<_>>()), None),
         };
         let overhead: usize = delete.iter().chain([&insert]).map(|one| one.head.len() + one.tail.len()).sum();
         let max_bytes = db.server.max_packet().saturating_sub(overhead + SAVEPOINT.len() + 8);
         let statements = Statements { db, insert, delete, max_bytes };
-        Self { target, taken: 0, needs_care: false, statements, rows: Rows::default(), gaps: Gaps::default() }
+        Self { target, stage, taken: 0, needs_care: false, statements, rows: Rows::default(), gaps: Gaps::default() }
     }
 
     pub(crate) fn into_session(self) -> Session {
         self.statements.db
     }
 
-    pub(crate) fn write(&mut self, config: &Config, label: &str, batch: Batch<'_>) -> Result<Vec<Rejection>, Error> {
+    pub(crate) fn write(&mut self, config: &Config, batch: Batch<'_>, deadline: Deadline) -> Result<Vec<Rejection>, Error> {
         let waits = self.gaps.may_wait(batch, || labels::is_careful(&mut self.statements.db, config).map(|careful| !careful))?;
         if !waits || self.rows.text.len() >= STATEMENT_BYTES {
             self.flush()?;
@@ -62,14 +64,16 @@ impl Loader {
         if !waits {
             for rows in self.statements.cut(&self.rows.all) {
                 let Some(refusal) = self.statements.attempt(&self.rows.text, rows)? else { continue };
-                let bad = search(rows.len(), refusal, |part| self.statements.attempt(&self.rows.text, rows.get(part).unwrap_or_default()))?;
+                let bad = search(rows.len(), refusal, |part| {
+                    deadline.check().and_then(|()| self.statements.attempt(&self.rows.text, rows.get(part).unwrap_or_default()))
+                })?;
                 rejections.extend(bad.into_iter().filter_map(|(row, reason)| Some(Rejection { index: rows.get(row)?.index, reason })));
                 self.gaps.stop_sharing();
             }
             self.rows.clear();
         }
-        if config.stages() {
-            stage::name_checks(&mut self.statements.db, &self.target, label, &mut rejections)?;
+        if let Some(stage) = &self.stage {
+            stage::rename(&mut self.statements.db, config, &self.target, stage, &mut rejections)?;
         }
         self.taken += u64::from(batch.count) - rejections.len() as u64;
         rejections.sort_by_key(|rejection| rejection.index);
@@ -129,7 +133,7 @@ impl Statements {
                 }
                 error.reason()
             }
-            Err(error) if [LOCK_TIMEOUT, DEADLOCK].contains(&error.number) => return Err(Error::from(error).with_advice(LOCKED)),
+            Err(error) if [LOCK_TIMEOUT, DEADLOCK].contains(&error.number) => return Err(lock_conflict(error.into()).with_advice(LOCKED)),
             Err(error) if error.number == COUNTER_ENDED => return Err(refused(NO_NUMBERS).with_code(COUNTER_ENDED)),
             Err(error) => return Err(error.into()),
         };

@@ -25,6 +25,9 @@ const SEND_PASSWORD: u8 = 4;
 const ASK_FOR_KEY: u8 = 2;
 
 const SILENT: &str = "the server sent no greeting; check that `host` and `port` name a MySQL server";
+const OWN_CERTIFICATE: &str = "the certificate that MySQL makes for itself needs its `ca.pem`, and `ssl-mode=VERIFY_CA` in `url`";
+/// These logins send the password itself, so they need TLS. Cloud tokens and LDAP use the second.
+const PLAIN_LOGINS: [&[u8]; 2] = [b"sha256_password", b"mysql_clear_password"];
 const NEEDS_KEY: &str = "caching_sha2_password needs an encrypted password after each restart of the server; set \
                          `trust_server_key: true` on a network that you trust, or else `tls: true`";
 
@@ -48,7 +51,10 @@ pub(crate) fn log_in(config: &Config, call_limit: Duration) -> Result<(Connectio
             return Err(refused(format!("{}:{} does not offer TLS; give it a certificate, or remove `tls`", server.host, server.port())));
         }
         db.send(&[&head])?;
-        db = db.replace_socket(|socket| server.start_tls(socket, limit))?;
+        let is_private = config.verifies_only_authority && weir_sdk::tcp::trust_only_ca_file();
+        let advise =
+            |error: Error| if error.kind == ErrorKind::Refused && !is_private { error.with_advice(OWN_CERTIFICATE) } else { error };
+        db = db.replace_socket(|socket| server.start_tls(socket, limit)).map_err(advise)?;
     }
     db.socket().set_timeout(call_limit * 9 / 10);
     let proof = greeting.method.prove(password(config), &greeting.nonce);
@@ -79,6 +85,10 @@ fn authenticate(db: &mut Connection, config: &Config, mut nonce: Vec<u8>) -> Res
             [EOF, ref request @ ..] => {
                 let mut fields = Fields(request);
                 let name = fields.word();
+                if PLAIN_LOGINS.contains(&name) && config.server.tls() {
+                    db.send(&[&plain])?;
+                    continue;
+                }
                 let method = Method::named(name).ok_or_else(|| unsupported(name))?;
                 nonce = fields.bytes(20).ok_or_else(foreign)?.to_vec();
                 db.send(&[&method.prove(password(config), &nonce)])?;
@@ -115,7 +125,8 @@ fn check(packet: Vec<u8>, config: &Config) -> Result<Vec<u8>, Error> {
 /// MySQL also names a method at random for a user that it does not know.
 fn unsupported(name: &[u8]) -> Error {
     refused(format!(
-        "the server asks for a login by {}; check `user`, and give it caching_sha2_password or mysql_native_password",
-        name.escape_ascii()
+        "the server asks for a login by {}; check `user`, and give it caching_sha2_password or mysql_native_password{}",
+        name.escape_ascii(),
+        if PLAIN_LOGINS.contains(&name) { ", or set `tls: true`" } else { "" }
     ))
 }

@@ -7,40 +7,47 @@ use crate::session::Session;
 use crate::sql::name;
 use crate::table::catalogue::Definition;
 use crate::table::{self, Table, hazards};
-use crate::{labels, rights};
+use crate::{labels, rights, stage};
 
-pub(crate) fn check(db: &mut Session, config: &Config, setup: &Setup) -> Result<(), Error> {
+/// Returns the statement that grants the rights for lasting staging tables, if the login lacks them.
+pub(crate) fn check(db: &mut Session, config: &Config, setup: &Setup) -> Result<Option<String>, Error> {
     db.server.check(config)?;
-    rights::check(db, config)?;
+    let grant = rights::check(db, config)?;
     table::check_name(db, config)?;
     if labels::is_visible(db)? {
         Definition::read(db, labels::TABLE)?;
     }
     let definition = Definition::read(db, &config.keys.table)?;
-    let table = Table::inspect(db, config, &setup.input, definition)?;
+    let table = Table::inspect(db, config, &setup.input, definition, grant.as_deref())?;
     hazards::check_triggers(db, config, &table)?;
     if let Some(counter) = &table.counter {
         counter.check(&table.definition, 0)?;
     }
     config.keys.warn_if_unordered(&config.relation());
     if setup.lane == 0 {
-        warn_of_collations(&table);
+        db.server.warn(config);
+        warn_of_collations(&table, if db.server.is_mariadb() { "utf8mb4_nopad_bin" } else { "utf8mb4_0900_bin" });
+        table.warnings.iter().for_each(|warning| warn!("{warning}"));
+        stage::refused::warn_of_waiting_rows(db, config)?;
     }
     if setup.role == Role::Probe {
         table.mapping.warn_of_misfit(&setup.input.columns);
-        if !config.stages() && db.server.is_aurora() {
-            warn!("AWS advises against XA transactions on Aurora; consider `mode: staged` or `mode: upsert`");
-        }
     }
-    Ok(())
+    Ok(grant)
 }
 
-/// The default collations ignore case and accents, and a source usually does not.
-fn warn_of_collations(table: &Table) {
-    let key = table.mapping.key.iter().filter_map(|column| table.column(column));
-    for column in key.filter(|column| column.kind.collation.ends_with("_ci") && column.kind.base != "enum") {
+/// Most collations ignore case or the spaces at the end, and a source usually does not.
+fn warn_of_collations(table: &Table, exact: &str) {
+    for column in table.mapping.key.iter().filter_map(|column| table.column(column)).filter(|column| column.kind.base != "enum") {
+        let alike = match &column.kind.collation {
+            collation if collation.ends_with("_ci") => "a and A",
+            collation if column.kind.base == "varchar" && !["_0900_", "_nopad_"].iter().any(|word| collation.contains(word)) => {
+                "'a' and 'a '"
+            }
+            _ => continue,
+        };
         warn!(
-            "the key column {} has the collation {}, so the keys a and A share one row; to keep them apart, give it utf8mb4_bin",
+            "the key column {} has the collation {}, so the keys {alike} share one row; to keep them apart, give it {exact}",
             name(&column.name),
             column.kind.collation
         );

@@ -23,7 +23,9 @@ struct Grant {
     is_revoked: bool,
 }
 
-pub(crate) fn check(db: &mut Connection, config: &Config) -> Result<(), Error> {
+/// Staging can do without some rights, if it creates tables for each transaction. If only those are missing,
+/// this returns the statement that grants them.
+pub(crate) fn check(db: &mut Connection, config: &Config) -> Result<Option<String>, Error> {
     let (grants, keys) = (read(db, config)?, &config.keys);
     let (stages, upserts, deletes) = (config.stages(), keys.mode == Mode::Upsert, keys.deleted.field().is_some());
     let lacks = |table: &str, needed: &[(&'static str, bool)]| -> Vec<_> {
@@ -45,12 +47,16 @@ pub(crate) fn check(db: &mut Connection, config: &Config) -> Result<(), Error> {
     }
     let account: String = db.value("select current_user()")?;
     let (user, host) = account.rsplit_once('@').unwrap_or((&account, "%"));
-    for (table, rights) in missing.iter().filter(|(_, rights)| !rights.is_empty()) {
-        sql.push(format!("GRANT {} ON {}.{table} TO {}@{};", rights.join(", "), name(&config.server.database), text(user), text(host)));
-    }
+    let grant = |table: &str, rights: &[&str]| {
+        (!rights.is_empty())
+            .then(|| format!("GRANT {} ON {}.{table} TO {}@{};", rights.join(", "), name(&config.server.database), text(user), text(host)))
+    };
+    sql.extend(missing.iter().filter_map(|(table, rights)| grant(table, rights)));
+    let further = grant("*", &lacks("*", &["ALTER", "UPDATE", "DELETE"].map(|right| (right, stages))));
     if sql.is_empty() {
-        return Ok(());
+        return Ok(further);
     }
+    sql.extend(further);
     let hint = if missing.iter().any(|(_, rights)| rights.contains(&"TRIGGER")) { HIDDEN_TRIGGERS } else { "" };
     Err(refused(format!("{account} lacks rights{hint}; have an administrator run: {}", sql.join(" "))).with_code(NO_PRIVILEGE))
 }

@@ -9,7 +9,7 @@ use weir_sdk::{Batch, Error, Rejection};
 
 use crate::stage::Layout;
 use crate::table::Table;
-use crate::value::Type;
+use crate::value::{Type, write_bits};
 
 /// A row in [`Rows::text`]. It ends with a comma.
 pub(crate) struct Row {
@@ -99,10 +99,12 @@ impl Dialect for &Values {
         }
         match value {
             Value::Cell([]) if !to.has_empty() => word("null", to.no_null, out),
+            Value::PlainText(text) | Value::Text(text) if to.has_encoded_bits => write_bits(text, out),
             Value::PlainText(text) | Value::Cell(text) | Value::Text(text) => to.write_string(text, out),
             Value::Literal(text) => to.write(text, out),
             Value::Json(text) if to.is_json() => to.write(text.as_bytes(), out),
             Value::Json(_) => Err("an object or a list needs a JSON column"),
+            Value::Null if to.has_null_document => word("'null'", None, out),
             Value::Null => word("null", to.no_null, out),
             Value::Default => word(to.default(), to.no_default, out),
             Value::Unused if self.has_hard_deletes => return Ok(()),

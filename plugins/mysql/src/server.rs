@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use weir_sdk::Error;
 use weir_sdk::error::refused;
+use weir_sdk::{Error, warn};
 
 use crate::config::Config;
 
 /// The variables that the checks read. Some servers lack some of them.
 pub(crate) const VARIABLES: &str = "version log_bin binlog_format sync_binlog innodb_flush_log_at_trx_commit wsrep_on aurora_version \
-    max_allowed_packet sql_require_primary_key xa_detach_on_prepare";
+    max_allowed_packet sql_require_primary_key xa_detach_on_prepare max_error_count sql_generate_invisible_primary_key \
+    group_replication_group_name group_replication_single_primary_mode";
 const USE_STAGING: &str = "set `mode: upsert` for a table with a key, or else `mode: staged`";
 
 pub(crate) struct Server {
@@ -19,7 +20,7 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    fn get(&self, name: &str) -> &str {
+    pub(crate) fn get(&self, name: &str) -> &str {
         self.variables.get(name).map_or("", String::as_str)
     }
 
@@ -31,10 +32,6 @@ impl Server {
         self.get("version").contains("MariaDB")
     }
 
-    pub(crate) fn is_aurora(&self) -> bool {
-        self.variables.contains_key("aurora_version")
-    }
-
     /// The longest query.
     pub(crate) fn max_packet(&self) -> usize {
         self.get("max_allowed_packet").parse().unwrap_or(usize::MAX)
@@ -44,9 +41,36 @@ impl Server {
         self.get("version").split(['.', '-']).map(|number| number.parse().unwrap_or(0)).lt(oldest)
     }
 
+    /// Why `mode: prepared` is unsafe here, with the start of a remedy.
+    pub(crate) fn against_xa(&self) -> Option<String> {
+        Some(match self.is_mariadb() {
+            true if self.is_on("log_bin") => "after a crash, MariaDB's binary log can repeat or lose XA transactions;".into(),
+            false if self.is_before([8, 0, 30]) => format!("XA is not crash-safe in MySQL {}; upgrade to 8.0.30, or", self.get("version")),
+            _ if self.get("xa_detach_on_prepare") == "OFF" => {
+                "the server's xa_detach_on_prepare is OFF, so only the writer could commit; turn it on, or".into()
+            }
+            _ => return None,
+        })
+    }
+
+    /// Warns of what the sink cannot rule out.
+    pub(crate) fn warn(&self, config: &Config) {
+        if !config.stages() && self.variables.contains_key("aurora_version") {
+            warn!("AWS advises against XA transactions on Aurora; consider `mode: staged` or `mode: upsert`");
+        }
+        if !config.stages() && self.is_on("log_bin") {
+            warn!("XA transactions stop a replica whose filter leaves out this database. If the server has such a replica, {USE_STAGING}");
+        }
+        if !self.get("group_replication_group_name").is_empty() && self.get("group_replication_single_primary_mode") == "OFF" {
+            warn!(
+                "the server is one of several primaries, and its locks do not reach the others; make sure that `host` always names this one"
+            );
+        }
+    }
+
     /// For writers and probes. A committer must still settle after a setting has changed.
     pub(crate) fn check(&self, config: &Config) -> Result<(), Error> {
-        let (version, has_log, is_mariadb, prepares) = (self.get("version"), self.is_on("log_bin"), self.is_mariadb(), !config.stages());
+        let (version, has_log, is_mariadb) = (self.get("version"), self.is_on("log_bin"), self.is_mariadb());
         let lazy = |setting: &str| {
             let value = self.get(setting);
             let why =
@@ -70,18 +94,7 @@ impl Server {
                 "the server is a Galera node, whose locks do not reach the other nodes; use a server with a single primary".into(),
             ),
             (has_log && self.get("binlog_format") == "STATEMENT", "the server's binlog_format is STATEMENT; set it to ROW".into()),
-            (
-                prepares && !is_mariadb && self.is_before([8, 0, 30]),
-                format!("XA is not crash-safe in MySQL {version}; upgrade to 8.0.30, or {USE_STAGING}"),
-            ),
-            (
-                prepares && is_mariadb && has_log,
-                format!("after a crash, MariaDB's binary log can repeat or lose XA transactions; {USE_STAGING}"),
-            ),
-            (
-                prepares && self.get("xa_detach_on_prepare") == "OFF",
-                format!("the server's xa_detach_on_prepare is OFF, so only the writer could commit; turn it on, or {USE_STAGING}"),
-            ),
+            self.against_xa().map(|why| (!config.stages(), format!("{why} {USE_STAGING}"))).unwrap_or_default(),
             lazy_data,
             (has_log && lazy_log.0, lazy_log.1),
         ];

@@ -6,9 +6,9 @@ use std::time::Duration;
 use weir_sdk::Error;
 use weir_sdk::error::unavailable;
 
-use crate::config::Config;
+use crate::config::{Config, Zone};
 use crate::connection::Connection;
-use crate::error::READ_ONLY;
+use crate::error::{NO_SUCH_ZONE, READ_ONLY, RESTRICTED};
 use crate::login::log_in;
 use crate::server::{Server, VARIABLES};
 use crate::sql::{list, text};
@@ -17,12 +17,10 @@ const MAX_LOCK_WAIT: Duration = Duration::from_secs(20);
 
 /// The server's defaults must not change values, hide a warning, skip a check, or end a long epoch. The
 /// sink sets those that the server has.
-const SETTINGS: [(&str, &str); 18] = [
-    (
-        "sql_mode",
-        "'STRICT_ALL_TABLES,NO_ZERO_DATE,NO_ZERO_IN_DATE,ERROR_FOR_DIVISION_BY_ZERO,NO_AUTO_VALUE_ON_ZERO,NO_ENGINE_SUBSTITUTION'",
-    ),
+const SETTINGS: [(&str, &str); 19] = [
+    ("sql_mode", "'STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO,NO_AUTO_VALUE_ON_ZERO,NO_ENGINE_SUBSTITUTION'"),
     ("sql_notes", "1"),
+    ("lc_messages", "'en_US'"),
     ("note_verbosity", "'basic'"),
     ("time_zone", "'+00:00'"),
     ("autocommit", "1"),
@@ -48,6 +46,8 @@ pub(crate) struct Session {
     pub(crate) server: Server,
     /// How long a call may wait for other sessions.
     pub(crate) patience: Duration,
+    /// The minutes by which its time zone is ahead of UTC.
+    pub(crate) offset: i32,
 }
 
 impl Session {
@@ -64,7 +64,25 @@ impl Session {
             "set names utf8mb4; set {settings}{no_time_limit}; {}; set session transaction isolation level read committed",
             lock_waits(patience)
         ))?;
-        Ok(Self { db, server, patience })
+        if config.ignore_foreign_keys {
+            db.run("set foreign_key_checks = 0")?;
+        }
+        if server.get("max_error_count") == "0" {
+            db.run_unless(&[RESTRICTED], "set max_error_count = 64")?;
+        }
+        Ok(Self { db, server, patience, offset: 0 })
+    }
+
+    /// Takes the server's present offset, for defaults and triggers. In its zone itself, a TIMESTAMP would be
+    /// ambiguous for an hour each year.
+    fn follow_zone(mut self, config: &Config) -> Result<Self, Error> {
+        let query = "select timestampdiff(minute, utc_timestamp(), convert_tz(utc_timestamp(), '+00:00', @@global.time_zone))";
+        let offset: i32 = if config.defaults_zone == Zone::Server { self.db.value(query)? } else { 0 };
+        let set = format!("set time_zone = '{}{}:{:02}'", if offset < 0 { '-' } else { '+' }, offset.abs() / 60, offset.abs() % 60);
+        if offset != self.offset && self.db.run_unless(&[NO_SUCH_ZONE], &set)?.is_some() {
+            self.offset = offset;
+        }
+        Ok(self)
     }
 
     /// Runs statements that wait only so long for a lock.
@@ -104,7 +122,7 @@ impl DerefMut for Session {
 /// Keeps a session between calls. It never resets one: MariaDB then confirms an `XA COMMIT` that it does
 /// not make.
 pub(crate) struct Sessions {
-    call_limit: Duration,
+    pub(crate) call_limit: Duration,
     idle: Option<Session>,
 }
 
@@ -118,14 +136,14 @@ impl Sessions {
         if let Some(mut db) = self.idle.take()
             && db.is_read_only() == Ok(false)
         {
-            return Ok(db);
+            return db.follow_zone(config);
         }
         let mut db = Session::start(config, self.call_limit)?;
         if db.is_read_only()? {
             let why = format!("{} is read-only, as a replica is; point `host` at the primary", config.server.host);
             return Err(unavailable(why).with_code(READ_ONLY));
         }
-        Ok(db)
+        db.follow_zone(config)
     }
 
     /// Only for a session without a transaction or a lock. After an error, drop the session instead.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use weir_sdk::error::{broken, unavailable};
 use weir_sdk::table::labels::{Cleaning, read_handle};
+use weir_sdk::table::search::{Deadline, careful_ms};
 use weir_sdk::{Batch, Error, ErrorKind, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict};
 
 use crate::config::Config;
@@ -28,7 +29,10 @@ const MIGRATION: &str = "another session, such as a migration, waits to lock the
 pub(crate) struct Sink {
     config: Config,
     input: Input,
+    lane: u32,
     lanes: u32,
+    /// The statement that would allow lasting staging tables.
+    missing_grant: Option<String>,
     sessions: Sessions,
     cleaning: Cleaning,
     /// The target at the last `begin`.
@@ -38,16 +42,26 @@ pub(crate) struct Sink {
 impl Sink {
     pub(crate) fn new(config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         let sessions = Sessions::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
-        let profile = config.keys.profile(config.target(), BATCH_BYTES, MS_PER_BAD_RECORD, setup);
-        let mut sink =
-            Self { config, input: setup.input.clone(), lanes: setup.lanes, sessions, cleaning: Cleaning::default(), table: None };
+        let mut sink = Self {
+            config,
+            input: setup.input.clone(),
+            lane: setup.lane,
+            lanes: setup.lanes,
+            missing_grant: None,
+            sessions,
+            cleaning: Cleaning::default(),
+            table: None,
+        };
         // A committer settles debts regardless of the input, the settings and the state of the table.
         if setup.role != Role::Committer {
             // A running pipeline waits at a read-only server, because a fail-over may be under way.
             let is_final = |error: &Error| setup.role == Role::Probe && error::is(error, &[READ_ONLY]);
-            sink.in_session(|db, config| probe::check(db, config, setup))
+            sink.missing_grant = sink
+                .in_session(|db, config| probe::check(db, config, setup))
                 .map_err(|error| if is_final(&error) { Error { kind: ErrorKind::Refused, ..error } } else { error })?;
         }
+        let ms_per_bad_record = if setup.role == Role::Writer { sink.in_session(ms_per_bad_record)? } else { MS_PER_BAD_RECORD };
+        let profile = sink.config.keys.profile(sink.config.target(), BATCH_BYTES, ms_per_bad_record, setup);
         Ok((sink, profile))
     }
 
@@ -57,7 +71,7 @@ impl Sink {
     }
 
     /// Prepares the target, or its staging tables, for the rows of a label that has begun.
-    fn open_table(&mut self, db: &mut Session, label: &str) -> Result<Rc<Table>, Error> {
+    fn open_table(&mut self, db: &mut Session, label: &str) -> Result<(Rc<Table>, Option<stage::Names>), Error> {
         let config = &self.config;
         if !config.stages() {
             // This keeps the definition as it is until the transaction ends.
@@ -65,22 +79,26 @@ impl Sink {
                 .map_err(|error| if error::is(&error, &[LOCK_TIMEOUT]) { unavailable(MIGRATION).with_code(LOCK_TIMEOUT) } else { error })?;
         }
         let definition = Definition::read(db, &config.keys.table)?;
-        let known = self.table.take().filter(|table| table.definition.text == definition.text);
+        let known = self.table.take().filter(|table| table.definition.text == definition.text && table.offset == db.offset);
         let is_new = known.is_none();
-        let table = known.map_or_else(|| Table::inspect(db, config, &self.input, definition).map(Rc::new), Ok)?;
+        let table =
+            known.map_or_else(|| Table::inspect(db, config, &self.input, definition, self.missing_grant.as_deref()).map(Rc::new), Ok)?;
         hazards::check_triggers(db, config, &table)?;
-        if let Some(layout) = &table.layout {
-            stage::begin(db, config, &table, layout, label, is_new)?;
-        }
-        Ok(self.table.insert(table).clone())
+        let stage = stage::begin(db, config, &table, label, self.lane, is_new)?;
+        Ok((self.table.insert(table).clone(), stage))
     }
 
     /// Ends the writer's session after an error.
     fn give_up(&mut self, loader: Loader, error: Error) -> Error {
-        let needs_care = loader.needs_care;
+        let needs_care = loader.needs_care || Deadline::has_caused(&error);
         drop(loader);
         if needs_care { self.in_session(|db, config| labels::become_careful(db, config)).err().unwrap_or(error) } else { error }
     }
+}
+
+fn ms_per_bad_record(db: &mut Session, config: &Config) -> Result<u32, Error> {
+    let is_careful = labels::is_visible(db)? && labels::is_careful(db, config)?;
+    if is_careful { careful_ms(MS_PER_BAD_RECORD, || db.run("do 0").map(drop)) } else { Ok(MS_PER_BAD_RECORD) }
 }
 
 /// Other sessions can end only a transaction that is detached from its session. MySQL detaches it by
@@ -104,12 +122,12 @@ impl weir_sdk::Sink for Sink {
         labels::create_if_missing(&mut db)?;
         self.cleaning.run(self.config.keys.labels_kept_s, || labels::clean(&mut db))?;
         let began_at = labels::begin(&mut db, &self.config, label)?;
-        let table = self.open_table(&mut db, label)?;
-        Ok((Loader::new(db, table, &self.config, label), Handle { label: label.clone(), began_at, staged: None }))
+        let (table, stage) = self.open_table(&mut db, label)?;
+        Ok((Loader::new(db, table, &self.config, stage), Handle { label: label.clone(), began_at, staged: None }))
     }
 
     fn invoke(&mut self, (mut loader, handle): Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
-        match loader.write(&self.config, &handle.label, batch) {
+        match loader.write(&self.config, batch, Deadline::of_call(self.sessions.call_limit)) {
             Ok(rejections) => Ok(((loader, handle), rejections)),
             Err(error) => Err(self.give_up(loader, error)),
         }
@@ -119,12 +137,12 @@ impl weir_sdk::Sink for Sink {
         if let Err(error) = loader.flush() {
             return Err(self.give_up(loader, error));
         }
-        let (table, taken, mut db) = (loader.target.clone(), loader.taken, loader.into_session());
-        match &table.layout {
+        let (table, names, taken, mut db) = (loader.target.clone(), loader.stage.take(), loader.taken, loader.into_session());
+        match table.layout.as_ref().zip(names) {
             // Each lane can have two epochs in flight.
-            Some(layout) => {
+            Some((layout, names)) => {
                 handle.staged =
-                    Some(stage::precommit(&mut db, &self.config, &table, layout, &handle.label, taken * 2 * u64::from(self.lanes))?)
+                    Some(stage::precommit(&mut db, &self.config, &table, layout, &names, &handle.label, taken * 2 * u64::from(self.lanes))?)
             }
             None => prepare_xa(&mut db, &self.config, &table, &handle.label)?,
         }

@@ -8,12 +8,12 @@ use weir_sdk::table::Fill;
 use weir_sdk::{Error, Input};
 
 use crate::config::Config;
-use crate::error::NO_SUCH_TABLE;
+use crate::error::{NO_PRIVILEGE, NO_SUCH_TABLE};
 use crate::session::Session;
 use crate::sql::{list, name, text};
 use crate::stage::Layout;
 use crate::value::Type;
-use catalogue::{Column, Definition};
+use catalogue::{Column, Definition, Unique};
 
 pub(crate) type Mapping = weir_sdk::table::Mapping<Type>;
 
@@ -24,27 +24,62 @@ pub(crate) struct Table {
     /// `None` in `prepared`.
     pub(crate) layout: Option<Layout>,
     pub(crate) counter: Option<Counter>,
+    pub(crate) uniques: Vec<Unique>,
+    /// Whether its staging tables outlast their transactions.
+    pub(crate) reuses_staging: bool,
+    /// That of the session for which its values are spelled.
+    pub(crate) offset: i32,
+    pub(crate) warnings: Vec<String>,
 }
 
 impl Table {
-    /// Refuses an unsafe table.
-    pub(crate) fn inspect(db: &mut Session, config: &Config, input: &Input, definition: Definition) -> Result<Self, Error> {
+    /// Refuses an unsafe table. `grant` would give the login the rights for lasting staging tables.
+    pub(crate) fn inspect(
+        db: &mut Session,
+        config: &Config,
+        input: &Input,
+        definition: Definition,
+        grant: Option<&str>,
+    ) -> Result<Self, Error> {
         let table = &config.keys.table;
         let columns = catalogue::columns(db, table, &definition)?;
         let copy = columns.iter().map(|column| Column { name: column.name.clone(), kind: column.kind.clone(), ..*column }).collect();
-        let type_of = |column: &Column| Type::of(column, config, db.server.is_mariadb());
+        let type_of = |column: &Column| Type::of(column, config, db);
         let mut mapping = Mapping::new(copy, type_of, &config.keys, &config.relation(), input)?;
         for (place, written) in mapping.written.iter_mut().enumerate() {
             written.kind.assign(place, written.part);
         }
         let counter = Counter::of(&columns, |column| mapping.defaulted.contains(column));
-        let mut found = Self { definition, columns, mapping, layout: None, counter };
+        let (uniques, offset) = (catalogue::uniques(db, table)?, db.offset);
+        let mut found =
+            Self { definition, columns, mapping, layout: None, counter, uniques, reuses_staging: false, offset, warnings: Vec::new() };
         if config.stages() {
-            let uniques = catalogue::uniques(db, table)?;
-            hazards::check(db, config, &found, &uniques)?;
-            found.layout = Some(Layout::new(config, &found.mapping, &uniques));
+            found.plan_staging(db, config, grant)?;
         }
         Ok(found)
+    }
+
+    fn plan_staging(&mut self, db: &mut Session, config: &Config, grant: Option<&str>) -> Result<(), Error> {
+        hazards::check(db, config, self)?;
+        let constraints = hazards::constraints(db, config, self)?;
+        // A copy of such a table would keep each deleted row.
+        let keeps_history = self.definition.text.contains(" WITH SYSTEM VERSIONING");
+        self.reuses_staging = grant.is_none() && !keeps_history;
+        let layout = Layout::new(config, self, !constraints.is_empty());
+        let remedy = grant.map(|grant| format!("have an administrator run: {grant}"));
+        if let Some(remedy) = remedy.as_ref().filter(|remedy| layout.guard.is_some() || layout.drops_marks() && remedy.contains("DELETE")) {
+            return Err(refused(format!("the login lacks rights for staging this table; {remedy}")).with_code(NO_PRIVILEGE));
+        }
+        if !self.reuses_staging {
+            let why = remedy.unwrap_or_else(|| "the cause is the table's system versioning".into());
+            self.warnings
+                .push(format!("each transaction creates and drops a staging table, which breaks dumps and waits for backups; {why}"));
+        }
+        self.warnings.extend(layout.guard.as_ref().map(|guard| {
+            format!("a commit sets the rows that {} refuses aside in {}: {}", config.relation(), guard.refused, constraints.join("; "))
+        }));
+        self.layout = Some(layout);
+        Ok(())
     }
 
     pub(crate) fn column(&self, name: &str) -> Option<&Column> {
@@ -70,6 +105,10 @@ impl Counter {
             _ => 64,
         };
         Some(Self { column: name.clone(), last: (1 << (bits - u32::from(!kind.full.contains("unsigned")))) - 1 })
+    }
+
+    pub(crate) fn is_half_used(&self, definition: &Definition) -> bool {
+        definition.next_number > self.last / 2
     }
 
     /// Fails unless there are numbers for so many more rows.

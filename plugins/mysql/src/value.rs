@@ -7,18 +7,23 @@ mod time;
 use weir_sdk::Error;
 use weir_sdk::error::refused;
 use weir_sdk::table::changes::Part;
+use weir_sdk::table::geometry::Geometry;
 use weir_sdk::table::time::Shape;
 use weir_sdk::table::{DecimalMark, Fill, bytes};
 
 use crate::config::Config;
+use crate::session::Session;
 use crate::sql::{name, write_text};
 use crate::table::catalogue::Column;
 use number::Numeric;
+pub(crate) use number::write_bits;
 
 type Checked = Result<(), &'static str>;
 
 const TRIMMED: &str = "a CHAR column would drop the spaces at the end; use VARCHAR, or trim them in a `map` step";
 const NO_MEMBER: &str = "the value is not spelled exactly like a member of the ENUM";
+const NO_MEMBERS: &str = "the value is not a list of the SET's members, spelled exactly and separated by commas";
+const NO_SHAPE: &str = "a spatial column takes an object with `wkb` in base64 and `srid`, as Debezium writes";
 const PADDED: &str = "a BINARY column would pad a shorter value with zeros; use VARBINARY";
 const NO_KEY: &str = "the value is missing or null, but every record needs its key and its version";
 
@@ -32,6 +37,10 @@ pub(crate) struct Type {
     pub(crate) no_null: Option<&'static str>,
     /// The same for its default.
     pub(crate) no_default: Option<&'static str>,
+    /// JSON's `null` is a document here.
+    pub(crate) has_null_document: bool,
+    /// A JSON string holds Debezium's bits, and no number.
+    pub(crate) has_encoded_bits: bool,
     fill: Fill,
     decimal_mark: Option<DecimalMark>,
 }
@@ -43,12 +52,14 @@ enum Rule {
     /// MariaDB's addresses and UUIDs. The server checks them.
     Parsed,
     Enum(Vec<String>),
+    Set(Vec<String>),
+    Geometry,
     /// MySQL stores the numbers of JSON as floats, and MariaDB keeps their text.
     Json {
         checks_numbers: bool,
     },
     Bytes {
-        is_base64: bool,
+        decoder: Option<bytes::Decoder>,
         length: Option<usize>,
     },
     Number {
@@ -56,11 +67,12 @@ enum Rule {
         round: bool,
     },
     Year,
-    Time(Shape),
+    /// With the minutes that turn UTC into the time that the session expects.
+    Time(Shape, i32),
 }
 
 impl Type {
-    pub(crate) fn of(column: &Column, config: &Config, is_mariadb: bool) -> Result<Self, Error> {
+    pub(crate) fn of(column: &Column, config: &Config, db: &Session) -> Result<Self, Error> {
         let Column { fill, not_null, kind, .. } = column;
         let no_null = match () {
             () if *fill == Fill::Sequence => {
@@ -75,11 +87,23 @@ impl Type {
             () if *fill == Fill::Sequence && config.stages() => Some("the field is missing, and a staging table cannot number the row"),
             () => None,
         };
-        let rule = Rule::of(column, config, is_mariadb)?;
-        if config.keys.version.as_ref() == Some(&column.name) && !matches!(rule, Rule::Number { .. } | Rule::Time(_)) {
+        let rule = Rule::of(column, config, db)?;
+        if config.keys.version.as_ref() == Some(&column.name) && !matches!(rule, Rule::Number { .. } | Rule::Time(..)) {
             return Err(refused(format!("column {} is a {}; `version` needs a number or a time", name(&column.name), kind.full)));
         }
-        Ok(Self { rule, place: 0, is_required, no_null, no_default, fill: *fill, decimal_mark: config.keys.decimal_mark })
+        let has_null_document = *not_null && kind.base == "json" && config.keys.takes_null_as_json();
+        let has_encoded_bits = matches!(rule, Rule::Number { kind: Numeric::Bits, .. }) && config.bytes().is_some();
+        Ok(Self {
+            rule,
+            place: 0,
+            has_null_document,
+            has_encoded_bits,
+            is_required,
+            no_null,
+            no_default,
+            fill: *fill,
+            decimal_mark: config.keys.decimal_mark,
+        })
     }
 
     /// Tells it its place in a row, and its meaning in an upsert.
@@ -92,13 +116,13 @@ impl Type {
     }
 
     pub(crate) fn is_json(&self) -> bool {
-        matches!(self.rule, Rule::Json { .. })
+        matches!(self.rule, Rule::Json { .. } | Rule::Geometry)
     }
 
     /// Otherwise an empty CSV field can only mean NULL.
     pub(crate) fn has_empty(&self) -> bool {
         match &self.rule {
-            Rule::Text | Rule::Char | Rule::Bytes { length: None, .. } => true,
+            Rule::Text | Rule::Char | Rule::Set(_) | Rule::Bytes { length: None, .. } => true,
             Rule::Enum(members) => members.iter().any(String::is_empty),
             _ => false,
         }
@@ -112,15 +136,16 @@ impl Type {
     /// A value for a required column in the row of a soft delete.
     pub(crate) fn zero(&self) -> Option<&'static str> {
         Some(match self.rule {
-            Rule::Text | Rule::Char | Rule::Bytes { .. } => "''",
+            Rule::Text | Rule::Char | Rule::Set(_) | Rule::Bytes { .. } => "''",
             Rule::Number { .. } | Rule::Year => "0",
             Rule::Enum(_) => "1",
             Rule::Json { .. } => "'null'",
-            Rule::Time(Shape { date: false, .. }) => "'00:00:00'",
-            Rule::Time(Shape { clock: false, .. }) => "'1970-01-01'",
+            Rule::Time(Shape { date: false, .. }, _) => "'00:00:00'",
+            Rule::Time(Shape { clock: false, .. }, _) => "'1970-01-01'",
             // The first TIMESTAMP.
-            Rule::Time(_) => "'1970-01-01 00:00:01'",
-            Rule::Parsed => return None,
+            Rule::Time(_, 0) => "'1970-01-01 00:00:01'",
+            Rule::Time(..) => "from_unixtime(1)",
+            Rule::Parsed | Rule::Geometry => return None,
         })
     }
 
@@ -138,20 +163,26 @@ impl Type {
     pub(crate) fn write(&self, value: &[u8], out: &mut Vec<u8>) -> Checked {
         match &self.rule {
             Rule::Number { kind, round } => kind.write(value, *round, out),
-            Rule::Time(shape) => time::write(*shape, value, out),
-            Rule::Bytes { is_base64, length } => write_bytes(value, *is_base64, *length, out),
+            Rule::Time(shape, offset) => time::write(*shape, *offset, value, out),
+            Rule::Geometry => write_geometry(value, out),
+            Rule::Set(members) if !value.is_empty() && !value.split(|byte| *byte == b',').all(|one| is_member(one, members)) => {
+                Err(NO_MEMBERS)
+            }
+            Rule::Bytes { decoder, length } => write_bytes(value, *decoder, *length, out),
             Rule::Char if value.ends_with(b" ") => Err(TRIMMED),
-            Rule::Enum(members) if members.iter().all(|member| member.as_bytes() != value) => Err(NO_MEMBER),
+            Rule::Enum(members) if !is_member(value, members) => Err(NO_MEMBER),
             Rule::Year if !matches!(value, [b'1' | b'2', b'0'..=b'9', b'0'..=b'9', b'0'..=b'9']) => Err("a year needs its four digits"),
-            Rule::Json { checks_numbers: true } => json::check_numbers(value).and_then(|()| write_text(value, out)),
-            Rule::Text | Rule::Char | Rule::Parsed | Rule::Enum(_) | Rule::Year | Rule::Json { .. } => write_text(value, out),
+            Rule::Json { checks_numbers: true } => json::write(value, out),
+            Rule::Text | Rule::Char | Rule::Parsed | Rule::Enum(_) | Rule::Set(_) | Rule::Year | Rule::Json { .. } => {
+                write_text(value, out)
+            }
         }
     }
 }
 
 impl Rule {
-    fn of(Column { name: column, kind, .. }: &Column, config: &Config, is_mariadb: bool) -> Result<Self, Error> {
-        let (keys, is_base64, scale) = (&config.keys, config.takes_base64(), kind.scale);
+    fn of(Column { name: column, kind, .. }: &Column, config: &Config, db: &Session) -> Result<Self, Error> {
+        let (keys, decoder, scale) = (&config.keys, config.bytes(), kind.scale);
         let round = keys.round.contains(column);
         let number = |kind| Self::Number { kind, round };
         Ok(match kind.base.as_str() {
@@ -159,24 +190,31 @@ impl Rule {
             "char" => Self::Char,
             "uuid" | "inet4" | "inet6" => Self::Parsed,
             "enum" => Self::Enum(members(&kind.full)),
-            "json" => Self::Json { checks_numbers: !is_mariadb && !round },
-            "binary" => Self::Bytes { is_base64, length: kind.max_bytes },
-            "varbinary" | "tinyblob" | "blob" | "mediumblob" | "longblob" => Self::Bytes { is_base64, length: None },
+            "set" => Self::Set(members(&kind.full)),
+            "geometry" | "point" | "linestring" | "polygon" | "multipoint" | "multilinestring" | "multipolygon" | "geomcollection"
+            | "geometrycollection" => Self::Geometry,
+            "json" => Self::Json { checks_numbers: !db.server.is_mariadb() && !round },
+            "binary" => Self::Bytes { decoder, length: kind.max_bytes },
+            "varbinary" | "tinyblob" | "blob" | "mediumblob" | "longblob" => Self::Bytes { decoder, length: None },
             "tinyint" | "smallint" | "mediumint" | "int" | "bigint" => number(Numeric::Integer),
             "bit" if kind.full == "bit(1)" => number(Numeric::Bit),
+            "bit" => number(Numeric::Bits),
             "decimal" => number(Numeric::Decimal(scale.unwrap_or_default())),
             "float" => number(Numeric::Float(scale)),
             "double" => number(Numeric::Double(scale)),
             "year" => Self::Year,
-            base @ ("date" | "time" | "datetime" | "timestamp") => Self::Time(Shape {
-                date: base != "time",
-                clock: base != "date",
-                zone: false,
-                decimals: scale.unwrap_or_default(),
-                round,
-                unit: keys.time_unit.map(Into::into),
-                order: keys.date_order.map(Into::into),
-            }),
+            base @ ("date" | "time" | "datetime" | "timestamp") => Self::Time(
+                Shape {
+                    date: base != "time",
+                    clock: base != "date",
+                    zone: false,
+                    decimals: scale.unwrap_or_default(),
+                    round,
+                    unit: keys.time_unit.map(Into::into),
+                    order: keys.date_order.map(Into::into),
+                },
+                if base == "timestamp" { db.offset } else { 0 },
+            ),
             _ => {
                 return Err(refused(format!(
                     "column {} is a {}, which may change values unseen; use another type, or `omit`",
@@ -188,9 +226,13 @@ impl Rule {
     }
 }
 
-fn write_bytes(value: &[u8], is_base64: bool, length: Option<usize>, out: &mut Vec<u8>) -> Checked {
-    let decoded = is_base64
-        .then(|| bytes::from_base64(value).ok_or("the value is not base64; to store its own bytes, set `binary: text`"))
+fn write_bytes(value: &[u8], decoder: Option<bytes::Decoder>, length: Option<usize>, out: &mut Vec<u8>) -> Checked {
+    let decoded = decoder
+        .map(|decoder| {
+            decoder
+                .decode(value)
+                .ok_or("the value is not base64, or not hexadecimal with `binary: hex`; to store its own bytes, set `binary: text`")
+        })
         .transpose()?;
     let value = decoded.as_deref().unwrap_or(value);
     if length.is_some_and(|length| value.len() < length) {
@@ -200,6 +242,16 @@ fn write_bytes(value: &[u8], is_base64: bool, length: Option<usize>, out: &mut V
     bytes::write_hex(value, out);
     out.push(b'\'');
     Ok(())
+}
+
+/// The server's own format is the reference system, and then the well-known binary.
+fn write_geometry(value: &[u8], out: &mut Vec<u8>) -> Checked {
+    let Geometry { wkb, srid } = str::from_utf8(value).ok().and_then(Geometry::of).ok_or(NO_SHAPE)?;
+    write_bytes(&[&srid.to_le_bytes()[..], &wkb].concat(), None, None, out)
+}
+
+fn is_member(value: &[u8], members: &[String]) -> bool {
+    members.iter().any(|member| member.as_bytes() == value)
 }
 
 /// Reads a type such as `enum('a','b''c')`.

@@ -3,8 +3,9 @@
 mod url;
 
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use weir_sdk::Error;
+use weir_sdk::table::bytes::{Decoder, Spelling};
 use weir_sdk::table::{Keys, Product, Server};
 
 use crate::sql::{MAX_NAME_BYTES, name};
@@ -31,17 +32,10 @@ pub(crate) struct Config {
     pub(crate) keys: Keys,
     /// How values of bytea columns are spelled. text: in PostgreSQL's syntax, such as \x00ff. By default
     /// base64 with `deleted`, as in change streams, and else text.
-    bytea: Option<Bytea>,
+    bytea: Option<Spelling>,
     /// The `options` of the URL.
     #[serde(skip)]
     pub(crate) server_options: Option<String>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-enum Bytea {
-    Text,
-    Base64,
 }
 
 impl Config {
@@ -58,8 +52,8 @@ impl Config {
         self.given_schema.as_deref().unwrap_or(DEFAULT_SCHEMA)
     }
 
-    pub(crate) fn takes_base64(&self) -> bool {
-        self.bytea.map_or(self.keys.deleted.field().is_some(), |bytea| bytea == Bytea::Base64)
+    pub(crate) fn bytes(&self) -> Option<Decoder> {
+        Decoder::new("bytea", self.bytea, &self.keys)
     }
 
     /// The table's full name, quoted for SQL.

@@ -3,7 +3,7 @@
 
 use postgres_protocol::message::frontend;
 use weir_sdk::error::{broken, unavailable};
-use weir_sdk::table::search::{Refusal, search};
+use weir_sdk::table::search::{Deadline, Refusal, lock_conflict, search};
 use weir_sdk::table::{Converter, Gaps, Mode};
 use weir_sdk::{Batch, Error, Rejection};
 
@@ -68,7 +68,7 @@ impl Loader {
         Self { stream, target, relation, defaults, gaps: Gaps::default(), text: Vec::new(), unsaved: 0, waiting: None, taken: 0 }
     }
 
-    pub(crate) fn write(&mut self, batch: Batch<'_>) -> Result<Vec<Rejection>, Error> {
+    pub(crate) fn write(&mut self, batch: Batch<'_>, deadline: Deadline) -> Result<Vec<Rejection>, Error> {
         let waits = self.gaps.may_wait(batch, || labels::is_careful(self.stream.idle()?, &self.relation).map(|careful| !careful))?;
         if !waits || self.waiting.is_some_and(|(start, _)| self.text.len() - start >= SHARED_BYTES) {
             self.send_waiting()?;
@@ -84,7 +84,7 @@ impl Loader {
                 rows.iter_mut().skip(1).zip(ends).for_each(|((_, start), (end, _))| *start = end + 1);
             }
             if let Some(refusal) = self.finish(rows.len())? {
-                rejections.extend(self.recover(&rows, refusal)?);
+                rejections.extend(self.recover(&rows, refusal, deadline)?);
                 self.gaps.stop_sharing();
                 self.text.clear();
                 self.unsaved = 0;
@@ -154,7 +154,7 @@ impl Loader {
     }
 
     /// Resends the earlier batches of the savepoint, and then the good rows of this one.
-    fn recover(&mut self, rows: &[Row], refusal: Refusal) -> Result<Vec<Rejection>, Error> {
+    fn recover(&mut self, rows: &[Row], refusal: Refusal, deadline: Deadline) -> Result<Vec<Rejection>, Error> {
         let start = |row: usize| rows.get(row).map_or(self.text.len(), |(_, start)| *start);
         let text = |from: usize, to: usize| self.text.split_at(to).0.split_at(from).1;
         if self.unsaved > 0
@@ -162,8 +162,13 @@ impl Loader {
         {
             return Err(unavailable(format!("the table now refuses a row that it took before: {}", refusal.reason)));
         }
-        let bad = search(rows.len(), refusal, |rows| self.stream.attempt(text(start(rows.start), start(rows.end)), rows.len()))?;
-        Ok(bad.into_iter().filter_map(|(row, reason)| Some(Rejection { index: rows.get(row)?.0, reason })).collect())
+        let bad = search(rows.len(), refusal, |rows| {
+            deadline.check().and_then(|()| self.stream.attempt(text(start(rows.start), start(rows.end)), rows.len()))
+        });
+        if bad.as_ref().is_err_and(Deadline::has_caused) {
+            labels::become_careful(&mut self.stream.db, &self.relation)?;
+        }
+        Ok(bad?.into_iter().filter_map(|(row, reason)| Some(Rejection { index: rows.get(row)?.0, reason })).collect())
     }
 
     /// Sends the last rows, and returns the number of all.
@@ -232,7 +237,7 @@ impl Stream {
             Ok(reply) if reply.count()? == rows as u64 => return Ok(None),
             Ok(_) => Refusal { line: None, reason: "a trigger of the table skipped the row".into() },
             Err(error) if error.blames_a_row() => Refusal { line: error.line(&self.table), reason: error.reason(&self.table) },
-            Err(error) if [LOCK_TIMEOUT, DEADLOCK].contains(&&*error.code) => return Err(Error::from(error).with_advice(LOCKED)),
+            Err(error) if [LOCK_TIMEOUT, DEADLOCK].contains(&&*error.code) => return Err(lock_conflict(error.into()).with_advice(LOCKED)),
             Err(error) => return Err(error.into()),
         };
         self.prefix = UNDO;

@@ -35,6 +35,9 @@ pub(crate) fn check(db: &mut Connection, config: &Config, setup: &Setup, patienc
     if stages && is_probe {
         sequences::check(db, config, &table, 1)?;
     }
+    if setup.lane == 0 {
+        table::warn_of_changed_types(&table);
+    }
     db.run("rollback")?;
     labels::check_rights(db, config)?;
     config.keys.warn_if_unordered(&config.relation());

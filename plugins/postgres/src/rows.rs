@@ -26,6 +26,7 @@ impl Dialect for CopyText {
         let start = out.len();
         match value {
             Value::Cell([]) if to.empty_is_null => out.extend_from_slice(NULL),
+            Value::Null if to.has_null_document => out.extend_from_slice(b"null"),
             Value::Null | Value::Unused => out.extend_from_slice(NULL),
             Value::Default => out.extend_from_slice(GAP),
             Value::PlainText(text) | Value::Cell(text) | Value::Text(text) if to.has_marks(text) => {

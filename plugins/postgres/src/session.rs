@@ -31,7 +31,7 @@ const OWN_SCHEMA_LAST: &str = r#"
 pub(crate) struct Sessions {
     /// The system identifier, which a primary shares with its physical standbys.
     pub(crate) cluster: String,
-    call_limit: Duration,
+    pub(crate) call_limit: Duration,
     idle: Option<Connection>,
 }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use weir_sdk::table::Mode;
 use weir_sdk::table::labels::Cleaning;
+use weir_sdk::table::search::{Deadline, careful_ms};
 use weir_sdk::{Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict};
 
 use crate::config::Config;
@@ -32,13 +33,17 @@ impl Sink {
     pub(crate) fn new(config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         let sessions = Sessions::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
         let target = format!("postgres://{}/{}/{}.{}", sessions.cluster, config.server.database, config.schema(), config.keys.table);
-        let profile = config.keys.profile(target, BATCH_BYTES, MS_PER_BAD_RECORD, setup);
         let mut sink = Self { config, input: setup.input.clone(), lanes: setup.lanes, sessions, cleaning: Cleaning::default() };
         // A committer settles debts regardless of the input and the state of the table.
         if setup.role != Role::Committer {
             let patience = sink.sessions.patience();
             sink.in_session(|db, config| probe::check(db, config, setup, patience))?;
         }
+        let ms_per_bad_record = sink.in_session(|db, config| {
+            let is_careful = setup.role == Role::Writer && labels::exists(db)? && labels::is_careful(db, &config.relation())?;
+            if is_careful { careful_ms(MS_PER_BAD_RECORD, || db.run("").map(drop)) } else { Ok(MS_PER_BAD_RECORD) }
+        })?;
+        let profile = sink.config.keys.profile(target, BATCH_BYTES, ms_per_bad_record, setup);
         Ok((sink, profile))
     }
 
@@ -81,7 +86,7 @@ impl weir_sdk::Sink for Sink {
     }
 
     fn invoke(&mut self, (mut loader, handle): Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
-        let rejections = loader.write(batch)?;
+        let rejections = loader.write(batch, Deadline::of_call(self.sessions.call_limit))?;
         Ok(((loader, handle), rejections))
     }
 

@@ -129,8 +129,11 @@ pub(crate) fn move_and_commit(db: &mut Connection, config: &Config, handle: &Han
     let mut commit = || {
         db.run(&format!("lock only {target} in row exclusive mode"))?;
         let fit = Fit::find(db, &stage, &target)?;
+        let takes_changes = handle.deletes.is_some() || handle.version.is_some();
+        let effects = takes_changes.then(|| changes::Changes::new(db, config, handle, &fit)?.effects(db, &stage)).transpose()?;
         let refusals = sift::move_fitting(db, config, handle, &fit, deadline)?;
         let reply = db.run(&format!("drop table {stage}; commit"))?;
+        effects.into_iter().for_each(|effects| effects.report(&target));
         if let Some(refusals) = refusals {
             warn!("{refusals}");
         }

@@ -15,8 +15,6 @@ use crate::connection::Connection;
 use crate::sql::{name, name_array, names, text};
 use crate::value::{NUMBERS, Type};
 
-const STAGED_HAZARD: &str = "change the table or use `mode: prepared`; a staged commit could fail for ever in";
-
 /// A row of `table/columns.sql`.
 pub(crate) type Column = weir_sdk::table::Column<Kind>;
 pub(crate) type Mapping = weir_sdk::table::Mapping<Type>;
@@ -88,11 +86,29 @@ pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Re
     };
     refuse(include_str!("table/hazards.sql"), "the sink cannot write to")?;
     if config.keys.mode != Mode::Prepared {
-        refuse(include_str!("table/staged_hazards.sql"), STAGED_HAZARD)?;
+        refuse(include_str!("table/staged_hazards.sql"), &staged_hazard(config))?;
         plan_commit(db, config, &mapping)?;
     }
     db.run("rollback to inspect; release inspect")?;
     Ok(Table { mapping, kinds, not_null })
+}
+
+/// `prepared` takes neither deletes nor versions.
+fn staged_hazard(config: &Config) -> String {
+    let takes_changes = config.keys.deleted.field().is_some() || config.keys.version.is_some();
+    format!("change the table{}; a staged commit could fail for ever in", if takes_changes { "" } else { " or use `mode: prepared`" })
+}
+
+/// Debezium changes the values of these types, and no sink can see that.
+pub(crate) fn warn_of_changed_types(Table { mapping, kinds, .. }: &Table) {
+    for (column, kind) in mapping.columns().filter(|_| mapping.deletes.is_some()).filter_map(|column| kinds.get_key_value(column)) {
+        let how = match kind.base.as_str() {
+            "name" => "sends null for it after the snapshot; use `text` at the source",
+            "timetz" => "moves it to UTC, so the copy loses its offset",
+            _ => continue,
+        };
+        weir_sdk::warn!("column {column:?} is a {}, and Debezium {how}", kind.declared);
+    }
 }
 
 pub(crate) fn columns(db: &mut Connection, config: &Config) -> Result<Vec<Column>, Error> {
@@ -146,7 +162,7 @@ fn plan_commit(db: &mut Connection, config: &Config, mapping: &Mapping) -> Resul
     }
     db.queue_query(&sql)?;
     db.reply()?.map(drop).map_err(|error| match error.is_about_the_statement() {
-        true => refused(format!("{STAGED_HAZARD} {table}: {}", error.words)).with_code(error.code),
+        true => refused(format!("{} {table}: {}", staged_hazard(config), error.words)).with_code(error.code),
         false => error.into(),
     })
 }

@@ -1,9 +1,11 @@
 //! Writes values as the server reads them, and finds those that it would accept but change. It
 //! leaves invalid values to the server.
 
+mod changes;
 mod list;
 #[cfg(test)]
 mod tests;
+mod years;
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;
@@ -17,8 +19,8 @@ type Checked = Result<(), &'static str>;
 
 /// Modifiers of lengths and numbers count the four bytes of a value's header.
 const HEADER: i32 = 4;
-/// The upper half of the modifier of an interval that keeps all its fields.
-const ALL_FIELDS: i32 = 0x7fff;
+/// The bit in the modifier of an interval that keeps its seconds, and so all greater fields.
+const SECONDS: i32 = 1 << 28;
 const MAX_DECIMALS: usize = 6;
 pub(crate) const NUMBERS: [&str; 7] = ["int2", "int4", "int8", "numeric", "float4", "float8", "money"];
 const TOO_LONG: &str = "the value is too long for the column";
@@ -33,6 +35,10 @@ pub(crate) struct Type {
     /// A single number, and not a list of them.
     is_number: bool,
     decimal_mark: Option<DecimalMark>,
+    /// For a type that Debezium does not know.
+    unknown: Option<changes::Unknown>,
+    /// JSON's `null` is a document here.
+    pub(crate) has_null_document: bool,
 }
 
 /// How a single value is written.
@@ -40,7 +46,10 @@ pub(crate) struct Type {
 enum Rule {
     Any,
     Json,
-    Base64,
+    Encoded(bytes::Decoder),
+    /// With their number, if it is fixed.
+    Bits(Option<usize>),
+    Object(changes::Object),
     Characters(usize),
     Bytes(usize),
     Integer {
@@ -70,12 +79,14 @@ enum Float {
 }
 
 impl Type {
-    pub(crate) fn of(Column { name, kind, .. }: &Column, config: &Config) -> Result<Self, Error> {
+    pub(crate) fn of(Column { name, kind, not_null, .. }: &Column, config: &Config) -> Result<Self, Error> {
         let (modifier, round) = (kind.modifier, config.keys.round.contains(name));
         let decimals = usize::from(modifier as u16).min(MAX_DECIMALS);
+        let takes_changes = config.keys.deleted.field().is_some();
         let rule = match kind.base.as_str() {
             "json" | "jsonb" => Rule::Json,
-            "bytea" if config.takes_base64() => Rule::Base64,
+            "bytea" => config.bytes().map_or(Rule::Any, Rule::Encoded),
+            base @ ("bit" | "varbit") if takes_changes => Rule::Bits((base == "bit").then_some(modifier.max(1) as usize)),
             "varchar" | "bpchar" if modifier >= HEADER => Rule::Characters((modifier - HEADER) as usize),
             "name" => Rule::Bytes(MAX_NAME_BYTES),
             "char" => Rule::Bytes(1),
@@ -99,11 +110,11 @@ impl Type {
                 order: config.keys.date_order.map(Into::into),
             }),
             "interval" if round => Rule::Any,
-            "interval" if modifier < 0 || modifier >> 16 == ALL_FIELDS => Rule::Interval { decimals },
+            "interval" if modifier < 0 || modifier & SECONDS != 0 => Rule::Interval { decimals },
             "interval" | "record" => {
                 return Err(refused(format!("the type of column {name:?} may change values unseen; use another type, or `omit`")));
             }
-            _ => Rule::Any,
+            base => changes::Object::of(base).map_or(Rule::Any, Rule::Object),
         };
         let empty_is_null = kind.is_array || kind.is_range || !kind.has_empty;
         let is_number = !kind.is_array && !kind.is_range && NUMBERS.contains(&kind.base.as_str());
@@ -113,6 +124,8 @@ impl Type {
             is_range: kind.is_range,
             empty_is_null,
             is_number,
+            unknown: config.bytes().filter(|_| takes_changes).and_then(|bytes| changes::Unknown::of(kind, bytes)),
+            has_null_document: *not_null && matches!(rule, Rule::Json) && !kind.is_array && config.keys.takes_null_as_json(),
             decimal_mark: config.keys.decimal_mark,
         })
     }
@@ -124,7 +137,7 @@ impl Type {
     /// Whether text without a backslash can get one.
     #[inline]
     pub(crate) fn adds_backslashes(&self) -> bool {
-        self.is_array || matches!(self.rule, Rule::Base64)
+        self.is_array || self.unknown.is_some() || matches!(self.rule, Rule::Encoded(_))
     }
 
     /// Whether the text is a number whose meaning depends on `decimal_mark`.
@@ -142,7 +155,7 @@ impl Type {
     /// Appends a string, a number or a boolean, without COPY's escapes.
     #[inline(always)]
     pub(crate) fn write(&self, value: &[u8], out: &mut Vec<u8>) -> Checked {
-        if self.is_array || self.is_range { self.write_list(value, out) } else { self.rule.write(value, out) }
+        if self.is_array || self.is_range || self.unknown.is_some() { self.write_list(value, out) } else { self.rule.write(value, out) }
     }
 }
 
@@ -166,13 +179,15 @@ impl Rule {
             Self::Characters(most) if value.ends_with(b" ") && String::from_utf8_lossy(value).chars().count() > most => Err(TOO_LONG),
             Self::Bytes(most) if value.len() > most => Err(TOO_LONG),
             Self::Integer { round } if value.iter().any(|byte| matches!(byte, b'.' | b'e' | b'E')) => return integer(value, round, out),
-            Self::Any | Self::Json | Self::Characters(_) | Self::Bytes(_) | Self::Integer { .. } | Self::Vector(_) => Ok(()),
-            Self::Base64 => return base64(value, out),
+            Self::Any | Self::Json | Self::Characters(_) | Self::Bytes(_) | Self::Integer { .. } | Self::Vector(_) | Self::Object(_) => {
+                Ok(())
+            }
+            Self::Encoded(decoder) => return encoded(decoder, value, out),
+            Self::Bits(length) => return changes::write_bits(length, value, out),
             Self::Scale(scale) => number::check_scale(value, scale),
             Self::Money { scale, point, round } => return money(value, scale, point, round, out),
             Self::Float(float) => float.check(value),
-            Self::Time(shape) if shape.date && is_infinite(value) => Ok(()),
-            Self::Time(shape) => return shape.write(value, out),
+            Self::Time(shape) => return years::write(shape, value, out),
             Self::Interval { decimals } => {
                 let mut fractions = value.split(|byte| *byte == b'.').skip(1);
                 fractions.try_for_each(|rest| time::skip_fraction(rest, decimals).map(drop)).ok_or(time::ROUNDED)
@@ -193,11 +208,6 @@ impl Float {
     }
 }
 
-#[inline]
-fn is_infinite(time: &[u8]) -> bool {
-    time.strip_prefix(b"-").unwrap_or(time).eq_ignore_ascii_case(b"infinity")
-}
-
 /// The server refuses `3.0` and `1e3`.
 fn integer(value: &[u8], round: bool, out: &mut Vec<u8>) -> Checked {
     let whole = number::integer(value, round);
@@ -216,8 +226,10 @@ fn money(value: &[u8], scale: usize, point: char, round: bool, out: &mut Vec<u8>
     Ok(())
 }
 
-fn base64(value: &[u8], out: &mut Vec<u8>) -> Checked {
-    let bytes = bytes::from_base64(value).ok_or("the value is not base64; for PostgreSQL's own syntax, set `bytea: text`")?;
+fn encoded(decoder: bytes::Decoder, value: &[u8], out: &mut Vec<u8>) -> Checked {
+    let bytes = decoder
+        .decode(value)
+        .ok_or("the value is not base64, or not hexadecimal with `bytea: hex`; for PostgreSQL's own syntax, set `bytea: text`")?;
     out.extend_from_slice(b"\\x");
     bytes::write_hex(&bytes, out);
     Ok(())

@@ -10,8 +10,10 @@ pub mod changes;
 mod connect;
 #[cfg(feature = "parquet")]
 mod declared;
+pub mod effects;
 mod flat;
 mod gaps;
+pub mod geometry;
 mod keys;
 pub mod labels;
 mod mapping;

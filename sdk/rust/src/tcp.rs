@@ -26,6 +26,18 @@ mod bindings {
     });
 }
 
+#[cfg(feature = "tls")]
+#[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated from the interface")]
+mod trust {
+    wit_bindgen::generate!({ path: "../../wit/trust/since-v0.1.0", world: "private" });
+}
+
+/// From now on, TLS trusts only `grant.ca_file`, and compares no names. False without that grant.
+#[cfg(feature = "tls")]
+pub fn trust_only_ca_file() -> bool {
+    trust::weir::trust::private_authority::trust_alone()
+}
+
 /// A connection. Flush it after each message. A call fails with `TimedOut` after the time-out, with
 /// `UnexpectedEof` if the server has closed the connection, and with `InvalidData` on a TLS alert.
 pub struct Socket {

@@ -141,6 +141,8 @@ pub struct Settings {
     pub reorders_loads: bool,
     /// A base compaction follows each load. It removes deleted rows, and with them their sequence values.
     pub forgets_deletes: bool,
+    /// `_schema` lists the hidden columns like the others.
+    pub show_hidden_columns: bool,
 }
 
 impl Default for Settings {
@@ -164,6 +166,7 @@ impl Default for Settings {
             time_zone: "UTC".to_owned(),
             reorders_loads: false,
             forgets_deletes: false,
+            show_hidden_columns: false,
         }
     }
 }

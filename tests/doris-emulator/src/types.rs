@@ -151,6 +151,12 @@ pub enum ColumnType {
     String,
     /// `YYYY-MM-DD HH:MM:SS`, also with `T`, a fraction and a zone, or without the time.
     Datetime,
+    /// `YYYY-MM-DD`. A time behind it is dropped.
+    Date,
+    /// `DECIMAL(12,2)`.
+    Decimal,
+    /// A document. A string is parsed.
+    Json,
 }
 
 /// A table's data model.

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::replica::Replica;
 use super::workload::{TABLES, TYPES, Table};
-use super::{Program, Registry, script};
+use super::{Program, Registry, reading_postgres};
 use crate::database::Database;
 use crate::host::{Host, weir};
 use crate::kafka::{Kafka, unique_name};
@@ -91,22 +91,8 @@ impl<'a> Run<'a> {
 
     /// Returns once the snapshot has begun, so that later changes are streamed.
     fn start_debezium(&self) -> Program {
-        let (login, server) = self.source.url.trim_start_matches("postgres://").split_once('@').unwrap();
-        let (user, password) = login.split_once(':').unwrap();
-        let settings = [
-            ("topic.prefix", &*self.prefix),
-            ("database.hostname", "127.0.0.1"),
-            ("database.port", server.split([':', '/']).nth(1).unwrap()),
-            ("database.user", user),
-            ("database.password", password),
-            ("database.dbname", &self.source.name),
-        ];
-        let mut command = script();
-        command.args(["run", "Capture", &Kafka::shared().brokers.join(",")]).arg(self.registry.schemas.path());
         self.source.admin("insert into marks default values");
-        let mut debezium = Program::start(command.args(settings.map(|(key, value)| format!("{key}={value}"))));
-        debezium.line();
-        debezium
+        Program::debezium(&self.prefix, &self.registry, &reading_postgres(&self.source))
     }
 
     /// Runs statements, in transactions of different lengths.
@@ -135,7 +121,7 @@ impl<'a> Run<'a> {
             let mut keys = json!({ "table": format!("{format}_${{each}}"), "deleted": "__deleted" });
             let mut decoding = "format: connect-json".to_owned();
             if format == "avro" {
-                (keys["version"], decoding) = ("version".into(), format!("{}, metadata: {{ version: version }}", self.registry.keys()));
+                (keys["version"], decoding) = ("__version".into(), format!("{}, metadata: {{ version: __version }}", self.registry.keys()));
             }
             let topic = format!("{}.public.${{each}}.{format}", self.prefix);
             let source = Kafka::shared().source(&format!("topics: ['{topic}'], changes: debezium, follow: {follow}, {decoding}"));

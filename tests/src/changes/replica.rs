@@ -17,7 +17,7 @@ pub trait Replica {
     /// The name of its sink.
     fn name(&self) -> &'static str;
 
-    /// Creates an empty copy of a table, perhaps with a column `version` for 64-bit versions.
+    /// Creates an empty copy of a table, perhaps with a column `__version` for 64-bit versions.
     fn create(&self, name: &str, table: &Table, has_version: bool);
 
     /// Its sink, as the contents of a YAML flow mapping. `keys` has `table`, `deleted`, and perhaps `version`.
@@ -56,7 +56,7 @@ impl Replica for Postgres {
     }
 
     fn create(&self, name: &str, table: &Table, has_version: bool) {
-        self.db.sql(&format!("create table {name} ({}{})", table.definition(), if has_version { ", version bigint" } else { "" }));
+        self.db.sql(&format!("create table {name} ({}{})", table.definition(), if has_version { ", __version bigint" } else { "" }));
     }
 
     fn sink(&self, mut keys: Value) -> String {
@@ -87,7 +87,7 @@ impl Replica for Emulator {
     }
 
     fn create(&self, name: &str, table: &Table, has_version: bool) {
-        let all = table.columns.iter().map(|(name, kind, _)| (*name, *kind)).chain(has_version.then_some(("version", "bigint")));
+        let all = table.columns.iter().map(|(name, kind, _)| (*name, *kind)).chain(has_version.then_some(("__version", "bigint")));
         let columns = all.enumerate().map(|(index, (name, kind))| {
             let kind = match kind {
                 "bigint" | "boolean" => kind,
@@ -97,7 +97,7 @@ impl Replica for Emulator {
             };
             json!({ "name": name, "type": kind, "nullable": index >= table.keys })
         });
-        let (columns, keys, sequence) = (columns.collect::<Value>(), &table.names()[..table.keys], has_version.then_some("version"));
+        let (columns, keys, sequence) = (columns.collect::<Value>(), &table.names()[..table.keys], has_version.then_some("__version"));
         let spec = json!({ "db": "shop", "table": name, "key_type": "UNIQUE", "keys": keys, "sequence": sequence, "columns": columns });
         self.client.create_table(&serde_json::from_value(spec).unwrap()).unwrap();
     }

@@ -3,6 +3,8 @@
 mod attacks;
 mod commands;
 mod examples;
+mod traps;
+mod types;
 
 use std::path::PathBuf;
 

@@ -21,6 +21,7 @@ impl Keyed {
         let doris = Doris::with(|options| {
             let settings = &mut options.settings;
             (settings.dialect, settings.reorders_loads, settings.forgets_deletes) = (dialect, true, true);
+            settings.show_hidden_columns = dialect == Dialect::V2_0;
         });
         doris.doris.create_table(table).unwrap();
         Self(doris)
@@ -70,8 +71,6 @@ async fn it_follows_the_rules_of_changes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn deletes_work_with_a_list_of_columns_with_csv_and_with_an_old_doris() {
     let mut rig = Rig::new(Keyed::new(Dialect::V2_1, &table(Layout::Hard))).await;
-    says(rig.begin().await.err().unwrap().message(), &["does not report the key", "`key`"]);
-    rig.config["key"] = json!(["id"]);
     rig.write(&[put(1, "a", 1), put(2, "a", 1), put(3, "a", 1), put(4, "a", 1), delete(1, 2)], &[]).await;
     rig.next_epoch();
     rig.input = csv(&["ID", "__deleted", "Version", "note"]);
@@ -109,6 +108,7 @@ async fn a_table_or_a_config_that_would_lose_deletes_is_refused() {
         (&plain(), json!({}), "UNIQUE KEY"),
         (&plain().unique(&["id"]), json!({}), "has no sequence column"),
         (&hard, json!({ "version": null }), "name that column in `version`"),
+        (&hard, json!({ "version": "id" }), "is another column"),
         (&hard, json!({ "key": ["note"] }), "has the key id"),
         (&hard, json!({ "version": "lsn" }), "has no column lsn"),
         (&hard, json!({ "columns": "id,note" }), "needs the column version"),
@@ -124,4 +124,16 @@ async fn a_table_or_a_config_that_would_lose_deletes_is_refused() {
     let error = rig.send(&[]).await.unwrap_err();
     assert_eq!((error.code(), live(&rig.target)), (codes::PLUGIN_REFUSED, vec![]));
     says(error.message(), &["There is no sequence column", "`function_column.sequence_col`"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn days_decimals_and_documents_arrive_also_if_doris_shows_its_hidden_columns() {
+    let table = table(Layout::Hard).column("day", ColumnType::Date).column("price", ColumnType::Decimal).column("doc", ColumnType::Json);
+    let mut rig = Rig::new(Keyed::new(Dialect::V2_0, &table)).await;
+    let with =
+        |id, price: &str, doc: &str| put(id, "", 1).replacen('{', &format!(r#"{{"day":"2024-02-29Z","price":"{price}","doc":{doc},"#), 1);
+    let records = [with(1, "1.5", r#""text""#), with(2, "1.5", "true"), with(3, "1.505", "1"), with(4, "1.5", "{}"), delete(4, 2)];
+    rig.write(&records, &[(2, "more decimals")]).await;
+    let row = |(id, doc)| format!(r#"{{"id":{id},"note":"","version":1,"day":"2024-02-29","price":1.50,"doc":{doc}}}"#);
+    assert_eq!(rig.visible(), [(1, r#""text""#), (2, "true")].map(row));
 }

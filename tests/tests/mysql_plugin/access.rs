@@ -29,6 +29,8 @@ async fn passwords_and_certificates_work_and_each_mistake_is_named(flavor: Flavo
         says(error.message(), &[why]);
         assert!(!error.message().contains(&long));
     };
+    let by_authority = with(&secure, &json!({ "host": "127.0.0.1", "url": "mysql://h/d?ssl-mode=VERIFY_CA" }));
+    mistake(&rig, &by_authority, "`grant.ca_file`").await;
     mistake(&rig, &secure, "`grant.ca_file`").await;
     rig.grants.ca_file = Some(format!("{}/ca.pem", db.url).into());
     // The second login finds the hash in MySQL's cache.
@@ -38,6 +40,15 @@ async fn passwords_and_certificates_work_and_each_mistake_is_named(flavor: Flavo
     mistake(&rig, &with(&plain, &json!({ "password": "wrong" })), "Access denied").await;
     mistake(&rig, &with(&secure, &json!({ "tls": false, "trust_server_key": true })), "`tls: true`").await;
     mistake(&rig, &with(&secure, &json!({ "host": "127.0.0.1" })), "not valid for name").await;
+    rig.probe(json_lines(), by_authority.clone()).await.unwrap();
+    let own = rig.grants.ca_file.replace(format!("{}/client.pem", db.url).into());
+    mistake(&rig, &by_authority, "no trusted authority").await;
+    rig.grants.ca_file = own;
+    if flavor == Flavor::MySql {
+        let older = login("sha", &format!("identified with sha256_password by '{long}'"));
+        mistake(&rig, &older, "`tls: true`").await;
+        rig.probe(json_lines(), with(&older, &tls)).await.unwrap();
+    }
     mistake(&rig, &certified, "`grant.cert_file`").await;
     // MySQL 9 has no native passwords. Before, they need a switch from its default method.
     if db.count("information_schema.plugins where plugin_name = 'mysql_native_password'") > 0 {

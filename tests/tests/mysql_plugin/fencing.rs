@@ -91,7 +91,7 @@ async fn a_frozen_committer_is_ended_by_the_next_one(flavor: Flavor) {
         freeze("prepared", "xa commit", Committed),
         freeze("staged", "commit", Committed),
         freeze("upsert", "commit", Committed),
-        freeze("staged", "drop table", AlreadyCommitted),
+        freeze("staged", "delete from weir_stage", AlreadyCommitted),
     );
 }
 

@@ -3,12 +3,14 @@
 
 mod access;
 mod changes;
+mod constraints;
 mod fencing;
 mod gate;
 mod migrations;
 mod pipelines;
 mod refusals;
 mod replicas;
+mod staging;
 mod values;
 mod verdicts;
 

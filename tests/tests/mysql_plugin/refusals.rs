@@ -20,7 +20,7 @@ async fn each_unsafe_setting_is_named_and_stops_no_commit(flavor: Flavor) {
     let mut rig = Rig::prepared(Table::notes(&db, "staged")).await;
     let keys = json!({ "table": "staged", "mode": "staged" });
     let by_xa = check(&db.sink(&json!({ "table": "staged" })), flavor == Flavor::MySql).await;
-    assert_eq!(by_xa.contains("MariaDB's binary log"), flavor == Flavor::MariaDb);
+    says(&by_xa, &[flavor.choose("stop a replica", "MariaDB's binary log")]);
     db.admin("set global innodb_flush_log_at_trx_commit = 2, global sync_binlog = 0");
     says(&check(&db.sink(&keys), false).await, &["innodb_flush_log_at_trx_commit is 2", "sync_binlog is 0", "`trust_durability: true`"]);
     assert_eq!((rig.commit().await, rig.rows()), (Committed, ROWS.map(String::from).into()));
@@ -43,10 +43,9 @@ async fn each_unsafe_setting_is_named_and_stops_no_commit(flavor: Flavor) {
 async fn each_unsafe_table_is_named(flavor: Flavor) {
     let db = flavor.database();
     db.sql(
-        "create table parent (id int primary key, code int, key (code)); create table Shouting (id int); create view seen as select 1 id;
+        "create table Shouting (id int); create view seen as select 1 id;
          create table plain (id int) engine = MyISAM; create table watched (id int primary key);
-         create trigger watch before update on watched for each row set @seen = 1;
-         create table child (id int, foreign key (id) references parent (id))",
+         create trigger watch before update on watched for each row set @seen = 1",
     );
     let (staged, upsert) = (json!({ "mode": "staged" }), json!({ "mode": "upsert" }));
     let of = |keys| with(&upsert, &keys);
@@ -55,25 +54,18 @@ async fn each_unsafe_table_is_named(flavor: Flavor) {
         ("id int", json!({ "table": "seen" }), "no InnoDB table"),
         ("id int", json!({ "table": "shouting" }), "`table: Shouting`"),
         ("id int", json!({ "table": "a.b" }), "`database: a, table: b`"),
-        ("id int, flags bit(8)", json!({}), "bit(8)"),
-        ("id int, tags set('a')", json!({}), "`omit`"),
-        ("id int, place point", json!({}), "point"),
-        ("id int, foreign key (id) references parent (id)", staged.clone(), "foreign key"),
-        ("id int primary key", staged.clone(), "unique index `PRIMARY`"),
-        ("id int primary key, mail char(9) unique", upsert.clone(), "unique index `mail`"),
         ("id text, unique (id(3))", of(json!({ "key": ["id"] })), "no plain unique index"),
         ("id int primary key, v text", of(json!({ "version": "v" })), "a number or a time"),
         ("id int, a int default 1, check (id > a)", with(&staged, &json!({ "omit": ["a"] })), "written and omitted"),
         ("id int primary key, a int, b int, c int as (a), check (b > c)", of(json!({ "missing_fields": "default" })), "new and stored"),
         ("id int primary key, gone bool, a int not null check (a > 0)", of(json!({ "deleted": "gone" })), "needs a default"),
         ("id int", of(json!({ "table": "watched" })), "`trust_triggers: true`"),
-        ("id int", of(json!({ "table": "parent", "deleted": "gone" })), "may refuse a delete"),
     ] {
         let rig = rig(&db, columns, json!({})).await;
         says(rig.probe(json_lines(), keys).await.expect_err(columns).message(), &[why]);
     }
     db.sql("create table orders (id int, note varchar(9) primary key)");
-    says(&check(&db.sink(&upsert), true).await, &["a and A share one row"]);
+    says(&check(&db.sink(&upsert), true).await, &["a and A share one row", flavor.choose("utf8mb4_0900_bin", "utf8mb4_nopad_bin")]);
 }
 
 async fn a_counter_at_its_end_blames_no_record(flavor: Flavor) {

@@ -44,6 +44,9 @@ const KEPT: &[(&str, &str, &str, &str)] = &[
     ("datetime", "@", r#""2024-01-01T00:30:00+01:00""#, "2023-12-31 23:30:00"),
     ("timestamp(6) null", "unix_timestamp(@)", r#""1970-01-02T00:00:00.000001Z""#, "86400.000001"),
     ("time(1)", "@", r#""-838:59:58.5""#, "-838:59:58.5"),
+    ("set('a','b','c')", "@", r#""c,a""#, "a,c"),
+    ("bit(64)", "@ + 0", "18446744073709551615", "18446744073709551615"),
+    ("point", "st_astext(@)", r#"{"wkb":"AQEAAAAAAAAAAAD4PwAAAAAAAADA","srid":null}"#, "POINT(1.5 -2)"),
     ("year", "@", "1969", "1969"),
 ];
 
@@ -65,12 +68,15 @@ const REJECTED: &[(&str, &str, &str)] = &[
     ("time", r#""23:59:59.7""#, "`round`"),
     ("date", r#""01-02-03""#, "2024-01-31"),
     ("date", r#""2024-02-30""#, "Incorrect date value"),
-    ("date", r#""0000-00-00""#, "Incorrect date value"),
+    ("date", r#""0000-00-00""#, "the day is 0"),
     ("time", "1112", "23:59:59"),
     ("year", "69", "four digits"),
     ("timestamp null", r#""1969-01-01 00:00:00""#, "Incorrect datetime value"),
     ("enum('a','b')", "2", "ENUM"),
     ("enum('a','b')", r#""A""#, "ENUM"),
+    ("set('a','b')", "1", "SET"),
+    ("bit(3)", "8", "Data too long"),
+    ("point", r#""POINT(1 2)""#, "`wkb`"),
     ("char(4)", r#""a ""#, "spaces"),
     ("varchar(2)", r#""ab ""#, "Data truncated"),
     ("varchar(2)", r#""abc""#, "Data too long"),
@@ -146,7 +152,7 @@ async fn numbers_in_json_are_kept_or_rejected(flavor: Flavor) {
         assert_eq!(stored.parse::<f64>(), numbers[id.parse::<usize>().unwrap()].parse());
     }
     let first: Vec<_> = rejected.iter().map(|one| one.index).filter(|index| *index < 5).collect();
-    assert!(first == flavor.choose(&[3, 4][..], &[]) && rejected.len() < 200, "{first:?} and {} in all", rejected.len());
+    assert!(first == flavor.choose(&[3][..], &[]) && rejected.len() == first.len(), "{first:?} and {} in all", rejected.len());
 }
 
 async fn many_bad_rows_are_found_among_good_ones(flavor: Flavor) {

@@ -105,7 +105,7 @@ mod on_mysql {
         run("shop", left.project.join("database.sql"));
         files(&left.project.join("prepared")).into_iter().for_each(|file| run("shop", file));
         let mut db = Flavor::connect(folder, "shop");
-        let unfinished = ["xa recover", "show tables like 'weir_stage%'"];
+        let unfinished = ["xa recover", "show tables where tables_in_shop rlike '^weir_stage_[0-9a-f]{32}'"];
         assert!(unfinished.iter().all(|sql| !db.run(sql).is_empty()));
 
         let log = left.finish().await;

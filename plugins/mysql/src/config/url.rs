@@ -12,11 +12,14 @@ const IGNORED: &str = "charset characterencoding encoding collation useunicode s
 const UNVERIFIED: &str = "asks not to verify the server, which the sink always does; write `ssl-mode=REQUIRED`, and set `grant.ca_file`";
 
 /// Sets the keys that the config leaves out.
-pub(super) fn apply(Config { server, trust_server_key, .. }: &mut Config) -> Result<(), Error> {
+pub(super) fn apply(Config { server, trust_server_key, verifies_only_authority, .. }: &mut Config) -> Result<(), Error> {
     let plain = |word: &str| word.to_lowercase().replace(['-', '_'], "");
     server.apply_url(&PRODUCT, |url, name, value| {
         match (plain(name).as_str(), plain(&value).as_str()) {
-            ("sslmode" | "ssl" | "usessl" | "tls" | "sslaccept", mode) => url.tls = Some(asks_for_tls(mode)?),
+            ("sslmode" | "ssl" | "usessl" | "tls" | "sslaccept", mode) => {
+                url.tls = Some(asks_for_tls(mode)?);
+                *verifies_only_authority |= mode == "verifyca";
+            }
             ("allowpublickeyretrieval" | "getserverpublickey", word) => *trust_server_key = trust_server_key.or(Some(word == "true")),
             ("sslca" | "sslcert" | "sslkey" | "serversslcert", _) => {
                 return Err(format!("has `{name}`; remove it, and set `ca_file`, `cert_file` or `key_file` under the sink's `grant`"));

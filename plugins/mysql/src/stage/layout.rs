@@ -1,21 +1,27 @@
-//! The SQL that creates, fills and moves staging tables.
+//! The SQL that creates and fills staging tables.
 //!
 //! In an upsert, the staging table usually keeps one row for each key. If a record can lack columns, it
 //! keeps every record instead, and the move applies them in the order of version and arrival.
 
-use serde::{Deserialize, Serialize};
-use weir_sdk::table::changes::Deletes;
+use std::collections::BTreeMap;
 
-use super::Names;
+use serde::{Deserialize, Serialize};
+use weir_sdk::table::Fill;
+use weir_sdk::table::changes::{Deletes, Part};
+
+use super::{Names, refused};
 use crate::config::Config;
 use crate::sql::{list, name, names};
-use crate::table::catalogue::Unique;
-use crate::table::{Mapping, Table, hazards};
+use crate::table::catalogue::declaration;
+use crate::table::{Table, hazards};
 
 /// Numbers the records of a transaction.
-const ORDER: &str = "weir_record_order";
+pub(super) const ORDER: &str = "weir_record_order";
 /// One digit for each written column: 1 if the record lacked it.
-const MISSING: &str = "weir_missing_columns";
+pub(super) const MISSING: &str = "weir_missing_columns";
+/// With a [`Guard`]: why the target refuses the row.
+pub(super) const REASON: &str = "weir_refusal";
+pub(super) const REASON_TYPE: &str = "text character set utf8mb4";
 
 #[derive(Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -24,11 +30,28 @@ pub(crate) struct Layout {
     pub(super) columns: Vec<String>,
     /// In the order of its index. Empty in `staged`.
     pub(super) key: Vec<String>,
-    index: String,
-    version: Option<String>,
-    deletes: Option<Deletes>,
+    pub(super) index: String,
+    pub(super) version: Option<String>,
+    pub(super) deletes: Option<Deletes>,
     /// Rows end with [`MISSING`].
     pub(crate) keeps_all: bool,
+    /// [`ORDER`] has an index, and the move follows it.
+    #[serde(default)]
+    pub(super) is_numbered: bool,
+    /// The columns that get the time of a change if the record lacks them, with their decimals.
+    #[serde(default)]
+    stamped: BTreeMap<String, usize>,
+    pub(crate) guard: Option<Guard>,
+}
+
+/// For a target whose constraints depend on other rows.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Guard {
+    /// The table for the rows that they refuse.
+    pub(crate) refused: String,
+    /// Its rows refer to each other, so no delete may pass an earlier record.
+    pub(super) is_tree: bool,
 }
 
 /// The text before and behind the rows of a statement.
@@ -44,16 +67,34 @@ impl Insert {
 }
 
 impl Layout {
-    pub(crate) fn new(config: &Config, mapping: &Mapping, uniques: &[Unique]) -> Self {
-        let index = hazards::index_of(&mapping.key, uniques);
+    pub(crate) fn new(config: &Config, target: &Table, has_constraints: bool) -> Self {
+        let Table { mapping, uniques, definition, .. } = target;
+        let (index, itself) = (hazards::index_of(&mapping.key, uniques), format!(" REFERENCES {} (", name(&config.keys.table)));
+        let written = || mapping.columns().filter_map(|column| target.column(column));
+        let guard = has_constraints.then(|| Guard {
+            refused: refused::name(config, &list(written(), ", ", declaration)),
+            is_tree: definition.foreign_keys().any(|(_, rest)| rest.contains(&itself)),
+        });
+        let is_value = |column: &String| mapping.written.iter().any(|one| one.column == *column && one.part == Part::Value);
+        let stamped = written().filter(|column| column.kind.is_stamped && config.keeps_missing() && is_value(&column.name));
         Self {
             columns: mapping.columns().cloned().collect(),
             key: index.map(|index| index.columns.clone()).unwrap_or_default(),
             index: index.map(|index| index.name.clone()).unwrap_or_default(),
             version: config.keys.version.clone(),
             deletes: mapping.deletes.clone(),
-            keeps_all: config.keeps_missing() || matches!(mapping.deletes, Some(Deletes::Soft(_))),
+            keeps_all: config.keeps_missing() || matches!(mapping.deletes, Some(Deletes::Soft(_))) || has_constraints && index.is_some(),
+            // Without an index, a replica would scan the table for each row that is deleted.
+            is_numbered: has_constraints || target.reuses_staging && uniques.is_empty(),
+            stamped: stamped.map(|column| (column.name.clone(), column.kind.scale.unwrap_or_default())).collect(),
+            guard,
         }
+    }
+
+    /// Whether the move deletes from the staging table. Without a version to remember, a soft delete of an
+    /// absent row leaves nothing.
+    pub(crate) fn drops_marks(&self) -> bool {
+        matches!(self.deletes, Some(Deletes::Soft(_))) && self.version.is_none()
     }
 
     pub(super) fn writes(&self, column: &String) -> bool {
@@ -62,47 +103,66 @@ impl Layout {
 
     /// Whether rows have [`ORDER`] behind their values.
     pub(crate) fn has_order(&self) -> bool {
-        self.keeps_all || self.has_hard_deletes()
+        self.is_numbered || self.keeps_all || self.has_hard_deletes()
     }
 
-    fn has_hard_deletes(&self) -> bool {
+    pub(super) fn has_hard_deletes(&self) -> bool {
         self.deletes == Some(Deletes::Hard)
     }
 
     /// The columns that order the records of a key, each behind a prefix.
-    fn rank(&self, prefix: &str) -> String {
+    pub(super) fn rank(&self, prefix: &str) -> String {
         list(self.version.as_deref().into_iter().chain([ORDER]), ", ", |column| format!("{prefix}{}", name(column)))
     }
 
-    fn same_key(&self, one: &str, other: &str) -> String {
+    pub(super) fn same_key(&self, one: &str, other: &str) -> String {
         list(&self.key, " and ", |column| format!("{one}.{0} = {other}.{0}", name(column)))
     }
 
-    fn columns_of_delete(&self) -> impl Iterator<Item = &String> {
+    pub(super) fn columns_of_delete(&self) -> impl Iterator<Item = &String> {
         self.columns.iter().filter(|column| self.key.contains(column) || self.version.as_ref() == Some(column))
     }
 
-    pub(super) fn creation(&self, Names { rows, deletes }: &Names, relation: &str, target: &Table) -> Vec<String> {
-        let (key, index) = (names(&self.key), name(&self.index));
-        let mut sql = vec![format!("create table {rows} like {relation}")];
+    /// The statements that turn a copy of the target into staging tables.
+    pub(super) fn completion(&self, Names { rows, deletes }: &Names, target: &Table) -> Vec<String> {
+        let extended = |index: &str, columns: &str| {
+            let unique = if index == "PRIMARY" { "primary key".into() } else { format!("unique {}", name(index)) };
+            format!("drop index {}, add {unique} ({columns})", name(index))
+        };
+        let (key, mut changes) = (names(&self.key), Vec::from_iter(self.has_order().then(|| format!("add {ORDER} bigint not null"))));
         if self.keeps_all {
-            let unique = if self.index == "PRIMARY" { "primary key".into() } else { format!("unique {index}") };
-            sql.push(format!(
-                "alter table {rows} add {ORDER} bigint not null, add {MISSING} varbinary({}), drop index {index}, add {unique} ({key}, {})",
-                self.columns.len(),
-                self.rank("")
-            ));
-        } else if self.has_hard_deletes() {
-            sql.push(format!("alter table {rows} add {ORDER} bigint not null"));
+            changes.extend([
+                format!("add {MISSING} varbinary({})", self.columns.len()),
+                extended(&self.index, &format!("{key}, {}", self.rank(""))),
+            ]);
+            // A unique value may pass from one key to another. Only the target can judge that.
+            for index in hazards::other_indexes(&target.uniques, &target.columns, &self.key, |column| !self.writes(column)) {
+                let is_needed = index.name == "PRIMARY"
+                    || index.columns.iter().filter_map(|one| target.column(one)).any(|one| one.fill == Fill::Sequence);
+                changes.push(if is_needed {
+                    extended(&index.name, &format!("{}, {ORDER}", names(&index.columns)))
+                } else {
+                    format!("drop index {}", name(&index.name))
+                });
+            }
         }
+        // Without another index, a unique one holds the rows, and so costs nothing.
+        let unique = if target.definition.text.contains("PARTITION BY") { "" } else { "unique" };
+        changes.extend(self.is_numbered.then(|| format!("add {unique} key {ORDER} ({ORDER})")));
+        changes.extend(self.guard.iter().map(|_| format!("add {REASON} {REASON_TYPE}")));
+        let mut sql = Vec::from_iter((!changes.is_empty()).then(|| format!("alter table {rows} {}", changes.join(", "))));
         if self.has_hard_deletes() {
-            let columns = list(self.columns_of_delete().filter_map(|column| target.column(column)), ", ", |column| {
-                let collate = if column.kind.collation.is_empty() { "" } else { "collate" };
-                format!("{} {} {collate} {} not null", name(&column.name), column.kind.full, column.kind.collation)
-            });
-            sql.push(format!("create table {deletes} ({columns}, {ORDER} bigint not null, primary key ({key})) engine = InnoDB"));
+            let columns =
+                list(self.columns_of_delete().filter_map(|column| target.column(column)), ", ", |column| declaration(column) + " not null");
+            let guard = list(&self.guard, "", |_| format!("{REASON} {REASON_TYPE}, key ({ORDER}),"));
+            sql.push(format!("create table {deletes} ({columns}, {ORDER} bigint not null, {guard} primary key ({key})) engine = InnoDB"));
         }
         sql
+    }
+
+    /// Those that it uses.
+    pub(super) fn tables<'a>(&self, Names { rows, deletes }: &'a Names) -> impl Iterator<Item = &'a String> + use<'a> {
+        [rows].into_iter().chain(self.has_hard_deletes().then_some(deletes))
     }
 
     /// The statement for rows, and that for hard deletes.
@@ -122,16 +182,29 @@ impl Layout {
         (insert, self.has_hard_deletes().then(|| folding(deletes, &of_delete)))
     }
 
-    /// Sets each column, unless the stored version is greater or the record lacks the column. The version
-    /// comes last, because an assignment sees the earlier ones. The key is set, too: its collation may
-    /// take two spellings for one.
-    fn assignments(&self, table: &str, columns: &[String], new: impl Fn(&str) -> String, may_lack: bool) -> String {
+    /// Sets each column, unless the stored version is greater or the record lacks the column. An assignment
+    /// sees the earlier ones, so stamped columns come first, and the version last. The key is set, too: its
+    /// collation may take two spellings for one.
+    pub(super) fn assignments(&self, table: &str, columns: &[String], new: impl Fn(&str) -> String, may_lack: bool) -> String {
         let is_stale = self.version.as_deref().map(name).map(|version| format!("{table}.{version} > {}", new(&version)));
+        let lacks = |place: usize| format!("substr(weir_new.{MISSING}, {place}, 1) = '1'");
+        let sides = |column: &str| (format!("{table}.{}", name(column)), new(&name(column)));
         let mut columns: Vec<_> = (1..).zip(columns).collect();
-        columns.sort_by_key(|(_, column)| self.version.as_ref() == Some(column));
-        list(columns, ", ", |(place, column)| {
-            let (old, new) = (format!("{table}.{}", name(column)), new(&name(column)));
-            let lacks = may_lack.then(|| format!("substr(weir_new.{MISSING}, {place}, 1) = '1'"));
+        columns.sort_by_key(|(_, column)| (self.version.as_ref() == Some(column), !self.stamped.contains_key(*column)));
+        let is_unchanged = || {
+            list(&columns, " and ", |(place, column)| {
+                let (old, new) = sides(column);
+                format!("({} or {old} <=> {new} and cast({old} as binary) <=> cast({new} as binary))", lacks(*place))
+            })
+        };
+        list(&columns, ", ", |&(place, column)| {
+            let ((old, mut new), mut lacks) = (sides(column), may_lack.then(|| lacks(place)));
+            // Any assignment turns `ON UPDATE` off.
+            if let Some(decimals) = self.stamped.get(column)
+                && let Some(lacks) = lacks.take()
+            {
+                new = format!("if({lacks}, if({}, {old}, now({decimals})), {new})", is_unchanged());
+            }
             match list(is_stale.iter().cloned().chain(lacks), " or ", |reason| reason) {
                 stays if stays.is_empty() => format!("{old} = {new}"),
                 stays => format!("{old} = if({stays}, {old}, {new})"),
@@ -139,51 +212,7 @@ impl Layout {
         })
     }
 
-    pub(super) fn count(&self, Names { rows, deletes }: &Names) -> String {
-        let more = if self.has_hard_deletes() { format!(" + (select count(*) from {deletes})") } else { String::new() };
-        format!("select (select count(*) from {rows}){more}")
-    }
-
-    /// Deletes first, and then writes the rows that came after their key's delete.
-    pub(super) fn moves(&self, stage: &Names, target: &str) -> String {
-        let Names { rows, deletes } = stage;
-        let values = list(&self.columns, ", ", |column| format!("weir_new.{}", name(column)));
-        let insert = format!("insert into {target} ({}) select {values} from {rows} weir_new", names(&self.columns));
-        if self.key.is_empty() {
-            // Without an index, the rows come in the order of their records.
-            return format!("{insert} use index ()");
-        }
-        let mut filter = String::new();
-        if self.has_hard_deletes() {
-            let (same_key, gone, new) = (self.same_key("weir_gone", "weir_new"), self.rank("weir_gone."), self.rank("weir_new."));
-            filter = format!("left join {deletes} weir_gone on {same_key} and ({gone}) > ({new}) where weir_gone.{ORDER} is null");
-        }
-        // All commits lock their keys in one order. The index saves a sort, which can fail for long rows.
-        let key = self.key.iter().map(|column| format!("weir_new.{}", name(column)));
-        let order = list(key.chain(self.keeps_all.then(|| self.rank("weir_new."))), ", ", |columns| columns);
-        let set = self.assignments(target, &self.columns, |column| format!("weir_new.{column}"), self.keeps_all);
-        let (deletion, index) = (self.deletion(stage, target), name(&self.index));
-        format!("{deletion} {insert} force index ({index}) {filter} order by {order} on duplicate key update {set}")
-    }
-
-    fn deletion(&self, Names { rows, deletes }: &Names, target: &str) -> String {
-        let finds_row = self.same_key(target, "weir_gone");
-        match (&self.deletes, self.version.as_deref().map(name)) {
-            (Some(Deletes::Hard), version) => {
-                let is_due = version.map(|column| format!(" and ({target}.{column} > weir_gone.{column}) is not true")).unwrap_or_default();
-                format!("delete {target} from {deletes} weir_gone straight_join {target} on {finds_row}{is_due};")
-            }
-            // Without a version to remember, a soft delete of an absent row leaves nothing.
-            (Some(Deletes::Soft(mark)), None) => {
-                let (mark, key, same_key) =
-                    (name(mark), list(self.key.first(), "", |column| name(column)), self.same_key("weir_new", "weir_gone"));
-                format!(
-                    "delete weir_gone from {rows} weir_gone left join {target} on {finds_row}
-                     left join {rows} weir_new on {same_key} and weir_new.{ORDER} < weir_gone.{ORDER} and weir_new.{mark} = 0
-                     where weir_gone.{mark} = 1 and {target}.{key} is null and weir_new.{ORDER} is null;"
-                )
-            }
-            _ => String::new(),
-        }
+    pub(super) fn count(&self, stage: &Names) -> String {
+        format!("select {}", list(self.tables(stage), " + ", |table| format!("(select count(*) from {table})")))
     }
 }

@@ -5,7 +5,7 @@ use weir_sdk::error::refused;
 use weir_sdk::table::Fill;
 
 use crate::connection::Connection;
-use crate::sql::{name, text};
+use crate::sql::{list, name, text};
 
 pub(crate) type Column = weir_sdk::table::Column<Kind>;
 
@@ -25,6 +25,8 @@ pub(crate) struct Kind {
     pub(crate) scale: Option<usize>,
     /// Whether its default differs in each row.
     pub(crate) never_repeats: bool,
+    /// Whether it has `ON UPDATE CURRENT_TIMESTAMP`.
+    pub(crate) is_stamped: bool,
 }
 
 pub(crate) struct Unique {
@@ -46,16 +48,40 @@ impl Definition {
     /// Refuses a table without transactions.
     pub(crate) fn read(db: &mut Connection, table: &str) -> Result<Self, Error> {
         let text = db.run(&format!("show create table {}", name(table)))?.rows.concat().into_iter().nth(1).unwrap_or_default();
-        let Some((body, options)) = text.split_once(INNODB) else {
+        // A tablespace comes before the engine.
+        let parts = text.split_once("\n)").and_then(|(body, rest)| Some((body, rest.split_once(" ENGINE=")?.1.strip_prefix("InnoDB")?)));
+        let Some((body, options)) = parts else {
             return Err(refused(format!("{0} is no InnoDB table; name one that is, or run ALTER TABLE {0} ENGINE = InnoDB", name(table))));
         };
         let (number, options) = options.strip_prefix(COUNTER).and_then(|rest| rest.split_once(' ')).unwrap_or(("1", options.trim_start()));
         Ok(Self { text: format!("{body}{INNODB} {options}"), next_number: number.parse().unwrap_or(1) })
     }
 
+    /// The name of each foreign key, and the rest of its line.
+    pub(crate) fn foreign_keys(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.text.lines().filter_map(foreign_key)
+    }
+
+    /// Creates a table of this kind without foreign keys. Unlike `LIKE`, it also works on a replica that
+    /// lacks the original. `None` if the server may have changed a character of the text, or if it names a place.
+    pub(crate) fn copy(&self, table: &str, is_mariadb: bool) -> Option<String> {
+        let is_doubtful = ["?", "\u{fffd}", " DIRECTORY", "TABLESPACE"].iter().any(|sign| self.text.contains(sign));
+        let (body, options) = self.text.split_once(INNODB).filter(|_| !is_doubtful)?;
+        // In MySQL, a check's name is unique in its database.
+        let renamed = |line: &str| match check(line) {
+            Some((_, condition)) if !is_mariadb => format!("CHECK {condition}"),
+            _ => line.trim_end_matches(',').to_owned(),
+        };
+        let lines = body.split(",\n  ").map(|line| format!("  {}", line.split_once("` (\n  ").map_or(line, |(_, first)| first)));
+        Some(format!(
+            "create table {table} ({}{INNODB}{options}",
+            list(lines.filter(|line| foreign_key(line).is_none()), ",\n", |line| renamed(&line))
+        ))
+    }
+
     /// The name and the condition of each named check.
     pub(crate) fn checks(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.text.lines().filter_map(|line| line.strip_prefix("  CONSTRAINT `")?.trim_end_matches(',').split_once("` CHECK "))
+        self.text.lines().filter_map(check)
     }
 
     /// The expression of each check, generated column and functional index, with its whole line.
@@ -68,6 +94,27 @@ impl Definition {
             Some((expression, line.trim().trim_end_matches(',')))
         })
     }
+}
+
+fn check(line: &str) -> Option<(&str, &str)> {
+    line.strip_prefix("  CONSTRAINT `")?.trim_end_matches(',').split_once("` CHECK ")
+}
+
+fn foreign_key(line: &str) -> Option<(&str, &str)> {
+    line.strip_prefix("  CONSTRAINT ")?.split_once(" FOREIGN KEY (")
+}
+
+/// The tables whose names begin so. The prefix needs no quotes.
+pub(crate) fn tables(db: &mut Connection, prefix: &str) -> Result<Vec<String>, Error> {
+    Ok(db
+        .run(&format!("select table_name from information_schema.tables where table_schema = database() and table_name like '{prefix}%'"))?
+        .rows
+        .concat())
+}
+
+/// A column's name and type, for a new table.
+pub(crate) fn declaration(Column { name: column, kind, .. }: &Column) -> String {
+    format!("{} {} {} {}", name(column), kind.full, if kind.collation.is_empty() { "" } else { "collate" }, kind.collation)
 }
 
 /// The server hides a table on which the login has no right.
@@ -91,7 +138,15 @@ pub(crate) fn columns(db: &mut Connection, table: &str, definition: &Definition)
         };
         let base = if base == "longtext" && definition.text.contains(&json_check(&column)) { "json".into() } else { base };
         let never_repeats = fill == Fill::Sequence || is_uuid == "1";
-        let kind = Kind { base, full, collation, max_bytes: bytes.parse().ok(), scale: scale.parse().ok(), never_repeats };
+        let kind = Kind {
+            base,
+            full,
+            collation,
+            max_bytes: bytes.parse().ok(),
+            scale: scale.parse().ok(),
+            never_repeats,
+            is_stamped: extra.contains("on update"),
+        };
         Column { name: column, fill, not_null: nullable == "NO", is_primary: key == "PRI", kind }
     };
     Ok(rows.into_iter().map(column).collect())

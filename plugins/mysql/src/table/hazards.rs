@@ -2,8 +2,8 @@
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;
-use weir_sdk::table::Fill;
 use weir_sdk::table::changes::{Deletes, Part};
+use weir_sdk::table::{Fill, Mode};
 
 use super::Table;
 use super::catalogue::{Column, Definition, Unique, json_check};
@@ -14,11 +14,27 @@ use crate::sql::{name, text};
 
 const MAX_NAMED: usize = 5;
 
-pub(super) fn check(db: &mut Session, config: &Config, table: &Table, uniques: &[Unique]) -> Result<(), Error> {
-    let Table { definition, columns, mapping, .. } = table;
-    let foreign_keys = definition.text.lines().filter_map(|line| line.strip_prefix("  CONSTRAINT ")?.split_once(" FOREIGN KEY ("));
-    let mut found: Vec<_> = foreign_keys.map(|(key, _)| format!("it has the foreign key {key}")).collect();
-    found.extend(of_indexes(uniques, columns, &mapping.key, |column| mapping.defaulted.contains(column)));
+/// The constraints that depend on other rows. A commit sets the rows that they refuse aside.
+pub(super) fn constraints(db: &mut Session, config: &Config, table: &Table) -> Result<Vec<String>, Error> {
+    let Table { definition, columns, mapping, uniques, .. } = table;
+    let mut found =
+        Vec::from_iter(other_indexes(uniques, columns, &mapping.key, |column| mapping.defaulted.contains(column)).map(of_index));
+    if !config.ignore_foreign_keys {
+        found.extend(
+            definition
+                .foreign_keys()
+                .map(|(key, _)| format!("it has the foreign key {key} (for a copy, consider `ignore_foreign_keys: true`)")),
+        );
+        found.extend(if mapping.key.is_empty() { Vec::new() } else { of_children(db, config, table)? });
+    }
+    found.truncate(MAX_NAMED);
+    Ok(found)
+}
+
+/// Refuses a table that staging cannot serve.
+pub(super) fn check(db: &mut Session, config: &Config, table: &Table) -> Result<(), Error> {
+    let Table { definition, mapping, uniques, .. } = table;
+    let mut found = Vec::from_iter(of_key(&mapping.key, uniques));
     found.extend(
         definition.expressions().filter_map(|(expression, line)| Some(format!("{} in {line}", mixture(config, table, expression)?))),
     );
@@ -26,14 +42,11 @@ pub(super) fn check(db: &mut Session, config: &Config, table: &Table, uniques: &
     if db.server.is_on("sql_require_primary_key") && !definition.text.contains("\n  PRIMARY KEY ") {
         found.push("it has no primary key, which the server demands of the staging table".into());
     }
-    if !mapping.key.is_empty() {
-        found.extend(of_children(db, config, table)?);
-    }
-    refuse(config, found)
+    refuse(db, config, found)
 }
 
 /// A trigger does not change the table's definition, so each transaction asks.
-pub(crate) fn check_triggers(db: &mut Connection, config: &Config, Table { mapping, .. }: &Table) -> Result<(), Error> {
+pub(crate) fn check_triggers(db: &mut Session, config: &Config, Table { mapping, .. }: &Table) -> Result<(), Error> {
     if !config.stages() || config.keys.trust_triggers {
         return Ok(());
     }
@@ -48,16 +61,18 @@ pub(crate) fn check_triggers(db: &mut Connection, config: &Config, Table { mappi
         _ => true,
     };
     let why = |trigger| format!("the trigger {} may raise an error (if it never does, set `trust_triggers: true`)", name(trigger));
-    refuse(config, triggers.iter().filter(|[_, event]| fires(event)).map(|[trigger, _]| why(trigger)).collect())
+    refuse(db, config, triggers.iter().filter(|[_, event]| fires(event)).map(|[trigger, _]| why(trigger)).collect())
 }
 
-fn refuse(config: &Config, mut found: Vec<String>) -> Result<(), Error> {
+fn refuse(db: &Session, config: &Config, mut found: Vec<String>) -> Result<(), Error> {
     if found.is_empty() {
         return Ok(());
     }
     found.truncate(MAX_NAMED);
+    let may_prepare = config.keys.mode == Mode::Staged && db.server.against_xa().is_none();
     Err(refused(format!(
-        "change the table or use `mode: prepared`; a staged commit could fail for ever in {}: {}",
+        "change the table{}; a staged commit could fail for ever in {}: {}",
+        if may_prepare { " or use `mode: prepared`" } else { "" },
         config.relation(),
         found.join("; ")
     )))
@@ -70,15 +85,26 @@ pub(crate) fn index_of<'a>(key: &[String], uniques: &'a [Unique]) -> Option<&'a 
         .find(|index| index.is_plain && index.columns.len() == key.len() && key.iter().all(|column| index.columns.contains(column)))
 }
 
-/// `ON DUPLICATE KEY UPDATE` takes no key. With a second unique index, it would update another key's row.
-pub(crate) fn of_indexes(uniques: &[Unique], columns: &[Column], key: &[String], is_omitted: impl Fn(&String) -> bool) -> Vec<String> {
+pub(crate) fn of_key(key: &[String], uniques: &[Unique]) -> Option<String> {
+    (index_of(key, uniques).is_none() && !key.is_empty()).then(|| "it has no plain unique index on exactly the columns of `key`".into())
+}
+
+/// The unique indexes besides the key's in which a row can meet another.
+pub(crate) fn other_indexes<'a>(
+    uniques: &'a [Unique],
+    columns: &[Column],
+    key: &[String],
+    is_omitted: impl Fn(&String) -> bool,
+) -> impl Iterator<Item = &'a Unique> {
     let own = index_of(key, uniques).map(|index| &index.name);
-    let is_fresh =
-        |index: &Unique| columns.iter().any(|one| one.kind.never_repeats && is_omitted(&one.name) && index.columns.contains(&one.name));
-    let others = uniques.iter().filter(|index| Some(&index.name) != own && !is_fresh(index));
-    let missing = (own.is_none() && !key.is_empty()).then(|| "it has no plain unique index on exactly the columns of `key`".into());
-    let why = |index: &Unique| format!("the unique index {} may refuse a row (`mode: upsert` allows one, as its `key`)", name(&index.name));
-    missing.into_iter().chain(others.map(why)).collect()
+    let is_fresh = move |index: &Unique| {
+        columns.iter().any(|one| one.kind.never_repeats && is_omitted(&one.name) && index.columns.contains(&one.name))
+    };
+    uniques.iter().filter(move |index| Some(&index.name) != own && !is_fresh(index))
+}
+
+pub(crate) fn of_index(index: &Unique) -> String {
+    format!("the unique index {} may refuse a row", name(&index.name))
 }
 
 /// The staging table evaluates an expression only with the record's own values.
@@ -122,7 +148,7 @@ fn of_soft_deletes(Table { definition, mapping, .. }: &Table) -> Vec<String> {
     refusing.map(|one| format!("a soft delete has no value for {}, so it needs a default", name(&one.column))).collect()
 }
 
-/// The foreign keys of other tables that could stop an update or a delete.
+/// The foreign keys of other tables that could stop an update or a delete. A cascade can meet another one.
 fn of_children(db: &mut Connection, config: &Config, Table { mapping, .. }: &Table) -> Result<Vec<String>, Error> {
     let table = text(&config.keys.table);
     let mut found = Vec::new();
@@ -131,15 +157,9 @@ fn of_children(db: &mut Connection, config: &Config, Table { mapping, .. }: &Tab
          where referenced_table_schema = database() and referenced_table_name = {table}"
     ))? {
         let key_of = format!("the foreign key {} of {}", name(&key), name(&child));
-        let restricts = format!(
-            "information_schema.referential_constraints where constraint_name = {} and table_name = {} and referenced_table_name = {table}
-             and delete_rule in ('RESTRICT', 'NO ACTION')",
-            text(&key),
-            text(&child)
-        );
         if mapping.written.iter().any(|one| one.column == column && one.part != Part::Key) {
             found.push(format!("{key_of} refers to {}, which an upsert changes", name(&column)));
-        } else if mapping.deletes == Some(Deletes::Hard) && db.exists(&restricts)? {
+        } else if mapping.deletes == Some(Deletes::Hard) {
             found.push(format!("{key_of} may refuse a delete"));
         }
     }

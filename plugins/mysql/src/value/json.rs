@@ -1,16 +1,57 @@
-//! Finds the numbers that MySQL's JSON would change. It keeps integers of 64 bits, and reads all other
+//! Writes JSON so that MySQL changes no number. It keeps integers of 64 bits, and reads all other
 //! numbers as floats. It does not always find the nearest one: 1.5e-30 becomes 1.5000000000000001e-30.
 
-use weir_sdk::table::number::check_float;
+use weir_sdk::formats::json::{items, members};
+use weir_sdk::table::number::{check_float, float};
 
 use super::Checked;
+use crate::sql::write_text;
 
 const CHANGED: &str = "MySQL's JSON would change the last digits of a number; to allow that, put the column in `round`";
 /// The server ignores digits behind so many.
 const MAX_DIGITS: usize = 18;
 
+/// The server's limit.
+const MAX_DEPTH: usize = 100;
+
+pub(super) fn write(json: &[u8], out: &mut Vec<u8>) -> Checked {
+    if check_numbers(json).is_ok() { write_text(json, out) } else { build(json.trim_ascii(), 0, out) }
+}
+
+/// Builds a document in SQL, whose own parser finds the nearest float.
+fn build(json: &[u8], depth: usize, out: &mut Vec<u8>) -> Checked {
+    let is_exact = check_numbers(json).is_ok();
+    let (function, parts): (_, Vec<_>) = match json.first() {
+        _ if depth > MAX_DEPTH => return Err("MySQL's JSON has at most 100 levels"),
+        Some(b'{') if !is_exact => ("json_object", members(json).map_err(|_| CHANGED)?.map(|(name, part)| (Some(name), part)).collect()),
+        Some(b'[') if !is_exact => ("json_array", items(json).map_err(|_| CHANGED)?.map(|part| (None, part)).collect()),
+        _ => {
+            out.extend_from_slice(b"cast(");
+            if is_exact {
+                write_text(json, out)?;
+            } else {
+                let float: f64 = float(json, f64::DIGITS, false).map_err(|_| CHANGED)?;
+                out.extend_from_slice(format!("{float:e}").as_bytes());
+            }
+            out.extend_from_slice(b" as json)");
+            return Ok(());
+        }
+    };
+    out.extend_from_slice(function.as_bytes());
+    for (index, (name, part)) in parts.into_iter().enumerate() {
+        out.push(if index == 0 { b'(' } else { b',' });
+        if let Some(name) = name {
+            write_text(name.as_bytes(), out)?;
+            out.push(b',');
+        }
+        build(part.as_bytes(), depth + 1, out)?;
+    }
+    out.push(b')');
+    Ok(())
+}
+
 /// The server checks that the text is JSON.
-pub(super) fn check_numbers(mut json: &[u8]) -> Checked {
+fn check_numbers(mut json: &[u8]) -> Checked {
     while let Some((first, rest)) = json.split_first() {
         let length = match first {
             b'"' => {

@@ -1,6 +1,7 @@
 //! Writes numbers. The server rounds them to integers and floats without a note.
 
 use weir_sdk::formats::Number;
+use weir_sdk::table::bytes::bits_from_base64;
 use weir_sdk::table::number::{check_float, check_scale, integer};
 
 use super::Checked;
@@ -16,6 +17,8 @@ const MAX_PLAIN_BYTES: usize = 65;
 pub(super) enum Numeric {
     Integer,
     Bit,
+    /// More than one.
+    Bits,
     Decimal(usize),
     Float(Option<usize>),
     Double(Option<usize>),
@@ -39,18 +42,21 @@ impl Numeric {
         let value = if matches!(self, Self::Integer | Self::Bit) { boolean(value).unwrap_or(value) } else { value };
         let number = Number::parse(value).ok_or(NO_NUMBER)?;
         let scale = match self {
-            Self::Integer | Self::Bit => Some(0),
+            Self::Integer | Self::Bit | Self::Bits => Some(0),
             Self::Decimal(scale) => Some(scale),
             Self::Float(scale) | Self::Double(scale) => scale,
         };
         if let Some(scale) = scale.filter(|_| !round) {
-            check_scale(value, scale as i64)?;
+            check_scale(value, scale as i64).or_else(|why| self.is_as_stored(value, scale).then_some(()).ok_or(why))?;
         }
         match self {
             Self::Integer => out.extend_from_slice(integer(value, round).ok_or("the number is out of range")?.as_bytes()),
             // Quotes would store the digit's character.
             Self::Bit => out.extend_from_slice(
                 integer(value, round).filter(|bit| bit == "0" || bit == "1").ok_or("a BIT(1) takes only 0 and 1")?.as_bytes(),
+            ),
+            Self::Bits => out.extend_from_slice(
+                integer(value, round).filter(|bits| bits.parse::<u64>().is_ok()).ok_or("the number is out of range")?.as_bytes(),
             ),
             // The server rounds a decimal's halves away from zero, as `round` promises.
             Self::Decimal(scale) => {
@@ -64,6 +70,25 @@ impl Numeric {
         }
         Ok(())
     }
+
+    /// Whether it is the float that the server keeps for a number with so many decimals. Debezium sends 19.99 in a
+    /// `FLOAT(7,2)` as 19.989999771118164.
+    fn is_as_stored(self, value: &[u8], scale: usize) -> bool {
+        let Some(given) = str::from_utf8(value).ok().and_then(|text| text.parse::<f64>().ok()) else { return false };
+        let unit = 10_f64.powi(scale as i32);
+        let stored = ((given - given.floor()) * unit).round_ties_even() / unit + given.floor();
+        match self {
+            Self::Float(_) => f64::from(stored as f32) == given,
+            Self::Double(_) => stored == given,
+            _ => false,
+        }
+    }
+}
+
+pub(crate) fn write_bits(base64: &[u8], out: &mut Vec<u8>) -> Checked {
+    out.extend_from_slice(b"0b");
+    out.extend(bits_from_base64(base64, u64::BITS as usize).ok_or("a BIT column takes a number, or Debezium's bits in base64")?);
+    Ok(())
 }
 
 /// The number of decimals, if the value is spelled like `-12` or `1.50`.

@@ -3,6 +3,7 @@
 
 use weir_sdk::Error;
 use weir_sdk::table::changes::Deletes;
+use weir_sdk::table::effects::Effects;
 
 use super::fit::{Fit, Pair};
 use super::{MARK, ORDER};
@@ -73,6 +74,30 @@ impl<'a> Changes<'a> {
             self.same(),
             self.applies()
         )
+    }
+
+    /// Counts what the records will meet. Call it before the move.
+    pub(super) fn effects(&self, db: &mut Connection, stage: &str) -> Result<Effects, Error> {
+        let (Self { target, key, order, .. }, same) = (self, self.same());
+        let is_stored = format!("exists (select from {target} stored where {same})");
+        let is_old = format!("exists (select from {target} stored where {same} and not {})", self.applies());
+        let count = |rows: &str, condition: &str| format!("select count(*) from {rows} record where {condition};");
+        let mut sql = "select 0; select 0; select 0;".to_owned();
+        if self.has_deletes {
+            let deletes = format!("(select distinct on ({key}) * from {stage} where {MARK} order by {key}, {order})");
+            let alone = format!("(select {key} from {stage} group by {key} having bool_and({MARK}))");
+            sql = [count(&deletes, "true"), count(&alone, &format!("not {is_stored}")), count(&deletes, &is_old)].concat();
+        }
+        if self.version.is_some() {
+            let is_row = if self.has_deletes { format!("not {MARK}") } else { "true".into() };
+            sql.extend([count(stage, &is_row), count(stage, &format!("{is_row} and {is_old}"))]);
+        }
+        // After a migration, a value may not fit its cast. The move then finds that row.
+        db.queue_query(&format!("savepoint effects; {sql} release effects"))?;
+        match db.reply()? {
+            Ok(reply) => Ok(Effects::of(reply.values)),
+            Err(_) => db.run("rollback to effects").map(|_| Effects::default()),
+        }
     }
 
     /// Ends the upsert's `do update`.

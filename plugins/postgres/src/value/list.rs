@@ -16,12 +16,15 @@ impl Type {
             _ if self.is_array => self.write_array(value, 1, out),
             Rule::Vector(float) => write_vector(value, float, out),
             Rule::Json => self.rule.write(value.as_bytes(), out),
+            Rule::Object(object) => object.spell(value).map(|text| out.extend_from_slice(text.as_bytes())).ok_or(NESTED),
             _ => Err(NESTED),
         }
     }
 
     /// A string may hold a JSON list, too. That is how a list gets into a CSV field.
     pub(super) fn write_list(&self, text: &[u8], out: &mut Vec<u8>) -> Checked {
+        let decoded = self.unknown.and_then(|unknown| unknown.decode(text));
+        let text = decoded.as_deref().unwrap_or(text);
         match str::from_utf8(text) {
             Ok(list) if self.is_array && list.starts_with('[') && json::items(text).is_ok() => self.write_array(list, 1, out),
             _ => self.rule.write_elements(text, out),
@@ -61,7 +64,7 @@ impl Type {
 impl Rule {
     /// Copies an array or a range in PostgreSQL's syntax, and applies the rule to each element.
     fn write_elements(self, list: &[u8], out: &mut Vec<u8>) -> Checked {
-        if matches!(self, Self::Any | Self::Json | Self::Vector(_)) {
+        if matches!(self, Self::Any | Self::Json | Self::Vector(_) | Self::Object(_)) {
             return self.write(list, out);
         }
         let is_text = matches!(self, Self::Characters(_) | Self::Bytes(_));
@@ -85,7 +88,7 @@ impl Rule {
                     match self {
                         _ if written == element => out.extend_from_slice(given),
                         // These can have a comma or a backslash, and have no range type.
-                        Self::Money { .. } | Self::Base64 => quote(&written, out),
+                        Self::Money { .. } | Self::Encoded(_) => quote(&written, out),
                         _ => replace_inside_quotes(given, &written, out),
                     }
                     out.push(*byte);

@@ -83,6 +83,11 @@ impl Keys {
         if self.mode == Mode::Upsert && self.key.is_empty() { primary.collect() } else { self.key.clone() }
     }
 
+    /// Whether `null` is a document, in a JSON column that takes no NULL. A change stream spells both alike.
+    pub fn takes_null_as_json(&self) -> bool {
+        self.deleted.field().is_some() && self.missing_fields != Missing::SetNull
+    }
+
     /// Whether the config explicitly says to write the column.
     pub(super) fn asks_for(&self, column: &String) -> bool {
         self.columns.contains_key(column) || self.key.contains(column) || self.version.as_ref() == Some(column)

@@ -2,10 +2,53 @@
 //!
 //! A row is rejected only if it fails alone, after all rows before it are settled. The server's line
 //! number is just a short cut: the server checks keys late, so an earlier row may be bad, too.
+//!
+//! Each bad row costs round trips. If a search meets its [`Deadline`], the sink notes that beside its
+//! labels, as for [`Gaps`](super::Gaps), and fails. The next writers then ask for [smaller batches](careful_ms).
 
 use std::ops::Range;
+use std::time::{Duration, Instant};
 
 use crate::Error;
+use crate::error::unavailable;
+
+const TOO_SLOW: &str = "slow-search";
+/// A record costs up to two attempts of two round trips each. The rest is a margin.
+const TRIPS_PER_RECORD: u32 = 8;
+
+/// The time at which a call gives up its search.
+#[derive(Clone, Copy)]
+pub struct Deadline(Instant);
+
+impl Deadline {
+    /// For a call that begins now.
+    pub fn of_call(limit: Duration) -> Self {
+        Self(Instant::now() + limit * 3 / 4)
+    }
+
+    /// Call it before each attempt.
+    pub fn check(self) -> Result<(), Error> {
+        let why = "the server refuses too many rows for one call, so the epoch is written again in smaller batches";
+        if Instant::now() < self.0 { Ok(()) } else { Err(unavailable(why).with_code(TOO_SLOW)) }
+    }
+
+    /// Whether [`Deadline::check`] gave this error.
+    pub fn has_caused(error: &Error) -> bool {
+        error.code == TOO_SLOW
+    }
+}
+
+/// The milliseconds to allow for a bad record, after `usual_ms` were too few. `ping` makes one round trip.
+pub fn careful_ms(usual_ms: u32, mut ping: impl FnMut() -> Result<(), Error>) -> Result<u32, Error> {
+    let start = Instant::now();
+    ping().and_then(|()| ping())?;
+    Ok(4 * usual_ms + (start.elapsed() / 2 * TRIPS_PER_RECORD).as_millis() as u32)
+}
+
+/// Marks the error of a deadlock, or of a long wait for a lock. If it repeats, the host goes on with one lane.
+pub fn lock_conflict(error: Error) -> Error {
+    Error { message: format!("lock conflict: {}", error.message), ..error }
+}
 
 /// Why a statement was undone.
 pub struct Refusal {

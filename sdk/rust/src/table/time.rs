@@ -118,6 +118,7 @@ impl Shape {
 
     /// Like `read`, with the zone as it was written.
     fn keep(self, value: &[u8]) -> Result<Parts, &'static str> {
+        let value = without_zone_of_day(value);
         let is_number = self.date && Number::parse(value.trim_ascii()).is_some();
         let Parts { date, clock, zone: written } =
             match Parts::parse_in(value, self.order).filter(|parts| parts.date.is_some() == self.date) {
@@ -149,6 +150,21 @@ impl Shape {
             Err(Problem::NeedsUnit | Problem::Year | Problem::YearInUnit) => SMALL_NUMBER,
         }
     }
+}
+
+/// Debezium's mode `isostring` writes a day as `2024-02-29Z`.
+pub fn without_zone_of_day(value: &[u8]) -> &[u8] {
+    value.strip_suffix(b"Z").filter(|day| skip(day, b"9999-99-99") == Some(&[])).unwrap_or(value)
+}
+
+/// Whether it is PostgreSQL's infinity, also as the far year that Debezium makes of it. Returns PostgreSQL's word.
+pub fn infinity(value: &[u8]) -> Option<&'static str> {
+    let (word, size) = match value {
+        [b'-', size @ ..] => ("-infinity", size),
+        [b'+', size @ ..] | size => ("infinity", size),
+    };
+    let is_far = || ["5877611-06-2", "292278994-08-1", "292275055-05-1"].iter().any(|day| size.starts_with(day.as_bytes()));
+    (size.eq_ignore_ascii_case(b"infinity") || size.len() < value.len() && is_far()).then_some(word)
 }
 
 /// Skips the digits behind a point. `None` if the value needs more than `decimals` of them.

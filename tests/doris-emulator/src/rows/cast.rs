@@ -24,10 +24,15 @@ pub(super) fn cast(text: &str, is_quoted: bool, column: &Column, zone: FixedOffs
     let cast = match (column.kind, plain) {
         (ColumnType::String, _) => return cut(text, column.length),
         (ColumnType::Datetime, _) => datetime(plain, zone),
+        (ColumnType::Date, _) => datetime(plain, zone).map(|_| Cast::Changed(plain[.."YYYY-MM-DD".len()].to_owned())),
         (ColumnType::Boolean, "0" | "1") => Some(Cast::Same),
         (ColumnType::Boolean, "true" | "false") => Some(Cast::Changed(u8::from(plain == "true").to_string())),
         (ColumnType::Boolean, _) => None,
         (_, "true" | "false") if !is_quoted => Some(Cast::Changed(u8::from(plain == "true").to_string())),
+        (ColumnType::Json, _) => serde_json::from_str::<serde_json::Value>(plain).ok().map(|document| Cast::Changed(document.to_string())),
+        (ColumnType::Decimal, _) => {
+            plain.parse::<f64>().ok().filter(|number| number.abs() < 1e10).map(|number| Cast::Changed(format!("{number:.2}")))
+        }
         (ColumnType::Int, _) => integer::<i32>(plain),
         (ColumnType::Bigint, _) => integer::<i64>(plain),
         (ColumnType::Double, _) => plain.parse::<f64>().ok().map(|_| Cast::Same),

@@ -123,6 +123,7 @@ impl Checker {
             // The header spells the keys, and finds their columns as SQL does.
             let is_its = |column: &&Column| column.name == *name || !self.rules.columns.is_empty() && is_same(name, &column.name);
             let column = self.spec.columns.iter().find(is_its);
+            is_changed |= column.is_some_and(|column| column.name != *name);
             let name = column.map_or(name, |column| &column.name);
             if !is_read || (name == DELETE_SIGN && column.is_none()) || stored.iter().any(|(earlier, _)| earlier == name) {
                 is_changed = true;
@@ -173,7 +174,7 @@ impl Checker {
 
 fn as_json(stored: Option<String>, kind: ColumnType) -> String {
     match stored {
-        Some(number) if !matches!(kind, ColumnType::String | ColumnType::Datetime) => number,
+        Some(number) if !matches!(kind, ColumnType::String | ColumnType::Datetime | ColumnType::Date) => number,
         other => serde_json::Value::from(other).to_string(),
     }
 }

@@ -251,7 +251,11 @@ fn schema(state: &State, db: &str, table: &str) -> Response<Body> {
     let kind = |column: &crate::types::Column| format!("{:?}", column.kind).to_uppercase();
     let newest = state.settings().dialect.is_newest();
     let property = |column: &crate::types::Column| {
-        let mut property = json!({ "name": column.name, "type": kind(column), "comment": "", "aggregation_type": "" });
+        let aggregation = if spec.key_type == KeyType::Unique && !spec.keys.contains(&column.name) { "NONE" } else { "" };
+        let mut property = json!({ "name": column.name, "type": kind(column), "comment": "", "aggregation_type": aggregation });
+        if column.kind == crate::types::ColumnType::Decimal {
+            property["scale"] = "2".into();
+        }
         if newest {
             property["is_nullable"] = if column.nullable { "Yes" } else { "No" }.into();
             property["is_key"] = if spec.keys.contains(&column.name) { "Yes" } else { "No" }.into();
@@ -263,12 +267,16 @@ fn schema(state: &State, db: &str, table: &str) -> Response<Body> {
         KeyType::Duplicate => "DUP_KEYS",
         KeyType::Unique => "UNIQUE_KEYS",
     };
-    let mut data = json!({ "properties": properties, "keysType": keys, "status": 200 });
+    let sign = (spec.key_type == KeyType::Unique).then(|| (crate::rows::DELETE_SIGN, "TINYINT".to_owned()));
+    let sequence = spec.columns.iter().find(|column| spec.sequence.as_ref() == Some(&column.name));
+    let hidden = sign.into_iter().chain(sequence.map(|column| ("__DORIS_SEQUENCE_COL__", kind(column))));
+    let hidden = hidden.map(|(name, kind)| json!({ "name": name, "type": kind, "aggregation_type": "NONE" }));
+    let all: Vec<_> = properties.iter().cloned().chain(hidden).collect();
+    let shown = if state.settings().show_hidden_columns { &all } else { &properties };
+    let mut data = json!({ "properties": shown, "keysType": keys, "status": 200 });
     if state.settings().dialect == crate::options::Dialect::V4_1 {
-        // Only the indexes list hidden columns (FE `TableSchemaAction.java`, commit 049410596f).
-        let sign = (spec.key_type == KeyType::Unique).then_some(crate::rows::DELETE_SIGN);
-        let hidden = sign.into_iter().chain(spec.sequence.as_ref().map(|_| "__DORIS_SEQUENCE_COL__")).map(|name| json!({ "name": name }));
-        data["materialized_indexes"] = json!({ table: { "columns": properties.into_iter().chain(hidden).collect::<Vec<_>>() } });
+        // The indexes always list hidden columns (FE `TableSchemaAction.java`, commit 049410596f).
+        data["materialized_indexes"] = json!({ table: { "columns": all } });
     }
     ok(entity("success", 0, data))
 }

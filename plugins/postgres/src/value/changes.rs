@@ -1,0 +1,128 @@
+//! Gives PostgreSQL's own syntax back to the values that Debezium spells in other ways.
+
+use serde_json::Value as Json;
+use weir_sdk::table::bytes;
+use weir_sdk::table::geometry::Geometry;
+
+use super::Checked;
+use crate::table::Kind;
+
+const NO_BITS: &str = "the value has neither the column's number of binary digits, nor Debezium's bits in base64";
+const VARYING: &str =
+    "Debezium drops the length of a `bit varying`, so it cannot be copied; use `bit(N)`, or list it under the source's `omit`";
+
+/// A type that comes as a JSON object.
+#[derive(Clone, Copy)]
+pub(super) enum Object {
+    Hstore,
+    SparseVector,
+    Point,
+    Line,
+    Circle,
+    Box,
+    /// Also a line segment.
+    Path,
+    Polygon,
+}
+
+impl Object {
+    pub(super) fn of(base: &str) -> Option<Self> {
+        Some(match base {
+            "hstore" => Self::Hstore,
+            "sparsevec" => Self::SparseVector,
+            "point" => Self::Point,
+            "line" => Self::Line,
+            "circle" => Self::Circle,
+            "box" => Self::Box,
+            "lseg" | "path" => Self::Path,
+            "polygon" => Self::Polygon,
+            _ => return None,
+        })
+    }
+
+    pub(super) fn spell(self, written: &str) -> Option<String> {
+        let points = |written: &str| Geometry::of(written)?.points();
+        let list = |points: &[[f64; 2]]| points.iter().map(|[x, y]| format!("({x:e},{y:e})")).collect::<Vec<_>>().join(",");
+        let pair = |point: &str| Some(format!("({},{})", number(point, "x")?, number(point, "y")?));
+        Some(match self {
+            Self::Hstore => {
+                let quote = |text: &str| format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""));
+                let entry = |(key, value): (&String, &Json)| {
+                    Some(format!("{}=>{}", quote(key), if value.is_null() { "NULL".into() } else { quote(value.as_str()?) }))
+                };
+                serde_json::from_str::<Json>(written).ok()?.as_object()?.iter().map(entry).collect::<Option<Vec<_>>>()?.join(",")
+            }
+            Self::SparseVector => {
+                let entries = weir_sdk::formats::json::items(member(written, "vector")?.as_bytes()).ok()?;
+                let entries = entries.map(|entry| Some(format!("{}:{}", number(entry, "key")?, number(entry, "value")?)));
+                format!("{{{}}}/{}", entries.collect::<Option<Vec<_>>>()?.join(","), number(written, "dimensions")?)
+            }
+            Self::Point => pair(written)?,
+            Self::Line => format!("{{{},{},{}}}", number(written, "a")?, number(written, "b")?, number(written, "c")?),
+            Self::Circle => format!("<{},{}>", pair(member(written, "center")?)?, number(written, "radius")?),
+            Self::Box => points(written).and_then(|ring| Some(list(&[*ring.first()?, *ring.get(2)?])))?,
+            Self::Path => match member(written, "extensions").and_then(|more| member(more, "closed")) {
+                Some(r#""true""#) => format!("({})", list(&points(written)?)),
+                _ => format!("[{}]", list(&points(written)?)),
+            },
+            // A ring ends with its first corner.
+            Self::Polygon => points(written).and_then(|ring| Some(format!("({})", list(ring.get(..ring.len().max(2) - 1)?))))?,
+        })
+    }
+}
+
+fn member<'a>(object: &'a str, wanted: &str) -> Option<&'a str> {
+    weir_sdk::formats::json::members(object.as_bytes()).ok()?.find(|(name, _)| name == wanted).map(|(_, written)| written)
+}
+
+/// NaN and the infinities come as strings.
+fn number<'a>(object: &'a str, name: &str) -> Option<&'a str> {
+    member(object, name).map(|written| written.trim_matches('"')).filter(|number| number.parse::<f64>().is_ok())
+}
+
+pub(super) fn write_bits(length: Option<usize>, value: &[u8], out: &mut Vec<u8>) -> Checked {
+    let is_binary = |digits: &[u8]| digits.iter().all(|digit| b"01".contains(digit)) && length.is_none_or(|length| digits.len() == length);
+    let is_own = match value {
+        [b'b' | b'B', digits @ ..] => is_binary(digits),
+        [b'x' | b'X', digits @ ..] => digits.iter().all(u8::is_ascii_hexdigit) && length.is_none_or(|length| 4 * digits.len() == length),
+        digits => is_binary(digits),
+    };
+    match (value, length) {
+        _ if is_own => out.extend_from_slice(value),
+        (b"true" | b"false", Some(1) | None) => out.push(if value == b"true" { b'1' } else { b'0' }),
+        // Too few binary digits could pass for base64.
+        ([_, ..], Some(_)) if value.iter().all(|digit| b"01".contains(digit)) => return Err(NO_BITS),
+        (_, Some(length)) => out.extend(bytes::bits_from_base64(value, length).ok_or(NO_BITS)?),
+        (_, None) => return Err(VARYING),
+    }
+    Ok(())
+}
+
+/// With `include.unknown.datatypes`, Debezium sends the text of some types as bytes.
+#[derive(Clone, Copy)]
+pub(super) struct Unknown {
+    bytes: bytes::Decoder,
+    /// Recognises the server's text, so that a value in that syntax is not decoded by chance.
+    is_text: fn(&str) -> bool,
+}
+
+impl Unknown {
+    pub(super) fn of(kind: &Kind, bytes: bytes::Decoder) -> Option<Self> {
+        let is_text: fn(&str) -> bool = match kind.base.as_str() {
+            _ if kind.is_array => return None,
+            _ if kind.is_range => |text| text.starts_with('{'),
+            "jsonpath" => |text| text.contains('$'),
+            "tsquery" => |text| text.matches('\'').count() >= 2,
+            "pg_lsn" => |text| text.contains('/') && text.bytes().all(|byte| byte == b'/' || byte.is_ascii_hexdigit()),
+            "pg_snapshot" | "txid_snapshot" | "xid" | "xid8" | "cid" | "tid" => {
+                |text| text.bytes().all(|byte| b"0123456789:,()".contains(&byte))
+            }
+            _ => return None,
+        };
+        Some(Self { bytes, is_text })
+    }
+
+    pub(super) fn decode(self, value: &[u8]) -> Option<Vec<u8>> {
+        self.bytes.decode(value).filter(|text| str::from_utf8(text).is_ok_and(self.is_text))
+    }
+}
