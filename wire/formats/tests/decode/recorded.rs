@@ -24,7 +24,7 @@ fn avro_schema(id: SchemaId) -> avro::Schema {
     let all = registry["schemas"].as_array().unwrap();
     let found = match id {
         SchemaId::Number(number) => &all[number as usize - 1],
-        SchemaId::Guid(_) => all.iter().find(|schema| schema["guid"] == id.to_string()).unwrap(),
+        _ => all.iter().find(|schema| schema["guid"] == id.to_string()).unwrap(),
     };
     let references = found.get("references").map(|_| all[0]["schema"].as_str().unwrap().to_owned());
     avro::Schema::parse(found["schema"].as_str().unwrap(), references.as_slice()).unwrap()

@@ -107,13 +107,13 @@ async fn a_placeholder_in_a_list_of_times_passes_only_in_a_repair_for_the_old_ve
 #[tokio::test]
 async fn a_missing_topic_is_waited_for_unless_a_restart_could_skip_its_rows() {
     let (cluster, mut keys) =
-        (cluster_with(&[]), json!({ "format": "json", "changes": "debezium", "topics": ["late"], "discover_every": "1s" }));
+        (Cluster::start(1), json!({ "format": "json", "changes": "debezium", "discover_every": "1s" }));
     let mut run = Run::new(&cluster, keys.clone(), &Ledger::default());
     run.until(|run| run.source.blocked().iter().any(|split| split.cause.name() == "no-topic")).await.unwrap();
     keys["start"] = json!("latest");
     assert_eq!(Run::new(&cluster, keys, &Ledger::default()).read().await.unwrap_err().code, codes::NO_TOPIC);
-    cluster.state().create("late", 1);
-    cluster.state().log("late", 0).write(&[INSERT]);
+    cluster.state().create("t", 1);
+    cluster.state().log("t", 0).write(&[INSERT]);
     run.until_records(1).await;
     assert_eq!(run.source.blocked(), []);
 }
