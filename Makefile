@@ -143,7 +143,7 @@ test-disks: ## Test full and read-only disks; needs root
 test-postgres: ## Test the PostgreSQL ledger and sink
 test-mysql: ## Test the MySQL sink, on MySQL and MariaDB
 test-s3: ## Test the S3 client and sink, and Parquet
-test-clickhouse: ## Test the HTTP sink on ClickHouse's engine
+test-clickhouse: ## Test the ClickHouse and HTTP sinks on ClickHouse's engine
 test-kafka: ## Test the Kafka source and sink, and change streams
 test-languages: ## Test the SDKs, libraries, new sinks, the examples, and registries
 test-steps: ## Test filter, map and window

@@ -9,5 +9,5 @@ CREATE TABLE orders (
 ENGINE = MergeTree
 PARTITION BY toYYYYMM(created)
 ORDER BY id
--- Without this window, ClickHouse ignores the keys, and a repeat duplicates rows.
+-- ClickHouse needs this window to drop a repeated insert.
 SETTINGS non_replicated_deduplication_window = 10000

@@ -40,6 +40,7 @@ public final class Capture {
     }
 
     public static void main(String[] arguments) throws IOException {
+        java.util.logging.Logger.getLogger("").setLevel(java.util.logging.Level.SEVERE);
         var capture = new Capture(arguments[0], Path.of(arguments[1]));
         var settings = new Properties();
         settings.putAll(Map.of("name", "capture", "connector.class", "io.debezium.connector.postgresql.PostgresConnector", "plugin.name", "pgoutput",

@@ -232,6 +232,24 @@ impl<D: Database> Ledger for D {
         session.end_with(Ok(sighting)).await
     }
 
+    async fn write_notes(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        added: &[String],
+        removed: &[String],
+    ) -> Result<(), LedgerError> {
+        let mut session = self.begin(Work::Write(pipeline)).await?;
+        let written = write::write_notes(session.conn(), pipeline, generation, added, removed).await;
+        session.finish(written, Step::WriteNotes).await
+    }
+
+    async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<String>, LedgerError> {
+        let mut session = self.begin(Work::Read).await?;
+        let notes = rows::notes(session.conn(), pipeline).await?;
+        session.end_with(Ok(notes)).await
+    }
+
     async fn discharge(&self, pipeline: &PipelineId, generation: Generation, owed_by: Generation) -> Result<(), LedgerError> {
         let mut session = self.begin(Work::Write(pipeline)).await?;
         let written = write::discharge(session.conn(), pipeline, generation, owed_by).await;

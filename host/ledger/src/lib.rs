@@ -213,6 +213,19 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
     /// The last sighting that [`Ledger::save_sighting`] wrote.
     async fn sighting(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError>;
 
+    /// Adds and removes notes, which are short texts in the pipeline's own format. Fenced by the generation,
+    /// and durable on return.
+    async fn write_notes(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        added: &[String],
+        removed: &[String],
+    ) -> Result<(), LedgerError>;
+
+    /// All notes, sorted. After a generation is raised, no earlier one can add to them.
+    async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<String>, LedgerError>;
+
     /// Removes the debt of a generation that ended. Fenced by the running generation. Does nothing
     /// if the debt is already gone.
     async fn discharge(&self, pipeline: &PipelineId, generation: Generation, owed_by: Generation) -> Result<(), LedgerError>;

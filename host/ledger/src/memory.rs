@@ -56,6 +56,7 @@ struct Pipeline {
     /// with a debt.
     attempts: BTreeMap<Label, (Generation, AttemptRecord)>,
     sighting: Option<Vec<u8>>,
+    notes: std::collections::BTreeSet<String>,
     /// The attempts of these debts are kept in `attempts`.
     debts: BTreeMap<Generation, SweepDebt>,
 }
@@ -146,6 +147,7 @@ impl Pipeline {
             resolutions: BTreeMap::new(),
             attempts: BTreeMap::new(),
             sighting: None,
+            notes: Default::default(),
             debts: BTreeMap::new(),
         }
     }
@@ -444,6 +446,24 @@ impl Ledger for MemoryLedger {
 
     async fn sighting(&self, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
         Ok(self.lock().pipelines.get(pipeline).and_then(|known| known.sighting.clone()))
+    }
+
+    async fn write_notes(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        added: &[String],
+        removed: &[String],
+    ) -> Result<(), LedgerError> {
+        let mut store = self.lock();
+        let notes = &mut store.fenced(pipeline, generation)?.notes;
+        notes.retain(|note| !removed.contains(note));
+        notes.extend(added.iter().cloned());
+        Ok(())
+    }
+
+    async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<String>, LedgerError> {
+        Ok(self.lock().pipelines.get(pipeline).into_iter().flat_map(|known| known.notes.clone()).collect())
     }
 
     async fn discharge(&self, pipeline: &PipelineId, generation: Generation, owed_by: Generation) -> Result<(), LedgerError> {

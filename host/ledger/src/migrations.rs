@@ -21,6 +21,7 @@ pub(crate) static SQLITE: LazyLock<Migrator> = migrations! {
     1 "0001_ledger.sql" "ledger";
     2 "0002_sighting.sql" "sighting";
     3 "0003_standing.sql" "standing";
+    4 "0004_note.sql" "note";
 };
 
 pub(crate) static POSTGRES: LazyLock<Migrator> = migrations! {
@@ -29,6 +30,7 @@ pub(crate) static POSTGRES: LazyLock<Migrator> = migrations! {
     2 "0002_sighting.sql" "sighting";
     3 "0003_standing.sql" "standing";
     4 "0004_state_file.sql" "state file";
+    5 "0005_note.sql" "note";
 };
 
 fn migration(version: i64, description: &'static str, sql: &'static str) -> Migration {

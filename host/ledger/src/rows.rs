@@ -163,6 +163,11 @@ pub(crate) async fn standing(sql: &mut impl Sql) -> Result<Option<Vec<u8>>, Ledg
     Ok(row.and_then(|row| row.bytes_or_null("standing").ok().flatten().map(<[u8]>::to_vec)))
 }
 
+pub(crate) async fn notes(sql: &mut impl Sql, pipeline: &PipelineId) -> Result<Vec<String>, LedgerError> {
+    let rows = sql.rows("SELECT body FROM note WHERE pipeline = $1 ORDER BY body", &[pipeline.into()]).await?;
+    rows.iter().map(|row| row.text("body").map(str::to_owned)).collect()
+}
+
 pub(crate) async fn sighting(sql: &mut impl Sql, pipeline: &PipelineId) -> Result<Option<Vec<u8>>, LedgerError> {
     let row = sql.row("SELECT body FROM sighting WHERE pipeline = $1", &[pipeline.into()]).await?;
     row.map(|row| row.bytes("body").map(<[u8]>::to_vec)).transpose()

@@ -30,6 +30,8 @@ pub enum Step {
     RecordAttempt,
     /// [`Ledger::save_sighting`](crate::Ledger::save_sighting).
     SaveSighting,
+    /// [`Ledger::write_notes`](crate::Ledger::write_notes).
+    WriteNotes,
     /// [`Ledger::discharge`](crate::Ledger::discharge).
     Discharge,
     /// [`Ledger::step_down`](crate::Ledger::step_down).
@@ -52,6 +54,7 @@ impl Step {
         Self::Replace,
         Self::RecordAttempt,
         Self::SaveSighting,
+        Self::WriteNotes,
         Self::Discharge,
         Self::StepDown,
         Self::Resolve,
@@ -79,6 +82,7 @@ impl Step {
             Self::Confirm => ("ledger.confirm.before", "ledger.confirm.after"),
             Self::Replace => ("ledger.replace.before", "ledger.replace.after"),
             Self::RecordAttempt => ("ledger.record-attempt.before", "ledger.record-attempt.after"),
+            Self::WriteNotes => ("ledger.note.before", "ledger.note.after"),
             Self::SaveSighting => ("ledger.sight.before", "ledger.sight.after"),
             Self::Discharge => ("ledger.discharge.before", "ledger.discharge.after"),
             Self::StepDown => ("ledger.step-down.before", "ledger.step-down.after"),

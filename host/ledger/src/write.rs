@@ -248,6 +248,24 @@ pub(crate) async fn save_sighting(
     Ok(())
 }
 
+pub(crate) async fn write_notes(
+    sql: &mut impl Sql,
+    pipeline: &PipelineId,
+    generation: Generation,
+    added: &[String],
+    removed: &[String],
+) -> Result<(), LedgerError> {
+    fenced(sql, pipeline, generation).await?;
+    for note in removed {
+        sql.run("DELETE FROM note WHERE pipeline = $1 AND body = $2", &[pipeline.into(), Value::Text(note)]).await?;
+    }
+    for note in added {
+        sql.run("INSERT INTO note (pipeline, body) VALUES ($1, $2) ON CONFLICT DO NOTHING", &[pipeline.into(), Value::Text(note)]).await?;
+    }
+    // A repeat must sync, too.
+    touch(sql, pipeline).await.map(drop)
+}
+
 pub(crate) async fn discharge(
     sql: &mut impl Sql,
     pipeline: &PipelineId,

@@ -4,14 +4,15 @@
 //!
 //! In reading order: `adapter` is the sink that the pipeline sees, and `instance` its writer or
 //! committer. `spool` writes and reads the file, `parts` cuts its records, and `keys` names a part.
-//! `sending` makes a commit, with `mark` and `set_aside`. `spools` removes the files, and `folder` is
-//! the way to them.
+//! `sending` makes a commit, with `mark`, `notes` and `set_aside`. `spools` removes the files, and
+//! `folder` is the way to them.
 
 mod adapter;
 mod folder;
 mod instance;
 mod keys;
 mod mark;
+mod notes;
 mod parts;
 mod sending;
 mod set_aside;
@@ -30,6 +31,8 @@ use crate::endpoints::Sink;
 pub(crate) use adapter::{Surroundings, adapt};
 pub use folder::{Folder, NewFile, OpenFile};
 pub use keys::Keys;
+pub use notes::Note;
+pub(crate) use notes::Notes;
 pub use parts::{Cutter, PartLimits, Uncuttable};
 pub use set_aside::SetAside;
 pub(crate) use spools::Spools;
@@ -45,6 +48,9 @@ pub trait DeferredSink: Sink {
 
     /// Where refused parts go, if the user allows that.
     fn set_aside(&self) -> Option<SetAside>;
+
+    /// Opens the plugin as a probe.
+    async fn reach(&self) -> Result<(), PluginError>;
 
     /// An instance that sends parts.
     async fn open_sender(&self) -> Result<Sender, PluginError>;

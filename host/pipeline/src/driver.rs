@@ -329,7 +329,11 @@ impl Driver<'_> {
     /// Returns the ending once all work is done or the grace period is over.
     async fn finished(&mut self) -> Result<Option<Ending>, Stop> {
         let Some(Closing { outcome, deadline, .. }) = self.phase.closing() else { return Ok(None) };
-        let (is_overdue, settles_only) = (self.phase.is_overdue(), self.purpose == Purpose::SettleOnly);
+        // A refused commit may need the new configuration, such as its token.
+        let is_refused =
+            || self.context.committers.trouble.first().is_some_and(|(code, _)| code != weir_records::codes::PLUGIN_UNAVAILABLE);
+        let gives_way = self.context.shutdown.has_successor() && self.undecided() == 0 && is_refused();
+        let (is_overdue, settles_only) = (self.phase.is_overdue() || gives_way, self.purpose == Purpose::SettleOnly);
         let is_done = self.decisions.state().oldest_unconfirmed().is_none() && self.undecided() == 0;
         // A generation that only settles has no source to repair from.
         let is_stuck = settles_only && !self.commits.are_running() && self.commits.owe_repairs() && self.sweeper.debts() == 0;

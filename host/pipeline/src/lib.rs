@@ -43,6 +43,7 @@ mod observed;
 mod repair;
 mod replay;
 mod restored;
+mod signs;
 mod slice;
 mod supervisor;
 mod sweep;

@@ -267,4 +267,9 @@ impl Publisher {
     pub fn decided(&self) -> u64 {
         self.all.borrow().pipelines.get(&self.id).map_or(0, |progress| progress.decided)
     }
+
+    /// The records that this process has read.
+    pub(crate) fn records(&self) -> u64 {
+        self.all.borrow().pipelines.get(&self.id).map_or(0, |progress| progress.records)
+    }
 }

@@ -22,6 +22,7 @@ enum Stage {
 struct Asked {
     stage: Stage,
     since: Option<Instant>,
+    has_successor: bool,
 }
 
 /// Asks a host, or one of its pipelines, to stop.
@@ -38,7 +39,7 @@ pub struct Shutdown {
 
 /// Creates a stopper and its receiver.
 pub fn channel() -> (Stopper, Shutdown) {
-    let asked = Arc::new(Observed::new(Asked { stage: Stage::Running, since: None }));
+    let asked = Arc::new(Observed::new(Asked { stage: Stage::Running, since: None, has_successor: false }));
     (Stopper { asked: asked.clone() }, Shutdown { asked })
 }
 
@@ -56,13 +57,18 @@ impl Stopper {
         self.reach(|stage| stage.max(Stage::Finishing));
     }
 
+    /// Says that a changed pipeline will take over the work.
+    pub(crate) fn announce_successor(&self) {
+        self.asked.change(|asked| asked.has_successor = true);
+    }
+
     /// Asks every pipeline to end without waiting for anything.
     pub fn now(&self) {
         self.reach(|_| Stage::Now);
     }
 
     fn reach(&self, next: impl Fn(Stage) -> Stage) {
-        self.asked.change(|asked| *asked = Asked { stage: next(asked.stage), since: asked.since.or_else(|| Some(clock::now())) });
+        self.asked.change(|asked| *asked = Asked { stage: next(asked.stage), since: asked.since.or_else(|| Some(clock::now())), ..*asked });
     }
 }
 
@@ -70,6 +76,10 @@ impl Shutdown {
     /// Has a stop been asked for?
     pub fn asked(&self) -> bool {
         self.asked.see(|asked| asked.stage >= Stage::Finishing)
+    }
+
+    pub(crate) fn has_successor(&self) -> bool {
+        self.asked.see(|asked| asked.has_successor)
     }
 
     /// The time of the first stop request.

@@ -87,9 +87,9 @@ impl Stop {
         [plugin_codes::PLUGIN_MEMORY, plugin_codes::PLUGIN_TABLE].contains(&self.code)
     }
 
-    /// Whether a sink says that it met the locks of another transaction, as wit/README.md describes.
-    pub(crate) fn is_lock_conflict(&self) -> bool {
-        self.code == plugin_codes::PLUGIN_UNAVAILABLE && self.message.contains(": lock conflict: ")
+    /// Whether a writer's error begins with one of the [`signs`](crate::signs).
+    pub(crate) fn has_sign(&self, sign: &str) -> bool {
+        [Call::Begin, Call::Invoke, Call::Precommit].iter().any(|call| self.message.contains(&format!(", {call}: {sign}")))
     }
 
     /// Whether a repair failed because the source or the sink treats a record differently now.

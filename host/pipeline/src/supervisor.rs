@@ -17,6 +17,7 @@ use crate::lease::Lease;
 use crate::owed::Owed;
 use crate::progress::{PipelineState, Publisher};
 use crate::shutdown::Shutdown;
+use crate::signs;
 use crate::stop::{Stop, Then};
 use crate::sweep::QuietTimes;
 
@@ -24,6 +25,9 @@ use crate::sweep::QuietTimes;
 const SOURCE_PATIENCE: Duration = Duration::from_secs(1);
 /// The longest wait between two such attempts.
 const LONGEST_SOURCE_PATIENCE: Duration = Duration::from_secs(60);
+
+/// Weir itself does not end an epoch before so many records.
+const SHORTEST_EPOCH: u64 = 500;
 
 /// Runs one pipeline, generation after generation.
 pub(crate) struct Supervisor {
@@ -73,7 +77,7 @@ impl Supervisor {
         let mut backoff = Backoff::new(restart.backoff, restart.max_backoff);
         let mut failures = 0;
         loop {
-            let decided = self.publisher.decided();
+            let (decided, records) = (self.publisher.decided(), self.publisher.records());
             let mut stop = match self.generation(Purpose::Run).await {
                 Ok(ending) => return Ok(ending),
                 Err(stop) => stop,
@@ -85,6 +89,13 @@ impl Supervisor {
                     stop.then = Then::Restart;
                 }
             }
+            if stop.has_sign(signs::EPOCH_TOO_LARGE)
+                && !self.shutdown.asked()
+                && let Some(most) = self.halve_epochs(self.publisher.records() - records)
+            {
+                tracing::warn!(pipeline = %self.id, "{}. Until the next start, an epoch ends at {most} records", stop.message);
+                continue;
+            }
             // A ledger outage does not count as a failure. The pipeline waits for the ledger.
             failures += u32::from(!stop.is_ledger_outage());
             let given_up = restart.attempts.is_some_and(|attempts| failures > attempts);
@@ -95,7 +106,7 @@ impl Supervisor {
                 Then::Restart if self.shutdown.asked() => return self.settle_and_stop().await,
                 Then::Restart => {}
             }
-            if failures > 1 && stop.is_lock_conflict() {
+            if failures > 1 && stop.has_sign(signs::LOCK_CONFLICT) {
                 self.keep_to_one_lane();
             }
             let pause = backoff.pause();
@@ -112,6 +123,14 @@ impl Supervisor {
                 () = clock::sleep(pause) => {}
             }
         }
+    }
+
+    /// Returns the new limit, unless epochs are short already. The failed one had at most `read` records.
+    fn halve_epochs(&mut self, read: u64) -> Option<u64> {
+        let settings = &mut self.pipeline.settings;
+        // The batch that failed may not count as read.
+        let most = settings.checkpoint.records.unwrap_or(u64::MAX).min(read.max(16 * SHORTEST_EPOCH)) / 2;
+        (most >= SHORTEST_EPOCH && settings.passes_records_on()).then(|| *settings.checkpoint.records.insert(most))
     }
 
     /// Lanes that wait for each other's locks would do so in each attempt. A window has its own lanes for sinks.

@@ -93,6 +93,11 @@ pub trait Source: Send + Sync {
     /// Takes the positions after a decision.
     fn decided(&self, _positions: &Positions) {}
 
+    /// The fields whose types the first record's schema gave, for a guess of Parquet's `columns`.
+    fn column_types(&self) -> Vec<(String, String)> {
+        Vec::new()
+    }
+
     /// About how many records lie behind the decided positions, if the source knows.
     fn lag(&self) -> Option<u64> {
         None

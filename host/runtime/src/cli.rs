@@ -109,6 +109,7 @@ async fn command(command: Command, output: Output, display: MultiProgress) -> Re
         Command::Transactions(args) => transactions::transactions(args, output).await,
         Command::Checkpoint(args) => checkpoint::checkpoint(args, output).await,
         Command::Resolve(args) => resolve::resolve(args, output).await,
+        Command::Rekey(args) => resolve::rekey(args, output).await,
         Command::Close(args) => close::close(args, output).await,
         Command::Rewind(args) => rewind::set_pipeline_back(args, output).await,
         Command::Backup(args) => backup::backup(args, output).await,

@@ -228,6 +228,10 @@ impl DeferredSink for PluginSink {
         self.request(lane)
     }
 
+    async fn reach(&self) -> Result<(), PluginError> {
+        self.probe().await.map(drop)
+    }
+
     fn set_aside(&self) -> Option<SetAside> {
         let config = self.config.set_aside.as_ref()?;
         Some(SetAside { folder: Arc::new(SpoolFolder::at(&config.folder)), at_most: config.at_most })

@@ -4,7 +4,9 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use weir_protocol::Positions;
-use weir_records::source::{BatchLimits, MAX_BATCH_BYTES, MAX_RECORD_BYTES, Read, Source, SourceError, SplitReader, Undecodable};
+use weir_records::source::{
+    BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_RECORD_BYTES, Read, Source, SourceError, SplitReader, Undecodable,
+};
 use weir_records::{Column, Input};
 
 use crate::clock;
@@ -38,6 +40,21 @@ impl Sample {
         let mut sample = Self::default();
         tokio::time::timeout(TIME_LIMIT, sample.read_splits(source, wanted)).await.unwrap_or(Ok(()))?;
         Ok(sample)
+    }
+
+    /// The next records of a split that ends. It is empty at the end, after which `reader` is `None`.
+    pub(crate) async fn next(reader: &mut Option<Box<dyn SplitReader>>) -> Result<Self, SourceError> {
+        let limits = BatchLimits { bytes: MAX_BATCH_BYTES, record_bytes: MAX_RECORD_BYTES, records: MAX_BATCH_RECORDS, ends: true };
+        while let Some(open) = reader {
+            match open.read(&limits).await? {
+                Read::Batch(batch) => return Ok(Self(batch.values().map(|value| Ok(value.map(Vec::from))).collect())),
+                Read::Undecodable(record) => return Ok(Self(vec![Err(Box::new(record))])),
+                Read::Skipped => {}
+                Read::Idle => clock::sleep(PAUSE).await,
+                Read::End => *reader = None,
+            }
+        }
+        Ok(Self::default())
     }
 
     /// The records that the source could decode.

@@ -182,6 +182,10 @@ impl Source for KafkaSource {
         drop(self.shared.state().take_decided(positions));
     }
 
+    fn column_types(&self) -> Vec<(String, String)> {
+        self.readers.decoder.column_types.get().cloned().unwrap_or_default()
+    }
+
     fn lag(&self) -> Option<u64> {
         self.shared.state().lag()
     }

@@ -1,18 +1,3 @@
-//! The HTTP sink: one request for each part, with the part's key.
-//!
-//! In reading order: `sink` joins the other modules. `config` has the keys, and `url` and `head` check
-//! those that make a request's head. `body` encodes the records, and `answer` reads the verdict.
-//! `secrets` keeps the config out of messages, and `clickhouse` knows that server's traps.
+//! The HTTP sink. Its code is in `sender/`, because a crate that exports a sink cannot serve another one.
 
-mod answer;
-mod body;
-mod clickhouse;
-mod config;
-mod head;
-mod secrets;
-mod sink;
-#[cfg(test)]
-mod tests;
-mod url;
-
-weir_sdk::export!(sink::Http, deferred);
+weir_sdk::export!(weir_http_sender::Http, deferred);

@@ -5,9 +5,9 @@
 
 use std::rc::Rc;
 
-use weir_sdk::error::{refused, unavailable};
+use weir_sdk::error::{Sign, refused, unavailable};
 use weir_sdk::table::Gaps;
-use weir_sdk::table::search::{Deadline, Refusal, lock_conflict, search};
+use weir_sdk::table::search::{Deadline, Refusal, search};
 use weir_sdk::{Batch, Error, Rejection};
 
 use crate::config::Config;
@@ -133,7 +133,9 @@ impl Statements {
                 }
                 error.reason()
             }
-            Err(error) if [LOCK_TIMEOUT, DEADLOCK].contains(&error.number) => return Err(lock_conflict(error.into()).with_advice(LOCKED)),
+            Err(error) if [LOCK_TIMEOUT, DEADLOCK].contains(&error.number) => {
+                return Err(Error::from(error).with_sign(Sign::LockConflict).with_advice(LOCKED));
+            }
             Err(error) if error.number == COUNTER_ENDED => return Err(refused(NO_NUMBERS).with_code(COUNTER_ENDED)),
             Err(error) => return Err(error.into()),
         };

@@ -60,7 +60,8 @@ impl Sink {
                 .in_session(|db, config| probe::check(db, config, setup))
                 .map_err(|error| if is_final(&error) { Error { kind: ErrorKind::Refused, ..error } } else { error })?;
         }
-        let ms_per_bad_record = if setup.role == Role::Writer { sink.in_session(ms_per_bad_record)? } else { MS_PER_BAD_RECORD };
+        // The host takes the limits from a committer, which must open in any case.
+        let ms_per_bad_record = sink.in_session(ms_per_bad_record).unwrap_or(MS_PER_BAD_RECORD);
         let profile = sink.config.keys.profile(sink.config.target(), BATCH_BYTES, ms_per_bad_record, setup);
         Ok((sink, profile))
     }

@@ -2,8 +2,8 @@
 //! between many gaps share a COPY.
 
 use postgres_protocol::message::frontend;
-use weir_sdk::error::{broken, unavailable};
-use weir_sdk::table::search::{Deadline, Refusal, lock_conflict, search};
+use weir_sdk::error::{Sign, broken, unavailable};
+use weir_sdk::table::search::{Deadline, Refusal, search};
 use weir_sdk::table::{Converter, Gaps, Mode};
 use weir_sdk::{Batch, Error, Rejection};
 
@@ -237,7 +237,9 @@ impl Stream {
             Ok(reply) if reply.count()? == rows as u64 => return Ok(None),
             Ok(_) => Refusal { line: None, reason: "a trigger of the table skipped the row".into() },
             Err(error) if error.blames_a_row() => Refusal { line: error.line(&self.table), reason: error.reason(&self.table) },
-            Err(error) if [LOCK_TIMEOUT, DEADLOCK].contains(&&*error.code) => return Err(lock_conflict(error.into()).with_advice(LOCKED)),
+            Err(error) if [LOCK_TIMEOUT, DEADLOCK].contains(&&*error.code) => {
+                return Err(Error::from(error).with_sign(Sign::LockConflict).with_advice(LOCKED));
+            }
             Err(error) => return Err(error.into()),
         };
         self.prefix = UNDO;

@@ -40,10 +40,11 @@ impl Sink {
             sink.in_session(|db, config| probe::check(db, config, setup, patience))?;
         }
         let ms_per_bad_record = sink.in_session(|db, config| {
-            let is_careful = setup.role == Role::Writer && labels::exists(db)? && labels::is_careful(db, &config.relation())?;
+            let is_careful = labels::exists(db)? && labels::is_careful(db, &config.relation())?;
             if is_careful { careful_ms(MS_PER_BAD_RECORD, || db.run("").map(drop)) } else { Ok(MS_PER_BAD_RECORD) }
-        })?;
-        let profile = sink.config.keys.profile(target, BATCH_BYTES, ms_per_bad_record, setup);
+        });
+        // The host takes the limits from a committer, which must open in any case.
+        let profile = sink.config.keys.profile(target, BATCH_BYTES, ms_per_bad_record.unwrap_or(MS_PER_BAD_RECORD), setup);
         Ok((sink, profile))
     }
 

@@ -14,6 +14,8 @@ use crate::requests::Requests;
 pub(crate) struct Bucket<P> {
     client: weir_s3::Client,
     pub(crate) link: Link<P>,
+    /// Some versions of Ceph take `If-Match` only without its quotes.
+    pub(crate) has_bare_tags: std::cell::Cell<bool>,
 }
 
 /// What became of a request to complete an upload.
@@ -48,12 +50,20 @@ impl<P: Platform> Parts<P> {
 
 impl<P: Platform> Bucket<P> {
     pub(crate) fn new(place: weir_s3::Bucket, link: Link<P>) -> Self {
-        Self { client: weir_s3::Client::new(place), link }
+        Self { client: weir_s3::Client::new(place), link, has_bare_tags: false.into() }
     }
 
     /// For messages.
     pub(crate) fn name_of(&self, key: &str) -> String {
         format!("{}/{key}", self.client.bucket())
+    }
+
+    /// MinIO lists nothing below the key of an object. The credentials may lack the right to look.
+    pub(crate) fn warn_if_hidden(&self) {
+        let Some((root, path)) = self.client.bucket().split_path() else { return };
+        if weir_s3::Client::new(root).run(&self.link, Call::exists(path).once()).unwrap_or(false) {
+            warn!("{} is also an object, so some stores hide the files below it from listings; remove it", self.client.bucket());
+        }
     }
 
     /// Call it after a request, whose answer names the store.
@@ -77,6 +87,7 @@ impl<P: Platform> Bucket<P> {
 
     /// Writes if the object has the tag, or without one if it is absent.
     pub(crate) fn put_if(&self, key: &str, bytes: &[u8], tag: Option<&str>) -> Result<Option<Stored>, Error> {
+        let tag = tag.map(|tag| if self.has_bare_tags.get() { tag.trim_matches('"') } else { tag });
         self.one(Call::put_if(key, Bytes::copy_from_slice(bytes), tag.map_or(Condition::Absent, Condition::Unchanged)))
     }
 

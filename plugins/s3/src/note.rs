@@ -46,6 +46,9 @@ pub(crate) struct File {
     /// The final size. Every file has one after the precommit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) bytes: Option<u64>,
+    /// The final number of parts. Weir 0.3.0 noted only the size.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) parts: Option<u64>,
 }
 
 /// A note as the store had it.
@@ -106,7 +109,25 @@ pub(crate) fn write(bucket: &Bucket<impl Platform>, label: &str, old: Option<&St
             _ => {}
         }
     }
-    Err(unavailable(format!("the store keeps refusing a write of {}, although its condition holds", bucket.name_of(&key(label)))))
+    if old.is_some() && !bucket.has_bare_tags.replace(true) {
+        let is_obeyed = obeys_tags(bucket);
+        bucket.has_bare_tags.set(matches!(is_obeyed, Ok(true)));
+        if is_obeyed? {
+            return write(bucket, label, old, note);
+        }
+    }
+    let header = if old.is_some() { "If-Match" } else { "If-None-Match" };
+    Err(unavailable(format!(
+        "the store keeps refusing a write of {}, although its condition holds; check its support for `{header}`",
+        bucket.name_of(&key(label))
+    )))
+}
+
+/// Tries a false and a true tag on an object of no importance.
+fn obeys_tags(bucket: &Bucket<impl Platform>) -> Result<bool, Error> {
+    let key = format!("{FOLDER}conditions");
+    let tag = bucket.one(weir_s3::Call::put(&key, weir_s3::Bytes::from_static(b"{}")))?.etag;
+    Ok(bucket.put_if(&key, b"{}", Some(FALSE_TAG))?.is_none() && bucket.put_if(&key, b"{}", Some(&tag))?.is_some())
 }
 
 /// Writes the same note again with each condition false. A store that takes one cannot settle races.

@@ -12,12 +12,20 @@ use crate::note;
 /// No label has a dot.
 const NO_LABEL: &str = "probe.absent";
 
-pub(crate) fn run(bucket: &Bucket<impl Platform>) -> Result<(), Error> {
+/// A writer does this much, so that a wrong address shows before the ledger owes it an abort.
+pub(crate) fn reach(bucket: &Bucket<impl Platform>) -> Result<(), Error> {
     let key = note::key(NO_LABEL);
     if bucket.get(&key)?.is_some() {
         return Err(refused(format!("{} exists, although the sink never writes it; check `endpoint`", bucket.name_of(&key))));
     }
+    Ok(())
+}
+
+pub(crate) fn run(bucket: &Bucket<impl Platform>) -> Result<(), Error> {
+    let key = note::key(NO_LABEL);
+    reach(bucket)?;
     bucket.warn_about_store();
+    bucket.warn_if_hidden();
     // A commit would miss these rights only after the decision. Stores differ in their answer to an
     // unknown id, so only a denial counts.
     let upload = Upload { name: &key, id: "absent" };

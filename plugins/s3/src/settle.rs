@@ -149,8 +149,11 @@ impl<P: Platform> Settling<'_, P> {
     }
 }
 
-/// SeaweedFS lists a dead upload as one without parts, so success alone says nothing.
+/// SeaweedFS lists a dead upload as one without parts, so success alone says nothing. A store that
+/// compresses may list other sizes, but it has checked each part against its `Content-MD5`.
 fn is_whole(file: &File, parts: &[Part]) -> bool {
     let is_consecutive = parts.iter().zip(1..).all(|(part, number)| part.number == number);
-    !parts.is_empty() && is_consecutive && Some(parts.iter().map(|part| part.size).sum()) == file.bytes
+    !parts.is_empty()
+        && is_consecutive
+        && (Some(parts.len() as u64) == file.parts || Some(parts.iter().map(|part| part.size).sum()) == file.bytes)
 }

@@ -24,7 +24,7 @@ pub(crate) struct Sink<P> {
 }
 
 impl<P: Platform> Sink<P> {
-    /// Only a probe sends requests.
+    /// A committer sends no request here.
     pub(crate) fn new(raw: Raw, setup: &Setup, platform: P, limits: Limits) -> Result<(Self, Profile), Error> {
         let config = raw.check(limits)?;
         config.files.check_input(&setup.input, setup.role)?;
@@ -32,8 +32,10 @@ impl<P: Platform> Sink<P> {
             config.place.warnings().iter().for_each(|warning| warn!("{warning}"));
         }
         let bucket = Bucket::new(config.place.clone(), Link::new(platform, setup.call_limit_ms));
-        if setup.role == Role::Probe {
-            probe::run(&bucket)?;
+        match setup.role {
+            Role::Probe => probe::run(&bucket)?,
+            Role::Writer => probe::reach(&bucket)?,
+            Role::Committer => {}
         }
         let profile = Profile {
             ends: config.files.wants_ends(),

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::UNIX_EPOCH;
 
-use weir_sdk::error::{broken, refused};
+use weir_sdk::error::{Sign, broken, refused};
 use weir_sdk::files::{self, Writer};
 use weir_sdk::{Batch, Error, Prepared, Rejection};
 
@@ -35,7 +35,8 @@ impl<P: Platform> Open<P> {
                 "a transaction would have more than {} files; make epochs shorter with `checkpoint.records`, use fewer folders in \
                  `prefix`, or raise `buffer_bytes` and `roll_bytes`",
                 self.limits.files
-            )));
+            ))
+            .with_sign(Sign::EpochTooLarge));
         }
         self.take_pieces()?;
         if self.held_bytes() > self.limits.buffer_bytes {

@@ -137,10 +137,11 @@ impl<P: Platform> Uploads<P> {
         let mut note = self.stored.note.clone();
         for (file, upload) in new.into_iter().zip(uploads) {
             file.noted = Some(note.files.len());
-            note.files.push(File { key: file.key.clone(), upload, bytes: None });
+            note.files.push(File { key: file.key.clone(), upload, bytes: None, parts: None });
         }
         for file in self.files.iter().filter(|file| file.has_ended) {
-            file.noted.and_then(|noted| note.files.get_mut(noted)).ok_or_else(unknown_file)?.bytes = Some(file.bytes);
+            let noted = file.noted.and_then(|noted| note.files.get_mut(noted)).ok_or_else(unknown_file)?;
+            (noted.bytes, noted.parts) = (Some(file.bytes), Some(file.bytes.div_ceil(part_bytes).max(1)));
         }
         if note == self.stored.note {
             return Ok(());

@@ -32,7 +32,31 @@ pub fn broken(message: impl Display) -> Error {
     Error::new(ErrorKind::Broken, message)
 }
 
+/// Tells the host more about an error than its kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sign {
+    /// A deadlock, or a long wait for a lock. If it repeats, the host goes on with one lane.
+    LockConflict,
+    /// The host writes the records again, in shorter epochs.
+    EpochTooLarge,
+    /// This `send` has certainly stored no record. With `bad_data`, the host may split the part.
+    StoredNothing,
+    /// With `bad_data`: a repeat of this `send` would double some records.
+    PartlyStored,
+}
+
 impl Error {
+    /// Call it last, because the sign must begin the message.
+    pub fn with_sign(self, sign: Sign) -> Self {
+        let words = match sign {
+            Sign::LockConflict => "lock conflict",
+            Sign::EpochTooLarge => "epoch too large",
+            Sign::StoredNothing => "stored nothing",
+            Sign::PartlyStored => "partly stored",
+        };
+        Self { message: format!("{words}: {}", self.message), ..self }
+    }
+
     /// Has no code, and leaves the time of a retry to the host.
     pub fn new(kind: ErrorKind, message: impl Display) -> Self {
         Self { kind, message: message.to_string(), code: String::new(), retry_after_ms: 0 }

@@ -44,6 +44,8 @@ pub(crate) struct Deferred {
 
     /// The target refuses a part with one record in so many, or with the word `bad`.
     refuses_one_in: u64,
+    /// The plugin tells when a refusal has stored nothing, and the target refuses some requests at random.
+    pub(crate) splits: bool,
     /// It takes no new part once it holds so many records.
     pub(crate) holds_at_most: Option<usize>,
     /// It breaks the connection for a part with more records.
@@ -67,7 +69,7 @@ pub(crate) struct Deferred {
     pub(crate) requests: Vec<Request>,
     /// The records that the target holds, in the order of their arrival.
     pub(crate) stored: Vec<String>,
-    bodies: BTreeMap<String, Body>,
+    pub(crate) bodies: BTreeMap<String, Body>,
     /// The keys whose records are stored or set aside.
     done: BTreeSet<String>,
     /// How often each record is decided, and how often it is stored or set aside.
@@ -87,6 +89,7 @@ impl Deferred {
         Self {
             set_aside_at_most: Some(u64::MAX),
             refuses_one_in: dice.one_of([0, 40]),
+            splits: dice.percent(50),
             shares_spools: dice.percent(50),
             disk_fails: dice.one_of([0, 0, 1_000, 5_000]),
             file_harmed: dice.one_of([0, 5_000, 20_000]),
@@ -119,13 +122,15 @@ impl Deferred {
 
 impl World {
     /// A request arrives at the deferred sink's target.
-    pub(crate) fn receives(&self, host: &str, key: &str, body: &Body) -> Result<(), Trouble> {
+    pub(crate) fn receives(&self, host: &str, key: &str, body: &Body, refuses: bool) -> Result<(), Trouble> {
         let mut target = self.deferred.borrow_mut();
         target.requests.push(Request { at: self.now(), host: host.to_owned(), records: body.len() });
         if *target.bodies.entry(key.to_owned()).or_insert_with(|| body.clone()) != *body {
             self.fail(Some("EO-6"), By::Contents, format!("the key {key} has two bodies"));
         }
-        if body.iter().any(|((split, number), text)| text.contains("bad") || is_one_in(split, *number, target.refuses_one_in, "part")) {
+        if refuses
+            || body.iter().any(|((split, number), text)| text.contains("bad") || is_one_in(split, *number, target.refuses_one_in, "part"))
+        {
             return Err(Trouble::BadData);
         }
         let is_full = target.holds_at_most.is_some_and(|most| target.stored.len() >= most) && !target.done.contains(key);

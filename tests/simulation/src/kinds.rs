@@ -232,6 +232,8 @@ kinds! {
 
     /// The deferred sink's target got a key that it knew.
     PartRepeated = "part repeated",
+    /// A refused part was replaced by its halves.
+    PartSplit = "part split",
     /// A refused part was written to a file.
     PartSetAside = "part set aside",
     /// A spool was gone or damaged when a host opened it.

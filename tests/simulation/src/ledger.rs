@@ -232,6 +232,34 @@ impl Ledger for HostLedger {
         Ok(None)
     }
 
+    async fn write_notes(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        added: &[String],
+        removed: &[String],
+    ) -> Result<(), LedgerError> {
+        if self.host.world.sabotages(Sabotage::NotesNoSplit) {
+            return Ok(());
+        }
+        let (what, pipeline, added, removed) = (format!("note {added:?}"), pipeline.clone(), added.to_vec(), removed.to_vec());
+        let written = call(&self.host, what, move |world| {
+            added.iter().filter(|note| note.starts_with("split")).for_each(|_| world.count(Kind::PartSplit));
+            now(world.ledger.write_notes(&pipeline, generation, &added, &removed))
+        });
+        written.await
+    }
+
+    async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<String>, LedgerError> {
+        let (world, pipeline) = (&self.host.world, pipeline.clone());
+        let mut notes = call(&self.host, "notes".to_owned(), move |world| now(world.ledger.notes(&pipeline))).await?;
+        if world.sabotages(Sabotage::SplitsWhatAnotherHostSent) {
+            let unsent = |key: &String| weir_pipeline::deferred::Note::Waits.text(key, weir_protocol::Epoch(u64::MAX));
+            notes.extend(world.deferred.borrow().bodies.keys().map(unsent));
+        }
+        Ok(notes)
+    }
+
     async fn discharge(&self, pipeline: &PipelineId, generation: Generation, owed_by: Generation) -> Result<(), LedgerError> {
         self.about_to_write().await;
         let pipeline = pipeline.clone();

@@ -75,6 +75,14 @@ pub enum Sabotage {
     RepairsByOtherLimits,
     /// A refused part counts as set aside, and has no file (EO-6).
     SetsNothingAside,
+    /// A part is split whose refusal has stored records (EO-6).
+    SplitsWhatIsPartlyStored,
+    /// A part is split although one of its answers was lost (EO-6).
+    SplitsAfterALostAnswer,
+    /// A part is split that an earlier host may have sent (EO-6).
+    SplitsWhatAnotherHostSent,
+    /// The ledger lacks a split, so later hosts send the whole part (EO-6).
+    NotesNoSplit,
 }
 
 impl Sabotage {
@@ -87,6 +95,10 @@ impl Sabotage {
                 | Self::AcceptsAPartUnsent
                 | Self::RepairsByOtherLimits
                 | Self::SetsNothingAside
+                | Self::SplitsWhatIsPartlyStored
+                | Self::SplitsAfterALostAnswer
+                | Self::SplitsWhatAnotherHostSent
+                | Self::NotesNoSplit
         )
     }
 

@@ -23,7 +23,7 @@ use crate::conformance::verification::{AWKWARD, REPLAYS, components, sender_case
 use crate::s3_plugin::stores;
 
 /// What this file, `steps.rs` and `languages/examples.rs` test. A component that is missing here fails a test below.
-const PLUGINS: &[&str] = &["doris", "file", "http", "kafka", "mysql", "postgres", "s3"];
+const PLUGINS: &[&str] = &["clickhouse", "doris", "file", "http", "kafka", "mysql", "postgres", "s3"];
 const EXAMPLES: &[&str] = &[
     "boto3-python",
     "count-rust",
@@ -298,6 +298,25 @@ mod on_s3 {
     #[tokio::test(flavor = "multi_thread")]
     async fn the_s3_sink_with_parquet() {
         s3(&format!("prefix: orders, format: parquet, columns: {}", weir_tests::parquet::ORDERS), |lake| lake.place().read_command()).await;
+    }
+}
+
+mod on_clickhouse {
+    use weir_tests::clickhouse::{ClickHouse, PASSWORD};
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_clickhouse_sink() {
+        let (project, server) = (Project::default(), ClickHouse::start());
+        server.sql(&std::fs::read_to_string(paths::root().join("examples/files-to-clickhouse/orders.sql")).unwrap());
+        let (address, query) = (&server.address, "SELECT * FROM orders FORMAT JSONEachRow");
+        let config = format!(
+            "config: {{ url: 'http://{address}', table: orders, user: weir, password: {PASSWORD}, max_records: 1000 }}\n\
+             grant: {{ http: ['{address}'] }}\nread: [curl, -sf, --noproxy, '*', -u, 'weir:{PASSWORD}', -d, '{query}', '{address}']\n"
+        );
+        let run = verify(&["clickhouse", "--config", project.write("verify.yaml", config).to_str().unwrap(), "--json"]).await;
+        assert_eq!((run.cases("failed"), run.code, run.report()["compared"].as_bool()), (vec![], Some(0), Some(true)), "{run:#?}");
     }
 }
 

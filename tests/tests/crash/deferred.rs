@@ -25,8 +25,9 @@ const SPOOLS: &str = "weir.db.spool";
 const OWN_STEPS: [(Effect, &[u64]); 4] =
     [(Effect::Send, &[1, 4, 7]), (Effect::WriteMark, &[1]), (Effect::SetAside, &[1]), (Effect::RemoveSpool, &[1])];
 
+/// `deferred/splits.rs` of the system tests crashes a host around a note.
 pub(crate) fn passes(step: Step) -> bool {
-    OWN_STEPS.iter().any(|(own, _)| step == Step::Effect(*own))
+    step == Step::Ledger(weir_ledger::Step::WriteNotes) || OWN_STEPS.iter().any(|(own, _)| step == Step::Effect(*own))
 }
 
 /// The short cases are the last pass of each of the [`OWN_STEPS`].

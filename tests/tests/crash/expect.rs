@@ -120,7 +120,7 @@ impl Point {
             (LedgerStep::SaveSighting, Some(_)) => notes.has_sighting().await.unwrap() == done,
             // A heartbeat changes no fact, so only the output after the restart judges this crash.
             (LedgerStep::Heartbeat, Some(_)) => true,
-            (LedgerStep::Resolve, Some(_)) => false,
+            (LedgerStep::Resolve | LedgerStep::WriteNotes, Some(_)) => false,
         }
     }
 }

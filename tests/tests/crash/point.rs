@@ -121,6 +121,8 @@ fn ledger(step: LedgerStep) -> &'static [Passed] {
         // Of a source of files, at the end of its generation at the latest. The ledger must be new,
         // so that it has no earlier sighting.
         LedgerStep::SaveSighting => &[(Scenario::Window, &[1])],
+        // Only the pipeline of `crate::deferred` passes it.
+        LedgerStep::WriteNotes => &[],
         LedgerStep::Discharge => &[(Scenario::Leftovers, &[1])],
         LedgerStep::StepDown | LedgerStep::ReleaseLease => &[(Scenario::Run, &[1]), (Scenario::Leftovers, &[1]), (Scenario::Rewind, &[1])],
         LedgerStep::Resolve => &[(Scenario::Resolve, &[1])],

@@ -19,6 +19,8 @@ const READS: &[(&str, &str)] = &[
     ("times", "reads, for people"),
     ("pipelines", "reads"),
     ("sighting", "reads"),
+    ("notes", "reads"),
+    ("replace_names", "has the points of `raise_generation`, and the next start repeats it"),
 ];
 
 /// A step of the ledger that is no method of it: opening one makes or migrates it.

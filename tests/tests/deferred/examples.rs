@@ -56,12 +56,22 @@ mod on_clickhouse {
         project
     }
 
+    /// The same with the `http` sink.
+    fn through_http(server: &ClickHouse) -> Project {
+        let project = into_clickhouse(server);
+        let keys = r#"/?async_insert=0&query=INSERT+INTO+orders+FORMAT+JSONEachRow", key: { query: insert_deduplication_token },
+            max_records: 50, chunked: true, headers: { X-ClickHouse-User: weir, X-ClickHouse-Key: "${file:password}" }"#;
+        edit(&project.join("weir.yaml"), r#"", table: orders, user: weir, password: "${file:password}""#, keys);
+        edit(&project.join("weir.yaml"), "plugin: clickhouse", "plugin: http");
+        project
+    }
+
     #[tokio::test(flavor = "multi_thread")]
     async fn clickhouse_gets_the_orders_once_if_its_table_has_the_window() {
         let server = ClickHouse::start();
         let project = into_clickhouse(&server);
         let check = weir(&project.join("weir.yaml"), &["check", "--connect"]).await;
-        assert!(check.code == Some(0) && !format!("{check:?}").contains("ClickHouse"), "{check:?}");
+        assert!(check.code == Some(0) && !format!("{check:?}").contains("double"), "{check:?}");
         project.crash_at("sink.send.after").await;
         project.run(0).await;
         assert_eq!(
@@ -69,10 +79,10 @@ mod on_clickhouse {
             ["1\tdrill\t347.72\t2024-01-01 09:00:00", "2\tscrews, 4 mm\t0.05\t2024-01-31 23:30:00", "3\tladder\t89\t2024-02-01 10:00:00"]
         );
 
-        let project = into_clickhouse(&server);
+        let project = through_http(&server);
         server.sql("ALTER TABLE orders MODIFY SETTING non_replicated_deduplication_window = 0");
         project.crash_at("sink.send.after").await;
-        project.run(0).await;
+        says(&project.run(0).await, &["`plugin: clickhouse`"]);
         assert_eq!(server.sql("SELECT count(), uniqExact(id) FROM orders"), ["6\t3"]);
 
         edit(&project.join("weir.yaml"), "{ query: insert_deduplication_token }", "{ header: Idempotency-Key }");
@@ -82,9 +92,8 @@ mod on_clickhouse {
     #[tokio::test(flavor = "multi_thread")]
     async fn clickhouse_drops_the_repeats_after_lost_answers_and_a_deleted_spool() {
         let server = ClickHouse::start();
-        let project = into_clickhouse(&server);
+        let project = through_http(&server);
         project.write("orders.jsonl", orders::lines(200).await);
-        edit(&project.join("weir.yaml"), "max_records: 65536", "max_records: 50");
         server.drop_answers(3);
         project.crash_at("sink.send.after:2").await;
         with_extension(project.path(), "spool").iter().for_each(|spool| fs::remove_file(spool).unwrap());

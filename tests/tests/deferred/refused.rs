@@ -3,7 +3,7 @@
 use std::fs;
 
 use weir_tests::compare::Comparison;
-use weir_tests::host::{Host, weir};
+use weir_tests::host::{Host, says, weir};
 use weir_tests::letters;
 use weir_tests::webhook::Reply;
 
@@ -12,7 +12,7 @@ use super::fixture::{Keys, Pipeline, RECORDS, USUAL, files_below, record};
 const SET_ASIDE: Keys<'static> = Keys { sink: "set_aside: { folder: ./refused, at_most: 1 }", ..USUAL };
 
 /// The target refuses each part with one of these records.
-fn refusing(keys: Keys<'_>, ids: &'static [u64]) -> Pipeline {
+pub(super) fn refusing(keys: Keys<'_>, ids: &'static [u64]) -> Pipeline {
     let pipeline = Pipeline::with_files(keys);
     pipeline.webhook.reply(move |_, request| {
         let is_bad = ids.iter().any(|id| request.text().contains(&record(*id)));
@@ -88,4 +88,39 @@ async fn after_413_a_lower_limit_applies_once_the_transaction_is_resolved_as_los
     pipeline.command(&["resolve", "orders", owed["transactions"][0]["label"].as_str().unwrap(), "--as", "lost", "--yes"]).await;
     pipeline.finish().await;
     assert_eq!(pipeline.webhook.stored().len() as u64, RECORDS / 4);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_run_that_only_sets_parts_aside_fails() {
+    let pipeline = refusing(Keys { config: "", ..SET_ASIDE }, &[25]);
+    says(&pipeline.project.run(5).await, &["60 set aside", "took no part"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_operator_gives_a_new_key_to_a_part_whose_error_the_target_remembers() {
+    let pipeline = Pipeline::with_files(USUAL);
+    let mut failed = None;
+    pipeline.webhook.reply(move |_, request| {
+        if *failed.get_or_insert(request.key.clone()) == request.key { Reply::status(500, "as before") } else { Reply::Accept }
+    });
+    let mut host = Host::start(&pipeline.config, &[]);
+    host.runs_until("the part is repeated", async || pipeline.repeats() >= 2).await;
+    let key = pipeline.webhook.requests()[0].key.clone().unwrap();
+    host.says(&key).await;
+    assert!(host.kill().await);
+    pipeline.command(&["rekey", "orders", &key, "--yes"]).await;
+    pipeline.project.crash_at("sink.send.after").await;
+    pipeline.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_is_owed_to_an_address_that_never_answered() {
+    let pipeline = Pipeline::with_files(USUAL);
+    let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+    fs::write(&pipeline.config, fs::read_to_string(&pipeline.config).unwrap().replace(&pipeline.webhook.address, &closed)).unwrap();
+    let mut host = Host::start(&pipeline.config, &[]);
+    host.says("plugin-unavailable").await;
+    assert!(host.kill().await);
+    pipeline.configure(USUAL);
+    pipeline.finish().await;
 }

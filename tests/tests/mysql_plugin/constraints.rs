@@ -94,6 +94,7 @@ async fn a_long_search_at_the_commit_goes_on_in_the_next_call(flavor: Flavor) {
 /// Loads two files with these ids, and returns the log.
 async fn load(db: &Database, files: [std::ops::Range<u32>; 2], lanes: u32) -> String {
     let project = Project::default();
+    project.folder("in");
     for (number, ids) in files.into_iter().enumerate() {
         project.write(&format!("in/{number}.jsonl"), ids.map(|id| format!("{{\"id\":{id}}}\n")).collect::<String>());
     }

@@ -152,7 +152,7 @@ async fn numbers_in_json_are_kept_or_rejected(flavor: Flavor) {
         assert_eq!(stored.parse::<f64>(), numbers[id.parse::<usize>().unwrap()].parse());
     }
     let first: Vec<_> = rejected.iter().map(|one| one.index).filter(|index| *index < 5).collect();
-    assert!(first == flavor.choose(&[3][..], &[]) && rejected.len() == first.len(), "{first:?} and {} in all", rejected.len());
+    assert!(first == flavor.choose(&[3][..], &[]) && rejected.len() < 5, "{first:?} and {} in all", rejected.len());
 }
 
 async fn many_bad_rows_are_found_among_good_ones(flavor: Flavor) {

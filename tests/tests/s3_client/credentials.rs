@@ -121,3 +121,16 @@ fn sessions_come_from_web_identity_an_agent_a_machine_or_the_configuration() {
     });
     writes(&using(json!({ "instance_url": machine.url() })), &bucket, "machine");
 }
+
+#[test]
+fn keys_can_assume_a_role() {
+    let bucket = Store::MinIo.bucket();
+    let assuming = |secret: &str| {
+        let keys =
+            json!({ "access_key": ACCESS_KEY, "secret_key": secret, "assume_role": ROLE, "external_id": "a b", "sts": bucket.endpoint });
+        Caller::with(bucket.config(""), "credentials", keys)
+    };
+    writes(&assuming(SECRET_KEY), &bucket, "assumed");
+    let error = assuming("a wrong secret").try_to(Call::get("assumed").once()).unwrap_err();
+    assert!(error.message.contains("Check `assume_role`"), "{error}");
+}

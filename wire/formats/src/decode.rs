@@ -53,6 +53,16 @@ impl Datum<'_> {
         }
     }
 
+    /// The decimals, dates and timestamps among the fields, with the types that Parquet's `columns` has for
+    /// them. With `inside`, they are the fields of that one.
+    pub fn column_types(&self, inside: Option<&str>) -> Vec<(&str, String)> {
+        match self {
+            Self::Json(_) => Vec::new(),
+            Self::Connect(kind, _) => inside.map_or(*kind, |name| kind.field(name)).column_types(),
+            Self::Avro(schema, _) => schema.column_types(inside),
+        }
+    }
+
     /// Whether it is the text `null`.
     fn is_null(self) -> bool {
         matches!(self, Self::Json(text) | Self::Connect(_, text) if text.trim_ascii() == b"null")

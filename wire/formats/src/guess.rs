@@ -10,6 +10,9 @@ const MAX_PRECISION: usize = 38;
 /// The digits that a guessed decimal leaves free for larger numbers.
 const SPARE_DIGITS: usize = 3;
 
+/// A longer word is unlikely to stand for a missing value.
+const LONGEST_NULL: usize = 8;
+
 /// A guessed column.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Column {
@@ -17,8 +20,8 @@ pub struct Column {
     pub name: String,
     /// Its type, as the key `columns` spells it.
     pub kind: String,
-    /// Why the type is `string`, if that may surprise.
-    pub note: Option<&'static str>,
+    /// Why it has this type, if that may surprise.
+    pub note: Option<String>,
 }
 
 /// Collects what the values of each field have in common. A record that cannot be read adds nothing.
@@ -41,6 +44,15 @@ struct Seen {
     written_decimals: Option<(usize, usize)>,
     /// Whether a number ends like `1.50`, as sums of money do.
     is_padded: bool,
+    /// Whether a time of day came with a zone, and whether one came without.
+    has_zone: bool,
+    lacks_zone: bool,
+    /// The short word, such as `NA`, that is the only text of a CSV column.
+    word: Option<String>,
+    has_other_text: bool,
+    has_empty_cell: bool,
+    /// Its type in the records' schema.
+    declared: Option<String>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -55,6 +67,8 @@ enum Class {
     FineTime,
     /// Digits such as `007`.
     Code,
+    /// A JSON string that holds a number.
+    Quoted,
     Text,
     Mixed,
     Nested,
@@ -89,6 +103,16 @@ impl Guess {
         }
     }
 
+    /// Takes a field's type from the records' schema.
+    pub fn declare(&mut self, name: &str, kind: &str) {
+        self.fields.iter_mut().filter(|(known, _)| known == name).for_each(|(_, seen)| seen.declared = Some(kind.to_owned()));
+    }
+
+    /// Whether a sink would reject a record for a field without a name, such as the index that pandas writes.
+    pub fn has_unnamed_values(&self) -> bool {
+        self.fields.iter().any(|(name, seen)| name.is_empty() && (!self.is_csv || seen.class != Class::Nothing))
+    }
+
     /// One column for each field that has a name.
     pub fn columns(self) -> Vec<Column> {
         let named = self.fields.into_iter().filter(|(name, _)| !name.is_empty());
@@ -102,19 +126,36 @@ impl Seen {
             Value::Missing | Value::Null => {}
             Value::Boolean(_) => self.add_class(Class::Boolean),
             Value::Number(text) => self.add_number(text),
-            Value::Text(text) => self.add_class(class_of_text(text)),
+            Value::Text(text) if is_number(text) => {
+                self.whole_digits = self.whole_digits.max(text.bytes().filter(u8::is_ascii_digit).count());
+                self.add_class(Class::Quoted);
+            }
+            Value::Text(text) => self.add_text(text),
             Value::Nested(_) => self.add_class(Class::Nested),
         }
     }
 
-    /// A cell is a number only if JSON would spell it so. `007` and `+49` are codes.
+    fn add_text(&mut self, text: &str) {
+        let class = class_of_text(text);
+        if class == Class::Time {
+            let has_zone = Parts::parse(text.as_bytes()).is_some_and(|parts| parts.zone.is_some());
+            *(if has_zone { &mut self.has_zone } else { &mut self.lacks_zone }) = true;
+        }
+        self.add_class(class);
+    }
+
     fn add_cell(&mut self, cell: &str) {
         match Number::parse(cell.as_bytes()) {
-            _ if cell.is_empty() => {}
-            Some(_) if json::check(cell.as_bytes(), json::Depth::Limited).is_ok() => self.add_number(cell),
+            _ if cell.is_empty() => self.has_empty_cell = true,
+            Some(_) if is_number(cell) => self.add_number(cell),
             Some(_) => self.add_class(Class::Code),
             None if ["true", "false"].iter().any(|word| cell.eq_ignore_ascii_case(word)) => self.add_class(Class::Boolean),
-            None => self.add_class(class_of_text(cell)),
+            None => {
+                if class_of_text(cell) == Class::Text {
+                    self.has_other_text |= cell.len() > LONGEST_NULL || self.word.get_or_insert_with(|| cell.to_owned()) != cell;
+                }
+                self.add_text(cell);
+            }
         }
     }
 
@@ -135,7 +176,7 @@ impl Seen {
     }
 
     fn add_class(&mut self, class: Class) {
-        use Class::{Code, Date, FineTime, Mixed, Nested, Nothing, Number, Time};
+        use Class::{Code, Date, FineTime, Mixed, Nested, Nothing, Number, Quoted, Text, Time};
         self.class = match (self.class, class) {
             (Nothing, _) => class,
             (known, _) if known == class => class,
@@ -143,18 +184,29 @@ impl Seen {
             (Date | Time, Date | Time) => Time,
             (Date | Time | FineTime, Date | Time | FineTime) => FineTime,
             (Number | Code, Number | Code) => Code,
+            (Quoted | Text, Quoted | Text) => Text,
             _ => Mixed,
         };
     }
 
+    /// The schema's type, unless a value speaks against it.
+    fn declared(&self) -> Option<&String> {
+        self.declared.as_ref().filter(|kind| {
+            self.class == Class::Nothing || self.class == Class::Quoted && kind.starts_with("decimal") && self.whole_digits <= MAX_PRECISION
+        })
+    }
+
     fn kind(&self) -> String {
+        if let Some(kind) = self.declared() {
+            return kind.clone();
+        }
         match self.class {
             Class::Boolean => "boolean".into(),
             Class::Number => self.number_kind().unwrap_or_else(|| "string".into()),
             Class::Date => "date".into(),
             Class::Time => "timestamp".into(),
             Class::Nested => "json".into(),
-            Class::Nothing | Class::FineTime | Class::Code | Class::Text | Class::Mixed => "string".into(),
+            Class::Nothing | Class::FineTime | Class::Code | Class::Quoted | Class::Text | Class::Mixed => "string".into(),
         }
     }
 
@@ -173,16 +225,31 @@ impl Seen {
         }
     }
 
-    fn note(&self) -> Option<&'static str> {
-        match self.class {
+    fn note(&self) -> Option<String> {
+        if let Some(word) = self.word.as_ref().filter(|_| self.class == Class::Mixed && !self.has_other_text) {
+            return Some(format!("the only text is {word:?}; if that means no value, set `null: {word:?}` at the source, and guess again"));
+        }
+        let note = match self.class {
+            _ if self.declared().is_some() => None,
+            Class::Quoted => Some("every value is a number in quotes, which long or a decimal would take, too"),
+            Class::Time if self.lacks_zone && self.has_zone => Some("times without a zone count as UTC, unless you set `time_zone`"),
+            Class::Time if self.lacks_zone => Some("the times count as UTC; set `time_zone`, or keep them as written with local_timestamp"),
+            Class::Text if self.has_empty_cell => Some("an empty cell stays empty text; for null, set `null: \"\"` at the source"),
             Class::Nothing => Some("no record has a value"),
             Class::FineTime => Some("finer than microseconds; timestamp needs `round`"),
             Class::Code => Some("a number would lose a leading zero or sign"),
             Class::Mixed => Some("the values have several types"),
             Class::Number if self.number_kind().is_none() => Some("too many digits for a number"),
             _ => None,
-        }
+        };
+        note.map(str::to_owned)
     }
+}
+
+/// As JSON would spell it, or without the zero before its point. `007` and `+49` are codes.
+fn is_number(text: &str) -> bool {
+    let is_json = || json::check(text.as_bytes(), json::Depth::Limited).is_ok();
+    Number::parse(text.as_bytes()).is_some() && (text.trim_start_matches('-').starts_with('.') || is_json())
 }
 
 /// The one spelling of a number's value.

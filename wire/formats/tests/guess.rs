@@ -43,6 +43,7 @@ fn a_csv_field_is_a_number_unless_that_would_lose_a_character() {
         ("10115|02134", "string"),
         ("+4930123", "string"),
         ("0.50|12.00", "decimal(18,2)"),
+        (".5|1.25|-.125", "double"),
         ("TRUE|false", "boolean"),
         ("2026-03-01 10:00|", "timestamp"),
         ("1|n/a", "string"),

@@ -32,6 +32,11 @@ pub struct Config {
     #[serde(default)]
     #[schemars(with = "String", extend("examples" = ["https://minio.example:9000"]))]
     pub endpoint: Option<String>,
+    /// With `endpoint`: whether the store takes the bucket's name in the host, and not in the path. Weir puts
+    /// it before the host, unless it is there.
+    #[serde(default)]
+    #[schemars(with = "bool")]
+    pub bucket_in_host: Option<bool>,
     /// How Weir gets its keys. It searches nowhere else.
     #[schemars(extend("examples" = [{ "file": "/run/aws/credentials" }]))]
     pub credentials: Credentials,
@@ -90,6 +95,8 @@ pub struct Bucket {
     root: String,
     /// Without a last slash.
     endpoint: Option<String>,
+    /// Whether the host looks as if it named the bucket, as the path does.
+    may_repeat_name: bool,
     pub(crate) source: Source,
     /// The headers of each request that creates an object.
     pub(crate) encryption: Vec<(&'static str, String)>,
@@ -102,16 +109,23 @@ impl Config {
         let region = self.region()?;
         let (server, root, endpoint) = match &self.endpoint {
             Some(url) => {
-                let (server, prefix) = split_endpoint(url, name)?;
-                (server.clone(), format!("{prefix}/{name}"), Some(format!("{server}{prefix}")))
+                let (mut server, prefix) = split_endpoint(url, name)?;
+                if self.bucket_in_host == Some(true) {
+                    // The same host with the name in the path has other keys, and so is another target.
+                    server.host = server.host.strip_prefix(&format!("{name}.")).unwrap_or(&server.host).to_owned();
+                    (Server { host: format!("{name}.{}", server.host), ..server }, prefix.to_owned(), Some(format!("{server}{prefix}")))
+                } else {
+                    (server.clone(), format!("{prefix}/{name}"), Some(format!("{server}{prefix}")))
+                }
             }
             None => {
                 let (server, root) = on_aws(name, region);
                 (server, root, None)
             }
         };
-        let (source, encryption) = (self.credentials.check()?, self.encryption_headers()?);
-        Ok(Bucket { name: name.to_owned(), path, region: region.to_owned(), server, root, endpoint, source, encryption })
+        let (source, encryption) = (self.credentials.check(region)?, self.encryption_headers()?);
+        let may_repeat_name = endpoint.is_some() && self.bucket_in_host.is_none() && server.host.starts_with(&format!("{name}."));
+        Ok(Bucket { may_repeat_name, name: name.to_owned(), path, region: region.to_owned(), server, root, endpoint, source, encryption })
     }
 
     fn region(&self) -> Result<&str, BadKey> {
@@ -216,15 +230,23 @@ impl Bucket {
         self.endpoint.as_ref().map_or_else(|| self.to_string(), |endpoint| format!("{self} at {endpoint}"))
     }
 
+    /// The bucket without its path, and the path as a name in it.
+    pub fn split_path(&self) -> Option<(Self, &str)> {
+        Some((Self { path: String::new(), ..self.clone() }, self.path.strip_suffix('/')?))
+    }
+
     /// Lets a relative file of credentials start at a folder.
     pub fn in_folder(self, folder: &Path) -> Self {
         Self { source: self.source.in_folder(folder), ..self }
     }
 
-    /// Warnings about secrets that travel unencrypted.
+    /// Warnings about secrets that travel unencrypted, and about a doubtful `endpoint`.
     pub fn warnings(&self) -> Vec<String> {
-        let is_open = matches!(&self.source, Source::WebIdentity { sts, .. } if !sts.server.https && !sts.server.is_loopback());
-        is_open.then(|| "`sts` gets the token and returns the keys unencrypted; use `https`".to_owned()).into_iter().collect()
+        let is_open = matches!(&self.source, Source::WebIdentity { sts, .. } | Source::Assumed { sts, .. } if !sts.server.https && !sts.server.is_loopback());
+        let repeated = "`endpoint` begins with the bucket's name, so the store may put every file into a further folder of that name; \
+                        set `bucket_in_host: true`, or `false` if that is a coincidence";
+        let warnings = [(is_open, "`sts` gets the token and returns the keys unencrypted; use `https`"), (self.may_repeat_name, repeated)];
+        warnings.into_iter().filter(|(applies, _)| *applies).map(|(_, warning)| warning.to_owned()).collect()
     }
 
     /// The whole key of an object below the path. It fails if stores would refuse or change that key.

@@ -61,6 +61,14 @@ pub struct Credentials {
     #[serde(default)]
     #[schemars(with = "String")]
     instance_url: Option<String>,
+    /// A role to assume with the keys of any form, as for a bucket of another account. It needs `sts`.
+    #[serde(default)]
+    #[schemars(with = "String")]
+    assume_role: Option<String>,
+    /// The id that the trust policy of `assume_role` demands.
+    #[serde(default)]
+    #[schemars(with = "String")]
+    external_id: Option<String>,
 }
 
 /// Checked [`Credentials`].
@@ -71,6 +79,7 @@ pub(crate) enum Source {
     WebIdentity { role_arn: String, token_file: PathBuf, sts: Url },
     Container { url: Url, token_file: Option<PathBuf> },
     Instance(Server),
+    Assumed { base: Box<Source>, role_arn: String, external_id: Option<String>, sts: Url, region: String },
 }
 
 #[derive(Clone, PartialEq, Eq)]
@@ -89,7 +98,23 @@ pub(crate) struct Keys {
 }
 
 impl Credentials {
-    pub(crate) fn check(&self) -> Result<Source, BadKey> {
+    /// `region` is the bucket's.
+    pub(crate) fn check(&self, region: &str) -> Result<Source, BadKey> {
+        let (role_arn, sts) = match self {
+            Self { assume_role: None, external_id: None, .. } => return self.form(),
+            Self { assume_role: Some(role), sts: Some(sts), .. } => (role.clone(), Url::parse("sts", sts)?),
+            _ => return Err(BadKey::new("credentials", "the role to assume is incomplete", "write both `assume_role` and `sts`")),
+        };
+        let region = match sts.server.host.split('.').collect::<Vec<_>>().as_slice() {
+            ["sts", "amazonaws", ..] => "us-east-1",
+            ["sts" | "sts-fips", own, "amazonaws", ..] => own,
+            _ => region,
+        };
+        let base = Self { sts: self.role_arn.as_ref().and(self.sts.clone()), ..self.clone() }.form()?.into();
+        Ok(Source::Assumed { base, role_arn, external_id: self.external_id.clone(), region: region.to_owned(), sts })
+    }
+
+    fn form(&self) -> Result<Source, BadKey> {
         let bad = |problem: &str| BadKey::new("credentials", problem, FORMS);
         let (source, keys): (_, &[&str]) = match self {
             Self { access_key: Some(access), secret_key: Some(secret), .. } => {
@@ -147,6 +172,8 @@ impl Source {
             &mut self
         {
             *path = folder.join(&path);
+        } else if let Self::Assumed { base, .. } = &mut self {
+            **base = base.clone().in_folder(folder);
         }
         self
     }

@@ -6,15 +6,19 @@ use crate::{Bucket, Error, ErrorKind, Response, xml};
 
 const MAX_QUOTED_CHARS: usize = 300;
 /// Codes that may pass, although their status is below 500.
-const PASSING: [&str; 8] = [
+const PASSING: [&str; 12] = [
     "BadDigest",
+    "BandwidthLimitExceeded",
     "ConditionalRequestConflict",
     "IncompleteBody",
     "InternalError",
-    "KMS.ThrottlingException",
     "OperationAborted",
+    "PriorRequestNotComplete",
+    "RequestLimitExceeded",
     "RequestTimeout",
+    "RequestTimeoutException",
     "SlowDown",
+    "TooManyRequestsException",
 ];
 /// Codes for keys that the store does not accept. MinIO gives the first for a session that has ended.
 const BAD_KEYS: [&str; 8] = [
@@ -87,7 +91,7 @@ impl Refusal {
             return (Refused, format!("The bucket is in another region; write `region: {region}`"));
         }
         let (kind, advice) = match (self.status, code) {
-            (300..400, _) => (Refused, "Weir follows no redirect; check `region` and `endpoint`"),
+            (300..=399, _) => (Refused, "Weir follows no redirect; check `region` and `endpoint`"),
             (_, "NoSuchBucket") => (Refused, "Create the bucket, or check `url`"),
             (_, "RequestTimeTooSkewed") => (Unavailable, "The clocks of this machine and the store differ; set them, for example with NTP"),
             (_, code) if BAD_KEYS.contains(&code) && bucket.source.is_renewable() => (Unavailable, "Check the source of `credentials`"),
@@ -95,10 +99,19 @@ impl Refusal {
             (_, code) if BAD_KEYS.contains(&code) => (Refused, "Check the keys under `credentials`"),
             (501, _) | (_, "NotImplemented") => (Refused, "The store lacks a feature of S3 that this request needs"),
             (408 | 429 | 500.., _) => (Unavailable, ""),
-            (_, code) if PASSING.contains(&code) => (Unavailable, ""),
+            (_, code) if PASSING.contains(&code) || code.contains("Throttl") => (Unavailable, ""),
             // A proxy gives 404 while the server behind it is away.
             (200..300 | 404, "") => (Unavailable, "That is not the answer of S3 to this request. If it goes on, check `endpoint`"),
             (200..300, _) => (Unavailable, ""),
+            (_, "SecondLevelDomainForbidden" | "PathStyleDomainForbidden" | "VirtualHostDomainRequired") => {
+                (Refused, "Set `bucket_in_host: true`")
+            }
+            (413, "") => {
+                (Refused, "A proxy before the store limits the size of requests; raise that, as with nginx's `client_max_body_size`")
+            }
+            (401 | 403 | 405 | 407, "") => {
+                (Refused, "A proxy or a firewall before the store seems to refuse the request; check its rules, and `endpoint`")
+            }
             (403, _) => return (Refused, missing_rights(operation, bucket)),
             (_, "") => (Refused, "That is not an answer of S3; check the scheme and the port of `endpoint`"),
             _ => (Refused, ""),

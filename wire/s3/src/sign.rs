@@ -14,6 +14,11 @@ pub(crate) const UNSIGNED: &str = "UNSIGNED-PAYLOAD";
 
 /// Adds the signature, which covers all headers but the length. The query is in canonical order already.
 pub(crate) fn sign(request: &mut Request, payload: &str, keys: &Keys, region: &str, now: SystemTime) {
+    sign_for("s3", request, payload, keys, region, now);
+}
+
+/// The same for another service.
+pub(crate) fn sign_for(service: &str, request: &mut Request, payload: &str, keys: &Keys, region: &str, now: SystemTime) {
     let time = humantime::format_rfc3339_seconds(now.max(UNIX_EPOCH)).to_string().replace(['-', ':'], "");
     let day = time.split('T').next().unwrap_or_default();
     request.add("x-amz-content-sha256", payload);
@@ -22,7 +27,7 @@ pub(crate) fn sign(request: &mut Request, payload: &str, keys: &Keys, region: &s
         request.add("x-amz-security-token", token);
     }
     let (canonical, names) = canonical(request, payload);
-    let scope = [day, region, "s3", "aws4_request"];
+    let scope = [day, region, service, "aws4_request"];
     let text = format!("AWS4-HMAC-SHA256\n{time}\n{}\n{}", scope.join("/"), HEXLOWER.encode(&Sha256::digest(canonical)));
     let signature = scope.into_iter().chain([text.as_str()]).fold(format!("AWS4{}", keys.secret).into_bytes(), |key, part| mac(&key, part));
     let (scope, signature) = (scope.join("/"), HEXLOWER.encode(&signature));

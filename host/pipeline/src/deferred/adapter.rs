@@ -1,6 +1,6 @@
 //! The sink that the pipeline sees in the place of a deferred one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, Mutex, OnceLock};
 
@@ -10,20 +10,22 @@ use weir_records::sink::PARTS_FORMAT;
 use weir_records::{Call, Committer, PluginError, Profile, Sender, Writer};
 
 use super::instance::Instance;
+use super::notes::FOR_EVER;
 use super::sending::Sending;
 use super::spool::{Cut, Handle};
-use super::{DeferredSink, Keys, PartLimits, Spools, is_spooled};
-use crate::codes;
+use super::{DeferredSink, Keys, Note, Notes, PartLimits, Spools, is_spooled};
 use crate::endpoints::Sink;
 use crate::lease::Lease;
 use crate::progress::Publisher;
 use crate::stop::Stop;
+use crate::{codes, signs};
 
 /// What the adapters of one generation need from it.
 pub(crate) struct Surroundings {
     pub(crate) ledger: LedgerId,
     pub(crate) lease: Lease,
     pub(crate) progress: Publisher,
+    pub(crate) notes: Arc<Notes>,
     pub(crate) spools: Option<Arc<Spools>>,
     /// Whether a lane's records reach the sinks in the order of their splits.
     pub(crate) keeps_order: bool,
@@ -41,6 +43,8 @@ pub(crate) fn adapt(sinks: &mut BTreeMap<SinkId, Arc<dyn Sink>>, around: &Surrou
             // Dead letters are written by split and number, but a repair follows the slices.
             keeps_order: around.keeps_order && !sink.takes_dead_letters(),
             profile: OnceLock::new(),
+            notes: around.notes.clone(),
+            begun: Mutex::default(),
             interrupted: Mutex::default(),
             setting_aside: tokio::sync::Mutex::default(),
             spools,
@@ -60,6 +64,9 @@ pub(super) struct Adapted {
     keeps_order: bool,
     /// The profile of the first sender. Writers take the limits from it.
     profile: OnceLock<Profile>,
+    pub(super) notes: Arc<Notes>,
+    /// The last epochs and lanes that this generation has begun to send.
+    pub(super) begun: Mutex<BTreeSet<(u64, Lane)>>,
     /// Commits whose last `send` failed. Their retry goes on with that part.
     pub(super) interrupted: Mutex<BTreeMap<Label, Sending>>,
     /// Held while a part is set aside, so that the lanes together keep the limit.
@@ -74,7 +81,26 @@ impl Adapted {
     /// `what` continues "cannot ".
     pub(super) fn spool_error(&self, call: Call, what: &str, error: &io::Error) -> PluginError {
         let folder = self.spools.folder.describe();
-        self.error(call, codes::SPOOL_FOLDER, format!("cannot {what} a spool in {folder}: {error}"))
+        let sign =
+            if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) { signs::EPOCH_TOO_LARGE } else { "" };
+        self.error(call, codes::SPOOL_FOLDER, format!("{sign}cannot {what} a spool in {folder}: {error}"))
+    }
+
+    pub(super) async fn sync_notes(&self, call: Call) -> Result<(), PluginError> {
+        self.notes
+            .sync()
+            .await
+            .map_err(|error| self.error(call, weir_ledger::codes::LEDGER_UNAVAILABLE, format!("cannot write a note: {error}")))
+    }
+
+    /// Records are owed to their target once they are decided, so a wrong address must show before.
+    async fn reach_once(&self) -> Result<(), PluginError> {
+        let target = self.keys.of_text(&self.sink.manifest(&self.sender_profile().await?).target);
+        if !self.notes.has(Note::Reached, &target) {
+            self.sink.reach().await?;
+            self.notes.add(Note::Reached, &target, FOR_EVER);
+        }
+        self.sync_notes(Call::Open).await
     }
 
     async fn open_sender(&self) -> Result<Sender, PluginError> {
@@ -133,6 +159,7 @@ impl Sink for Adapter {
     }
 
     async fn open_writer(&self, lane: Lane) -> Result<Writer, PluginError> {
+        self.0.reach_once().await?;
         self.writer(lane, None).await
     }
 

@@ -41,6 +41,13 @@ impl Keys {
         }
         uuid(hash.finalize().into())
     }
+
+    /// The same for one more field. A part's new key is that of its old one.
+    pub(super) fn of_text(&self, text: &str) -> String {
+        let mut hash = self.0.clone();
+        add(&mut hash, text.as_bytes());
+        uuid(hash.finalize().into())
+    }
 }
 
 fn add(hash: &mut Sha256, field: &[u8]) {

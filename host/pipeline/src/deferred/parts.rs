@@ -111,6 +111,14 @@ impl Cutter {
     }
 }
 
+/// The halves of a part, of which the first is not the smaller. `None` for a single record.
+pub(super) fn halves(part: &[Batch]) -> Option<[Vec<Batch>; 2]> {
+    let mut cutter = Cutter::new(PartLimits { records: part.iter().map(|run| run.count).sum::<u32>().div_ceil(2), bytes: usize::MAX });
+    part.iter().for_each(|run| cutter.push(run.clone()));
+    let first = cutter.take_full().ok()??;
+    Some([first, cutter.take_full().ok()?.or_else(|| cutter.take_rest())?])
+}
+
 /// The bytes that count towards a part's limit, of the records before an index.
 #[inline]
 fn bytes_before(batch: &Batch, index: u32) -> usize {

@@ -1,15 +1,21 @@
 //! The commit of a spool: sends its parts after the mark, one at a time.
+//!
+//! Halves have new keys. So a refused part is split only if no request with its key can have stored a
+//! record, and the ledger notes the split before a half is sent.
 
 use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
 
 use weir_protocol::{Label, Transaction, Verdict};
-use weir_records::{Batch, Call, Input, PluginError, Sender, codes};
+use weir_records::{Batch, Call, PluginError, Sender, codes};
 
 use super::adapter::Adapted;
-use super::mark;
+use super::notes::EPOCHS_KEPT;
+use super::parts::halves;
 use super::spool::{self, Handle, Spool, Unreadable};
+use super::{Note, mark};
 use crate::effect::{self, EffectError};
+use crate::signs::{PARTLY_STORED, STORED_NOTHING};
 
 /// A commit that is under way.
 pub(super) struct Sending {
@@ -17,8 +23,14 @@ pub(super) struct Sending {
     checksum: u64,
     /// How many parts the target has accepted, or Weir has set aside.
     done: u64,
-    /// The part that comes next, if it is cut already.
-    next: Option<Vec<Batch>>,
+    /// What is left of the part that comes next. The last piece goes first.
+    pieces: Vec<Vec<Batch>>,
+    /// Whether a request may have stored records of that piece.
+    is_doubtful: bool,
+    /// Whether no host has sent anything behind that piece.
+    rest_is_unsent: bool,
+    /// The answer that the piece is partly stored. A repeat could double those records.
+    last_word: Option<PluginError>,
 }
 
 impl Adapted {
@@ -51,14 +63,18 @@ impl Adapted {
         let interrupted = self.interrupted().remove(label);
         let mut sending = match interrupted {
             Some(sending) => sending,
-            None => self.resume(label, handle).await?,
+            None => self.resume(transaction, handle).await?,
         };
-        let done_before = sending.done;
-        while let Some(part) = sending.next_part().await? {
-            if let Err(error) = self.send(sender, transaction, &sending.spool.input, &part).await {
-                let error = if sending.done > done_before { error.after_progress() } else { error };
-                self.interrupted().insert(label.clone(), Sending { next: Some(part), ..sending });
-                return Ok(Err(error));
+        let mut has_progress = false;
+        while let Some(piece) = sending.next_piece().await? {
+            if let Err(error) = self.settle_piece(sender, transaction, &mut sending, &piece).await {
+                sending.pieces.push(piece);
+                self.interrupted().insert(label.clone(), sending);
+                return Ok(Err(if has_progress { error.after_progress() } else { error }));
+            }
+            has_progress = true;
+            if !sending.pieces.is_empty() {
+                continue;
             }
             sending.done += 1;
             let written =
@@ -69,25 +85,78 @@ impl Adapted {
     }
 
     /// Opens the spool, and passes over the parts before the mark.
-    async fn resume(&self, label: &Label, handle: &Handle) -> Result<Sending, Unreadable> {
+    async fn resume(&self, Transaction { label, epoch, lane, .. }: &Transaction, handle: &Handle) -> Result<Sending, Unreadable> {
         let (folder, checksum) = (self.spools.folder.as_ref(), handle.checksum());
         let mut spool = Spool::open(folder, label, handle).await?;
         let done = mark::read(folder, label, checksum).await;
         for _ in 0..done {
             spool.next_part().await?;
         }
-        Ok(Sending { spool, checksum, done, next: None })
+        let mut begun = self.begun.lock().unwrap_or_else(PoisonError::into_inner);
+        begun.retain(|(earlier, _)| earlier + EPOCHS_KEPT > epoch.0);
+        let is_unsent = begun.insert((epoch.0, *lane)) && self.notes.is_own(*epoch);
+        Ok(Sending { spool, checksum, done, pieces: Vec::new(), is_doubtful: !is_unsent, rest_is_unsent: is_unsent, last_word: None })
     }
 
-    /// Succeeds if the part is at the target, or set aside.
-    async fn send(&self, sender: &mut Sender, transaction: &Transaction, input: &Input, part: &[Batch]) -> Result<(), PluginError> {
-        let key = self.keys.of(transaction.epoch.0, part);
-        match effect::send(&self.lease, sender, &key, input, part).await {
+    /// Succeeds if the piece is at the target, set aside, or replaced by its halves.
+    async fn settle_piece(
+        &self,
+        sender: &mut Sender,
+        transaction: &Transaction,
+        sending: &mut Sending,
+        piece: &[Batch],
+    ) -> Result<(), PluginError> {
+        let (notes, key) = (&self.notes, self.keys.of(transaction.epoch.0, piece));
+        if !notes.has(Note::Split, &key) {
+            self.send(sender, transaction, sending, &key, piece).await?;
+        }
+        if notes.has(Note::Waits, &key) && !notes.has(Note::WentOn, &key) {
+            notes.add(Note::WentOn, &key, transaction.epoch);
+            sending.rest_is_unsent = true;
+        }
+        self.sync_notes(Call::Commit).await?;
+        if notes.has(Note::Split, &key) {
+            let whole = || self.error(Call::Commit, crate::codes::INTERNAL, format!("part {key} cannot be split again"));
+            sending.pieces.extend(halves(piece).ok_or_else(whole)?.into_iter().rev());
+        }
+        (sending.is_doubtful, sending.last_word) = (!sending.rest_is_unsent, None);
+        Ok(())
+    }
+
+    /// The same for one request. It only notes a split.
+    async fn send(
+        &self,
+        sender: &mut Sender,
+        transaction: &Transaction,
+        sending: &mut Sending,
+        key: &str,
+        piece: &[Batch],
+    ) -> Result<(), PluginError> {
+        let mut sent_key = key.to_owned();
+        while self.notes.has(Note::Rekeyed, &sent_key) {
+            sent_key = self.keys.of_text(&sent_key);
+        }
+        let answer = match sending.last_word.take() {
+            Some(error) => Err(EffectError::Plugin(error)),
+            None => effect::send(&self.lease, sender, &sent_key, &sending.spool.input, piece).await,
+        };
+        sending.is_doubtful |= !matches!(&answer, Err(EffectError::Plugin(error)) if error.message().starts_with(STORED_NOTHING));
+        match answer {
             Ok(()) => self.progress.update(|progress| progress.part_sent(transaction)),
-            Err(EffectError::Plugin(error)) if error.code() == codes::PLUGIN_BAD_DATA => {
-                self.refused(transaction, &key, part, &error).await?
+            Err(EffectError::Plugin(error)) if error.code() != codes::PLUGIN_BAD_DATA => return Err(error),
+            Err(EffectError::Plugin(_)) if !sending.is_doubtful && halves(piece).is_some() => {
+                self.notes.add(Note::Split, key, transaction.epoch)
             }
-            Err(EffectError::Plugin(error)) => return Err(error),
+            Err(EffectError::Plugin(error)) => {
+                let outcome = self.refused(transaction, &sent_key, piece, &error, sending.is_doubtful).await;
+                // An operator may now restart the host, and later parts can still be split then.
+                if outcome.is_err() && sending.rest_is_unsent && error.message().starts_with(STORED_NOTHING) {
+                    self.notes.add(Note::Waits, key, transaction.epoch);
+                    self.sync_notes(Call::Commit).await?;
+                }
+                sending.last_word = error.message().starts_with(PARTLY_STORED).then_some(error);
+                return outcome;
+            }
             // The lease is lost, which ends the retries.
             Err(EffectError::Forbidden(stop)) => return Err(self.error(Call::Send, stop.code, stop.message)),
         }
@@ -107,8 +176,8 @@ impl Adapted {
 }
 
 impl Sending {
-    async fn next_part(&mut self) -> Result<Option<Vec<Batch>>, Unreadable> {
-        match self.next.take() {
+    async fn next_piece(&mut self) -> Result<Option<Vec<Batch>>, Unreadable> {
+        match self.pieces.pop() {
             Some(part) => Ok(Some(part)),
             None => self.spool.next_part().await,
         }

@@ -1,5 +1,4 @@
-//! A part that its target refuses waits, or goes into a file where the user allows that. It is never
-//! split: an earlier request may have been accepted, and halves would have new keys.
+//! A part that its target refuses waits, or goes into a file where the user allows that.
 
 use std::sync::Arc;
 
@@ -9,6 +8,7 @@ use weir_records::{Batch, Call, PluginError};
 use super::Folder;
 use super::adapter::Adapted;
 use crate::dead_letters::lines_of;
+use crate::signs::STORED_NOTHING;
 use crate::{codes, effect};
 
 const SUFFIX: &str = ".jsonl";
@@ -30,15 +30,20 @@ impl Adapted {
         key: &str,
         part: &[Batch],
         answer: &PluginError,
+        is_doubtful: bool,
     ) -> Result<(), PluginError> {
         let records: u64 = part.iter().map(|run| u64::from(run.count)).sum();
-        let refusal = format!("the target refuses part {key}, which has {records} records: {}", answer.message());
+        let reason = match answer.message().strip_prefix(STORED_NOTHING) {
+            Some(reason) if is_doubtful => format!("an earlier answer was lost, so the target may hold these records. Now {reason}"),
+            reason => reason.unwrap_or(answer.message()).to_owned(),
+        };
+        let refusal = format!("the target refuses part {key}, which has {records} records: {reason}");
         let waits = |why: String| {
             let code = answer.target_code().unwrap_or_default().to_owned();
             self.error(Call::Send, codes::PART_REFUSED, format!("{refusal}; {why}")).with_target(code, answer.retry_after())
         };
         let aside = self.sink.set_aside().ok_or_else(|| waits("the part waits, because the sink has no `set_aside`".to_owned()))?;
-        let file = self.write_aside(&aside, key, part, answer.message()).await.map_err(waits)?;
+        let file = self.write_aside(&aside, key, part, &reason).await.map_err(waits)?;
         let (pipeline, sink) = (self.progress.pipeline(), &transaction.sink);
         tracing::warn!(%pipeline, %sink, code = codes::PART_REFUSED.text, "{refusal}; it is set aside in {file}");
         self.progress.update(|progress| progress.part_set_aside(transaction, records));

@@ -66,10 +66,11 @@ impl Driver<'_> {
     fn shown_state(&self) -> Shown {
         match &self.phase {
             Phase::Recovering => Shown::Recovering,
+            Phase::Waiting | Phase::Filling { .. } if self.context.committers.trouble.first().is_some() => Shown::Stalled,
             Phase::Waiting if !self.lanes.has_prepared() && (self.lanes.preparing() > 0 || self.may_fill()) => Shown::Running,
             Phase::Waiting => Shown::Stalled,
             Phase::Filling { .. } if self.bounded || !self.lanes.are_drained() => Shown::Running,
-            Phase::Filling { .. } => self.context.committers.trouble.first().map_or(Shown::Idle, |_| Shown::Stalled),
+            Phase::Filling { .. } => Shown::Idle,
             Phase::Closing(closing) => {
                 let is_regular = self.purpose == Purpose::Run && closing.outcome.is_ok();
                 if is_regular || self.context.shutdown.asked() { Shown::Stopping } else { Shown::Recovering }

@@ -17,7 +17,7 @@ use crate::changes::{self, Changes};
 use crate::checkpoint::CheckpointRequests;
 use crate::commit::{Committers, Opened};
 use crate::context::Context;
-use crate::deferred::{self, Spools, Surroundings};
+use crate::deferred::{self, Notes, Spools, Surroundings};
 use crate::effect::Effects;
 use crate::monitor::SharedMonitor;
 use crate::replay::{Attempts, Replay};
@@ -34,7 +34,8 @@ impl<'a> Driver<'a> {
     pub(super) async fn start(mut setup: GenerationSetup<'a>, requests: &'a mut CheckpointRequests) -> Result<Self, Stop> {
         setup.lease.ready().await.map_err(Stop::from_lease)?;
         let known = setup.ledger.peek(setup.pipeline).await.map_err(Stop::from_ledger)?;
-        let spools = adapt_sinks(&mut setup)?;
+        let notes = Arc::new(Notes::new(setup.ledger.clone(), setup.pipeline.clone()));
+        let spools = adapt_sinks(&mut setup, notes.clone())?;
         let mut opened = Committers::open(&setup.sinks, known.as_ref()).await?;
         let manifest = changes::manifest(setup.settings, setup.source.identity(), std::mem::take(&mut opened.manifests));
         let facts = raise(&setup, known, manifest).await?;
@@ -51,6 +52,9 @@ impl<'a> Driver<'a> {
         let (generation, decided) = (facts.get().generation, state.head().epoch);
         tracing::info!(pipeline = %setup.pipeline, %generation, %decided, unconfirmed = state.unconfirmed().count(), "generation raised");
         warn_of_short_lifetimes(&setup, &facts.get().manifest, &opened.profiles);
+        if facts.get().manifest.sinks.iter().any(deferred::is_deferred) {
+            notes.load(generation, decided).await.map_err(Stop::from_ledger)?;
+        }
         if let Some(spools) = &spools {
             spools.clean(&state, generation).await;
         }
@@ -86,11 +90,11 @@ impl<'a> Driver<'a> {
 }
 
 /// Puts adapters in the place of the deferred sinks, and returns the folder of their spools.
-fn adapt_sinks(setup: &mut GenerationSetup<'_>) -> Result<Option<Arc<Spools>>, Stop> {
+fn adapt_sinks(setup: &mut GenerationSetup<'_>, notes: Arc<Notes>) -> Result<Option<Arc<Spools>>, Stop> {
     let (ledger, progress) = (setup.ledger.id(), setup.progress.clone());
     let spools = setup.endpoints.spool_folder(ledger).map(|folder| Arc::new(Spools::new(folder, progress.clone())));
     let keeps_order = setup.settings.keeps_order(setup.source.order());
-    let around = Surroundings { ledger, lease: setup.lease.clone(), progress, spools, keeps_order };
+    let around = Surroundings { ledger, lease: setup.lease.clone(), progress, spools, notes, keeps_order };
     deferred::adapt(&mut setup.sinks, &around)?;
     Ok(around.spools)
 }

@@ -148,6 +148,9 @@ impl<'a> Running<'a> {
             }
             match self.states.remove(&id) {
                 Some(State::Running(stopper) | State::Draining(stopper)) => {
+                    if pipelines.contains_key(&id) {
+                        stopper.announce_successor();
+                    }
                     stopper.finish();
                     self.states.insert(id, State::Draining(stopper));
                 }

@@ -79,6 +79,9 @@ pub(super) enum Command {
     /// Record the outcome of a transaction that its target has forgotten, for the next start
     #[command(after_help = "Example: weir resolve orders LABEL --as committed")]
     Resolve(ResolveArgs),
+    /// Give a part a new key, because its target repeats an old error, for the next start
+    #[command(after_help = "Example: weir rekey orders KEY")]
+    Rekey(RekeyArgs),
     /// Close the open windows of a stopped pipeline, and write their rows
     #[command(after_help = "Example: weir close orders")]
     Close(CloseArgs),
@@ -244,6 +247,9 @@ pub(super) struct CheckArgs {
     /// Only guess the `columns` of Parquet from the first records
     #[arg(long, requires = "connect")]
     pub(super) columns: bool,
+    /// With --columns: read all records of a source that ends
+    #[arg(long, requires = "columns")]
+    pub(super) all: bool,
 }
 
 #[derive(Debug, Args)]
@@ -353,6 +359,25 @@ pub(super) struct ResolveArgs {
     /// Do not ask for confirmation
     #[arg(long)]
     pub(super) yes: bool,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct RekeyArgs {
+    /// The pipeline
+    pub(super) pipeline: PipelineId,
+    /// The part's key, from the error's message
+    #[arg(value_parser = part_key)]
+    pub(super) key: String,
+    #[command(flatten)]
+    pub(super) config: ConfigArgs,
+    /// Do not ask for confirmation
+    #[arg(long)]
+    pub(super) yes: bool,
+}
+
+fn part_key(text: &str) -> Result<String, &'static str> {
+    let is_uuid = text.split('-').map(str::len).eq([8, 4, 4, 4, 12]) && text.bytes().all(|byte| byte == b'-' || byte.is_ascii_hexdigit());
+    is_uuid.then(|| text.to_ascii_lowercase()).ok_or("a key is a UUID")
 }
 
 fn label(text: &str) -> Result<Label, ProtocolError> {

@@ -18,7 +18,7 @@ use crate::units::time;
 pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failure> {
     let (config, plugins) = load(args.config.path(), &args.engine).await?;
     if args.columns {
-        return Ok(guess_columns(&config, output).await);
+        return Ok(guess_columns(&config, args.all, output).await);
     }
     let found = if args.connect { connect(&config, &plugins).await } else { stay_offline(&config, &plugins).await };
     let exit = if found.problems.is_empty() { Exit::Done } else { Exit::NotPossible };

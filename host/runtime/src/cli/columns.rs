@@ -23,10 +23,10 @@ const NO_RECORDS: &str = "no record with fields would reach the sinks now; `weir
 const NO_FIELDS: &str = "the records have no fields; set the source's `format` to `json` or `csv`";
 
 /// Prints one block for each pipeline.
-pub(super) async fn guess_columns(config: &Config, output: Output) -> Exit {
+pub(super) async fn guess_columns(config: &Config, reads_all: bool, output: Output) -> Exit {
     let (mut pipelines, mut problems) = (Map::new(), Vec::new());
     for (id, pipeline) in &config.pipelines {
-        match Guessed::of(pipeline, &config.folder).await {
+        match Guessed::of(pipeline, &config.folder, reads_all).await {
             Ok(guessed) if output.json => _ = pipelines.insert(id.to_string(), guessed.json()),
             Ok(guessed) => output.records(&guessed.yaml(id)),
             Err(error) => {
@@ -47,38 +47,68 @@ pub(super) async fn guess_columns(config: &Config, output: Output) -> Exit {
 struct Guessed {
     /// How many records the sinks would get.
     records: u64,
+    undecodable: u64,
+    drops_a_field: bool,
     columns: Vec<Column>,
 }
 
 impl Guessed {
-    async fn of(pipeline: &PipelineConfig, folder: &Path) -> Result<Self, SourceError> {
+    async fn of(pipeline: &PipelineConfig, folder: &Path, reads_all: bool) -> Result<Self, SourceError> {
         let cannot = |why: &str| SourceError::stop(code::CHECK_NO_COLUMNS, why.to_owned());
         let mut source = pipeline.source.kind().open(folder, 1, &Default::default())?;
         let input = sample::prepare(source.as_mut()).await?.ok_or_else(|| cannot(NO_RECORDS))?;
-        let sample = Sample::read(source.as_mut(), &Wanted { records: RECORDS..=RECORDS, waits: true }).await?;
-        let evaluation = evaluate(&pipeline.settings.steps, &input, &sample.decoded()).await?;
-        let mut guess = match evaluation.format.format {
-            Format::Json => Guess::json(),
-            Format::Csv => Guess::csv(&evaluation.format.columns),
-            Format::Lines | Format::Opaque => return Err(cannot(NO_FIELDS)),
+        let (mut guess, mut records, mut undecodable) = (None, 0, 0);
+        let mut add = async |sample: Sample| {
+            let evaluation = evaluate(&pipeline.settings.steps, &input, &sample.decoded()).await?;
+            let guess = match evaluation.format.format {
+                Format::Json => guess.get_or_insert_with(Guess::json),
+                Format::Csv => guess.get_or_insert_with(|| Guess::csv(&evaluation.format.columns)),
+                Format::Lines | Format::Opaque => return Err(cannot(NO_FIELDS)),
+            };
+            records += evaluation.output().flatten().inspect(|record| guess.add(record)).count() as u64;
+            undecodable += sample.0.iter().filter(|record| record.is_err()).count() as u64;
+            Ok(())
         };
-        evaluation.output().flatten().for_each(|record| guess.add(record));
-        let (records, columns) = (evaluation.output().flatten().count() as u64, guess.columns());
-        if records == 0 || columns.is_empty() { Err(cannot(NO_RECORDS)) } else { Ok(Self { records, columns }) }
+        if !reads_all {
+            add(Sample::read(source.as_mut(), &Wanted { records: RECORDS..=RECORDS, waits: true }).await?).await?;
+        } else if !source.bounded() {
+            return Err(cannot("`--all` needs a source that ends; set `follow: false` for the guess"));
+        }
+        for split in if reads_all { source.discover(&Default::default()).await? } else { Vec::new() } {
+            let mut reader = Some(source.open(&split, source.beginnings().get(&split)).await?);
+            while let sample = Sample::next(&mut reader).await?
+                && !sample.0.is_empty()
+            {
+                add(sample).await?;
+            }
+        }
+        let mut guess = guess.ok_or_else(|| cannot(NO_RECORDS))?;
+        if pipeline.settings.steps.before.iter().all(|step| step.is_filter()) && pipeline.settings.steps.window.is_none() {
+            source.column_types().iter().for_each(|(name, kind)| guess.declare(name, kind));
+        }
+        let (drops_a_field, columns) = (guess.has_unnamed_values(), guess.columns());
+        if records == 0 || columns.is_empty() { Err(cannot(NO_RECORDS)) } else { Ok(Self { records, undecodable, drops_a_field, columns }) }
     }
 
     fn yaml(&self, id: &PipelineId) -> String {
         let line = |Column { name, kind, note }: &Column| {
-            let note = note.map(|note| format!(" # {note}")).unwrap_or_default();
+            let note = note.as_ref().map(|note| format!(" # {note}")).unwrap_or_default();
             format!("\n  {}: {}{note}", scalar(name), scalar(kind))
         };
         let lines: String = self.columns.iter().map(line).collect();
-        format!("# pipeline {id}: guessed from {}\ncolumns:{lines}", counted(self.records, "record"))
+        let bad = if self.undecodable > 0 { format!(", without {} that cannot be decoded", self.undecodable) } else { String::new() };
+        let more = if self.drops_a_field {
+            "\nunknown_fields: ignore # drops a field without a name; the source's `columns` can name it"
+        } else {
+            ""
+        };
+        format!("# pipeline {id}: guessed from {}{bad}\ncolumns:{lines}{more}", counted(self.records, "record"))
     }
 
     fn json(&self) -> Value {
         let columns: Value = self.columns.iter().map(|column| (column.name.as_str(), column.kind.as_str())).collect();
-        json!({ "records": self.records, "columns": columns })
+        let more = self.drops_a_field.then(|| ("unknown_fields", json!("ignore")));
+        [("records", json!(self.records)), ("columns", columns)].into_iter().chain(more).collect()
     }
 }
 

@@ -6,14 +6,14 @@ use weir_ledger::{LedgerError, Times};
 use weir_protocol::{Answer, Label, PipelineFacts, ProtocolError, Resolution};
 
 use super::Failure;
-use super::args::{FoundAs, ResolveArgs};
+use super::args::{FoundAs, RekeyArgs, ResolveArgs};
 use super::confirm::confirm;
 use super::ledger::{history, look, open, refused};
 use super::output::Output;
 use crate::config::{Draft, ProcessVariables};
 use crate::error::{Exit, code};
 use crate::units::grouped;
-use weir_pipeline::deferred::is_deferred;
+use weir_pipeline::deferred::{Note, is_deferred};
 use weir_pipeline::owed::{Owed, OwedState, OwedTransaction};
 
 /// Records the answer.
@@ -46,6 +46,26 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
         // A pipeline that retries a part does not stop by itself.
         let and_stopped = if sends_parts { "" } else { " and its pipeline has stopped" };
         output.tell(&format!("{holder} holds the ledger's lease. If that host is running{and_stopped}, restart the host"));
+    }
+    Ok(Exit::Done)
+}
+
+/// Records that the target holds nothing under a part's key, and will not take it.
+pub(super) async fn rekey(RekeyArgs { pipeline, key, config, yes }: RekeyArgs, output: Output) -> Result<Exit, Failure> {
+    let config = Draft::read(&config.config, &ProcessVariables)?.ledger()?;
+    confirm(
+        &format!(
+            "Part {key} will get a new key. If the target holds its records, or takes them before the next start, they will be duplicated."
+        ),
+        yes,
+    )?;
+    let facts = history(look(&config).await?.as_ref(), &pipeline).await?;
+    let note = Note::Rekeyed.text(&key, facts.head.epoch);
+    open(&config).await?.write_notes(&pipeline, facts.generation, &[note], &[]).await.map_err(refused)?;
+    if output.json {
+        output.data(&json!({ "pipeline": pipeline, "key": key }).to_string());
+    } else {
+        output.tell(&format!("{key}: recorded. It takes effect when the pipeline starts next, so restart a running host"));
     }
     Ok(Exit::Done)
 }

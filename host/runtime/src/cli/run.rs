@@ -22,6 +22,7 @@ use weir_pipeline::checkpoint::Checkpoints;
 use weir_pipeline::lease::Wait;
 use weir_pipeline::progress::Progress;
 use weir_pipeline::shutdown;
+use weir_pipeline::stop::{Stop, Then};
 
 /// Runs the pipelines and reports their progress.
 pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -> Result<Exit, Failure> {
@@ -58,9 +59,25 @@ pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -
         server.abort();
     }
     let last = watched.borrow().clone();
-    let outcome = result?;
+    let outcome = unless_all_refused(result?, &last);
     tell(&outcome, &last, output);
     Ok(exit(&outcome))
+}
+
+/// A run that has only set parts aside must not look like a success.
+fn unless_all_refused(outcome: Outcome, last: &Progress) -> Outcome {
+    let refused = last.pipelines.iter().filter_map(|(id, pipeline)| {
+        let (sink, _) =
+            pipeline.sinks.iter().find(|(_, sink)| sink.parts.as_ref().is_some_and(|parts| parts.sent == 0 && parts.set_aside > 0))?;
+        let message = format!(
+            "the target of sink {sink} took no part of this run. Its records are set aside, with the reasons; check the sink's config"
+        );
+        Some((id.clone(), Stop { code: weir_pipeline::codes::PART_REFUSED, message, then: Then::EndPipeline }))
+    });
+    match (outcome, refused.collect::<Vec<_>>()) {
+        (Outcome::Done, pipelines) if !pipelines.is_empty() => Outcome::Stopped { pipelines },
+        (outcome, _) => outcome,
+    }
 }
 
 pub(super) fn no_signals(error: io::Error) -> Failure {
@@ -100,9 +117,13 @@ pub(super) fn tell(outcome: &Outcome, last: &Progress, output: Output) {
             0 => String::new(),
             letters => format!(", {} of them dead letters", grouped(letters)),
         };
+        let aside = match pipeline.sinks.values().filter_map(|sink| sink.parts.as_ref()).map(|parts| parts.records_set_aside).sum() {
+            0 => String::new(),
+            records => format!(", {} set aside", grouped(records)),
+        };
         let (records, decided) = (grouped(pipeline.records), pipeline.decided);
         let late = pipeline.late_dropped.map(|late| format!(", {} dropped", counted(late, "late record"))).unwrap_or_default();
-        output.tell(&format!("{id}: {}, {records} records read{letters}{late}, epoch {decided} decided", pipeline.state));
+        output.tell(&format!("{id}: {}, {records} records read{letters}{aside}{late}, epoch {decided} decided", pipeline.state));
         if pipeline.lost > 0 {
             output.tell(&format!("{id}: {} records lost, as at-most-once allows; the log names them", grouped(pipeline.lost)));
         }

@@ -82,7 +82,7 @@ impl Found {
 /// stay valid. It needs no valid YAML. Variables stay as they are written.
 pub(super) fn masked(file: &str) -> String {
     let mut masked = file.to_owned();
-    for place in in_urls(file).into_iter().chain(after_names(file, ":=", &header_maps(file))) {
+    for place in in_urls(file).into_iter().chain(url_paths(file)).chain(after_names(file, ":=", &header_maps(file))) {
         let is_variable = |text: &str| text.starts_with("${") && !text.contains(":-");
         if file.get(place.clone()).is_some_and(|text| !is_variable(text)) {
             masked.replace_range(place.clone(), &"*".repeat(place.len()));
@@ -108,6 +108,20 @@ fn in_urls(text: &str) -> Vec<Range<usize>> {
         from = end + 1;
     }
     places
+}
+
+/// The path and the query of each key `url` with HTTP. The address of a webhook is often its secret.
+fn url_paths(file: &str) -> impl Iterator<Item = Range<usize>> {
+    file.match_indices("url").filter_map(|(at, key)| {
+        let value = file
+            .get(at + key.len()..)?
+            .trim_start_matches(['"', '\''])
+            .strip_prefix(':')?
+            .trim_start_matches([' ', '\r', '\n', '"', '\'', '>', '|', '-']);
+        let rest = value.strip_prefix("https://").or_else(|| value.strip_prefix("http://"))?;
+        let (start, url) = (file.len() - rest.len(), rest.get(..url_length(rest))?.trim_end_matches([' ', '}', '\'']));
+        Some(start + url.find(['/', '?'])? + 1..start + url.len())
+    })
 }
 
 fn url_length(text: &str) -> usize {

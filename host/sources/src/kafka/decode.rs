@@ -41,6 +41,8 @@ pub struct Decoder {
     /// Whether a null value becomes a row.
     pub(super) has_changes: bool,
     pub(super) fields: Fields,
+    /// From the schema of the first record.
+    pub(super) column_types: std::sync::OnceLock<Vec<(String, String)>>,
     traps: traps::Traps,
     has_registry: bool,
     has_versions: bool,
@@ -62,6 +64,7 @@ impl Decoder {
             validate: config.validate,
             strips_prefix,
             traps: traps::Traps::default(),
+            column_types: Default::default(),
             fields,
         }
     }

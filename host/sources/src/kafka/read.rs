@@ -18,7 +18,7 @@ use reader::Fetching;
 
 /// What only the readers share.
 pub(crate) struct Readers {
-    decoder: Decoder,
+    pub(crate) decoder: Decoder,
     pub(super) registry: Option<Registry>,
     /// Fetches that their lanes no longer wait for, each with its position.
     slow_fetches: Mutex<BTreeMap<SplitId, (Place, Fetching)>>,

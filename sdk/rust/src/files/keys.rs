@@ -39,7 +39,7 @@ pub struct Keys {
     /// rejected. The default is the record's timestamp, or the clock if the source has no
     /// timestamps.
     #[schemars(extend("examples" = ["created_at"]))]
-    time_field: Option<String>,
+    pub(super) time_field: Option<String>,
     /// The unit of a number in `time_field` or in a column for times, counted from 1970. Without it,
     /// such a column takes no number, and in `time_field` the number's size tells its unit.
     #[schemars(extend("enum" = ["s", "ms", "us", "ns"]))]
@@ -66,6 +66,10 @@ pub struct Keys {
     #[cfg(feature = "parquet")]
     #[schemars(extend("default" = "reject"))]
     pub(super) unknown_fields: Option<table::Unknown>,
+    /// For Parquet: the unit of numbers in single columns, in place of `time_unit`.
+    #[cfg(feature = "parquet")]
+    #[schemars(extend("examples" = [{ "born": "days", "updated": "ms" }]))]
+    pub(super) column_units: Option<std::collections::BTreeMap<String, super::parquet::ColumnUnit>>,
     /// For Parquet: columns whose numbers may be rounded, and whose times may be cut.
     #[cfg(feature = "parquet")]
     pub(super) round: Option<Vec<String>>,

@@ -22,7 +22,7 @@ use crate::table::{Converter, Mapping};
 use crate::{Batch, Error, Format, Input, Rejection, Role};
 use cells::Cells;
 use table::Column;
-pub(super) use table::{Columns, Missing, Table};
+pub(super) use table::{ColumnUnit, Columns, Missing, Table};
 
 /// A row group ends at this many rows, or at this many bytes of rows.
 const GROUP_ROWS: usize = 131_072;
@@ -39,9 +39,9 @@ pub(super) struct Encoder {
 
 impl Encoder {
     /// Fails if the input has no fields, or a CSV header that does not fit.
-    pub(super) fn new(table: &Arc<Table>, prefix: &Template, input: &Input) -> Result<Self, Error> {
+    pub(super) fn new(table: &Arc<Table>, prefix: &Template, time_field: Option<&str>, input: &Input) -> Result<Self, Error> {
         let mut fields: Vec<_> = table.columns.iter().map(|(name, column)| (name.clone(), Some(*column))).collect();
-        for name in prefix.fields() {
+        for name in prefix.fields().chain(time_field) {
             // `a.b` may lie inside the object `a`, so a record need not have that key.
             let is_optional = name.contains('.') && input.format == Format::Json;
             if fields.iter().all(|(known, _)| known != name) && !(is_optional && table.missing == Missing::Reject) {
@@ -51,7 +51,11 @@ impl Encoder {
         let mapping = Mapping::declared(fields, table.missing.into(), table.unknown, input)?;
         let folders = prefix.folder_keys();
         let names = table.columns.iter().map(|(name, _)| name);
-        Ok(Self { table: table.clone(), mapping, also_folders: names.filter(|name| folders.contains(name)).cloned().collect() })
+        Ok(Self {
+            table: table.clone(),
+            mapping,
+            also_folders: names.filter(|name| folders.iter().any(|folder| folder.to_lowercase() == name.to_lowercase())).cloned().collect(),
+        })
     }
 }
 
@@ -83,8 +87,8 @@ impl Encoding for Encoder {
         }
         for name in &self.also_folders {
             crate::warn!(
-                "{name:?} is both a column and the name of a folder in `prefix`, so pyarrow cannot read the files as one table; \
-                 remove the column or rename the folder"
+                "{name:?} is both a column and the name of a folder in `prefix`, so query engines replace its value with the folder's, \
+                 and pyarrow cannot read the files as one table; rename the folder, or remove the column if the folder has all of its value"
             );
         }
         if let Some((one, other)) = self.table.same_but_for_case() {

@@ -25,6 +25,25 @@ pub struct Router {
     field_zone: TimeZone,
     /// Reused for every record.
     stem: String,
+    absent: Absent,
+}
+
+/// The slots in which no record has had a value, once there is a record. The first router of an instance
+/// warns of them at its end.
+#[derive(Default)]
+struct Absent(Option<Vec<(usize, String)>>);
+
+impl Drop for Absent {
+    fn drop(&mut self) {
+        thread_local!(static HAS_JUDGED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) });
+        self.0.iter().filter(|_| !HAS_JUDGED.replace(true)).flatten().for_each(|(_, field)| warn_of_absence(field));
+    }
+}
+
+pub(super) fn warn_of_absence(field: &str) {
+    crate::warn!(
+        "none of the first records has the field `{field}` of `prefix`, so they share the folder for missing values; check its spelling"
+    );
 }
 
 impl Router {
@@ -40,7 +59,17 @@ impl Router {
         let slots = template.fields().filter_map(&mut want).collect::<Result<_, _>>()?;
         let time = time_field.and_then(want).transpose()?;
         let (zone, field_zone) = Default::default();
-        Ok(Self { template: template.clone(), picker, slots, time, unit: None, zone, field_zone, stem: String::new() })
+        Ok(Self {
+            template: template.clone(),
+            picker,
+            slots,
+            time,
+            unit: None,
+            zone,
+            field_zone,
+            stem: String::new(),
+            absent: Absent::default(),
+        })
     }
 
     /// Sets the unit of numbers in the time field. Without one, a number must be a plausible time.
@@ -65,6 +94,8 @@ impl Router {
         let time = time.filter(|time| (0..=9999).contains(&time.year()));
         let time = time.ok_or_else(|| format!("the record's timestamp {time_ms} is outside the years 0 to 9999"))?;
         let value = |index| record.as_ref().zip(self.slots.get(index)).map_or(Ok(Cow::default()), |(record, slot)| text(record, slot));
+        let absent = self.absent.0.get_or_insert_with(|| self.template.fields().map(str::to_owned).enumerate().collect());
+        absent.retain(|(index, _)| value(*index).is_ok_and(|value| value.is_empty()));
         self.template.render(time, value, &mut self.stem)?;
         Ok(&self.stem)
     }

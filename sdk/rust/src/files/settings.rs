@@ -74,6 +74,11 @@ impl Settings {
             crate::warn!("{hazard}");
         }
         self.router(input)?;
+        // A probe gets the keys of the first JSON records.
+        let is_known = |field: &&str| {
+            input.columns.is_empty() || input.columns.iter().any(|key| key == field || field.starts_with(&format!("{key}.")))
+        };
+        self.prefix.fields().filter(|field| !is_known(field)).for_each(super::router::warn_of_absence);
         self.encoding(input)?.warn(input, role);
         Ok(())
     }
@@ -107,7 +112,7 @@ impl Settings {
     pub(super) fn encoding(&self, input: &Input) -> Result<Box<dyn Encoding>, Error> {
         #[cfg(feature = "parquet")]
         if let Some(table) = &self.table {
-            return Ok(Box::new(super::parquet::Encoder::new(table, &self.prefix, input)?));
+            return Ok(Box::new(super::parquet::Encoder::new(table, &self.prefix, self.time_field.as_deref(), input)?));
         }
         let wanted = match self.format {
             Some(FileFormat::Json) if input.format != Format::Json => "json",

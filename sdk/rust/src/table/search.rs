@@ -45,11 +45,6 @@ pub fn careful_ms(usual_ms: u32, mut ping: impl FnMut() -> Result<(), Error>) ->
     Ok(4 * usual_ms + (start.elapsed() / 2 * TRIPS_PER_RECORD).as_millis() as u32)
 }
 
-/// Marks the error of a deadlock, or of a long wait for a lock. If it repeats, the host goes on with one lane.
-pub fn lock_conflict(error: Error) -> Error {
-    Error { message: format!("lock conflict: {}", error.message), ..error }
-}
-
 /// Why a statement was undone.
 pub struct Refusal {
     /// From 1. Foreign keys and skipped rows have none.

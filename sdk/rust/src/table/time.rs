@@ -16,6 +16,9 @@ const DATE_OR_COUNT: &str = "the number may be a date with an hour, or a count s
 const SMALL_NUMBER: &str = "the number is no plausible time; convert a spreadsheet's day number in a `map` step, \
                             and set `time_unit` only for a count since 1970";
 const BAD_UNIT: &str = "the time is outside the years 1 to 9999; check `time_unit`";
+const OWN_UNIT: &str = "give a Parquet column its own in `column_units`, or convert it in a `map` step";
+const MAY_BE_DAYS: &str =
+    "in `time_unit`, the number is a time in 1970. If it counts days, say so in Parquet's `column_units`, or convert it in a `map` step";
 const NO_CLOCK: &str = "the column keeps only the date, and would drop the rest; to allow that, put it in `round`";
 const NO_ZONE: &str = "the column would drop the time zone; use a type with a time zone, or send the time in UTC";
 const BAD_YEAR: &str = "in UTC, the time is outside the years 1 to 9999";
@@ -122,7 +125,7 @@ impl Shape {
         let is_number = self.date && Number::parse(value.trim_ascii()).is_some();
         let Parts { date, clock, zone: written } =
             match Parts::parse_in(value, self.order).filter(|parts| parts.date.is_some() == self.date) {
-                _ if is_number && self.unit.is_some() => Parts::from_number(value, self.unit).map_err(|_| BAD_UNIT)?,
+                _ if is_number && self.unit.is_some() => self.count(value)?,
                 Some(parts) => parts,
                 None => return Err(self.why_unreadable(value)),
             };
@@ -136,6 +139,21 @@ impl Shape {
             () if kept != clock && !self.round => Err(if clock.second > 59 { LEAP_SECOND } else { ROUNDED }),
             () => Ok(Parts { date, clock: self.clock.then_some(kept), zone: written }),
         }
+    }
+
+    /// Reads a count since 1970. One that is in a coarser unit lands in that year.
+    fn count(self, value: &[u8]) -> Result<Parts, &'static str> {
+        thread_local!(static HAS_WARNED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) });
+        const DAYS_OF_DOUBT: i32 = 60;
+        let parts = Parts::from_number(value, self.unit).map_err(|_| BAD_UNIT)?;
+        let is_early = value != b"0" && parts.date.is_some_and(|date| date.to_epoch_days().abs() < DAYS_OF_DOUBT);
+        if is_early && !self.clock && !self.round && parts.clock.is_some_and(|clock| clock != Clock::default()) {
+            return Err(MAY_BE_DAYS);
+        }
+        if is_early && !HAS_WARNED.replace(true) {
+            crate::warn!("the number {} becomes {parts}. If that is wrong, its unit is not `time_unit`; {OWN_UNIT}", value.escape_ascii());
+        }
+        Ok(parts)
     }
 
     #[cold]

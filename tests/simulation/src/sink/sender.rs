@@ -11,6 +11,7 @@ use super::{HostSink, failed};
 use crate::deferred::{Body, HostDisk};
 use crate::host::Host;
 use crate::kinds::Kind;
+use crate::target::Trouble;
 use crate::{Sabotage, calls};
 
 #[async_trait]
@@ -26,6 +27,10 @@ impl DeferredSink for HostSink {
     fn set_aside(&self) -> Option<SetAside> {
         let at_most = self.host.world.deferred.borrow().set_aside_at_most?;
         Some(SetAside { folder: Arc::new(HostDisk::of_refused_parts(&self.host)), at_most })
+    }
+
+    async fn reach(&self) -> Result<(), PluginError> {
+        Ok(())
     }
 
     async fn open_sender(&self) -> Result<Sender, PluginError> {
@@ -52,13 +57,26 @@ impl SenderInstance for Instance {
         }
         let key = if world.sabotages(Sabotage::RepeatsUnderANewKey) { format!("{key}-{}", self.number) } else { key.to_owned() };
         let body = body_of(part);
-        let answer = calls::of_deferred(&self.host, format!("send {key}"), move |world| world.receives(&from, &key, &body)).await;
+        // A target may check a request before it looks at the key, and may fail after it has stored records.
+        let splits = world.deferred.borrow().splits;
+        let [fails_early, fails_late] = [15, 5].map(|share| splits && world.dice.percent(share));
+        let (what, late) = (format!("send {key}"), move |()| if fails_late { Err(Trouble::BadData) } else { Ok(()) });
+        let answer =
+            calls::of_deferred(&self.host, what, move |world| world.receives(&from, &key, &body, fails_early).and_then(late)).await;
+        let stored_nothing = match answer {
+            Err(Trouble::BadData) => !fails_late || world.sabotages(Sabotage::SplitsWhatIsPartlyStored),
+            _ => world.sabotages(Sabotage::SplitsAfterALostAnswer),
+        };
+        let signed = |error: PluginError| match splits && stored_nothing {
+            true => PluginError::new("simulated", Call::Send, error.code(), format!("stored nothing: {}", error.message())),
+            false => error,
+        };
         if world.sabotages(Sabotage::RepairsByOtherLimits) && !world.calm.get() && world.dice.percent(20) {
             world.resolve_parts_as_lost();
             world.deferred.borrow_mut().spool_folders().for_each(|files| files.clear());
             self.host.kill(Kind::Crash);
         }
-        answer.map_err(|trouble| failed(Call::Send, &trouble).with_target(String::new(), world.deferred.borrow().retry_after))
+        answer.map_err(|trouble| signed(failed(Call::Send, &trouble)).with_target(String::new(), world.deferred.borrow().retry_after))
     }
 
     fn is_usable(&self) -> bool {

@@ -88,9 +88,26 @@ impl Schema {
 
     /// The fields that hold lists, in the record under this field of the root.
     pub(super) fn lists_in(&self, name: &str) -> Vec<&str> {
+        self.fields(Some(name))
+            .iter()
+            .filter(|field| matches!(self.bare(&field.node), Node::Array(_)))
+            .map(|field| field.name.as_str())
+            .collect()
+    }
+
+    pub(super) fn column_types(&self, inside: Option<&str>) -> Vec<(&str, String)> {
+        let column = |node| match self.bare(node) {
+            Node::Temporal(temporal) => temporal.column_type(),
+            Node::Bytes(_, Meaning::Decimal(scale)) => super::scalar::decimal_type(*scale),
+            _ => None,
+        };
+        self.fields(inside).iter().filter_map(|field| Some((field.name.as_str(), column(&field.node)?))).collect()
+    }
+
+    fn fields(&self, inside: Option<&str>) -> &[Field] {
         let fields = |node| if let Node::Record(fields) = self.bare(node) { fields.as_slice() } else { &[] };
-        let inner = fields(&self.root).iter().filter(|field| field.name == name).flat_map(|field| fields(&field.node));
-        inner.filter(|field| matches!(self.bare(&field.node), Node::Array(_))).map(|field| field.name.as_str()).collect()
+        let outer = fields(&self.root);
+        inside.map_or(outer, |name| outer.iter().find(|field| field.name == name).map_or(&[], |field| fields(&field.node)))
     }
 
     /// The type behind a name, and behind a union with null.

@@ -84,6 +84,11 @@ const DELETE: &[u8] = br#""d""#;
 const UPDATE: &[u8] = br#""u""#;
 
 impl Envelope<'_> {
+    /// Whether it is a delete or a tombstone.
+    pub fn is_delete(&self) -> bool {
+        self.op == Some(DELETE)
+    }
+
     /// Whether it is an update without the old row, as PostgreSQL sends by default.
     pub fn is_bare_update(&self) -> bool {
         self.op == Some(UPDATE) && self.before.is_none()

@@ -131,6 +131,16 @@ impl Type {
         matches!(self.0, Kind::Plain | Kind::List | Kind::Struct { is_plain: true, .. })
     }
 
+    pub(super) fn column_types(&self) -> Vec<(&str, String)> {
+        let Kind::Struct { fields, .. } = &self.0 else { return Vec::new() };
+        let column = |kind: &Self| match kind.0 {
+            Kind::Temporal(temporal) => temporal.column_type(),
+            Kind::Decimal(scale) => scalar::decimal_type(scale),
+            _ => None,
+        };
+        fields.iter().filter_map(|(name, kind)| Some((name.as_str(), column(kind)?))).collect()
+    }
+
     pub(super) fn lists(&self) -> Vec<&str> {
         let Kind::Struct { fields, .. } = &self.0 else { return Vec::new() };
         fields.iter().filter(|(_, kind)| matches!(kind.0, Kind::List | Kind::Array(_))).map(|(name, _)| name.as_str()).collect()

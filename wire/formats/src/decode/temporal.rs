@@ -74,6 +74,15 @@ impl Temporal {
         })
     }
 
+    pub(super) fn column_type(self) -> Option<String> {
+        Some(String::from(match self {
+            Self::Date | Self::DebeziumDate => "date",
+            Self::Instant(_) => "timestamp",
+            Self::Local(_) | Self::DebeziumLocal(_) => "local_timestamp",
+            Self::Time(_) | Self::Duration(_) => return None,
+        }))
+    }
+
     /// Appends a JSON string.
     pub(super) fn write(self, count: i64, out: &mut Vec<u8>) {
         let is_infinite = |(low, high)| count <= low || count >= high;

@@ -4,12 +4,15 @@ use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
+use data_encoding::HEXLOWER;
 use serde_json::Value;
+use sha2::{Digest as _, Sha256};
 use weir_formats::time::{self, TimeZone};
 
 use super::{Keys, Source, Url, file, is_header_word};
 use crate::http::{encode_pairs, is_word};
 use crate::refusal::Refusal;
+use crate::sign::sign_for;
 use crate::{Error, ErrorKind, Method, Request, Server, Transport, xml};
 
 const ROLES: &str = "/latest/meta-data/iam/security-credentials/";
@@ -26,24 +29,35 @@ pub(super) fn session(source: &Source, transport: &impl Transport) -> Result<Ses
         Source::WebIdentity { role_arn, token_file, sts } => web_identity(transport, role_arn, token_file, sts),
         Source::Container { url, token_file } => container(transport, url, token_file.as_deref()),
         Source::Instance(server) => instance(transport, server),
+        Source::Assumed { base, role_arn, external_id, sts, region } => {
+            let (keys, form) =
+                (session(base, transport)?.keys, role_form("AssumeRole", role_arn, external_id.as_deref().map(|id| ("ExternalId", id))));
+            let (hash, mut request) = (HEXLOWER.encode(&Sha256::digest(&form)), post(sts, form));
+            sign_for("sts", &mut request, &hash, &keys, region, transport.now());
+            let advice = "Check `assume_role`, `external_id`, and the role's trust policy";
+            Session::from_xml(&ask(transport, request, &keys.secrets().collect::<Vec<_>>(), advice)?, "AssumeRoleResponse")
+        }
     }
 }
 
 /// AssumeRoleWithWebIdentity, which needs no signature. The token goes in the body, which no log shows.
 fn web_identity(transport: &impl Transport, role_arn: &str, token_file: &Path, sts: &Url) -> Result<Session, Error> {
     let token = file::token(transport, token_file)?;
-    let form = [
-        ("Action", "AssumeRoleWithWebIdentity"),
-        ("Version", "2011-06-15"),
-        ("RoleArn", role_arn),
-        ("RoleSessionName", "weir"),
-        ("WebIdentityToken", &token),
-    ];
-    let mut request = Request::new(Method::Post, &sts.server, sts.path.clone(), encode_pairs(&form).into());
-    request.add("content-type", "application/x-www-form-urlencoded");
+    let request = post(sts, role_form("AssumeRoleWithWebIdentity", role_arn, Some(("WebIdentityToken", &token))));
     let body = ask(transport, request, &[&token], "Check `role_arn`, the role's trust policy, and the token in `token_file`")?;
-    let session = xml::read(&body, "AssumeRoleWithWebIdentityResponse", |root| Session::read("SessionToken", |name| xml::text(root, name)));
-    session.ok_or_else(|| no_keys("sts"))
+    Session::from_xml(&body, "AssumeRoleWithWebIdentityResponse")
+}
+
+fn role_form(action: &str, role_arn: &str, more: Option<(&str, &str)>) -> String {
+    encode_pairs(
+        &[&[("Action", action), ("Version", "2011-06-15"), ("RoleArn", role_arn), ("RoleSessionName", "weir")], more.as_slice()].concat(),
+    )
+}
+
+fn post(sts: &Url, form: String) -> Request {
+    let mut request = Request::new(Method::Post, &sts.server, sts.path.clone(), form.into());
+    request.add("content-type", "application/x-www-form-urlencoded");
+    request
 }
 
 /// The agent of ECS, or of EKS Pod Identity.
@@ -91,6 +105,10 @@ fn no_keys(key: &str) -> Error {
 }
 
 impl Session {
+    fn from_xml(body: &[u8], root: &str) -> Result<Self, Error> {
+        xml::read(body, root, |root| Self::read("SessionToken", |name| xml::text(root, name))).ok_or_else(|| no_keys("sts"))
+    }
+
     fn from_json(body: &[u8]) -> Option<Self> {
         let answer: Value = serde_json::from_slice(body).ok()?;
         Self::read("Token", |name| answer.get(name)?.as_str())

@@ -102,6 +102,10 @@ impl Converter<'_> {
             Change::Truncate => return Err(truncate(config, reading, place, version)),
             Change::Incomplete(field) => return Err(incomplete(config, reading, place, &field)),
         };
+        if let Some(value) = &value {
+            let named = |(name, kind)| Some((shaping.name(name)?.into_owned(), kind));
+            decoder.column_types.get_or_init(|| value.column_types(envelope.op.map(|_| "after")).into_iter().filter_map(named).collect());
+        }
         if let Some(value) = value.filter(|_| reading == Reading::First && envelope.op.is_some()) {
             // The keys of a topic have one shape, so a sample is enough.
             if *unchecked == 0 && config.whole_key.is_none() {
@@ -113,6 +117,9 @@ impl Converter<'_> {
                     }
                     Err(_) => {}
                 }
+            }
+            if decoder.skips_tombstones && envelope.is_delete() {
+                decoder.traps.check_delete(topic, out);
             }
             *unchecked = unchecked.wrapping_add(1);
             if envelope.is_bare_update()

@@ -29,6 +29,18 @@ impl Traps {
         }
     }
 
+    /// For a delete whose tombstone is skipped, so that only its old row can find the stored one.
+    pub(super) fn check_delete(&self, topic: &str, row: &[u8]) {
+        let is_zero = |written: &str| matches!(written, "0" | r#""""#) || written.starts_with(r#""1970-01-01"#);
+        let zero = json::members(row).into_iter().flatten().find(|(_, written)| is_zero(written));
+        if let Some((name, _)) = zero.filter(|_| self.is_new(&format!("delete in {topic}"))) {
+            tracing::warn!(
+                "a delete in topic {topic} has a zero in {name:?}, as Debezium invents them. If that is part of the target's key, the \
+                 delete can miss a row. In PostgreSQL, run `ALTER TABLE … REPLICA IDENTITY FULL` at the source"
+            );
+        }
+    }
+
     /// For an update without its old row. Returns whether one of the lists is null.
     pub(super) fn check_lists(&self, topic: &str, lists: &[&str], row: &[u8], shaping: &Shaping) -> bool {
         let is_list = |name: &str| lists.iter().any(|list| shaping.name(list).is_some_and(|list| list == name));

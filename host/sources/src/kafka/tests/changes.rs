@@ -106,8 +106,7 @@ async fn a_placeholder_in_a_list_of_times_passes_only_in_a_repair_for_the_old_ve
 
 #[tokio::test]
 async fn a_missing_topic_is_waited_for_unless_a_restart_could_skip_its_rows() {
-    let (cluster, mut keys) =
-        (Cluster::start(1), json!({ "format": "json", "changes": "debezium", "discover_every": "1s" }));
+    let (cluster, mut keys) = (Cluster::start(1), json!({ "format": "json", "changes": "debezium", "discover_every": "1s" }));
     let mut run = Run::new(&cluster, keys.clone(), &Ledger::default());
     run.until(|run| run.source.blocked().iter().any(|split| split.cause.name() == "no-topic")).await.unwrap();
     keys["start"] = json!("latest");

@@ -7,7 +7,7 @@ use parquet::basic::Type as Physical;
 use weir_formats::json::{self, Depth};
 
 use super::kind::Kind;
-use super::table::{Column, Table};
+use super::table::{Column, ColumnUnit, Table};
 use crate::table::time::Shape;
 use crate::table::{Dialect, Value, number};
 
@@ -18,6 +18,8 @@ pub(super) const LENGTH_BYTES: usize = size_of::<u32>();
 
 const NESTED: &str = "the value is an object or a list; give the column the type json";
 const NO_BOOLEAN: &str = "the value is not true, false, 1 or 0; convert it in a `map` step, or give the column the type string";
+const NO_DAYS: &str = "the number is no count of whole days within the years 1 to 9999; check `column_units`";
+const DAYS: std::ops::RangeInclusive<i128> = -719_162..=2_932_896;
 const NO_JSON: &str = "the value is not valid JSON; give the column the type string";
 const NO_UTF8: &str = "the text is not valid UTF-8; convert the input's encoding";
 const BEYOND_INT: &str = "the number does not fit 32 bits; give the column the type long";
@@ -83,8 +85,16 @@ impl Cells<'_> {
 
     /// Appends a value in Parquet's plain encoding.
     fn plain(&self, column: &Column, text: &[u8], out: &mut Vec<u8>) -> Checked {
-        let Column { kind, may_round, .. } = *column;
-        let shape = |clock| Shape { date: true, clock, zone: clock, decimals: 6, round: may_round, unit: self.0.unit, order: self.0.order };
+        let Column { kind, may_round, unit, .. } = *column;
+        let shape = |clock| Shape {
+            date: true,
+            clock,
+            zone: clock,
+            decimals: 6,
+            round: may_round,
+            unit: unit.map_or(self.0.unit, ColumnUnit::of_time),
+            order: self.0.order,
+        };
         match kind {
             Kind::Boolean => out.push(boolean(text.trim_ascii())?.into()),
             Kind::Int => out.extend(i32::try_from(number::units(text, 0, may_round)?).map_err(|_| BEYOND_INT)?.to_le_bytes()),
@@ -97,6 +107,11 @@ impl Cells<'_> {
                 (units, Physical::INT64) => out.extend((units as i64).to_le_bytes()),
                 (units, _) => out.extend(units.to_be_bytes()),
             },
+            Kind::Date if unit == Some(ColumnUnit::Days) && weir_formats::Number::parse(text).is_some() => {
+                let days = number::units(text, 0, false).ok().filter(|days| DAYS.contains(days)).ok_or(NO_DAYS)?;
+                out.extend((days as i32).to_le_bytes());
+            }
+            Kind::LocalTimestamp => out.extend(Shape { zone: false, ..shape(true) }.micros(text, &Default::default())?.to_le_bytes()),
             Kind::Date => out.extend(shape(false).days(text)?.to_le_bytes()),
             Kind::Timestamp => out.extend(shape(true).micros(text, &self.0.zone)?.to_le_bytes()),
             Kind::String | Kind::Json => {

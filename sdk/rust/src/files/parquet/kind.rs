@@ -11,7 +11,7 @@ const INT64_PRECISION: u8 = 18;
 /// The size of a wider decimal.
 pub(super) const WIDE_BYTES: usize = size_of::<i128>();
 
-pub(super) const NAMES: &str = "boolean, int, long, float, double, decimal(p,s), string, date, timestamp or json";
+pub(super) const NAMES: &str = "boolean, int, long, float, double, decimal(p,s), string, date, timestamp, local_timestamp or json";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -31,6 +31,8 @@ pub(super) enum Kind {
     Date,
     /// Microseconds since 1970 UTC.
     Timestamp,
+    /// The same for a clock without a zone.
+    LocalTimestamp,
     /// Stored as a string, because several engines cannot read Parquet's own type for JSON.
     Json,
 }
@@ -47,6 +49,7 @@ impl Kind {
             "string" => Self::String,
             "date" => Self::Date,
             "timestamp" => Self::Timestamp,
+            "local_timestamp" => Self::LocalTimestamp,
             "json" => Self::Json,
             _ if text.starts_with("decimal") => Self::decimal(text).ok_or_else(|| {
                 format!(
@@ -69,7 +72,7 @@ impl Kind {
         match self {
             Self::Boolean => Physical::BOOLEAN,
             Self::Int | Self::Date | Self::Decimal { precision: ..=INT32_PRECISION, .. } => Physical::INT32,
-            Self::Long | Self::Timestamp | Self::Decimal { precision: ..=INT64_PRECISION, .. } => Physical::INT64,
+            Self::Long | Self::Timestamp | Self::LocalTimestamp | Self::Decimal { precision: ..=INT64_PRECISION, .. } => Physical::INT64,
             Self::Decimal { .. } => Physical::FIXED_LEN_BYTE_ARRAY,
             Self::Float => Physical::FLOAT,
             Self::Double => Physical::DOUBLE,
@@ -84,7 +87,9 @@ impl Kind {
             Self::Boolean | Self::Int | Self::Long | Self::Float | Self::Double => field,
             Self::String | Self::Json => field.with_logical_type(Some(LogicalType::String)),
             Self::Date => field.with_logical_type(Some(LogicalType::Date)),
-            Self::Timestamp => field.with_logical_type(Some(LogicalType::timestamp(true, TimeUnit::MICROS))),
+            Self::Timestamp | Self::LocalTimestamp => {
+                field.with_logical_type(Some(LogicalType::timestamp(self == Self::Timestamp, TimeUnit::MICROS)))
+            }
             Self::Decimal { precision, scale, .. } => {
                 let field = if precision > INT64_PRECISION { field.with_length(WIDE_BYTES as i32) } else { field };
                 let (precision, scale) = (precision.into(), scale.into());

@@ -38,6 +38,30 @@ pub(in crate::files) enum Missing {
     Reject,
 }
 
+/// What the numbers of a column count since 1970.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(in crate::files) enum ColumnUnit {
+    Days,
+    S,
+    Ms,
+    Us,
+    Ns,
+}
+
+impl ColumnUnit {
+    /// `None` for days.
+    pub(super) fn of_time(self) -> Option<Unit> {
+        match self {
+            Self::Days => None,
+            Self::S => Some(Unit::Seconds),
+            Self::Ms => Some(Unit::Milliseconds),
+            Self::Us => Some(Unit::Microseconds),
+            Self::Ns => Some(Unit::Nanoseconds),
+        }
+    }
+}
+
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Column {
     /// Its place in the file.
@@ -45,6 +69,7 @@ pub(super) struct Column {
     pub(super) kind: Kind,
     /// Whether `round` names it.
     pub(super) may_round: bool,
+    pub(super) unit: Option<ColumnUnit>,
 }
 
 /// The columns of the files, and the rules for their values.
@@ -105,6 +130,7 @@ fn given_key(keys: &Keys) -> Option<&'static str> {
         ("columns", keys.columns.is_some()),
         ("missing_fields", keys.missing_fields.is_some()),
         ("unknown_fields", keys.unknown_fields.is_some()),
+        ("column_units", keys.column_units.is_some()),
         ("round", keys.round.is_some()),
         ("date_order", keys.date_order.is_some()),
         ("decimal_mark", keys.decimal_mark.is_some()),
@@ -121,9 +147,21 @@ fn columns(keys: &Keys) -> Result<Vec<(String, Column)>, Error> {
     if let Some(name) = round.iter().find(|name| given.iter().all(|(column, _)| column != *name)) {
         return Err(refused(format!("`round` names {name:?}, which is not in `columns`")));
     }
+    let units = keys.column_units.clone().unwrap_or_default();
+    for (name, unit) in &units {
+        let fits = |kind: &str| kind == "date" || kind.ends_with("timestamp") && *unit != ColumnUnit::Days;
+        if !given.iter().any(|(column, kind)| column == name && fits(kind)) {
+            return Err(refused(format!(
+                "`column_units` names {name:?}, which must be a date in `columns`, or a timestamp with a unit below days"
+            )));
+        }
+        if keys.time_field.as_ref() == Some(name) {
+            return Err(refused(format!("{name:?} is the `time_field`; give its unit in `time_unit`, and not in `column_units`")));
+        }
+    }
     let column = |(place, (name, kind)): (usize, &(String, String))| match Kind::parse(kind) {
         _ if name.is_empty() => Err(refused("a column in `columns` has an empty name")),
-        Ok(kind) => Ok((name.clone(), Column { place, kind, may_round: round.contains(name) })),
+        Ok(kind) => Ok((name.clone(), Column { place, kind, may_round: round.contains(name), unit: units.get(name).copied() })),
         Err(advice) => Err(refused(format!("column {name:?} cannot have the type {kind:?}; {advice}"))),
     };
     given.iter().enumerate().map(column).collect()
@@ -180,7 +218,7 @@ impl JsonSchema for Columns {
             "additionalProperties": {
                 "title": "the type of a column",
                 "type": "string",
-                "pattern": r"^(boolean|int|long|float|double|string|date|timestamp|json|decimal\( *[0-9]{1,2} *, *[0-9]{1,2} *\))$",
+                "pattern": r"^(boolean|int|long|float|double|string|date|timestamp|local_timestamp|json|decimal\( *[0-9]{1,2} *, *[0-9]{1,2} *\))$",
                 "x-weir-write": format!("write {}, and put a decimal in quotes", kind::NAMES),
                 "examples": ["decimal(12,2)"],
             },

@@ -161,6 +161,9 @@ fn a_value_that_no_rounding_helps_is_rejected_with_a_remedy() {
 fn keys_say_how_times_and_numbers_are_spelled() {
     for (kind, key, written, expected) in [
         ("timestamp", r#""time_unit":"ms""#, "-1.5", "-1500"),
+        ("timestamp", r#""time_unit":"ms","column_units":{"a":"s"}"#, "1772366400", "1772366400000000"),
+        ("date", r#""time_unit":"ms","column_units":{"a":"days"}"#, "20513", "20513"),
+        ("local_timestamp", r#""time_zone":"+01:00""#, r#""1970-01-01 01:00:00""#, "3600000000"),
         ("timestamp", r#""time_unit":"ns""#, "1772366400123456000", "1772366400123456"),
         ("timestamp", r#""time_zone":"+01:00""#, r#""1970-01-01 01:00:00.5""#, "500000"),
         ("timestamp", r#""time_zone":"+01:00""#, r#""1970-01-01T00:00:00Z""#, "0"),
@@ -215,7 +218,7 @@ fn a_field_of_the_prefix_needs_no_column_but_the_object_around_it_does() {
 fn names_that_readers_would_confuse_are_found() {
     let settings = parquet("dt=%F/shop={shop}/{city}/id=x", r#""columns":{"dt":"date","id":"int","city":"string","ID":"int"}"#);
     let table = settings.table.as_ref().unwrap();
-    assert_eq!(super::Encoder::new(table, &settings.prefix, &JSON).unwrap().also_folders, ["dt"]);
+    assert_eq!(super::Encoder::new(table, &settings.prefix, None, &JSON).unwrap().also_folders, ["dt"]);
     assert_eq!(table.same_but_for_case(), Some((&"id".to_owned(), &"ID".to_owned())));
 }
 

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Change, DELETE, DELETED, Envelope, Members, Rules, UPDATE, placeholder};
+use super::{Change, DELETED, Envelope, Members, Rules, UPDATE, placeholder};
 use crate::decode::quoted;
 use crate::json;
 
@@ -36,7 +36,7 @@ impl Shaping {
         match image.split_last() {
             Some((_, open)) if !self.lowers_names && self.omit.is_empty() && !placeholder::may_be_in(image, self.rules) => {
                 out.extend_from_slice(open.trim_ascii_end());
-                close(envelope.op == Some(DELETE), out);
+                close(envelope.is_delete(), out);
                 Ok(Change::Row(envelope))
             }
             _ => self.write_members(json::members(image)?.collect(), envelope, out),
@@ -48,7 +48,7 @@ impl Shaping {
     pub(super) fn write_members<'a>(&self, members: Members<'_>, envelope: Envelope<'a>, out: &mut Vec<u8>) -> Result<Change<'a>, String> {
         let is_mark = |name: &str| name == DELETED || self.lowers_names && name.eq_ignore_ascii_case(DELETED);
         let is_delete =
-            envelope.op == Some(DELETE) || members.iter().any(|(name, written)| is_mark(name) && matches!(*written, "true" | r#""true""#));
+            envelope.is_delete() || members.iter().any(|(name, written)| is_mark(name) && matches!(*written, "true" | r#""true""#));
         let (mut old, mut taken): (Option<BTreeMap<_, _>>, _) = (None, BTreeSet::new());
         out.push(b'{');
         for (given, mut written) in members {

@@ -21,7 +21,8 @@ pub(crate) struct Secrets(BTreeSet<String>);
 
 impl Secrets {
     pub(crate) fn new(url: &Url, headers: &BTreeMap<String, String>) -> Self {
-        let is_public = |name: &str| DEFAULTS.contains(&name.to_ascii_lowercase().as_str());
+        let is_public =
+            |name: &str| [DEFAULTS, ["x-clickhouse-user", "x-clickhouse-database"]].concat().contains(&name.to_ascii_lowercase().as_str());
         let mut values: Vec<String> = headers.iter().filter(|(name, _)| !is_public(name)).map(|(_, value)| value.trim().into()).collect();
         // The server decodes a login, and may quote its parts.
         let basic = values.iter().filter_map(|value| BASE64.decode(value.strip_prefix("Basic ")?.as_bytes()).ok());
@@ -30,12 +31,21 @@ impl Secrets {
             values.extend(String::from_utf8_lossy(&login).splitn(2, ':').map(str::to_owned));
         }
 
-        let written = url.parameters().map(|(name, value)| if value.is_empty() { name } else { value }).chain([url.path.as_str()]);
+        let written = url
+            .parameters()
+            .filter(|(name, value)| !crate::clickhouse::is_public(name, value))
+            .map(|(name, value)| if value.is_empty() { name } else { value })
+            .chain([url.path.as_str()]);
         let places: Vec<String> = written.filter(|text| text.len() >= SHORT).flat_map(|text| [text.to_owned(), decode(text)]).collect();
         let may_be_token = |word: &&str| word.len() >= TOKEN_LETTERS || word.bytes().any(|byte| byte.is_ascii_digit());
         let of_values = values.iter().flat_map(|value| words(value).chain([value.as_str()]));
         let of_places = places.iter().flat_map(|place| words(place).filter(may_be_token).chain([place.as_str()]));
         Self(of_values.chain(of_places).filter(|secret| !secret.is_empty()).map(str::to_ascii_lowercase).collect())
+    }
+
+    /// The same, with one more.
+    pub(crate) fn with(&self, secret: &str) -> Self {
+        Self(words(secret).chain([secret]).filter(|word| !word.is_empty()).map(str::to_ascii_lowercase).chain(self.0.clone()).collect())
     }
 
     /// The text with one mask for each run of secrets.

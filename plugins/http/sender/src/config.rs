@@ -15,6 +15,7 @@ use crate::answer::Statuses;
 use crate::body::{Encoding, Nulls, Shape};
 use crate::clickhouse;
 use crate::head::{Head, Method, RawKey};
+use crate::oauth::{Login, RawLogin};
 use crate::secrets::Secrets;
 use crate::url::Url;
 
@@ -30,7 +31,7 @@ const CONNECT_MS: u64 = 10_000;
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "Config of the http sink")]
-pub(crate) struct Raw {
+pub struct Raw {
     /// Where to send. Only its scheme, host and port appear in messages and in the ledger.
     #[schemars(extend("examples" = ["https://api.example.com/orders"]))]
     url: String,
@@ -78,6 +79,12 @@ pub(crate) struct Raw {
     /// For a record whose value is null. `reject` refuses its whole part, and `skip` leaves it out.
     #[serde(default)]
     nulls: Nulls,
+    /// You promise that an answer in `reject` has stored no record. Weir then splits a refused part, until only the
+    /// bad records remain.
+    #[serde(default)]
+    split: bool,
+    /// Get a bearer token by OAuth2's client credentials.
+    oauth: Option<RawLogin>,
 }
 
 /// The checked config.
@@ -86,6 +93,8 @@ pub(crate) struct Config {
     pub(crate) head: Head,
     pub(crate) encoding: Encoding,
     pub(crate) chunked: bool,
+    pub(crate) splits: bool,
+    pub(crate) login: Option<Login>,
     pub(crate) statuses: Statuses,
     pub(crate) secrets: Secrets,
     pub(crate) limits: Limits,
@@ -104,7 +113,12 @@ impl Config {
         let (max_records, max_bytes) = (raw.max_records()?, raw.max_bytes()?);
         let keys_kept_s = raw.keys_kept.as_ref().map(|time| time.seconds::<u32>(1..).ok_or(time));
         let total_ms = raw.timeout_ms(setup.call_limit_ms.into())?;
+        if raw.oauth.is_some() && head.headers("").iter().any(|(name, _)| name == "authorization") {
+            return Err(refused("`oauth` sets the header `Authorization`; remove that header, or the login in `url`"));
+        }
         Ok(Self {
+            login: raw.oauth.as_ref().map(Login::new).transpose()?,
+            splits: raw.split,
             secrets: Secrets::new(&url, &raw.headers),
             statuses: Statuses::new(raw.accept.as_deref(), raw.reject.as_deref())?,
             limits: Limits { connect_ms: total_ms.min(CONNECT_MS), total_ms },

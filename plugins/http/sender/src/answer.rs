@@ -3,19 +3,21 @@
 use std::time::{Duration, SystemTime};
 
 use serde_json::Value;
-use weir_sdk::error::refused;
+use weir_sdk::error::{Sign, refused};
 use weir_sdk::http::Answer;
 use weir_sdk::{Error, ErrorKind};
 
 use crate::clickhouse;
 use crate::config::Config;
+use crate::items::{self, Failed};
+use crate::secrets::Secrets;
 use crate::url::Url;
 
 const REJECTED: [u16; 4] = [400, 413, 415, 422];
 /// How much of an answer a message shows.
 const EXCERPT_CHARS: usize = 500;
-const PARTLY_TAKEN: &str = "the target reports a status for each record, but the sink reads only the status of the whole answer; \
-                            records that failed are not sent again";
+const PARTLY_TAKEN: &str = "the target reports a status for each record, and the sink finds only the usual forms of a failure; \
+                            records that failed in another way are lost";
 
 /// The keys `accept` and `reject`. A status that the user names wins over `2xx` and the defaults.
 pub(crate) struct Statuses {
@@ -49,6 +51,7 @@ impl Statuses {
             _ if self.accepted.contains(&status) => None,
             _ if self.rejected.contains(&status) => Some(ErrorKind::BadData),
             200..300 if self.accepts_2xx => None,
+            501 | 505 => Some(ErrorKind::Refused),
             408 | 409 | 425 | 429 | 500..600 => Some(ErrorKind::Unavailable),
             _ => Some(ErrorKind::Refused),
         }
@@ -57,11 +60,34 @@ impl Statuses {
 
 /// Succeeds if the answer says that the target holds the part.
 pub(crate) fn judge(config: &Config, answer: &Answer) -> Result<(), Error> {
-    let hidden_failure = clickhouse::has_failed(answer).then_some(ErrorKind::Unavailable);
-    let Some(kind) = config.statuses.failure(answer.status).or(hidden_failure) else { return Ok(()) };
-    let mut message = format!("{} answered {}", config.url.origin(), answer.status);
+    let (exception, by_status) = (clickhouse::exception(answer), config.statuses.failure(answer.status));
+    let (kind, stored_nothing) = match (&exception, by_status, items::failed(answer)) {
+        (Some(exception), ..) => (exception.kind.or(by_status).unwrap_or(ErrorKind::Unavailable), exception.stored_nothing),
+        (None, Some(kind), _) => (kind, kind == ErrorKind::BadData || matches!(answer.status, 401 | 403 | 404 | 429)),
+        (None, None, Some(Failed::AllForNow)) => (ErrorKind::Unavailable, true),
+        (None, None, Some(Failed::Some)) => (ErrorKind::BadData, false),
+        (None, None, None) => return Ok(()),
+    };
+    let secrets = config.secrets.with(config.login.as_ref().and_then(|login| login.token.as_ref()).map_or("", |(token, _)| token));
+    let error = Error::new(kind, excerpt(&config.url, &secrets, answer))
+        .with_code(answer.status)
+        .with_retry_after(retry_after(answer).unwrap_or_default());
+    let error = match advice(config, answer).filter(|_| exception.is_none() && by_status.is_some()) {
+        Some(advice) => error.with_advice(&advice),
+        None => error,
+    };
+    Err(match () {
+        () if stored_nothing && config.splits => error.with_sign(Sign::StoredNothing),
+        () if kind == ErrorKind::BadData && by_status.is_none() && exception.is_none() => error.with_sign(Sign::PartlyStored),
+        () => error,
+    })
+}
+
+/// The status and the start of the body, on one line.
+pub(crate) fn excerpt(url: &Url, secrets: &Secrets, answer: &Answer) -> String {
+    let mut message = format!("{} answered {}", url.origin(), answer.status);
     // Masks first, because a cut could hide a secret from the search.
-    let said = config.secrets.hide(&String::from_utf8_lossy(&answer.body));
+    let said = secrets.hide(&String::from_utf8_lossy(&answer.body));
     let words = said.split(|letter: char| letter.is_whitespace() || letter.is_control()).filter(|word| !word.is_empty());
     for (index, word) in words.take(EXCERPT_CHARS).enumerate() {
         message.extend([if index == 0 { ": " } else { " " }, word]);
@@ -69,29 +95,25 @@ pub(crate) fn judge(config: &Config, answer: &Answer) -> Result<(), Error> {
     if let Some((end, _)) = message.char_indices().nth(EXCERPT_CHARS) {
         message.replace_range(end.., "…");
     }
-    let error = Error::new(kind, message).with_code(answer.status).with_retry_after(retry_after(answer).unwrap_or_default());
-    Err(match advice(answer) {
-        Some(advice) => error.with_advice(&advice),
-        None => error,
-    })
+    message
 }
 
-/// A warning about an accepted answer that may hide lost records: 207 is WebDAV's Multi-Status, and
-/// the bulk API of Elasticsearch starts its answer with `errors`.
+/// A warning about an accepted answer that may hide lost records.
 pub(crate) fn hazard(answer: &Answer) -> Option<&'static str> {
-    let start: String = answer.body.iter().filter(|byte| !byte.is_ascii_whitespace()).take(100).copied().map(char::from).collect();
-    (answer.status == 207 || start.contains(r#""errors":true"#)).then_some(PARTLY_TAKEN)
+    (answer.status == 207).then_some(PARTLY_TAKEN)
 }
 
-fn advice(answer: &Answer) -> Option<String> {
+fn advice(config: &Config, answer: &Answer) -> Option<String> {
     Some(match answer.status {
-        200..300 if clickhouse::has_failed(answer) => "ClickHouse reported an exception after it had sent this status".into(),
         200..300 => "if this status means success, add it to `accept`".into(),
         300..=399 => {
-            let place = answer.header("location").and_then(|location| Url::parse(location).ok());
-            let server = place.map(|place| format!(", which is at {}", place.origin())).unwrap_or_default();
-            format!("the sink follows no redirect, so put the final address{server} into `url`")
+            let place = config.url.redirected(answer).map(|place| place.origin());
+            let owed =
+                if place.iter().any(|place| *place != config.url.origin()) { ", and name both servers in `same_target`" } else { "" };
+            let server = place.map(|place| format!(", which is at {place}")).unwrap_or_default();
+            format!("the sink follows no redirect, so put the final address{server} into `url`{owed}")
         }
+        401 | 403 if config.login.is_some() => "check the client's rights, and `oauth.fields`".into(),
         401 | 403 => "check the credentials in `headers`".into(),
         404 | 405 => "check `method`, and the path of `url`".into(),
         411 => "set `chunked: false`".into(),

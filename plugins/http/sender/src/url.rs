@@ -2,7 +2,7 @@
 
 use percent_encoding::percent_decode_str;
 use weir_formats::url::{HttpUrl, host_header};
-use weir_sdk::http::Endpoint;
+use weir_sdk::http::{Answer, Call, Client, Endpoint, TransportError, WasiClient};
 
 const NO_URL: &str = "needs a scheme and a host, as in https://api.example.com/orders; percent-encode any `/`, `?` or `@` in a password";
 const UNENCODED: &str = "has a space, a `#` or a character outside of ASCII; percent-encode it, for example a space as %20";
@@ -39,6 +39,26 @@ impl Url {
     /// Names the target. It stays the same when the user corrects the path or the query.
     pub(crate) fn origin(&self) -> String {
         format!("{}://{}", if self.server.https { "https" } else { "http" }, self.address)
+    }
+
+    pub(crate) fn path_and_query(&self) -> String {
+        format!("{}?{}", self.path, self.query).trim_end_matches('?').to_owned()
+    }
+
+    /// Sends a request to its server.
+    pub(crate) fn exchange(&self, call: &Call) -> Result<Answer, TransportError> {
+        WasiClient.send(call).map_err(|error| match error {
+            // A grant needs the port, which the `Host` header may lack.
+            TransportError::NotGranted { .. } => TransportError::NotGranted { authority: self.address.clone() },
+            other => other,
+        })
+    }
+
+    /// The place that a redirect names, also relative to this URL.
+    pub(crate) fn redirected(&self, answer: &Answer) -> Option<Self> {
+        let location = answer.header("location")?;
+        let is_path = location.starts_with('/') && !location.starts_with("//");
+        Self::parse(&format!("{}{location}", if is_path { self.origin() } else { String::new() })).ok()
     }
 
     /// The names and values of the query, still encoded.

@@ -93,9 +93,30 @@ fn traps_behind_a_success_give_warnings() {
         clickhouse::hazards(&Config::check(config::parse(&setup.config).unwrap(), &setup).unwrap(), &answer(200, headers, "")).count()
     };
     let (summary, token) = ([("X-ClickHouse-Summary", "{}")], json!({ "query": "insert_deduplication_token" }));
-    assert_eq!([hazards(json!({}), &[]), hazards(json!({}), &summary), hazards(json!({ "key": token }), &[])], [0, 3, 2]);
-    assert_eq!(hazards(json!({ "url": "http://a/?async_insert=0", "key": token, "chunked": true }), &summary), 0);
-    let answers =
-        [(207, ""), (200, r#"{"took":3,"errors":true,"items":[]}"#), (200, "{\n  \"errors\" : true"), (200, r#"{"errors":false}"#)];
-    assert_eq!(answers.map(|(status, body)| answer::hazard(&answer(status, &[], body)).is_some()), [true, true, true, false]);
+    assert_eq!([hazards(json!({}), &[]), hazards(json!({}), &summary), hazards(json!({ "key": token }), &[])], [0, 6, 5]);
+    assert_eq!(
+        hazards(
+            json!({ "url": "http://a/?async_insert=0&deduplicate_blocks_in_dependent_materialized_views=1&input_format_skip_unknown_fields=0", "key": token, "chunked": true }),
+            &summary
+        ),
+        1
+    );
+    assert!(answer::hazard(&answer(207, &[], "")).is_some());
+}
+
+#[test]
+fn a_failure_inside_a_success_is_an_error() {
+    let (sink, _) = super::open(&json!({ "split": true })).unwrap();
+    for (status, body, expected) in [
+        (200, r#"{"errors":false,"items":[{"status":404}]}"#, None),
+        (207, r#"[{"status":201}]"#, None),
+        (200, "{\n  \"errors\" : true", Some((BadData, "partly stored"))),
+        (200, r#"{"errors":true,"items":[{"status":201},{"status":429}]}"#, Some((BadData, "partly stored"))),
+        (200, r#"{"errors":true,"items":[{"status":429}]}"#, Some((Unavailable, "stored nothing"))),
+        (207, "<status>HTTP/1.1 409 Conflict</status>", Some((BadData, "partly stored"))),
+        (200, "__exception__", Some((Unavailable, "https"))),
+    ] {
+        let error = sink.judge(&answer(status, &[], body)).err();
+        assert_eq!(error.as_ref().map(|error| (error.kind, error.message.split(':').next().unwrap())), expected, "{body}");
+    }
 }

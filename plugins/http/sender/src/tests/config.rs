@@ -131,6 +131,6 @@ fn a_mistake_is_refused_with_its_key_and_without_its_secret() {
 fn the_manual_has_every_key_of_the_schema() {
     let schema: Value = serde_json::from_str(&weir_sdk::config::schema::<crate::config::Raw>()).unwrap();
     let keys = schema["properties"].as_object().unwrap();
-    assert!(keys.keys().all(|key| include_str!("../../README.md").contains(&format!("| `{key}` |"))), "{keys:?}");
+    assert!(keys.keys().all(|key| include_str!("../../../README.md").contains(&format!("| `{key}` |"))), "{keys:?}");
     assert_eq!((&keys["max_bytes"]["type"], &keys["accept"]["type"]), (&json!(["integer", "string"]), &json!("array")));
 }

@@ -1,0 +1,109 @@
+//! Reads the server's system tables.
+
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use weir_http_sender::Http;
+use weir_sdk::error::refused;
+use weir_sdk::{Error, ErrorKind};
+
+use crate::config::{SETTINGS, TOKEN};
+
+pub(crate) struct Catalogue(pub(crate) Http);
+
+#[derive(Deserialize)]
+pub(crate) struct Table {
+    pub(crate) database: String,
+    pub(crate) name: String,
+    pub(crate) uuid: String,
+    pub(crate) engine: String,
+    /// With its settings.
+    pub(crate) engine_full: String,
+    pub(crate) create_table_query: String,
+    /// The materialized views that read it.
+    pub(crate) dependencies_database: Vec<String>,
+    pub(crate) dependencies_table: Vec<String>,
+    /// Where a view keeps its rows. Older servers do not say.
+    pub(crate) target_database: Option<String>,
+    pub(crate) target_table: Option<String>,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Column {
+    pub(crate) name: String,
+    pub(crate) kind: String,
+    pub(crate) default_kind: String,
+}
+
+#[derive(Deserialize)]
+struct Single {
+    value: String,
+}
+
+impl Table {
+    /// Its full name, quoted for SQL.
+    pub(crate) fn relation(&self) -> String {
+        format!("{}.{}", quoted(&self.database, '`'), quoted(&self.name, '`'))
+    }
+}
+
+impl Catalogue {
+    /// The server hides a table on which the user has no right.
+    pub(crate) fn find(&mut self, database: Option<&str>, name: &str) -> Result<Table, Error> {
+        let found = self.rows(&format!(
+            "SELECT database, name, uuid, engine, engine_full, create_table_query, COLUMNS('^(dependencies|target)_')
+             FROM system.tables WHERE database = {} AND name = {}",
+            database.map_or("currentDatabase()".to_owned(), text),
+            text(name)
+        ))?;
+        let place = database.map_or("the user's database".to_owned(), |database| format!("database {database:?}"));
+        let missing =
+            || refused(format!("the user sees no table {name:?} in {place}; correct `database` and `table`, or grant SHOW TABLES on it"));
+        found.into_iter().next().ok_or_else(missing)
+    }
+
+    /// Those that an insert can fill.
+    pub(crate) fn columns(&mut self, Table { database, name, .. }: &Table) -> Result<Vec<Column>, Error> {
+        self.rows(&format!(
+            "SELECT name, type AS kind, default_kind FROM system.columns
+             WHERE database = {} AND table = {} AND default_kind IN ('', 'DEFAULT') ORDER BY position",
+            text(database),
+            text(name)
+        ))
+    }
+
+    /// The sink's settings that the server knows.
+    pub(crate) fn settings(&mut self) -> Result<Vec<String>, Error> {
+        let names = SETTINGS.map(|(name, _)| text(name)).join(", ");
+        let known = self.values(&format!("SELECT name AS value FROM system.settings WHERE name IN ('{TOKEN}', {names})"))?;
+        let has_token = known.iter().any(|name| name == TOKEN);
+        has_token.then_some(known).ok_or_else(|| refused(format!("the server lacks the setting `{TOKEN}`; upgrade ClickHouse")))
+    }
+
+    /// The server's default for a setting of tables. `None` if the user may not read it.
+    pub(crate) fn table_default(&mut self, setting: &str) -> Result<Option<String>, Error> {
+        match self.values(&format!("SELECT value FROM system.merge_tree_settings WHERE name = {}", text(setting))) {
+            Err(error) if error.kind == ErrorKind::Refused => Ok(None),
+            values => Ok(values?.pop()),
+        }
+    }
+
+    fn values(&mut self, query: &str) -> Result<Vec<String>, Error> {
+        Ok(self.rows(query)?.into_iter().map(|Single { value }| value).collect())
+    }
+
+    /// No record is to blame for an error here.
+    fn rows<T: DeserializeOwned>(&mut self, query: &str) -> Result<Vec<T>, Error> {
+        let not_of_data = |error: Error| if error.kind == ErrorKind::BadData { Error { kind: ErrorKind::Refused, ..error } } else { error };
+        let body = self.0.ask(&format!("{query} FORMAT JSONEachRow")).map_err(not_of_data)?;
+        let rows: Result<_, _> = serde_json::Deserializer::from_slice(&body).into_iter().collect();
+        rows.map_err(|_| refused("the server does not answer as ClickHouse does; check `url`"))
+    }
+}
+
+fn text(text: &str) -> String {
+    quoted(text, '\'')
+}
+
+fn quoted(text: &str, mark: char) -> String {
+    format!("{mark}{}{mark}", text.replace('\\', "\\\\").replace(mark, &format!("\\{mark}")))
+}

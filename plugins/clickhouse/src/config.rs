@@ -1,0 +1,120 @@
+//! The sink's keys. Users read their doc comments in the schema.
+
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use weir_http_sender::Http;
+use weir_sdk::deferred::DeferredSink as _;
+use weir_sdk::error::refused;
+use weir_sdk::table::Unknown;
+use weir_sdk::{Error, Format, Role, Setup};
+
+pub(crate) const TOKEN: &str = "insert_deduplication_token";
+/// A user's profile must not turn off deduplication, hide an error, or cut a part into several blocks. The sink
+/// sets those that the server has.
+pub(crate) const SETTINGS: [(&str, &str); 18] = [
+    ("async_insert", "0"),
+    ("insert_deduplicate", "1"),
+    ("deduplicate_insert", "enable"),
+    ("deduplicate_blocks_in_dependent_materialized_views", "1"),
+    ("materialized_views_ignore_errors", "0"),
+    ("input_format_allow_errors_num", "0"),
+    ("input_format_allow_errors_ratio", "0"),
+    ("input_format_parallel_parsing", "0"),
+    ("input_format_with_names_use_header", "1"),
+    // The sink judges them itself.
+    ("input_format_skip_unknown_fields", "1"),
+    ("input_format_column_name_matching_mode", "match_case"),
+    ("max_insert_block_size", "1048449"),
+    ("max_insert_block_size_bytes", "0"),
+    ("min_insert_block_size_rows", "1048449"),
+    ("min_insert_block_size_bytes", "268402944"),
+    ("date_time_input_format", "best_effort"),
+    ("date_time_overflow_behavior", "throw"),
+    // As older versions do. Otherwise milliseconds land in the year 9999.
+    ("input_format_read_datetime_number_as_raw_value", "1"),
+];
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "ClickHouse sink", extend("x-weir-needs-fields" = true))]
+pub(crate) struct Config {
+    /// The server's HTTP interface. Its query may have further settings.
+    #[schemars(extend("examples" = ["https://clickhouse:8443"]))]
+    url: String,
+    /// The table's exact name, without database and quotes. It must exist.
+    #[schemars(extend("examples" = ["orders"]))]
+    pub(crate) table: String,
+    /// By default, that of the user.
+    pub(crate) database: Option<String>,
+    /// The login.
+    user: Option<String>,
+    /// The login's password.
+    #[schemars(extend("writeOnly" = true))]
+    password: Option<String>,
+    /// What to do with a record that has a field without a column.
+    #[serde(default)]
+    pub(crate) unknown_fields: Unknown,
+    /// What to do if a field is missing or null, and its column is neither Nullable nor has a DEFAULT. default: store
+    /// the type's zero.
+    #[serde(default)]
+    pub(crate) missing_fields: Missing,
+    /// Columns whose decimals may be cut.
+    #[serde(default)]
+    pub(crate) round: Vec<String>,
+    /// The most records in one insert.
+    #[schemars(range(min = 1, max = 65536), extend("default" = 65536))]
+    max_records: Option<u32>,
+    /// The longest time for one request. It must be shorter than the sink's `limits.call`.
+    #[schemars(extend("default" = "30s"))]
+    timeout: Option<String>,
+    /// How long a replicated table remembers an insert. Weir warns before it repeats an older one.
+    #[schemars(extend("examples" = ["1h"]))]
+    keys_kept: Option<String>,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Missing {
+    #[default]
+    Reject,
+    Default,
+}
+
+impl Config {
+    /// For queries.
+    pub(crate) fn reader(&self, setup: &Setup) -> Result<Http, Error> {
+        let mut own = SETTINGS.iter().map(|(name, _)| *name).chain(["query"]);
+        match own.find(|name| ['?', '&'].iter().any(|mark| self.url.contains(&format!("{mark}{name}=")))) {
+            Some(name) => Err(refused(format!("`url` has `{name}`, which the sink sets itself; remove it"))),
+            None => self.open(&self.url, false, setup),
+        }
+    }
+
+    /// `known` are the names of the server's settings.
+    pub(crate) fn inserter(&self, relation: &str, known: &[String], setup: &Setup) -> Result<Http, Error> {
+        let format = match setup.input.format {
+            Format::Json => "JSONEachRow",
+            Format::Csv => "CSVWithNames",
+            Format::Lines | Format::Opaque => return Err(refused("the sink needs fields; set the source's `format` to `json` or `csv`")),
+        };
+        let (mark, statement) = (if self.url.contains('?') { '&' } else { '?' }, format!("INSERT INTO {relation} FORMAT {format}"));
+        let mut url = format!("{}{mark}query={}", self.url, utf8_percent_encode(&statement, NON_ALPHANUMERIC));
+        url.extend(
+            SETTINGS.iter().filter(|(name, _)| known.iter().any(|known| known == name)).map(|(name, value)| format!("&{name}={value}")),
+        );
+        self.open(&url, true, setup)
+    }
+
+    fn open(&self, url: &str, splits: bool, setup: &Setup) -> Result<Http, Error> {
+        let user = self.user.as_deref().or(self.password.as_ref().map(|_| "default"));
+        let login = [("X-ClickHouse-User", user), ("X-ClickHouse-Key", self.password.as_deref())];
+        let headers: serde_json::Value = login.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+        let keys = json!({
+            "url": url, "headers": headers, "key": { "query": TOKEN }, "chunked": true, "split": splits, "reject": [413],
+            "max_records": self.max_records.unwrap_or(65_536), "max_bytes": "4MiB", "timeout": self.timeout, "keys_kept": self.keys_kept,
+        });
+        Http::open(weir_sdk::config::parse(&keys.to_string())?, &Setup { role: Role::Committer, ..setup.clone() })
+    }
+}

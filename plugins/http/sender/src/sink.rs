@@ -1,0 +1,110 @@
+//! Sends each part in one request. The host retries, and this sink only renews a token.
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+
+use weir_sdk::deferred::{DeferredSink, Part};
+use weir_sdk::error::Sign;
+use weir_sdk::http::{Answer, Body, Call};
+use weir_sdk::{Error, Profile, Role, Setup, warn};
+
+use crate::config::{Config, Raw};
+use crate::{answer, clickhouse};
+
+/// The sink.
+pub struct Http {
+    pipeline: String,
+    config: Config,
+    /// An instance gives each warning once.
+    warned: BTreeSet<&'static str>,
+}
+
+impl DeferredSink for Http {
+    const NAME: &str = "http";
+    const SUMMARY: &str = "Sends records to an HTTP server, exactly once if the server remembers idempotency keys";
+    const DOCUMENTATION: &str = include_str!("../../README.md");
+    const NEEDS: &[(&str, &str)] = &[("wasi:http/outgoing-handler", "to send requests: grant the host and port of `url`")];
+    type Config = Raw;
+
+    fn open(raw: Raw, setup: &Setup) -> Result<Self, Error> {
+        let mut sink = Self { pipeline: setup.pipeline.clone(), config: Config::check(raw, setup)?, warned: BTreeSet::new() };
+        if setup.role == Role::Probe {
+            // Any status will do. The request has no secret, and cannot change anything.
+            let answer = sink.config.url.exchange(&Call::new("HEAD", sink.config.url.server.clone(), "/", sink.config.limits))?;
+            clickhouse::hazards(&sink.config, &answer).for_each(|hazard| warn!("{hazard}"));
+            sink.token()?;
+            if sink.config.head.method == "PUT" {
+                warn!("all parts go to one URL, so with `method: PUT` each may replace the one before");
+            }
+        }
+        Ok(sink)
+    }
+
+    fn target(&self) -> String {
+        self.config.url.origin()
+    }
+
+    fn profile(&self, default: Profile) -> Profile {
+        let Config { max_records, max_value_bytes, keys_kept_s, .. } = self.config;
+        Profile { max_batch_records: max_records, max_batch_bytes: max_value_bytes, labels_kept_s: keys_kept_s, ..default }
+    }
+
+    fn send(&mut self, key: &str, part: Part<'_>) -> Result<(), Error> {
+        let Some(answer) = self.deliver(key, part)? else { return Ok(()) };
+        let hazards = clickhouse::hazards(&self.config, &answer).chain(answer::hazard(&answer));
+        hazards.filter(|hazard| self.warned.insert(hazard)).for_each(|hazard| warn!("{hazard}"));
+        Ok(())
+    }
+}
+
+impl Http {
+    /// Sends a part without a warning about the target. There is no answer if all its records are skipped.
+    pub fn deliver(&mut self, key: &str, part: Part<'_>) -> Result<Option<Answer>, Error> {
+        let Some(call) = self.call(key, part).map_err(|error| self.unsent(error))? else { return Ok(None) };
+        let mut answer = self.exchange(call.clone())?;
+        if let Some(login) = self.config.login.as_mut().filter(|_| answer.status == 401) {
+            login.token = None;
+            answer = self.exchange(call)?;
+        }
+        let may_be_stored =
+            (answer.status == 500 || answer.header("idempotent-replayed").is_some()) && clickhouse::exception(&answer).is_none();
+        let advice = || format!("if the target only repeats an old error, `weir rekey {} {key}` gives the part a new key", self.pipeline);
+        self.judge(&answer).map_err(|error| if may_be_stored { error.with_advice(&advice()) } else { error })?;
+        Ok(Some(answer))
+    }
+
+    /// Posts a text to `url`, with the sink's headers and without a key, and returns the answer's body.
+    pub fn ask(&mut self, text: &str) -> Result<Vec<u8>, Error> {
+        let Config { url, head, limits, .. } = &self.config;
+        let (call, body) = (Call::new("POST", url.server.clone(), &url.path_and_query(), *limits), Body::Sized(Rc::new(text.into())));
+        let answer = self.exchange(Call { headers: head.fixed.clone().into_iter().collect(), body, answer_limit: 16 << 20, ..call })?;
+        self.judge(&answer).map(|()| answer.body)
+    }
+
+    /// The request for a part, unless all its records are skipped. The records reach only its body.
+    pub(crate) fn call(&self, key: &str, part: Part<'_>) -> Result<Option<Call>, Error> {
+        let Config { url, head, encoding, chunked, limits, .. } = &self.config;
+        let Some(bytes) = encoding.body(part)?.map(Rc::new) else { return Ok(None) };
+        let body = if *chunked { Body::Chunked(bytes) } else { Body::Sized(bytes) };
+        Ok(Some(Call { headers: head.headers(key), body, ..Call::new(head.method, url.server.clone(), &head.path(url, key), *limits) }))
+    }
+
+    /// Succeeds if the answer says that the target holds the part.
+    pub(crate) fn judge(&self, answer: &Answer) -> Result<(), Error> {
+        answer::judge(&self.config, answer)
+    }
+
+    fn exchange(&mut self, mut call: Call) -> Result<Answer, Error> {
+        let token = self.token().map_err(|error| self.unsent(error))?;
+        call.headers.extend(token.map(|token| ("authorization".to_owned(), format!("Bearer {token}"))));
+        self.config.url.exchange(&call).map_err(|error| if error.nothing_sent() { self.unsent(error.into()) } else { error.into() })
+    }
+
+    fn token(&mut self) -> Result<Option<String>, Error> {
+        self.config.login.as_mut().map(|login| login.token(self.config.limits)).transpose()
+    }
+
+    fn unsent(&self, error: Error) -> Error {
+        if self.config.splits { error.with_sign(Sign::StoredNothing) } else { error }
+    }
+}

@@ -1,0 +1,140 @@
+//! The `clickhouse` sink on ClickHouse's engine.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde_json::Value;
+use weir_tests::clickhouse::{ClickHouse, PASSWORD};
+use weir_tests::host::{Host, says, weir};
+use weir_tests::letters::{self, Letter};
+use weir_tests::moments::Moments;
+use weir_tests::paths;
+use weir_tests::project::Project;
+use weir_tests::soak::size;
+
+const ENGINE: &str = "ENGINE = MergeTree ORDER BY tuple() SETTINGS non_replicated_deduplication_window = 10000";
+
+/// Loads the folder `in` into the table `t`. `keys` has more keys of the sink's config.
+fn configure(project: &Project, server: &ClickHouse, format: &str, epoch: u64, keys: &str) {
+    let address = &server.address;
+    let pipeline = format!(
+        "orders:\n  source: {{ file: {{ path: in/*, format: {format} }} }}\n  checkpoint: {{ records: {epoch} }}\n  sinks:\n    out:\n      \
+         plugin: clickhouse\n      config: {{ url: 'http://{address}', table: t, user: weir, password: {PASSWORD}, {keys} }}\n      \
+         grant: {{ http: ['{address}'] }}\n      set_aside: {{ folder: ./refused }}\n"
+    );
+    project.folder("in");
+    project.folder("refused");
+    project.config_with("ledger: sqlite://weir.db\n", &paths::plugins(), &pipeline);
+}
+
+fn aside(project: &Project) -> Vec<Letter> {
+    letters::visible_in_folder(&project.join("refused"))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_printed_statements_mend_a_table_and_its_views() {
+    let (server, project) = (ClickHouse::start(), Project::default());
+    server.sql("CREATE TABLE t (id UInt64) ENGINE = MergeTree ORDER BY id");
+    server.sql("CREATE TABLE `a sum` (n UInt64) ENGINE = SummingMergeTree ORDER BY tuple() SETTINGS allow_suspicious_primary_key = 1");
+    server.sql("CREATE MATERIALIZED VIEW outer TO `a sum` AS SELECT count() AS n FROM t");
+    server.sql("CREATE MATERIALIZED VIEW twin TO `a sum` AS SELECT count() AS n FROM t");
+    server.sql("CREATE MATERIALIZED VIEW chained ENGINE = MergeTree ORDER BY n AS SELECT n FROM `a sum`");
+    configure(&project, &server, "csv", 1000, "max_records: 2");
+    project.write("in/a.csv", "id\n1\n2\n3\n4\n");
+    let check = async || weir(&project.join("weir.yaml"), &["check", "--connect"]).await;
+    let refused = check().await;
+    let said = refused.stdout + &refused.stderr;
+    let statements: BTreeSet<_> = said.split("; run ").skip(1).map(|rest| rest.split_inclusive("= 10000").next().unwrap()).collect();
+    assert!(refused.code != Some(0) && statements.len() == 3, "{said}");
+    for statement in statements {
+        server.sql(statement);
+    }
+    project.crash_at("sink.send.after").await;
+    project.run(0).await;
+    assert_eq!(server.sql("SELECT count(), (SELECT sum(n) FROM `a sum`), (SELECT sum(n) FROM chained) FROM t"), ["4\t8\t8"]);
+
+    server.sql("CREATE MATERIALIZED VIEW late ENGINE = Log AS SELECT id FROM t");
+    says(&format!("{:?}", check().await), &["the engine Log"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_value_changes_in_silence() {
+    let (server, project) = (ClickHouse::start(), Project::default());
+    let columns =
+        "id UInt8, price Nullable(Decimal(6, 2)), at Nullable(DateTime64(3, 'UTC')), day Nullable(Date), CONSTRAINT lucky CHECK id != 13";
+    server.sql(&format!("CREATE TABLE t ({columns}) {ENGINE}"));
+    configure(&project, &server, "json", 1000, "");
+    let bad = [
+        (r#"{"ID":3}"#, "`unknown_fields: ignore`"),
+        (r#"{"id":null}"#, "`missing_fields: default`"),
+        (r#"{"id":256}"#, "no integer that fits"),
+        (r#"{"id":4,"price":0.005}"#, "column price"),
+        (r#"{"id":5,"day":"1950-03-01"}"#, "Code: 321"),
+        (r#"{"id":6,"day":"2026-02-30"}"#, "no valid date"),
+        (r#"{"id":7,"day":1772366400}"#, "the column's unit"),
+        (r#"{"id":8,"at":1772366400}"#, "the column's unit"),
+        (r#"{"id":9,"at":"01/02/2026"}"#, "order is unclear"),
+        (r#"{"id":13}"#, "lucky"),
+    ];
+    let good = [r#"{"id":1,"price":"0.50","at":"2026-03-01T12:00:00+01:00"}"#, r#"{"id":2,"at":1772366400123,"day":20513}"#];
+    project.write("in/a.jsonl", [good[0], &bad.map(|(record, _)| record).join("\n"), good[1], ""].join("\n"));
+    says(&project.run(0).await, &["10 set aside"]);
+    assert_eq!(
+        server.sql("SELECT * FROM t ORDER BY id"),
+        ["1\t0.5\t2026-03-01 11:00:00.000\t\\N", "2\t\\N\t2026-03-01 12:00:00.123\t2026-03-01"]
+    );
+    for (record, reason) in bad {
+        says(aside(&project).iter().find(|letter| letter.value() == record.as_bytes()).expect(record).reason(), &[reason]);
+    }
+
+    configure(&project, &server, "json", 1000, "unknown_fields: ignore, missing_fields: default, round: [price]");
+    project.write("in/b.jsonl", "{\"ID\":3,\"price\":1.001}\n");
+    says(&project.run(0).await, &["is dropped"]);
+    assert_eq!(server.sql("SELECT price FROM t WHERE id = 0"), ["1"]);
+}
+
+/// One record in 10,000 is bad. Returns how many are set aside.
+async fn load(records: u64, kills: u64) -> usize {
+    let (server, project, mut moments) = (ClickHouse::start(), Project::default(), Moments::new("kills of the ClickHouse sink"));
+    server.sql(&format!("CREATE TABLE t (id UInt64, day Date) {ENGINE}"));
+    server.sql(&format!("CREATE MATERIALIZED VIEW v {ENGINE} AS SELECT id FROM t"));
+    server.drop_answers(if kills > 0 { 7 } else { 0 });
+    let is_bad = |id: u64| id % 10_000 == 1234;
+    let share = records / kills.max(1);
+    configure(&project, &server, if kills > 0 { "json, follow: true" } else { "json" }, share / 2, "max_records: 500");
+    for round in 0..kills.max(1) {
+        let line = |id| format!("{{\"id\":{id},\"day\":\"{}\"}}\n", if is_bad(id) { "9999-12-31" } else { "2026-03-01" });
+        project.write(&format!("in/{round:03}.jsonl"), (round * share..(round + 1) * share).map(line).collect::<String>());
+        if kills > 0 {
+            let (before, mut host) = (server.sql("SELECT count() FROM t"), Host::start(&project.join("weir.yaml"), &[]));
+            host.runs_until("a new part arrives", async || server.sql("SELECT count() FROM t") != before).await;
+            tokio::time::sleep(moments.within(Duration::from_millis(600))).await;
+            assert!(host.kill().await);
+        }
+    }
+    configure(&project, &server, "json", records, "");
+    project.run(0).await;
+
+    let [rows, in_view] = ["t", "v"].map(|table| server.sql(&format!("SELECT id FROM {table} ORDER BY id")));
+    let mut ids: BTreeSet<u64> = rows.iter().map(|id| id.parse().unwrap()).collect();
+    assert!(rows == in_view && ids.len() == rows.len(), "{} rows with {} ids, and {} in the view", rows.len(), ids.len(), in_view.len());
+    let letters = aside(&project);
+    for letter in &letters {
+        let id = serde_json::from_slice::<Value>(&letter.value()).unwrap()["id"].as_u64().unwrap();
+        says(letter.reason(), &[if is_bad(id) { "key day" } else { "an earlier answer was lost" }]);
+        assert!(ids.insert(id), "{id} is there twice");
+    }
+    assert!(ids.into_iter().eq(0..records));
+    println!("{kills} kills, {records} records: {} set aside, 0 lost, 0 doubled", letters.len());
+    letters.len()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_bad_records_are_set_aside() {
+    assert_eq!(load(size(20_000, 300_000), 0).await, size(2, 30));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn kills_and_lost_answers_double_no_row_in_a_table_or_its_view() {
+    load(size(12_000, 300_000), size(4, 100)).await;
+}
