@@ -41,8 +41,10 @@ impl World {
         Ok((Instance::new(sink, setup.role), profile))
     }
 
-    /// An instance whose requests pass through `hook`.
-    fn hooked(&self, hook: impl FnMut(&Request) -> Fate + 'static) -> Opened {
+    /// An instance whose requests pass through `hook`, but for the one with which it opens.
+    fn hooked(&self, mut hook: impl FnMut(&Request) -> Fate + 'static) -> Opened {
+        let mut is_open = false;
+        let hook = move |request: &Request| if std::mem::replace(&mut is_open, true) { hook(request) } else { Fate::Served };
         self.try_open(&setup(&json!({})), SMALL, hook).unwrap().0
     }
 

@@ -23,8 +23,8 @@ fn only_an_accepted_status_is_success() {
     for (keys, statuses, kind) in [
         (json!({}), &[200, 201, 202, 204][..], None),
         (json!({}), &[400, 413, 415, 422], Some(BadData)),
-        (json!({}), &[408, 409, 425, 429, 500, 501, 503], Some(Unavailable)),
-        (json!({}), &[301, 302, 304, 307, 401, 403, 404, 410], Some(Refused)),
+        (json!({}), &[408, 409, 425, 429, 500, 503], Some(Unavailable)),
+        (json!({}), &[301, 302, 304, 307, 401, 403, 404, 410, 501, 505], Some(Refused)),
         (json!({ "accept": ["2xx", 422] }), &[200, 422], None),
         (json!({ "accept": [201] }), &[200], Some(Refused)),
         (json!({ "reject": [207, 500] }), &[207, 500], Some(BadData)),
@@ -80,10 +80,18 @@ fn an_answer_that_quotes_the_request_shows_no_secret() {
 }
 
 #[test]
-fn an_exception_of_clickhouse_behind_200_is_retried() {
-    let exception = [("X-ClickHouse-Exception-Code", "241")];
-    let kinds = [200, 400].map(|status| failure(&json!({}), &answer(status, &exception, "Code: 241")).map(|error| error.kind));
-    assert_eq!(kinds, [Some(Unavailable), Some(BadData)]);
+fn an_exception_of_clickhouse_is_judged_by_its_code_whatever_the_status() {
+    for (code, text, kind, stored_nothing) in [
+        ("241", "memory limit exceeded (at row 7)", Unavailable, false),
+        ("27", "cannot parse (at row 7)", BadData, true),
+        ("469", "a constraint, while pushing to view v", BadData, false),
+        ("60", "no such table", Refused, true),
+    ] {
+        for status in [200, 400, 500] {
+            let error = failure(&json!({ "split": true }), &answer(status, &[("X-ClickHouse-Exception-Code", code)], text)).unwrap();
+            assert_eq!((error.kind, error.message.starts_with("stored nothing: ")), (kind, stored_nothing), "{error:?}");
+        }
+    }
 }
 
 #[test]
