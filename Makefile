@@ -284,8 +284,9 @@ lint-steps: setup objects
 	@CARGO_TARGET_DIR=$(STEP_TARGET_DIR) scripts/lint-steps.sh
 
 .PHONY: lint-scripts
-lint-scripts: ## Check the scripts with shellcheck
+lint-scripts: ## Check the scripts with shellcheck, and the alert rules with promtool
 	@scripts/lint.sh
+	@scripts/tools.sh promtool && promtool check rules --lint-fatal docs/alerts.yml
 
 .PHONY: clean
 clean: ## Remove build/, and keep the compiled crates

@@ -167,12 +167,12 @@ impl Committers {
                     Verdict::Unknown
                 }
                 Err(error) => {
-                    self.trouble.failed(&sink, &error);
+                    self.trouble.failed(&sink, &label, &error);
                     tracing::warn!(%sink, %label, %error, "commit failed; the decision is final, so the commit is retried");
                     return None;
                 }
             };
-            self.trouble.answered(&sink);
+            self.trouble.answered(&sink, &label);
             Some(verdict)
         };
         self.retry_commit(permit, unknown_answers, review).await

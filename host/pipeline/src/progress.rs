@@ -88,6 +88,9 @@ pub struct PipelineProgress {
     /// The newest error of each deferred sink and lane whose parts wait.
     #[serde(skip)]
     pub failing_sends: BTreeMap<(SinkId, Lane), String>,
+    /// The sinks whose target refuses decided records: since when, and the newest error.
+    #[serde(skip)]
+    pub refusals: BTreeMap<SinkId, (Instant, String)>,
     /// The counters of each sink.
     pub sinks: BTreeMap<SinkId, SinkProgress>,
     /// The transactions that wait for their commit, oldest first.

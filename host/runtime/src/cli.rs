@@ -14,6 +14,7 @@ mod dry;
 mod epochs;
 mod explain;
 mod flink;
+mod help;
 mod init;
 mod ledger;
 mod load;
@@ -95,7 +96,7 @@ async fn main(cli: Cli) -> Exit {
 
 async fn command(command: Command, output: Output, display: MultiProgress) -> Result<Exit, Failure> {
     match command {
-        Command::Init(args) => init::init(args.path(), output),
+        Command::Init(args) => init::init(args, output).await,
         Command::New(args) => new::new(&args, output),
         Command::Explain { code } => explain::explain(code.as_deref(), output),
         Command::Run(args) if args.dry => dry::dry_run(args, output).await,

@@ -12,7 +12,7 @@
 //! `each` and `variables` expand it, and `passwords` finds its secrets. `raw` and `bucket` define the keys.
 //! `schema` validates a tree, and `explain`
 //! words the errors with `example` and `spelling`. [`catalog`] describes the plugins. `check`,
-//! `sinks`, `steps`, `changes`, `state` and `deferred` hold the rules that a schema cannot express. [`verify`]
+//! `sinks`, `reach`, `steps`, `changes`, `state` and `deferred` hold the rules that a schema cannot express. [`verify`]
 //! reads the file of `weir verify`, and [`mod@reference`] generates the documentation. `worker` reads the options
 //! of a worker, and `flink` refuses what cannot move to a cluster.
 
@@ -21,7 +21,7 @@ mod changes;
 mod check;
 mod deferred;
 mod each;
-mod example;
+pub(crate) mod example;
 mod explain;
 pub(crate) mod hints;
 mod node;
@@ -29,6 +29,7 @@ mod own_output;
 mod passwords;
 pub(crate) mod pin;
 mod raw;
+pub(crate) mod reach;
 mod schema;
 mod sinks;
 mod spelling;
@@ -84,6 +85,8 @@ pub struct Config {
     pub folder: PathBuf,
     /// The database that stores the durable facts.
     pub ledger: LedgerConfig,
+    /// Whether the file leaves out `ledger`.
+    pub has_default_ledger: bool,
     /// How the ledger's lease is held.
     pub lease: LeaseConfig,
     /// The folder of plugins, absolute.
@@ -167,6 +170,8 @@ pub struct SinkConfig {
     pub config_json: String,
     /// The resources that the plugin may access.
     pub grants: Grants,
+    /// Those as a line of YAML, if they come from the config and not from `grant`.
+    pub implied_grant: Option<String>,
     /// The plugin's memory and time limits.
     pub limits: Limits,
     /// Where the refused parts of a deferred sink go. Without it, they wait.

@@ -2,6 +2,7 @@
 //! and look for unsettled transactions in the ledger. They write nothing.
 
 mod changes;
+pub(crate) mod configs;
 mod keys;
 mod labels;
 
@@ -72,6 +73,9 @@ pub async fn stay_offline(config: &Config, plugins: &Plugins) -> Findings {
             }
         };
         for (sink, sink_config) in pipeline.all_sinks() {
+            found
+                .notes
+                .extend(sink_config.implied_grant.iter().map(|line| format!("pipeline {id}: sink {sink} gets `{line}` from its config")));
             let Some(asked) = ends.sink(sink.clone(), sink_config, &inputs) else { continue };
             match asked.profile_offline().await {
                 Ok(profile) => {

@@ -146,7 +146,18 @@ impl PluginSink {
 
     /// Gets the profile without any grants, so the plugin cannot reach its target.
     pub(crate) async fn profile_offline(&self) -> Result<Profile, PluginError> {
-        let committer = self.plugin.open_committer(&self.request(Lane(0)), &Grants::default(), &self.config.limits).await?;
+        self.profile_with(&Grants::default()).await
+    }
+
+    /// The same with its folders, which it may only read.
+    pub(crate) async fn open_without_network(&self) -> Result<Profile, PluginError> {
+        let mut grants = Grants { http: Vec::new(), tcp: Vec::new(), ..self.config.grants.clone() };
+        grants.folders.iter_mut().for_each(|folder| folder.write = false);
+        self.profile_with(&grants).await
+    }
+
+    async fn profile_with(&self, grants: &Grants) -> Result<Profile, PluginError> {
+        let committer = self.plugin.open_committer(&self.request(Lane(0)), grants, &self.config.limits).await?;
         let profile = committer.profile().clone();
         committer.close().await?;
         Ok(profile)

@@ -28,6 +28,8 @@ pub enum Exit {
     NotConformant = 7,
     /// The state of a target, a host or the ledger does not allow the request.
     NotPossible = 8,
+    /// `run --time-limit` ran out of time.
+    TimeLimit = 9,
 }
 
 impl Exit {
@@ -42,6 +44,7 @@ impl Exit {
         Self::CommitsOutstanding,
         Self::NotConformant,
         Self::NotPossible,
+        Self::TimeLimit,
     ];
 
     /// The exit status of the process.
@@ -61,6 +64,7 @@ impl Exit {
             Self::CommitsOutstanding => "stopped on request with commits outstanding; the next run commits them first",
             Self::NotConformant => "`verify` and `test`: a case failed, or nothing could be tested",
             Self::NotPossible => "the state of a target, a host or the ledger does not allow the request",
+            Self::TimeLimit => "`run --time-limit` ran out of time; the next run goes on from there",
         }
     }
 }

@@ -25,7 +25,7 @@ impl Hangups {
 
 /// Handles signals until the caller drops it. At the first stop signal the pipelines finish their
 /// epochs; at the second they end at once.
-pub(crate) async fn handle(mut hangups: Hangups, stopper: Stopper, reload: &Notify) -> io::Error {
+pub(crate) async fn handle(mut hangups: Hangups, stopper: &Stopper, reload: &Notify) -> io::Error {
     let (mut interrupt, mut terminate) = match (signal(SignalKind::interrupt()), signal(SignalKind::terminate())) {
         (Ok(interrupt), Ok(terminate)) => (interrupt, terminate),
         (Err(error), _) | (_, Err(error)) => return error,

@@ -38,6 +38,10 @@ pub(crate) const SETTINGS: [(&str, &str); 18] = [
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "http": ["/url"] }))]
+#[schemars(extend("x-weir-first-config" = {
+    "url": "http://localhost:8123", "table": "NAME", "user": "default", "password": "${CLICKHOUSE_PASSWORD}",
+}))]
 #[schemars(title = "ClickHouse sink", extend("x-weir-needs-fields" = true))]
 pub(crate) struct Config {
     /// The server's HTTP interface. Its query may have further settings.

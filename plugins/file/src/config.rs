@@ -33,10 +33,12 @@ pub struct Config {
 /// The config as it is written. Users read the doc comments of its keys in the schema.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "folder": "directory" }))]
+#[schemars(extend("x-weir-first-config" = { "directory": "./out", "prefix": "NAME" }))]
 #[schemars(title = "Config of the file sink", extend("x-weir-needs-fields" = { "format": "parquet" }))]
 #[schemars(extend("x-weir-dated-names" = { "template": "prefix", "time": "time_field", "zone": "zone" }))]
 pub struct Raw {
-    /// The folder to write into, as the plugin sees it: a folder from `grant: { folders: … }`, or
+    /// The folder to write into, such as `./out`. With `grant`, it is the plugin's path of a granted folder, or of
     /// one inside it. It must exist, because a missing folder often means a missing mount.
     #[schemars(length(max = 1024), pattern(r"^/+(([^/.]|\.[^/.]|\.\.[^/])[^/]*(/+|$))*$"), extend("examples" = ["/out", "/out/orders"]))]
     directory: String,

@@ -54,6 +54,9 @@ impl Sink {
         };
         // A committer settles debts regardless of the input, the settings and the state of the table.
         if setup.role != Role::Committer {
+            if let Some(why) = sink.in_session(|db, _| Ok(db.server.against_xa()))? {
+                sink.config.keys.stage_by_default(setup, why.split(';').next().unwrap_or_default());
+            }
             // A running pipeline waits at a read-only server, because a fail-over may be under way.
             let is_final = |error: &Error| setup.role == Role::Probe && error::is(error, &[READ_ONLY]);
             sink.missing_grant = sink

@@ -68,14 +68,23 @@ fn warn_of_refused_rows(db: &mut Connection, config: &Config) -> Result<(), Erro
     Ok(())
 }
 
-/// A logical subscriber stops for all tables when it gets a row of a table that it lacks.
-fn warn_of_publications(db: &mut Connection, stages: bool) -> Result<(), Error> {
+pub(crate) fn can_only_stage(db: &mut Connection) -> Result<bool, Error> {
+    Ok(db.value("current_setting('max_prepared_transactions') = '0'")? && publications(db)?.is_empty())
+}
+
+/// Those that cover the sink's schema.
+fn publications(db: &mut Connection) -> Result<Vec<String>, Error> {
     let mut query = "select pubname from pg_publication p where puballtables".to_owned();
     // Since version 15.
     if db.value("to_regclass('pg_publication_namespace') is not null")? {
         query += " or exists (select from pg_publication_namespace where pnpubid = p.oid and pnnspid = to_regnamespace('weir'))";
     }
-    for publication in db.run(&query)?.values {
+    Ok(db.run(&query)?.values)
+}
+
+/// A logical subscriber stops for all tables when it gets a row of a table that it lacks.
+fn warn_of_publications(db: &mut Connection, stages: bool) -> Result<(), Error> {
+    for publication in publications(db)? {
         let remedy = match stages {
             true => "Each transaction has a new staging table there. Let the publication list its tables, or use `mode: prepared`",
             false => "Create weir.labels at each subscriber, or let the publication list its tables",

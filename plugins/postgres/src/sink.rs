@@ -36,6 +36,9 @@ impl Sink {
         let mut sink = Self { config, input: setup.input.clone(), lanes: setup.lanes, sessions, cleaning: Cleaning::default() };
         // A committer settles debts regardless of the input and the state of the table.
         if setup.role != Role::Committer {
+            if sink.in_session(|db, _| probe::can_only_stage(db))? {
+                sink.config.keys.stage_by_default(setup, "the server's max_prepared_transactions is 0");
+            }
             let patience = sink.sessions.patience();
             sink.in_session(|db, config| probe::check(db, config, setup, patience))?;
         }

@@ -17,6 +17,14 @@ const LONGEST_NAME_BYTES: usize = 640;
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = {
+    "bucket": true, "http": ["/credentials/sts", "/credentials/url", "/credentials/instance_url"],
+    "files": ["/credentials/file", "/credentials/token_file"],
+}))]
+#[schemars(extend("x-weir-first-config" = {
+    "url": "s3://your-bucket", "region": "eu-west-1", "prefix": "NAME",
+    "credentials": { "access_key": "${AWS_ACCESS_KEY_ID}", "secret_key": "${AWS_SECRET_ACCESS_KEY}" },
+}))]
 #[schemars(title = "S3 sink", extend("x-weir-needs-fields" = { "format": "parquet" }))]
 #[schemars(extend("x-weir-dated-names" = { "template": "prefix", "time": "time_field", "zone": "zone" }))]
 #[schemars(example = serde_json::json!({

@@ -14,3 +14,4 @@ mod repairs;
 mod requests;
 mod secrets;
 mod splits;
+mod trouble;

@@ -35,6 +35,7 @@ mod repair;
 mod running_host;
 mod secret_files;
 mod sharing;
+mod short_forms;
 mod shutdown;
 mod sigkill;
 mod standby;

@@ -19,7 +19,9 @@ async fn each_unsafe_setting_is_named_and_stops_no_commit(flavor: Flavor) {
     let db = flavor.database_on(&server);
     let mut rig = Rig::prepared(Table::notes(&db, "staged")).await;
     let keys = json!({ "table": "staged", "mode": "staged" });
-    let by_xa = check(&db.sink(&json!({ "table": "staged" })), flavor == Flavor::MySql).await;
+    let by_default = check(&db.sink(&json!({ "table": "staged" })), true).await;
+    assert_eq!(by_default.contains("uses `mode: staged`"), flavor != Flavor::MySql, "{by_default}");
+    let by_xa = check(&db.sink(&json!({ "table": "staged", "mode": "prepared" })), flavor == Flavor::MySql).await;
     says(&by_xa, &[flavor.choose("stop a replica", "MariaDB's binary log")]);
     db.admin("set global innodb_flush_log_at_trx_commit = 2, global sync_binlog = 0");
     says(&check(&db.sink(&keys), false).await, &["innodb_flush_log_at_trx_commit is 2", "sync_binlog is 0", "`trust_durability: true`"]);

@@ -34,7 +34,8 @@ impl TcpGrant {
         }
     }
 
-    pub(crate) fn covers_port(&self, port: u16) -> bool {
+    /// Whether it covers a port, at any host.
+    pub fn covers_port(&self, port: u16) -> bool {
         self.ports.contains(&port)
     }
 

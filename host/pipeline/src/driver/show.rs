@@ -44,6 +44,7 @@ impl Driver<'_> {
             if let Some((code, note)) = committers.trouble.first().filter(|_| self.purpose == Purpose::Run) {
                 progress.note_error(code, note);
             }
+            progress.set_refusals(committers.trouble.refusals());
             progress.records += records;
             progress.bytes += bytes;
             progress.dead_letters += letters;

@@ -1,5 +1,7 @@
 //! The figures of each sink of a pipeline.
 
+use std::collections::BTreeMap;
+
 use serde::Serialize;
 use weir_protocol::{Manifest, PreparedHandle, Refusal, SinkId, SinkManifest, Transaction};
 use weir_records::PluginError;
@@ -91,6 +93,14 @@ impl PipelineProgress {
         let note = format!("sink {sink} cannot send a part of epoch {epoch}: {error} [{}]", error.code());
         self.failing_sends.insert((sink.clone(), *lane), note.clone());
         self.note_error(error.code(), note);
+    }
+
+    pub(crate) fn set_refusals(&mut self, mut errors: BTreeMap<SinkId, String>) {
+        // The commit of a spool can take long after its refused part has gone through.
+        let is_deferred = |id: &SinkId| self.sinks.get(id).is_some_and(|sink| sink.parts.is_some());
+        errors.retain(|id, _| !is_deferred(id) || self.failing_sends.keys().any(|(failing, _)| failing == id));
+        let since = |id: &SinkId| self.refusals.get(id).map_or_else(crate::clock::now, |(since, _)| *since);
+        self.refusals = errors.into_iter().map(|(id, error)| (id.clone(), (since(&id), error))).collect();
     }
 
     pub(crate) fn committed(&mut self, handle: &PreparedHandle) {

@@ -33,6 +33,10 @@ pub enum Kind {
     TimerFailing,
     /// A split has been blocked for so long that it is unlikely to go on by itself.
     SplitStuck,
+    /// A target has refused decided records for long.
+    StillRefused,
+    /// The same for a short time, as while a password is rotated. The host counts as healthy.
+    Refused,
     /// This host runs nothing: another one holds the ledger's lease.
     StandingBy,
     /// A pipeline has been waiting for a target. No data is at risk yet, so the host counts as
@@ -46,7 +50,7 @@ pub enum Kind {
 impl Kind {
     /// Whether the host can continue without an operator.
     pub fn is_passing(self) -> bool {
-        matches!(self, Self::Stalled | Self::SplitBlocked)
+        matches!(self, Self::Refused | Self::Stalled | Self::SplitBlocked)
     }
 }
 
@@ -54,8 +58,8 @@ impl Kind {
 const STALLED_AFTER: Duration = Duration::from_secs(10);
 /// How long a timer may fail before the host counts as unhealthy.
 const TIMER_FAILING_AFTER: Duration = Duration::from_secs(10);
-/// How long a split may be blocked before the host counts as unhealthy.
-const SPLIT_STUCK_AFTER: Duration = Duration::from_secs(300);
+/// How long a split may be blocked, or a target refuse, before the host counts as unhealthy.
+const STUCK_AFTER: Duration = Duration::from_secs(300);
 
 /// Whether the host can continue without an operator.
 pub fn is_healthy(reasons: &[Reason]) -> bool {
@@ -82,6 +86,10 @@ pub fn reasons(progress: &Progress, now: Instant) -> Vec<Reason> {
             let message = format!("a transaction that was decided {age} s ago is not visible, and its target may forget it in {left} s");
             reasons.push(about(Kind::ExpiryNear, message));
         }
+        for (since, error) in pipeline.refusals.values() {
+            let lasts = now.saturating_duration_since(*since) >= STUCK_AFTER;
+            reasons.push(about(if lasts { Kind::StillRefused } else { Kind::Refused }, error.clone()));
+        }
         for (since, error) in pipeline.failing_timers.values() {
             if now.saturating_duration_since(*since) >= TIMER_FAILING_AFTER {
                 reasons.push(about(Kind::TimerFailing, error.clone()));
@@ -93,7 +101,7 @@ pub fn reasons(progress: &Progress, now: Instant) -> Vec<Reason> {
             // A pipeline that has ended no longer looks at its source. A table may stay empty for ever.
             let is_stuck = *cause != weir_records::source::BlockCause::NoTopic
                 && pipeline.state != PipelineState::Done
-                && now.saturating_duration_since(*since) >= SPLIT_STUCK_AFTER;
+                && now.saturating_duration_since(*since) >= STUCK_AFTER;
             reasons.push(about(if is_stuck { Kind::SplitStuck } else { Kind::SplitBlocked }, message.clone()));
         }
         if pipeline.state == PipelineState::Stalled && pipeline.prepared.is_some_and(|prepared| prepared.age(now) >= STALLED_AFTER) {

@@ -126,7 +126,7 @@ fn ages(registry: &mut Registry, progress: &Progress, now: Instant) {
 fn sinks(registry: &mut Registry, progress: &Progress, now: Instant) {
     let [committed, letters]: [Family<Labels, Counter>; 2] = Default::default();
     let [lag, unconfirmed]: [Family<Labels, Count>; 2] = Default::default();
-    let [oldest, left]: [Family<Labels, Seconds>; 2] = Default::default();
+    let [oldest, left, refused]: [Family<Labels, Seconds>; 3] = Default::default();
     for (labels, pipeline) in labels(progress) {
         for (id, sink) in &pipeline.sinks {
             let labels = [labels.as_slice(), &[("sink", id.to_string())]].concat();
@@ -134,6 +134,7 @@ fn sinks(registry: &mut Registry, progress: &Progress, now: Instant) {
             letters.get_or_create(&labels).inc_by(sink.dead_letters);
             lag.get_or_create(&labels).set(pipeline.lag_of(id));
             unconfirmed.get_or_create(&labels).set(pipeline.waiting_at(id).count() as u64);
+            refused.get_or_create(&labels).set(pipeline.refusals.get(id).map_or(0.0, |(since, _)| (now - *since).as_secs_f64()));
             let prepared = || pipeline.waiting_at(id).filter_map(|waiting| waiting.prepared);
             oldest.get_or_create(&labels).set(prepared().map(|prepared| prepared.age(now)).max().unwrap_or_default().as_secs_f64());
             if let Some(time) = prepared().filter_map(|prepared| prepared.left(now)).min() {
@@ -145,6 +146,7 @@ fn sinks(registry: &mut Registry, progress: &Progress, now: Instant) {
     registry.register("dead_letters", "Records that the sink has refused", letters);
     registry.register("lag_records", "Decided records that the sink has not committed yet", lag);
     registry.register("unconfirmed_transactions", "Decided transactions that the sink has not committed yet", unconfirmed);
+    registry.register("refused_seconds", "How long the target has refused decided records, or 0", refused);
     registry.register("lag_seconds", "Age of the sink's oldest unconfirmed transaction, or 0 if there is none", oldest);
     registry.register(
         "prepared_budget_seconds",
@@ -218,6 +220,26 @@ mod tests {
             let reasons = health::reasons(&progress, since + Duration::from_secs(seconds));
             assert_eq!((reasons[0].reason, health::is_healthy(&reasons)), (kind, is_healthy));
             assert_eq!(reasons[0].message, "orders/1 has no leader");
+        }
+    }
+
+    #[test]
+    fn so_does_a_refusal() {
+        let since = crate::clock::now();
+        let refusals = [("out".parse().unwrap(), (since, "401".to_owned()))].into();
+        let pipelines = [("p".parse().unwrap(), PipelineProgress { refusals, ..PipelineProgress::default() })].into();
+        let progress = Progress { standing_by: None, pipelines };
+        for (seconds, kind, is_healthy) in [(299, Kind::Refused, true), (300, Kind::StillRefused, false)] {
+            let reasons = health::reasons(&progress, since + Duration::from_secs(seconds));
+            assert_eq!((reasons[0].reason, health::is_healthy(&reasons)), (kind, is_healthy));
+        }
+    }
+
+    #[test]
+    fn the_alert_rules_use_the_metrics_of_the_manual() {
+        let words = include_str!("../../../../docs/alerts.yml").split(|letter: char| !letter.is_ascii_lowercase() && letter != '_');
+        for name in words.filter(|word| word.starts_with("weir_")) {
+            assert!(include_str!("../../../../docs/operating.md").contains(&format!("`{name}`")), "{name}");
         }
     }
 

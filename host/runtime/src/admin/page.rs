@@ -105,7 +105,7 @@ impl Page {
         let severity = |id, pipeline: &PipelineProgress| {
             let recent_error = pipeline.last_error.is_some_and(|(_, when)| (self.now - when).as_secs() < RECENT_SECONDS);
             match reasons.get(id) {
-                Some(kind) if kind.is_passing() => Severity::Troubled,
+                Some(kind) if kind.is_passing() && *kind != Kind::Refused => Severity::Troubled,
                 Some(_) => Severity::Failed,
                 None if recent_error || pipeline.state == PipelineState::BackingOff => Severity::Troubled,
                 None => Severity::Fine,
@@ -120,6 +120,8 @@ impl Page {
         let rate =
             self.rates.get(id).map(|rate| if (0.05..10.0).contains(rate) { format!("{rate:.1}") } else { number(rate.round() as u64) });
         let lag = pipeline.lag.map(|records| format!("{} records", number(records))).or(pipeline.unread_bytes.map(size));
+        let refused = pipeline.refusals.values().map(|(since, _)| *since).min().filter(|_| pipeline.state != PipelineState::Stopped);
+        let state = refused.map_or_else(|| pipeline.state.to_string(), |since| format!("refused for {}", time(self.now - since)));
         let figures = [
             ("Records/s", rate),
             ("Records read", Some(number(pipeline.records))),
@@ -130,7 +132,7 @@ impl Page {
         ];
         html! {
             section .(severity.class()) {
-                div { h2 { (id) } p .state { (pipeline.state) } }
+                div { h2 { (id) } p .state { (state) } }
                 dl { @for (name, value) in figures { div { dt { (name) } dd { (value.as_deref().unwrap_or(UNKNOWN)) } } } }
                 ul .sinks {
                     @for (id, sink) in &pipeline.sinks {

@@ -9,6 +9,7 @@ use weir_engine::Natives;
 use weir_protocol::{Label, PipelineId, ProtocolError};
 
 use super::flink::args::FlinkCommand;
+use super::init::job::Source;
 use crate::error::Exit;
 use crate::telemetry::{LOG_VARIABLE, LogFormat, LogOptions};
 
@@ -24,7 +25,7 @@ fn exit_codes() -> String {
 
 /// Move records from files and Kafka into WebAssembly sinks, each exactly once
 #[derive(Debug, Parser)]
-#[command(name = "weir", version, after_help = exit_codes(), max_term_width = 100, propagate_version = false)]
+#[command(name = "weir", version, help_template = super::help::template(), after_help = exit_codes(), max_term_width = 100, propagate_version = false)]
 pub struct Cli {
     #[command(subcommand)]
     pub(super) command: Command,
@@ -37,9 +38,9 @@ pub struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Write a weir.yaml that is ready to run
-    #[command(after_help = "Example: weir init")]
-    Init(FileArgs),
+    /// Write a weir.yaml for your source and sink, or a sample that is ready to run
+    #[command(after_help = "Example: weir init --from orders.csv --to postgres")]
+    Init(InitArgs),
     /// Write a project for a sink of your own, or renew its copy of the SDK
     #[command(after_help = "Example: weir new orders --lang python")]
     New(NewArgs),
@@ -154,6 +155,20 @@ pub(super) struct EngineArgs {
 }
 
 #[derive(Debug, Args)]
+pub(super) struct InitArgs {
+    #[command(flatten)]
+    pub(super) config: FileArgs,
+    /// The path or pattern of files, or kafka://HOST:PORT/TOPIC
+    #[arg(long, value_name = "SOURCE", requires = "to", value_parser = Source::parse)]
+    pub(super) from: Option<Source>,
+    /// A sink that `weir plugins` lists
+    #[arg(long, value_name = "SINK", requires = "from")]
+    pub(super) to: Option<String>,
+    #[command(flatten)]
+    pub(super) engine: EngineArgs,
+}
+
+#[derive(Debug, Args)]
 pub(super) struct RunArgs {
     #[command(flatten)]
     pub(super) config: FileArgs,
@@ -174,6 +189,9 @@ pub(super) struct RunArgs {
     /// Reload when the configuration or one of its plugins has changed and come to rest
     #[arg(long, conflicts_with = "dry")]
     pub(super) watch: bool,
+    /// After this time, such as 30m, stop as on SIGTERM, and exit with 9
+    #[arg(long, value_name = "TIME", conflicts_with = "dry")]
+    pub(super) time_limit: Option<humantime::Duration>,
 }
 
 #[derive(Debug, Args)]

@@ -9,8 +9,8 @@ use super::columns::guess_columns;
 use super::load::load;
 use super::output::{Output, table};
 use crate::config::Config;
-use crate::connect::{Findings, connect, stay_offline};
-use crate::endpoints::Plugins;
+use crate::connect::{Findings, configs, connect, stay_offline};
+use crate::endpoints::{Configured, Plugins};
 use crate::error::Exit;
 use crate::units::time;
 
@@ -20,7 +20,13 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
     if args.columns {
         return Ok(guess_columns(&config, args.all, output).await);
     }
-    let found = if args.connect { connect(&config, &plugins).await } else { stay_offline(&config, &plugins).await };
+    let mut found = if args.connect { connect(&config, &plugins).await } else { stay_offline(&config, &plugins).await };
+    for (id, pipeline) in &config.pipelines {
+        // A probe has found the same.
+        if !args.connect || found.problems.iter().all(|problem| problem.pipeline.as_ref() != Some(id)) {
+            found.problems.extend(configs::mistakes(&Configured::new(id, pipeline, &config, &plugins)).await);
+        }
+    }
     let exit = if found.problems.is_empty() { Exit::Done } else { Exit::NotPossible };
     if output.json {
         output.data(&as_json(&config, &plugins, &found, args.connect).to_string());

@@ -41,7 +41,7 @@ pub(super) async fn close(args: CloseArgs, output: Output) -> Result<Exit, Failu
     // The signal handlers are in place before the ledger opens.
     let outcome = tokio::select! {
         biased;
-        error = signals::handle(hangups, stopper, &ignored_reload) => return Err(run::no_signals(error)),
+        error = signals::handle(hangups, &stopper, &ignored_reload) => return Err(run::no_signals(error)),
         outcome = supervisor::run(&config.ledger, config.lease.period, options, shutdown.clone()) => outcome?,
     };
     if !matches!(outcome, Outcome::Done) {

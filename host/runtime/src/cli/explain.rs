@@ -22,7 +22,9 @@ pub(super) fn explain(asked: Option<&str>, output: Output) -> Result<Exit, Failu
     // People paste a code with the brackets that a message puts around it.
     let asked = asked.trim_start_matches("error[").trim_matches(['[', ']', ':']).to_lowercase();
     let Some(code) = codes.iter().copied().find(|code| code.text == asked) else {
+        let longer: Vec<_> = codes.iter().map(|code| code.text).filter(|text| text.split('-').any(|word| word == asked)).collect();
         let help = match nearest(&asked, codes.iter().map(|code| code.text)) {
+            _ if !longer.is_empty() => format!("write {}", crate::config::list(longer.into_iter())),
             Some(near) => format!("write `{near}`"),
             None => "`weir explain` lists all codes".to_owned(),
         };

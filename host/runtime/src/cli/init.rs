@@ -1,5 +1,7 @@
 //! `weir init`.
 
+pub(super) mod job;
+
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
@@ -7,8 +9,10 @@ use std::path::Path;
 use serde_json::json;
 
 use super::Failure;
-use super::args::DEFAULT_CONFIG;
+use super::args::{DEFAULT_CONFIG, EngineArgs, InitArgs};
+use super::load::{catalog, refused};
 use super::output::Output;
+use crate::config::{DEFAULT_PLUGINS, list};
 use crate::error::{Exit, code};
 
 const CONFIG: &str = include_str!("init.yaml");
@@ -21,23 +25,40 @@ const CHANGES: &str = r#"To move your own data, rename the pipeline and change t
 
 `weir check` finds mistakes before you run."#;
 
-/// Writes a configuration that runs as it is, and creates its output folder.
-pub(super) fn init(file: &Path, output: Output) -> Result<Exit, Failure> {
-    let out = file.with_file_name("out");
+/// Writes a configuration, and creates its output folder.
+pub(super) async fn init(args: InitArgs, output: Output) -> Result<Exit, Failure> {
+    let file = args.config.path();
+    let (text, out) = match args.from.as_ref().zip(args.to.as_ref()) {
+        Some((source, sink)) => job::write(file, source, sink, &installed(file, sink, &args.engine).await?),
+        None => (CONFIG.to_owned(), Some("out".to_owned())),
+    };
+    let out = out.map(|out| file.with_file_name(out));
     let mut config = File::create_new(file).map_err(|error| not_written(file, &error))?;
-    let written = config.write_all(CONFIG.as_bytes()).map_err(|error| not_written(file, &error));
+    let written = config.write_all(text.as_bytes()).map_err(|error| not_written(file, &error));
     // A file that stayed would make the next `weir init` fail, too.
     written
-        .and_then(|()| fs::create_dir_all(&out).map_err(|error| not_written(&out, &error)))
+        .and_then(|()| out.iter().try_for_each(|out| fs::create_dir_all(out).map_err(|error| not_written(out, &error))))
         .inspect_err(|_| drop(fs::remove_file(file)))?;
+    let (shown, argument) = (file.display(), if file == DEFAULT_CONFIG { String::new() } else { format!(" {}", file.display()) });
     if output.json {
         output.data(&json!({ "file": file, "folder": out }).to_string());
+    } else if let Some(sink) = &args.to {
+        output.tell(&format!(
+            "Wrote {shown}. Put your own values under `config`; `weir plugins inspect {sink}` explains the keys.\n\
+             Then run `weir check --connect{argument}` and `weir run{argument}`. Keep weir.db, which will hold the progress."
+        ));
     } else {
-        let argument = if file == DEFAULT_CONFIG { String::new() } else { format!(" {}", file.display()) };
-        let (file, out) = (file.display(), out.display());
-        output.tell(&format!("Wrote {file}. Now `weir run{argument}` writes generated orders into {out}/.\n\n{CHANGES}"));
+        let out = out.unwrap_or_default();
+        output.tell(&format!("Wrote {shown}. Now `weir run{argument}` writes generated orders into {}/.\n\n{CHANGES}", out.display()));
     }
     Ok(Exit::Done)
+}
+
+async fn installed(file: &Path, sink: &str, engine: &EngineArgs) -> Result<weir_engine::Plugin, Failure> {
+    let mut sinks = catalog(Some(&file.with_file_name(DEFAULT_PLUGINS)), ([sink.to_owned()].into(), [].into()), engine).await?.sinks;
+    let message = format!("there is no sink `{sink}`\n  help: use {}", list(sinks.names.iter().map(String::as_str)));
+    let missing = Failure::Coded { code: code::CONFIG_PLUGIN_MISSING, message, exit: Exit::Usage };
+    sinks.used.remove(sink).ok_or(missing)?.map_err(|error| refused(&error))
 }
 
 fn not_written(path: &Path, error: &io::Error) -> Failure {

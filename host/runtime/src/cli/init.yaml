@@ -4,5 +4,5 @@ pipelines:
     source: { generate: { records: 100_000, rate: 20_000 } } # Or `file`, or `kafka`.
     checkpoint: { interval: 1s } # How often new records become visible.
     sinks:
-      files: # The plugin sees the folder ./out as /out, and nothing else.
-        { plugin: file, config: { directory: /out, prefix: orders }, grant: { folders: { /out: ./out } } }
+      files: # The plugin reaches the folder ./out, and nothing else.
+        { plugin: file, config: { directory: ./out, prefix: orders } }

@@ -16,10 +16,32 @@ use crate::config::catalog::LoadedPlugins;
 use crate::config::{Config, DEFAULT_PLUGINS, Draft, PipelineConfig, ProcessVariables};
 use crate::error::Exit;
 
-/// Reads and checks a configuration, and loads the plugins that it names. Opens nothing else.
+/// Reads and checks a configuration, and loads the plugins that it names.
 pub(super) async fn load(file: &Path, engine: &EngineArgs) -> Result<(Config, BTreeMap<String, Plugin>), Failure> {
     let Loaded { config, plugins, .. } = load_draft(Draft::read(file, &ProcessVariables)?, engine).await?;
+    refuse_foreign_ledger(&config).await?;
     Ok((config, plugins))
+}
+
+/// A copy of a configuration would take the progress of the original for its own, and skip records.
+pub(super) async fn refuse_foreign_ledger(config: &Config) -> Result<(), Failure> {
+    if !config.has_default_ledger {
+        return Ok(());
+    }
+    let unreadable = super::ledger::refused;
+    let Some(reader) = crate::ledger::open_reader(&config.ledger).await.map_err(unreadable)? else { return Ok(()) };
+    for summary in reader.pipelines().await.map_err(unreadable)? {
+        let owner = reader.peek(&summary.pipeline).await.map_err(unreadable)?.and_then(|facts| facts.manifest.past.config);
+        // Only the name counts, because the folder may have moved.
+        if let Some(owner) = owner.filter(|owner| Path::new(owner).file_name() != config.file.file_name()) {
+            let message = format!(
+                "the default ledger, weir.db, belongs to {owner}\n  help: add `ledger: sqlite://NAME.db` for a ledger of its own. \
+                 If you have renamed that configuration, add `ledger: sqlite://weir.db` to keep its progress"
+            );
+            return Err(Failure::Coded { code: crate::error::code::CONFIG_BAD_VALUE, message, exit: Exit::ConfigRefused });
+        }
+    }
+    Ok(())
 }
 
 /// A checked configuration with its plugins.

@@ -13,7 +13,7 @@ use super::args::EngineArgs;
 use super::load::{Loaded, load_draft};
 use super::watch::Watcher;
 use crate::config::Config;
-use crate::connect::try_sinks;
+use crate::connect::{configs, try_sinks};
 use crate::endpoints::{Configured, SourceStates, pipelines};
 use crate::error::code;
 
@@ -79,7 +79,7 @@ impl Reloader {
     /// The error is the reason for a refusal.
     async fn read(&mut self) -> Result<Loaded, String> {
         match load_draft(self.watcher.read().map_err(|report| report.plain())?, &self.engine).await {
-            Ok(next) if next.config.ledger == self.current.config.ledger => Ok(next),
+            Ok(next) if next.config.ledger == self.current.config.ledger => self.check_changed_sinks(&next).await.map(|()| next),
             // A new pipeline would run under the old ledger now, and write everything again under
             // the new one.
             Ok(_) => Err("a change of `ledger` needs a restart".to_owned()),
@@ -88,12 +88,24 @@ impl Reloader {
         }
     }
 
-    async fn try_changed_sinks(&self, next: &Loaded) -> Result<(), String> {
-        for (id, pipeline) in &next.config.pipelines {
-            if (self.only.is_empty() || self.only.contains(id)) && !self.is_unchanged(id, next) {
-                let tried = try_sinks(&Configured::new(id, pipeline, &next.config, &next.plugins)).await;
-                tried.map_err(|stop| format!("error[{}]: pipeline {id}: {}", stop.code, stop.message))?;
+    fn changed(&self, next: &Loaded) -> Vec<Configured> {
+        let runs = |id| self.only.is_empty() || self.only.contains(id);
+        let changed = next.config.pipelines.iter().filter(|(id, _)| runs(*id) && !self.is_unchanged(id, next));
+        changed.map(|(id, pipeline)| Configured::new(id, pipeline, &next.config, &next.plugins)).collect()
+    }
+
+    async fn check_changed_sinks(&self, next: &Loaded) -> Result<(), String> {
+        for ends in self.changed(next) {
+            if let Some(mistake) = configs::mistakes(&ends).await.first() {
+                return Err(format!("error[{}]: pipeline {}: {}", mistake.code, ends.id, mistake.message));
             }
+        }
+        Ok(())
+    }
+
+    async fn try_changed_sinks(&self, next: &Loaded) -> Result<(), String> {
+        for ends in self.changed(next) {
+            try_sinks(&ends).await.map_err(|stop| format!("error[{}]: pipeline {}: {}", stop.code, ends.id, stop.message))?;
         }
         Ok(())
     }

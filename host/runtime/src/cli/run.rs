@@ -9,7 +9,7 @@ use tokio::sync::{Notify, watch};
 use super::Failure;
 use super::args::RunArgs;
 use super::display;
-use super::load::{load_draft, selected};
+use super::load::{load_draft, refuse_foreign_ledger, selected};
 use super::output::Output;
 use super::reload::Reloader;
 use super::watch::Watcher;
@@ -30,6 +30,7 @@ pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -
     let mut watcher = Watcher::new(args.config.path());
     let loaded = load_draft(watcher.read()?, &args.engine).await?;
     let config = &loaded.config;
+    refuse_foreign_ledger(config).await?;
     let checkpoints = Checkpoints::new(selected(config, &args.pipeline)?.into_keys());
     let listener = match config.admin {
         Some(address) => Some(admin::listen(address).await?),
@@ -44,12 +45,23 @@ pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -
     let (reloader, pipelines) = Reloader::new(loaded, watcher, args.engine, args.pipeline.clone());
     let ((stopper, shutdown), reload) = (shutdown::channel(), Notify::new());
     let options = RunOptions { pipelines, only: args.pipeline, progress, checkpoints, wait };
+    let mut is_late = false;
+    let time_limit = async {
+        if let Some(limit) = args.time_limit {
+            crate::clock::sleep(limit.into()).await;
+            tracing::warn!("stopping: the time limit of {limit} is over");
+            is_late = true;
+            stopper.finish();
+        }
+        std::future::pending::<std::convert::Infallible>().await
+    };
     // The signal handlers are in place before the ledger opens.
     let result = tokio::select! {
         biased;
-        error = signals::handle(hangups, stopper, &reload) => return Err(no_signals(error)),
+        error = signals::handle(hangups, &stopper, &reload) => return Err(no_signals(error)),
         result = supervisor::run(&ledger, lease_period, options, shutdown) => result,
         never = reloader.run(&reload, args.watch) => match never {},
+        never = time_limit => match never {},
     };
     if let Some(display) = display {
         // The sender is gone, so it draws the last state and ends.
@@ -61,7 +73,7 @@ pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -
     let last = watched.borrow().clone();
     let outcome = unless_all_refused(result?, &last);
     tell(&outcome, &last, output);
-    Ok(exit(&outcome))
+    Ok(if is_late && exit(&outcome) != Exit::PipelineStopped { Exit::TimeLimit } else { exit(&outcome) })
 }
 
 /// A run that has only set parts aside must not look like a success.

@@ -32,6 +32,11 @@ pub trait PluginFacts {
     /// The SHA-256 of its file.
     fn digest(&self) -> Hash;
 
+    /// Whether its bytes are part of this program.
+    fn is_built_in(&self) -> bool {
+        false
+    }
+
     /// The JSON Schema of its config.
     fn config_schema(&self) -> &Json;
 
@@ -122,6 +127,10 @@ impl Catalog for LoadedPlugins {
 impl PluginFacts for Plugin {
     fn name_and_version(&self) -> (&str, &str) {
         (&self.description().name, &self.description().version)
+    }
+
+    fn is_built_in(&self) -> bool {
+        self.inspection().built_in
     }
 
     fn digest(&self) -> Hash {

@@ -122,7 +122,7 @@ impl Draft {
         let ledger = self.read_ledger();
         let Self { file, text, errors, .. } = self;
         ledger.ok_or_else(|| {
-            let errors = errors.into_iter().filter(|error| error.path == "ledger" || error.path.is_empty()).collect();
+            let errors = errors.into_iter().filter(|error| !error.path.contains('.')).collect();
             Report::new(&file, &text, errors)
         })
     }
@@ -149,7 +149,8 @@ impl Draft {
         let pipelines = self.read_pipelines(ledger.as_ref(), catalog).await;
         match (ledger, lease, plugins) {
             (Some(ledger), Some(lease), Some(plugins)) if self.errors.is_empty() => {
-                Ok(Config { file: self.file, folder: self.folder, ledger, lease, plugins, admin, pipelines })
+                let has_default_ledger = self.root.get("ledger").is_none();
+                Ok(Config { file: self.file, folder: self.folder, ledger, has_default_ledger, lease, plugins, admin, pipelines })
             }
             _ => Err(Report::new(&self.file, &self.text, self.errors)),
         }
@@ -157,7 +158,9 @@ impl Draft {
 
     fn read_ledger(&mut self) -> Option<LedgerConfig> {
         let at = [Segment::Key("ledger".to_owned())];
-        let url: String = self.section(&at)?;
+        // An unknown key may be a misspelt `ledger`.
+        let has_default = self.node(&at).is_none() && self.errors.iter().all(|error| error.path.contains('.'));
+        let url = if has_default { raw::default_ledger() } else { self.section(&at)? };
         let shown = self.node(&at).map(|node| node.shown(&self.text)).unwrap_or_default();
         if url.starts_with("postgres://") || url.starts_with("postgresql://") {
             return match PostgresUrl::parse(&url) {

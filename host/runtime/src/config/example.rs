@@ -8,7 +8,7 @@ const MAX_DEPTH: usize = 3;
 const BLANK: &str = "...";
 
 /// An example for `schema`, whose references point into `document`.
-pub(super) fn example(document: &Json, schema: &Json) -> Option<String> {
+pub(crate) fn example(document: &Json, schema: &Json) -> Option<String> {
     build(document, schema, 0)
 }
 
@@ -56,7 +56,7 @@ pub(super) fn is_empty(value: &Json) -> bool {
 }
 
 /// A value as one line of YAML.
-pub(super) fn flow(value: &Json) -> String {
+pub(crate) fn flow(value: &Json) -> String {
     match value {
         Json::Object(all) => {
             let entries: Vec<String> = all.iter().map(|(key, value)| format!("{key}: {}", flow(value))).collect();

@@ -100,6 +100,17 @@ pub(crate) enum Segment {
 }
 
 impl Node {
+    /// Changes the string at a path of keys, if there is one.
+    pub(crate) fn set_text(&mut self, at: &[Segment], new: &str) {
+        match (&mut self.value, at) {
+            (Value::Text(text), []) => new.clone_into(&mut text.text),
+            (Value::Map(entries), [Segment::Key(key), rest @ ..]) => {
+                entries.iter_mut().filter(|entry| entry.key == *key).for_each(|entry| entry.node.set_text(rest, new));
+            }
+            _ => {}
+        }
+    }
+
     /// The entries, if it is a mapping.
     pub(crate) fn entries(&self) -> &[Entry] {
         match &self.value {

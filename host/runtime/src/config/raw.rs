@@ -23,7 +23,8 @@ pub(crate) struct File {
     /// file, which the first run creates. Keep the file on a local disk, and back it up with the
     /// targets. A relative path starts at the folder of this file. To share a ledger between
     /// machines, write `postgres://USER@HOST/DATABASE`. See docs/ledger.md for its options and the
-    /// required privileges.
+    /// required privileges. Only one configuration in a folder may leave this key out.
+    #[serde(default = "default_ledger")]
     #[schemars(extend("examples" = ["sqlite://weir.db", "postgres://weir:${LEDGER_PASSWORD}@db.example/weir"]))]
     ledger: String,
     /// Controls when a standby host takes over.
@@ -269,7 +270,8 @@ pub(crate) struct Sink {
     /// The plugin's own config. `weir plugins inspect PLUGIN` prints its schema.
     #[serde(default)]
     config: BTreeMap<String, serde_json::Value>,
-    /// The resources that the plugin may access. Without a grant, it has only its own memory.
+    /// The resources that the plugin may access. Without this key, a built-in sink reaches the
+    /// servers and the folder that its `config` names, and any other plugin reaches nothing.
     #[serde(default)]
     grant: Grant,
     /// The plugin's memory and time limits.
@@ -298,7 +300,8 @@ pub(crate) struct DeadLetter {
     /// The plugin's own config. `weir plugins inspect PLUGIN` prints its schema.
     #[serde(default)]
     config: BTreeMap<String, serde_json::Value>,
-    /// The resources that the plugin may access. Without a grant, it has only its own memory.
+    /// The resources that the plugin may access. Without this key, a built-in sink reaches the
+    /// servers and the folder that its `config` names, and any other plugin reaches nothing.
     #[serde(default)]
     grant: Grant,
     /// The plugin's memory and time limits.
@@ -436,6 +439,10 @@ pub(crate) struct SinkLimits {
 
 /// The plugin folder if the file names none.
 pub const DEFAULT_PLUGINS: &str = "./plugins";
+
+pub(super) fn default_ledger() -> String {
+    "sqlite://weir.db".to_owned()
+}
 
 fn default_plugins() -> String {
     DEFAULT_PLUGINS.to_owned()

@@ -12,7 +12,9 @@ use weir_sources::values::{Share, Size, Time};
 
 use super::catalog::{Catalog, PluginFacts, Unusable};
 use super::check::{Draft, keys, under};
+use super::hints::Hint as _;
 use super::node::{Node, Segment};
+use super::reach::{Named, Reach};
 use super::schema::{Owner, Schema};
 use super::spelling::{list, nearest};
 use super::{DEAD_LETTER_SINK, SinkConfig, passwords, pin, raw};
@@ -41,12 +43,29 @@ pub(super) fn read_entry(draft: &mut Draft, at: &[Segment], plugin: Option<(&str
     let limits = read_limits(draft, &under(at, "limits"));
     let grants = read_grants(draft, &under(at, "grant"));
     let (plugin, facts) = plugin?;
-    if let Some(grants) = &grants {
-        refuse_missing_grants(draft, at, plugin, facts, grants);
+    let (at_config, reach) = (under(at, "config"), Reach::of(facts).unwrap_or_default());
+    let named = reach.named(&draft.node(&at_config).map(Node::to_json).unwrap_or_default());
+    // A grant cannot name a single file.
+    let is_implied = facts.is_built_in() && draft.node(&under(at, "grant")).is_none() && named.files.is_empty();
+    let mut grants = if is_implied { Some(named.addresses()) } else { grants };
+    if let Some(grants) = grants.as_ref().filter(|_| !is_implied) {
+        refuse_missing_grants(draft, at, (plugin, facts), grants, &named);
     }
-    let config_json = read_config(draft, &under(at, "config"), plugin, facts.config_schema());
-    let set_aside = draft.read_set_aside(at, plugin, facts);
-    Some(SinkConfig { plugin: plugin.to_owned(), config_json: config_json?, grants: grants?, limits: limits?, set_aside })
+    let config_json = match reach.folder.zip(named.folder.clone()).filter(|_| is_implied) {
+        None => read_config(draft, &at_config, plugin, facts.config_schema()),
+        Some((key, (guest, written))) => {
+            // The plugin gets its own path, while reloads compare the written one.
+            let at_folder = under(&at_config, &key);
+            draft.root.set_text(&at_folder, &guest);
+            let config_json = read_config(draft, &at_config, plugin, facts.config_schema());
+            draft.root.set_text(&at_folder, &written);
+            let folder = draft.clean(&at_folder).then(|| read_folder(draft, &at_folder, guest, raw::FolderGrant::Path(written)));
+            grants.as_mut()?.folders.extend(folder.flatten());
+            config_json
+        }
+    };
+    let (set_aside, implied_grant) = (draft.read_set_aside(at, plugin, facts), named.line().filter(|_| is_implied));
+    Some(SinkConfig { plugin: plugin.to_owned(), config_json: config_json?, grants: grants?, implied_grant, limits: limits?, set_aside })
 }
 
 /// Reads the optional dead-letter sink and its limits. The outer `None` means an error.
@@ -257,12 +276,12 @@ fn read_folder(draft: &mut Draft, at: &[Segment], guest: String, folder: raw::Fo
 }
 
 /// Reports one error per missing line, even if that line grants several interfaces.
-fn refuse_missing_grants(draft: &mut Draft, at: &[Segment], plugin: &str, facts: &dyn PluginFacts, grants: &Grants) {
+fn refuse_missing_grants(draft: &mut Draft, at: &[Segment], (plugin, facts): (&str, &dyn PluginFacts), grants: &Grants, named: &Named) {
     let mut by_remedy: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for missing in facts.missing_grants(grants).into_iter().filter(|missing| missing.declared) {
         let why = missing.why.filter(|why| !why.is_empty()).map(|why| format!(" ({why})")).unwrap_or_default();
         let help = match missing.remedy {
-            Remedy::Add(line) => format!("add `{line}`"),
+            Remedy::Add(line) => format!("add `{}`", named.line().unwrap_or(line)),
             Remedy::NotSupported => "this version cannot grant it; use another version of the plugin".to_owned(),
         };
         by_remedy.entry(help).or_default().push(format!("{}{why}", missing.interface));

@@ -51,6 +51,7 @@ fn the_longest_name_makes_labels_of_64_characters() {
 fn config(format: Format, samples: &[&str]) -> VerifyConfig {
     VerifyConfig {
         sink: crate::config::SinkConfig {
+            implied_grant: None,
             plugin: "p".to_owned(),
             config_json: "{}".to_owned(),
             grants: weir_engine::Grants::default(),

@@ -30,6 +30,7 @@ const CONNECT_MS: u64 = 10_000;
 /// The config as it is written. Users read the doc comments of its keys in the schema.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "http": ["/url", "/oauth/token_url"] }))]
 #[schemars(title = "Config of the http sink")]
 pub struct Raw {
     /// Where to send. Only its scheme, host and port appear in messages and in the ledger.

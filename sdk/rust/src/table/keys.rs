@@ -18,7 +18,7 @@ pub struct Keys {
     /// The table's exact name, without schema and quotes. It must exist.
     pub table: String,
     /// prepared: insert in prepared transactions. staged: insert through a staging table. upsert:
-    /// insert, update or delete by `key`, through a staging table.
+    /// insert, update or delete by `key`, through a staging table. Without this key, a server that cannot prepare gets staged.
     #[serde(default)]
     pub mode: Mode,
     /// For upsert: the columns of a unique index. By default, the primary key.
@@ -75,6 +75,21 @@ impl Keys {
             return Err(refused(format!("column {column:?} is in `omit`, and also in `columns`, `key` or `version`; remove one of them")));
         }
         Ok(())
+    }
+
+    /// Chooses staging, unless the config has a `mode`. `why` names the lasting setting that rules out prepared
+    /// transactions. A handle has its own mode, so the choice may change between runs.
+    pub fn stage_by_default(&mut self, setup: &crate::Setup, why: &str) {
+        #[derive(Deserialize)]
+        struct Written {
+            mode: Option<Mode>,
+        }
+        if let Ok(Written { mode: None }) = serde_json::from_str(&setup.config) {
+            self.mode = Mode::Staged;
+            if setup.lane == 0 {
+                crate::warn!("the sink uses `mode: staged`, because {why}. That is exactly once, too; write it to end this warning");
+            }
+        }
     }
 
     /// `key`, or the primary key in an upsert without one.

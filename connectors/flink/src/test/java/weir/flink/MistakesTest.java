@@ -92,6 +92,7 @@ class MistakesTest extends OnCluster {
                 .option("cache", Checkout.compiled())
                 .option("config.directory", "/out")
                 .option("config.prefix", "orders")
+                .option("grant.env.TZ", "UTC")
                 .serializer((id, record) -> record.skip())
                 .build();
         assertError("config-grant-missing", endless().start(ungranted)::awaitFailure, "folders");

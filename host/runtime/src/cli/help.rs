@@ -1,0 +1,39 @@
+//! The first page of the help, which lists the commands in groups.
+
+use std::fmt::Write as _;
+
+use clap::Subcommand as _;
+
+use super::args::Command;
+
+const GROUPS: [(&str, &str); 5] = [
+    ("Run a job", "init check run status explain test"),
+    ("Operate", "epochs transactions checkpoint backup close flink"),
+    ("Repair", "resolve rekey rewind copy-state"),
+    ("Write and share sinks", "plugins new verify"),
+    ("For other programs", "schema completions worker"),
+];
+
+pub(super) fn template() -> String {
+    let all = Command::augment_subcommands(clap::Command::new("weir"));
+    let mut text = "{about}\n\n{usage-heading} {usage}\n".to_owned();
+    for (group, names) in GROUPS {
+        let _ = writeln!(text, "\n{group}:");
+        for command in names.split(' ').filter_map(|name| all.find_subcommand(name)) {
+            let _ = writeln!(text, "  {:13} {}", command.get_name(), command.get_about().unwrap_or_default());
+        }
+    }
+    text + "\nOptions:\n{options}{after-help}"
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory as _;
+
+    #[test]
+    fn each_command_is_in_one_group() {
+        for command in crate::cli::Cli::command().get_subcommands().filter(|command| !command.is_hide_set()) {
+            assert_eq!(super::template().matches(&format!("\n  {command} ")).count(), 1, "{command}");
+        }
+    }
+}
