@@ -90,4 +90,9 @@ pub trait Sink: Send + Sync {
 
     /// An instance that commits and aborts.
     async fn open_committer(&self) -> Result<Committer, PluginError>;
+
+    /// Fails if nothing listens at its target's address. A committer may open without any contact.
+    async fn try_address(&self) -> Result<(), PluginError> {
+        Ok(())
+    }
 }

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use async_trait::async_trait;
-use weir_engine::{Grants, Plugin};
+use tokio::net::{TcpStream, lookup_host};
+use weir_engine::{Grants, HostPort, Plugin};
 use weir_pipeline::clock::WallClock;
 use weir_pipeline::deferred::{DeferredSink, Folder, SetAside};
 use weir_pipeline::host::Pipeline;
@@ -15,15 +16,18 @@ use weir_pipeline::window::StateStore;
 use weir_pipeline::{Endpoints, Sink, dead_letters};
 use weir_protocol::{Lane, LedgerId, PipelineId, SinkId, SinkManifest};
 use weir_records::source::{Source, SourceError};
-use weir_records::{Committer, Format, Guarantee, Input, OpenRequest, PluginError, Profile, Sender, Writer};
+use weir_records::{Call, Committer, Format, Guarantee, Input, OpenRequest, PluginError, Profile, Sender, Writer, codes};
 use weir_sources::SourceState;
 use weir_steps::Inputs;
 
 use crate::clock::SystemClock;
+use crate::config::hints::Hint as _;
+use crate::config::reach::Reach;
 use crate::config::{Config, LedgerConfig, PipelineConfig, SinkConfig};
 use crate::spool_folder::SpoolFolder;
 use crate::state_store::{StatePlace, Stores};
 
+const CONNECT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 /// Tells a sink why its records have no order. wit/README.md describes it.
 const UNORDERED_VARIABLE: &str = "WEIR_UNORDERED";
 
@@ -224,6 +228,18 @@ impl Sink for PluginSink {
         self.plugin.open_writer(&self.request(lane), &self.writer_grants(), &self.config.limits).await
     }
 
+    async fn try_address(&self) -> Result<(), PluginError> {
+        let named = Reach::of(&self.plugin).unwrap_or_default().http_servers(&self.config.config_json.parse().unwrap_or_default());
+        let mut failure = None;
+        for address in named.into_iter().filter(|address| self.config.grants.http.contains(address)).collect::<Vec<_>>() {
+            match tokio::time::timeout(CONNECT_TIMEOUT, connect(&address)).await.unwrap_or_else(|late| Err(late.into())) {
+                Ok(()) => return Ok(()),
+                Err(error) => failure = Some(format!("{address} cannot be reached: {error}")),
+            }
+        }
+        failure.map_or(Ok(()), |message| Err(PluginError::new(self.plugin.name(), Call::Open, codes::PLUGIN_UNAVAILABLE, message)))
+    }
+
     async fn open_committer(&self) -> Result<Committer, PluginError> {
         self.plugin.open_committer(&self.request(Lane(0)), &self.config.grants, &self.config.limits).await
     }
@@ -251,6 +267,12 @@ impl DeferredSink for PluginSink {
     async fn open_sender(&self) -> Result<Sender, PluginError> {
         self.plugin.open_sender(&self.request(Lane(0)), &self.writer_grants(), &self.config.limits).await
     }
+}
+
+/// Tries all addresses of the name at once, because one may never answer.
+async fn connect(HostPort { host, port }: &HostPort) -> std::io::Result<()> {
+    let attempts: Vec<_> = lookup_host((host.as_str(), *port)).await?.map(|address| Box::pin(TcpStream::connect(address))).collect();
+    if attempts.is_empty() { Ok(()) } else { futures_util::future::select_ok(attempts).await.map(drop) }
 }
 
 /// The entry of a sink of records in a manifest.

@@ -69,6 +69,18 @@ async fn a_redirect_leads_to_no_second_server() {
     assert!(second.requests().is_empty());
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_corrected_address_works_after_a_kill() {
+    let ((_project, config), server) = (init("doris").await, Webhook::start());
+    edit(&config, "localhost:8030", "127.0.0.1:1");
+    let mut host = Host::start(&config, &[]);
+    host.says("127.0.0.1:1 cannot be reached").await;
+    assert!(host.kill().await);
+    edit(&config, "127.0.0.1:1", &server.address);
+    let mut host = Host::start(&config, &[]);
+    host.runs_until("the server is asked", async || !server.requests().is_empty()).await;
+}
+
 mod with_all_plugins {
     use super::*;
 

@@ -38,6 +38,7 @@ impl<'a> Driver<'a> {
         let spools = adapt_sinks(&mut setup, notes.clone())?;
         let mut opened = Committers::open(&setup.sinks, known.as_ref()).await?;
         let manifest = changes::manifest(setup.settings, setup.source.identity(), std::mem::take(&mut opened.manifests));
+        try_new_addresses(&setup, known.as_ref(), &manifest).await?;
         let facts = raise(&setup, known, manifest).await?;
         setup.progress.update(|progress| progress.set_manifest(&facts.get().manifest));
         let times = setup.ledger.times(setup.pipeline).await.unwrap_or_else(|error| {
@@ -87,6 +88,18 @@ impl<'a> Driver<'a> {
             commits,
         })
     }
+}
+
+/// A generation owes its targets a sweep, so a wrong address must show before it. Older debts come first.
+async fn try_new_addresses(setup: &GenerationSetup<'_>, known: Option<&PipelineFacts>, manifest: &Manifest) -> Result<(), Stop> {
+    let owes = |facts| !crate::owed::Owed::of(facts, &weir_ledger::Times::default()).is_ok_and(|owed| owed.is_nothing());
+    for (id, sink) in setup.sinks.iter().filter(|_| setup.purpose == Purpose::Run) {
+        let [before, now] = [known.map(|facts| &facts.manifest), Some(manifest)].map(|manifest| Some(&manifest?.sink(id)?.target));
+        if before != now && !known.is_some_and(owes) {
+            sink.try_address().await.map_err(|error| Stop::from_plugin(id, error))?;
+        }
+    }
+    Ok(())
 }
 
 /// Puts adapters in the place of the deferred sinks, and returns the folder of their spools.

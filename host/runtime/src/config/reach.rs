@@ -39,6 +39,12 @@ pub(crate) struct Named {
 }
 
 impl Reach {
+    /// The HTTP servers of the target itself, without those of a login.
+    pub(crate) fn http_servers(&self, config: &Value) -> Vec<HostPort> {
+        let Named { http, tcp, .. } = self.named(config);
+        http.into_iter().filter(|_| tcp.is_empty()).take(if self.bucket { 1 } else { usize::MAX }).collect()
+    }
+
     pub(crate) fn named(&self, config: &Value) -> Named {
         let at = |pointers: &[String]| pointers.iter().filter_map(|pointer| config.pointer(pointer)).flat_map(texts).collect::<Vec<_>>();
         let bucket = self.bucket.then(|| bucket_url(config)).flatten();
