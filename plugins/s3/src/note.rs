@@ -110,9 +110,8 @@ pub(crate) fn write(bucket: &Bucket<impl Platform>, label: &str, old: Option<&St
         }
     }
     if old.is_some() && !bucket.has_bare_tags.replace(true) {
-        let is_obeyed = obeys_tags(bucket);
-        bucket.has_bare_tags.set(matches!(is_obeyed, Ok(true)));
-        if is_obeyed? {
+        bucket.has_bare_tags.set(obeys_tags(bucket).unwrap_or(false));
+        if bucket.has_bare_tags.get() {
             return write(bucket, label, old, note);
         }
     }
