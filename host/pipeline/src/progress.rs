@@ -20,8 +20,7 @@ use crate::stop::Stop;
 use crate::window::WindowProgress;
 
 pub use blocked::Blocked;
-pub(crate) use sinks::records_in;
-pub use sinks::{PartCounts, SinkProgress, Waiting};
+pub use sinks::{PartCounts, SinkProgress, Waiting, records_in};
 
 /// How far the pipelines of a host are.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -91,6 +90,12 @@ pub struct PipelineProgress {
     /// The sinks whose target refuses decided records: since when, and the newest error.
     #[serde(skip)]
     pub refusals: BTreeMap<SinkId, (Instant, String)>,
+    /// The name of its source.
+    #[serde(skip)]
+    pub source: String,
+    /// The name of each sink's target.
+    #[serde(skip)]
+    pub targets: BTreeMap<SinkId, String>,
     /// The counters of each sink.
     pub sinks: BTreeMap<SinkId, SinkProgress>,
     /// The transactions that wait for their commit, oldest first.

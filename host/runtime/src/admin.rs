@@ -1,8 +1,9 @@
 //! The admin server: a status page, health, metrics and a small HTTP API. It has no authentication.
 //!
-//! Modules in reading order: [`health`], `metrics`, `page` (the status page) and `rates` (its
+//! Modules in reading order: [`health`], `metrics`, `page` (the status page), `chart` and `rates` (its
 //! throughput figures).
 
+mod chart;
 pub mod health;
 mod metrics;
 mod page;

@@ -29,11 +29,22 @@ async fn each_sink_shows_its_own_lag_commits_and_dead_letters() {
     for text in [
         "waiting for a target",
         "waits at <b>doris</b> with 10 records",
+        "<dt>Delivered</dt><dd>0<",
+        "<dt>Waiting</dt><dd>10, for ",
+        "Lag, last 5 minutes",
         "Time left: <b>59m",
         "<dt>Dead letters</dt><dd>1<",
         "weir explain plugin-unavailable",
     ] {
         eventually(text, async || get(&admin, "/").1.contains(text)).await;
+    }
+    // Delivered, dead letters and waiting.
+    for (sink, counts) in [(" doris ", " 0 1 10 "), (" archive ", " 11 1 0")] {
+        eventually(counts, async || {
+            let status = weir(&pipeline.config, &["status"]).await.stdout;
+            status.lines().any(|row| row.contains(sink) && row.split_whitespace().collect::<Vec<_>>().join(" ").contains(counts))
+        })
+        .await;
     }
     doris.fail_commits(false).await;
     eventually("Doris has caught up", async || of("doris") == [10.0, 0.0, 1.0]).await;

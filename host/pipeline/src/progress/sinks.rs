@@ -59,6 +59,8 @@ impl PipelineProgress {
     pub(crate) fn set_manifest(&mut self, manifest: &Manifest) {
         self.window.take_if(|_| manifest.window.is_none());
         self.failing_sends.clear();
+        self.source.clone_from(&manifest.source);
+        self.targets = manifest.sinks.iter().map(|sink| (sink.sink.clone(), sink.target.clone())).collect();
         let counters = |sink: &SinkManifest| {
             let known = self.sinks.get(&sink.sink).copied().unwrap_or_default();
             (sink.sink.clone(), SinkProgress { parts: is_deferred(sink).then(|| known.parts.unwrap_or_default()), ..known })
@@ -117,7 +119,7 @@ impl PipelineProgress {
 }
 
 /// The number of records that a transaction adds to its target.
-pub(crate) fn records_in(handle: &PreparedHandle) -> u64 {
+pub fn records_in(handle: &PreparedHandle) -> u64 {
     match handle.dead_letters.len() {
         0 => handle.records_read().saturating_sub(handle.rejected.len() as u64),
         letters => letters as u64,

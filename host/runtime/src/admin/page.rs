@@ -5,11 +5,13 @@ use std::collections::BTreeMap;
 use axum::http::{HeaderName, header};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use tokio::time::Instant;
-use weir_pipeline::progress::{PipelineProgress, PipelineState, Progress, Waiting};
+use weir_pipeline::progress::{PipelineProgress, PipelineState, Progress, SinkProgress, Waiting};
 use weir_protocol::PipelineId;
 
+use super::chart::chart;
 use super::health::{self, Kind};
 use super::rates::Rates;
+use crate::config::DEAD_LETTER_SINK;
 use crate::error::pages;
 use crate::units::{ago, grouped, size, time};
 use crate::window_status;
@@ -117,27 +119,38 @@ impl Page {
     }
 
     fn pipeline(&self, severity: Severity, id: &PipelineId, pipeline: &PipelineProgress) -> Markup {
-        let rate =
-            self.rates.get(id).map(|rate| if (0.05..10.0).contains(rate) { format!("{rate:.1}") } else { number(rate.round() as u64) });
+        let (rates, lags): (Vec<_>, Vec<_>) =
+            self.rates.get(id).into_iter().flatten().map(|sample| (sample.rate, sample.lag as f64)).unzip();
+        let of_records = pipeline.sinks.iter().filter(|(id, _)| id.as_str() != DEAD_LETTER_SINK);
+        let waiting = pipeline.sinks.keys().map(|sink| pipeline.lag_of(sink)).max().unwrap_or(0);
+        let age = pipeline.prepared.map(|prepared| format!(", for {}", time(prepared.age(self.now)))).unwrap_or_default();
         let lag = pipeline.lag.map(|records| format!("{} records", number(records))).or(pipeline.unread_bytes.map(size));
         let refused = pipeline.refusals.values().map(|(since, _)| *since).min().filter(|_| pipeline.state != PipelineState::Stopped);
         let state = refused.map_or_else(|| pipeline.state.to_string(), |since| format!("refused for {}", time(self.now - since)));
         let figures = [
-            ("Records/s", rate),
+            ("Delivered", of_records.map(|(_, sink)| delivered(sink)).min().map(number)),
+            ("Waiting", Some(number(waiting) + &age)),
+            ("Records/s", rates.first().copied().map(per_second)),
             ("Records read", Some(number(pipeline.records))),
             ("Lag", lag),
             ("Newest epoch", Some(number(pipeline.decided))),
-            ("Commits waiting", Some(number(pipeline.unconfirmed.into()))),
             ("Dead letters", Some(number(pipeline.dead_letters))),
         ];
         html! {
             section .(severity.class()) {
                 div { h2 { (id) } p .state { (state) } }
                 dl { @for (name, value) in figures { div { dt { (name) } dd { (value.as_deref().unwrap_or(UNKNOWN)) } } } }
+                div .charts {
+                    (chart("Records/s", &rates, per_second))
+                    @if pipeline.lag.is_some() { (chart("Lag in records", &lags, |lag| number(lag as u64))) }
+                    @else if pipeline.unread_bytes.is_some() { (chart("Lag", &lags, |lag| size(lag as u64))) }
+                }
                 ul .sinks {
+                    @if !pipeline.source.is_empty() { li { "From " code { (pipeline.source) } } }
                     @for (id, sink) in &pipeline.sinks {
                         li {
-                            b { (id) } " " (number(sink.committed)) " committed"
+                            b { (id) } " to " code { (pipeline.targets.get(id).map_or(UNKNOWN, String::as_str)) } ": "
+                            (number(delivered(sink))) " delivered"
                             @if sink.dead_letters > 0 { ", " (number(sink.dead_letters)) " refused" }
                             @if let Some(parts) = sink.parts.filter(|parts| parts.set_aside > 0) { ", " (number(parts.records_set_aside)) " set aside" }
                         }
@@ -160,7 +173,8 @@ impl Page {
                     "Epoch " (transaction.epoch) " waits at " b { (transaction.sink) } " with " (number(*records)) " records. "
                     @if let Some(prepared) = prepared {
                         "Age: " (time(prepared.age(self.now))) ". Time left: "
-                        b { (prepared.left(self.now).map_or_else(|| "no limit".to_owned(), time)) } ". "
+                        b { (prepared.left(self.now).map_or_else(|| "no limit".to_owned(), time)) }
+                        @if prepared.left(self.now).is_some() { " until the target may forget it" } ". "
                     }
                     code { (transaction.label) }
                 }
@@ -183,6 +197,14 @@ impl Page {
             }
         }
     }
+}
+
+fn delivered(sink: &SinkProgress) -> u64 {
+    sink.committed.saturating_sub(sink.parts.map_or(0, |parts| parts.records_set_aside))
+}
+
+fn per_second(rate: f64) -> String {
+    if (0.05..10.0).contains(&rate) { format!("{rate:.1}") } else { number(rate.round() as u64) }
 }
 
 /// Shows text between backticks as code.

@@ -1,4 +1,4 @@
-//! Measures how many records each pipeline reads in a second.
+//! Measures how many records each pipeline reads in a second, and keeps that and its lag for some minutes.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -13,8 +13,19 @@ const SAMPLE_EVERY: Duration = Duration::from_secs(1);
 /// A rate is the mean over this many samples.
 const WINDOW: usize = 10;
 
-/// Records a second.
-pub(super) type Rates = BTreeMap<PipelineId, f64>;
+/// How many samples are kept.
+pub(super) const HISTORY: usize = 300;
+
+/// The newest sample comes first.
+pub(super) type Rates = BTreeMap<PipelineId, VecDeque<Sample>>;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Sample {
+    /// Records a second.
+    pub(super) rate: f64,
+    /// In records or bytes, as the source counts.
+    pub(super) lag: u64,
+}
 
 /// Samples until the returned receiver is dropped.
 pub(super) fn measure(progress: watch::Receiver<Progress>) -> watch::Receiver<Rates> {
@@ -28,7 +39,16 @@ pub(super) fn measure(progress: watch::Receiver<Progress>) -> watch::Receiver<Ra
             if let Some((then, before)) = samples.back() {
                 let rate =
                     |id, records: u64| records.saturating_sub(before.get(id).copied().unwrap_or(0)) as f64 / (now - *then).as_secs_f64();
-                rates.send_replace(read.iter().map(|(id, records)| (id.clone(), rate(id, *records))).collect());
+                let lag = |id| progress.borrow().pipelines.get(id).and_then(|pipeline| pipeline.lag.or(pipeline.unread_bytes)).unwrap_or(0);
+                let new: Vec<_> = read.iter().map(|(id, records)| (id, Sample { rate: rate(id, *records), lag: lag(id) })).collect();
+                rates.send_modify(|all| {
+                    all.retain(|id, _| read.contains_key(id));
+                    for (id, sample) in new {
+                        let history = all.entry(id.clone()).or_default();
+                        history.push_front(sample);
+                        history.truncate(HISTORY);
+                    }
+                });
             }
             samples.push_front((now, read));
             samples.truncate(WINDOW);
@@ -51,7 +71,7 @@ mod tests {
         progress.send_modify(|progress| progress.pipelines.entry(id.clone()).or_default().records = 1000);
         for (wait_ms, rate) in [(2500, 500.0), (8000, 100.0), (1000, 0.0)] {
             clock::sleep(Duration::from_millis(wait_ms)).await;
-            assert_eq!(rates.borrow()[&id].round(), rate);
+            assert_eq!(rates.borrow()[&id][0].rate.round(), rate);
         }
     }
 }

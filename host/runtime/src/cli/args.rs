@@ -336,6 +336,9 @@ pub(super) struct VerifyArgs {
 pub(super) struct StatusArgs {
     /// Show only this pipeline
     pub(super) pipeline: Option<PipelineId>,
+    /// Show generations, epochs and transactions instead of records
+    #[arg(long, short)]
+    pub(super) verbose: bool,
     #[command(flatten)]
     pub(super) config: ConfigArgs,
 }

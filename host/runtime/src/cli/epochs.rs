@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use weir_ledger::Times;
+use weir_pipeline::progress::records_in;
 use weir_protocol::window::StateChange;
-use weir_protocol::{Answer, Decision, Label, PipelineFacts, PreparedHandle, Verdict};
+use weir_protocol::{Answer, Decision, Label, PipelineFacts, PreparedHandle, SinkId, Verdict};
 
 use super::Failure;
 use super::args::EpochsArgs;
@@ -50,6 +51,16 @@ pub(super) async fn epochs(args: EpochsArgs, output: Output) -> Result<Exit, Fai
         ));
     }
     Ok(Exit::Done)
+}
+
+/// The records that a sink has committed in the kept epochs.
+pub(super) fn delivered(facts: &PipelineFacts, sink: &SinkId) -> u64 {
+    let confirmed = Confirmed::of(facts);
+    let handles = facts
+        .decisions
+        .iter()
+        .flat_map(|decision| decision.handles.iter().filter(|handle| confirmed.verdict(handle).is_some()).chain(&decision.once));
+    handles.filter(|handle| handle.transaction.sink == *sink).map(records_in).sum()
 }
 
 /// The state of each handle, by transaction label.
@@ -112,7 +123,7 @@ fn change(decision: &Decision) -> Option<&StateChange> {
 }
 
 /// How many of an epoch's records are dead letters.
-fn dead_letters(decision: &Decision) -> u64 {
+pub(super) fn dead_letters(decision: &Decision) -> u64 {
     decision.prepared().map(|handle| handle.dead_letters.len() as u64).sum()
 }
 

@@ -73,6 +73,9 @@ pub(super) async fn run(args: RunArgs, output: Output, display: MultiProgress) -
     let last = watched.borrow().clone();
     let outcome = unless_all_refused(result?, &last);
     tell(&outcome, &last, output);
+    if is_late && !output.json {
+        output.tell("the time limit ended this run; the next one goes on from there");
+    }
     Ok(if is_late && exit(&outcome) != Exit::PipelineStopped { Exit::TimeLimit } else { exit(&outcome) })
 }
 

@@ -1,4 +1,4 @@
-//! `weir status` shows one line per pipeline, and the lease holder. It does not disturb a running
+//! `weir status` shows one line per sink, and the lease holder. It does not disturb a running
 //! host.
 
 use std::time::Duration;
@@ -9,11 +9,12 @@ use weir_protocol::{Epoch, PipelineFacts, PipelineId, SinkId};
 
 use super::Failure;
 use super::args::StatusArgs;
-use super::ledger::{look, refused, unknown_pipeline, window_state};
+use super::epochs::{dead_letters, delivered};
+use super::ledger::{history, look, refused, unknown_pipeline, window_state};
 use super::output::{Output, table};
 use crate::config::{Draft, ProcessVariables};
 use crate::error::{Exit, code};
-use crate::units::{ago, time};
+use crate::units::{ago, grouped, time};
 use crate::window_status;
 use weir_pipeline::owed::Owed;
 use weir_pipeline::standing::{HostStatus, PipelineStatus};
@@ -41,8 +42,12 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
         output.data(&json!({ "ledger": reader.id(), "lease": lease, "pipelines": pipelines }).to_string());
         return Ok(Exit::Done);
     }
-    let rows: Vec<Vec<String>> = pipelines.iter().map(Pipeline::row).collect();
-    output.data(&table(&["PIPELINE", "GENERATION", "EPOCH", "DECIDED", "UNCONFIRMED", "SWEEPS", "OLDEST", "LEFT", "STATE"], &rows));
+    if args.verbose {
+        let rows: Vec<Vec<String>> = pipelines.iter().map(Pipeline::row).collect();
+        output.data(&table(&["PIPELINE", "GENERATION", "EPOCH", "DECIDED", "UNCONFIRMED", "SWEEPS", "OLDEST", "LEFT", "STATE"], &rows));
+    } else {
+        show_records(reader.as_ref(), &pipelines, output).await?;
+    }
     let asked = said.iter().filter(|(id, _)| args.pipeline.as_ref().is_none_or(|only| only == *id));
     for (id, told) in asked {
         if let Some(note) = &told.note {
@@ -58,6 +63,27 @@ pub(super) async fn status(args: StatusArgs, output: Output) -> Result<Exit, Fai
         Some(holder) => format!("{holder} holds the ledger's lease"),
     });
     Ok(Exit::Done)
+}
+
+async fn show_records(reader: &dyn LedgerReader, pipelines: &[Pipeline], output: Output) -> Result<(), Failure> {
+    let (mut rows, mut limits) = (Vec::new(), Vec::new());
+    for one in pipelines {
+        let id = &one.facts.pipeline;
+        let kept = history(reader, id).await?;
+        rows.extend(one.record_rows(&kept));
+        if kept.decisions.first().is_some_and(|first| first.epoch > Epoch::GENESIS.next()) {
+            limits.push(format!(
+                "{id}: the counts cover the last {} epochs; the status page counts from the host's start",
+                kept.decisions.len()
+            ));
+        }
+        if kept.manifest.sinks.iter().any(weir_pipeline::deferred::is_deferred) {
+            limits.push(format!("{id}: DELIVERED includes any records that were set aside"));
+        }
+    }
+    output.data(&table(&["PIPELINE", "STATE", "SOURCE", "SINK", "TARGET", "DELIVERED", "DEAD LETTERS", "WAITING", "SINCE"], &rows));
+    limits.iter().for_each(|limit| output.tell(limit));
+    Ok(())
 }
 
 async fn pipelines(reader: &dyn LedgerReader, only: Option<&PipelineId>, configured: &[String]) -> Result<Vec<Pipeline>, Failure> {
@@ -96,6 +122,21 @@ struct Pipeline {
 impl Pipeline {
     fn window(&self) -> Option<&WindowProgress> {
         self.told.as_ref().and_then(|told| told.window.as_ref()).or(self.decided_window.as_ref())
+    }
+
+    /// The sink of dead letters has a row only while some wait.
+    fn record_rows(&self, kept: &PipelineFacts) -> Vec<Vec<String>> {
+        let state = self.told.as_ref().map_or_else(|| "not running".to_owned(), |told| told.state.to_string());
+        let letters = grouped(kept.decisions.iter().map(dead_letters).sum());
+        let rows = kept.manifest.sinks.iter().filter_map(|sink| {
+            let owed = || self.owed.transactions.iter().filter(|owed| owed.sink == sink.sink);
+            let age = owed().filter_map(|owed| Some(owed.since.as_ref()?.age)).max();
+            let names =
+                [kept.pipeline.to_string(), state.clone(), kept.manifest.source.clone(), sink.sink.to_string(), sink.target.clone()];
+            let counts = [grouped(delivered(kept, &sink.sink)), letters.clone(), grouped(owed().map(|owed| owed.records).sum())];
+            (!sink.dead_letters || age.is_some()).then(|| names.into_iter().chain(counts).chain(age.map(ago)).collect())
+        });
+        rows.collect()
     }
 
     fn row(&self) -> Vec<String> {

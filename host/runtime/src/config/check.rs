@@ -119,10 +119,10 @@ impl Draft {
 
     /// The ledger alone, for commands that need nothing else.
     pub fn ledger(mut self) -> Result<LedgerConfig, Report> {
-        let ledger = self.read_ledger();
+        let (ledger, is_written) = (self.read_ledger(), self.root.get("ledger").is_some());
         let Self { file, text, errors, .. } = self;
         ledger.ok_or_else(|| {
-            let errors = errors.into_iter().filter(|error| !error.path.contains('.')).collect();
+            let errors = errors.into_iter().filter(|error| error.path == "ledger" || error.path.is_empty() || !is_written).collect();
             Report::new(&file, &text, errors)
         })
     }
