@@ -9,8 +9,8 @@ use weir_sdk::deferred::Part;
 use weir_sdk::error::bad_data;
 use weir_sdk::formats::time::{Parts, Unit};
 use weir_sdk::formats::{csv, json};
-use weir_sdk::table::{Unknown, number};
-use weir_sdk::{Error, Format, warn};
+use weir_sdk::table::{Unknown, number, respell};
+use weir_sdk::{Error, Format, Input, warn};
 
 use crate::catalogue::Column;
 use crate::config::{Config, Missing};
@@ -46,6 +46,13 @@ impl Fields {
         Self { rules: columns.into_iter().map(Rule::of).collect(), places, named: RefCell::default() }
     }
 
+    /// Gives a CSV header the spelling of the columns.
+    pub(crate) fn respelled(&self, input: &Input) -> Input {
+        let names: Vec<_> = self.places.keys().filter(|_| input.format == Format::Csv).cloned().collect();
+        let by_field: BTreeMap<_, _> = respell(&names, &input.columns).into_iter().zip(names).collect();
+        Input { format: input.format, columns: input.columns.iter().map(|field| by_field.get(field).unwrap_or(field).clone()).collect() }
+    }
+
     /// `names` are the fields of the first records.
     pub(crate) fn warn_of_misfit(&self, config: &Config, names: &[String]) {
         if let Err(why) = self.check_row(config, names.iter().map(|name| (name, Some(b"0"))))
@@ -56,11 +63,12 @@ impl Fields {
     }
 
     pub(crate) fn check(&self, config: &Config, part: Part<'_>) -> Result<(), Error> {
+        let header = self.respelled(part.input).columns;
         part.records()?.try_for_each(|record| {
             let checked = match record.value() {
                 None => Err("it is null".to_owned()),
                 Some(row) if part.input.format == Format::Csv => {
-                    self.check_row(config, part.input.columns.iter().zip(csv::fields(row).map_while(Result::ok)))
+                    self.check_row(config, header.iter().zip(csv::fields(row).map_while(Result::ok)))
                 }
                 Some(object) => json::members(object).and_then(|members| {
                     self.check_row(config, members.map(|(name, written)| (name, (written != "null").then(|| written.trim_matches('"')))))

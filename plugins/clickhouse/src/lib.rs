@@ -55,7 +55,8 @@ impl DeferredSink for ClickHouse {
     fn open(config: Config, setup: &Setup) -> Result<Self, Error> {
         let mut sink = Self { catalogue: Catalogue(config.reader(setup)?), config, setup: setup.clone(), ready: None };
         if setup.role == Role::Probe {
-            sink.inspect()?.1.warn_of_misfit(&sink.config, &setup.input.columns);
+            let (_, fields) = sink.inspect()?;
+            fields.warn_of_misfit(&sink.config, &fields.respelled(&setup.input).columns);
         }
         Ok(sink)
     }
@@ -71,6 +72,8 @@ impl DeferredSink for ClickHouse {
 
     fn send(&mut self, key: &str, part: Part<'_>) -> Result<(), Error> {
         let (mut inserter, fields) = self.ready_for(part).map_err(|error| error.with_sign(Sign::StoredNothing))?;
+        let (input, mut part) = (fields.respelled(part.input), part);
+        part.input = &input;
         inserter.deliver(key, part)?;
         self.ready = Some((inserter, fields));
         Ok(())

@@ -33,6 +33,7 @@ pub use connect::cut_off;
 pub use gaps::Gaps;
 pub use keys::{DateOrder, DecimalMark, Keys, Missing, Mode, TimeUnit, Unknown};
 pub use mapping::{Mapping, Written};
+pub use names::respell;
 pub use rows::{Converter, decode};
 pub use server::Server;
 pub use url::{Product, Url};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use weir_tests::clickhouse::{ClickHouse, PASSWORD};
-use weir_tests::host::{Host, says, weir};
+use weir_tests::host::{Host, eventually, says, weir};
 use weir_tests::letters::{self, Letter};
 use weir_tests::moments::Moments;
 use weir_tests::paths;
@@ -40,7 +40,7 @@ async fn the_printed_statements_mend_a_table_and_its_views() {
     server.sql("CREATE MATERIALIZED VIEW twin TO `a sum` AS SELECT count() AS n FROM t");
     server.sql("CREATE MATERIALIZED VIEW chained ENGINE = MergeTree ORDER BY n AS SELECT n FROM `a sum`");
     configure(&project, &server, "csv", 1000, "max_records: 2");
-    project.write("in/a.csv", "id\n1\n2\n3\n4\n");
+    project.write("in/a.csv", "ID \n1\n2\n3\n4\n");
     let check = async || weir(&project.join("weir.yaml"), &["check", "--connect"]).await;
     let refused = check().await;
     let said = refused.stdout + &refused.stderr;
@@ -113,7 +113,12 @@ async fn load(records: u64, kills: u64) -> usize {
         }
     }
     configure(&project, &server, "json", records, "");
-    project.run(0).await;
+    let mut host = Host::start(&project.join("weir.yaml"), &[]);
+    while !host.has_ended() {
+        let before = aside(&project).len();
+        eventually("the run goes on", async || host.has_ended() || aside(&project).len() > before).await;
+    }
+    assert_eq!(host.wait().await.code, Some(0));
 
     let [rows, in_view] = ["t", "v"].map(|table| server.sql(&format!("SELECT id FROM {table} ORDER BY id")));
     let mut ids: BTreeSet<u64> = rows.iter().map(|id| id.parse().unwrap()).collect();

@@ -2,7 +2,7 @@
 
 /// For each wanted name, the header's spelling of it. A field counts only if it fits no other name,
 /// and the name no other field.
-pub(super) fn respell(wanted: &[String], header: &[String]) -> Vec<String> {
+pub fn respell(wanted: &[String], header: &[String]) -> Vec<String> {
     // A space after the separator would also stay in each value.
     if header.iter().any(|field| has_indent(field)) {
         return wanted.to_vec();
