@@ -73,9 +73,9 @@ async fn a_transaction_outlasts_a_change_of_the_credentials_file() {
     symlink("..data/credentials", project.join("credentials")).unwrap();
     rig.config["credentials"] = json!({ "file": "/aws/credentials" });
     rig.grants.folders.push(Folder { guest: "/aws".into(), host: project.path().into(), write: false });
-    // The store does not know the old key. The proxy stands in for it during the three writes of `begin`.
+    // The store does not know the old key. The proxy stands in for it during `open`, and the three writes of `begin`.
     let failed = Fault::Answer(refusal(412, "PreconditionFailed"));
-    let mut faults = [Fault::IgnoreConditions, failed.clone(), failed].into_iter();
+    let mut faults = [Fault::Answer(refusal(404, "NoSuchKey")), Fault::IgnoreConditions, failed.clone(), failed].into_iter();
     proxy.when(move |_| faults.next());
     let open = rig.fill(rig.writer().await, &[batch(&records(2))]).await.unwrap();
     assert!(proxy.requests().iter().all(|request| request.access_key() == Some("OLDKEY")));

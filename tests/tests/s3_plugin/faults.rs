@@ -10,7 +10,7 @@ use super::{batch, clear, records, rig, shows};
 
 const COMPLETE: &str = "CompleteMultipartUpload";
 /// The requests for one small file, in a new writer and in a committer.
-const WRITING: usize = 6;
+const WRITING: usize = 7;
 const COMMITTING: usize = 5;
 
 /// Gives the fault to one request, counted from now.
