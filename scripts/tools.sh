@@ -58,7 +58,7 @@ for tool; do
     docker-registry) has docker-registry || from_debian usr/bin/docker-registry docker-registry ;;
     patchelf) has patchelf || from_debian usr/bin/patchelf patchelf ;;
     pgbouncer) has pgbouncer || from_debian usr/sbin/pgbouncer pgbouncer ;;
-    promtool) has promtool || from_debian usr/bin/promtool promtool ;;
+    promtool) has promtool || from_debian usr/bin/promtool prometheus ;;
     systemd-nspawn) has systemd-nspawn || from_debian usr/bin/systemd-nspawn systemd-container ;;
     valkey) has valkey-server || has redis-server || from_debian 'usr/bin/redis-cli usr/bin/redis-server' redis-server ;;
     *) die "no such tool: $tool" ;;
