@@ -144,9 +144,6 @@ impl Supervisor {
 
     /// Settles open transactions when a stop is requested after a failure.
     async fn settle_and_stop(&mut self) -> Result<Ending, Stop> {
-        if self.publisher.decided() == 0 && matches!(self.owed().await, Ok(None)) {
-            return Ok(Ending::ShutDown);
-        }
         match self.generation(Purpose::SettleOnly).await {
             Err(stop) if stop.then == Then::Restart => {
                 tracing::warn!(pipeline = %self.id, code = stop.code.text, "not everything could be settled: {}", stop.message);

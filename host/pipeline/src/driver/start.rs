@@ -95,7 +95,8 @@ async fn try_new_addresses(setup: &GenerationSetup<'_>, known: Option<&PipelineF
     let owes = |facts| !crate::owed::Owed::of(facts, &weir_ledger::Times::default()).is_ok_and(|owed| owed.is_nothing());
     for (id, sink) in setup.sinks.iter().filter(|_| setup.purpose == Purpose::Run) {
         let [before, now] = [known.map(|facts| &facts.manifest), Some(manifest)].map(|manifest| Some(&manifest?.sink(id)?.target));
-        if before != now && !known.is_some_and(owes) {
+        let is_new = before != now || known.is_some_and(|facts| facts.head.epoch == weir_protocol::Epoch::GENESIS);
+        if is_new && !known.is_some_and(owes) {
             sink.try_address().await.map_err(|error| Stop::from_plugin(id, error))?;
         }
     }
