@@ -21,7 +21,16 @@ import weir.flink.worker.Setup;
 final class Options implements Serializable {
     private static final long serialVersionUID = 1;
     private static final Set<String> FOR_WORKER = Set.of(
-            "plugin", "sha256", "plugins", "delivery", "format", "columns", "steps", "folder", "drop-unreadable", "yaml");
+            "plugin",
+            "sha256",
+            "plugins",
+            "delivery",
+            "format",
+            "columns",
+            "steps",
+            "folder",
+            "drop-unreadable",
+            "yaml");
     private static final List<String> GROUPS = List.of("config.", "grant.", "limits.", "dead-letter.", "kafka.");
 
     final Policy policy;
