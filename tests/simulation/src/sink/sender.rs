@@ -58,9 +58,16 @@ impl SenderInstance for Instance {
         let key = if world.sabotages(Sabotage::RepeatsUnderANewKey) { format!("{key}-{}", self.number) } else { key.to_owned() };
         let body = body_of(part);
         // A target may check a request before it looks at the key, and may fail after it has stored records.
-        let splits = world.deferred.borrow().splits;
+        // The file of a refused part is known by its key, which that fault changes.
+        let splits = world.deferred.borrow().splits && !world.sabotages(Sabotage::RepeatsUnderANewKey);
         let [fails_early, fails_late] = [15, 5].map(|share| splits && world.dice.percent(share));
-        let (what, late) = (format!("send {key}"), move |()| if fails_late { Err(Trouble::BadData) } else { Ok(()) });
+        // These faults show only if the target changes its mind about a part.
+        let is_repeat = world.deferred.borrow().bodies.contains_key(&key);
+        let needs_refusal = world.sabotages(if is_repeat { Sabotage::SplitsAfterALostAnswer } else { Sabotage::NotesNoSplit });
+        let fails_early = fails_early || splits && needs_refusal && body.len() > 1 && world.dice.percent(60);
+        let is_lost = world.sabotages(Sabotage::SplitsAfterALostAnswer);
+        let trouble = move || if is_lost { Trouble::Unavailable } else { Trouble::BadData };
+        let (what, late) = (format!("send {key}"), move |()| if fails_late { Err(trouble()) } else { Ok(()) });
         let answer =
             calls::of_deferred(&self.host, what, move |world| world.receives(&from, &key, &body, fails_early).and_then(late)).await;
         let stored_nothing = match answer {
