@@ -52,7 +52,7 @@ install_mysql() { # FOLDER
 }
 
 install_mariadb() { # FOLDER
-  unpack_debian this "$1" mariadb-server-core mariadb-client-core || die "this needs Debian, and its package mariadb-server-core"
+  unpack_debian this "$1" mariadb-server || die "this needs Debian, and its package mariadb-server"
   wrap "$1" usr/sbin/mariadbd usr/bin/mariadb
   echo "DELETE FROM mysql.global_priv WHERE host <> 'localhost';" > "$1/only-local.sql"
   MYSQLD_BOOTSTRAP=$1/bin/server "$1/usr/bin/mariadb-install-db" "${common[@]}" "${small_mariadb[@]}" --basedir="$1/usr" --datadir="$1/first" \
@@ -60,13 +60,15 @@ install_mariadb() { # FOLDER
     die "MariaDB does not start: $(cat "$1/log")"
 }
 
+is_whole() { [ -d "$home/empty" ] && [[ $1 = mysql || -e $home/usr/lib/mysql/plugin/auth_ed25519.so ]]; } # PRODUCT
+
 # Each server begins with a copy of the folder `empty`, which saves many seconds. Runs in a subshell,
 # so that no server inherits the lock.
 provide() ( # PRODUCT
   home=$cache/$1-server
-  [ ! -d "$home/empty" ] || return 0
+  ! is_whole "$1" || return 0
   lock "$1"
-  [ ! -d "$home/empty" ] || return 0
+  ! is_whole "$1" || return 0
   say "installing $1 into $home"
   rm -rf "$home"
   case $1 in

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use weir_sdk::error::refused;
 use weir_sdk::formats::{csv, json};
-use weir_sdk::table::changes::{Part, is_delete, no_mark};
+use weir_sdk::table::changes::{Part, is_delete, no_mark, warn_of_text_mark};
 use weir_sdk::{Batch, Error, Rejection};
 
 use crate::config::Config;
@@ -95,6 +95,9 @@ impl Changes {
         let Some(mark) = &self.mark else { return };
         if self.cells.is_none() && !fields.is_empty() && !fields.contains(mark) {
             weir_sdk::warn!("the first records would be rejected: {}", no_mark(mark));
+        }
+        if table.column(mark).is_some_and(|column| !column.is_no_text()) {
+            warn_of_text_mark(mark);
         }
         if config.version.is_none() {
             let unknown =

@@ -32,6 +32,10 @@ const OF_THE_OPERATOR: [u16; 9] = [1130, 1095, 1364, 3750, 1820, 1862, 3118, 415
 /// A login has too many connections or queries. Their SQLSTATE says that it lacks a right.
 const OF_A_QUOTA: [u16; 2] = [1203, 1226];
 
+/// A full disk, table, memory, cache or log, a damaged table, and a server that takes no writes. A large row may
+/// meet these alone.
+const OF_THE_SERVER: [u16; 20] = [3, 5, 1021, 1026, 1030, 1034, 1041, 1114, 1194, 1197, 1206, READ_ONLY, 1534, 1598, 1705, 1712, 1836, 3019, 3170, 3675];
+
 pub(crate) struct ServerError {
     pub(crate) number: u16,
     /// Empty before the login.
@@ -57,6 +61,11 @@ impl ServerError {
         self.is_in(&["01", "22", "23", "45"])
             || OF_A_ROW.contains(&self.number)
             || OF_JSON.contains(&self.number) && self.words.contains("JSON")
+    }
+
+    /// Whether neither its state nor its number tells its cause.
+    pub(crate) fn is_unknown(&self) -> bool {
+        self.state == "HY000" && ![&OF_THE_SERVER[..], &OF_THE_OPERATOR, &OF_A_QUOTA].concat().contains(&self.number)
     }
 
     pub(crate) fn reason(&self) -> String {

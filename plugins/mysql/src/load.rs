@@ -3,6 +3,7 @@
 //!
 //! `LOAD DATA LOCAL` is no option: MySQL disables it by default, and it turns errors into warnings.
 
+use std::ops::Range;
 use std::rc::Rc;
 
 use weir_sdk::error::{Sign, refused, unavailable};
@@ -47,7 +48,7 @@ impl Loader {
         };
         let overhead: usize = delete.iter().chain([&insert]).map(|one| one.head.len() + one.tail.len()).sum();
         let max_bytes = db.server.max_packet().saturating_sub(overhead + SAVEPOINT.len() + 8);
-        let statements = Statements { db, insert, delete, max_bytes };
+        let statements = Statements { db, insert, delete, max_bytes, unknown: None };
         Self { target, stage, taken: 0, needs_care: false, statements, rows: Rows::default(), gaps: Gaps::default() }
     }
 
@@ -64,9 +65,7 @@ impl Loader {
         if !waits {
             for rows in self.statements.cut(&self.rows.all) {
                 let Some(refusal) = self.statements.attempt(&self.rows.text, rows)? else { continue };
-                let bad = search(rows.len(), refusal, |part| {
-                    deadline.check().and_then(|()| self.statements.attempt(&self.rows.text, rows.get(part).unwrap_or_default()))
-                })?;
+                let bad = self.statements.search(&self.rows.text, rows, refusal, deadline)?;
                 rejections.extend(bad.into_iter().filter_map(|(row, reason)| Some(Rejection { index: rows.get(row)?.index, reason })));
                 self.gaps.stop_sharing();
             }
@@ -101,6 +100,8 @@ struct Statements {
     delete: Option<Insert>,
     /// The room for rows in one query.
     max_bytes: usize,
+    /// The last error that may be an outage as well as a bad row.
+    unknown: Option<Error>,
 }
 
 impl Statements {
@@ -111,6 +112,22 @@ impl Statements {
             let start = rows.first()?.start;
             rows.split_off(..rows.partition_point(|row| row.end - start <= most).max(1))
         })
+    }
+
+    /// Writes the good rows, and returns the bad ones. An unknown error counts against a row only if the server
+    /// takes other rows, and then refuses that one again.
+    fn search(&mut self, text: &[u8], rows: &[Row], first: Refusal, deadline: Deadline) -> Result<Vec<(usize, String)>, Error> {
+        let attempt = |own: &mut Self, part: Range<usize>| deadline.check().and_then(|()| own.attempt(text, rows.get(part).unwrap_or_default()));
+        let bad = search(rows.len(), first, |part| attempt(self, part))?;
+        if let Some(error) = self.unknown.clone() {
+            for (row, _) in &bad {
+                if bad.len() == rows.len() || attempt(self, *row..row + 1)?.is_none() {
+                    return Err(error);
+                }
+            }
+        }
+        self.unknown = None;
+        Ok(bad)
     }
 
     /// Writes all rows or none. A warning or a note is a refusal, because it means that a value has changed.
@@ -137,6 +154,12 @@ impl Statements {
                 return Err(Error::from(error).with_sign(Sign::LockConflict).with_advice(LOCKED));
             }
             Err(error) if error.number == COUNTER_ENDED => return Err(refused(NO_NUMBERS).with_code(COUNTER_ENDED)),
+            // The savepoint is gone if the error has ended the transaction.
+            Err(error) if error.is_unknown() && self.db.run("rollback to weir").is_ok() => {
+                let reason = error.reason();
+                self.unknown = Some(error.into());
+                reason
+            }
             Err(error) => return Err(error.into()),
         };
         Ok(Some(Refusal { line: None, reason }))

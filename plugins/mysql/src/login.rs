@@ -90,7 +90,7 @@ fn authenticate(db: &mut Connection, config: &Config, mut nonce: Vec<u8>) -> Res
                     continue;
                 }
                 let method = Method::named(name).ok_or_else(|| unsupported(name))?;
-                nonce = fields.bytes(20).ok_or_else(foreign)?.to_vec();
+                nonce = fields.bytes(method.nonce_bytes()).ok_or_else(foreign)?.to_vec();
                 db.send(&[&method.prove(password(config), &nonce)])?;
             }
             // Also while the cache has the hash, or the pipeline would work only until a restart.

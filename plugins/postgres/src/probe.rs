@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use weir_sdk::error::{refused, unavailable};
 use weir_sdk::table::Mode;
+use weir_sdk::table::changes::{Deletes, warn_of_text_mark};
 use weir_sdk::{Error, Role, Setup, warn};
 
 use crate::config::Config;
@@ -35,8 +36,8 @@ pub(crate) fn check(db: &mut Connection, config: &Config, setup: &Setup, patienc
     if stages && is_probe {
         sequences::check(db, config, &table, 1)?;
     }
-    if setup.lane == 0 {
-        table::warn_of_changed_types(&table);
+    if let Some(Deletes::Soft(column)) = &table.mapping.deletes && setup.lane == 0 && table.kinds.get(column).is_some_and(|kind| ["text", "varchar", "bpchar"].contains(&&*kind.base)) {
+        warn_of_text_mark(column);
     }
     db.run("rollback")?;
     labels::check_rights(db, config)?;

@@ -99,18 +99,6 @@ fn staged_hazard(config: &Config) -> String {
     format!("change the table{}; a staged commit could fail for ever in", if takes_changes { "" } else { " or use `mode: prepared`" })
 }
 
-/// Debezium changes the values of these types, and no sink can see that.
-pub(crate) fn warn_of_changed_types(Table { mapping, kinds, .. }: &Table) {
-    for (column, kind) in mapping.columns().filter(|_| mapping.deletes.is_some()).filter_map(|column| kinds.get_key_value(column)) {
-        let how = match kind.base.as_str() {
-            "name" => "sends null for it after the snapshot; use `text` at the source",
-            "timetz" => "moves it to UTC, so the copy loses its offset",
-            _ => continue,
-        };
-        weir_sdk::warn!("column {column:?} is a {}, and Debezium {how}", kind.declared);
-    }
-}
-
 pub(crate) fn columns(db: &mut Connection, config: &Config) -> Result<Vec<Column>, Error> {
     db.rows(&format!("{}, {}", scope(config), include_str!("table/columns.sql")))
 }

@@ -39,6 +39,8 @@ pub(crate) struct Type {
     unknown: Option<changes::Unknown>,
     /// JSON's `null` is a document here.
     pub(crate) has_null_document: bool,
+    /// For a type whose values Debezium changes.
+    pub(crate) loss: Option<changes::Loss>,
 }
 
 /// How a single value is written.
@@ -126,6 +128,7 @@ impl Type {
             is_number,
             unknown: config.bytes().filter(|_| takes_changes).and_then(|bytes| changes::Unknown::of(kind, bytes)),
             has_null_document: *not_null && matches!(rule, Rule::Json) && !kind.is_array && config.keys.takes_null_as_json(),
+            loss: changes::Loss::of(kind).filter(|_| !round && config.keys.deleted.field() == Some("__deleted")),
             decimal_mark: config.keys.decimal_mark,
         })
     }

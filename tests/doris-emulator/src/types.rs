@@ -43,6 +43,12 @@ pub struct TableSpec {
     /// its value in this column is not smaller.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sequence: Option<String>,
+    /// The table has the property `function_column.sequence_type` instead, so each load must name that column.
+    #[serde(default)]
+    pub has_sequence_type: bool,
+    /// The table has range partitions on a column, and the last one ends before this value. Values compare as text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub range_end: Option<Partition>,
     /// The table is partitioned by a column, and the partition of one of its values is not
     /// `mutable`: its rows are left out, and their load is a success.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -74,6 +80,8 @@ impl TableSpec {
             keys: Vec::new(),
             merge_on_write: true,
             sequence: None,
+            has_sequence_type: false,
+            range_end: None,
             immutable: None,
         }
     }
@@ -268,6 +276,8 @@ fn is_zero(value: &u64) -> bool {
 pub enum RowFormat {
     /// One JSON object a row.
     Json,
+    /// The same for a partial update of these columns.
+    Partial(Vec<String>),
     /// Delimited fields.
     Csv(CsvShape),
 }

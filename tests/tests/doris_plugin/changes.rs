@@ -137,3 +137,25 @@ async fn days_decimals_and_documents_arrive_also_if_doris_shows_its_hidden_colum
     let row = |(id, doc)| format!(r#"{{"id":{id},"note":"","version":1,"day":"2024-02-29","price":1.50,"doc":{doc}}}"#);
     assert_eq!(rig.visible(), [(1, r#""text""#), (2, "true")].map(row));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn changes_reach_a_table_with_a_sequence_type_and_ranges() {
+    let range_end = serde_json::from_value(json!({ "column": "id", "value": "5" })).unwrap();
+    let mut rig = Rig::new(Keyed::new(Dialect::V4_1, &TableSpec { has_sequence_type: true, range_end, ..table(Layout::Hard) })).await;
+    rig.write(&[put(1, "new", 2), put(1, "old", 1), put(2, "gone", 1), delete(2, 2)], &[]).await;
+    rig.next_epoch();
+    let error = rig.send(&[weir_tests::batches::rows(&[&put(7, "beyond", 1)])]).await.unwrap_err();
+    says(error.message(), &["no partition"]);
+    assert_eq!(rig.target.visible(), [r#"{"id":1,"note":"new","version":2}"#]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_partial_update_keeps_the_other_columns() {
+    let mut rig = Rig::new(Keyed::new(Dialect::V4_1, &plain().unique(&["id"]))).await;
+    rig.config.as_object_mut().unwrap().retain(|key, _| key != "deleted" && key != "version");
+    rig.write(&[r#"{"id":1,"note":"a","version":7}"#], &[]).await;
+    rig.next_epoch();
+    (rig.config["columns"], rig.config["load_headers"]) = (json!("id,note"), json!({ "partial_columns": "true" }));
+    rig.write(&[r#"{"id":1,"note":"b"}"#], &[]).await;
+    assert_eq!(rig.target.visible(), [r#"{"id":1,"note":"b","version":7}"#]);
+}

@@ -48,6 +48,11 @@ async fn passwords_and_certificates_work_and_each_mistake_is_named(flavor: Flavo
         let older = login("sha", &format!("identified with sha256_password by '{long}'"));
         mistake(&rig, &older, "`tls: true`").await;
         rig.probe(json_lines(), with(&older, &tls)).await.unwrap();
+    } else {
+        db.admin("install soname 'auth_ed25519'");
+        let signed = login("ed", &format!("identified via ed25519 using password('{long}')"));
+        mistake(&rig, &with(&signed, &json!({ "password": "wrong" })), "Access denied").await;
+        rig.probe(json_lines(), signed).await.unwrap();
     }
     mistake(&rig, &certified, "`grant.cert_file`").await;
     // MySQL 9 has no native passwords. Before, they need a switch from its default method.

@@ -15,6 +15,7 @@ use weir_tests::sql::target::{Table, check};
 use super::{on_both, rig};
 
 on_both!(
+    an_unknown_error_blames_a_row_only_if_others_pass,
     a_unique_value_passes_between_keys_but_changes_no_other_row,
     foreign_keys_cost_only_the_rows_that_they_refuse,
     a_delete_in_a_tree_waits_for_earlier_moves,
@@ -123,4 +124,18 @@ async fn a_slow_search_leads_to_smaller_batches() {
     db.sql("create table orders (id int check (id >= 150)); create trigger slow before insert on orders for each row do sleep(0.031)");
     says(&load(&db, [0..151, 151..152], 1).await, &["in smaller batches"]);
     assert_eq!(db.count("orders"), 2);
+}
+
+async fn an_unknown_error_blames_a_row_only_if_others_pass(flavor: Flavor) {
+    let db = flavor.database();
+    let mut rig = rig(&db, "id int", json!({})).await;
+    db.admin(&format!(
+        "delimiter //\ncreate trigger odd before insert on {} for each row if new.id < 0 then \
+         signal sqlstate 'HY000' set mysql_errno = 9999, message_text = 'strange'; end if//",
+        rig.config["table"].as_str().unwrap()
+    ));
+    rig.write(&[r#"{"id":-1}"#, r#"{"id":2}"#, r#"{"id":-3}"#], &[(0, "strange"), (2, "strange")]).await;
+    rig.next_epoch();
+    let error = rig.send(&[weir_tests::batches::rows(&[r#"{"id":-4}"#, r#"{"id":-5}"#])]).await.unwrap_err();
+    assert_eq!((error.code(), rig.rows()), (weir_records::codes::PLUGIN_UNAVAILABLE, vec!["2".to_owned()]));
 }

@@ -52,7 +52,7 @@ async fn every_spelling_of_a_change_stream_arrives_as_its_value() {
         ("real, real, float8, float8, boolean", r#"0.1, "Infinity", "NaN", "-Infinity", true"#, "0.1,Infinity,NaN,-Infinity,t"),
         (
             "date, date, time, timetz, interval, interval",
-            r#""1969-12-31", "infinity", "08:30:00.250000", "08:30:00Z", "PT-1.000000S", "P1Y2M3DT4H5M6.78S""#,
+            r#""1969-12-31", "infinity", "08:30:00.250000", "08:30:00+00", "PT-1.000000S", "P1Y2M3DT4H5M6.78S""#,
             r#"1969-12-31,infinity,08:30:00.25,08:30:00+00,-00:00:01,"1 year 2 mons 3 days 04:05:06.78""#,
         ),
         (
@@ -196,5 +196,14 @@ async fn a_table_on_which_a_change_could_fail_is_refused_before_the_first_record
         let rig = rig(&db, &columns, keys).await;
         db.sql(&format!("{sql} ").replace(" T)", " T )").replace(" T ", &format!(" {} ", rig.config["table"])));
         says(rig.begin().await.err().expect(why).message(), &[why]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn values_that_debezium_has_changed_need_consent() {
+    let db = Database::default();
+    let records = [r#"{"id":1,"who":null,"at":null,"__deleted":false}"#, r#"{"id":2,"who":"a","at":"08:30:00Z","__deleted":false}"#];
+    for (round, rejected) in [(json!([]), &[(0, "`name`"), (1, "`timetz`")][..]), (json!(["who", "at"]), &[])] {
+        rig(&db, "id int primary key, who name, at timetz", json!({ "round": round })).await.write(&records, rejected).await;
     }
 }

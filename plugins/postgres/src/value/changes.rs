@@ -1,7 +1,7 @@
 //! Gives PostgreSQL's own syntax back to the values that Debezium spells in other ways.
 
 use serde_json::Value as Json;
-use weir_sdk::table::bytes;
+use weir_sdk::table::{Value, bytes};
 use weir_sdk::table::geometry::Geometry;
 
 use super::Checked;
@@ -10,6 +10,32 @@ use crate::table::Kind;
 const NO_BITS: &str = "the value has neither the column's number of binary digits, nor Debezium's bits in base64";
 const VARYING: &str =
     "Debezium drops the length of a `bit varying`, so it cannot be copied; use `bit(N)`, or list it under the source's `omit`";
+
+/// What Debezium drops from the values of a type.
+#[derive(Clone, Copy)]
+pub(crate) enum Loss {
+    Name,
+    Offset,
+}
+
+impl Loss {
+    pub(super) fn of(kind: &Kind) -> Option<Self> {
+        [("name", Self::Name), ("timetz", Self::Offset)].into_iter().find(|(base, _)| *base == kind.base).map(|(_, loss)| loss)
+    }
+
+    #[cold]
+    pub(crate) fn check(self, value: Value<'_>) -> Checked {
+        const MOVED: &str = "Debezium moves a `timetz` to UTC, so the copy loses its offset; to accept that, list the column in `round`";
+        match (self, value) {
+            (Self::Name, Value::Null) => {
+                Err("Debezium sends null for the type `name`; use `text` at the source, or list the column in `round` to accept null")
+            }
+            (Self::Offset, Value::Text([.., b'Z']) | Value::PlainText([.., b'Z'])) => Err(MOVED),
+            (Self::Offset, Value::Json(list)) if list.contains('Z') => Err(MOVED),
+            _ => Ok(()),
+        }
+    }
+}
 
 /// A type that comes as a JSON object.
 #[derive(Clone, Copy)]

@@ -93,6 +93,13 @@ pub fn is_delete(field: &str, written: Option<&[u8]>) -> Result<bool, String> {
     }
 }
 
+/// Call it once if the column that takes the mark holds text.
+pub fn warn_of_text_mark(column: &str) {
+    crate::warn!(
+        "the text column {column:?} gets 0 and 1, where Debezium's transform writes false and true; let queries know both, or make it a boolean"
+    );
+}
+
 /// The reason for rejecting a record that lacks the mark.
 pub fn no_mark(field: &str) -> String {
     format!("the field {field:?} is missing, so the record may be a delete; keep the field in each `map` step, or correct `deleted`")

@@ -58,6 +58,10 @@ pub(crate) enum PlanError {
     NoSequence(String),
     #[error("Table {0} has sequence column, need to specify the sequence column")]
     MissingSequence(String),
+    #[error("Only unique key merge on write support partial update")]
+    NoPartialUpdates,
+    #[error("Partial update should include all key columns, missing: {0}")]
+    MissingKey(String),
 }
 
 impl Checker {
@@ -67,8 +71,17 @@ impl Checker {
         // A table's own sequence column counts, whichever the header names.
         match &spec.sequence {
             None if rules.names_sequence => return Err(PlanError::NoSequence(spec.table.clone())),
-            Some(column) if is_left_out(column) => return Err(PlanError::MissingSequence(spec.table.clone())),
+            Some(column) if is_left_out(column) || spec.has_sequence_type && !rules.names_sequence => return Err(PlanError::MissingSequence(spec.table.clone())),
             None | Some(_) => {}
+        }
+        if matches!(format, RowFormat::Partial(_)) {
+            if spec.key_type != KeyType::Unique || !spec.merge_on_write {
+                return Err(PlanError::NoPartialUpdates);
+            }
+            if let Some(key) = spec.keys.iter().find(|key| is_left_out(key)) {
+                return Err(PlanError::MissingKey(key.clone()));
+            }
+            Arc::make_mut(&mut spec).columns.retain(|column| !is_left_out(&column.name));
         }
         if rules.reads_delete_sign && spec.key_type == KeyType::Unique {
             spec = Arc::new(TableSpec::clone(&spec).column(DELETE_SIGN, ColumnType::Boolean));
@@ -81,7 +94,7 @@ impl Checker {
     pub(crate) fn check<'a>(&self, row: &'a [u8]) -> Result<Fits<'a>, String> {
         match &self.format {
             RowFormat::Csv(shape) => self.check_csv(row, shape),
-            RowFormat::Json => self.check_json(row),
+            RowFormat::Json | RowFormat::Partial(_) => self.check_json(row),
         }
     }
 
@@ -161,6 +174,9 @@ impl Checker {
     fn convert(&self, column: &Column, value: &Value<'_>) -> Result<Option<Option<String>>, String> {
         let (name, strict) = (&column.name, self.rules.strict);
         let Some(text) = value.text() else { return if column.nullable { Ok(None) } else { Err(null_reason(name)) } };
+        if self.spec.range_end.as_ref().is_some_and(|end| end.column == *name && text >= end.value.as_str()) {
+            return Err("no partition for this tuple".to_owned());
+        }
         match cast(text, matches!(value, Value::Text(_)), column, self.rules.zone) {
             Cast::Same => Ok(None),
             Cast::Cut(_) if strict => Err(format!("column_name[{name}], the length of input is too long than schema")),

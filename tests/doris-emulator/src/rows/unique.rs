@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use serde::Deserializer as _;
+use serde_json::value::RawValue;
 
 use super::check::{Members, is_same, value_of};
 use super::csv;
@@ -51,15 +52,10 @@ impl<'a> Row<'a> {
                     },
                 )
             }
-            RowFormat::Json => {
-                let members = serde_json::Deserializer::from_slice(row).deserialize_map(Members).unwrap_or_default();
+            RowFormat::Json | RowFormat::Partial(_) => {
+                let members = members(row);
                 let value = |wanted: &str| value_of(members.iter().find(|(name, _)| name == wanted)?.1).text().map(Vec::from);
-                Self::new(row, spec, value, || {
-                    let others = members.iter().filter(|(name, _)| name != DELETE_SIGN);
-                    let others: Vec<_> =
-                        others.map(|(name, value)| format!("{}:{value}", serde_json::Value::from(name.as_str()))).collect();
-                    format!("{{{}}}", others.join(",")).into_bytes()
-                })
+                Self::new(row, spec, value, || object(members.iter().filter(|(name, _)| name != DELETE_SIGN).cloned()))
             }
         }
     }
@@ -75,6 +71,21 @@ impl<'a> Row<'a> {
             shown: if sign.is_some() { without_sign().into() } else { row.into() },
         }
     }
+}
+
+/// A partial update replaces the listed columns, also those that its row lacks.
+pub(super) fn updated(old: &[u8], new: &[u8], listed: &[String]) -> Vec<u8> {
+    let kept = members(old).into_iter().filter(|(name, _)| !listed.iter().any(|one| is_same(one, name)));
+    object(members(new).into_iter().chain(kept))
+}
+
+fn members(row: &[u8]) -> Vec<(String, &RawValue)> {
+    serde_json::Deserializer::from_slice(row).deserialize_map(Members).unwrap_or_default()
+}
+
+fn object<'a>(members: impl Iterator<Item = (String, &'a RawValue)>) -> Vec<u8> {
+    let members: Vec<_> = members.map(|(name, value)| format!("{}:{value}", serde_json::Value::from(name))).collect();
+    format!("{{{}}}", members.join(",")).into_bytes()
 }
 
 impl Sequence {

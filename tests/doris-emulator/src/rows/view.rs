@@ -5,9 +5,9 @@ use std::io;
 use std::sync::Arc;
 
 use super::store::RowStore;
-use super::unique::{Key, Row, Sequence};
+use super::unique::{Key, Row, Sequence, updated};
 use crate::transactions::Load;
-use crate::types::{KeyType, TableSpec};
+use crate::types::{KeyType, RowFormat, TableSpec};
 
 /// How rows are written out.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -27,6 +27,7 @@ struct Winner {
     place: Place,
     sequence: Sequence,
     is_deleted: bool,
+    shown: Vec<u8>,
 }
 
 /// Looks at one row: its load, its number in there, its bytes.
@@ -46,7 +47,7 @@ pub(crate) struct View {
 
 impl View {
     /// Writes all rows in commit order. A UNIQUE table shows only the winner of each key, unless
-    /// it is deleted. For that, all keys are held in memory.
+    /// it is deleted. For that, all winners are held in memory.
     pub(crate) fn write(&self, each: &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
         let winners = match self.spec.key_type {
             KeyType::Duplicate => None,
@@ -54,14 +55,11 @@ impl View {
         };
         let mut line = Vec::new();
         self.walk(&mut |load, at, row| {
-            let row = match winners.as_ref().map(|winners| (winners, Row::read(row, &self.spec, &load.format))) {
-                None => row.into(),
-                Some((winners, row)) if !row.is_deleted && winners.get(&row.key).is_some_and(|it| it.place == (load.transaction, at)) => {
-                    row.shown
-                }
+            let row = match winners.as_ref().map(|winners| &winners[&Row::read(row, &self.spec, &load.format).key]) {
+                None => row,
+                Some(winner) if !winner.is_deleted && winner.place == (load.transaction, at) => &winner.shown,
                 Some(_) => return Ok(()),
             };
-            let row = &*row;
             line.clear();
             match self.rows_as {
                 RowsAs::Lines => line.extend_from_slice(row),
@@ -76,14 +74,18 @@ impl View {
     fn winners(&self) -> io::Result<HashMap<Key, Winner>> {
         let mut winners = HashMap::<Key, Winner>::new();
         self.walk(&mut |load, at, row| {
-            let Row { key, sequence, is_deleted, .. } = Row::read(row, &self.spec, &load.format);
+            let Row { key, sequence, is_deleted, shown } = Row::read(row, &self.spec, &load.format);
             let stays = winners.get(&key).is_some_and(|old| match old.place.0 == load.transaction {
                 true if self.reorders_loads && self.spec.sequence.is_none() => true,
                 false if self.forgets_deletes && old.is_deleted => false,
                 _ => old.sequence > sequence,
             });
             if !stays {
-                winners.insert(key, Winner { place: (load.transaction, at), sequence, is_deleted });
+                let shown = match (&load.format, winners.get(&key)) {
+                    (RowFormat::Partial(listed), Some(old)) if !old.is_deleted => updated(&old.shown, &shown, listed),
+                    _ => shown.into(),
+                };
+                winners.insert(key, Winner { place: (load.transaction, at), sequence, is_deleted, shown });
             }
             Ok(())
         })?;

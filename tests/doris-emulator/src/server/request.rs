@@ -14,12 +14,11 @@ use crate::rows::{DELETE_SIGN, Layout, Rules, offset};
 use crate::types::{CsvShape, RowFormat};
 
 /// Headers that Doris knows and the emulator does not, unless they say `false`.
-const NOT_EMULATED: [&str; 16] = [
+const NOT_EMULATED: [&str; 15] = [
     "where",
     "jsonpaths",
     "json_root",
     "fuzzy_parse",
-    "partial_columns",
     "unique_key_update_mode",
     "partial_update_new_key_behavior",
     "delete",
@@ -64,6 +63,11 @@ impl LoadRequest {
         check_group_commit(head, two_phase)?;
         let credentials = Credentials::of(&head.headers).ok_or("[NOT_AUTHORIZED]no valid Basic authorization".to_owned())?;
         let (format, layout) = read_format(head, settings)?;
+        let format = match (flag(head, "partial_columns")?, format, read_columns(head)?) {
+            (Some(true), RowFormat::Json, columns) if !columns.is_empty() => RowFormat::Partial(columns),
+            (Some(true), ..) => return Err(not_emulated("the header partial_columns, but for JSON with columns")),
+            (_, format, _) => format,
+        };
         check_framing(head.framing, &layout, settings)?;
         let merge = head.header("merge_type").filter(|value| !value.eq_ignore_ascii_case("APPEND"));
         let unknown = NOT_EMULATED.iter().find(|name| head.header(name).is_some_and(|value| value != "false"));

@@ -15,7 +15,7 @@ use crate::Contradiction;
 #[serde(deny_unknown_fields)]
 #[schemars(inline)]
 pub(crate) struct RegistryConfig {
-    /// Its base URL, which may have a path.
+    /// Its base URL, which may have a path. Separate those of several servers with commas.
     #[schemars(extend("examples" = ["https://registry:8081"]))]
     url: String,
     /// The user, or the API key, for basic authentication.
@@ -49,13 +49,17 @@ pub(crate) struct RegistryConfig {
 }
 
 impl RegistryConfig {
-    /// Checks all keys, and returns the URL.
-    pub(crate) fn check(&self) -> Result<Url<'_>, Box<Contradiction>> {
+    /// Checks all keys, and returns the URLs.
+    pub(crate) fn check(&self) -> Result<Vec<Url<'_>>, Box<Contradiction>> {
+        self.url.split(',').map(|url| self.check_with(url.trim())).collect()
+    }
+
+    fn check_with<'a>(&self, url: &'a str) -> Result<Url<'a>, Box<Contradiction>> {
         let refuse = |message, help| Err(wrong("registry", message, help));
-        match Url::parse(&self.url).filter(|url| !url.path.contains(['?', '#', ',', '@'])) {
+        match Url::parse(url).filter(|url| !url.path.contains(['?', '#', '@'])) {
             None => refuse(
                 "the registry's `url` is not valid",
-                "write one URL such as `https://registry:8081`, and put a login into `user` and `password`",
+                "write a URL such as `https://registry:8081`, and put a login into `user` and `password`",
             ),
             Some(_) if self.user.is_some() != self.password.is_some() => {
                 refuse("the registry's `user` and `password` must be used together", "write both or neither")
@@ -79,7 +83,7 @@ impl RegistryConfig {
 
     pub(crate) fn warning(&self) -> Option<String> {
         let secret = self.password.as_ref().map(|_| "password").or(self.token.as_ref().map(|_| "token"))?;
-        self.check().is_ok_and(|url| !url.tls).then(|| format!("the schema registry gets the {secret} unencrypted; use `https`"))
+        self.check().is_ok_and(|urls| urls.iter().any(|url| !url.tls)).then(|| format!("the schema registry gets the {secret} unencrypted; use `https`"))
     }
 }
 

@@ -69,7 +69,8 @@ pub(crate) enum Schema {
 pub(crate) struct Schemas(Arc<Mutex<BTreeMap<Wanted, Arc<Schema>>>>);
 
 pub(crate) struct Registry {
-    client: Arc<Client>,
+    /// Never empty.
+    clients: Arc<[Client]>,
     pub(crate) frames: Frames,
     schemas: Schemas,
     timeout: Duration,
@@ -93,7 +94,7 @@ impl Registry {
         schemas: Schemas,
     ) -> Result<Self, SourceError> {
         Ok(Self {
-            client: Client::new(config, folder, timeout, bytes).map_err(error)?.into(),
+            clients: Client::all(config, folder, timeout, bytes).map_err(error)?.into(),
             frames: Frames { has_apicurio_prefix: config.apicurio_prefix },
             schemas,
             timeout,
@@ -120,17 +121,17 @@ impl Registry {
             return failure.map_or(Ok(()), |failure| Err(error(failure)));
         }
         let outage = failure.filter(|(code, _)| code.retry == Retry::Later);
-        Err(error(outage.unwrap_or_else(|| self.client.unavailable(&format!("has not sent schema {} yet", wanted.id)))))
+        Err(error(outage.unwrap_or_else(|| self.clients[0].unavailable(&format!("has not sent schema {} yet", wanted.id)))))
     }
 
     fn look_up(&self, wanted: Wanted) -> (Instant, watch::Receiver<Progress>) {
         let ((sender, receiver), since) = (watch::channel(Progress::default()), Instant::now());
-        let (client, schemas, timeout) = (self.client.clone(), self.schemas.clone(), self.timeout);
+        let (clients, schemas, timeout) = (self.clients.clone(), self.schemas.clone(), self.timeout);
         tokio::spawn(async move {
             for pause in std::iter::successors(Some(FIRST_PAUSE), |pause| Some(LONGEST_PAUSE.min(*pause * 2))) {
                 let asked = wanted.clone();
                 let failure =
-                    ask(&client, move |client| client.schema(&asked)).await.map(|schema| schemas.keep(wanted.clone(), schema)).err();
+                    ask(&clients, move |client| client.schema(&asked)).await.map(|schema| schemas.keep(wanted.clone(), schema)).err();
                 let retries_for = match &failure {
                     Some((code, _)) if code.retry == Retry::Later => timeout,
                     Some((code, _)) if *code == codes::REGISTRY_UNKNOWN_SCHEMA => timeout.min(UNKNOWN_AFTER),
@@ -148,7 +149,7 @@ impl Registry {
 
     /// Tries the address and the login, for a topic that has no record yet.
     pub(crate) async fn probe(&self) -> Result<(), SourceError> {
-        ask(&self.client, Client::probe).await.map_err(error)
+        ask(&self.clients, Client::probe).await.map_err(error)
     }
 }
 
@@ -162,15 +163,16 @@ impl Schemas {
     }
 }
 
-/// Runs requests on a thread that may block.
-async fn ask<T: Send + 'static>(
-    client: &Arc<Client>,
-    work: impl FnOnce(&Client) -> Result<T, Problem> + Send + 'static,
-) -> Result<T, Problem> {
-    let own = client.clone();
-    tokio::task::spawn_blocking(move || work(&own))
-        .await
-        .unwrap_or_else(|error| Err(client.unavailable(&format!("was not asked: {error}"))))
+/// Runs requests on a thread that may block, with the first server that is available.
+async fn ask<T: Send + 'static>(clients: &Arc<[Client]>, work: impl Fn(&Client) -> Result<T, Problem> + Send + 'static) -> Result<T, Problem> {
+    let own = clients.clone();
+    let in_turn = move || {
+        own[1..].iter().fold(work(&own[0]), |answer, next| match answer {
+            Err((code, _)) if code.retry == Retry::Later => work(next),
+            answer => answer,
+        })
+    };
+    tokio::task::spawn_blocking(in_turn).await.unwrap_or_else(|error| Err(clients[0].unavailable(&format!("was not asked: {error}"))))
 }
 
 fn error((code, message): Problem) -> SourceError {

@@ -203,3 +203,13 @@ async fn other_frames_are_read_or_named() {
     assert_eq!(run.values(), [1, 2, 3].map(|n| format!(r#"{{"n":{n},"__deleted":false}}"#)));
     assert!(run.undecodable[0].error.message.contains("Glue"));
 }
+
+#[tokio::test]
+async fn the_next_server_is_asked_while_one_is_down() {
+    let (cluster, servers) = (cluster_with(&[&["\0\0\0\0\x01\x02"]]), [Registry::start(), Registry::start()]);
+    servers[0].fail(Some(503));
+    servers[1].serve("schemas/ids/1?subject=t-value", json!({ "schema": "\"int\"" }));
+    let mut keys = servers[1].keys(json!({}));
+    keys["registry"]["url"] = servers.each_ref().map(|one| one.keys(json!({}))["registry"]["url"].as_str().unwrap().to_owned()).join(", ").into();
+    assert_eq!(Run::to_end(&cluster, keys, &Ledger::default()).await.unwrap().values(), ["1"]);
+}

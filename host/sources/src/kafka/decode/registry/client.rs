@@ -65,8 +65,14 @@ struct References {
 }
 
 impl Client {
-    pub(super) fn new(config: &RegistryConfig, folder: &Path, timeout: Duration, bytes: Bytes) -> Result<Self, Problem> {
-        let url = config.check().map_err(|wrong| (codes::REGISTRY_REFUSED, wrong.message))?;
+    /// One for each server. They share the time.
+    pub(super) fn all(config: &RegistryConfig, folder: &Path, timeout: Duration, bytes: Bytes) -> Result<Vec<Self>, Problem> {
+        let urls = config.check().map_err(|wrong| (codes::REGISTRY_REFUSED, wrong.message))?;
+        let share = timeout / urls.len() as u32;
+        urls.into_iter().map(|url| Self::new(config, url, folder, share, bytes)).collect()
+    }
+
+    fn new(config: &RegistryConfig, url: http::Url<'_>, folder: &Path, timeout: Duration, bytes: Bytes) -> Result<Self, Problem> {
         let [ca, cert, key] = config.files().map(|file| file.as_ref().map(|file| folder.join(file)));
         let tls = url.tls.then(|| weir_tls::client(ca.as_deref(), cert.as_deref(), key.as_deref())).transpose();
         let tls = tls.map_err(|error| (codes::REGISTRY_REFUSED, format!("under `registry`, {error}")))?;
