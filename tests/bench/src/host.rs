@@ -7,6 +7,7 @@ use anyhow::Context as _;
 use weir_tests::paths;
 use weir_tests::project::Project;
 
+use crate::against;
 use crate::data::empty;
 use crate::measure::{self, Process, Usage};
 
@@ -20,10 +21,10 @@ pub(crate) enum Host {
 }
 
 impl Host {
-    fn binary(self) -> &'static str {
+    fn binary(self) -> PathBuf {
         match self {
-            Self::Weir => "weir",
-            Self::Native => "weir-native",
+            Self::Weir => against::weir(),
+            Self::Native => paths::binary("weir-native"),
         }
     }
 }
@@ -60,13 +61,13 @@ impl Runner {
         for output in outputs {
             self.project.folder(output);
         }
-        self.project.config_with(head, plugins, pipelines);
+        self.project.config_with(head, &against::plugins(plugins), pipelines);
         Ok(())
     }
 
     /// The command that runs it, with an empty environment but for the log's level.
     pub(crate) fn command(&self, host: Host) -> anyhow::Result<Command> {
-        let mut command = Command::new(paths::binary(host.binary()));
+        let mut command = Command::new(host.binary());
         command.arg("run").arg("--config").arg(self.join("weir.yaml")).arg("--cache").arg(&self.cache).arg("--no-progress");
         command.env_clear().env("NO_COLOR", "1").env("WEIR_LOG", "info");
         Ok(command)
@@ -74,7 +75,7 @@ impl Runner {
 
     /// Compiles its plugins into the cache, which is not to be measured.
     pub(crate) fn warm(&self) -> anyhow::Result<()> {
-        let mut command = Command::new(paths::binary("weir"));
+        let mut command = Command::new(against::weir());
         command.arg("check").arg("--config").arg(self.join("weir.yaml")).arg("--cache").arg(&self.cache).env_clear();
         measure::run(&mut command, &self.join("log")).map(|_| ())
     }

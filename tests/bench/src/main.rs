@@ -11,6 +11,7 @@
 
 mod arguments;
 
+mod against;
 mod measure;
 mod report;
 mod series;
@@ -53,6 +54,7 @@ fn main() -> ExitCode {
 
 fn run(arguments: Arguments) -> anyhow::Result<()> {
     let mut report = Report::new(&arguments);
+    against::set(arguments.against.as_deref().map(std::fs::canonicalize).transpose().context("cannot find the binary of --against")?);
     let json = arguments.json_path();
     // A case that fails ends the benchmark, and the cases before it are still reported.
     let measured = {
@@ -61,7 +63,7 @@ fn run(arguments: Arguments) -> anyhow::Result<()> {
             let (name, about) = case.name();
             eprintln!("{name}: {about}");
             let rows = case.measure(&bench).with_context(|| format!("case {name}"))?;
-            report.add(&name, rows);
+            report.add(&name, rows.into_iter().chain(against::take_rows()).collect());
             Ok(())
         })
     };

@@ -124,7 +124,7 @@ pub(crate) fn rounds(rounds: usize, mut contestants: Vec<Contestant<'_>>) -> any
         for (index, contestant) in contestants.iter_mut().enumerate() {
             let times = if index == 0 { 2 } else { 1 };
             for time in 0..times {
-                let usage = (contestant.run)()?;
+                let usage = crate::against::run(contestant)?;
                 eprintln!("  round {}: {}: {:.2} s, {:.2} s of CPU time", round + 1, contestant.what, usage.wall, usage.cpu);
                 let runs = if time == 0 { series.get_mut(index) } else { again.as_mut() };
                 runs.into_iter().for_each(|runs| runs.usages.push(usage));

@@ -57,6 +57,7 @@ impl<P: Product> Table<P> {
             let pipeline = format!("orders: {{ source: {{ {source} }}, lanes: 1, sinks: {{ db: {{ {} }} }} }}", self.db.sink(keys));
             Contestant::new(name, self.records, move || {
                 project.write("ledger: sqlite://weir.db", &paths::plugins(), &pipeline, &[])?;
+                project.warm()?;
                 self.fill(name, || project.run(Host::Weir))
             })
         }));
@@ -100,7 +101,7 @@ impl<P: Product> Table<P> {
     /// The server's side of a client's runs.
     fn server_runs(&self, client: &Runs) -> Runs {
         let mut all = self.server_cpu.borrow().clone();
-        // The first client runs twice in each round.
+        // The first client runs twice in each round, and with `--against` the others do.
         all.dedup_by(|(one, _), (other, _)| one == other);
         let usages = all.iter().filter(|(name, _)| *name == client.what).map(|&(_, cpu)| Usage { cpu, ..Usage::default() }).collect();
         Runs { what: format!("{}: the server", client.what), records: client.records, usages }

@@ -1,0 +1,73 @@
+//! `--against`: repeats each run of `weir` in a series with another binary, and compares the two.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use weir_tests::paths;
+
+use crate::measure::Usage;
+use crate::report::{Goal, Row};
+use crate::series::{Contestant, Figure, Runs};
+
+const MOST: Goal = Goal::AtMost(1.1);
+
+#[derive(Default)]
+struct State {
+    other: Option<PathBuf>,
+    is_its_turn: bool,
+    has_run_weir: bool,
+    /// Our runs and its runs, by the contestant's name.
+    pairs: BTreeMap<String, [Vec<Usage>; 2]>,
+    failures: BTreeMap<String, String>,
+}
+
+thread_local!(static STATE: RefCell<State> = RefCell::default());
+
+pub(crate) fn set(other: Option<PathBuf>) {
+    STATE.set(State { other, ..State::default() });
+}
+
+/// The other binary, during its runs.
+pub(crate) fn other() -> Option<PathBuf> {
+    STATE.with_borrow(|state| state.other.clone().filter(|_| state.is_its_turn))
+}
+
+/// The binary whose turn it is.
+pub(crate) fn weir() -> PathBuf {
+    STATE.with_borrow_mut(|state| state.has_run_weir = true);
+    other().unwrap_or_else(|| paths::binary("weir"))
+}
+
+/// The other binary gets the folder of the same name beside it, if there is one.
+pub(crate) fn plugins(own: &Path) -> PathBuf {
+    other().zip(own.file_name()).map(|(other, name)| other.with_file_name(name)).filter(|its| its.is_dir()).unwrap_or_else(|| own.to_owned())
+}
+
+/// Returns the figures of our own run.
+pub(crate) fn run(contestant: &mut Contestant<'_>) -> anyhow::Result<Usage> {
+    STATE.with_borrow_mut(|state| state.has_run_weir = false);
+    let ours = (contestant.run)()?;
+    STATE.with_borrow_mut(|state| state.is_its_turn = state.has_run_weir);
+    let its = other().map(|_| (contestant.run)());
+    STATE.with_borrow_mut(|state| {
+        state.is_its_turn = false;
+        let what = contestant.what.clone();
+        match its {
+            Some(Ok(its)) => state.pairs.entry(what).or_default().iter_mut().zip([ours, its]).for_each(|(all, one)| all.push(one)),
+            Some(Err(error)) => drop(state.failures.insert(what, format!("the other binary fails: {error}"))),
+            None => {}
+        }
+    });
+    Ok(ours)
+}
+
+/// The comparisons since the last call.
+pub(crate) fn take_rows() -> Vec<Row> {
+    let (pairs, failures) = STATE.with_borrow_mut(|state| (std::mem::take(&mut state.pairs), std::mem::take(&mut state.failures)));
+    let compare = |(what, usages): (String, [Vec<Usage>; 2])| {
+        let [ours, its] = usages.map(|usages| Runs { what: "the other binary".to_owned(), records: 1, usages });
+        Row::value(what, ours.usages.iter().map(|usage| usage.wall), "seconds").against(&ours, &its, Figure::Wall, Some(MOST))
+    };
+    pairs.into_iter().map(compare).chain(failures.into_iter().map(|(what, why)| Row::left_out(what, why))).collect()
+}
