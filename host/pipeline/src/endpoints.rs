@@ -92,7 +92,7 @@ pub trait Sink: Send + Sync {
     async fn open_committer(&self) -> Result<Committer, PluginError>;
 
     /// Fails if nothing listens at its target's address. A committer may open without any contact.
-    async fn try_address(&self) -> Result<(), PluginError> {
+    async fn try_address(&self, _target: &str) -> Result<(), PluginError> {
         Ok(())
     }
 }

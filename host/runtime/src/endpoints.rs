@@ -167,6 +167,18 @@ impl PluginSink {
         Ok(profile)
     }
 
+    /// The granted addresses that its config names. If its schema marks none, all of them, provided that its target's name has one.
+    fn addresses(&self, target: &str) -> Vec<HostPort> {
+        let Grants { http, tcp, .. } = &self.config.grants;
+        let Some(reach) = Reach::of(&self.plugin) else {
+            let exact: Option<Vec<HostPort>> = tcp.iter().map(|grant| grant.to_string().parse().ok()).collect();
+            let is_named = |address: &HostPort| ["//", "@", " "].iter().any(|before| format!("@{target}").contains(&format!("{before}{}", address.host)));
+            let all = exact.map(|tcp| [tcp, http.clone()].concat()).unwrap_or_default();
+            return if all.iter().any(is_named) { all } else { Vec::new() };
+        };
+        reach.http_servers(&self.config.config_json.parse().unwrap_or_default()).into_iter().filter(|address| http.contains(address)).collect()
+    }
+
     /// Only the first instance learns of a missing order, so that the sink warns once.
     fn writer_grants(&self) -> Grants {
         let mut grants = self.config.grants.clone();
@@ -228,10 +240,9 @@ impl Sink for PluginSink {
         self.plugin.open_writer(&self.request(lane), &self.writer_grants(), &self.config.limits).await
     }
 
-    async fn try_address(&self) -> Result<(), PluginError> {
-        let named = Reach::of(&self.plugin).unwrap_or_default().http_servers(&self.config.config_json.parse().unwrap_or_default());
+    async fn try_address(&self, target: &str) -> Result<(), PluginError> {
         let mut failure = None;
-        for address in named.into_iter().filter(|address| self.config.grants.http.contains(address)).collect::<Vec<_>>() {
+        for address in self.addresses(target) {
             match tokio::time::timeout(CONNECT_TIMEOUT, connect(&address)).await.unwrap_or_else(|late| Err(late.into())) {
                 Ok(()) => return Ok(()),
                 Err(error) => failure = Some(format!("{address} cannot be reached: {error}")),

@@ -39,6 +39,11 @@ pub(crate) struct Raw {
     prefix: String,
     #[serde(flatten)]
     files: Keys,
+    /// The storage class of the files, such as STANDARD_IA.
+    storage_class: Option<String>,
+    /// The tags of each file.
+    #[serde(default)]
+    tags: std::collections::BTreeMap<String, String>,
     /// The memory of a writer for records that the store has not yet confirmed. Above it, the largest files
     /// end early. Keep the sink's `limits.memory` at twice this size and 64 MiB more.
     #[schemars(range(min = 1 << 20, max = 1 << 30), extend("default" = Limits::DEFAULT.buffer_bytes))]
@@ -71,7 +76,8 @@ impl Raw {
                  as 5m instead",
             ));
         }
-        let place = self.place.check().map_err(refused)?;
+        let tags: Vec<_> = self.tags.iter().map(|(name, value)| (name.as_str(), value.clone())).collect();
+        let place = self.place.check().and_then(|place| place.with_uploads(self.storage_class.as_deref(), &tags)).map_err(refused)?;
         if place.key(&"x".repeat(LONGEST_NAME_BYTES)).is_err() {
             return Err(refused("the path in `url` leaves too little of a key to the names of files; use at most 383 bytes"));
         }

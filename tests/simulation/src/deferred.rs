@@ -46,6 +46,9 @@ pub(crate) struct Deferred {
     refuses_one_in: u64,
     /// The plugin tells when a refusal has stored nothing, and the target refuses some requests at random.
     pub(crate) splits: bool,
+    /// It refuses every request with "stored nothing", and the notes of the splits stay on their way to the ledger.
+    pub(crate) holds_splits: bool,
+    pub(crate) held_notes: Vec<String>,
     /// It takes no new part once it holds so many records.
     pub(crate) holds_at_most: Option<usize>,
     /// It breaks the connection for a part with more records.

@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use futures_util::FutureExt as _;
 use tokio::sync::mpsc;
 use weir_ledger::{Decided, Holder, LeaseAnswer, Ledger, LedgerError, PipelineSummary};
+use weir_pipeline::deferred::Note;
 use weir_protocol::invariants::Event;
 use weir_protocol::{
     AttemptRecord, Confirmation, Decision, Durable, Generation, Head, Label, Labels, LedgerId, Manifest, PipelineFacts, PipelineId,
@@ -242,6 +243,10 @@ impl Ledger for HostLedger {
         if self.host.world.sabotages(Sabotage::NotesNoSplit) {
             return Ok(());
         }
+        if self.host.world.deferred.borrow().holds_splits && added.iter().any(|note| note.starts_with("split")) {
+            self.host.world.deferred.borrow_mut().held_notes = added.to_vec();
+            return Err(unavailable());
+        }
         let (what, pipeline, added, removed) = (format!("note {added:?}"), pipeline.clone(), added.to_vec(), removed.to_vec());
         let written = call(&self.host, what, move |world| {
             added.iter().filter(|note| note.starts_with("split")).for_each(|_| world.count(Kind::PartSplit));
@@ -253,9 +258,9 @@ impl Ledger for HostLedger {
     async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<String>, LedgerError> {
         let (world, pipeline) = (&self.host.world, pipeline.clone());
         let mut notes = call(&self.host, "notes".to_owned(), move |world| now(world.ledger.notes(&pipeline))).await?;
-        if world.sabotages(Sabotage::SplitsWhatAnotherHostSent) {
-            let unsent = |key: &String| weir_pipeline::deferred::Note::Waits.text(key, weir_protocol::Epoch(u64::MAX));
-            notes.extend(world.deferred.borrow().bodies.keys().map(unsent));
+        let invented = [(Sabotage::SplitsWhatAnotherHostSent, Note::Waits), (Sabotage::RekeysUnasked, Note::Rekeyed)];
+        if let Some((_, note)) = invented.iter().find(|(sabotage, _)| world.sabotages(*sabotage)) {
+            notes.extend(world.deferred.borrow().bodies.keys().map(|key| note.text(key, weir_protocol::Epoch(u64::MAX))));
         }
         Ok(notes)
     }

@@ -83,6 +83,8 @@ pub enum Sabotage {
     SplitsWhatAnotherHostSent,
     /// The ledger lacks a split, so later hosts send the whole part (EO-6).
     NotesNoSplit,
+    /// A part gets a new key without an operator's command (EO-6).
+    RekeysUnasked,
 }
 
 impl Sabotage {
@@ -98,7 +100,7 @@ impl Sabotage {
                 | Self::SplitsWhatIsPartlyStored
                 | Self::SplitsAfterALostAnswer
                 | Self::SplitsWhatAnotherHostSent
-                | Self::NotesNoSplit
+                | Self::NotesNoSplit | Self::RekeysUnasked
         )
     }
 

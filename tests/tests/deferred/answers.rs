@@ -48,7 +48,7 @@ async fn a_passing_failure_of_any_kind_drops_nothing_and_a_redirect_is_not_follo
     let pipeline = Pipeline::with_files(Keys { sink: "set_aside: { folder: ./refused, at_most: 9 }", ..USUAL });
     let mut failures = vec![
         Reply::status(403, ""),
-        Reply::status(404, ""),
+        Reply::status(422, "Idempotency-Key is already used"),
         Reply::status(408, ""),
         Reply::status(409, ""),
         Reply::Answer(307, vec![("location", pipeline.webhook.url("/elsewhere"))], String::new()),
@@ -75,4 +75,43 @@ async fn an_answer_that_breaks_off_is_named_with_its_status_and_repeated() {
     pipeline.webhook.reply(move |number, _| if number == 2 { short() } else { Reply::Accept });
     let log = pipeline.finish().await;
     assert!(log.contains("answered 200, but did not end its answer"), "{log}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn redirects_are_followed_only_within_the_server() {
+    let pipeline = Pipeline::with_files(Keys { config: "max_records: 10, redirects: true", ..USUAL });
+    let (other, to) = (weir_tests::webhook::Webhook::start(), |status, place| Reply::Answer(status, vec![("location", place)], String::new()));
+    let elsewhere = other.url("/orders/");
+    pipeline.webhook.reply(move |number, request| match (number, request.path.as_str()) {
+        (1, _) => to(307, elsewhere.clone()),
+        (_, "/orders") => to(308, "/orders/".to_owned()),
+        _ => Reply::Accept,
+    });
+    assert!(pipeline.finish().await.contains("no such redirect") && other.requests().is_empty());
+}
+
+/// The server answers each request after its head, but reads the third one whole and drops the connection.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_early_success_counts_only_after_a_lost_answer() {
+    use std::io::{BufRead as _, BufReader, Write as _};
+    let (project, listener) = (weir_tests::project::Project::default(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    project.write("in.txt", "x".repeat(15 << 20) + "\n");
+    let sink = format!("plugin: http, config: {{ url: 'http://{}/' }}", listener.local_addr().unwrap());
+    project.write("weir.yaml", format!("version: 1\npipelines: {{ a: {{ source: {{ file: {{ path: in.txt }} }}, sinks: {{ out: {{ {sink} }} }} }} }}"));
+    let (sender, posts) = std::sync::mpsc::channel();
+    std::thread::spawn(move || {
+        let mut count = 0;
+        for mut socket in listener.incoming().flatten().take(20) {
+            let mut lines = BufReader::new(socket.try_clone().unwrap()).lines().map_while(Result::ok);
+            count += lines.by_ref().take_while(|line| !line.is_empty()).filter(|line| line.starts_with("POST")).count();
+            if count == 3 {
+                lines.next();
+            } else {
+                socket.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\nconnection: close\r\n\r\n").ok();
+                sender.send((count, socket)).ok();
+            }
+        }
+    });
+    project.run(0).await;
+    assert_eq!(posts.try_iter().map(|(count, _)| count).max(), Some(4));
 }

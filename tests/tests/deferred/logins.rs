@@ -28,7 +28,7 @@ async fn a_token_serves_until_the_target_refuses_it_and_reaches_no_log() {
             }
             uses += 1;
             let is_valid = uses <= 3 && shown == Some(&format!("Bearer a-token-{}", issued.load(Ordering::SeqCst)));
-            if is_valid { Reply::Accept } else { Reply::status(401, &format!("{shown:?} has expired")) }
+            if is_valid { Reply::Accept } else { Reply::status(if in_body { 403 } else { 401 }, &format!("{shown:?} has expired")) }
         });
         let log = pipeline.finish().await;
         assert!(!log.contains("a-token") && !log.contains("answered 401"), "{log}");

@@ -81,6 +81,16 @@ async fn a_corrected_address_works_after_a_kill() {
     host.runs_until("the server is asked", async || !server.requests().is_empty()).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plugin_without_hints_is_owed_nothing_at_a_dead_address() {
+    let project = Project::default();
+    let sink = "plugin: faithless-remote, config: { server: '127.0.0.1:1' }, grant: { tcp: ['127.0.0.1:1'] }";
+    let config = project.config(&paths::test_guests(), &format!("a: {{ source: {{ file: {{ path: weir.yaml }} }}, sinks: {{ out: {{ {sink} }} }} }}"));
+    let mut host = Host::start(&config, &[]);
+    host.says("127.0.0.1:1 cannot be reached").await;
+    assert!(!host.log().contains("generation raised"));
+}
+
 mod with_all_plugins {
     use super::*;
 

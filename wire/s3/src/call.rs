@@ -113,9 +113,11 @@ impl<T> Call<T> {
             path = format!("{path}?{}", encode_pairs(&query));
         }
         let mut request = Request::new(self.operation.method, &bucket.server, path, self.body.clone());
-        for (name, value) in self.headers.iter().chain(bucket.encryption.iter().filter(|_| self.operation.creates)) {
-            request.add(name, value);
-        }
+        let Operation { creates, method, .. } = self.operation;
+        let of_new = bucket.encryption.iter().chain(bucket.of_uploads.iter().filter(|_| method == Method::Post));
+        self.headers.iter().chain(of_new.filter(|_| creates)).for_each(|(name, value)| request.add(name, value));
+        bucket.acl.iter().filter(|_| creates).for_each(|acl| request.add("x-amz-acl", acl));
+        bucket.owner.iter().for_each(|owner| request.add("x-amz-expected-bucket-owner", owner));
         Ok(request)
     }
 

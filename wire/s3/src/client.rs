@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use crate::credentials::Keyring;
@@ -23,6 +24,8 @@ pub struct Client {
     keyring: Keyring,
     is_terse: bool,
     store_warning: OnceLock<String>,
+    /// The seconds by which the store's clock is ahead, once it has complained.
+    skew: AtomicI64,
 }
 
 /// What became of one try.
@@ -39,7 +42,7 @@ pub enum Verdict<T> {
 impl Client {
     /// The first call gets the keys.
     pub fn new(bucket: Bucket) -> Self {
-        Self { bucket, keyring: Keyring::default(), is_terse: false, store_warning: OnceLock::new() }
+        Self { bucket, keyring: Keyring::default(), is_terse: false, store_warning: OnceLock::new(), skew: AtomicI64::new(0) }
     }
 
     /// Its errors leave out "cannot read s3://…", for a caller that names the operation itself.
@@ -90,18 +93,23 @@ impl Client {
         let mut request = call.request(&self.bucket)?;
         let (keys, serial) = self.keyring.keys(&self.bucket.source, transport)?;
         call.tries.keys = serial;
-        sign(&mut request, UNSIGNED, &keys, &self.bucket.region, transport.now());
+        let now = UNIX_EPOCH + Duration::from_secs((seconds(transport.now()) + self.skew.load(Ordering::Relaxed)).unsigned_abs());
+        sign(&mut request, UNSIGNED, &keys, &self.bucket.region, now);
         Ok(request)
     }
 
     /// Judges the outcome of one try. It uses only the clock of `transport`.
     pub fn judge<T>(&self, transport: &impl Transport, call: &mut Call<T>, outcome: Result<Response, Error>) -> Verdict<T> {
         let status = outcome.as_ref().map_or(0, |response| response.status);
+        let date = outcome.as_ref().ok().and_then(|response| httpdate::parse_http_date(response.header("date")?).ok());
         let error = match outcome.and_then(|response| self.read(call, response)) {
             Ok(answer) => return Verdict::Done(answer),
             Err(error) => error,
         };
         let (tries, now) = (&mut call.tries, transport.now());
+        if let Some(date) = date.filter(|_| error.code == "RequestTimeTooSkewed") {
+            self.skew.store(seconds(date) - seconds(now), Ordering::Relaxed);
+        }
         // Stores have many codes for keys that have ended.
         if matches!(status, 400 | 401 | 403) && self.bucket.source.is_renewable() && !tries.has_renewed {
             tries.has_renewed = true;
@@ -131,6 +139,10 @@ impl Client {
             refusal.error(call.operation, &self.bucket, &keys.iter().flat_map(|keys| keys.secrets()).collect::<Vec<_>>())
         })
     }
+}
+
+fn seconds(time: SystemTime) -> i64 {
+    time.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs().cast_signed()
 }
 
 /// Between half of `pause` and all of it. The clock's microseconds are random enough to spread retries.

@@ -48,6 +48,14 @@ pub struct Config {
     #[serde(default)]
     #[schemars(with = "String")]
     pub kms_key: Option<String>,
+    /// A canned ACL for each new object, such as `bucket-owner-full-control`.
+    #[serde(default)]
+    #[schemars(with = "String")]
+    pub acl: Option<String>,
+    /// The id of the account that must own the bucket.
+    #[serde(default)]
+    #[schemars(with = "String")]
+    pub expected_owner: Option<String>,
 }
 
 /// The values of the header `x-amz-server-side-encryption`.
@@ -100,6 +108,10 @@ pub struct Bucket {
     pub(crate) source: Source,
     /// The headers of each request that creates an object.
     pub(crate) encryption: Vec<(&'static str, String)>,
+    pub(crate) acl: Option<String>,
+    pub(crate) owner: Option<String>,
+    /// The headers of each request that begins an upload.
+    pub(crate) of_uploads: Vec<(&'static str, String)>,
 }
 
 impl Config {
@@ -125,7 +137,7 @@ impl Config {
         };
         let (source, encryption) = (self.credentials.check(region)?, self.encryption_headers()?);
         let may_repeat_name = endpoint.is_some() && self.bucket_in_host.is_none() && server.host.starts_with(&format!("{name}."));
-        Ok(Bucket { may_repeat_name, name: name.to_owned(), path, region: region.to_owned(), server, root, endpoint, source, encryption })
+        Ok(Bucket { may_repeat_name, name: name.to_owned(), path, region: region.to_owned(), server, root, endpoint, source, encryption, acl: word("acl", self.acl.as_deref())?, owner: word("expected_owner", self.expected_owner.as_deref())?, of_uploads: Vec::new() })
     }
 
     fn region(&self) -> Result<&str, BadKey> {
@@ -214,7 +226,24 @@ fn on_aws(bucket: &str, region: &str) -> (Server, String) {
     (Server { https: true, host, port: 443 }, root)
 }
 
+fn word(key: &'static str, value: Option<&str>) -> Result<Option<String>, BadKey> {
+    if value.is_some_and(|value| !is_word(value, "-_")) {
+        return Err(BadKey::new(key, format!("`{key}` is not valid"), "write only letters, digits, `-` and `_`"));
+    }
+    Ok(value.map(str::to_owned))
+}
+
 impl Bucket {
+    /// Sets the storage class and the tags of objects that are uploaded in parts.
+    pub fn with_uploads(mut self, class: Option<&str>, tags: &[(&str, String)]) -> Result<Self, BadKey> {
+        if matches!(class, Some("GLACIER" | "DEEP_ARCHIVE")) {
+            return Err(BadKey::new("storage_class", "a commit must read its files", "let a lifecycle rule move them to this `storage_class`"));
+        }
+        self.of_uploads.extend(word("storage_class", class)?.map(|class| ("x-amz-storage-class", class)));
+        self.of_uploads.extend((!tags.is_empty()).then(|| ("x-amz-tagging", crate::http::encode_pairs(tags))));
+        Ok(self)
+    }
+
     /// The bucket's own name.
     pub fn name(&self) -> &str {
         &self.name

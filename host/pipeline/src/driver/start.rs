@@ -97,7 +97,7 @@ async fn try_new_addresses(setup: &GenerationSetup<'_>, known: Option<&PipelineF
         let [before, now] = [known.map(|facts| &facts.manifest), Some(manifest)].map(|manifest| Some(&manifest?.sink(id)?.target));
         let is_new = before != now || known.is_some_and(|facts| facts.head.epoch == weir_protocol::Epoch::GENESIS);
         if is_new && !known.is_some_and(owes) {
-            sink.try_address().await.map_err(|error| Stop::from_plugin(id, error))?;
+            sink.try_address(now.map_or("", String::as_str)).await.map_err(|error| Stop::from_plugin(id, error))?;
         }
     }
     Ok(())

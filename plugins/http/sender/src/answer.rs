@@ -63,6 +63,7 @@ pub(crate) fn judge(config: &Config, answer: &Answer) -> Result<(), Error> {
     let (exception, by_status) = (clickhouse::exception(answer), config.statuses.failure(answer.status));
     let (kind, stored_nothing) = match (&exception, by_status, items::failed(answer)) {
         (Some(exception), ..) => (exception.kind.or(by_status).unwrap_or(ErrorKind::Unavailable), exception.stored_nothing),
+        (None, Some(ErrorKind::BadData), _) if blames_key(answer) => (ErrorKind::Refused, false),
         (None, Some(kind), _) => (kind, kind == ErrorKind::BadData || matches!(answer.status, 401 | 403 | 404 | 429)),
         (None, None, Some(Failed::AllForNow)) => (ErrorKind::Unavailable, true),
         (None, None, Some(Failed::Some)) => (ErrorKind::BadData, false),
@@ -81,6 +82,12 @@ pub(crate) fn judge(config: &Config, answer: &Answer) -> Result<(), Error> {
         () if kind == ErrorKind::BadData && by_status.is_none() && exception.is_none() => error.with_sign(Sign::PartlyStored),
         () => error,
     })
+}
+
+/// The records are not at fault then, and the target may hold them.
+fn blames_key(answer: &Answer) -> bool {
+    let said = String::from_utf8_lossy(&answer.body).to_lowercase();
+    matches!(answer.status, 400 | 422) && said.contains("idempoten") && ["used", "reuse", "different", "mismatch"].iter().any(|word| said.contains(word))
 }
 
 /// The status and the start of the body, on one line.
@@ -106,13 +113,17 @@ pub(crate) fn hazard(answer: &Answer) -> Option<&'static str> {
 fn advice(config: &Config, answer: &Answer) -> Option<String> {
     Some(match answer.status {
         200..300 => "if this status means success, add it to `accept`".into(),
+        307 | 308 if !config.redirects && config.url.redirected(answer).is_some_and(|place| place.origin() == config.url.origin()) => {
+            "put the final path into `url`, or set `redirects: true`".into()
+        }
         300..=399 => {
             let place = config.url.redirected(answer).map(|place| place.origin());
             let owed =
                 if place.iter().any(|place| *place != config.url.origin()) { ", and name both servers in `same_target`" } else { "" };
             let server = place.map(|place| format!(", which is at {place}")).unwrap_or_default();
-            format!("the sink follows no redirect, so put the final address{server} into `url`{owed}")
+            format!("the sink follows no such redirect, so put the final address{server} into `url`{owed}")
         }
+        _ if blames_key(answer) => "the target knows this key with another body; undo any change of `body`, `wrap`, `csv_header` or `nulls`".into(),
         401 | 403 if config.login.is_some() => "check the client's rights, and `oauth.fields`".into(),
         401 | 403 => "check the credentials in `headers`".into(),
         404 | 405 => "check `method`, and the path of `url`".into(),

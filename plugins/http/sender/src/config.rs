@@ -84,6 +84,9 @@ pub struct Raw {
     /// bad records remain.
     #[serde(default)]
     split: bool,
+    /// Follow the redirects 307 and 308 within the server of `url`.
+    #[serde(default)]
+    redirects: bool,
     /// Get a bearer token by OAuth2's client credentials.
     oauth: Option<RawLogin>,
 }
@@ -95,6 +98,7 @@ pub(crate) struct Config {
     pub(crate) encoding: Encoding,
     pub(crate) chunked: bool,
     pub(crate) splits: bool,
+    pub(crate) redirects: bool,
     pub(crate) login: Option<Login>,
     pub(crate) statuses: Statuses,
     pub(crate) secrets: Secrets,
@@ -120,6 +124,7 @@ impl Config {
         Ok(Self {
             login: raw.oauth.as_ref().map(Login::new).transpose()?,
             splits: raw.split,
+ redirects: raw.redirects,
             secrets: Secrets::new(&url, &raw.headers),
             statuses: Statuses::new(raw.accept.as_deref(), raw.reject.as_deref())?,
             limits: Limits { connect_ms: total_ms.min(CONNECT_MS), total_ms },

@@ -5,11 +5,13 @@ use std::rc::Rc;
 
 use weir_sdk::deferred::{DeferredSink, Part};
 use weir_sdk::error::Sign;
-use weir_sdk::http::{Answer, Body, Call};
+use weir_sdk::http::{Answer, Body, Call, TransportError, WasiClient};
 use weir_sdk::{Error, Profile, Role, Setup, warn};
 
 use crate::config::{Config, Raw};
 use crate::{answer, clickhouse};
+
+const MAX_REDIRECTS: usize = 5;
 
 /// The sink.
 pub struct Http {
@@ -17,6 +19,8 @@ pub struct Http {
     config: Config,
     /// An instance gives each warning once.
     warned: BTreeSet<&'static str>,
+    /// The key of the last request whose answer was lost.
+    unanswered: Option<String>,
 }
 
 impl DeferredSink for Http {
@@ -27,7 +31,7 @@ impl DeferredSink for Http {
     type Config = Raw;
 
     fn open(raw: Raw, setup: &Setup) -> Result<Self, Error> {
-        let mut sink = Self { pipeline: setup.pipeline.clone(), config: Config::check(raw, setup)?, warned: BTreeSet::new() };
+        let mut sink = Self { pipeline: setup.pipeline.clone(), config: Config::check(raw, setup)?, warned: BTreeSet::new(), unanswered: None };
         if setup.role == Role::Probe {
             // Any status will do. The request has no secret, and cannot change anything.
             let answer = sink.config.url.exchange(&Call::new("HEAD", sink.config.url.server.clone(), "/", sink.config.limits))?;
@@ -60,11 +64,16 @@ impl DeferredSink for Http {
 impl Http {
     /// Sends a part without a warning about the target. There is no answer if all its records are skipped.
     pub fn deliver(&mut self, key: &str, part: Part<'_>) -> Result<Option<Answer>, Error> {
-        let Some(call) = self.call(key, part).map_err(|error| self.unsent(error))? else { return Ok(None) };
-        let mut answer = self.exchange(call.clone())?;
-        if let Some(login) = self.config.login.as_mut().filter(|_| answer.status == 401) {
+        let Some(mut call) = self.call(key, part).map_err(|error| self.unsent(error))? else { return Ok(None) };
+        let mut answer = self.exchange(call.clone(), Some(key))?;
+        for _ in 0..MAX_REDIRECTS {
+            let Some(path) = self.redirected(&answer, key) else { break };
+            call.path = path;
+            answer = self.exchange(call.clone(), Some(key))?;
+        }
+        if let Some(login) = self.config.login.as_mut().filter(|_| matches!(answer.status, 401 | 403)) {
             login.token = None;
-            answer = self.exchange(call)?;
+            answer = self.exchange(call, Some(key))?;
         }
         let may_be_stored =
             (answer.status == 500 || answer.header("idempotent-replayed").is_some()) && clickhouse::exception(&answer).is_none();
@@ -77,7 +86,7 @@ impl Http {
     pub fn ask(&mut self, text: &str) -> Result<Vec<u8>, Error> {
         let Config { url, head, limits, .. } = &self.config;
         let (call, body) = (Call::new("POST", url.server.clone(), &url.path_and_query(), *limits), Body::Sized(Rc::new(text.into())));
-        let answer = self.exchange(Call { headers: head.fixed.clone().into_iter().collect(), body, answer_limit: 16 << 20, ..call })?;
+        let answer = self.exchange(Call { headers: head.fixed.clone().into_iter().collect(), body, answer_limit: 16 << 20, ..call }, None)?;
         self.judge(&answer).map(|()| answer.body)
     }
 
@@ -94,10 +103,29 @@ impl Http {
         answer::judge(&self.config, answer)
     }
 
-    fn exchange(&mut self, mut call: Call) -> Result<Answer, Error> {
+    /// The path for the next request. Another server never gets the records or the login.
+    fn redirected(&self, answer: &Answer, key: &str) -> Option<String> {
+        let Config { url, head, redirects, .. } = &self.config;
+        let place = url.redirected(answer).filter(|place| *redirects && matches!(answer.status, 307 | 308) && place.origin() == url.origin())?;
+        Some(if place.query.contains(key) { place.path_and_query() } else { head.path(&place, key) })
+    }
+
+    fn exchange(&mut self, mut call: Call, key: Option<&str>) -> Result<Answer, Error> {
         let token = self.token().map_err(|error| self.unsent(error))?;
         call.headers.extend(token.map(|token| ("authorization".to_owned(), format!("Bearer {token}"))));
-        self.config.url.exchange(&call).map_err(|error| if error.nothing_sent() { self.unsent(error.into()) } else { error.into() })
+        let is_repeat = key.is_some() && self.unanswered.as_deref() == key;
+        let answer = if is_repeat { WasiClient.repeat(&call) } else { self.config.url.exchange(&call) };
+        answer.map_err(|error| self.failed(error, key))
+    }
+
+    fn failed(&mut self, error: TransportError, key: Option<&str>) -> Error {
+        if error.nothing_sent() {
+            return self.unsent(error.into());
+        }
+        if !error.to_string().contains(WasiClient::TOO_EARLY) {
+            self.unanswered = key.map(str::to_owned);
+        }
+        error.into()
     }
 
     fn token(&mut self) -> Result<Option<String>, Error> {

@@ -140,3 +140,36 @@ fn a_transaction_outlasts_a_change_of_the_credentials_file() {
     assert_eq!(sink.commit(LABEL, &handle), Ok(Committed));
     world.shows(&records);
 }
+
+#[test]
+fn a_store_may_want_tags_without_quotes_and_list_other_sizes() {
+    let world = World::default();
+    let behind = world.clone();
+    let hook = move |request: &Request| {
+        let mut request = request.clone();
+        if let Some(tag) = request.headers.get_mut("if-match") {
+            *tag = format!("\"{tag}\"");
+        }
+        let mut answer = behind.store().answer(&request);
+        answer.body = String::from_utf8(answer.body).unwrap().replace("<Size>", "<Size>1").into();
+        Fate::Answered(answer)
+    };
+    deliver(&mut world.hooked(hook), &records(2, 1));
+    world.shows(&records(2, 1));
+}
+
+#[test]
+fn only_files_get_the_storage_class_and_the_tags() {
+    let keys = json!({ "storage_class": "STANDARD_IA", "tags": { "a b": "c&d" }, "acl": "private", "expected_owner": "012" });
+    let hook = |request: &Request| {
+        let shown = ["storage-class", "tagging", "acl", "expected-bucket-owner"].map(|name| request.headers.get(&format!("x-amz-{name}")).cloned());
+        let expected = match request.action {
+            Action::CreateUpload => "STANDARD_IA a%20b=c%26d private 012",
+            Action::PutObject => "private 012",
+            _ => "012",
+        };
+        assert_eq!(shown.into_iter().flatten().collect::<Vec<_>>().join(" "), expected);
+        Fate::Served
+    };
+    deliver(&mut World::default().try_open(&setup(&keys), SMALL, hook).unwrap().0, &records(2, 1));
+}

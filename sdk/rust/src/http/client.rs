@@ -84,14 +84,17 @@ pub trait Client {
 
     /// Sends one request, and waits for its answer.
     fn send(&self, call: &Call) -> Result<Answer, TransportError> {
-        let mut flight = self.start(call)?;
+        finish(self, self.start(call)?)
+    }
+}
+
+pub(super) fn finish<C: Client + ?Sized>(client: &C, mut flight: C::Flight) -> Result<Answer, TransportError> {
         loop {
             match flight.poll() {
                 Some(outcome) => return outcome,
-                None => self.wait(&mut [&mut flight], u64::MAX),
+                None => client.wait(&mut [&mut flight], u64::MAX),
             }
         }
-    }
 }
 
 /// A request that has started. Dropping it gives up the answer, but the request may still take effect.

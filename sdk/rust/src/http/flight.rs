@@ -9,6 +9,16 @@ use super::{Answer, Body, Call, Client, Flight, Method, Request, TransportError}
 #[derive(Debug, Clone, Copy)]
 pub struct WasiClient;
 
+impl WasiClient {
+    /// The words of the error for a success that comes before the end of its request.
+    pub const TOO_EARLY: &str = "the server answered before it had the whole request";
+
+    /// Like [`Client::send`], for a request that the server may know by its key. It then need not read the body.
+    pub fn repeat(&self, call: &Call) -> Result<Answer, TransportError> {
+        super::client::finish(self, WasiFlight { is_repeat: true, ..self.start(call)? })
+    }
+}
+
 impl Client for WasiClient {
     type Flight = WasiFlight;
 
@@ -24,7 +34,7 @@ impl Client for WasiClient {
         let has_body = !call.body.bytes().is_empty() || matches!(call.body, Body::Chunked(_));
         let exchange = Exchange::start(&head, Some(&call.method), has_body, call.limits)?;
         let (body, total_ms, answer_limit) = (has_body.then(|| call.body.clone()), call.limits.total_ms, call.answer_limit);
-        Ok(WasiFlight { exchange, body, written: 0, total_ms, left_ms: total_ms, answer_limit })
+        Ok(WasiFlight { exchange, body, written: 0, total_ms, left_ms: total_ms, answer_limit, is_repeat: false })
     }
 
     fn wait(&self, flights: &mut [&mut WasiFlight], until_ms: u64) {
@@ -46,6 +56,7 @@ pub struct WasiFlight {
     total_ms: u64,
     left_ms: u64,
     answer_limit: usize,
+    is_repeat: bool,
 }
 
 impl Flight for WasiFlight {
@@ -74,8 +85,8 @@ impl WasiFlight {
     fn advance(&mut self) -> Result<Option<Answer>, TransportError> {
         self.send()?;
         match self.exchange.read(self.answer_limit)? {
-            Some(answer) if answer.status < 300 && self.exchange.writable().is_some() => {
-                Err(self.exchange.broken("the server answered before it had the whole request"))
+            Some(answer) if answer.status < 300 && !self.is_repeat && self.exchange.writable().is_some() => {
+                Err(self.exchange.broken(WasiClient::TOO_EARLY))
             }
             answer => Ok(answer),
         }

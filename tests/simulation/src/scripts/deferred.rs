@@ -337,3 +337,33 @@ fn at_least_once_sends_before_the_decision_and_loses_nothing() {
         assert_eq!(BTreeSet::from_iter(&hook(rig).stored).len(), 30);
     });
 }
+
+/// The second round plants the fault: the late note passes the fence.
+#[test]
+fn only_the_fence_keeps_the_late_split_of_a_replaced_host_from_doubling_records() {
+    for (is_fenced, stored) in [(true, 8), (false, 12)] {
+        play(async |rig| {
+            add_hook(rig, 4);
+            hook(rig).holds_splits = true;
+            hook(rig).holds_at_most = Some(4);
+            hook(rig).may_double = !is_fenced;
+            rig.reading.pace = 0;
+            add(rig, "A", 0..8);
+            rig.start().await;
+            rig.until(|| !hook(rig).held_notes.is_empty()).await;
+            let (old, notes) = (rig.facts().generation, hook(rig).held_notes.clone());
+            rig.kill();
+            hook(rig).holds_splits = false;
+            rig.start().await;
+            until_stored(rig, 4).await;
+            let generation = if is_fenced { old } else { rig.facts().generation };
+            assert_eq!(rig.world.ledger.write_notes(&rig.world.pipeline, generation, &notes, &[]).await.is_err(), is_fenced);
+            rig.kill();
+            hook(rig).spool_folders().for_each(|files| files.clear());
+            hook(rig).holds_at_most = None;
+            rig.start().await;
+            rig.wait(60).await;
+            assert_eq!(hook(rig).stored.len(), stored);
+        });
+    }
+}

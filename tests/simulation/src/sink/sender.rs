@@ -56,6 +56,9 @@ impl SenderInstance for Instance {
             return Ok(());
         }
         let key = if world.sabotages(Sabotage::RepeatsUnderANewKey) { format!("{key}-{}", self.number) } else { key.to_owned() };
+        if world.deferred.borrow().holds_splits {
+            return Err(PluginError::new("simulated", Call::Send, weir_records::codes::PLUGIN_BAD_DATA, "stored nothing: ".to_owned()));
+        }
         let body = body_of(part);
         // A target may check a request before it looks at the key, and may fail after it has stored records.
         // The file of a refused part is known by its key, which that fault changes.

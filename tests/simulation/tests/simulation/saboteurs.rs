@@ -74,6 +74,7 @@ faults! {
     eo_6_a_split_of_a_partly_stored_part: SplitsWhatIsPartlyStored, [("EO-6", By::Contents)];
     eo_6_a_split_after_a_lost_answer: SplitsAfterALostAnswer, [("EO-6", By::Contents)];
     eo_6_a_split_of_what_another_host_sent: SplitsWhatAnotherHostSent, [("EO-6", By::Contents)];
+    eo_6_a_new_key_without_a_command: RekeysUnasked, [("EO-6", By::Contents)];
     eo_6_a_split_that_the_ledger_lacks: NotesNoSplit, [("EO-6", By::Contents)];
     eo_6_a_refused_part_without_its_file: SetsNothingAside, [("EO-6", By::Contents)];
 }

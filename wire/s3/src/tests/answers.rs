@@ -138,3 +138,10 @@ fn only_a_version_that_loses_objects_gets_a_warning() {
         assert_eq!(warning(server), None, "{server}");
     }
 }
+
+#[test]
+fn a_wrong_clock_is_corrected_by_that_of_the_store() {
+    let world = World::answering([with(refusal(403, "RequestTimeTooSkewed"), "date", "Sun, 06 Nov 1994 08:49:00 GMT"), object("")]);
+    client(json!({})).run(&world, Call::get("a")).unwrap();
+    assert!(header(&world.requests()[1], "x-amz-date").unwrap().starts_with("19941106T08490"));
+}
