@@ -145,7 +145,7 @@ test-mysql: ## Test the MySQL sink, on MySQL and MariaDB
 test-s3: ## Test the S3 client and sink, and Parquet
 test-clickhouse: ## Test the ClickHouse and HTTP sinks on ClickHouse's engine
 test-kafka: ## Test the Kafka source and sink, and change streams
-test-languages: ## Test the SDKs, libraries, new sinks, the examples, and registries
+test-languages: ## Test the SDKs, libraries, new sinks, the examples, registries, and the page in a browser
 test-steps: ## Test filter, map and window
 test-flink: ## Test the worker, and the connector on a MiniCluster
 .PHONY: $(foreach prefix,test- suite- for-,$(addprefix $(prefix),$(SUITES)))
@@ -166,7 +166,7 @@ for-s3: install-s3 install-parquet install-kafka
 for-clickhouse: install-clickhouse
 for-kafka: install-kafka install-debezium install-postgres install-mysql compiled-steps
 for-languages: guests steps $(addprefix install-,postgres mysql s3 clickhouse registry)
-	@scripts/tools.sh valkey && $(call COMPILE,guests)
+	@scripts/tools.sh chromium valkey && $(call COMPILE,guests)
 for-steps: install-postgres install-s3 compiled-steps
 for-flink: install-kafka install-postgres install-mysql install-s3 compiled-steps flink-dev
 	@scripts/tools.sh valkey python && scripts/build-on-sdk.sh build/guests guest-examples/valkey-c

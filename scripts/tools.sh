@@ -44,6 +44,19 @@ from_debian() { # 'PATH...' PACKAGE...
   done
 }
 
+# It starts copies of itself, so it runs on this machine's loader and C library.
+unpack_chromium() {
+  local home
+  home=$(new_home "$server_cache" chromium)
+  unpack_debian this "$home" chromium || die "cannot get chromium from Debian; install it yourself"
+  unpack_debian this "$home" fonts-dejavu-core
+  find "$home" \( -name libc.so.6 -o -name libm.so.6 \) -delete
+  echo "<fontconfig><dir>$home/usr/share/fonts</dir></fontconfig>" > "$home/fonts.conf"
+  printf '#!/usr/bin/env bash\nFONTCONFIG_FILE=%q LD_LIBRARY_PATH=%q exec %q "$@"\n' "$home/fonts.conf" \
+    "$(find "$home" -name 'lib*.so*' -printf '%h\n' | sort -u | paste -s -d :)" "$home/usr/lib/chromium/chromium" > "$cache/bin/chromium"
+  chmod +x "$cache/bin/chromium"
+}
+
 umask 022
 for tool; do
   lock "tool-$tool"
@@ -55,6 +68,7 @@ for tool; do
     python) { has_version $python_wanted python3 --version && python3 -c 'import ensurepip, pip, venv' 2>/dev/null; } ||
       from_conda_forge python3 "python=$python_wanted" pip ;;
     curl | openssl | oras | shellcheck | valgrind) has "$tool" || from_conda_forge "$tool" "$tool" ;;
+    chromium) has chromium || unpack_chromium ;;
     docker-registry) has docker-registry || from_debian usr/bin/docker-registry docker-registry ;;
     patchelf) has patchelf || from_debian usr/bin/patchelf patchelf ;;
     pgbouncer) has pgbouncer || from_debian usr/sbin/pgbouncer pgbouncer ;;

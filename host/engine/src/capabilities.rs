@@ -28,6 +28,10 @@ pub struct Grants {
     pub tcp: Vec<TcpGrant>,
     /// Folders.
     pub folders: Vec<Folder>,
+    /// Single files to read: the plugin's path, and the host's. They need `folders` to be empty.
+    pub files: Vec<(String, PathBuf)>,
+    /// The user has written none. A written grant would replace these.
+    pub are_implied: bool,
     /// Environment variables.
     pub env: BTreeMap<String, String>,
     /// A PEM file of certificate authorities to trust for TLS, besides the public ones.
@@ -53,6 +57,13 @@ pub(crate) fn not_granted(key: &str, address: &str) -> String {
 }
 
 impl Grants {
+    /// Like [`not_granted`]. The line keeps the implied addresses.
+    pub(crate) fn lacking(&self, key: &str, address: &str) -> String {
+        let own: Vec<_> = if key == "http" { self.http.clone() } else { self.tcp.iter().filter_map(TcpGrant::exact).collect() };
+        let kept: String = own.iter().filter(|_| self.are_implied).map(|one| format!("\"{one}\", ")).collect();
+        not_granted(key, address).replacen(": [", &format!(": [{kept}"), 1)
+    }
+
     /// Whether a request to that host and port may be sent.
     pub(crate) fn allows_http(&self, host: &str, port: u16) -> bool {
         self.http.iter().any(|granted| granted.port == port && granted.host.eq_ignore_ascii_case(host))

@@ -172,6 +172,7 @@ pub(crate) fn linker(wasm: &wasmtime::Engine) -> wasmtime::Result<Linker<State>>
     wasmtime_wasi_http::p2::add_only_http_to_linker_async(&mut linker)?;
     file::add_to_linker(&mut linker)?;
     http::add_to_linker(&mut linker)?;
+    crate::imports::single_files::add_to_linker(&mut linker)?;
     sqlite_lock::add_to_linker(&mut linker)?;
     tcp::add_to_linker(&mut linker)?;
     tls::add_to_linker(&mut linker)?;

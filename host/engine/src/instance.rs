@@ -29,7 +29,7 @@ use weir_protocol::{Label, Transaction, Verdict};
 
 use crate::bindings::step::{self, StepGuest};
 use crate::bindings::{Answer, ErrorKind, Exports, Guest, RawDescription, RawError, StartError, Timer};
-use crate::capabilities::{Folder, Grants, missing_folder, not_granted};
+use crate::capabilities::{Grants, missing_folder};
 use crate::imports::faults::Faults;
 use crate::imports::http::{Client, Gate};
 use crate::imports::log::{Log, Origin};
@@ -49,7 +49,7 @@ pub(crate) struct Instance<G = Guest> {
     timer: Option<Timer>,
     client: Arc<Client>,
     sockets: Arc<Sockets>,
-    folders: Vec<Folder>,
+    grants: Grants,
     log: Arc<Log>,
     plugin: String,
     limit: Duration,
@@ -119,7 +119,7 @@ impl<G: Exports> Instance<G> {
             Err(_) => return Err(refuse(codes::PLUGIN_TIMEOUT, out_of_time(limits.call, kind)).with_log(log.tail())),
         };
         let live = Some(Box::new(Live { store, guest, gate }));
-        Ok(Self { live, timer, client, sockets, folders: grants.folders.clone(), log, plugin, limit: limits.call, runtime })
+        Ok(Self { live, timer, client, sockets, grants: grants.clone(), log, plugin, limit: limits.call, runtime })
     }
 
     /// Ends an instance that broke the contract.
@@ -211,13 +211,13 @@ impl<G: Exports> Instance<G> {
             _ => ("http", codes::HTTP_NOT_GRANTED, self.client.take_asked()),
         };
         let Some(address) = asked.denied.as_deref().map(hide) else {
-            let advice = missing_folder(&message, &self.folders).filter(|_| G::KIND == Kind::Sink);
+            let advice = missing_folder(&message, &self.grants.folders).filter(|_| G::KIND == Kind::Sink);
             return (code, advice.map(|advice| format!("{message}; {advice}")).unwrap_or(message));
         };
         if G::KIND == Kind::Step {
             return (code, format!("{message}; it tried to reach {address}, but a step cannot use the network"));
         }
-        let grant = not_granted(key, &address);
+        let grant = self.grants.lacking(key, &address);
         if asked.admitted && code != codes::PLUGIN_REFUSED {
             (code, format!("{message}; besides, {grant} if it should go there"))
         } else {

@@ -37,6 +37,8 @@ pub(crate) struct State {
     pub(crate) databases: Databases,
     /// Stays untouched unless a conformance suite has opened the instance.
     pub(crate) faults: Faults,
+    /// See [`Grants::files`].
+    pub(crate) files: Vec<(String, std::path::PathBuf)>,
     table: ResourceTable,
     limiter: Limiter,
     /// How many threads of the host's may wait for a write. One is always left, and a network mount
@@ -64,6 +66,7 @@ impl State {
 
 /// The granted files and folders, opened.
 pub(crate) struct Opened {
+    files: Vec<(String, std::path::PathBuf)>,
     pub(crate) tls: TlsConnector,
     /// The certificates of `grant.ca_file`, in DER.
     pub(crate) authorities: Vec<Vec<u8>>,
@@ -87,7 +90,7 @@ impl Opened {
         let sockets = Sockets::new(grants.tcp.clone(), log.clone());
         let wasi = wasi(kind, grants, log, &sockets)?;
         let all_local = grants.folders.iter().all(|folder| is_local(&folder.host));
-        Ok(Self { tls, authorities, sockets, wasi, mount_threads: (!all_local).then(Handle::current) })
+        Ok(Self { files: grants.files.clone(), tls, authorities, sockets, wasi, mount_threads: (!all_local).then(Handle::current) })
     }
 }
 
@@ -97,6 +100,7 @@ pub(crate) fn new_store(engine: &wasmtime::Engine, kind: Kind, opened: Opened, m
     table.set_max_capacity(MAX_RESOURCES);
     let state = State {
         wasi: opened.wasi,
+        files: opened.files,
         http: WasiHttpCtx::new(),
         hooks: Hooks { client: client.clone(), failure: None },
         tls: opened.tls,

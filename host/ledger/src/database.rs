@@ -250,6 +250,10 @@ impl<D: Database> Ledger for D {
         session.end_with(Ok(notes)).await
     }
 
+    fn queues(self: std::sync::Arc<Self>) -> Option<std::sync::Arc<dyn crate::queues::Queues>> {
+        Some(self)
+    }
+
     async fn discharge(&self, pipeline: &PipelineId, generation: Generation, owed_by: Generation) -> Result<(), LedgerError> {
         let mut session = self.begin(Work::Write(pipeline)).await?;
         let written = write::discharge(session.conn(), pipeline, generation, owed_by).await;

@@ -25,6 +25,8 @@ pub mod step;
 
 pub mod codes;
 
+pub mod queues;
+
 mod check;
 #[cfg(feature = "sql")]
 mod database;
@@ -225,6 +227,11 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
 
     /// All notes, sorted. After a generation is raised, no earlier one can add to them.
     async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<String>, LedgerError>;
+
+    /// The queues of `weir replay`, if another process can write to this ledger.
+    fn queues(self: std::sync::Arc<Self>) -> Option<std::sync::Arc<dyn queues::Queues>> {
+        None
+    }
 
     /// Removes the debt of a generation that ended. Fenced by the running generation. Does nothing
     /// if the debt is already gone.

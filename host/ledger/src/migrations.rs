@@ -22,6 +22,7 @@ pub(crate) static SQLITE: LazyLock<Migrator> = migrations! {
     2 "0002_sighting.sql" "sighting";
     3 "0003_standing.sql" "standing";
     4 "0004_note.sql" "note";
+    5 "0005_replay.sql" "replay";
 };
 
 pub(crate) static POSTGRES: LazyLock<Migrator> = migrations! {
@@ -31,6 +32,7 @@ pub(crate) static POSTGRES: LazyLock<Migrator> = migrations! {
     3 "0003_standing.sql" "standing";
     4 "0004_state_file.sql" "state file";
     5 "0005_note.sql" "note";
+    6 "0006_replay.sql" "replay";
 };
 
 fn migration(version: i64, description: &'static str, sql: &'static str) -> Migration {

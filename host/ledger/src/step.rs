@@ -30,7 +30,7 @@ pub enum Step {
     RecordAttempt,
     /// [`Ledger::save_sighting`](crate::Ledger::save_sighting).
     SaveSighting,
-    /// [`Ledger::write_notes`](crate::Ledger::write_notes).
+    /// [`Ledger::write_notes`](crate::Ledger::write_notes), and the writes of [`Queues`](crate::queues::Queues).
     WriteNotes,
     /// [`Ledger::discharge`](crate::Ledger::discharge).
     Discharge,

@@ -6,6 +6,7 @@
 //! has the errors. [`stream`] serves a worker.
 
 mod again;
+mod details;
 pub mod limits;
 mod lines;
 mod prepare;
@@ -22,6 +23,8 @@ use weir_records::{Batch, Envelope, Format, Framing, Input};
 
 use crate::stop::Stop;
 
+pub(crate) use details::Details;
+pub use details::Stage;
 pub(crate) use lines::lines_of;
 pub(crate) use prepare::prepare;
 
@@ -106,6 +109,7 @@ pub(crate) fn with_ends(batch: &Batch) -> Batch {
 pub(crate) struct Letters {
     all: BTreeMap<(SplitId, u64), (Value, Vec<Refusal>)>,
     bytes: usize,
+    have_details: bool,
 }
 
 impl Letters {
@@ -140,9 +144,9 @@ impl Letters {
         self.all.len() >= LETTERS_PER_EPOCH || self.bytes >= LETTER_BYTES_PER_EPOCH
     }
 
-    /// Whether any shows a key or headers.
-    fn have_envelopes(&self) -> bool {
-        self.all.values().any(|(value, _)| value.has_envelope())
+    /// Whether any shows a key that an older table of letters may lack.
+    fn have_extras(&self) -> bool {
+        self.have_details || self.all.values().any(|(value, _)| value.has_envelope())
     }
 
     fn drop_envelopes(&mut self) {
@@ -163,7 +167,16 @@ impl Letters {
     /// Each with its record.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (DeadLetter, &Value)> {
         self.all.iter().map(|((split, record), (value, refusals))| {
-            (DeadLetter { split: split.clone(), record: *record, refusals: refusals.clone(), has_envelope: value.has_envelope() }, value)
+            (
+                DeadLetter {
+                    has_details: self.have_details,
+                    split: split.clone(),
+                    record: *record,
+                    refusals: refusals.clone(),
+                    has_envelope: value.has_envelope(),
+                },
+                value,
+            )
         })
     }
 
@@ -257,8 +270,10 @@ mod tests {
         letters.refuse(Some(&sink("pg")), &split(), 17, value(b"{\"id\":\"x\"}"), "no").unwrap();
         letters.refuse(None, &split(), 3, Value { is_cut: true, ..value(b"\xff") }, "no UTF-8").unwrap();
         letters.refuse(None, &split(), 4, Value { bytes: None, ..value(b"") }, "nothing").unwrap();
-        let lines: Vec<String> =
-            letters.iter().map(|(letter, value)| String::from_utf8(line(&pipeline(), "in/a.jsonl", &letter, value)).unwrap()).collect();
+        let lines: Vec<String> = letters
+            .iter()
+            .map(|(letter, value)| String::from_utf8(line(&pipeline(), "in/a.jsonl", &letter, value, Details::default())).unwrap())
+            .collect();
         assert_eq!(
             lines,
             [
@@ -277,8 +292,8 @@ mod tests {
             let mut batch = BatchBuilder::default();
             batch.push(None, Some(&Metadata { key: Some(key), timestamp: 0, headers: headers.to_vec() }));
             let value = Value::of(&batch.finish(split(), 7), 0).unwrap();
-            let letter = DeadLetter { split: split(), record: 7, refusals: vec![], has_envelope };
-            let line = String::from_utf8(line(&pipeline(), "p", &letter, &value)).unwrap();
+            let letter = DeadLetter { has_details: false, split: split(), record: 7, refusals: vec![], has_envelope };
+            let line = String::from_utf8(line(&pipeline(), "p", &letter, &value, Details::default())).unwrap();
             line.split_once(r#""record":7,"#).unwrap().1.trim_end().to_owned()
         };
         let headers: [[Option<&[u8]>; 2]; 3] = [[Some(b"a"), Some(b"1")], [Some(b"a"), None], [Some(b"b"), Some(b"\xff")]];
@@ -349,7 +364,7 @@ mod tests {
             let mut making = LetterBatches::new(&pipeline, &sink, profile);
             let mut made = Vec::new();
             for record in [1, 2, 3, 7, 8] {
-                let letter = DeadLetter { split: split(), record, refusals: vec![], has_envelope: false };
+                let letter = DeadLetter { has_details: false, split: split(), record, refusals: vec![], has_envelope: false };
                 made.extend(making.add("p", &letter, &value(b"x"))?);
             }
             made.extend(making.finish());

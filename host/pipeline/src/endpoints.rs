@@ -37,6 +37,12 @@ pub trait Endpoints: Send + Sync {
         None
     }
 
+    /// The endpoints of the pipeline that delivers a queue: only the queue's sink, and that of dead letters.
+    /// `None` if it lacks that sink.
+    fn for_queue(&self, _source: crate::queue::QueueSource) -> Option<Arc<dyn Endpoints>> {
+        None
+    }
+
     /// The clock that limits a window's time.
     fn wall_clock(&self) -> Arc<dyn WallClock>;
 }

@@ -1,6 +1,7 @@
 //! One process: takes the ledger's lease, runs its pipelines beside each other, and ends when all
 //! have ended or when it is asked to.
 
+mod queues;
 mod running;
 mod standby;
 

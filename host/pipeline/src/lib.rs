@@ -27,6 +27,7 @@ pub mod missing;
 pub mod moving;
 pub mod owed;
 pub mod progress;
+pub mod queue;
 pub mod rewind;
 pub mod shutdown;
 pub mod standing;

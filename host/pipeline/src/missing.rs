@@ -31,7 +31,9 @@ pub struct Missing {
 
 /// The pipelines of the ledger that the configuration does not have.
 pub fn names<'a>(configured: &'a BTreeMap<PipelineId, Pipeline>, known: &'a [PipelineSummary]) -> impl Iterator<Item = &'a PipelineId> {
-    known.iter().map(|summary| &summary.pipeline).filter(|pipeline| !configured.contains_key(pipeline))
+    known.iter().map(|summary| &summary.pipeline).filter(|pipeline| {
+        !configured.contains_key(pipeline) && !configured.keys().any(|id| crate::queue::is_of(pipeline.as_str(), id.as_str()))
+    })
 }
 
 /// Assesses a missing pipeline. Returns a message if its facts cannot be read, and `None` if the

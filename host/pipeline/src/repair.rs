@@ -77,7 +77,7 @@ pub(crate) async fn prepare(context: &Context, lost: &PreparedHandle, cause: Cau
     let filled = if lost.dead_letters.is_empty() {
         replay.fill(writer, (&transaction, attempt), &lost.slices, &keep).await
     } else {
-        replay.fill_with_letters(&context.pipeline, writer, (&transaction, attempt), lost).await
+        replay.fill_with_letters(context, writer, (&transaction, attempt), lost).await
     };
     let (writer, prepared) = filled.map_err(|error| match error {
         EffectError::Forbidden(stop) => stop,

@@ -127,6 +127,9 @@ pub struct DeadLetter {
     /// Whether the letter shows the record's key and headers. A repair writes the same line.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_envelope: bool,
+    /// The same for the stage and the columns of its value.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_details: bool,
 }
 
 /// Why a record is a dead letter.

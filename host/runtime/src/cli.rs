@@ -23,6 +23,7 @@ mod new;
 mod output;
 mod plugins;
 mod reload;
+mod replay;
 mod resolve;
 mod rewind;
 mod run;
@@ -43,7 +44,7 @@ use weir_protocol::Code;
 pub use args::Cli;
 pub use markdown::markdown;
 
-use crate::config::{Report, file_schema};
+use crate::config::{Report, short_source::editor_schema};
 use crate::error::{Exit, code};
 use crate::supervisor::RunError;
 use crate::telemetry;
@@ -110,6 +111,7 @@ async fn command(command: Command, output: Output, display: MultiProgress) -> Re
         Command::Transactions(args) => transactions::transactions(args, output).await,
         Command::Checkpoint(args) => checkpoint::checkpoint(args, output).await,
         Command::Resolve(args) => resolve::resolve(args, output).await,
+        Command::Replay(args) => replay::replay(args, output).await,
         Command::Rekey(args) => resolve::rekey(args, output).await,
         Command::Close(args) => close::close(args, output).await,
         Command::Rewind(args) => rewind::set_pipeline_back(args, output).await,
@@ -118,7 +120,7 @@ async fn command(command: Command, output: Output, display: MultiProgress) -> Re
         Command::Flink(command) => flink::flink(command, output).await,
         Command::Worker(engine) => worker::worker(engine).await,
         Command::Schema => {
-            output.data(&format!("{:#}", file_schema()));
+            output.data(&format!("{:#}", editor_schema()));
             Ok(Exit::Done)
         }
         Command::ManPages { folder } => {

@@ -31,6 +31,7 @@ pub(crate) mod pin;
 mod raw;
 pub(crate) mod reach;
 mod schema;
+pub(crate) mod short_source;
 mod sinks;
 mod spelling;
 mod state;

@@ -11,6 +11,7 @@ use weir_engine::{Grants, HostPort, Plugin};
 use weir_pipeline::clock::WallClock;
 use weir_pipeline::deferred::{DeferredSink, Folder, SetAside};
 use weir_pipeline::host::Pipeline;
+use weir_pipeline::queue::QueueSource;
 use weir_pipeline::settings::DEAD_LETTER_SINK;
 use weir_pipeline::window::StateStore;
 use weir_pipeline::{Endpoints, Sink, dead_letters};
@@ -30,6 +31,8 @@ use crate::state_store::{StatePlace, Stores};
 const CONNECT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
 /// Tells a sink why its records have no order. wit/README.md describes it.
 const UNORDERED_VARIABLE: &str = "WEIR_UNORDERED";
+/// Tells it that they are replayed dead letters.
+const REPLAY_VARIABLE: &str = "WEIR_REPLAY";
 
 /// The sink plugins that the config names, loaded, by the stem of their file.
 pub(crate) type Plugins = BTreeMap<String, Plugin>;
@@ -49,6 +52,7 @@ pub(crate) fn pipelines(config: &Config, plugins: &Plugins, states: &mut SourceS
 }
 
 /// The source and sinks of one pipeline.
+#[derive(Clone)]
 pub(crate) struct Configured {
     pub(crate) id: PipelineId,
     pub(crate) config: PipelineConfig,
@@ -59,13 +63,29 @@ pub(crate) struct Configured {
     stores: Stores,
     /// Whether hosts on other machines can use the ledger.
     is_shared: bool,
+    /// It takes the place of the source.
+    queue: Option<QueueSource>,
 }
 
 impl Configured {
     pub(crate) fn new(id: &PipelineId, pipeline: &PipelineConfig, config: &Config, plugins: &Plugins) -> Self {
         let (folder, source_state) = (config.folder.clone(), SourceState::default());
         let (stores, is_shared) = (Stores::default(), matches!(config.ledger, LedgerConfig::Postgres { .. }));
-        Self { id: id.clone(), config: pipeline.clone(), folder, plugins: plugins.clone(), source_state, stores, is_shared }
+        Self { id: id.clone(), config: pipeline.clone(), folder, plugins: plugins.clone(), source_state, stores, is_shared, queue: None }
+    }
+
+    /// See [`Endpoints::for_queue`].
+    pub(crate) fn replaying(&self, source: QueueSource) -> Option<Self> {
+        let mut config = self.config.clone();
+        config.sinks.retain(|id, _| *id == source.queue.sink);
+        config.sinks.values_mut().next()?.grants.env.insert(REPLAY_VARIABLE.to_owned(), "1".to_owned());
+        (config.settings.lanes, config.settings.steps) = (1, Default::default());
+        Some(Self { id: source.queue.id.clone(), config, queue: Some(source), ..self.clone() })
+    }
+
+    fn missing_order(&self) -> Option<String> {
+        let of_replay = self.queue.as_ref().map(|_| "a replayed record comes after later ones".to_owned());
+        of_replay.or_else(|| self.config.source.kind().missing_order(self.config.settings.lanes))
     }
 
     /// `None` if the plugin is missing, which a checked configuration rules out.
@@ -84,7 +104,7 @@ impl Configured {
             input: if takes_dead_letters { dead_letters::input() } else { input.clone() },
             lanes: self.config.settings.all_lanes(),
             takes_dead_letters,
-            missing_order: self.config.source.kind().missing_order(self.config.settings.lanes).filter(|_| needs_order),
+            missing_order: self.missing_order().filter(|_| needs_order),
             has_warned: AtomicBool::new(false),
         })
     }
@@ -92,11 +112,18 @@ impl Configured {
 
 impl Endpoints for Configured {
     fn source(&self) -> Result<Box<dyn Source>, SourceError> {
+        if let Some(queue) = &self.queue {
+            return Ok(Box::new(queue.clone()));
+        }
         self.config.source.kind().open(&self.folder, self.config.settings.lanes, &self.source_state)
     }
 
     fn input(&self) -> Input {
-        self.config.source.kind().input()
+        self.queue.as_ref().map_or_else(|| self.config.source.kind().input(), QueueSource::input)
+    }
+
+    fn for_queue(&self, source: QueueSource) -> Option<Arc<dyn Endpoints>> {
+        Some(Arc::new(self.replaying(source)?))
     }
 
     fn sinks(&self, inputs: &Inputs) -> BTreeMap<SinkId, Arc<dyn Sink>> {
@@ -171,12 +198,18 @@ impl PluginSink {
     fn addresses(&self, target: &str) -> Vec<HostPort> {
         let Grants { http, tcp, .. } = &self.config.grants;
         let Some(reach) = Reach::of(&self.plugin) else {
-            let exact: Option<Vec<HostPort>> = tcp.iter().map(|grant| grant.to_string().parse().ok()).collect();
-            let is_named = |address: &HostPort| ["//", "@", " "].iter().any(|before| format!("@{target}").contains(&format!("{before}{}", address.host)));
+            let exact: Option<Vec<HostPort>> = tcp.iter().map(weir_engine::TcpGrant::exact).collect();
+            let is_named = |address: &HostPort| {
+                ["//", "@", " "].iter().any(|before| format!("@{target}").contains(&format!("{before}{}", address.host)))
+            };
             let all = exact.map(|tcp| [tcp, http.clone()].concat()).unwrap_or_default();
             return if all.iter().any(is_named) { all } else { Vec::new() };
         };
-        reach.http_servers(&self.config.config_json.parse().unwrap_or_default()).into_iter().filter(|address| http.contains(address)).collect()
+        reach
+            .http_servers(&self.config.config_json.parse().unwrap_or_default())
+            .into_iter()
+            .filter(|address| http.contains(address))
+            .collect()
     }
 
     /// Only the first instance learns of a missing order, so that the sink warns once.

@@ -121,6 +121,7 @@ pub mod code {
         USAGE_BAD_LOG = "usage-bad-log", User, Never, "The log filter is not a level or a list of directives.";
         USAGE_UNKNOWN_CASE = "usage-unknown-case", User, Never, "The conformance suite has no such case.";
         USAGE_UNKNOWN_CODE = "usage-unknown-code", User, Never, "Weir has no such error code.";
+        REPLAY_INCOMPLETE = "replay-incomplete", User, Never, "`weir replay` has not delivered every letter.";
         CHECK_NO_COLUMNS = "check-no-columns", User, Never, "`weir check --columns` found no records with fields.";
         INIT_NOT_WRITTEN = "init-not-written", User, Never, "`weir init` cannot create its file or folder.";
         USAGE_BAD_NAME = "usage-bad-name", User, Never, "The name of a new project is invalid.";

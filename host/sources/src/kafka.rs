@@ -75,6 +75,10 @@ impl SourceKind for KafkaSourceConfig {
         self.risky_settings()
     }
 
+    fn rewrites_values(&self) -> bool {
+        decode::Decoder::new(self).rewrites
+    }
+
     fn gives_changes(&self) -> bool {
         self.changes.is_some()
     }

@@ -44,6 +44,11 @@ pub trait SourceKind: Debug + Send + Sync {
         Vec::new()
     }
 
+    /// Whether a record that looks valid may still need its decoder.
+    fn rewrites_values(&self) -> bool {
+        false
+    }
+
     /// Whether its records are changes, with the field `__deleted`.
     fn gives_changes(&self) -> bool {
         false

@@ -16,6 +16,7 @@ mod list;
 mod missing_fields;
 pub mod output;
 pub mod position;
+mod record;
 mod source;
 pub mod window;
 
@@ -23,5 +24,6 @@ pub use chain::Chain;
 pub use fields::mentions;
 pub use list::{AtEnd, BeforeEnd, Inputs, Steps, WindowStep};
 pub use missing_fields::{MissingFields, RECORDS_BEFORE_WARNING};
+pub use record::check_record;
 pub use source::{Intake, Stepped};
 pub use weir_formats::guess;

@@ -9,6 +9,9 @@ use weir_records::source::{BatchLimits, MAX_UNDECODABLE_BYTES, Read, SourceError
 
 use crate::codes;
 
+/// Begins the reason for rejecting an output, and not an input.
+pub const TOO_LONG: &str = "the steps made a record of";
+
 /// One numbered record of the output. A window's output files hold these, so the fields and their
 /// order are durable.
 #[derive(Debug, Serialize, Deserialize)]
@@ -37,7 +40,7 @@ pub fn cut<'a>(
         let is_too_long = value.len() > limits.record_bytes;
         let is_bad = is_too_long || entry.rejected.is_some();
         if is_bad && batch.is_empty() {
-            let too_long = || format!("the steps made a record of {} bytes, and the limit is {}", value.len(), limits.record_bytes);
+            let too_long = || format!("{TOO_LONG} {} bytes, and the limit is {}", value.len(), limits.record_bytes);
             let message = format!("{}: {}", place(), entry.rejected.map_or_else(too_long, str::to_owned));
             let kept = value.get(..MAX_UNDECODABLE_BYTES).filter(|_| is_too_long).unwrap_or(value);
             let (bytes, is_cut) = (Bytes::copy_from_slice(kept), kept.len() < value.len());

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use weir_sdk::error::refused;
 use weir_sdk::formats::{csv, json};
-use weir_sdk::table::changes::{Part, is_delete, no_mark, warn_of_text_mark};
+use weir_sdk::table::changes::{Part, check_replay, is_delete, no_mark, warn_of_text_mark};
 use weir_sdk::{Batch, Error, Rejection};
 
 use crate::config::Config;
@@ -45,6 +45,7 @@ impl Changes {
             return Ok(None);
         }
         let (key, listed) = (check_table(table, config)?, field_names(config.columns.as_deref().unwrap_or_default()));
+        config.deleted.iter().try_for_each(|mark| check_replay(config.version.is_some(), table.column(mark).is_some()))?;
         let mut slots = Vec::new();
         for column in &table.columns {
             let is_it = |name: &String| name.eq_ignore_ascii_case(&column.name);

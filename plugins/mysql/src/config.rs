@@ -16,6 +16,7 @@ const DEFAULT_PORT: u16 = 3306;
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(extend("x-weir-checks-replay" = true))]
 #[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "database_port": 3306 }))]
 #[schemars(extend("x-weir-first-config" = { "url": "mysql://loader:${DB_PASSWORD}@localhost/shop", "table": "NAME" }))]
 #[schemars(title = "MySQL sink", extend("x-weir-needs-fields" = true))]

@@ -34,7 +34,8 @@ const OF_A_QUOTA: [u16; 2] = [1203, 1226];
 
 /// A full disk, table, memory, cache or log, a damaged table, and a server that takes no writes. A large row may
 /// meet these alone.
-const OF_THE_SERVER: [u16; 20] = [3, 5, 1021, 1026, 1030, 1034, 1041, 1114, 1194, 1197, 1206, READ_ONLY, 1534, 1598, 1705, 1712, 1836, 3019, 3170, 3675];
+const OF_THE_SERVER: [u16; 20] =
+    [3, 5, 1021, 1026, 1030, 1034, 1041, 1114, 1194, 1197, 1206, READ_ONLY, 1534, 1598, 1705, 1712, 1836, 3019, 3170, 3675];
 
 pub(crate) struct ServerError {
     pub(crate) number: u16,

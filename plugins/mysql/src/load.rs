@@ -117,7 +117,8 @@ impl Statements {
     /// Writes the good rows, and returns the bad ones. An unknown error counts against a row only if the server
     /// takes other rows, and then refuses that one again.
     fn search(&mut self, text: &[u8], rows: &[Row], first: Refusal, deadline: Deadline) -> Result<Vec<(usize, String)>, Error> {
-        let attempt = |own: &mut Self, part: Range<usize>| deadline.check().and_then(|()| own.attempt(text, rows.get(part).unwrap_or_default()));
+        let attempt =
+            |own: &mut Self, part: Range<usize>| deadline.check().and_then(|()| own.attempt(text, rows.get(part).unwrap_or_default()));
         let bad = search(rows.len(), first, |part| attempt(self, part))?;
         if let Some(error) = self.unknown.clone() {
             for (row, _) in &bad {

@@ -28,7 +28,9 @@ pub(crate) fn check(db: &mut Session, config: &Config, setup: &Setup) -> Result<
     if setup.lane == 0 {
         db.server.warn(config);
         warn_of_collations(&table, if db.server.is_mariadb() { "utf8mb4_nopad_bin" } else { "utf8mb4_0900_bin" });
-        if let Some(Deletes::Soft(mark)) = &table.mapping.deletes && table.column(mark).is_some_and(|column| !column.kind.collation.is_empty()) {
+        if let Some(Deletes::Soft(mark)) = &table.mapping.deletes
+            && table.column(mark).is_some_and(|column| !column.kind.collation.is_empty())
+        {
             warn_of_text_mark(mark);
         }
         table.warnings.iter().for_each(|warning| warn!("{warning}"));

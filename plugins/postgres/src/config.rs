@@ -16,6 +16,7 @@ const DEFAULT_SCHEMA: &str = "public";
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(extend("x-weir-checks-replay" = true))]
 #[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "database_port": 5432 }))]
 #[schemars(extend("x-weir-first-config" = { "url": "postgres://loader:${DB_PASSWORD}@localhost/shop", "table": "NAME" }))]
 #[schemars(title = "PostgreSQL sink", extend("x-weir-needs-fields" = true))]

@@ -36,7 +36,10 @@ pub(crate) fn check(db: &mut Connection, config: &Config, setup: &Setup, patienc
     if stages && is_probe {
         sequences::check(db, config, &table, 1)?;
     }
-    if let Some(Deletes::Soft(column)) = &table.mapping.deletes && setup.lane == 0 && table.kinds.get(column).is_some_and(|kind| ["text", "varchar", "bpchar"].contains(&&*kind.base)) {
+    if let Some(Deletes::Soft(column)) = &table.mapping.deletes
+        && setup.lane == 0
+        && table.kinds.get(column).is_some_and(|kind| ["text", "varchar", "bpchar"].contains(&&*kind.base))
+    {
         warn_of_text_mark(column);
     }
     db.run("rollback")?;

@@ -23,7 +23,7 @@ const LONGEST_NAME_BYTES: usize = 640;
 }))]
 #[schemars(extend("x-weir-first-config" = {
     "url": "s3://your-bucket", "region": "eu-west-1", "prefix": "NAME",
-    "credentials": { "access_key": "${AWS_ACCESS_KEY_ID}", "secret_key": "${AWS_SECRET_ACCESS_KEY}" },
+    "credentials": { "file": "${HOME}/.aws/credentials" },
 }))]
 #[schemars(title = "S3 sink", extend("x-weir-needs-fields" = { "format": "parquet" }))]
 #[schemars(extend("x-weir-dated-names" = { "template": "prefix", "time": "time_field", "zone": "zone" }))]

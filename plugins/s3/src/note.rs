@@ -110,7 +110,9 @@ pub(crate) fn write(bucket: &Bucket<impl Platform>, label: &str, old: Option<&St
         }
     }
     if old.is_some() && !bucket.has_bare_tags.replace(true) {
-        bucket.has_bare_tags.set(obeys_tags(bucket).inspect_err(|error| weir_sdk::warn!("cannot try ETags without quotes: {}", error.message)) == Ok(true));
+        bucket
+            .has_bare_tags
+            .set(obeys_tags(bucket).inspect_err(|error| weir_sdk::warn!("cannot try ETags without quotes: {}", error.message)) == Ok(true));
         if bucket.has_bare_tags.get() {
             return write(bucket, label, old, note);
         }

@@ -41,7 +41,11 @@ pub(crate) fn weir() -> PathBuf {
 
 /// The other binary gets the folder of the same name beside it, if there is one.
 pub(crate) fn plugins(own: &Path) -> PathBuf {
-    other().zip(own.file_name()).map(|(other, name)| other.with_file_name(name)).filter(|its| its.is_dir()).unwrap_or_else(|| own.to_owned())
+    other()
+        .zip(own.file_name())
+        .map(|(other, name)| other.with_file_name(name))
+        .filter(|its| its.is_dir())
+        .unwrap_or_else(|| own.to_owned())
 }
 
 /// Returns the figures of our own run.

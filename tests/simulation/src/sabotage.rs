@@ -100,7 +100,8 @@ impl Sabotage {
                 | Self::SplitsWhatIsPartlyStored
                 | Self::SplitsAfterALostAnswer
                 | Self::SplitsWhatAnotherHostSent
-                | Self::NotesNoSplit | Self::RekeysUnasked
+                | Self::NotesNoSplit
+                | Self::RekeysUnasked
         )
     }
 

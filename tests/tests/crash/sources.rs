@@ -15,6 +15,7 @@ use crate::point::Step;
 const READS: &[(&str, &str)] = &[
     ("id", "is known since it was opened"),
     ("peek", "reads"),
+    ("queues", "is crashed by the tests of `weir replay`"),
     ("is_vouched_for", "is known since it was opened"),
     ("times", "reads, for people"),
     ("pipelines", "reads"),

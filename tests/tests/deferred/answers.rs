@@ -80,7 +80,8 @@ async fn an_answer_that_breaks_off_is_named_with_its_status_and_repeated() {
 #[tokio::test(flavor = "multi_thread")]
 async fn redirects_are_followed_only_within_the_server() {
     let pipeline = Pipeline::with_files(Keys { config: "max_records: 10, redirects: true", ..USUAL });
-    let (other, to) = (weir_tests::webhook::Webhook::start(), |status, place| Reply::Answer(status, vec![("location", place)], String::new()));
+    let (other, to) =
+        (weir_tests::webhook::Webhook::start(), |status, place| Reply::Answer(status, vec![("location", place)], String::new()));
     let elsewhere = other.url("/orders/");
     pipeline.webhook.reply(move |number, request| match (number, request.path.as_str()) {
         (1, _) => to(307, elsewhere.clone()),
@@ -97,7 +98,10 @@ async fn an_early_success_counts_only_after_a_lost_answer() {
     let (project, listener) = (weir_tests::project::Project::default(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
     project.write("in.txt", "x".repeat(15 << 20) + "\n");
     let sink = format!("plugin: http, config: {{ url: 'http://{}/' }}", listener.local_addr().unwrap());
-    project.write("weir.yaml", format!("version: 1\npipelines: {{ a: {{ source: {{ file: {{ path: in.txt }} }}, sinks: {{ out: {{ {sink} }} }} }} }}"));
+    project.write(
+        "weir.yaml",
+        format!("version: 1\npipelines: {{ a: {{ source: {{ file: {{ path: in.txt }} }}, sinks: {{ out: {{ {sink} }} }} }} }}"),
+    );
     let (sender, posts) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
         let mut count = 0;

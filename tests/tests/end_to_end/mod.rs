@@ -32,6 +32,7 @@ mod operators;
 mod owed_first;
 mod reload;
 mod repair;
+mod replay;
 mod running_host;
 mod secret_files;
 mod sharing;

@@ -65,7 +65,9 @@ async fn a_redirect_leads_to_no_second_server() {
     let place = second.url("/api/shop/orders/_stream_load");
     named.reply(move |_, _| Reply::Answer(307, vec![("location", place.clone())], String::new()));
     edit(&config, "localhost:8030", &named.address);
-    Host::start(&project.join("weir.yaml"), &[]).says(&format!("http to {} is not granted", second.address)).await;
+    Host::start(&project.join("weir.yaml"), &[])
+        .says(&format!(r#"add `grant: {{ http: ["{}", "{}"] }}`"#, named.address, second.address))
+        .await;
     assert!(second.requests().is_empty());
 }
 
@@ -84,11 +86,12 @@ async fn a_corrected_address_works_after_a_kill() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_plugin_without_hints_is_owed_nothing_at_a_dead_address() {
     let project = Project::default();
-    let sink = "plugin: faithless-remote, config: { server: '127.0.0.1:1' }, grant: { tcp: ['127.0.0.1:1'] }";
-    let config = project.config(&paths::test_guests(), &format!("a: {{ source: {{ file: {{ path: weir.yaml }} }}, sinks: {{ out: {{ {sink} }} }} }}"));
-    let mut host = Host::start(&config, &[]);
+    let sink = "plugin: profile, config: { target: 'db://127.0.0.1:1' }, grant: { tcp: ['127.0.0.1:1'] }";
+    let config = project
+        .config(&paths::test_guests(), &format!("a: {{ source: {{ file: {{ path: weir.yaml }} }}, sinks: {{ out: {{ {sink} }} }} }}"));
+    let host = Host::start(&config, &[]);
     host.says("127.0.0.1:1 cannot be reached").await;
-    assert!(!host.log().contains("generation raised"));
+    assert!(!host.read_log().contains("generation raised"));
 }
 
 mod with_all_plugins {
@@ -110,13 +113,13 @@ mod with_all_plugins {
             assert!(fs::read_to_string(&of_topic).unwrap().lines().count() <= 12);
             for config in [of_file, of_topic] {
                 project.write("secret", "a-secret");
-                let variables = ["DB_PASSWORD", "CLICKHOUSE_PASSWORD", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
+                let variables = ["DB_PASSWORD", "CLICKHOUSE_PASSWORD", "HOME"];
                 fs::write(
                     &config,
                     variables.iter().fold(fs::read_to_string(&config).unwrap(), |text, name| text.replace(name, "file:secret")),
                 )
                 .unwrap();
-                says(&expect(&config, &["check"], 0).await, &[&format!("`grant: {{ {grant} }}`")]);
+                says(&expect(&config, &["check"], 0).await, &[&format!("`grant: {{ {grant} }}")]);
             }
         }
     }
@@ -149,5 +152,35 @@ mod on_postgres {
         db.recover(&mut server);
         says(&project.run(0).await, &["uses `mode: staged`"]);
         assert_eq!((db.count("orders"), db.unfinished()), (2, 0));
+    }
+}
+
+mod on_s3 {
+    use weir_tests::kafka::{Kafka, Record};
+    use weir_tests::s3::{ACCESS_KEY, SECRET_KEY, Store, credentials_file};
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_topic_reaches_a_bucket_in_twelve_lines_with_a_secret_file() {
+        let (project, kafka, bucket) = (Project::default(), Kafka::shared(), Store::MinIo.bucket());
+        let (config, topic, place) = (project.join("weir.yaml"), kafka.topic(1), bucket.config("lake"));
+        kafka.write(&topic, ["{}", "{}"].map(Record::of));
+        expect(
+            &config,
+            &["init", "--from", &format!("kafka://{}/{topic}?format=json&follow=false", kafka.brokers.join(",")), "--to", "s3"],
+            0,
+        )
+        .await;
+        project.write("keys", credentials_file(ACCESS_KEY, SECRET_KEY));
+        edit(&config, "s3://your-bucket", place["url"].as_str().unwrap());
+        edit(&config, "region: eu-west-1", &format!("endpoint: {}", place["endpoint"]));
+        edit(&config, "${HOME}/.aws/credentials", "./keys");
+        let text = fs::read_to_string(&config).unwrap();
+        assert!(text.lines().count() == 12 && !text.contains(['{', '[']), "{text}");
+        says(&expect(&config, &["check"], 0).await, &["it reads ./keys"]);
+        project.run(0).await;
+        let files = bucket.keys("lake/").into_iter().filter(|key| !key.contains("_weir"));
+        assert_eq!(files.flat_map(|key| bucket.get(&key).unwrap()).collect::<Vec<_>>(), b"{}\n{}\n");
     }
 }

@@ -126,10 +126,10 @@ fn nothing_is_prepared_after_a_failed_batch_or_an_abort() {
     says(&worker.precommit().unwrap_err(), &["was aborted"]);
 }
 
-/// Opens the `http` sink, with parts of two records.
+/// Opens the built-in `http` sink, without a grant, and with parts of two records.
 fn open_deferred(project: &Project, webhook: &Webhook, delivery: &str) -> Result<Worker, String> {
     let (mut worker, url) = (Worker::start(project.path()), webhook.url("/orders"));
-    let target = [("config.url", url.as_str()), ("grant.http", webhook.address.as_str())];
+    let target = [("config.url", url.as_str())];
     let sink = [("plugin", "http"), ("config.max_records", "2"), ("format", "json"), ("delivery", delivery)];
     worker.open(false, &[&sink[..], &target].concat()).map(|_| worker)
 }
@@ -220,4 +220,17 @@ fn another_protocol_or_a_request_out_of_order_ends_the_worker() {
         says(&worker.ask(kind, fields).unwrap_err(), &["worker-protocol", expected]);
         assert_eq!(worker.child.wait().unwrap().code(), Some(2));
     }
+}
+
+#[test]
+fn a_plugin_from_a_file_gets_no_grant_by_itself() {
+    let (project, plugins) = (Project::default(), paths::plugins());
+    let options = [
+        ("plugins", plugins.to_str().unwrap()),
+        ("plugin", "file"),
+        ("config.directory", "/tmp"),
+        ("config.prefix", "a"),
+        ("format", "json"),
+    ];
+    says(&Worker::start(project.path()).open(false, &options).err().unwrap(), &["config-grant-missing"]);
 }

@@ -84,3 +84,14 @@ async fn a_transaction_outlasts_a_change_of_the_credentials_file() {
     assert_eq!(rig.commit().await, Committed);
     shows(&rig, &records(2));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_single_file_comes_without_its_neighbours() {
+    let ((mut rig, _proxy), project) = (rig(Store::MinIo).await, Project::default());
+    let [lent, other] = ["lent", "other"].map(|name| project.write(name, credentials_file(ACCESS_KEY, SECRET_KEY)));
+    rig.grants.files = vec![(lent.display().to_string(), lent.clone())];
+    for (file, opens) in [(lent.join("../other"), false), (other, false), (lent, true)] {
+        let probed = rig.probe(weir_tests::batches::json_lines(), json!({ "credentials": { "file": file } })).await;
+        assert_eq!(probed.is_ok(), opens, "{probed:?}");
+    }
+}

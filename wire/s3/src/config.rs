@@ -137,7 +137,20 @@ impl Config {
         };
         let (source, encryption) = (self.credentials.check(region)?, self.encryption_headers()?);
         let may_repeat_name = endpoint.is_some() && self.bucket_in_host.is_none() && server.host.starts_with(&format!("{name}."));
-        Ok(Bucket { may_repeat_name, name: name.to_owned(), path, region: region.to_owned(), server, root, endpoint, source, encryption, acl: word("acl", self.acl.as_deref())?, owner: word("expected_owner", self.expected_owner.as_deref())?, of_uploads: Vec::new() })
+        Ok(Bucket {
+            may_repeat_name,
+            name: name.to_owned(),
+            path,
+            region: region.to_owned(),
+            server,
+            root,
+            endpoint,
+            source,
+            encryption,
+            acl: word("acl", self.acl.as_deref())?,
+            owner: word("expected_owner", self.expected_owner.as_deref())?,
+            of_uploads: Vec::new(),
+        })
     }
 
     fn region(&self) -> Result<&str, BadKey> {
@@ -237,7 +250,11 @@ impl Bucket {
     /// Sets the storage class and the tags of objects that are uploaded in parts.
     pub fn with_uploads(mut self, class: Option<&str>, tags: &[(&str, String)]) -> Result<Self, BadKey> {
         if matches!(class, Some("GLACIER" | "DEEP_ARCHIVE")) {
-            return Err(BadKey::new("storage_class", "a commit must read its files", "let a lifecycle rule move them to this `storage_class`"));
+            return Err(BadKey::new(
+                "storage_class",
+                "a commit must read its files",
+                "let a lifecycle rule move them to this `storage_class`",
+            ));
         }
         self.of_uploads.extend(word("storage_class", class)?.map(|class| ("x-amz-storage-class", class)));
         self.of_uploads.extend((!tags.is_empty()).then(|| ("x-amz-tagging", crate::http::encode_pairs(tags))));

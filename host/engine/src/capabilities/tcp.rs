@@ -44,6 +44,15 @@ impl TcpGrant {
         self.covers_port(address.port()) && matches!(&self.hosts, Hosts::Addresses(range) if range.contains(&address.ip()))
     }
 
+    /// The address, if it grants exactly one.
+    pub fn exact(&self) -> Option<super::HostPort> {
+        let host = match &self.hosts {
+            Hosts::Addresses(range) if range.prefix_len() == range.max_prefix_len() => range.addr().to_string(),
+            _ => self.name()?.clone(),
+        };
+        (self.ports.len() == 1).then(|| super::HostPort { host, port: *self.ports.start() })
+    }
+
     /// The name, if it grants exactly one.
     pub(crate) fn name(&self) -> Option<&String> {
         if let Hosts::Name(name) = &self.hosts { Some(name) } else { None }

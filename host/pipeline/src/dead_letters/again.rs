@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use weir_protocol::{Attempt, DeadLetter, PipelineId, PreparedHandle, SplitId, Transaction};
+use weir_protocol::{Attempt, DeadLetter, PreparedHandle, SplitId, Transaction};
 use weir_records::{Batch, Prepared, Profile, Writer};
 
 use super::Value;
 use super::lines::LetterBatches;
+use crate::context::Context;
 use crate::effect::{EffectError, Fill};
 use crate::replay::{Replay, Reread};
 use crate::stop::Stop;
@@ -16,13 +17,13 @@ impl Replay {
     /// it.
     pub(crate) async fn fill_with_letters(
         &self,
-        pipeline: &PipelineId,
+        context: &Context,
         writer: Writer,
         (transaction, attempt): (&Transaction, Attempt),
         lost: &PreparedHandle,
     ) -> Result<(Writer, Prepared), EffectError> {
         let profile = writer.profile().clone();
-        let batches = self.letters_again(pipeline, &profile, lost).await.map_err(EffectError::Forbidden)?;
+        let batches = self.letters_again(context, &profile, lost).await.map_err(EffectError::Forbidden)?;
         let mut open = self.effects.begin(Fill::Again, writer, transaction, attempt).await?;
         for batch in batches {
             let problem = match self.effects.invoke(Fill::Again, &mut open, &batch).await {
@@ -45,11 +46,11 @@ impl Replay {
     }
 
     /// The lost dead letters in batches.
-    async fn letters_again(&self, pipeline: &PipelineId, profile: &Profile, lost: &PreparedHandle) -> Result<Vec<Batch>, Stop> {
+    async fn letters_again(&self, context: &Context, profile: &Profile, lost: &PreparedHandle) -> Result<Vec<Batch>, Stop> {
         let named = |letter: &DeadLetter| (letter.split.clone(), letter.record);
         let mut due: BTreeMap<(SplitId, u64), &DeadLetter> = lost.dead_letters.iter().map(|letter| (named(letter), letter)).collect();
         let mut places: BTreeMap<SplitId, String> = BTreeMap::new();
-        let mut making = LetterBatches::new(pipeline, &lost.transaction.sink, profile);
+        let mut making = LetterBatches::within(context, &lost.transaction.sink, profile);
         let mut batches = Vec::new();
         let mut again = self.again(&lost.slices);
         while let Some(read) = again.next_of_any().await? {

@@ -7,7 +7,8 @@ use serde::Serialize;
 use weir_protocol::{DeadLetter, PipelineId, Refusal, SinkId, SplitId};
 use weir_records::{Batch, Framing, Profile};
 
-use super::{Value, cut};
+use super::{Details, Value, cut};
+use crate::context::Context;
 use crate::stop::Stop;
 
 /// Largest batch of dead letters, in bytes, unless one of them is larger.
@@ -33,6 +34,8 @@ struct Line<'a> {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     value_is_cut: bool,
     refusals: Vec<LineRefusal<'a>>,
+    #[serde(flatten)]
+    details: Details<'a>,
 }
 
 #[derive(Serialize)]
@@ -73,7 +76,7 @@ struct LineRefusal<'a> {
 
 /// One dead letter as a JSON line, with its line feed. The output is deterministic, so a lost
 /// transaction can be repaired. `place` is the split's readable name.
-pub(crate) fn line(pipeline: &PipelineId, place: &str, letter: &DeadLetter, value: &Value) -> Vec<u8> {
+pub(crate) fn line(pipeline: &PipelineId, place: &str, letter: &DeadLetter, value: &Value, details: Details<'_>) -> Vec<u8> {
     let envelope = Some(&value.envelope).filter(|_| letter.has_envelope);
     let (key, key_base64) = match LineValue::new(envelope.and_then(|envelope| envelope.key.as_deref()), text_without_zeros) {
         LineValue::Text(text) => (text, None),
@@ -92,6 +95,7 @@ pub(crate) fn line(pipeline: &PipelineId, place: &str, letter: &DeadLetter, valu
         key_base64,
         headers: headers.collect(),
         value: LineValue::new(value.bytes.as_deref(), |bytes| str::from_utf8(bytes).ok()),
+        details,
         value_is_cut: value.is_cut,
         refusals: letter.refusals.iter().map(|refusal| LineRefusal { sink: refusal.sink.as_ref(), reason: &refusal.reason }).collect(),
     };
@@ -102,15 +106,21 @@ pub(crate) fn line(pipeline: &PipelineId, place: &str, letter: &DeadLetter, valu
 }
 
 /// A line for each record of batches that a sink has refused together. The batches have `ends`.
-pub(crate) fn lines_of(pipeline: &PipelineId, sink: &SinkId, batches: &[Batch], reason: &str) -> Result<Vec<u8>, Stop> {
+pub(crate) fn lines_of(
+    pipeline: &PipelineId,
+    sink: &SinkId,
+    batches: &[Batch],
+    reason: &str,
+    details: Details<'_>,
+) -> Result<Vec<u8>, Stop> {
     let mut lines = Vec::new();
     for batch in batches {
         let refusals = vec![Refusal { sink: Some(sink.clone()), reason: cut(reason).to_owned() }];
-        let mut letter = DeadLetter { split: batch.split.clone(), record: batch.first, refusals, has_envelope: true };
+        let mut letter = DeadLetter { has_details: false, split: batch.split.clone(), record: batch.first, refusals, has_envelope: true };
         for index in 0..batch.count {
             let value = Value::of(batch, index).ok_or_else(|| Stop::internal(format!("a batch of {} cannot be cut", batch.split)))?;
             letter.record = batch.first + u64::from(index);
-            lines.extend(line(pipeline, batch.split.as_str(), &letter, &value));
+            lines.extend(line(pipeline, batch.split.as_str(), &letter, &value, details));
         }
     }
     Ok(lines)
@@ -121,6 +131,7 @@ pub(crate) fn lines_of(pipeline: &PipelineId, sink: &SinkId, batches: &[Batch], 
 pub(crate) struct LetterBatches<'a> {
     pipeline: &'a PipelineId,
     sink: &'a SinkId,
+    context: Option<&'a Context>,
     wished_bytes: Option<usize>,
     /// The longest letter that the sink accepts, in bytes.
     limit: Option<usize>,
@@ -141,12 +152,18 @@ impl<'a> LetterBatches<'a> {
         let wished_records = profile.max_batch_records.map_or(BATCH_RECORDS, |wish| wish as usize);
         let wished_bytes = profile.max_batch_bytes.map(|wish| wish as usize);
         let limit = wished_bytes.filter(|_| !profile.long_records);
-        Self { pipeline, sink, wished_bytes, limit, records: wished_records.clamp(1, BATCH_RECORDS), open: None }
+        Self { pipeline, sink, context: None, wished_bytes, limit, records: wished_records.clamp(1, BATCH_RECORDS), open: None }
+    }
+
+    /// The same, for letters that may have details.
+    pub(crate) fn within(context: &'a Context, sink: &'a SinkId, profile: &Profile) -> Self {
+        Self { context: Some(context), ..Self::new(&context.pipeline, sink, profile) }
     }
 
     /// Adds a letter. Returns the previous batch if the letter starts a new one.
     pub(crate) fn add(&mut self, place: &str, letter: &DeadLetter, value: &Value) -> Result<Option<Batch>, Stop> {
-        let line = line(self.pipeline, place, letter, value);
+        let details = self.context.filter(|_| letter.has_details).map(|context| Details::of(context, &letter.refusals));
+        let line = line(self.pipeline, place, letter, value, details.unwrap_or_default());
         if let Some(limit) = self.limit.filter(|limit| line.len() > *limit) {
             return Err(Stop::letter_too_large(self.sink, place, letter.record, line.len(), limit));
         }

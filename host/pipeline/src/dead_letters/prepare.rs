@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use weir_protocol::{PreparedHandle, SinkId, Slice};
 use weir_records::{Batch, OpenWriter, Prepared, Profile, Writer};
 
-use super::Letters;
 use super::lines::LetterBatches;
+use super::{Details, Letters};
 use crate::effect::{EffectError, Fill};
 use crate::lane::{EpochPart, LaneSetup, narrow, write};
 use crate::stop::Stop;
@@ -19,8 +19,8 @@ enum Failure {
     Stop(Stop),
 }
 
-/// Prepares a part's dead letters, if any. A target that was made for letters without keys and
-/// headers gets them like that, in a second transaction. If it rejects one of those, the pipeline
+/// Prepares a part's dead letters, if any. A target that was made for letters without details, keys or
+/// headers gets them like that, in another transaction. If it rejects one of those, the pipeline
 /// stops. Puts the writer back on success; after an error it is closed.
 pub(crate) async fn prepare(
     setup: &LaneSetup,
@@ -33,20 +33,24 @@ pub(crate) async fn prepare(
     }
     let (id, writer) = letter_writer.take().ok_or_else(|| Stop::internal("there are dead letters, and no sink for them".to_owned()))?;
     let (context, profile) = (&setup.context, writer.profile().clone());
-    let mut batches = match letter_batches(setup, &id, letters, &profile).await {
-        Err(too_large) if letters.have_envelopes() => {
-            drop_envelopes(setup, letters, &format!("a letter is too large for it [{}]", too_large.code));
-            letter_batches(setup, &id, letters, &profile).await?
+    // A deferred sink would refuse them only after the decision.
+    letters.have_details = context.sink(&id)?.written_format() != weir_records::sink::PARTS_FORMAT
+        && letters.all.values().any(|(_, refusals)| Details::of(context, refusals) != Details::default());
+    let mut batches = loop {
+        match letter_batches(setup, &id, letters, &profile).await {
+            Err(too_large) if letters.have_extras() => {
+                drop_extras(setup, letters, &format!("a letter is too large for it [{}]", too_large.code))
+            }
+            batches => break batches?,
         }
-        batches => batches?,
     };
     let (mut transaction, mut open) = write::begin(setup, &id, *epoch, writer).await?;
     let mut fill = Fill::Epoch;
     let (writer, prepared) = loop {
-        match send(setup, fill, open, &batches, letters.have_envelopes()).await {
+        match send(setup, fill, open, &batches, letters.have_extras()).await {
             Ok(prepared) => break prepared,
             Err(Failure::Stop(stop)) => return Err(stop),
-            Err(Failure::Refused(words)) => drop_envelopes(setup, letters, &words),
+            Err(Failure::Refused(words)) => drop_extras(setup, letters, &words),
         }
         narrow::give_up(setup, &transaction).await?;
         batches = letter_batches(setup, &id, letters, &profile).await?;
@@ -97,13 +101,17 @@ async fn send(
     effects.precommit(fill, open).await.map_err(failure)
 }
 
-fn drop_envelopes(setup: &LaneSetup, letters: &mut Letters, words: &str) {
-    letters.drop_envelopes();
-    if setup.context.progress.is_news("dead letters without keys") {
+fn drop_extras(setup: &LaneSetup, letters: &mut Letters, words: &str) {
+    let (what, columns) = if std::mem::take(&mut letters.have_details) {
+        ("the stage and the columns of a value", "`stage` and `columns`")
+    } else {
+        letters.drop_envelopes();
+        ("a record's key and headers", "`key`, `key_base64` and `headers`")
+    };
+    if setup.context.progress.is_news(what) {
         tracing::warn!(
             pipeline = %setup.context.pipeline,
-            "the dead-letter sink refuses letters with a record's key and headers, so Weir writes them without: {words}. \
-             To keep them, give its table the columns `key`, `key_base64` and `headers`"
+            "the dead-letter sink refuses letters with {what}, so Weir writes them without: {words}. To keep them, give its table the columns {columns}"
         );
     }
 }
@@ -112,7 +120,7 @@ fn drop_envelopes(setup: &LaneSetup, letters: &mut Letters, words: &str) {
 async fn letter_batches(setup: &LaneSetup, sink: &SinkId, letters: &Letters, profile: &Profile) -> Result<Vec<Batch>, Stop> {
     let source = setup.replay.source.read().await;
     let mut places = BTreeMap::new();
-    let mut making = LetterBatches::new(&setup.context.pipeline, sink, profile);
+    let mut making = LetterBatches::within(&setup.context, sink, profile);
     let mut batches = Vec::new();
     for (letter, value) in letters.iter() {
         let place: &String = places.entry(letter.split.clone()).or_insert_with(|| source.describe(&letter.split, None));

@@ -24,7 +24,10 @@ impl Letter {
     pub fn new(batch: &Batch, index: u32, record: u64, by: Option<&SinkId>, reason: &str) -> Result<Self, Stop> {
         let value = Value::of(batch, index).ok_or_else(|| Stop::internal(format!("a batch of {} cannot be cut", batch.split)))?;
         let refusals = vec![Refusal { sink: by.cloned(), reason: cut(reason).to_owned() }];
-        Ok(Self { fact: DeadLetter { split: batch.split.clone(), record, refusals, has_envelope: value.has_envelope() }, value })
+        Ok(Self {
+            fact: DeadLetter { has_details: false, split: batch.split.clone(), record, refusals, has_envelope: value.has_envelope() },
+            value,
+        })
     }
 
     /// Keeps only the beginning of a record that is too long.

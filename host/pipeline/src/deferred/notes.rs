@@ -21,6 +21,8 @@ pub enum Note {
     Waits,
     /// That no longer holds.
     WentOn,
+    /// The part has stored nothing, and is never sent again. `weir replay` relies on that.
+    SetAside,
     /// An operator has given the part a new key.
     Rekeyed,
     /// The subject is a target that has answered once.
@@ -38,6 +40,7 @@ impl Note {
             Self::Split => "split",
             Self::Waits => "waits",
             Self::WentOn => "went-on",
+            Self::SetAside => "set-aside",
             Self::Rekeyed => "rekeyed",
             Self::Reached => "reached",
         };

@@ -136,6 +136,10 @@ impl Adapted {
         while self.notes.has(Note::Rekeyed, &sent_key) {
             sent_key = self.keys.of_text(&sent_key);
         }
+        if self.notes.has(Note::SetAside, &sent_key) {
+            let answer = self.error(Call::Send, codes::PLUGIN_BAD_DATA, "it was refused before; see the log".to_owned());
+            return self.refused(transaction, &sent_key, (piece, &sending.spool.input), &answer, false).await;
+        }
         let answer = match sending.last_word.take() {
             Some(error) => Err(EffectError::Plugin(error)),
             None => effect::send(&self.lease, sender, &sent_key, &sending.spool.input, piece).await,
@@ -148,7 +152,7 @@ impl Adapted {
                 self.notes.add(Note::Split, key, transaction.epoch)
             }
             Err(EffectError::Plugin(error)) => {
-                let outcome = self.refused(transaction, &sent_key, piece, &error, sending.is_doubtful).await;
+                let outcome = self.refused(transaction, &sent_key, (piece, &sending.spool.input), &error, sending.is_doubtful).await;
                 // An operator may now restart the host, and later parts can still be split then.
                 if outcome.is_err() && sending.rest_is_unsent && error.message().starts_with(STORED_NOTHING) {
                     self.notes.add(Note::Waits, key, transaction.epoch);

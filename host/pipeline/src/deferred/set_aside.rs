@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use weir_protocol::Transaction;
-use weir_records::{Batch, Call, PluginError};
+use weir_protocol::{Epoch, Transaction};
+use weir_records::{Batch, Call, Input, PluginError};
 
-use super::Folder;
 use super::adapter::Adapted;
-use crate::dead_letters::lines_of;
+use super::{Folder, Note};
+use crate::dead_letters::{Details, lines_of};
 use crate::signs::STORED_NOTHING;
 use crate::{codes, effect};
 
@@ -28,7 +28,7 @@ impl Adapted {
         &self,
         transaction: &Transaction,
         key: &str,
-        part: &[Batch],
+        (part, input): (&[Batch], &Input),
         answer: &PluginError,
         is_doubtful: bool,
     ) -> Result<(), PluginError> {
@@ -43,15 +43,17 @@ impl Adapted {
             self.error(Call::Send, codes::PART_REFUSED, format!("{refusal}; {why}")).with_target(code, answer.retry_after())
         };
         let aside = self.sink.set_aside().ok_or_else(|| waits("the part waits, because the sink has no `set_aside`".to_owned()))?;
-        let file = self.write_aside(&aside, key, part, &reason).await.map_err(waits)?;
+        let details = Details { stage: None, columns: &input.columns, stored_nothing: !is_doubtful };
+        let lines = lines_of(self.progress.pipeline(), self.sink.id(), part, &reason, details).map_err(|stop| waits(stop.message))?;
+        let file = self.write_aside(&aside, key, lines, (!is_doubtful).then_some(transaction.epoch)).await.map_err(waits)?;
         let (pipeline, sink) = (self.progress.pipeline(), &transaction.sink);
         tracing::warn!(%pipeline, %sink, code = codes::PART_REFUSED.text, "{refusal}; it is set aside in {file}");
         self.progress.update(|progress| progress.part_set_aside(transaction, records));
         Ok(())
     }
 
-    /// Returns the file's path, or the reason why there is no file.
-    async fn write_aside(&self, aside: &SetAside, key: &str, part: &[Batch], reason: &str) -> Result<String, String> {
+    /// Returns the file's path, or the reason why there is no file. `final_in` is the epoch of a part that has stored nothing.
+    async fn write_aside(&self, aside: &SetAside, key: &str, lines: Vec<u8>, final_in: Option<Epoch>) -> Result<String, String> {
         let _turn = self.setting_aside.lock().await;
         let (name, folder) = (format!("{key}{SUFFIX}"), aside.folder.describe());
         let failed = |error: &dyn std::fmt::Display| format!("it cannot be set aside in {folder}: {error}");
@@ -61,7 +63,13 @@ impl Adapted {
         if files >= aside.at_most && !names.contains(&name) {
             return Err(format!("the part waits, because {folder} has {files} files, and `at_most` is {}", aside.at_most));
         }
-        let lines = lines_of(self.progress.pipeline(), self.sink.id(), part, reason).map_err(|stop| failed(&stop))?;
+        if self.notes.has(Note::SetAside, key) && names.contains(&name) {
+            return Ok(format!("{folder}/{name}"));
+        }
+        if let Some(epoch) = final_in {
+            self.notes.add(Note::SetAside, key, epoch);
+            self.sync_notes(Call::Commit).await.map_err(|error| failed(&error))?;
+        }
         let written = effect::set_aside(&self.lease, aside.folder.as_ref(), &name, lines.into()).await;
         written.map_err(|stop| failed(&stop))?.map_err(|error| failed(&error))?;
         Ok(format!("{folder}/{name}"))

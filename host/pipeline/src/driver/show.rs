@@ -72,6 +72,9 @@ impl Driver<'_> {
             Phase::Waiting => Shown::Stalled,
             Phase::Filling { .. } if self.bounded || !self.lanes.are_drained() => Shown::Running,
             Phase::Filling { .. } => Shown::Idle,
+            Phase::Closing(_) if self.bounded && !self.context.shutdown.asked() && self.context.committers.trouble.first().is_some() => {
+                Shown::Stalled
+            }
             Phase::Closing(closing) => {
                 let is_regular = self.purpose == Purpose::Run && closing.outcome.is_ok();
                 if is_regular || self.context.shutdown.asked() { Shown::Stopping } else { Shown::Recovering }

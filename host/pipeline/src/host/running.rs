@@ -12,11 +12,13 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use weir_protocol::PipelineId;
 
+use super::queues::Watcher;
 use super::{Host, Outcome, Pipeline, Pipelines};
 use crate::codes;
 use crate::driver::Ending;
 use crate::lease::Lease;
 use crate::progress::{PipelineState, Publisher};
+use crate::queue::{self, QueueSource};
 use crate::shutdown::{self, Shutdown, Stopper};
 use crate::stop::{Stop, Then};
 use crate::supervisor::Supervisor;
@@ -77,7 +79,7 @@ impl<'a> Running<'a> {
     }
 
     async fn supervise(&mut self, shutdown: &Shutdown, has_stood_by: bool) -> Result<(), Stop> {
-        let mut pipelines = self.host.pipelines.clone();
+        let (mut pipelines, mut queues) = (self.host.pipelines.clone(), Watcher::start(self.host.ledger.clone().queues()).await);
         self.configure(pipelines.borrow_and_update().clone());
         // A reload during standby may have removed pipelines.
         for id in self.host.checkpoints.pipelines().iter().filter(|id| !self.configured.contains_key(*id)) {
@@ -99,11 +101,13 @@ impl<'a> Running<'a> {
                 }
                 Ok(()) = pipelines.changed(), if !finishing => {
                     has_reloaded = true;
+                    self.interrupt_replays(&mut queues);
                     let removed = self.configure(pipelines.borrow_and_update().clone());
                     for id in removed {
                         self.forget(&id).await;
                     }
                 }
+                due = queues.due(), if !finishing => due.into_iter().for_each(|source| self.replay(source, &mut queues)),
                 ended = self.tasks.join_next() => {
                     let Some(ended) = ended else { return Ok(()) };
                     let (id, gone, result) = ended.map_err(|error| Stop::internal(format!("a pipeline's task failed: {error}")))?;
@@ -170,13 +174,54 @@ impl<'a> Running<'a> {
         removed
     }
 
+    /// They start again under the new configuration.
+    fn interrupt_replays(&self, queues: &mut Watcher) {
+        for id in std::mem::take(&mut queues.started).keys() {
+            if let Some(State::Running(stopper)) = self.states.get(id) {
+                stopper.announce_successor();
+                stopper.finish();
+            }
+        }
+    }
+
+    fn replay(&mut self, source: QueueSource, queues: &mut Watcher) {
+        let QueueSource { queue, store } = source.clone();
+        let of = self.host.pipelines.borrow().get(&queue.pipeline).cloned();
+        let may_start = (self.host.runs(&queue.pipeline) || self.host.runs(&queue.id))
+            && matches!(self.states.get(&queue.id), None | Some(State::Ended(_)));
+        let Some(of) = of.filter(|_| may_start) else { return };
+        queues.started.insert(queue.id.clone(), queue.clone());
+        let Some(pipeline) = queue::pipeline(&of, source) else {
+            tracing::warn!(pipeline = %queue.pipeline, "replayed records wait for sink {}; put it back into the configuration", queue.sink);
+            return;
+        };
+        let supervisor = self.supervisor(queue.id, pipeline);
+        let (lease, checkpoints) = (self.lease.clone(), self.host.checkpoints.clone());
+        self.tasks.spawn(async move {
+            let (id, gone, mut result) = supervisor.run().await;
+            checkpoints.remove(&id);
+            if matches!(result, Ok(Ending::EndOfInput)) {
+                let removed =
+                    crate::ask::until_answered(&lease, "the replay is noted as done", || store.remove_delivered(&id, queue.waiting.end))
+                        .await;
+                result = removed.and_then(|removed| removed.map_err(Stop::from_ledger)).and(result);
+            }
+            (id, gone, result)
+        });
+    }
+
     fn start(&mut self, id: PipelineId, pipeline: Pipeline) {
+        let supervisor = self.supervisor(id, pipeline);
+        self.tasks.spawn(supervisor.run());
+    }
+
+    fn supervisor(&mut self, id: PipelineId, pipeline: Pipeline) -> Supervisor {
         let (stopper, shutdown) = shutdown::channel();
         self.states.insert(id.clone(), State::Running(stopper));
         let publisher = Publisher::new(self.host.progress.clone(), id.clone());
         publisher.update(|progress| progress.state = PipelineState::Starting);
         let gone = self.gone.remove(&id);
-        let supervisor = Supervisor {
+        Supervisor {
             publisher,
             requests: self.host.checkpoints.receiver(&id),
             unused_for: self.unused_for.filter(|_| gone.is_none() && !self.host.ledger.is_vouched_for(&id)),
@@ -187,8 +232,7 @@ impl<'a> Running<'a> {
             lease: self.lease.clone(),
             shutdown,
             timers_done: false,
-        };
-        self.tasks.spawn(supervisor.run());
+        }
     }
 
     async fn ended(&mut self, id: PipelineId, result: Result<Ending, Stop>, finishing: bool) -> Result<(), Stop> {

@@ -16,7 +16,7 @@ fn refusal(by: Option<&str>) -> Refusal {
 }
 
 fn letter(record: u64, by: &[Option<&str>]) -> DeadLetter {
-    DeadLetter { split: split("s"), record, refusals: by.iter().map(|by| refusal(*by)).collect(), has_envelope: false }
+    DeadLetter { has_details: false, split: split("s"), record, refusals: by.iter().map(|by| refusal(*by)).collect(), has_envelope: false }
 }
 
 fn reject(handle: &mut PreparedHandle, records: &[u64]) {

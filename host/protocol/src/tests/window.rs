@@ -141,6 +141,7 @@ fn eo_10_the_state_takes_in_each_record_once() {
 fn eo_10_dead_letters_and_abandoned_records_leave_the_account() {
     let buried = judge_second(|decision| {
         let letter = DeadLetter {
+            has_details: false,
             split: split("s"),
             record: 12,
             refusals: vec![Refusal { sink: None, reason: "no time".to_owned() }],

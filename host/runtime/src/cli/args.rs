@@ -80,6 +80,9 @@ pub(super) enum Command {
     /// Record the outcome of a transaction that its target has forgotten, for the next start
     #[command(after_help = "Example: weir resolve orders LABEL --as committed")]
     Resolve(ResolveArgs),
+    /// Deliver dead letters and parts that were set aside, each once
+    #[command(after_help = "Example: weir replay orders")]
+    Replay(super::replay::ReplayArgs),
     /// Give a part a new key, because its target repeats an old error, for the next start
     #[command(after_help = "Example: weir rekey orders KEY")]
     Rekey(RekeyArgs),

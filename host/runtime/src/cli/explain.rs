@@ -35,7 +35,17 @@ pub(super) fn explain(asked: Option<&str>, output: Output) -> Result<Exit, Failu
     output.data(&if output.json {
         json!({ "code": code, "meaning": code.meaning, "fault": code.fault, "retry": code.retry, "page": page }).to_string()
     } else {
-        page
+        without_links(&page)
     });
     Ok(Exit::Done)
+}
+
+/// A relative link leads nowhere from a terminal, so it becomes a path in the manual.
+fn without_links(page: &str) -> String {
+    let Ok(link) = regex_lite::Regex::new(r"\[([^\[\]]+)\]\(([^)#:]*)(#[^)]*)?\)") else { return page.to_owned() };
+    let plain = |link: &regex_lite::Captures<'_>| match link[2].strip_prefix("../") {
+        Some(path) => format!("{} ({})", &link[1], path.strip_prefix("../").map_or_else(|| format!("docs/{path}"), str::to_owned)),
+        None => link[1].to_owned(),
+    };
+    link.replace_all(page, plain).into_owned()
 }

@@ -99,7 +99,8 @@ async fn pipelines(reader: &dyn LedgerReader, only: Option<&PipelineId>, configu
         let Some(facts) = reader.peek(&summary.pipeline).await.map_err(refused)? else { continue };
         let times = reader.times(&summary.pipeline).await.map_err(refused)?;
         let owed = Owed::of(&facts, &times).map_err(refused)?;
-        let configured = configured.iter().any(|name| name == summary.pipeline.as_str());
+        let configured =
+            configured.iter().any(|name| name == summary.pipeline.as_str() || weir_pipeline::queue::is_of(summary.pipeline.as_str(), name));
         let state = window_state(&facts)?;
         let decided_window = (facts.manifest.window.is_some() || state.windows > 0).then(|| WindowProgress::from(&state));
         pipelines.push(Pipeline { facts, decided_window, times, owed, configured, told: None });

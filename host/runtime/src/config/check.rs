@@ -57,6 +57,7 @@ impl Draft {
     ) -> Result<Self, Report> {
         let mut errors = Vec::new();
         let Some(mut root) = yaml::parse(&text, &mut errors) else { return Err(Report::new(file, &text, errors)) };
+        super::short_source::expand(&mut root);
         super::each::expand(&mut root, &mut errors);
         let secret_files = secret_files(&root).into_iter().map(|path| folder.join(path)).collect();
         resolve(&mut root, variables, &folder, &mut Vec::new(), &mut errors);

@@ -92,6 +92,7 @@ impl Site<'_> {
     fn unknown_key(&self, key: &str) -> Explained {
         let keys = self.keys();
         let help = match nearest(key, keys.iter().copied()) {
+            _ if key == "type" && keys.contains(&"plugin") => "write `plugin`, and put the sink's own keys under `config`".to_owned(),
             Some(near) => format!("write `{near}`"),
             None if keys.is_empty() => "remove it".to_owned(),
             None => format!("remove it; the keys here are {}", list(keys)),
@@ -115,6 +116,7 @@ impl Site<'_> {
         let about =
             property.get("description").and_then(Json::as_str).map(|text| format!(". {}", first_sentence(text))).unwrap_or_default();
         let help = match example {
+            _ if key == "plugin" && self.node.entries().iter().any(|entry| entry.key == "type") => "rename `type` to `plugin`".to_owned(),
             Some(example) => format!("add `{key}: {example}`{about}"),
             None => format!("add `{key}`{about}"),
         };

@@ -101,7 +101,7 @@ pub(crate) struct Pipeline {
     #[serde(default, skip_serializing)]
     #[schemars(extend("examples" = [["items", "stock"]], "items" = { "type": ["string", "object"] }))]
     each: Vec<String>,
-    /// The source of the records.
+    /// The source of the records. `kafka://HOST:PORT/TOPIC?format=json` is short for a Kafka source.
     source: SourceConfig,
     /// Steps that filter, change or add up the records, in order; at most 64. The sinks get the
     /// output of the last step. See docs/steps.md.

@@ -60,10 +60,11 @@ impl Reach {
 }
 
 impl Named {
-    /// Without the folder.
-    pub(super) fn addresses(&self) -> Grants {
+    /// Without the folder. Relative paths start at `base`.
+    pub(super) fn implied(&self, base: &Path) -> Grants {
+        let files = self.files.iter().map(|file| (file.clone(), base.join(file))).collect();
         let tcp = self.tcp.iter().filter_map(|address| address.to_string().parse().ok());
-        Grants { http: self.http.clone(), tcp: tcp.collect(), ..Grants::default() }
+        Grants { http: self.http.clone(), tcp: tcp.collect(), files, are_implied: true, ..Grants::default() }
     }
 
     /// Whether the grants surely admit none of its servers. A grant for TCP can be a pattern, so only its port counts.
@@ -71,6 +72,12 @@ impl Named {
         let has_port = |address: &HostPort| grants.tcp.iter().any(|grant| grant.covers_port(address.port));
         !(self.http.is_empty() || self.http.iter().any(|address| grants.http.contains(address)))
             || !(self.tcp.is_empty() || self.tcp.iter().any(has_port))
+    }
+
+    /// What [`Named::implied`] gives, for people.
+    pub(super) fn shown(mut self) -> Option<String> {
+        let files: String = std::mem::take(&mut self.files).iter().map(|file| format!(" # and it reads {file}")).collect();
+        Some(self.line()? + &files)
     }
 
     /// The line that grants all of it.

@@ -45,9 +45,8 @@ pub(super) fn read_entry(draft: &mut Draft, at: &[Segment], plugin: Option<(&str
     let (plugin, facts) = plugin?;
     let (at_config, reach) = (under(at, "config"), Reach::of(facts).unwrap_or_default());
     let named = reach.named(&draft.node(&at_config).map(Node::to_json).unwrap_or_default());
-    // A grant cannot name a single file.
-    let is_implied = facts.is_built_in() && draft.node(&under(at, "grant")).is_none() && named.files.is_empty();
-    let mut grants = if is_implied { Some(named.addresses()) } else { grants };
+    let is_implied = facts.is_built_in() && draft.node(&under(at, "grant")).is_none();
+    let mut grants = if is_implied { Some(named.implied(&draft.folder)) } else { grants };
     if let Some(grants) = grants.as_ref().filter(|_| !is_implied) {
         refuse_missing_grants(draft, at, (plugin, facts), grants, &named);
     }
@@ -64,7 +63,7 @@ pub(super) fn read_entry(draft: &mut Draft, at: &[Segment], plugin: Option<(&str
             config_json
         }
     };
-    let (set_aside, implied_grant) = (draft.read_set_aside(at, plugin, facts), named.line().filter(|_| is_implied));
+    let (set_aside, implied_grant) = (draft.read_set_aside(at, plugin, facts), named.shown().filter(|_| is_implied));
     Some(SinkConfig { plugin: plugin.to_owned(), config_json: config_json?, grants: grants?, implied_grant, limits: limits?, set_aside })
 }
 
@@ -197,6 +196,7 @@ fn read_grants(draft: &mut Draft, at: &[Segment]) -> Option<Grants> {
         ca_file: read_pem_file(draft, at, "ca_file", "certificates"),
         cert_file: read_pem_file(draft, at, "cert_file", "certificates"),
         key_file: read_pem_file(draft, at, "key_file", "a key"),
+        ..Grants::default()
     };
     draft.clean(at).then_some(grants)
 }

@@ -351,6 +351,10 @@ impl FileSourceConfig {
 }
 
 impl SourceKind for FileSourceConfig {
+    fn rewrites_values(&self) -> bool {
+        self.null.is_some() || self.separator.is_some() || matches!(self.format, FileFormat::Tsv)
+    }
+
     fn open(&self, folder: &Path, lanes: u32, state: &SourceState) -> Result<Box<dyn Source>, SourceError> {
         Ok(Box::new(FileSource::new(self.clone(), folder, lanes, state.file.clone())?))
     }

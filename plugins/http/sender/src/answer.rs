@@ -87,7 +87,9 @@ pub(crate) fn judge(config: &Config, answer: &Answer) -> Result<(), Error> {
 /// The records are not at fault then, and the target may hold them.
 fn blames_key(answer: &Answer) -> bool {
     let said = String::from_utf8_lossy(&answer.body).to_lowercase();
-    matches!(answer.status, 400 | 422) && said.contains("idempoten") && ["used", "reuse", "different", "mismatch"].iter().any(|word| said.contains(word))
+    matches!(answer.status, 400 | 422)
+        && said.contains("idempoten")
+        && ["used", "reuse", "different", "mismatch"].iter().any(|word| said.contains(word))
 }
 
 /// The status and the start of the body, on one line.
@@ -123,7 +125,9 @@ fn advice(config: &Config, answer: &Answer) -> Option<String> {
             let server = place.map(|place| format!(", which is at {place}")).unwrap_or_default();
             format!("the sink follows no such redirect, so put the final address{server} into `url`{owed}")
         }
-        _ if blames_key(answer) => "the target knows this key with another body; undo any change of `body`, `wrap`, `csv_header` or `nulls`".into(),
+        _ if blames_key(answer) => {
+            "the target knows this key with another body; undo any change of `body`, `wrap`, `csv_header` or `nulls`".into()
+        }
         401 | 403 if config.login.is_some() => "check the client's rights, and `oauth.fields`".into(),
         401 | 403 => "check the credentials in `headers`".into(),
         404 | 405 => "check `method`, and the path of `url`".into(),

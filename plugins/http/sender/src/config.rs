@@ -124,7 +124,7 @@ impl Config {
         Ok(Self {
             login: raw.oauth.as_ref().map(Login::new).transpose()?,
             splits: raw.split,
- redirects: raw.redirects,
+            redirects: raw.redirects,
             secrets: Secrets::new(&url, &raw.headers),
             statuses: Statuses::new(raw.accept.as_deref(), raw.reject.as_deref())?,
             limits: Limits { connect_ms: total_ms.min(CONNECT_MS), total_ms },

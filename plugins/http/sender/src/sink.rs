@@ -31,7 +31,8 @@ impl DeferredSink for Http {
     type Config = Raw;
 
     fn open(raw: Raw, setup: &Setup) -> Result<Self, Error> {
-        let mut sink = Self { pipeline: setup.pipeline.clone(), config: Config::check(raw, setup)?, warned: BTreeSet::new(), unanswered: None };
+        let mut sink =
+            Self { pipeline: setup.pipeline.clone(), config: Config::check(raw, setup)?, warned: BTreeSet::new(), unanswered: None };
         if setup.role == Role::Probe {
             // Any status will do. The request has no secret, and cannot change anything.
             let answer = sink.config.url.exchange(&Call::new("HEAD", sink.config.url.server.clone(), "/", sink.config.limits))?;
@@ -86,7 +87,8 @@ impl Http {
     pub fn ask(&mut self, text: &str) -> Result<Vec<u8>, Error> {
         let Config { url, head, limits, .. } = &self.config;
         let (call, body) = (Call::new("POST", url.server.clone(), &url.path_and_query(), *limits), Body::Sized(Rc::new(text.into())));
-        let answer = self.exchange(Call { headers: head.fixed.clone().into_iter().collect(), body, answer_limit: 16 << 20, ..call }, None)?;
+        let answer =
+            self.exchange(Call { headers: head.fixed.clone().into_iter().collect(), body, answer_limit: 16 << 20, ..call }, None)?;
         self.judge(&answer).map(|()| answer.body)
     }
 
@@ -106,7 +108,8 @@ impl Http {
     /// The path for the next request. Another server never gets the records or the login.
     fn redirected(&self, answer: &Answer, key: &str) -> Option<String> {
         let Config { url, head, redirects, .. } = &self.config;
-        let place = url.redirected(answer).filter(|place| *redirects && matches!(answer.status, 307 | 308) && place.origin() == url.origin())?;
+        let place =
+            url.redirected(answer).filter(|place| *redirects && matches!(answer.status, 307 | 308) && place.origin() == url.origin())?;
         Some(if place.query.contains(key) { place.path_and_query() } else { head.path(&place, key) })
     }
 

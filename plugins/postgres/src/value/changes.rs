@@ -1,8 +1,8 @@
 //! Gives PostgreSQL's own syntax back to the values that Debezium spells in other ways.
 
 use serde_json::Value as Json;
-use weir_sdk::table::{Value, bytes};
 use weir_sdk::table::geometry::Geometry;
+use weir_sdk::table::{Value, bytes};
 
 use super::Checked;
 use crate::table::Kind;

@@ -162,7 +162,8 @@ fn a_store_may_want_tags_without_quotes_and_list_other_sizes() {
 fn only_files_get_the_storage_class_and_the_tags() {
     let keys = json!({ "storage_class": "STANDARD_IA", "tags": { "a b": "c&d" }, "acl": "private", "expected_owner": "012" });
     let hook = |request: &Request| {
-        let shown = ["storage-class", "tagging", "acl", "expected-bucket-owner"].map(|name| request.headers.get(&format!("x-amz-{name}")).cloned());
+        let shown =
+            ["storage-class", "tagging", "acl", "expected-bucket-owner"].map(|name| request.headers.get(&format!("x-amz-{name}")).cloned());
         let expected = match request.action {
             Action::CreateUpload => "STANDARD_IA a%20b=c%26d private 012",
             Action::PutObject => "private 012",

@@ -89,12 +89,12 @@ pub trait Client {
 }
 
 pub(super) fn finish<C: Client + ?Sized>(client: &C, mut flight: C::Flight) -> Result<Answer, TransportError> {
-        loop {
-            match flight.poll() {
-                Some(outcome) => return outcome,
-                None => client.wait(&mut [&mut flight], u64::MAX),
-            }
+    loop {
+        match flight.poll() {
+            Some(outcome) => return outcome,
+            None => client.wait(&mut [&mut flight], u64::MAX),
         }
+    }
 }
 
 /// A request that has started. Dropping it gives up the answer, but the request may still take effect.

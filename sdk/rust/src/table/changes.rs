@@ -93,6 +93,17 @@ pub fn is_delete(field: &str, written: Option<&[u8]>) -> Result<bool, String> {
     }
 }
 
+/// Refuses to replay dead letters into a table where a late change could undo a newer one. Call it in each writer
+/// and probe that applies deletes.
+pub fn check_replay(has_version: bool, has_soft_deletes: bool) -> Result<(), crate::Error> {
+    if has_version && has_soft_deletes || std::env::var_os("WEIR_REPLAY").is_none() {
+        return Ok(());
+    }
+    Err(crate::error::refused(
+        "without `version` and soft deletes, a replayed change could undo a newer one; update those rows at the source instead",
+    ))
+}
+
 /// Call it once if the column that takes the mark holds text.
 pub fn warn_of_text_mark(column: &str) {
     crate::warn!(

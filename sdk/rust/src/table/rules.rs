@@ -29,6 +29,7 @@ impl<'a> Rules<'a> {
             Some((column, _)) => Deletes::Soft(column.name.clone()),
             None => Deletes::Hard,
         });
+        deletes.iter().try_for_each(|deletes| super::changes::check_replay(keys.version.is_some(), *deletes != Deletes::Hard))?;
         let rules = Self { keys, relation, key, deletes };
         let parts: Vec<_> = rules.key.iter().chain(&keys.version).chain(rules.mark_column()).collect();
         for (at, name) in parts.iter().enumerate() {

@@ -71,7 +71,9 @@ impl Checker {
         // A table's own sequence column counts, whichever the header names.
         match &spec.sequence {
             None if rules.names_sequence => return Err(PlanError::NoSequence(spec.table.clone())),
-            Some(column) if is_left_out(column) || spec.has_sequence_type && !rules.names_sequence => return Err(PlanError::MissingSequence(spec.table.clone())),
+            Some(column) if is_left_out(column) || spec.has_sequence_type && !rules.names_sequence => {
+                return Err(PlanError::MissingSequence(spec.table.clone()));
+            }
             None | Some(_) => {}
         }
         if matches!(format, RowFormat::Partial(_)) {

@@ -26,6 +26,7 @@ const SCHEMA: &str = r#"{
 
 #[derive(Deserialize)]
 struct Config {
+    target: Option<String>,
     #[serde(default)]
     also_known_as: Vec<String>,
     labels_kept_s: Option<u32>,
@@ -67,7 +68,7 @@ impl Guest for Component {
             }
         }
         Ok(Profile {
-            target: "nowhere".to_owned(),
+            target: config.target.unwrap_or_else(|| "nowhere".to_owned()),
             ends: false,
             keys: false,
             timestamps: false,

@@ -70,7 +70,7 @@ fn add_unanswered(interface: &mut LinkerInstance<'_, State>) -> wasmtime::Result
                 if changes && store.data().faults.write(None)?.is_some() {
                     return Ok((Err(ErrorCode::Io),));
                 }
-                Ok((for_plugin(store.data_mut().filesystem().open_at(folder, follow, path, how, access).await)?,))
+                Ok((crate::imports::single_files::open_at(store.data_mut(), (folder, follow, path, how, access)).await?,))
             })
         },
     )?;

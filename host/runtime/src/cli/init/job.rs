@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 use weir_engine::{Grants, Plugin, Remedy};
 
 use crate::config::example::{example, flow};
@@ -34,12 +34,12 @@ impl Source {
         Ok(Self::Topic { brokers: brokers.to_owned(), topic: topic.to_owned() })
     }
 
-    /// A name for the pipeline, and the lines under `source`.
+    /// A name for the pipeline, and the text behind `source:`.
     fn describe(&self, config: &Path) -> (String, String) {
         match self {
             Self::Topic { brokers, topic } => {
-                let keys = json!({ "brokers": brokers.split(',').collect::<Vec<_>>(), "topics": [topic], "format": "json" });
-                (name_of(topic), format!("kafka: {}", flow(&keys)))
+                let (name, keys) = topic.split_once('?').unwrap_or((topic, "format=json"));
+                (name_of(name), format!(" {}", flow(&format!("kafka://{brokers}/{name}?{keys}").into())))
             }
             Self::Files(path) => {
                 let name = path.rsplit('/').next().unwrap_or_default().to_lowercase();
@@ -51,7 +51,7 @@ impl Source {
                 // A relative path in a configuration starts at its folder.
                 let is_elsewhere = config.parent().is_some_and(|folder| folder != "" && folder != ".");
                 let path = std::path::absolute(path).ok().filter(|_| is_elsewhere).map_or(path.clone(), |path| path.display().to_string());
-                let keys = format!("file:\n        path: {}\n        format: {}", flow(&path.into()), format.unwrap_or("lines"));
+                let keys = format!("\n      file:\n        path: {}\n        format: {}", flow(&path.into()), format.unwrap_or("lines"));
                 (name_of(name.split('.').next().unwrap_or_default()), keys)
             }
         }
@@ -69,13 +69,24 @@ fn name_of(text: &str) -> String {
 pub(super) fn write(file: &Path, source: &Source, sink: &str, plugin: &Plugin) -> (String, Option<String>) {
     let ((name, source), schema) = (source.describe(file), &plugin.description().config_schema);
     let (sink, shown) = (flow(&sink.into()), flow(&name.as_str().into()));
-    let mut text = format!("pipelines:\n  {shown}:\n    source:\n      {source}\n    sinks:\n      out:\n        plugin: {sink}\n");
+    let mut text = format!("pipelines:\n  {shown}:\n    source:{source}\n    sinks:\n      out:\n        plugin: {sink}\n");
     let mut config =
         FirstConfig::of(plugin).map(|first| first.0).or_else(|| schema.pointer("/examples/0")?.as_object().cloned()).unwrap_or_default();
     let reach = Reach::of(plugin).unwrap_or_default();
     let (named, is_built_in) = (reach.named(&config.clone().into()), plugin.inspection().built_in);
     config.extend(reach.folder.zip(named.folder.clone()).filter(|_| !is_built_in).map(|(key, (guest, _))| (key, guest.into())));
-    let given = config.iter().map(|(key, value)| (key.as_str(), if value == "NAME" { shown.clone() } else { flow(value) }));
+    let given = config.iter().map(|(key, value)| {
+        (
+            key.as_str(),
+            match value {
+                Value::Object(keys) if !keys.is_empty() => {
+                    keys.iter().map(|(key, value)| format!("\n            {}: {}", flow(&key.as_str().into()), flow(value))).collect()
+                }
+                _ if value == "NAME" => shown.clone(),
+                _ => flow(value),
+            },
+        )
+    });
     let required = schema.get("required").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
     let others = required.filter(|key| !config.contains_key(*key)).map(|key| {
         (key, schema.get("properties").and_then(|all| example(schema, all.get(key)?)).unwrap_or_else(|| "# required".to_owned()))
@@ -88,5 +99,5 @@ pub(super) fn write(file: &Path, source: &Source, sink: &str, plugin: &Plugin) -
         // The user grants, and not the plugin's schema.
         let _ = writeln!(text, "        # {}", named.line().unwrap_or(line).replace(char::is_control, " "));
     }
-    (text, named.folder.filter(|_| is_built_in).map(|(_, written)| written))
+    (text.replace(": \n", ":\n"), named.folder.filter(|_| is_built_in).map(|(_, written)| written))
 }

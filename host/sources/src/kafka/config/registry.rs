@@ -83,7 +83,9 @@ impl RegistryConfig {
 
     pub(crate) fn warning(&self) -> Option<String> {
         let secret = self.password.as_ref().map(|_| "password").or(self.token.as_ref().map(|_| "token"))?;
-        self.check().is_ok_and(|urls| urls.iter().any(|url| !url.tls)).then(|| format!("the schema registry gets the {secret} unencrypted; use `https`"))
+        self.check()
+            .is_ok_and(|urls| urls.iter().any(|url| !url.tls))
+            .then(|| format!("the schema registry gets the {secret} unencrypted; use `https`"))
     }
 }
 

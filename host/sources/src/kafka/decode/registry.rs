@@ -69,7 +69,6 @@ pub(crate) enum Schema {
 pub(crate) struct Schemas(Arc<Mutex<BTreeMap<Wanted, Arc<Schema>>>>);
 
 pub(crate) struct Registry {
-    /// Never empty.
     clients: Arc<[Client]>,
     pub(crate) frames: Frames,
     schemas: Schemas,
@@ -121,7 +120,7 @@ impl Registry {
             return failure.map_or(Ok(()), |failure| Err(error(failure)));
         }
         let outage = failure.filter(|(code, _)| code.retry == Retry::Later);
-        Err(error(outage.unwrap_or_else(|| self.clients[0].unavailable(&format!("has not sent schema {} yet", wanted.id)))))
+        Err(error(outage.unwrap_or_else(|| unavailable(&format!("has not sent schema {} yet", wanted.id)))))
     }
 
     fn look_up(&self, wanted: Wanted) -> (Instant, watch::Receiver<Progress>) {
@@ -164,15 +163,23 @@ impl Schemas {
 }
 
 /// Runs requests on a thread that may block, with the first server that is available.
-async fn ask<T: Send + 'static>(clients: &Arc<[Client]>, work: impl Fn(&Client) -> Result<T, Problem> + Send + 'static) -> Result<T, Problem> {
+async fn ask<T: Send + 'static>(
+    clients: &Arc<[Client]>,
+    work: impl Fn(&Client) -> Result<T, Problem> + Send + 'static,
+) -> Result<T, Problem> {
     let own = clients.clone();
     let in_turn = move || {
-        own[1..].iter().fold(work(&own[0]), |answer, next| match answer {
-            Err((code, _)) if code.retry == Retry::Later => work(next),
-            answer => answer,
-        })
+        let mut answer = Err(unavailable("has no address"));
+        for client in own.iter() {
+            answer = answer.or_else(|failure| if failure.0.retry == Retry::Later { work(client) } else { Err(failure) });
+        }
+        answer
     };
-    tokio::task::spawn_blocking(in_turn).await.unwrap_or_else(|error| Err(clients[0].unavailable(&format!("was not asked: {error}"))))
+    tokio::task::spawn_blocking(in_turn).await.unwrap_or_else(|error| Err(unavailable(&format!("was not asked: {error}"))))
+}
+
+fn unavailable(what: &str) -> Problem {
+    (codes::REGISTRY_UNAVAILABLE, format!("the schema registry {what}"))
 }
 
 fn error((code, message): Problem) -> SourceError {

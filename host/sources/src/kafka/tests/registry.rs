@@ -210,6 +210,7 @@ async fn the_next_server_is_asked_while_one_is_down() {
     servers[0].fail(Some(503));
     servers[1].serve("schemas/ids/1?subject=t-value", json!({ "schema": "\"int\"" }));
     let mut keys = servers[1].keys(json!({}));
-    keys["registry"]["url"] = servers.each_ref().map(|one| one.keys(json!({}))["registry"]["url"].as_str().unwrap().to_owned()).join(", ").into();
+    keys["registry"]["url"] =
+        servers.each_ref().map(|one| one.keys(json!({}))["registry"]["url"].as_str().unwrap().to_owned()).join(", ").into();
     assert_eq!(Run::to_end(&cluster, keys, &Ledger::default()).await.unwrap().values(), ["1"]);
 }

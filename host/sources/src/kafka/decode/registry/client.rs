@@ -220,7 +220,7 @@ impl Client {
         }
     }
 
-    pub(super) fn unavailable(&self, what: &str) -> Problem {
+    fn unavailable(&self, what: &str) -> Problem {
         (codes::REGISTRY_UNAVAILABLE, format!("the schema registry {} {what}", self.address))
     }
 

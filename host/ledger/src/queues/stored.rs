@@ -1,0 +1,83 @@
+//! [`Queues`] in both databases.
+
+use std::ops::Range;
+
+use async_trait::async_trait;
+use weir_protocol::PipelineId;
+
+use super::{Entry, Queue, Queues, Taken};
+use crate::LedgerError;
+use crate::database::{Database, Work};
+use crate::sql::{Columns, Sql, Value, signed};
+use crate::step::Step;
+
+#[async_trait]
+impl<D: Database> Queues for D {
+    async fn list(&self) -> Result<Vec<Queue>, LedgerError> {
+        let mut session = self.begin(Work::Read).await?;
+        let queues = session.conn().rows("SELECT * FROM replay_queue ORDER BY queue", &[]).await?.iter().map(queue).collect();
+        session.end_with(queues).await
+    }
+
+    async fn append(&self, queue: &Queue, entries: &[Entry]) -> Result<Vec<Taken>, LedgerError> {
+        let mut session = self.begin(Work::Resolve(&queue.id)).await?;
+        let taken = append(session.conn(), queue, entries).await;
+        session.finish(taken, Step::WriteNotes).await
+    }
+
+    async fn read(&self, queue: &PipelineId, numbers: Range<u64>) -> Result<Vec<Vec<u8>>, LedgerError> {
+        let mut session = self.begin(Work::Read).await?;
+        let select = "SELECT body FROM replay_record WHERE queue = $1 AND number >= $2 AND number < $3 ORDER BY number";
+        let rows = session.conn().rows(select, &[queue.into(), number(numbers.start)?, number(numbers.end)?]).await?;
+        let bodies = rows.iter().map(|row| row.bytes("body").map(Vec::from)).collect();
+        session.end_with(bodies).await
+    }
+
+    async fn remove_delivered(&self, queue: &PipelineId, end: u64) -> Result<(), LedgerError> {
+        let (mut session, values) = (self.begin(Work::Resolve(queue)).await?, [queue.into(), number(end)?]);
+        session.conn().run("UPDATE replay_queue SET delivered = $2 WHERE queue = $1 AND delivered < $2", &values).await?;
+        let removed = session.conn().run("DELETE FROM replay_record WHERE queue = $1 AND number < $2", &values).await;
+        session.finish(removed.map(drop), Step::WriteNotes).await
+    }
+}
+
+async fn append(sql: &mut impl Sql, queue: &Queue, entries: &[Entry]) -> Result<Vec<Taken>, LedgerError> {
+    let [id, pipeline, sink, format] = [queue.id.as_str(), queue.pipeline.as_str(), queue.sink.as_str(), &queue.format].map(Value::Text);
+    // This locks the row, so two commands take turns.
+    let call = "INSERT INTO replay_queue VALUES ($1, $2, $3, $4, 0, 0, 1)
+        ON CONFLICT (queue) DO UPDATE SET calls = replay_queue.calls + 1 RETURNING records";
+    let mut end = sql.row(call, &[id, pipeline, sink, format]).await?.map_or(Ok(0), |row| row.unsigned("records"))?;
+    let mut taken = Vec::new();
+    for Entry { letter, hash, records } in entries {
+        let hash = hash.to_string();
+        let values = [pipeline, sink, Value::Text(letter), Value::Text(&hash)];
+        if sql.run("INSERT INTO replay_letter VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING", &values).await? == 0 {
+            let same =
+                sql.row("SELECT 1 FROM replay_letter WHERE pipeline = $1 AND sink = $2 AND letter = $3 AND hash = $4", &values).await?;
+            taken.push(if same.is_some() { Taken::Before } else { Taken::BeforeAnEdit });
+            continue;
+        }
+        for body in records {
+            sql.run("INSERT INTO replay_record VALUES ($1, $2, $3)", &[id, number(end)?, Value::Bytes(body)]).await?;
+            end += 1;
+        }
+        taken.push(Taken::Now);
+    }
+    sql.run("UPDATE replay_queue SET records = $2 WHERE queue = $1", &[id, number(end)?]).await.map(|_| taken)
+}
+
+fn queue(row: &impl Columns) -> Result<Queue, LedgerError> {
+    let text = |column| row.text(column).map(str::to_owned);
+    Ok(Queue {
+        id: text("queue")?.try_into()?,
+        pipeline: text("pipeline")?.try_into()?,
+        sink: text("sink")?.try_into()?,
+        format: text("format")?,
+        waiting: row.unsigned("delivered")?..row.unsigned("records")?,
+        calls: row.unsigned("calls")?,
+    })
+}
+
+fn number(number: u64) -> Result<Value<'static>, LedgerError> {
+    signed(number).map(Value::Number)
+}

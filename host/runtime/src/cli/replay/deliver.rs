@@ -1,0 +1,100 @@
+//! Waits until a pipeline's queues are empty. While no host holds the lease, this process takes it.
+
+use std::time::Duration;
+
+use tokio::sync::{Notify, watch};
+use weir_ledger::queues::{Queue, Queues};
+use weir_pipeline::checkpoint::Checkpoints;
+use weir_pipeline::codes::LEASE_HELD;
+use weir_pipeline::lease::Wait;
+use weir_pipeline::progress::{PipelineState, Progress};
+use weir_pipeline::shutdown::{self, Shutdown};
+use weir_pipeline::standing::HostStatus;
+use weir_protocol::PipelineId;
+
+use super::{Failure, LeftOut, incomplete, letters, queues_of};
+use crate::cli::ledger::{look, refused};
+use crate::cli::run::no_signals;
+use crate::clock;
+use crate::config::{Config, PipelineConfig};
+use crate::endpoints::{Plugins, pipelines};
+use crate::signals::{self, Hangups};
+use crate::supervisor::{self, Outcome, RunOptions};
+
+const PAUSE: Duration = Duration::from_secs(1);
+/// After so many pauses, a host has seen the queues, and its status is new.
+const PAUSES_UNTIL_SEEN: u32 = 10;
+const KEPT: &str = "The records wait in the ledger, for the next `weir replay` or `weir run`";
+
+pub(super) async fn all(config: &Config, plugins: &Plugins, store: &dyn Queues, pipeline: &PipelineId) -> Result<(), Failure> {
+    let ((stopper, shutdown), ignored_reload, hangups) = (shutdown::channel(), Notify::new(), Hangups::listen().map_err(no_signals)?);
+    let waiting =
+        async || queues_of(store, pipeline).await.map(|all| Vec::from_iter(all.into_iter().filter(|queue| !queue.waiting.is_empty())));
+    let work = async {
+        // A host tries a failed queue again after each call.
+        for queue in waiting().await? {
+            store.append(&queue, &[]).await.map_err(refused)?;
+        }
+        let mut pauses = 0;
+        while let queues @ [_, ..] = &waiting().await?[..] {
+            if shutdown.asked() {
+                return Err(incomplete(format!("a signal stopped the command. {KEPT}")));
+            } else if !run_alone(config, plugins, queues, shutdown.clone()).await? {
+                pauses += 1;
+                if pauses % PAUSES_UNTIL_SEEN == 0 {
+                    check_host(config, queues).await?;
+                }
+                clock::sleep(PAUSE).await;
+            } else if waiting().await? == queues {
+                return Err(incomplete(format!("the delivery has not ended. {KEPT}")));
+            }
+        }
+        Ok(())
+    };
+    tokio::select! {
+        biased;
+        error = signals::handle(hangups, &stopper, &ignored_reload) => Err(no_signals(error)),
+        done = work => done,
+    }
+}
+
+/// False if a host holds the lease.
+async fn run_alone(config: &Config, plugins: &Plugins, queues: &[Queue], shutdown: Shutdown) -> Result<bool, Failure> {
+    let ((_reloads, pipelines), (progress, _)) =
+        (watch::channel(pipelines(config, plugins, &mut Default::default())), watch::channel(Progress::default()));
+    let only = queues.iter().map(|queue| queue.id.clone()).collect();
+    let options = RunOptions { pipelines, checkpoints: Checkpoints::default(), only, progress, wait: Wait::No };
+    match supervisor::run(&config.ledger, config.lease.period, options, shutdown).await {
+        Err(error) if error.code == LEASE_HELD => Ok(false),
+        Ok(Outcome::Stopped { pipelines }) => {
+            Err(incomplete(pipelines.iter().map(|(_, stop)| format!("{}. ", stop.message)).collect::<String>() + KEPT))
+        }
+        outcome => Ok(outcome.map(|_| true)?),
+    }
+}
+
+async fn check_host(config: &Config, queues: &[Queue]) -> Result<(), Failure> {
+    let said = look(&config.ledger).await?.standing().await.map_err(refused)?.map(|bytes| HostStatus::read(&bytes)).unwrap_or_default();
+    for Queue { id, sink, .. } in queues {
+        let told = said
+            .get(id)
+            .ok_or_else(|| incomplete(format!("the holder of the lease does not run this pipeline with sink {sink}. {KEPT}")))?;
+        let note = told.note.clone().unwrap_or_else(|| told.state.to_string());
+        if told.state == PipelineState::Stopped {
+            return Err(incomplete(format!("{note}. {KEPT}")));
+        }
+        tracing::info!(%sink, "waiting for the host: {note}");
+    }
+    Ok(())
+}
+
+/// How many records have become letters again since `before`.
+pub(super) async fn refused_again(config: &Config, pipeline: &PipelineConfig, before: &Queue) -> Result<u64, Failure> {
+    let facts = look(&config.ledger).await?.history(&before.id).await.map_err(refused)?;
+    let decided =
+        facts.iter().flat_map(|facts| &facts.decisions).flat_map(|decision| decision.prepared()).flat_map(|handle| &handle.dead_letters);
+    let folder = pipeline.sinks.get(&before.sink).and_then(|sink| Some(sink.set_aside.as_ref()?.folder.clone()));
+    let aside = letters::read(folder.as_slice(), &mut LeftOut::default()).await?;
+    let aside = aside.iter().filter(|letter| letter.pipeline == before.id.as_str()).filter_map(|letter| letter.record);
+    Ok(decided.map(|letter| letter.record).chain(aside).filter(|record| *record >= before.waiting.start).count() as u64)
+}
