@@ -44,7 +44,7 @@ use weir_protocol::Code;
 pub use args::Cli;
 pub use markdown::markdown;
 
-use crate::config::{Report, short_source::editor_schema};
+use crate::config::{Report, editor_schema};
 use crate::error::{Exit, code};
 use crate::supervisor::RunError;
 use crate::telemetry;

@@ -100,7 +100,7 @@ async fn an_early_success_counts_only_after_a_lost_answer() {
     let sink = format!("plugin: http, config: {{ url: 'http://{}/' }}", listener.local_addr().unwrap());
     project.write(
         "weir.yaml",
-        format!("version: 1\npipelines: {{ a: {{ source: {{ file: {{ path: in.txt }} }}, sinks: {{ out: {{ {sink} }} }} }} }}"),
+        format!("pipelines: {{ a: {{ source: {{ file: {{ path: in.txt }} }}, sinks: {{ out: {{ {sink} }} }} }} }}"),
     );
     let (sender, posts) = std::sync::mpsc::channel();
     std::thread::spawn(move || {

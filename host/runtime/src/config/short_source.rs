@@ -35,7 +35,7 @@ fn long_form(short: &Node) -> Option<Node> {
 }
 
 /// The file's schema for an editor, which sees the short form.
-pub(crate) fn editor_schema() -> Json {
+pub fn editor_schema() -> Json {
     let mut schema = super::file_schema();
     if let Some(source) = schema.pointer_mut("/$defs/Pipeline/properties/source") {
         *source = json!({ "anyOf": [source, { "type": "string", "pattern": "^kafka://.+/.+" }] });

@@ -354,7 +354,7 @@ fn only_the_fence_keeps_the_late_split_of_a_replaced_host_from_doubling_records(
             let (old, notes) = (rig.facts().generation, hook(rig).held_notes.clone());
             rig.kill();
             hook(rig).holds_splits = false;
-            rig.start().await;
+            rig.spawn();
             until_stored(rig, 4).await;
             let generation = if is_fenced { old } else { rig.facts().generation };
             assert_eq!(rig.world.ledger.write_notes(&rig.world.pipeline, generation, &notes, &[]).await.is_err(), is_fenced);

@@ -116,7 +116,7 @@ fn find(path: &Path, found: &mut BTreeSet<PathBuf>) -> std::io::Result<()> {
 async fn records(file: &Path) -> Result<Sample, SourceError> {
     let literal = |letter: char| if "*?[]{}".contains(letter) { format!("[{letter}]") } else { letter.into() };
     let name: String = file.file_name().unwrap_or_default().to_string_lossy().chars().map(literal).collect();
-    let config: SourceConfig = serde_json::from_value(json!({ "file": { "path": name, "format": "json" } }))
+    let config: SourceConfig = serde_json::from_value(json!({ "file": { "path": name, "format": "json", "detect": true } }))
         .map_err(|error| SourceError::stop(crate::error::code::INTERNAL, error.to_string()))?;
     let (mut source, mut all) = (config.kind().open(file.parent().unwrap_or(file), 1, &SourceState::default())?, Sample::default());
     source.prepare().await?;
