@@ -149,8 +149,9 @@ mod on_postgres {
         }
         project.run(0).await;
         assert_eq!(["a", "b", "(select distinct id from a) t", "(select distinct id from b) t"].map(|rows| db.count(rows)), [1200; 4]);
-        let left = ["pg_prepared_xacts where database = current_database()", "pg_tables where tablename like 'stage%'", "weir.replay_record"];
-assert_eq!(left.map(|rows| db.count(rows)), [0; 3]);
+        let left =
+            ["pg_prepared_xacts where database = current_database()", "pg_tables where tablename like 'stage%'", "weir.replay_record"];
+        assert_eq!(left.map(|rows| db.count(rows)), [0; 3]);
     }
 
     #[tokio::test(flavor = "multi_thread")]

@@ -131,7 +131,7 @@ async fn an_unknown_error_blames_a_row_only_if_others_pass(flavor: Flavor) {
     let mut rig = rig(&db, "id int", json!({})).await;
     db.admin(&format!(
         "delimiter //\ncreate trigger odd before insert on {} for each row if new.id < 0 then \
-         signal sqlstate 'HY000' set mysql_errno = 9999, message_text = 'strange'; end if//",
+         signal sqlstate 'HY000' set mysql_errno = 9999, message_text = 'strange'; end if//\ndelimiter ;\ndo 0",
         rig.config["table"].as_str().unwrap()
     ));
     rig.write(&[r#"{"id":-1}"#, r#"{"id":2}"#, r#"{"id":-3}"#], &[(0, "strange"), (2, "strange")]).await;

@@ -180,5 +180,9 @@ pub(crate) fn encode_path(text: &str) -> String {
 pub(crate) fn encode_pairs<V: AsRef<str>>(pairs: &[(&str, V)]) -> String {
     let mut pairs: Vec<_> = pairs.iter().map(|(name, value)| (*name, value.as_ref())).collect();
     pairs.sort_unstable();
-    pairs.iter().map(|(name, value)| format!("{}={}", utf8_percent_encode(name, RESERVED), utf8_percent_encode(value, RESERVED))).collect::<Vec<_>>().join("&")
+    pairs
+        .iter()
+        .map(|(name, value)| format!("{}={}", utf8_percent_encode(name, RESERVED), utf8_percent_encode(value, RESERVED)))
+        .collect::<Vec<_>>()
+        .join("&")
 }
