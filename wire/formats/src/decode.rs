@@ -1,19 +1,22 @@
-//! Turns Avro, Kafka Connect's JSON and change events into plain JSON. The same input always gives
+//! Turns Avro, Protobuf, Kafka Connect's JSON and change events into plain JSON. The same input always gives
 //! the same bytes, also in a later version, because a repair compares them.
 //!
-//! Modules in reading order: [`frame`] finds a record's schema id, [`avro`] and [`connect`] read
-//! schemas and values, `temporal` and `scalar` spell each type, and [`changes`] makes rows of events.
+//! Modules in reading order: [`frame`] finds a record's schema id, [`avro`], [`protobuf`] and [`connect`] read
+//! schemas and values, `temporal` and `scalar` spell each type, `describe` names it, and [`changes`] makes rows of events.
 
 pub mod avro;
 pub mod changes;
 pub mod connect;
+mod describe;
 pub mod frame;
+pub mod protobuf;
 mod scalar;
 mod temporal;
 
 use std::ops::Range;
 
 use crate::json::{self, Depth};
+use crate::types::Column;
 pub use scalar::Bytes;
 
 /// The most JSON that one record may become, in bytes.
@@ -29,9 +32,11 @@ pub enum Datum<'a> {
     /// JSON without types.
     Json(&'a [u8]),
     /// The `payload` of Kafka Connect's JSON.
-    Connect(&'a connect::Type, &'a [u8]),
+    Connect(&'a connect::Schema, &'a [u8]),
     /// Avro's binary encoding.
     Avro(&'a avro::Schema, &'a [u8]),
+    /// Protobuf's binary encoding, without the message indexes.
+    Protobuf(protobuf::Message<'a>, &'a [u8]),
 }
 
 impl Datum<'_> {
@@ -39,7 +44,8 @@ impl Datum<'_> {
     pub fn write(self, out: &mut Vec<u8>) -> Result<(), String> {
         match self {
             Self::Json(text) => connect::Type::PLAIN.write_checked(text, out),
-            Self::Connect(kind, text) => kind.write_checked(text, out),
+            Self::Connect(schema, text) => schema.root.write_checked(text, out),
+            Self::Protobuf(message, bytes) => message.write(bytes, out),
             Self::Avro(schema, bytes) => schema.write(bytes, out),
         }
     }
@@ -47,19 +53,29 @@ impl Datum<'_> {
     /// The fields of a change's row that hold lists, as far as a schema tells.
     pub fn lists_in_row(&self) -> Vec<&str> {
         match self {
-            Self::Json(_) => Vec::new(),
-            Self::Connect(kind, _) => kind.field("after").lists(),
+            Self::Json(_) | Self::Protobuf(..) => Vec::new(),
+            Self::Connect(schema, _) => schema.root.field("after").lists(),
             Self::Avro(schema, _) => schema.lists_in("after"),
         }
     }
 
-    /// The decimals, dates and timestamps among the fields, with the types that Parquet's `columns` has for
-    /// them. With `inside`, they are the fields of that one.
-    pub fn column_types(&self, inside: Option<&str>) -> Vec<(&str, String)> {
+    /// Its fields, or those of the field `inside`. A value that is no object is one column without a name.
+    pub fn columns(&self, inside: Option<&str>) -> Vec<Column> {
         match self {
             Self::Json(_) => Vec::new(),
-            Self::Connect(kind, _) => inside.map_or(*kind, |name| kind.field(name)).column_types(),
-            Self::Avro(schema, _) => schema.column_types(inside),
+            Self::Connect(schema, _) => schema.columns(inside),
+            Self::Avro(schema, _) => schema.columns(inside),
+            Self::Protobuf(message, _) => message.columns(inside),
+        }
+    }
+
+    /// Equal numbers mean equal columns. It is 0 without a schema.
+    pub fn schema_id(&self) -> u64 {
+        match self {
+            Self::Json(_) => 0,
+            Self::Connect(schema, _) => schema.id,
+            Self::Avro(schema, _) => schema.id,
+            Self::Protobuf(message, _) => message.id(),
         }
     }
 
@@ -79,7 +95,8 @@ impl Datum<'_> {
         };
         let (kind, text) = match self {
             Self::Json(text) => (&connect::Type::PLAIN, text),
-            Self::Connect(kind, text) => (kind, text),
+            Self::Connect(schema, text) => (&schema.root, text),
+            Self::Protobuf(message, bytes) => return message.write_fields(bytes, out, found).map(|()| places),
             Self::Avro(schema, bytes) => return schema.write_fields(bytes, out, found).map(|()| places),
         };
         for (name, written) in json::members(text)? {

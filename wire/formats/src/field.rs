@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use crate::json::MAX_DEPTH;
+use crate::types::{Schema, Type};
 
 /// The name of a field. The constructor decides what a dot means in JSON. In CSV, `a.b` is always the
 /// column of that name.
@@ -29,6 +30,17 @@ impl Field {
     /// `a.b` is the key `a.b` if the object has it, and else the field `b` of the object `a`.
     pub fn key_or_path(name: &str) -> Self {
         Self { segments: name.splitn(MAX_DEPTH, '.').map(str::to_owned).collect(), or_key: true }
+    }
+
+    /// Its type in a schema.
+    pub fn type_in<'a>(&self, schema: &'a Schema) -> Option<&'a Type> {
+        let inside = |outer: &'a Type, name: &String| match outer {
+            Type::Struct(fields) => Some(&fields.iter().find(|field| field.0 == *name)?.1),
+            Type::Map(value) => Some(&**value),
+            _ => None,
+        };
+        let ((first, rest), top) = (self.segments.split_first()?, |name: &str| schema.get(name)?.kind.as_ref());
+        top(&self.name()).or_else(|| rest.iter().try_fold(top(first)?, inside))
     }
 
     /// The paths to try, in order.

@@ -3,9 +3,9 @@
 //!
 //! In reading order: a [`Picker`] finds each wanted [`Field`] in a record, and gives its [`Value`].
 //! [`json`] and [`csv`] have the syntax, [`Number`] reads decimals exactly, and [`time`] reads times.
-//! [`guess`] finds the types of fields. An error in a record is a text: the reason for rejecting it.
+//! [`types`] names the types of fields, and [`guess`] finds them. An error in a record is a text: the reason for rejecting it.
 //! With the feature `cut`, the module `cut` finds the records in the bytes of a file. With `decode`, the
-//! module of that name turns Avro, Kafka Connect's JSON and change events into plain JSON. With `zones`,
+//! module of that name turns Avro, Protobuf, Kafka Connect's JSON and change events into plain JSON. With `zones`,
 //! time zones have names. With `url`, the module of that name splits the URLs of HTTP servers.
 //!
 //! ```
@@ -31,6 +31,7 @@ pub mod json;
 mod number;
 mod picker;
 pub mod time;
+pub mod types;
 #[cfg(feature = "url")]
 pub mod url;
 

@@ -191,7 +191,7 @@ impl fmt::Display for Zone {
 }
 
 /// The unit of a time that is a number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Unit {
     /// `s`
     Seconds,

@@ -1,6 +1,7 @@
 //! Reads Avro's binary encoding straight into JSON, by the Avro specification 1.12. Debezium marks
 //! its types only with the attribute `connect.name`, which the Avro crates drop from a schema.
 
+mod columns;
 mod parse;
 mod read;
 
@@ -20,6 +21,7 @@ pub(super) const NO_RECORD: &str = "its Avro schema is not a record";
 /// The schema that a record was written with.
 #[derive(Debug)]
 pub struct Schema {
+    pub(super) id: u64,
     root: Node,
     /// The named types. They may refer to each other, and to themselves.
     named: Vec<Node>,
@@ -33,7 +35,7 @@ enum Node {
     Long,
     Float,
     Double,
-    String,
+    String(Box<crate::types::Type>),
     /// A string that holds JSON.
     Document,
     Temporal(Temporal),
@@ -55,8 +57,8 @@ enum Node {
 #[derive(Clone, Copy, Debug)]
 enum Meaning {
     Plain(Bytes),
-    /// With its scale.
-    Decimal(i64),
+    /// With its scale, and its precision if it has one.
+    Decimal(i64, Option<u16>),
     /// The bytes of a decimal, and then a scale.
     BigDecimal,
     Uuid,
@@ -69,6 +71,7 @@ struct Field {
     /// The JSON before its value: the comma, the name and the colon.
     label: Vec<u8>,
     node: Node,
+    has_default: bool,
 }
 
 impl Schema {
@@ -93,15 +96,6 @@ impl Schema {
             .filter(|field| matches!(self.bare(&field.node), Node::Array(_)))
             .map(|field| field.name.as_str())
             .collect()
-    }
-
-    pub(super) fn column_types(&self, inside: Option<&str>) -> Vec<(&str, String)> {
-        let column = |node| match self.bare(node) {
-            Node::Temporal(temporal) => temporal.column_type(),
-            Node::Bytes(_, Meaning::Decimal(scale)) => super::scalar::decimal_type(*scale),
-            _ => None,
-        };
-        self.fields(inside).iter().filter_map(|field| Some((field.name.as_str(), column(&field.node)?))).collect()
     }
 
     fn fields(&self, inside: Option<&str>) -> &[Field] {

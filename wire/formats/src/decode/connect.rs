@@ -1,6 +1,8 @@
 //! Reads the JSON of Kafka Connect's `JsonConverter`: `{"schema": …, "payload": …}`. The schema only
 //! tells which values need another spelling. All others are copied as they are written.
 
+mod columns;
+
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -16,11 +18,19 @@ const SCHEMAS_KEPT: usize = 8;
 
 /// The schemas of the last records, each with its text. Every record repeats its schema.
 #[derive(Debug, Default)]
-pub struct Schemas(Vec<(String, Type)>, Bytes);
+pub struct Schemas(Vec<Schema>, Bytes);
 
-/// A parsed schema.
+/// A record's `schema`.
 #[derive(Debug)]
-pub struct Type(Kind);
+pub struct Schema {
+    pub(super) id: u64,
+    pub(super) root: Type,
+    text: String,
+    bytes: Bytes,
+}
+
+#[derive(Debug)]
+pub(super) struct Type(Kind);
 
 #[derive(Debug)]
 enum Kind {
@@ -54,7 +64,7 @@ impl Schemas {
 
     /// A record's payload with its type. `None` if the record is not such an envelope.
     pub fn open<'a>(&'a mut self, record: &'a [u8]) -> Result<Option<Datum<'a>>, String> {
-        let found = self.0.iter().enumerate().find_map(|(index, (text, _))| Some((index, behind_schema(record, text)?)));
+        let found = self.0.iter().enumerate().find_map(|(index, Schema { text, .. })| Some((index, behind_schema(record, text)?)));
         let (index, payload) = match found {
             Some(found) => found,
             None => {
@@ -62,14 +72,22 @@ impl Schemas {
                 (self.learn(schema).map_err(|why| format!("its `schema` cannot be read: {why}"))?, payload.as_bytes())
             }
         };
-        Ok(self.0.get(index).map(|(_, kind)| Datum::Connect(kind, payload)))
+        Ok(self.0.get(index).map(|schema| Datum::Connect(schema, payload)))
     }
 
     fn learn(&mut self, text: &str) -> Result<usize, String> {
-        if let Some(index) = self.0.iter().position(|(known, _)| known == text) {
+        if let Some(index) = self.0.iter().position(|known| known.text == text) {
             return Ok(index);
         }
-        self.0.insert(0, (text.to_owned(), Type::parse(&parse_schema(text)?, self.1)?));
+        self.0.insert(
+            0,
+            Schema {
+                id: super::describe::id(text),
+                root: Type::parse(&parse_schema(text)?, self.1)?,
+                text: text.to_owned(),
+                bytes: self.1,
+            },
+        );
         self.0.truncate(SCHEMAS_KEPT);
         Ok(0)
     }
@@ -129,16 +147,6 @@ impl Type {
 
     fn is_plain(&self) -> bool {
         matches!(self.0, Kind::Plain | Kind::List | Kind::Struct { is_plain: true, .. })
-    }
-
-    pub(super) fn column_types(&self) -> Vec<(&str, String)> {
-        let Kind::Struct { fields, .. } = &self.0 else { return Vec::new() };
-        let column = |kind: &Self| match kind.0 {
-            Kind::Temporal(temporal) => temporal.column_type(),
-            Kind::Decimal(scale) => scalar::decimal_type(scale),
-            _ => None,
-        };
-        fields.iter().filter_map(|(name, kind)| Some((name.as_str(), column(kind)?))).collect()
     }
 
     pub(super) fn lists(&self) -> Vec<&str> {

@@ -54,8 +54,9 @@ pub fn open<'a>(bytes: &'a [u8], header: Option<&[u8]>) -> Option<(SchemaId, &'a
     }
 }
 
+/// The id at the start of a key, a value or a header, and the bytes behind it.
 #[inline]
-fn prefix(bytes: &[u8]) -> Option<(SchemaId, &[u8])> {
+pub fn prefix(bytes: &[u8]) -> Option<(SchemaId, &[u8])> {
     match bytes.split_first()? {
         (0, rest) => rest.split_first_chunk().map(|(id, rest)| (SchemaId::Number(u32::from_be_bytes(*id)), rest)),
         (1, rest) => rest.split_first_chunk().map(|(id, rest)| (SchemaId::Guid(u128::from_be_bytes(*id)), rest)),

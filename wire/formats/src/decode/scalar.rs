@@ -59,10 +59,6 @@ pub(super) fn write_document(text: &str, out: &mut Vec<u8>) {
     }
 }
 
-pub(super) fn decimal_type(scale: i64) -> Option<String> {
-    (0..=38).contains(&scale).then(|| format!("decimal(38,{scale})"))
-}
-
 pub(super) fn uuid(bits: u128) -> String {
     let part = |shift: u32| (bits >> shift) as u16;
     format!("{:08x}-{:04x}-{:04x}-{:04x}-{:012x}", bits >> 96, part(80), part(64), part(48), bits & 0xffff_ffff_ffff)

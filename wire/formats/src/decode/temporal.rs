@@ -3,6 +3,8 @@
 
 use chrono::{Datelike as _, NaiveDate};
 
+use crate::types::{Clock, Type};
+
 const DAY_SECONDS: i64 = 86_400;
 /// The calendar repeats after 400 years.
 const CYCLE_DAYS: i64 = 146_097;
@@ -74,13 +76,14 @@ impl Temporal {
         })
     }
 
-    pub(super) fn column_type(self) -> Option<String> {
-        Some(String::from(match self {
-            Self::Date | Self::DebeziumDate => "date",
-            Self::Instant(_) => "timestamp",
-            Self::Local(_) | Self::DebeziumLocal(_) => "local_timestamp",
-            Self::Time(_) | Self::Duration(_) => return None,
-        }))
+    pub(super) fn kind(self) -> Type {
+        Type::time(match self {
+            Self::Date | Self::DebeziumDate => Clock::Date,
+            Self::Instant(_) => Clock::Utc,
+            Self::Local(_) | Self::DebeziumLocal(_) => Clock::Local,
+            Self::Time(_) => Clock::TimeOfDay,
+            Self::Duration(_) => return Type::String,
+        })
     }
 
     /// Appends a JSON string.

@@ -1,10 +1,12 @@
-//! Avro, Kafka Connect's JSON and change events.
+//! Avro, Protobuf, Kafka Connect's JSON and change events.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests")]
 
+mod columns;
 mod damaged;
 mod events;
 mod java;
+mod protobuf;
 mod recorded;
 mod spellings;
 

@@ -1,4 +1,4 @@
-//! Turns the JSON of an Avro schema into nodes. Defaults and aliases matter only to a reader with
+//! Turns the JSON of an Avro schema into nodes. Aliases and the values of defaults matter only to a reader with
 //! another schema, so they are left out.
 
 use std::collections::BTreeMap;
@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 
 use super::{Field, Meaning, Node, Schema};
 use crate::decode::temporal::Temporal;
-use crate::decode::{Bytes, parse_schema, quoted, scalar};
+use crate::decode::{Bytes, describe, parse_schema, quoted, scalar};
 use crate::json;
 
 /// Each name holds its namespace, so a long one would multiply a schema's size.
@@ -19,7 +19,7 @@ pub(super) fn schema(text: &str, references: &[String], bytes: Bytes) -> Result<
         parse_schema(reference).and_then(|json| parser.node(&json, "")).map_err(|why| format!("in a reference, {why}"))?;
     }
     let root = parser.node(&parse_schema(text)?, "")?;
-    Ok(Schema { root, named: parser.named })
+    Ok(Schema { id: describe::id((text, references)), root, named: parser.named })
 }
 
 #[derive(Default)]
@@ -57,7 +57,7 @@ impl Parser {
                 None => Node::Long,
             },
             "string" if connect == scalar::JSON => Node::Document,
-            "string" => Node::String,
+            "string" => Node::String(describe::text(if connect.is_empty() { text(json, "logicalType") } else { connect }).into()),
             "bytes" => bytes(json, None, self.bytes),
             "array" => Node::Array(self.node(part(json, "items")?, namespace)?.into()),
             "map" => Node::Map(self.node(part(json, "values")?, namespace)?.into()),
@@ -96,7 +96,8 @@ impl Parser {
         for field in list(json, "fields")? {
             let (name, comma) = (string(part(field, "name")?)?, if fields.is_empty() { "" } else { "," });
             let label = [comma.as_bytes(), &spelled(name), b":"].concat();
-            fields.push(Field { name: name.to_owned(), label, node: self.node(part(field, "type")?, namespace)? });
+            let has_default = field.get("default").is_some_and(|value| !value.is_null());
+            fields.push(Field { name: name.to_owned(), label, has_default, node: self.node(part(field, "type")?, namespace)? });
         }
         let is_decimal = [name, text(json, "connect.name")].contains(&scalar::VARIABLE_DECIMAL)
             && matches!(fields.as_slice(), [Field { node: Node::Int, .. }, Field { node: Node::Bytes(None, _), .. }]);
@@ -111,10 +112,11 @@ fn bytes(json: &Json, size: Option<usize>, spelling: Bytes) -> Node {
     let parameter = json.pointer("/connect.parameters/scale").and_then(|scale| scale.as_str()?.parse().ok());
     let scale = json.get("scale").map_or(Some(0), Json::as_i64);
     let precision = json.get("precision").and_then(Json::as_i64).filter(|precision| *precision > 0);
+    let digits = precision.map(|digits| digits.try_into().unwrap_or(u16::MAX));
     let meaning = match (parameter.filter(|_| text(json, "connect.name") == scalar::DECIMAL), text(json, "logicalType"), size) {
-        (Some(scale), ..) => Meaning::Decimal(scale),
+        (Some(scale), ..) => Meaning::Decimal(scale, digits),
         (_, "decimal", _) => match scale.zip(precision) {
-            Some((scale, precision)) if (0..=precision).contains(&scale) => Meaning::Decimal(scale),
+            Some((scale, precision)) if (0..=precision).contains(&scale) => Meaning::Decimal(scale, digits),
             _ => plain,
         },
         (_, "big-decimal", None) => Meaning::BigDecimal,

@@ -63,7 +63,7 @@ impl<'a> Reader<'a> {
             Node::Long => out.extend_from_slice(itoa::Buffer::new().format(input.long()?).as_bytes()),
             Node::Float => scalar::write_float(f32::from_le_bytes(input.array()?), out),
             Node::Double => scalar::write_float(f64::from_le_bytes(input.array()?), out),
-            Node::String => json::write_text(input.string()?, out),
+            Node::String(_) => json::write_text(input.string()?, out),
             Node::Document => scalar::write_document(input.string()?, out),
             Node::Temporal(temporal) => temporal.write(input.long()?, out),
             Node::Bytes(None, meaning) => write_bytes(input.bytes()?, *meaning, out)?,
@@ -141,7 +141,7 @@ fn write_bytes(bytes: &[u8], meaning: Meaning, out: &mut Vec<u8>) -> Step {
     let mut input = Input(bytes);
     match meaning {
         Meaning::Plain(spelling) => spelling.write(bytes, out),
-        Meaning::Decimal(scale) => scalar::write_decimal(bytes, scale, out)?,
+        Meaning::Decimal(scale, _) => scalar::write_decimal(bytes, scale, out)?,
         Meaning::BigDecimal => scalar::write_decimal(input.bytes()?, input.long()?, out).and(input.end())?,
         Meaning::Uuid => json::write_text(&scalar::uuid(u128::from_be_bytes(input.array()?)), out),
         Meaning::Duration => {

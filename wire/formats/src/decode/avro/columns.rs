@@ -1,0 +1,45 @@
+//! The types of an Avro schema's fields.
+
+use super::{Field, Meaning, Node, Schema};
+use crate::decode::describe::{self, Walk};
+use crate::types::{Column, Type};
+
+impl Schema {
+    pub(in crate::decode) fn columns(&self, inside: Option<&str>) -> Vec<Column> {
+        match self.bare(&self.root) {
+            Node::Record(_) => self.describe(self.fields(inside), &mut Walk::default()),
+            other => vec![Column::new("", self.kind(other, &mut Walk::default()))],
+        }
+    }
+
+    fn describe(&self, fields: &[Field], walk: &mut Walk) -> Vec<Column> {
+        let column = |Field { name, node, has_default, .. }: &Field| {
+            let branches = if let Node::Union(branches) = node { branches } else { std::slice::from_ref(node) };
+            // A document can be `null`.
+            let required = !branches.iter().any(|branch| matches!(branch, Node::Null | Node::Document));
+            Column { required, has_default: *has_default, ..Column::new(name, self.kind(node, walk)) }
+        };
+        fields.iter().map(column).collect()
+    }
+
+    fn kind(&self, node: &Node, walk: &mut Walk) -> Type {
+        match self.bare(node) {
+            Node::Boolean => Type::Boolean,
+            Node::Int => Type::Int,
+            Node::Long => Type::Long,
+            Node::Float => Type::Float,
+            Node::Double => Type::Double,
+            Node::String(kind) => (**kind).clone(),
+            Node::Temporal(temporal) => temporal.kind(),
+            Node::Bytes(_, Meaning::Plain(spelling)) => (*spelling).into(),
+            Node::Bytes(_, Meaning::Decimal(scale, digits)) => describe::decimal(digits.map(Into::into), *scale),
+            Node::Bytes(_, Meaning::BigDecimal) | Node::VariableDecimal => Type::AnyDecimal,
+            Node::Bytes(_, Meaning::Uuid) => Type::Uuid,
+            Node::Bytes(_, Meaning::Duration) | Node::Enum(_) => Type::String,
+            Node::Array(item) => walk.collection(Type::List, |walk| self.kind(item, walk)),
+            Node::Map(value) => walk.collection(Type::Map, |walk| self.kind(value, walk)),
+            Node::Record(fields) => walk.record(Some(fields.as_ptr().addr()), |walk| self.describe(fields, walk)),
+            Node::Null | Node::Document | Node::Union(_) | Node::Named(_) => Type::Json,
+        }
+    }
+}

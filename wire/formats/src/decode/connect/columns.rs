@@ -1,0 +1,63 @@
+//! The types of the fields in a schema of Kafka Connect.
+
+use serde_json::Value as Json;
+
+use super::Schema;
+use crate::decode::describe::{self, Walk};
+use crate::decode::scalar;
+use crate::decode::temporal::Temporal;
+use crate::types::{Column, Type};
+
+impl Schema {
+    pub(in crate::decode) fn columns(&self, inside: Option<&str>) -> Vec<Column> {
+        let (root, walk) = (self.text.parse::<Json>().unwrap_or_default(), &mut Walk::default());
+        match inside.map_or(Some(&root), |name| fields(&root).find(|field| text(field, "/field") == name)) {
+            None | Some(Json::Null) => Vec::new(),
+            Some(row) if text(row, "/type") == "struct" => self.describe(row, walk),
+            Some(other) => vec![Column::new("", self.kind(other, walk))],
+        }
+    }
+
+    fn describe(&self, record: &Json, walk: &mut Walk) -> Vec<Column> {
+        let column = |field: &Json| Column {
+            // A document can be `null`.
+            required: field.get("optional") != Some(&Json::Bool(true)) && text(field, "/name") != scalar::JSON,
+            has_default: field.get("default").is_some_and(|value| !value.is_null()),
+            ..Column::new(text(field, "/field"), self.kind(field, walk))
+        };
+        fields(record).map(column).collect()
+    }
+
+    fn kind(&self, schema: &Json, walk: &mut Walk) -> Type {
+        let inner = |key: &str, walk: &mut Walk| schema.get(key).map_or(Type::Json, |inner| self.kind(inner, walk));
+        let parameter = |name: &str| text(schema, &format!("/parameters/{name}")).parse().ok();
+        match (text(schema, "/type"), text(schema, "/name")) {
+            ("boolean", _) => Type::Boolean,
+            ("int8" | "int16", _) => Type::Int,
+            ("int32", name) => Temporal::of_connect(name).map_or(Type::Int, Temporal::kind),
+            ("int64", name) => Temporal::of_connect(name).map_or(Type::Long, Temporal::kind),
+            ("float", _) => Type::Float,
+            ("double", _) => Type::Double,
+            ("string", name) => describe::text(name),
+            ("bytes", scalar::DECIMAL) => describe::decimal(parameter("connect.decimal.precision"), parameter("scale").unwrap_or_default()),
+            ("bytes", "") => self.bytes.into(),
+            ("bytes", _) => Type::Bytes,
+            ("struct", scalar::VARIABLE_DECIMAL) => Type::AnyDecimal,
+            ("struct", _) => walk.record(None, |walk| self.describe(schema, walk)),
+            ("array", _) => walk.collection(Type::List, |walk| inner("items", walk)),
+            ("map", _) if text(schema, "/keys/type") == "string" => walk.collection(Type::Map, |walk| inner("values", walk)),
+            ("map", _) => walk.collection(Type::List, |walk| {
+                walk.record(None, |walk| vec![Column::new("key", inner("keys", walk)), Column::new("value", inner("values", walk))])
+            }),
+            _ => Type::Json,
+        }
+    }
+}
+
+fn fields(record: &Json) -> impl Iterator<Item = &Json> {
+    record.get("fields").and_then(Json::as_array).into_iter().flatten()
+}
+
+fn text<'a>(schema: &'a Json, pointer: &str) -> &'a str {
+    schema.pointer(pointer).and_then(Json::as_str).unwrap_or_default()
+}

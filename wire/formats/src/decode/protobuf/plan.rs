@@ -1,0 +1,102 @@
+//! Turns descriptors into the tables that the reader walks.
+
+use std::collections::BTreeMap;
+
+use protox::prost_reflect::{self as reflect, EnumDescriptor, FieldDescriptor, MapKey, MessageDescriptor};
+
+use super::compile::Compiled;
+use super::wire::{FIXED_32, FIXED_64, VARINT};
+use super::{Field, Kind, Number, Plan, Schema, Shape, WellKnown};
+use crate::decode::{Bytes, describe};
+use crate::types::Type;
+
+/// The index of each message and each enum, by its full name.
+struct Indexes(BTreeMap<String, usize>);
+
+pub(super) fn schema(Compiled { file, words }: &Compiled, id: u64, bytes: Bytes) -> Result<Schema, String> {
+    let pool = file.parent_pool();
+    let messages = pool.all_messages().map(|message| message.full_name().to_owned()).zip(0..);
+    let indexes = Indexes(messages.chain(pool.all_enums().map(|each| each.full_name().to_owned()).zip(0..)).collect());
+    // As for Confluent's Java classes, the entry of a map has an index only if the schema spells it out.
+    let is_written = |inner: &MessageDescriptor| !inner.is_map_entry() || words.as_ref().is_none_or(|words| words.contains(inner.name()));
+    let plan = |message: MessageDescriptor| {
+        let mut fields: Vec<_> = message.fields().map(|field| indexes.field(&field)).collect();
+        fields.sort_by_key(|field| field.number);
+        fields.iter_mut().skip(1).for_each(|field| field.label.insert(0, b','));
+        Plan {
+            known: WellKnown::of(message.full_name(), &fields),
+            nested: message.child_messages().filter(is_written).map(|inner| indexes.of(inner.full_name())).collect(),
+            has_oneof: fields.iter().any(|field| field.oneof.is_some()),
+            fields,
+        }
+    };
+    let top: Vec<_> = file.messages().map(|message| indexes.of(message.full_name())).collect();
+    if top.is_empty() {
+        return Err("it has no message".into());
+    }
+    Ok(Schema { id, messages: pool.all_messages().map(plan).collect(), enums: pool.all_enums().map(symbols).collect(), top, bytes })
+}
+
+/// Of several names for a number, the first counts.
+fn symbols(of: EnumDescriptor) -> BTreeMap<i32, Vec<u8>> {
+    let spell =
+        |name: &str| if of.full_name() == "google.protobuf.NullValue" { "null".into() } else { serde_json::json!(name).to_string().into() };
+    of.enum_descriptor_proto().value.iter().rev().map(|value| (value.number(), spell(value.name()))).collect()
+}
+
+impl Indexes {
+    fn of(&self, name: &str) -> usize {
+        self.0.get(name).copied().unwrap_or(usize::MAX)
+    }
+
+    fn field(&self, field: &FieldDescriptor) -> Field {
+        let written = field.field_descriptor_proto();
+        let shape = match () {
+            () if field.is_map() => Shape::Map,
+            () if field.is_list() => Shape::List,
+            () if field.supports_presence() => Shape::Optional,
+            () => Shape::Plain,
+        };
+        Field {
+            name: field.name().to_owned(),
+            label: format!("{}:", serde_json::json!(field.name())).into(),
+            number: field.number().into(),
+            kind: self.kind(field),
+            shape,
+            oneof: written.oneof_index.filter(|_| !written.proto3_optional()).and_then(|index| index.try_into().ok()),
+            decimal: decimal(field),
+        }
+    }
+
+    fn kind(&self, field: &FieldDescriptor) -> Kind {
+        use reflect::Kind as Declared;
+        let (number, wire_type) = match field.kind() {
+            Declared::String => return Kind::String,
+            Declared::Bytes => return Kind::Bytes,
+            Declared::Message(message) => return Kind::Message(self.of(message.full_name())),
+            Declared::Enum(symbols) => (Number::Enum(self.of(symbols.full_name())), VARINT),
+            Declared::Bool => (Number::Boolean, VARINT),
+            Declared::Int32 => (Number::Int32, VARINT),
+            Declared::Int64 => (Number::Int64, VARINT),
+            Declared::Uint32 => (Number::Uint32, VARINT),
+            Declared::Uint64 => (Number::Uint64, VARINT),
+            Declared::Sint32 => (Number::Zigzag32, VARINT),
+            Declared::Sint64 => (Number::Zigzag64, VARINT),
+            Declared::Fixed32 => (Number::Uint32, FIXED_32),
+            Declared::Fixed64 => (Number::Uint64, FIXED_64),
+            Declared::Sfixed32 => (Number::Int32, FIXED_32),
+            Declared::Sfixed64 => (Number::Int64, FIXED_64),
+            Declared::Float => (Number::Float, FIXED_32),
+            Declared::Double => (Number::Double, FIXED_64),
+        };
+        Kind::Number(number, wire_type)
+    }
+}
+
+fn decimal(field: &FieldDescriptor) -> Option<Type> {
+    let options = field.options();
+    let (_, meta) = options.extensions().find(|(option, _)| option.full_name() == "confluent.field_meta")?;
+    let parameters = meta.as_message()?.get_field_by_name("params")?;
+    let parameter = |name: &str| parameters.as_map()?.get(&MapKey::String(name.into()))?.as_str()?.parse().ok();
+    Some(describe::decimal(parameter("precision"), parameter("scale")?))
+}

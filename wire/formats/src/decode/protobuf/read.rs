@@ -1,0 +1,232 @@
+//! Walks one record along its schema. Fields come in any order and any number of times, so it first lists the values
+//! of a message, and then writes each field. Each listed value has taken two bytes of the record.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use super::wire::{Input, SIZED, Step, Value, zigzag};
+use super::{Field, Kind, MAX_DEPTH, Message, Number, Plan, Schema, Shape, WellKnown};
+use crate::decode::{MAX_OUTPUT_BYTES, TOO_LARGE, scalar};
+use crate::json;
+
+/// Enough for most records, and small enough for a quick allocation.
+const USUAL_VALUES: usize = 32;
+const MISFIT: &str = "a field has another type than its schema says";
+
+/// Some of [`Reader::values`].
+type Values = Range<usize>;
+
+pub(super) struct Reader<'a> {
+    schema: &'a Schema,
+    /// Those of the current message, behind those of the messages around it.
+    values: Vec<Value<'a>>,
+    out: &'a mut Vec<u8>,
+    depth: usize,
+}
+
+impl<'a> Reader<'a> {
+    pub(super) fn read(
+        Message { schema, index }: Message<'a>,
+        bytes: &'a [u8],
+        out: &'a mut Vec<u8>,
+        write: impl FnOnce(&mut Self, &'a Plan, Values) -> Step,
+    ) -> Result<(), String> {
+        let mut reader = Self { schema, values: Vec::with_capacity(USUAL_VALUES), out, depth: 0 };
+        reader.values.push(Value { bytes, ..Value::default() });
+        reader.inside(index, 0..1, write).map_err(|why| format!("its Protobuf cannot be read: {why}"))
+    }
+
+    /// Lists the values of a message by field. Several parts make one message.
+    fn inside(&mut self, message: usize, parts: Values, write: impl FnOnce(&mut Self, &'a Plan, Values) -> Step) -> Step {
+        let (plan, start) = (self.schema.messages.get(message).ok_or("a message is not defined")?, self.values.len());
+        self.depth += 1;
+        if self.depth > MAX_DEPTH {
+            return Err("it is nested more than 100 levels deep");
+        }
+        parts.into_iter().try_for_each(|part| self.list(plan, Input(self.value(part).bytes)))?;
+        if plan.has_oneof {
+            self.choose(plan, start);
+        }
+        if let Some(own) = self.values.get_mut(start..).filter(|own| !own.is_sorted_by_key(|value| value.field)) {
+            own.sort_by_key(|value| value.field);
+        }
+        write(self, plan, start..self.values.len())?;
+        self.values.truncate(start);
+        self.depth -= 1;
+        self.check_size()
+    }
+
+    /// Like every reader of Protobuf, it skips a number that the schema lacks.
+    fn list(&mut self, plan: &Plan, mut input: Input<'a>) -> Step {
+        while !input.0.is_empty() {
+            let tag = input.varint()?;
+            let (number, value) = (tag >> 3, input.value(tag as u8 & 7)?);
+            let usual = number.checked_sub(1).ok_or("a field has the number 0")? as usize;
+            let index = match plan.fields.get(usual) {
+                Some(field) if field.number == number => usual,
+                _ => plan.fields.binary_search_by_key(&number, |field| field.number).unwrap_or(usize::MAX),
+            };
+            let Some(field) = plan.fields.get(index) else { continue };
+            let due = if let Kind::Number(_, wire_type) = field.kind { wire_type } else { SIZED };
+            if value.wire_type != due && (value.wire_type, field.shape) != (SIZED, Shape::List) {
+                return Err(MISFIT);
+            }
+            self.values.push(Value { field: index as u32, ..value });
+        }
+        Ok(())
+    }
+
+    /// A member of a `oneof` clears all that came before it in other members.
+    fn choose(&mut self, plan: &Plan, start: usize) {
+        const CLEARED: u32 = u32::MAX;
+        let (own, oneof) = (self.values.split_at_mut(start).1, |value: &Value<'_>| plan.fields.get(value.field as usize)?.oneof);
+        if own.iter().filter_map(oneof).is_sorted_by(|one, next| one < next) {
+            return;
+        }
+        let mut chosen = BTreeMap::new();
+        for value in own.iter_mut().rev() {
+            if let Some(last) = oneof(value).map(|oneof| chosen.entry(oneof).or_insert(value.field)).filter(|last| **last != value.field) {
+                (*last, value.field) = (CLEARED, CLEARED);
+            }
+        }
+    }
+
+    pub(super) fn object(&mut self, plan: &'a Plan, mut values: Values) -> Step {
+        let only = match plan.known {
+            None => return self.fields(plan, values, |_, _| ()),
+            Some(WellKnown::Wrapper | WellKnown::Document) => 0,
+            Some(WellKnown::Value) => values.clone().next().map_or(0, |first| self.value(first).field),
+            Some(known) => return known.write(self.values.get(values).unwrap_or_default(), self.out),
+        };
+        self.field(plan.fields.get(only as usize).ok_or(MISFIT)?, self.take(only, &mut values))
+    }
+
+    #[inline]
+    pub(super) fn fields(&mut self, plan: &'a Plan, mut values: Values, mut found: impl FnMut(&str, Range<usize>)) -> Step {
+        self.out.push(b'{');
+        for (index, field) in (0..).zip(&plan.fields) {
+            self.out.extend_from_slice(&field.label);
+            let start = self.out.len();
+            self.field(field, self.take(index, &mut values))?;
+            found(&field.name, start..self.out.len());
+        }
+        self.out.push(b'}');
+        Ok(())
+    }
+
+    /// The values of one field, from the start of `left`.
+    #[inline(always)]
+    fn take(&self, field: u32, left: &mut Values) -> Values {
+        let start = left.start;
+        while left.start < left.end && self.value(left.start).field == field {
+            left.start += 1;
+        }
+        start..left.start
+    }
+
+    #[inline(always)]
+    fn value(&self, at: usize) -> Value<'a> {
+        self.values.get(at).copied().unwrap_or_default()
+    }
+
+    #[inline(always)]
+    fn field(&mut self, field: &Field, values: Values) -> Step {
+        match (field.shape, field.kind) {
+            (Shape::Optional, _) if values.is_empty() => self.out.extend_from_slice(b"null"),
+            (Shape::Map, Kind::Message(entry)) => self.map(entry, values)?,
+            (Shape::List, kind) => self.items(kind, values)?,
+            (_, kind) => self.single(kind, values)?,
+        }
+        Ok(())
+    }
+
+    /// The last value counts, but the parts of a message merge.
+    #[inline]
+    fn single(&mut self, kind: Kind, values: Values) -> Step {
+        let last = values.clone().next_back().map(|at| self.value(at)).unwrap_or_default();
+        match kind {
+            Kind::Number(number, _) => self.number(number, last.bits),
+            Kind::String => json::write_text(json::utf8(last.bytes).map_err(|_| "a string is not UTF-8")?, self.out),
+            Kind::Bytes => self.schema.bytes.write(last.bytes, self.out),
+            Kind::Message(message) => self.inside(message, values, Self::object)?,
+        }
+        Ok(())
+    }
+
+    fn items(&mut self, kind: Kind, values: Values) -> Step {
+        self.out.push(b'[');
+        for at in values {
+            if let (Kind::Number(number, wire_type), Value { wire_type: SIZED, bytes, .. }) = (kind, self.value(at)) {
+                let mut packed = Input(bytes);
+                while !packed.0.is_empty() {
+                    self.number(number, packed.value(wire_type)?.bits);
+                    self.end_item()?;
+                }
+            } else {
+                self.single(kind, at..at + 1)?;
+                self.end_item()?;
+            }
+        }
+        self.close(b']');
+        Ok(())
+    }
+
+    /// Its keys become strings, in sorted order. The last entry of a key counts.
+    fn map(&mut self, entry: usize, values: Values) -> Step {
+        let (start, mut entries) = (self.out.len(), BTreeMap::new());
+        for at in values {
+            self.inside(entry, at..at + 1, |reader, plan, mut own| {
+                let [key, value] = plan.fields.as_slice() else { return Err(MISFIT) };
+                reader.single(key.kind, reader.take(0, &mut own))?;
+                let (text, quote) = (reader.out.split_off(start), if key.kind == Kind::String { &[][..] } else { b"\"" });
+                entries.insert([quote, &text, quote, b":"].concat(), (at, value.kind));
+                Ok(())
+            })?;
+        }
+        self.out.push(b'{');
+        for (label, (at, kind)) in entries {
+            self.out.extend_from_slice(&label);
+            self.inside(entry, at..at + 1, |reader, _, mut own| {
+                reader.take(0, &mut own);
+                reader.single(kind, own)
+            })?;
+            self.end_item()?;
+        }
+        self.close(b'}');
+        Ok(())
+    }
+
+    fn number(&mut self, number: Number, bits: u64) {
+        let (mut digits, out) = (itoa::Buffer::new(), &mut *self.out);
+        let whole = match number {
+            Number::Boolean => return out.extend_from_slice(if bits == 0 { b"false" } else { b"true" }),
+            Number::Float => return scalar::write_float(f32::from_bits(bits as u32), out),
+            Number::Double => return scalar::write_float(f64::from_bits(bits), out),
+            Number::Uint64 => return out.extend_from_slice(digits.format(bits).as_bytes()),
+            Number::Enum(index) => match self.schema.enums.get(index).and_then(|names| names.get(&(bits as i32))) {
+                Some(name) => return out.extend_from_slice(name),
+                None => return json::write_text(digits.format(bits as i32), out),
+            },
+            Number::Int32 => (bits as i32).into(),
+            Number::Int64 => bits.cast_signed(),
+            Number::Uint32 => (bits as u32).into(),
+            Number::Zigzag32 => zigzag((bits as u32).into()),
+            Number::Zigzag64 => zigzag(bits),
+        };
+        out.extend_from_slice(digits.format(whole).as_bytes());
+    }
+
+    fn end_item(&mut self) -> Step {
+        self.out.push(b',');
+        self.check_size()
+    }
+
+    fn close(&mut self, bracket: u8) {
+        self.out.pop_if(|last| *last == b',');
+        self.out.push(bracket);
+    }
+
+    fn check_size(&self) -> Step {
+        if self.out.len() > MAX_OUTPUT_BYTES { Err(TOO_LARGE) } else { Ok(()) }
+    }
+}
