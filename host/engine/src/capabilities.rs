@@ -157,6 +157,7 @@ pub(crate) const ORDERED_EPOCHS: &str = "weir:sink/ordered-epochs";
 /// Whether an import can be satisfied at all.
 pub(crate) fn is_served(import: &str, contract: &str) -> bool {
     if import == crate::version::types(contract)
+        || crate::imports::schema::INTERFACES.contains(&import)
         || [crate::imports::tls::INTERFACE, crate::imports::tls::CERTIFICATES, crate::imports::tls::PRIVATE_AUTHORITY].contains(&import)
     {
         return true;

@@ -123,7 +123,7 @@ impl Outline {
         names.extend((unknown.len() > NAMED_IMPORTS).then(|| format!("and {} more", unknown.len() - NAMED_IMPORTS)));
         let advice = match self.module {
             Some(_) => "link the library that defines such a function, or build without the code that calls it",
-            None => "a plugin may import the interfaces of WASI 0.2, `weir:net` and `weir:trust`",
+            None => "a plugin may import the interfaces of WASI 0.2, `weir:net`, `weir:schema` and `weir:trust`",
         };
         Err((codes::PLUGIN_IMPORT, format!("it imports {}, which this host does not offer; {advice}", names.join(", "))))
     }

@@ -173,6 +173,7 @@ pub(crate) fn linker(wasm: &wasmtime::Engine) -> wasmtime::Result<Linker<State>>
     file::add_to_linker(&mut linker)?;
     http::add_to_linker(&mut linker)?;
     crate::imports::single_files::add_to_linker(&mut linker)?;
+    crate::imports::schema::add_to_linker(&mut linker)?;
     sqlite_lock::add_to_linker(&mut linker)?;
     tcp::add_to_linker(&mut linker)?;
     tls::add_to_linker(&mut linker)?;

@@ -5,6 +5,7 @@ pub(crate) mod file;
 pub(crate) mod frozen;
 pub(crate) mod http;
 pub(crate) mod log;
+pub(crate) mod schema;
 pub(crate) mod single_files;
 pub(crate) mod sqlite_lock;
 pub(crate) mod tcp;

@@ -33,6 +33,7 @@ use crate::capabilities::{Grants, missing_folder};
 use crate::imports::faults::Faults;
 use crate::imports::http::{Client, Gate};
 use crate::imports::log::{Log, Origin};
+use crate::imports::schema::Schemas;
 use crate::imports::tcp::Sockets;
 use crate::kind::Kind;
 use crate::limits::{CLOSE_LIMIT, Limits, MAX_BLOCKING_THREADS, MAX_MESSAGE_BYTES, MAX_RETRY_AFTER, MAX_TARGET_CODE_BYTES};
@@ -138,6 +139,11 @@ impl<G: Exports> Instance<G> {
         self.live.as_ref().map(|live| live.store.data().faults.clone()).unwrap_or_default()
     }
 
+    /// `None` once it is dead.
+    pub(crate) fn schemas(&mut self) -> Option<&mut Schemas> {
+        Some(&mut self.live.as_mut()?.store.data_mut().schemas)
+    }
+
     /// The last lines that the plugin wrote, oldest first.
     pub(crate) fn log_tail(&self) -> Vec<String> {
         self.log.tail()
@@ -163,7 +169,8 @@ impl<G: Exports> Instance<G> {
     }
 
     /// Converts the outcome for the caller, and keeps the instance if it is usable.
-    fn conclude<T>(&mut self, call: Call, live: Box<Live<G>>, outcome: Option<Answer<T>>) -> Result<T, PluginError> {
+    fn conclude<T>(&mut self, call: Call, mut live: Box<Live<G>>, outcome: Option<Answer<T>>) -> Result<T, PluginError> {
+        live.store.data_mut().schemas.in_hand.clear();
         let (code, message) = match outcome {
             Some(Ok(Ok(value))) => {
                 self.live = Some(live);
@@ -258,12 +265,19 @@ impl Instance {
         let limit_ms = u32::try_from(self.limit.as_millis()).unwrap_or(u32::MAX);
         let mut live = self.take(Call::Open)?;
         let outcome = self.run(&live.gate.clone(), live.guest.open(&mut live.store, request, role, limit_ms)).await;
-        self.conclude(Call::Open, live, outcome)
+        let schemas = live.store.data().schemas.wanted;
+        Ok(Profile { schemas, ..self.conclude(Call::Open, live, outcome)? })
     }
 }
 
 #[async_trait]
 impl SinkInstance for Instance {
+    fn announce(&mut self, schemas: Vec<Arc<weir_records::schema::Schema>>) {
+        if let Some(own) = self.schemas() {
+            own.in_hand.extend(schemas.into_iter().map(Some));
+        }
+    }
+
     async fn begin(&mut self, transaction: &Transaction) -> Result<(), PluginError> {
         let mut live = self.take(Call::Begin)?;
         let outcome = self.run(&live.gate.clone(), live.guest.begin(&mut live.store, transaction)).await;
@@ -272,6 +286,7 @@ impl SinkInstance for Instance {
 
     async fn invoke(&mut self, label: &Label, batch: &Batch, profile: &Profile) -> Result<Vec<Rejection>, PluginError> {
         let mut live = self.take(Call::Invoke)?;
+        live.store.data_mut().schemas.show(std::slice::from_ref(batch));
         let outcome = self.run(&live.gate.clone(), live.guest.invoke(&mut live.store, label, batch, profile)).await;
         let mut rejections = self.conclude(Call::Invoke, live, outcome)?;
         rejections.iter_mut().for_each(|rejection| rejection.reason = hide(&rejection.reason).into_owned());
@@ -337,6 +352,7 @@ impl SinkInstance for Instance {
 impl SenderInstance for Instance {
     async fn send(&mut self, key: &str, input: &Input, part: &[Batch], profile: &Profile) -> Result<(), PluginError> {
         let mut live = self.take(Call::Send)?;
+        live.store.data_mut().schemas.show(part);
         let outcome = self.run(&live.gate.clone(), live.guest.send(&mut live.store, key, input, part, profile)).await;
         self.conclude(Call::Send, live, outcome)
     }

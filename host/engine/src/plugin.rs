@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
+use weir_records::schema::Schema;
 use weir_records::sink::close_after;
 use weir_records::{
     Call, Committer, Description, Guarantee, Need, OpenRequest, PluginError, Profile, Role, Sender, SinkInstance, Writer, codes,
@@ -28,6 +29,8 @@ use crate::unordered::Unordered;
 #[derive(Clone)]
 pub struct Plugin {
     shared: Arc<Shared>,
+    /// See [`Plugin::with_schemas`].
+    schemas: Option<Vec<Arc<Schema>>>,
 }
 
 struct Shared {
@@ -52,7 +55,16 @@ impl Plugin {
         let description = described(&mut instance).await?;
         let exports_timer = instance.has_timer();
         drop(instance); // It was granted nothing, so it has nothing under way.
-        Ok(Self { shared: Arc::new(Shared { inspection, description, maker, interruptible: OnceLock::new(), exports_timer }) })
+        Ok(Self {
+            shared: Arc::new(Shared { inspection, description, maker, interruptible: OnceLock::new(), exports_timer }),
+            schemas: None,
+        })
+    }
+
+    /// For records that can have types. `open` sees the schemas of the `next` ones.
+    #[must_use]
+    pub fn with_schemas(&self, next: Vec<Arc<Schema>>) -> Self {
+        Self { shared: self.shared.clone(), schemas: Some(next) }
     }
 
     /// Calls `describe` twice in a new instance without grants. The contract requires both results
@@ -105,9 +117,15 @@ impl Plugin {
 
     /// Asks a probe whether the target would accept this sink. Writes nothing at the target.
     pub async fn probe(&self, request: &OpenRequest, grants: &Grants, limits: &Limits) -> Result<Profile, PluginError> {
-        let (instance, profile) = self.open(&self.shared.maker, request, Role::Probe, grants, limits).await?;
+        Ok(self.plan(request, grants, limits).await?.0)
+    }
+
+    /// The same, with the statements that a writer would run.
+    pub async fn plan(&self, request: &OpenRequest, grants: &Grants, limits: &Limits) -> Result<(Profile, Vec<String>), PluginError> {
+        let (mut instance, profile) = self.open(&self.shared.maker, request, Role::Probe, grants, limits).await?;
+        let statements = instance.schemas().map(|own| std::mem::take(&mut own.statements)).unwrap_or_default();
         Box::new(instance).close().await?;
-        Ok(profile)
+        Ok((profile, statements))
     }
 
     /// Opens a writer for one lane of one sink.
@@ -165,6 +183,10 @@ impl Plugin {
             role: role.as_str(),
         };
         let mut instance: Instance = Instance::start(maker, origin, grants, limits).await?;
+        if let Some((own, next)) = instance.schemas().zip(self.schemas.clone()) {
+            own.are_offered = true;
+            instance.announce(next);
+        }
         let opened = instance.open(request, role).await;
         let checked = opened.and_then(|profile| {
             check_profile(&profile).map_err(|what| instance.broke(Call::Open, codes::PLUGIN_PROFILE, what))?;

@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use serde::Serialize;
 use wasmtime::component::InstancePre;
 use weir_protocol::{Hash, Retry};
+use weir_records::schema::Touched;
 use weir_records::source::SourceError;
 use weir_records::step::{Passed, Step, StepInstance};
 use weir_records::{Call, Column, Input, PluginError, codes};
@@ -139,7 +140,8 @@ impl StepPlugin {
             let mut instance = Instance::<StepGuest>::start(&self.shared.maker, origin, &Grants::default(), &setup.limits).await?;
             let output = instance.open(input, &setup.config_json, &mut span).await?;
             answers::shape(&output, input).map_err(|what| instance.end(Call::Open, codes::PLUGIN_ANSWER, what))?;
-            Ok(OpenStep { instance, output })
+            let touched = instance.schemas().and_then(|own| own.touched.take()).or(setup.is_filter.then(Touched::default));
+            Ok(OpenStep { instance, output, touched })
         };
         let opened = opening.await;
         opened.map_err(|error| StepError { error, span: span.and_then(|span| answers::span(span, &setup.config_json)) })
@@ -155,6 +157,7 @@ async fn described(instance: &mut Instance<StepGuest>) -> Result<StepDescription
 pub struct OpenStep {
     instance: Instance<StepGuest>,
     output: Input,
+    touched: Option<Touched>,
 }
 
 impl OpenStep {
@@ -169,6 +172,10 @@ impl OpenStep {
 impl StepInstance for OpenStep {
     fn output(&self) -> &Input {
         &self.output
+    }
+
+    fn touched(&self) -> Option<Touched> {
+        self.touched.clone()
     }
 
     async fn apply(&mut self, records: &Column) -> Result<Passed, SourceError> {

@@ -39,6 +39,7 @@ pub(crate) struct State {
     pub(crate) faults: Faults,
     /// See [`Grants::files`].
     pub(crate) files: Vec<(String, std::path::PathBuf)>,
+    pub(crate) schemas: crate::imports::schema::Schemas,
     table: ResourceTable,
     limiter: Limiter,
     /// How many threads of the host's may wait for a write. One is always left, and a network mount
@@ -107,6 +108,7 @@ pub(crate) fn new_store(engine: &wasmtime::Engine, kind: Kind, opened: Opened, m
         authorities: opened.authorities,
         sockets: opened.sockets,
         last_server: None,
+        schemas: Default::default(),
         databases: Databases::new(opened.mount_threads.is_none()),
         faults: Faults::default(),
         table,

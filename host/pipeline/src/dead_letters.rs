@@ -259,6 +259,7 @@ mod tests {
             also_known_as: vec![],
             long_records: false,
             null_columns: false,
+            schemas: Default::default(),
             labels_kept: None,
         }
     }

@@ -95,6 +95,7 @@ pub(crate) struct GenerationSetup<'a> {
     /// unusual and nothing vouches for the ledger.
     pub(crate) unused_for: Option<Duration>,
     pub(crate) purpose: Purpose,
+    pub(crate) awaited: Arc<crate::schemas::Awaited>,
 }
 
 /// A generation's end.

@@ -154,6 +154,7 @@ pub(crate) struct Effects {
     pub(crate) lease: Lease,
     pub(crate) monitor: SharedMonitor,
     pub(crate) generation: Generation,
+    pub(crate) schemas: std::sync::Arc<crate::schemas::Schemas>,
 }
 
 #[expect(clippy::disallowed_methods, reason = "this is the place where the calls are made")]
@@ -161,12 +162,13 @@ impl Effects {
     pub(crate) async fn begin(
         &self,
         fill: Fill,
-        writer: Writer,
+        mut writer: Writer,
         transaction: &Transaction,
         attempt: Attempt,
     ) -> Result<OpenWriter, EffectError> {
         let event = Event::Begin { transaction, generation: self.generation, attempt };
         let after = self.before(fill.begin(), Some(event)).await?;
+        writer.announce(self.schemas.awaited_by(&transaction.sink));
         let answer = writer.begin(transaction).await;
         faults::point(after);
         answer.map_err(EffectError::Plugin)
@@ -174,13 +176,18 @@ impl Effects {
 
     pub(crate) async fn invoke(&self, fill: Fill, writer: &mut OpenWriter, batch: &Batch) -> Result<Vec<Rejection>, EffectError> {
         let after = self.before(fill.invoke(), None).await?;
+        let declared = self.schemas.declare(&writer.transaction().sink, batch);
+        let batch = declared.as_deref().unwrap_or(batch);
         let answer = writer.invoke(batch).await;
         faults::point(after);
-        answer.map_err(EffectError::Plugin)
+        answer
+            .inspect_err(|error| self.schemas.failed(&writer.transaction().sink, batch.schema.clone(), error))
+            .map_err(EffectError::Plugin)
     }
 
     pub(crate) async fn precommit(&self, fill: Fill, writer: OpenWriter) -> Result<(Writer, Prepared), EffectError> {
         let after = self.before(fill.precommit(), None).await?;
+        self.schemas.prepared(&writer.transaction().sink);
         let answer = writer.precommit().await;
         faults::point(after);
         answer.map_err(EffectError::Plugin)

@@ -44,6 +44,7 @@ mod observed;
 mod repair;
 mod replay;
 mod restored;
+pub mod schemas;
 mod signs;
 mod slice;
 mod supervisor;

@@ -42,7 +42,7 @@ pub(crate) fn pipeline(of: &Pipeline, source: QueueSource) -> Option<Pipeline> {
         |limits| Limits { stop_after: u64::MAX, stop_at_share: None, narrow_at_most: u64::MAX, recent: Recent::default(), ..limits };
     let settings = Settings {
         lanes: 1,
-        steps: Steps::default(),
+        steps: Steps { types: all.steps.declared_for(&source.queue.sink), ..Steps::default() },
         checkpoint: CheckpointConfig { records: Some(all.checkpoint.records.unwrap_or(u64::MAX).min(RECORDS_PER_EPOCH)), ..all.checkpoint },
         dead_letters: all.dead_letters.map(unlimited),
         ..all

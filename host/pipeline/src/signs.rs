@@ -5,3 +5,4 @@ pub(crate) const LOCK_CONFLICT: &str = "lock conflict: ";
 pub(crate) const EPOCH_TOO_LARGE: &str = "epoch too large: ";
 pub(crate) const STORED_NOTHING: &str = "stored nothing: ";
 pub(crate) const PARTLY_STORED: &str = "partly stored: ";
+pub(crate) const NEW_COLUMNS: &str = "new columns: ";

@@ -44,6 +44,7 @@ pub(crate) struct Supervisor {
     pub(crate) unused_for: Option<Duration>,
     /// Whether the timers of the last generation finished. False at first: it may have crashed.
     pub(crate) timers_done: bool,
+    pub(crate) awaited: Arc<crate::schemas::Awaited>,
 }
 
 impl Supervisor {
@@ -88,6 +89,10 @@ impl Supervisor {
                 if stop.is_used_up_instance() {
                     stop.then = Then::Restart;
                 }
+            }
+            if self.awaited.take_news() && stop.then == Then::Restart && !self.shutdown.asked() {
+                tracing::info!(pipeline = %self.id, "{}; reading again from the last decision", stop.message);
+                continue;
             }
             if stop.has_sign(signs::EPOCH_TOO_LARGE)
                 && !self.shutdown.asked()
@@ -269,6 +274,7 @@ impl Supervisor {
             gone: self.gone.clone(),
             unused_for: self.unused_for,
             purpose,
+            awaited: self.awaited.clone(),
         };
         let GenerationResult { result, generation, cut_off, timers_done } = driver::run(setup, &mut self.requests).await;
         if let Some(generation) = generation {

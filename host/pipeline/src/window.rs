@@ -46,6 +46,8 @@ struct WindowSetup {
     /// Whether the source comes to an end.
     bounded: bool,
     has_filter: bool,
+    /// The pipeline's `types`, if a sink has asked for schemas.
+    types: Option<weir_records::schema::Schema>,
     files: Files,
     wall_clock: Arc<dyn WallClock>,
     /// The clock before the source was listed. A run that ends may lack any later record.

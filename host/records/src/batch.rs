@@ -9,6 +9,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use weir_protocol::SplitId;
 
+use crate::schema::Schema;
 pub use build::{BatchBuilder, ColumnBuilder, Envelope, Metadata};
 
 /// The timestamp of a record that has none.
@@ -70,12 +71,19 @@ pub struct Batch {
     pub timestamps: Option<Arc<[i64]>>,
     /// Headers, where the source has them.
     pub headers: Option<HeaderColumns>,
+    /// The columns of all its records, if they are known and wanted.
+    pub schema: Option<Arc<Schema>>,
 }
 
 impl Batch {
     /// A batch of plain records, without keys, timestamps and headers.
     pub fn new(split: SplitId, first: u64, count: u32, framing: Framing, bytes: Bytes, ends: Option<Arc<[u32]>>) -> Self {
-        Self { split, first, count, framing, bytes, ends, absent: None, keys: None, timestamps: None, headers: None }
+        Self { split, first, count, framing, bytes, ends, absent: None, keys: None, timestamps: None, headers: None, schema: None }
+    }
+
+    /// Equal numbers mean equal columns. It is 0 without a schema.
+    pub fn schema_id(&self) -> u64 {
+        self.schema.as_ref().map_or(0, |schema| schema.id())
     }
 
     /// The same records with null keys, unknown timestamps and empty lists of headers, where they

@@ -1,7 +1,7 @@
 //! The types that sources and sinks share: batches of records, their origins, and the traits of
 //! both ends. The crate keeps wasmtime, files and SQL out.
 //!
-//! In reading order: [`batch`] holds records, [`source`] reads them, [`step`] changes them, and [`sink`] enforces the
+//! In reading order: [`batch`] holds records, [`schema`] has their types, [`source`] reads them, [`step`] changes them, and [`sink`] enforces the
 //! order of a sink's calls. [`error`] and [`codes`] describe plugin failures, and [`text`]
 //! sanitizes plugin output.
 
@@ -10,6 +10,7 @@
 pub mod batch;
 pub mod codes;
 pub mod error;
+pub mod schema;
 pub mod secrets;
 pub mod sink;
 pub mod source;

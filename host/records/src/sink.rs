@@ -5,6 +5,7 @@ mod profile;
 mod sender;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -13,6 +14,7 @@ use weir_protocol::{AbortPermit, Code, CommitPermit, Label, Lane, MAX_HANDLE_BYT
 use crate::batch::Batch;
 use crate::codes;
 use crate::error::{Call, PluginError};
+use crate::schema::Schema;
 use crate::text::clean;
 
 pub use profile::{AbortAnswer, Description, Guarantee, Need, OpenRequest, Prepared, Profile, Rejection, Role};
@@ -25,6 +27,9 @@ pub const MAX_REASON_BYTES: usize = 1024;
 /// conformance suites call it.
 #[async_trait]
 pub trait SinkInstance: Send {
+    /// Shows the next `begin` the schemas that its transaction will have.
+    fn announce(&mut self, _schemas: Vec<Arc<Schema>>) {}
+
     /// Begins a transaction.
     async fn begin(&mut self, transaction: &Transaction) -> Result<(), PluginError>;
 
@@ -128,6 +133,11 @@ impl Writer {
     /// The plugin's requirements and guarantees.
     pub fn profile(&self) -> &Profile {
         &self.profile
+    }
+
+    /// See [`SinkInstance::announce`]. Calls add up.
+    pub fn announce(&mut self, schemas: Vec<Arc<Schema>>) {
+        self.instance.announce(schemas);
     }
 
     /// Begins a transaction. On an error, closes the instance before returning.

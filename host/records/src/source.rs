@@ -93,10 +93,8 @@ pub trait Source: Send + Sync {
     /// Takes the positions after a decision.
     fn decided(&self, _positions: &Positions) {}
 
-    /// The fields whose types the first record's schema gave, for a guess of Parquet's `columns`.
-    fn column_types(&self) -> Vec<(String, String)> {
-        Vec::new()
-    }
+    /// Makes batches carry the schema of their records, and end where it changes. Called before `open`.
+    fn describe_records(&self, _wanted: crate::schema::Wanted) {}
 
     /// About how many records lie behind the decided positions, if the source knows.
     fn lag(&self) -> Option<u64> {
@@ -238,6 +236,17 @@ pub enum Read {
     Idle,
     /// The split has ended.
     End,
+}
+
+impl Read {
+    /// Gives a batch its schema.
+    #[must_use]
+    pub fn with_schema(mut self, schema: Option<&std::sync::Arc<crate::schema::Schema>>) -> Self {
+        if let Self::Batch(batch) = &mut self {
+            batch.schema = schema.cloned();
+        }
+        self
+    }
 }
 
 /// Slices that [`describe_slices`] names; the others are counted.

@@ -42,6 +42,11 @@ pub trait StepInstance: Send {
     /// The format of its output.
     fn output(&self) -> &Input;
 
+    /// `None` if it may change any field.
+    fn touched(&self) -> Option<crate::schema::Touched> {
+        None
+    }
+
     /// Turns each record into any number of records. Values have no line ends. Do not call it again
     /// after an error.
     async fn apply(&mut self, records: &Column) -> Result<Passed, SourceError>;

@@ -5,6 +5,7 @@ mod changes;
 pub(crate) mod configs;
 mod keys;
 mod labels;
+mod schemas;
 
 use std::collections::BTreeMap;
 
@@ -14,13 +15,13 @@ use weir_pipeline::changes::{Changes, manifest};
 use weir_pipeline::stop::Stop;
 use weir_pipeline::window::check_store;
 use weir_pipeline::{Endpoints as _, Settings, Sink as _, budget, codes, deferred, missing};
-use weir_protocol::{Code, Fault, PipelineFacts, PipelineId, SinkId, SinkManifest};
+use weir_protocol::{Code, Fault, PipelineFacts, PipelineId, SinkId};
+use weir_records::Profile;
 use weir_records::source::Source;
-use weir_records::{PluginError, Profile};
 use weir_steps::Inputs;
 
 use crate::config::{Config, PipelineConfig, SinkConfig, StateBucket, StatePlace};
-use crate::endpoints::{Configured, PluginSink, Plugins, pipelines};
+use crate::endpoints::{Configured, Plugins, pipelines};
 use crate::error::code;
 use crate::{ledger, sample};
 
@@ -33,6 +34,8 @@ pub struct Findings {
     pub notes: Vec<String>,
     /// The profiles of the targets that answered.
     pub profiles: BTreeMap<(PipelineId, SinkId), Profile>,
+    /// What their writers would run for the next records.
+    pub statements: BTreeMap<(PipelineId, SinkId), Vec<String>>,
 }
 
 /// A problem that would stop a pipeline or break its guarantee.
@@ -107,8 +110,8 @@ pub(crate) async fn try_sinks(ends: &Configured) -> Result<(), Stop> {
     join_all(tried).await.into_iter().collect()
 }
 
-/// Connects to everything that a configuration names.
-pub async fn connect(config: &Config, plugins: &Plugins) -> Findings {
+/// Connects to everything that a configuration names. With `plans`, it looks further for new columns.
+pub async fn connect(config: &Config, plugins: &Plugins, plans: bool) -> Findings {
     let mut found = stay_offline(config, plugins).await;
     let facts = match read_ledger(config, plugins, &mut found).await {
         Ok(facts) => facts,
@@ -119,7 +122,7 @@ pub async fn connect(config: &Config, plugins: &Plugins) -> Findings {
     };
     for (id, pipeline) in &config.pipelines {
         probe_state_bucket(id, pipeline, &mut found).await;
-        check_pipeline(&Configured::new(id, pipeline, config, plugins), facts.get(id), &mut found).await;
+        check_pipeline(&Configured::new(id, pipeline, config, plugins), facts.get(id), plans, &mut found).await;
     }
     found.problems.dedup();
     found
@@ -183,7 +186,7 @@ async fn read_ledger(
     Ok(facts)
 }
 
-async fn check_pipeline(ends: &Configured, facts: Option<&(PipelineFacts, Times)>, found: &mut Findings) {
+async fn check_pipeline(ends: &Configured, facts: Option<&(PipelineFacts, Times)>, plans: bool, found: &mut Findings) {
     let Configured { id, config, .. } = ends;
     let (source, inputs) = match ask_source(ends, &mut found.notes).await {
         Ok((source, Some(inputs))) => (source, inputs),
@@ -196,11 +199,20 @@ async fn check_pipeline(ends: &Configured, facts: Option<&(PipelineFacts, Times)
         }
         Err(stop) => return found.problems.push(Problem::of(Some(id), stop)),
     };
-    let asked = config.all_sinks().filter_map(|(sink, sink_config)| Some(probe(ends.sink(sink, sink_config, &inputs)?, sink_config)));
+    let look = schemas::Look { ends, inputs: &inputs, reads_on: plans };
+    let mut next = match look.by_sink(facts.map(|(facts, _)| facts), &mut found.notes).await {
+        Ok(next) => next,
+        Err(error) => return found.problems.push(Problem::of(Some(id), Stop::from_discovery(error))),
+    };
+    let asked = config.all_sinks().filter_map(|(sink, sink_config)| {
+        let (next, sink) = (next.remove(&sink).unwrap_or_default(), ends.sink(sink, sink_config, &inputs)?);
+        Some(async move { (sink.id.clone(), sink_config, sink.plan(next).await.map(|planned| (sink.manifest(&planned.0), planned))) })
+    });
     let mut sinks = Vec::new();
     for (sink, sink_config, answer) in join_all(asked).await {
         match answer {
-            Ok((profile, entry)) => {
+            Ok((entry, (profile, statements))) => {
+                found.statements.insert((id.clone(), sink.clone()), statements);
                 let short =
                     check_budget(id, &config.settings, (&sink, sink_config), &profile).filter(|short| !found.problems.contains(short));
                 found.problems.extend(short);
@@ -248,17 +260,6 @@ async fn ask_source(ends: &Configured, notes: &mut Vec<String>) -> Result<(Box<d
     let warnings = keys::add(&mut inputs, source.as_mut(), steps).await;
     notes.extend(warnings.iter().map(|warning| format!("pipeline {}: {warning}", ends.id)));
     Ok((source, Some(inputs)))
-}
-
-/// A sink that was asked, and its answer: the profile, and its entry in a manifest.
-type Probed<'a> = (SinkId, &'a SinkConfig, Result<(Profile, SinkManifest), PluginError>);
-
-async fn probe(sink: PluginSink, config: &SinkConfig) -> Probed<'_> {
-    let answer = sink.probe().await.map(|profile| {
-        let entry = sink.manifest(&profile);
-        (profile, entry)
-    });
-    (sink.id, config, answer)
 }
 
 /// Checks the pipeline's timing against the lifetime of prepared transactions.

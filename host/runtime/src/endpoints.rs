@@ -19,7 +19,7 @@ use weir_protocol::{Lane, LedgerId, PipelineId, SinkId, SinkManifest};
 use weir_records::source::{Source, SourceError};
 use weir_records::{Call, Committer, Format, Guarantee, Input, OpenRequest, PluginError, Profile, Sender, Writer, codes};
 use weir_sources::SourceState;
-use weir_steps::Inputs;
+use weir_steps::{Inputs, Steps};
 
 use crate::clock::SystemClock;
 use crate::config::hints::Hint as _;
@@ -79,8 +79,15 @@ impl Configured {
         let mut config = self.config.clone();
         config.sinks.retain(|id, _| *id == source.queue.sink);
         config.sinks.values_mut().next()?.grants.env.insert(REPLAY_VARIABLE.to_owned(), "1".to_owned());
-        (config.settings.lanes, config.settings.steps) = (1, Default::default());
+        let types = config.settings.steps.declared_for(&source.queue.sink);
+        (config.settings.lanes, config.settings.steps) = (1, Steps { types, ..Steps::default() });
         Some(Self { id: source.queue.id.clone(), config, queue: Some(source), ..self.clone() })
+    }
+
+    /// Whether its records can have types. Dead letters do not keep their own.
+    pub(crate) fn has_types(&self) -> bool {
+        let steps = &self.config.settings.steps;
+        steps.types.id() != 0 || steps.window.is_some() || self.queue.is_none() && self.config.source.kind().has_schemas()
     }
 
     fn missing_order(&self) -> Option<String> {
@@ -95,11 +102,12 @@ impl Configured {
         let input = if takes_late { &inputs.window } else { &inputs.sinks };
         // One lane writes a window's rows, and a dead letter replaces no other.
         let needs_order = !takes_dead_letters && self.config.settings.steps.window.is_none();
+        let plugin = self.plugins.get(&config.plugin)?;
         Some(PluginSink {
             epoch_locks: Default::default(),
             pipeline: self.id.clone(),
             id,
-            plugin: self.plugins.get(&config.plugin)?.clone(),
+            plugin: if self.has_types() && !takes_dead_letters { plugin.with_schemas(Vec::new()) } else { plugin.clone() },
             config: config.clone(),
             input: if takes_dead_letters { dead_letters::input() } else { input.clone() },
             lanes: self.config.settings.all_lanes(),
@@ -167,12 +175,18 @@ pub(crate) struct PluginSink {
 impl PluginSink {
     /// Checks that the target would accept this sink's records. Writes nothing.
     pub(crate) async fn probe(&self) -> Result<Profile, PluginError> {
+        Ok(self.plan(Vec::new()).await?.0)
+    }
+
+    /// The same, with the statements that records of these schemas would cause.
+    pub(crate) async fn plan(&self, next: Vec<Arc<weir_records::schema::Schema>>) -> Result<(Profile, Vec<String>), PluginError> {
+        let plugin = if next.is_empty() { self.plugin.clone() } else { self.plugin.with_schemas(next) };
         let mut request = self.request(Lane(0));
         // The first version of the contract promises names for CSV alone.
         if request.input.format != Format::Csv && self.plugin.inspection().contract == "0.1.0" {
             request.input.columns.clear();
         }
-        self.plugin.probe(&request, &self.writer_grants(), &self.config.limits).await
+        plugin.plan(&request, &self.writer_grants(), &self.config.limits).await
     }
 
     /// Gets the profile without any grants, so the plugin cannot reach its target.

@@ -14,6 +14,8 @@ use crate::evaluate::Record;
 
 /// How long a source may take to report its format, and again to give its records.
 pub(crate) const TIME_LIMIT: Duration = Duration::from_secs(10);
+pub(crate) const LIMITS: BatchLimits =
+    BatchLimits { bytes: MAX_BATCH_BYTES, record_bytes: MAX_RECORD_BYTES, records: MAX_BATCH_RECORDS, ends: true };
 /// The pause before splits that had no records are read again.
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -30,9 +32,9 @@ pub(crate) struct Wanted {
     pub(crate) waits: bool,
 }
 
-/// Records in reading order.
+/// Records in reading order, and the schema of the first ones.
 #[derive(Default)]
-pub(crate) struct Sample(pub(crate) Vec<Result<Record, Box<Undecodable>>>);
+pub(crate) struct Sample(pub(crate) Vec<Result<Record, Box<Undecodable>>>, pub(crate) Option<std::sync::Arc<weir_records::schema::Schema>>);
 
 impl Sample {
     /// Reads a prepared source from its beginning, for at most [`TIME_LIMIT`].
@@ -44,11 +46,10 @@ impl Sample {
 
     /// The next records of a split that ends. It is empty at the end, after which `reader` is `None`.
     pub(crate) async fn next(reader: &mut Option<Box<dyn SplitReader>>) -> Result<Self, SourceError> {
-        let limits = BatchLimits { bytes: MAX_BATCH_BYTES, record_bytes: MAX_RECORD_BYTES, records: MAX_BATCH_RECORDS, ends: true };
         while let Some(open) = reader {
-            match open.read(&limits).await? {
-                Read::Batch(batch) => return Ok(Self(batch.values().map(|value| Ok(value.map(Vec::from))).collect())),
-                Read::Undecodable(record) => return Ok(Self(vec![Err(Box::new(record))])),
+            match open.read(&LIMITS).await? {
+                Read::Batch(batch) => return Ok(Self(batch.values().map(|value| Ok(value.map(Vec::from))).collect(), batch.schema)),
+                Read::Undecodable(record) => return Ok(Self(vec![Err(Box::new(record))], None)),
                 Read::Skipped => {}
                 Read::Idle => clock::sleep(PAUSE).await,
                 Read::End => *reader = None,
@@ -88,8 +89,11 @@ impl Sample {
     async fn read_split(&mut self, mut reader: Box<dyn SplitReader>, wanted: &Wanted) -> Result<Option<Box<dyn SplitReader>>, SourceError> {
         while self.0.len() < *wanted.records.start() {
             let records = (wanted.records.end() - self.0.len()) as u32;
-            match reader.read(&BatchLimits { bytes: MAX_BATCH_BYTES, record_bytes: MAX_RECORD_BYTES, records, ends: true }).await? {
-                Read::Batch(batch) => self.0.extend(batch.values().map(|value| Ok(value.map(Vec::from)))),
+            match reader.read(&BatchLimits { records, ..LIMITS }).await? {
+                Read::Batch(batch) => {
+                    self.0.extend(batch.values().map(|value| Ok(value.map(Vec::from))));
+                    self.1 = self.1.take().or(batch.schema);
+                }
                 Read::Undecodable(record) => self.0.push(Err(Box::new(record))),
                 Read::Skipped => {}
                 Read::Idle => return Ok(Some(reader)),

@@ -79,6 +79,10 @@ impl SourceKind for KafkaSourceConfig {
         decode::Decoder::new(self).rewrites
     }
 
+    fn has_schemas(&self) -> bool {
+        self.converts()
+    }
+
     fn gives_changes(&self) -> bool {
         self.changes.is_some()
     }
@@ -186,8 +190,8 @@ impl Source for KafkaSource {
         drop(self.shared.state().take_decided(positions));
     }
 
-    fn column_types(&self) -> Vec<(String, String)> {
-        self.readers.decoder.column_types.get().cloned().unwrap_or_default()
+    fn describe_records(&self, wanted: weir_records::schema::Wanted) {
+        self.readers.decoder.describes.get_or_init(|| wanted);
     }
 
     fn lag(&self) -> Option<u64> {

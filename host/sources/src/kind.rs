@@ -54,6 +54,11 @@ pub trait SourceKind: Debug + Send + Sync {
         false
     }
 
+    /// Whether its records can tell their columns.
+    fn has_schemas(&self) -> bool {
+        false
+    }
+
     /// Whether a change can lack a field whose stored value must stay.
     fn omits_unchanged(&self) -> bool {
         false

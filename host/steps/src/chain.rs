@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use weir_records::schema::{self, Memo, Schema};
 use weir_records::source::{EventTimes, SourceError};
 use weir_records::step::{Passed, Step, StepInstance};
 use weir_records::{Column, Format, Input, Rejection};
@@ -14,6 +15,7 @@ use crate::window::{EventTime, TimeReader};
 pub struct Chain {
     links: Vec<Link>,
     output: Input,
+    schemas: Memo,
 }
 
 struct Link {
@@ -30,7 +32,7 @@ struct Link {
 impl Chain {
     /// Opens the steps. With `time`, it reads event times before the first filter of JSON or CSV.
     pub async fn open(steps: &[Arc<dyn Step>], input: &Input, mut time: Option<&EventTime>) -> Result<Self, SourceError> {
-        let mut chain = Self { links: Vec::new(), output: input.clone() };
+        let mut chain = Self { links: Vec::new(), output: input.clone(), schemas: Memo::default() };
         let name = time.and_then(|time| Some(time.field.name().rsplit('.').next()?.to_owned()));
         for step in steps {
             let has_fields = matches!(chain.output.format, Format::Json | Format::Csv);
@@ -46,6 +48,19 @@ impl Chain {
     /// The format after the last step.
     pub fn output(&self) -> &Input {
         &self.output
+    }
+
+    /// The schema after the last step.
+    pub fn schema(&mut self, input: Option<&Schema>) -> Option<Arc<Schema>> {
+        let pass = |schema: Schema, Link { instance, .. }: &Link| {
+            let kept = instance.touched()?.apply(&schema);
+            match instance.output() {
+                Input { format: Format::Json, .. } => Some(kept),
+                Input { format: Format::Csv, columns } => Some(schema::of_header(&kept, columns)),
+                Input { format: Format::Lines | Format::Opaque, .. } => None,
+            }
+        };
+        self.schemas.get(input?, |input| self.links.iter().try_fold(input.clone(), pass))
     }
 
     /// Whether [`Chain::apply`] returns event times.

@@ -116,6 +116,10 @@ impl StepInstance for Converter {
         &self.output
     }
 
+    fn touched(&self) -> Option<weir_records::schema::Touched> {
+        Some(Default::default())
+    }
+
     async fn apply(&mut self, records: &Column) -> Result<Passed, SourceError> {
         let (mut values, mut passed, mut out) = (ColumnBuilder::default(), Passed::default(), Vec::new());
         for (index, record) in (0..).zip(records.values()) {

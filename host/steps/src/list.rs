@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use weir_protocol::SinkId;
+use weir_records::schema::Schema;
 use weir_records::source::SourceError;
 use weir_records::step::Step;
 use weir_records::{Format, Input};
@@ -19,6 +20,8 @@ pub struct Steps {
     pub before: Vec<Arc<dyn Step>>,
     /// The window, with the steps after it.
     pub window: Option<WindowStep>,
+    /// The pipeline's `types`.
+    pub types: Schema,
 }
 
 /// A window, and the settings that may change while its windows are open.
@@ -81,6 +84,17 @@ pub struct Inputs {
 }
 
 impl Steps {
+    /// The `types` of what a sink gets. They can name fields on both sides of a window.
+    pub fn declared_for(&self, sink: &SinkId) -> Schema {
+        let Some(WindowStep { window, late, .. }) = &self.window else { return self.types.clone() };
+        let (rows, is_late) = (window.schema(&Schema::default()), late.as_ref() == Some(sink));
+        self.types.filtered(|name| match (window.reads(name), rows.get(name).is_some()) {
+            (true, false) => is_late,
+            (false, true) => !is_late,
+            _ => true,
+        })
+    }
+
     /// Opens the steps before the window.
     pub async fn open_before(&self, source: &Input) -> Result<Chain, SourceError> {
         Chain::open(&self.before, source, self.window.as_ref().map(|step| &step.window.time)).await

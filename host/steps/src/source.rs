@@ -11,7 +11,7 @@ use async_trait::async_trait;
 use weir_protocol::{Position, Positions, Slice, SplitId};
 use weir_records::source::{BlockedSplit, EventTimes, Read, Source, SourceError, SplitOrder, SplitReader};
 use weir_records::step::Passed;
-use weir_records::{Column, Input};
+use weir_records::{Batch, Input};
 
 use crate::chain::Chain;
 use crate::list::{Inputs, Steps};
@@ -57,13 +57,15 @@ struct Chains {
 }
 
 impl Chains {
-    async fn apply(&self, records: &Column) -> Result<(Passed, Option<EventTimes>), SourceError> {
+    /// Gives the batch the schema of its output.
+    async fn apply(&self, input: &mut Batch) -> Result<(Passed, Option<EventTimes>), SourceError> {
         let idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner).pop();
         let mut chain = match idle {
             Some(chain) => chain,
             None => self.steps.open_before(&self.inputs.source).await?,
         };
-        let applied = chain.apply(records).await?;
+        let applied = chain.apply(&input.values().collect()).await?;
+        input.schema = chain.schema(input.schema.as_deref());
         self.idle.lock().unwrap_or_else(PoisonError::into_inner).push(chain);
         Ok(applied)
     }

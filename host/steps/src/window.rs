@@ -4,7 +4,7 @@
 //! In reading order: [`Window`] is the definition, and `bounds` finds the window of a time. [`Adder`]
 //! reads each record's `time`, its key and the values of each `aggregate`, and adds them to
 //! [`Groups`]. A `table` holds one window, and a `cell` one result. `total` adds numbers exactly, and
-//! `rows` writes the results.
+//! `rows` writes the results, which have the `types`.
 
 mod adder;
 mod aggregate;
@@ -15,6 +15,7 @@ mod rows;
 mod table;
 mod time;
 mod total;
+mod types;
 
 use std::collections::BTreeSet;
 use std::fmt;

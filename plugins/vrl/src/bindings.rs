@@ -5,3 +5,7 @@ use super::Component;
 
 wit_bindgen::generate!({ path: "../../wit/step/since-v0.1.0", world: "step" });
 export!(Component);
+
+pub(crate) mod schema {
+    wit_bindgen::generate!({ path: "../../wit/schema/since-v0.1.0", world: "for-steps" });
+}

@@ -16,6 +16,7 @@ mod output;
 mod record;
 mod step;
 mod syslog;
+mod touched;
 mod uses;
 mod verdicts;
 mod wrapped;

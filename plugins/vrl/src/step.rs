@@ -53,6 +53,9 @@ impl Step {
             Config::Map(source) => (compile::map(source)?, Shape { format: Format::Json, columns: Vec::new() }),
         };
         columns::check(&input.columns, program.info()).map_err(error)?;
+        if let Config::Map(source) = &config {
+            crate::touched::tell_host(source, program.info());
+        }
         let reader = || Reader::new(&input, Uses::of(program.info()));
         let task = match config {
             Config::Filter(_) if input.format == Format::Json => Task::FilterJson(Lookup::new(program.info()).map_err(error)?),

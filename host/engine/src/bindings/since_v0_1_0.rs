@@ -16,6 +16,7 @@ impl From<wit::Profile> for Profile {
             max_batch_bytes: wish(from.max_batch_bytes),
             long_records: false,
             null_columns: false,
+            schemas: Default::default(),
             max_batch_records: wish(from.max_batch_records),
             prepared_lifetime: from.prepared_lifetime_s.map(|seconds| Duration::from_secs(u64::from(seconds))),
             settle_ms: from.settle_ms,

@@ -18,6 +18,7 @@ impl From<wit::Profile> for Profile {
             max_batch_bytes: wish(from.max_batch_bytes),
             long_records: true,
             null_columns: true,
+            schemas: Default::default(),
             max_batch_records: wish(from.max_batch_records),
             prepared_lifetime: from.prepared_lifetime_s.map(|seconds| Duration::from_secs(u64::from(seconds))),
             settle_ms: from.settle_ms,

@@ -49,6 +49,7 @@ impl NativeSink for Greedy {
             also_known_as: vec![],
             long_records: true,
             null_columns: true,
+            schemas: Default::default(),
             labels_kept: None,
         })
     }

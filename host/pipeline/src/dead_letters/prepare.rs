@@ -44,7 +44,7 @@ pub(crate) async fn prepare(
             batches => break batches?,
         }
     };
-    let (mut transaction, mut open) = write::begin(setup, &id, *epoch, writer).await?;
+    let (mut transaction, mut open) = write::begin(setup, &id, *epoch, writer, None).await?;
     let mut fill = Fill::Epoch;
     let (writer, prepared) = loop {
         match send(setup, fill, open, &batches, letters.have_extras()).await {

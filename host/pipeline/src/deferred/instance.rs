@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use weir_protocol::{Code, Label, Transaction, Verdict};
+use weir_records::schema::Wanted;
 use weir_records::{AbortCall, Batch, Call, CommitCall, Input, PluginError, Prepared, Profile, Rejection, Sender, SinkInstance, codes};
 
 use super::adapter::Adapted;
@@ -44,9 +45,11 @@ impl SinkInstance for Instance {
         Ok(())
     }
 
-    async fn invoke(&mut self, _label: &Label, batch: &Batch, _profile: &Profile) -> Result<Vec<Rejection>, PluginError> {
+    async fn invoke(&mut self, _label: &Label, batch: &Batch, profile: &Profile) -> Result<Vec<Rejection>, PluginError> {
         let Role::Writer { open: Some(spool), .. } = &mut self.role else { return Err(self.out_of_order(Call::Invoke)) };
-        let added = spool.add(batch).await;
+        // A sink that has not asked gets each run in one batch.
+        let bare = (batch.schema.is_some() && profile.schemas == Wanted::Nothing).then(|| Batch { schema: None, ..batch.clone() });
+        let added = spool.add(bare.as_ref().unwrap_or(batch)).await;
         added.map(|()| Vec::new()).map_err(|error| self.adapted.spool_error(Call::Invoke, "write", &error))
     }
 

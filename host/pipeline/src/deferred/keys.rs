@@ -12,7 +12,7 @@ use twox_hash::XxHash3_64;
 use weir_protocol::{PipelineId, SinkId};
 use weir_records::Batch;
 
-use super::parts::is_text;
+use super::parts::{is_text, runs};
 
 /// Makes the keys of one sink.
 #[derive(Clone, Debug)]
@@ -33,9 +33,9 @@ impl Keys {
     pub fn of(&self, epoch: u64, part: &[Batch]) -> String {
         let mut hash = self.0.clone();
         add(&mut hash, &epoch.to_le_bytes());
-        for run in part {
+        for run in runs(part) {
             add(&mut hash, run.split.as_str().as_bytes());
-            for number in [run.first, u64::from(run.count), hash_of_lengths(run), hash_of_values(run)] {
+            for number in [run.first, u64::from(run.count), hash_of_lengths(&run), hash_of_values(&run)] {
                 add(&mut hash, &number.to_le_bytes());
             }
         }

@@ -50,7 +50,7 @@ impl PartLimits {
 pub struct Uncuttable(SplitId);
 
 /// Fills each part until the next record would exceed a limit. A part has one batch for each run of
-/// consecutive records.
+/// consecutive records with one schema.
 #[derive(Debug)]
 pub struct Cutter {
     limits: PartLimits,
@@ -97,8 +97,8 @@ impl Cutter {
     pub fn take_rest(&mut self) -> Option<Vec<Batch>> {
         (self.records, self.bytes) = (0, 0);
         let pieces = std::mem::take(&mut self.pieces);
-        let goes_on = |one: &Batch, next: &Batch| one.first + u64::from(one.count) == next.first && one.split == next.split;
-        (!pieces.is_empty()).then(|| pieces.chunk_by(goes_on).filter_map(join).collect())
+        let runs = pieces.chunk_by(|one, next| goes_on(one, next) && one.schema_id() == next.schema_id());
+        (!pieces.is_empty()).then(|| runs.filter_map(join).collect())
     }
 
     /// The index of the batch's first record that does not fit into the part.
@@ -139,14 +139,24 @@ pub(super) fn is_text(batch: &Batch) -> bool {
     batch.framing == Framing::LineFeed && batch.absent.as_deref().is_none_or(<[u32]>::is_empty) && batch.metadata(0).is_none()
 }
 
+fn goes_on(one: &Batch, next: &Batch) -> bool {
+    one.first + u64::from(one.count) == next.first && one.split == next.split
+}
+
+/// One batch for each run of a part, whatever its schemas are.
+pub(super) fn runs(part: &[Batch]) -> impl Iterator<Item = Batch> {
+    part.chunk_by(goes_on).filter_map(join)
+}
+
 /// One batch with the records of a run. Only text keeps its line feeds. `None` for an empty run.
 fn join(run: &[Batch]) -> Option<Batch> {
     let first = run.first()?;
-    Some(match run {
+    let joined = match run {
         [only] if is_text(only) || only.framing == Framing::Bare => only.clone(),
         _ if run.iter().all(is_text) => join_text(first, run),
         _ => join_records(first, run),
-    })
+    };
+    Some(Batch { schema: first.schema.clone(), ..joined })
 }
 
 fn join_text(first: &Batch, run: &[Batch]) -> Batch {

@@ -2,18 +2,20 @@
 //! block has batches of one split. The handle has the checksum of the index, and the index has that
 //! of each block, so a commit reads the file once and holds little of it.
 //!
-//! A change of this layout needs another handle format.
+//! The schemas of its batches follow the index, if they have any. Another change of this layout needs another handle format.
 
 mod batches;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::hash::Hasher as _;
 use std::io;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use twox_hash::XxHash3_64;
 use weir_protocol::{Label, SplitId};
+use weir_records::schema::Schema;
 use weir_records::{Batch, Input, Prepared};
 
 use super::{Cutter, Folder, NewFile, OpenFile, PartLimits};
@@ -77,6 +79,22 @@ struct Block {
     extent: Extent,
 }
 
+#[derive(Default, Serialize, Deserialize)]
+struct Schemas {
+    all: Vec<Schema>,
+    /// An index in `all`, by a batch's split and first record.
+    of_batches: BTreeMap<SplitId, BTreeMap<u64, usize>>,
+}
+
+impl Schemas {
+    fn add(&mut self, batch: &Batch) {
+        let Some(schema) = batch.schema.as_deref() else { return };
+        let index = self.all.iter().position(|known| known.id() == schema.id()).unwrap_or(self.all.len());
+        self.all.extend((index == self.all.len()).then(|| schema.clone()));
+        self.of_batches.entry(batch.split.clone()).or_default().insert(batch.first, index);
+    }
+}
+
 /// Small batches that wait for more.
 struct Gathered {
     split: SplitId,
@@ -90,6 +108,7 @@ struct Gathered {
 pub(super) struct NewSpool {
     file: Box<dyn NewFile>,
     index: Index,
+    schemas: Schemas,
     gathered: Option<Gathered>,
     written: u64,
     records: u64,
@@ -98,11 +117,19 @@ pub(super) struct NewSpool {
 impl NewSpool {
     pub(super) async fn create(folder: &dyn Folder, label: &Label, input: Input, cut: Cut) -> io::Result<Self> {
         let file = folder.create(&name(label)).await?;
-        Ok(Self { file, index: Index { label: label.clone(), input, cut, blocks: Vec::new() }, gathered: None, written: 0, records: 0 })
+        Ok(Self {
+            file,
+            index: Index { label: label.clone(), input, cut, blocks: Vec::new() },
+            schemas: Schemas::default(),
+            gathered: None,
+            written: 0,
+            records: 0,
+        })
     }
 
     /// The batch has `ends`.
     pub(super) async fn add(&mut self, batch: &Batch) -> io::Result<()> {
+        self.schemas.add(batch);
         let pieces = batches::encode(batch)?;
         let is_large = pieces.iter().map(Bytes::len).sum::<usize>() >= BLOCK_BYTES;
         let has_room = |open: &Gathered| open.split == batch.split && open.end <= batch.first && open.bytes.len() < BLOCK_BYTES;
@@ -127,6 +154,8 @@ impl NewSpool {
             self.index.blocks.sort_by(|one, other| (&one.split, one.first).cmp(&(&other.split, other.first)));
         }
         let index = postcard::to_stdvec(&self.index).map_err(io::Error::other)?;
+        let index =
+            if self.schemas.all.is_empty() { index } else { postcard::to_extend(&self.schemas, index).map_err(io::Error::other)? };
         let index = self.write(vec![index.into()]).await?;
         self.file.sync().await?;
         Ok(Prepared { handle: serde_json::to_vec(&Handle { cut: self.index.cut, index })?, records: Some(self.records) })
@@ -172,14 +201,25 @@ pub(super) struct Spool {
     pub(super) input: Input,
     blocks: VecDeque<Block>,
     cutter: Cutter,
+    schemas: Vec<Arc<Schema>>,
+    of_batches: BTreeMap<SplitId, BTreeMap<u64, usize>>,
 }
 
 impl Spool {
     pub(super) async fn open(folder: &dyn Folder, label: &Label, handle: &Handle) -> Result<Self, Unreadable> {
         let mut file = folder.open(&name(label)).await.map_err(Unreadable::Failed)?.ok_or(Unreadable::Missing)?;
         let index = read(file.as_mut(), handle.index).await?;
-        let Index { input, cut, blocks, .. } = postcard::from_bytes::<Index>(&index).map_err(|_| Unreadable::Damaged)?;
-        Ok(Self { file, input, blocks: blocks.into(), cutter: Cutter::new(cut.limits) })
+        let (Index { input, cut, blocks, .. }, rest) = postcard::take_from_bytes(&index).map_err(|_| Unreadable::Damaged)?;
+        let Schemas { all, of_batches } =
+            if rest.is_empty() { Schemas::default() } else { postcard::from_bytes(rest).map_err(|_| Unreadable::Damaged)? };
+        Ok(Self {
+            file,
+            input,
+            blocks: blocks.into(),
+            cutter: Cutter::new(cut.limits),
+            schemas: all.into_iter().map(Arc::new).collect(),
+            of_batches,
+        })
     }
 
     /// The next part, all of whose bytes are checked. Do not call it again after an error.
@@ -191,7 +231,9 @@ impl Spool {
             let Some(block) = self.blocks.pop_front() else { return Ok(self.cutter.take_rest()) };
             let mut bytes = read(self.file.as_mut(), block.extent).await?;
             while !bytes.is_empty() {
-                self.cutter.push(batches::decode(&block.split, &mut bytes).ok_or(Unreadable::Damaged)?);
+                let batch = batches::decode(&block.split, &mut bytes).ok_or(Unreadable::Damaged)?;
+                let schema = self.of_batches.get(&block.split).and_then(|firsts| self.schemas.get(*firsts.get(&batch.first)?));
+                self.cutter.push(Batch { schema: schema.cloned(), ..batch });
             }
         }
     }

@@ -9,6 +9,7 @@ use weir_ledger::LedgerError;
 use weir_protocol::decide::Owed;
 use weir_protocol::{Answer, Durable, Generation, Labels, Manifest, PipelineFacts, Resolution, SinkId};
 use weir_records::Profile;
+use weir_records::schema::Wanted;
 use weir_records::source::{BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_LARGE_BATCH_BYTES, MAX_RECORD_BYTES};
 use weir_steps::Stepped;
 
@@ -21,6 +22,7 @@ use crate::deferred::{self, Notes, Spools, Surroundings};
 use crate::effect::Effects;
 use crate::monitor::SharedMonitor;
 use crate::replay::{Attempts, Replay};
+use crate::schemas::{Declared, Schemas};
 use crate::settings::{CheckpointConfig, Settings};
 use crate::stop::Stop;
 use crate::sweep::Sweeper;
@@ -47,6 +49,7 @@ impl<'a> Driver<'a> {
         });
         let (state, permits) = facts.recover()?;
         let sighting = setup.ledger.sighting(setup.pipeline).await.map_err(Stop::from_ledger)?;
+        setup.source.describe_records(wanted_schemas(&opened));
         let intake;
         (setup.source, intake) = Stepped::around(setup.source, &setup.settings.steps, &setup.inputs, state.positions());
         setup.source.recall(state.positions(), sighting.as_deref());
@@ -120,11 +123,22 @@ fn checkpoint(setup: &GenerationSetup<'_>) -> CheckpointConfig {
     sinks.filter_map(|sink| sink.part_limits()).fold(setup.settings.checkpoint, |checkpoint, limits| limits.shorten(checkpoint))
 }
 
+fn wanted_schemas(opened: &Opened) -> Wanted {
+    opened.profiles.values().map(|profile| profile.schemas).max().unwrap_or_default()
+}
+
 fn context(setup: GenerationSetup<'_>, facts: &PipelineFacts, opened: Opened, spools: Option<Arc<Spools>>) -> Context {
     let settings = Settings { checkpoint: checkpoint(&setup), ..setup.settings.clone() };
     let limits = batch_limits(&setup, settings.checkpoint, &opened.profiles);
     let labels = Labels::new(setup.ledger.id(), setup.pipeline.clone());
-    let effects = Effects { lease: setup.lease, monitor: SharedMonitor::new(facts), generation: facts.generation };
+    let of_records = setup.sinks.iter().filter(|(_, sink)| !sink.takes_dead_letters());
+    let schemas = Arc::new(Schemas {
+        declared: of_records.filter_map(|(id, _)| Some((id.clone(), Declared::new(&settings.steps, &setup.inputs, id)?))).collect(),
+        awaited: setup.awaited,
+        generation: facts.generation,
+        are_wanted: wanted_schemas(&opened) != Wanted::Nothing,
+    });
+    let effects = Effects { schemas, lease: setup.lease, monitor: SharedMonitor::new(facts), generation: facts.generation };
     let GenerationSetup { endpoints, inputs, sinks, ledger, shutdown, progress, .. } = setup;
     Context {
         pipeline: setup.pipeline.clone(),

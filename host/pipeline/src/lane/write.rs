@@ -97,7 +97,7 @@ impl Invoke<'_> {
             WriterState::Unopened => open(self.setup, id).await?,
             WriterState::Open(..) | WriterState::Refused(_) | WriterState::Gone => return Err(no_writer(id)),
         };
-        let (transaction, writer) = begin(self.setup, id, self.epoch, writer).await?;
+        let (transaction, writer) = begin(self.setup, id, self.epoch, writer, Some(self.batch)).await?;
         let turn = match self.setup.context.sink(id)?.epoch_lock(self.setup.lane) {
             Some(lock) => Some(lock.lock_owned().await),
             None => None,
@@ -132,9 +132,21 @@ async fn open(setup: &LaneSetup, id: &SinkId) -> Result<Writer, Stop> {
 }
 
 /// Begins a sink's transaction in the epoch.
-pub(crate) async fn begin(setup: &LaneSetup, id: &SinkId, epoch: Epoch, writer: Writer) -> Result<(Transaction, OpenWriter), Stop> {
+pub(crate) async fn begin(
+    setup: &LaneSetup,
+    id: &SinkId,
+    epoch: Epoch,
+    mut writer: Writer,
+    first: Option<&Batch>,
+) -> Result<(Transaction, OpenWriter), Stop> {
     let transaction = setup.context.labels.transaction(id, setup.context.effects.generation, epoch, setup.lane, Attempt::FIRST)?;
+    let schemas = &setup.context.effects.schemas;
+    let schema = first.and_then(|batch| schemas.of(id, batch));
+    writer.announce(schema.iter().cloned().collect());
     let begun = setup.context.effects.begin(Fill::Epoch, writer, &transaction, Attempt::FIRST).await;
+    if let Err(EffectError::Plugin(error)) = &begun {
+        schemas.failed(id, schema, error);
+    }
     Ok((transaction, begun.map_err(|error| error.stop(id))?))
 }
 

@@ -24,6 +24,8 @@ pub(super) struct Sums {
     pub(super) has_read: bool,
     /// The newest time of each split.
     pub(super) newest: BTreeMap<SplitId, i64>,
+    /// The schemas of its batches, by their ids.
+    pub(super) schemas: BTreeMap<u64, Arc<weir_records::schema::Schema>>,
     pub(super) late: u64,
     /// The time of one late record.
     pub(super) late_time: Option<i64>,
@@ -62,6 +64,7 @@ impl Aggregator {
             none => none.insert(Adder::new(step.window.clone(), input, times.is_some()).map_err(Stop::from_discovery)?),
         };
         let added = adder.add(&mut self.sums.groups, batch, times.map(|times| times.of_batch.as_slice()), self.closed);
+        self.sums.schemas.extend(batch.schema.iter().map(|schema| (schema.id(), schema.clone())));
         self.sums.late += added.late.len() as u64;
         self.sums.late_time = added.late_time.or(self.sums.late_time);
         for index in added.late.into_iter().filter(|_| step.late.is_some()) {

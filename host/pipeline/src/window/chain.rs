@@ -3,6 +3,7 @@
 
 use weir_protocol::Epoch;
 use weir_protocol::window::{StateFile, WindowState};
+use weir_records::schema::Schema;
 use weir_steps::window::Groups;
 
 use super::merge::compute;
@@ -38,11 +39,12 @@ impl Contents {
     }
 }
 
-fn decode(bytes: &[u8]) -> postcard::Result<(SavedTimes, Groups)> {
+fn decode(bytes: &[u8]) -> postcard::Result<(SavedTimes, Groups, Schema)> {
     let ((seen, groups), rest) = compute(|| postcard::take_from_bytes(bytes))?;
     // Version 0.2.0 ended the file here.
-    let arrivals = if rest.is_empty() { Default::default() } else { postcard::from_bytes(rest)? };
-    Ok((SavedTimes { seen, arrivals }, groups))
+    let (arrivals, rest) = if rest.is_empty() { Default::default() } else { postcard::take_from_bytes(rest)? };
+    let schema = if rest.is_empty() { Schema::default() } else { postcard::from_bytes(rest)? };
+    Ok((SavedTimes { seen, arrivals }, groups, schema))
 }
 
 /// What some files of a chain hold together.
@@ -51,6 +53,7 @@ pub(super) struct Sum {
     pub(super) chain: StateChain,
     /// Those of the newest file.
     pub(super) times: SavedTimes,
+    pub(super) schema: Schema,
     pub(super) groups: Groups,
 }
 
@@ -71,9 +74,9 @@ impl Sum {
         let mut sum = Self::default();
         for file in files {
             let bytes = setup.files.read(&file.name, Some(file.hash)).await?;
-            let (times, mut more) = decode(&bytes).map_err(|error| setup.files.undecodable(&file.name, &error))?;
+            let (times, mut more, schema) = decode(&bytes).map_err(|error| setup.files.undecodable(&file.name, &error))?;
             sum.chain.0.push(Link { file, weight: more.memory() });
-            sum.times = times;
+            (sum.times, sum.schema) = (times, schema);
             compute(|| {
                 more.take_before(closed.unwrap_or(i64::MIN));
                 sum.groups.merge(&setup.step.window, more);
@@ -88,6 +91,7 @@ pub(super) struct Latest<'a> {
     pub(super) times: &'a SavedTimes,
     pub(super) groups: &'a Groups,
     pub(super) closed: Option<i64>,
+    pub(super) schema: &'a Schema,
 }
 
 impl StateChain {
@@ -104,13 +108,16 @@ impl StateChain {
             (false, true) => Some(change),
             (false, false) => fold(setup, replaced, change, &latest).await?,
         };
-        let Contents { bytes, weight } = match change {
+        let Contents { mut bytes, weight } = match change {
             Some(change) => change,
             None => {
                 self.0.clear();
                 Contents::of(latest.times, latest.groups)?
             }
         };
+        if latest.schema.id() != 0 {
+            files::append(&mut bytes, latest.schema)?;
+        }
         let builds_on = self.0.last().and_then(|link| FileName::parse(&link.file.name)).map(|file| file.epoch);
         self.0.push(Link { file: setup.files.write(FileKind::State, epoch, builds_on, bytes).await?, weight });
         Ok(())
@@ -132,7 +139,7 @@ async fn fold(setup: &WindowSetup, replaced: Vec<Link>, change: Contents, latest
         Err(stop) if stop.code == codes::STATE_GONE => return Ok(None),
         Err(stop) => return Err(stop),
     };
-    let (_, newest) = decode(&change.bytes).map_err(|error| Stop::internal(format!("cannot decode a window's change: {error}")))?;
+    let (_, newest, _) = decode(&change.bytes).map_err(|error| Stop::internal(format!("cannot decode a window's change: {error}")))?;
     compute(|| groups.merge(&setup.step.window, newest));
     Contents::of(latest.times, &groups).map(Some)
 }

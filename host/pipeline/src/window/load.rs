@@ -39,7 +39,7 @@ pub(super) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState) -> Re
     }
     let state = decided.window().cloned().unwrap_or_default();
     let abandons = is_abandoned(&state, step);
-    let Sum { chain, mut times, groups } = if abandons {
+    let Sum { chain, mut times, schema, groups } = if abandons {
         tracing::warn!(pipeline = %files.pipeline, "the records in open windows ({}) are given up, as `state.abandon` says", state.held);
         Sum::default()
     } else if state.held > 0 && state.definition != step.window.to_string() {
@@ -60,5 +60,5 @@ pub(super) async fn load(setup: Arc<WindowSetup>, decided: &PipelineState) -> Re
     setup.watermark.restore(times, state.time_ms.max(closed), closed);
     setup.watermark.set_full(groups.memory() > step.memory);
     let after = step.open_after().await.map_err(Stop::from_discovery)?;
-    Ok(Merger { setup, groups, chain, state, abandons, needs_base: false, after })
+    Ok(Merger { setup, groups, chain, state, abandons, needs_base: false, after, schema })
 }

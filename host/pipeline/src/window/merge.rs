@@ -10,6 +10,7 @@ use tokio::sync::mpsc;
 use weir_protocol::Epoch;
 use weir_protocol::window::{StateChange, WindowState};
 use weir_records::Column;
+use weir_records::schema::Schema;
 use weir_steps::output::Entry;
 use weir_steps::window::{Groups, format_time};
 use weir_steps::{AtEnd, Chain, RECORDS_BEFORE_WARNING};
@@ -17,6 +18,7 @@ use weir_steps::{AtEnd, Chain, RECORDS_BEFORE_WARNING};
 use super::adding::Sums;
 use super::chain::{Contents, Latest, StateChain};
 use super::clean::NeededFiles;
+use super::output::with_schema;
 use super::watermark::{BarrierTime, Closes};
 use super::{FileKind, WindowProgress, WindowSetup, files, warnings};
 use crate::lane::{Command, Report};
@@ -55,6 +57,8 @@ pub(super) struct Merger {
     /// Whether a file of that state is lost, so that even an idle epoch must write one.
     pub(super) needs_base: bool,
     pub(super) after: Chain,
+    /// The columns of all records so far.
+    pub(super) schema: Schema,
 }
 
 /// An epoch's result, with its files written.
@@ -130,9 +134,14 @@ impl Merger {
         }
 
         let (rows, row_entries) = self.apply_steps(closed.rows).await?;
+        let of_rows =
+            setup.types.as_ref().and_then(|types| self.after.schema(Some(&step.window.schema(&self.schema.with_declared(types)))));
+        let (row_entries, late_entries) = (with_schema(row_entries, of_rows.as_deref())?, with_schema(late_entries, Some(&self.schema))?);
         let output =
             [files.write_output(FileKind::Rows, epoch, row_entries).await?, files.write_output(FileKind::Late, epoch, late_entries).await?];
-        self.chain.extend(&setup, epoch, change, Latest { times: &cut.times, groups: &self.groups, closed: closed_ms }).await?;
+        self.chain
+            .extend(&setup, epoch, change, Latest { times: &cut.times, groups: &self.groups, closed: closed_ms, schema: &self.schema })
+            .await?;
         self.needs_base = false;
         let change = StateChange {
             base: std::mem::take(&mut self.state.files),
@@ -160,12 +169,13 @@ impl Merger {
     }
 
     /// The sums of all lanes together.
-    fn add_up(&self, lanes: Vec<Sums>) -> Sums {
+    fn add_up(&mut self, lanes: Vec<Sums>) -> Sums {
         let (step, mut all) = (&self.setup.step, Sums::default());
         for mut sums in lanes {
             if let Some(fields) = &sums.missing_fields {
                 step.missing.add(fields, || sums.groups.records());
             }
+            sums.schemas.values().for_each(|schema| self.schema = self.schema.merged(schema));
             // Each split has one lane.
             all.newest.append(&mut sums.newest);
             all.has_read |= sums.has_read;

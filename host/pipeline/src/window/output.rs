@@ -8,6 +8,7 @@ use bytes::Bytes;
 use tokio::sync::RwLock;
 use weir_protocol::{Position, Positions, PreparedHandle, SplitId};
 use weir_records::Input;
+use weir_records::schema::Schema;
 use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader};
 use weir_steps::output::{self, Entry};
 
@@ -15,6 +16,17 @@ use super::{FileKind, FileName, Files};
 use crate::context::Context;
 use crate::replay::Replay;
 use crate::stop::{Stop, Then};
+
+/// Begins a file that has a schema before its entries. An entry begins with 0 or 1.
+const SCHEMA_TAG: u8 = 2;
+
+/// The contents of an output file.
+pub(super) fn with_schema(entries: Vec<u8>, schema: Option<&Schema>) -> Result<Vec<u8>, Stop> {
+    let Some(schema) = schema.filter(|schema| schema.id() != 0 && !entries.is_empty()) else { return Ok(entries) };
+    let mut head = vec![SCHEMA_TAG];
+    super::files::append(&mut head, schema)?;
+    Ok([head, entries].concat())
+}
 
 /// Reads the output files of a generation's window.
 pub(super) fn replay(context: &Context) -> Replay {
@@ -45,12 +57,16 @@ impl OutputFiles {
         let (file, next) = FileName::of_split(split).zip(next).ok_or_else(|| Stop::internal(format!("{split} is no window's output")))?;
         let name = file.to_string();
         let entries = self.files.read(&name, None).await?;
-        let (mut starts, mut rest) = (Vec::new(), entries.as_ref());
+        let (mut starts, mut schema, mut rest) = (Vec::new(), None, entries.as_ref());
+        if let [SCHEMA_TAG, tagged @ ..] = rest {
+            let (found, behind) = postcard::take_from_bytes(tagged).map_err(|error| self.files.undecodable(&name, &error))?;
+            (schema, rest) = (Some(Arc::new(found)), behind);
+        }
         while !rest.is_empty() {
             starts.push(entries.len() - rest.len());
             (_, rest) = postcard::take_from_bytes::<Entry<'_>>(rest).map_err(|error| self.files.undecodable(&name, &error))?;
         }
-        Ok(Reader { split: split.clone(), entries, starts, next })
+        Ok(Reader { split: split.clone(), entries, schema, starts, next })
     }
 }
 
@@ -100,6 +116,7 @@ fn describe(split: &SplitId) -> String {
 struct Reader {
     split: SplitId,
     entries: Bytes,
+    schema: Option<Arc<Schema>>,
     /// Where each entry begins. All of them were decoded once.
     starts: Vec<usize>,
     next: u64,
@@ -112,7 +129,7 @@ impl SplitReader for Reader {
         let place = || format!("record {} of {}", self.next, describe(&self.split));
         let (read, count) = output::cut(entries, (&self.split, self.next), limits, place);
         self.next += count as u64;
-        Ok(read)
+        Ok(read.with_schema(self.schema.as_ref()))
     }
 
     fn position(&self) -> Position {

@@ -120,6 +120,7 @@ async fn setup(context: &Context, step: WindowStep) -> WindowSetup {
         input: context.inputs.window.clone(),
         bounded: source.bounded(),
         has_filter: steps.before.iter().any(|step| step.is_filter()),
+        types: context.effects.schemas.are_wanted.then(|| steps.types.clone()),
         files: Files::new(context),
         began_ms: wall_clock.now_ms(),
         wall_clock,

@@ -30,6 +30,7 @@ impl Batch {
             first: self.first.checked_add(u64::from(range.start))?,
             count: range.end - range.start,
             framing: self.framing,
+            schema: self.schema.clone(),
             bytes,
             ends: Some(shifted(self.ends.as_ref()?, &range)?),
             absent: self.absent.as_deref().map(|absent| within(absent, &range)),

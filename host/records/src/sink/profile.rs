@@ -82,6 +82,9 @@ pub struct Profile {
     /// these.
     #[serde(skip)]
     pub null_columns: bool,
+    /// What it has asked of schemas in `open`.
+    #[serde(skip)]
+    pub schemas: crate::schema::Wanted,
     /// The preferred maximum number of records in a batch, if any.
     pub max_batch_records: Option<u32>,
     /// How long the target keeps a prepared transaction; absent: for ever.

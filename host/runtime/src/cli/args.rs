@@ -268,6 +268,9 @@ pub(super) struct CheckArgs {
     /// Only guess the `columns` of Parquet from the first records
     #[arg(long, requires = "connect")]
     pub(super) columns: bool,
+    /// Print the statements that `create` and `add_columns` would run, and run none
+    #[arg(long, requires = "connect", conflicts_with = "columns")]
+    pub(super) ddl: bool,
     /// With --columns: read all records of a source that ends
     #[arg(long, requires = "columns")]
     pub(super) all: bool,

@@ -20,7 +20,7 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
     if args.columns {
         return Ok(guess_columns(&config, args.all, output).await);
     }
-    let mut found = if args.connect { connect(&config, &plugins).await } else { stay_offline(&config, &plugins).await };
+    let mut found = if args.connect { connect(&config, &plugins, args.ddl).await } else { stay_offline(&config, &plugins).await };
     for (id, pipeline) in &config.pipelines {
         // A probe has found the same.
         if !args.connect || found.problems.iter().all(|problem| problem.pipeline.as_ref() != Some(id)) {
@@ -55,7 +55,7 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
     if args.connect {
         columns.extend(["KEEPS", "TARGET"]);
     }
-    output.data(&table(&columns, &rows));
+    output.data(&if args.ddl { script(&found) } else { table(&columns, &rows) });
     for note in &found.notes {
         output.tell(&format!("note: {note}"));
     }
@@ -72,6 +72,15 @@ pub(super) async fn check(args: CheckArgs, output: Output) -> Result<Exit, Failu
         });
     }
     Ok(exit)
+}
+
+/// The statements as SQL, under a comment for each sink.
+fn script(found: &Findings) -> String {
+    let sections = found.statements.iter().map(|((pipeline, sink), statements)| match statements.join(";\n") {
+        none if none.is_empty() => format!("-- pipeline {pipeline}, sink {sink}: nothing to run for the records that wait"),
+        all => format!("-- pipeline {pipeline}, sink {sink}\n{all};"),
+    });
+    sections.collect::<Vec<_>>().join("\n")
 }
 
 /// The cells KEEPS (the lifetime of prepared transactions, or of keys) and TARGET.
@@ -99,6 +108,8 @@ fn as_json(config: &Config, plugins: &Plugins, found: &Findings, connected: bool
             });
             if let (Some(shown), true) = (shown.as_object_mut(), connected) {
                 shown.insert("profile".to_owned(), json!(found.profiles.get(&(id.clone(), sink.clone()))));
+                let statements = found.statements.get(&(id.clone(), sink.clone())).filter(|all| !all.is_empty());
+                shown.extend(statements.map(|all| ("statements".to_owned(), json!(all))));
             }
             sinks.insert(sink.to_string(), shown);
         }

@@ -6,6 +6,7 @@ use std::path::Path;
 use serde_json::{Map, Value, json};
 use weir_protocol::PipelineId;
 use weir_records::Format;
+use weir_records::schema::{self, Type};
 use weir_records::source::SourceError;
 use weir_steps::guess::{Column, Guess};
 
@@ -57,7 +58,8 @@ impl Guessed {
         let cannot = |why: &str| SourceError::stop(code::CHECK_NO_COLUMNS, why.to_owned());
         let mut source = pipeline.source.kind().open(folder, 1, &Default::default())?;
         let input = sample::prepare(source.as_mut()).await?.ok_or_else(|| cannot(NO_RECORDS))?;
-        let (mut guess, mut records, mut undecodable) = (None, 0, 0);
+        source.describe_records(schema::Wanted::Columns);
+        let (mut guess, mut own, mut records, mut undecodable) = (None, None, 0, 0);
         let mut add = async |sample: Sample| {
             let evaluation = evaluate(&pipeline.settings.steps, &input, &sample.decoded()).await?;
             let guess = match evaluation.format.format {
@@ -67,6 +69,7 @@ impl Guessed {
             };
             records += evaluation.output().flatten().inspect(|record| guess.add(record)).count() as u64;
             undecodable += sample.0.iter().filter(|record| record.is_err()).count() as u64;
+            own = own.take().or(sample.1);
             Ok(())
         };
         if !reads_all {
@@ -83,8 +86,11 @@ impl Guessed {
             }
         }
         let mut guess = guess.ok_or_else(|| cannot(NO_RECORDS))?;
-        if pipeline.settings.steps.before.iter().all(|step| step.is_filter()) && pipeline.settings.steps.window.is_none() {
-            source.column_types().iter().for_each(|(name, kind)| guess.declare(name, kind));
+        let (steps, looks_like_text) = (&pipeline.settings.steps, |kind: &&Type| matches!(kind, Type::Decimal(..) | Type::Time(..)));
+        if let Some(known) = steps.open_before(&input).await?.schema(own.as_deref()).filter(|_| steps.window.is_none()) {
+            for schema::Column { name, kind, .. } in known.columns() {
+                kind.iter().filter(looks_like_text).for_each(|kind| guess.declare(name, &kind.to_string()));
+            }
         }
         let (drops_a_field, columns) = (guess.has_unnamed_values(), guess.columns());
         if records == 0 || columns.is_empty() { Err(cannot(NO_RECORDS)) } else { Ok(Self { records, undecodable, drops_a_field, columns }) }

@@ -108,6 +108,11 @@ pub(crate) struct Pipeline {
     #[serde(default, skip_serializing)]
     #[schemars(length(max = 64))]
     steps: Vec<Step>,
+    /// The types of the fields that the sinks get, in place of those in the records' own schema. `required` or `key` can
+    /// follow a type. See docs/types.md.
+    #[serde(default, skip_serializing)]
+    #[schemars(extend("examples" = [{ "id": "long key", "price": "decimal(12,2)", "born": "date(days)" }]))]
+    types: BTreeMap<String, String>,
     /// The field that holds a record's time. A window needs it. In a mapping, `zone` is the offset
     /// of times that have none (default: UTC), and `unit` is the unit of times that are numbers.
     #[serde(default, skip_serializing)]

@@ -9,6 +9,7 @@ mod window;
 use std::sync::Arc;
 
 use weir_protocol::{Code, Hash};
+use weir_records::schema::Column;
 use weir_records::step::Step;
 use weir_records::{Format, Input};
 use weir_steps::Steps;
@@ -70,7 +71,15 @@ impl StepsReader<'_> {
         if let Some(window) = &mut steps.window {
             window.warnings = self.warnings(window);
         }
+        steps.types = keys(self.draft.node(&under(self.at, "types"))).iter().filter_map(|name| self.declared(name)).collect();
         (steps, digests)
+    }
+
+    /// An entry of `types`.
+    fn declared(&mut self, name: &str) -> Option<Column> {
+        let at = under(&under(self.at, "types"), name);
+        let declared = Column::declare(name, &self.draft.section::<String>(&at)?);
+        declared.map_or_else(|help| self.draft.refuse(&at, code::CONFIG_BAD_VALUE, "this is not a type".to_owned(), &help), Some)
     }
 
     fn kind(&mut self, at: &[Segment]) -> Option<&'static str> {

@@ -109,6 +109,7 @@ fn a_profiles_wishes_set_the_size_of_a_batch_within_the_hosts_limits() {
             also_known_as: vec![],
             long_records,
             null_columns: true,
+            schemas: Default::default(),
             labels_kept: None,
         })
     };

@@ -56,8 +56,8 @@ weir_protocol::codes! {
         "A record's schema is invalid, or exceeds a limit.",
         "Correct the producer. To make that schema's records dead letters, add the entry from the message to `abandon`.";
     REGISTRY_PROTOBUF = "registry-protobuf", User, Never,
-        "A record's schema is Protobuf, which Weir does not decode.",
-        "Let the producer write Avro or JSON Schema, or pass the bytes on with `format: opaque`.";
+        "A record is Protobuf from Apicurio's serializer, whose frame Weir does not read.",
+        "Let the producer use Confluent's serializer, or pass the bytes on with `format: opaque`.";
     CHANGE_TRUNCATE = "change-truncate", User, Never,
         "A change stream says that its table was truncated.",
         "Add the entry from the message to `abandon`. Once the pipeline has caught up, remove the old rows as the message says.";

@@ -2,10 +2,11 @@
 //! module here knows a broker.
 //!
 //! `metadata` adds fields. A record with a schema, or a change, goes through `convert`. `unpack` finds its
-//! schema, perhaps in the `registry`, and `halt` says why it stops the pipeline. `supplied` takes the
+//! schema, perhaps in the `registry`, `describe` names its columns, and `halt` says why it stops the pipeline. `supplied` takes the
 //! records of Flink and of `weir test`.
 
 pub(super) mod convert;
+mod describe;
 pub(super) mod halt;
 pub(super) mod metadata;
 pub(super) mod registry;
@@ -41,8 +42,8 @@ pub struct Decoder {
     /// Whether a null value becomes a row.
     pub(super) has_changes: bool,
     pub(super) fields: Fields,
-    /// From the schema of the first record.
-    pub(super) column_types: std::sync::OnceLock<Vec<(String, String)>>,
+    /// What the sinks ask of schemas.
+    pub(super) describes: std::sync::OnceLock<weir_records::schema::Wanted>,
     traps: traps::Traps,
     has_registry: bool,
     has_versions: bool,
@@ -64,7 +65,7 @@ impl Decoder {
             validate: config.validate,
             strips_prefix,
             traps: traps::Traps::default(),
-            column_types: Default::default(),
+            describes: Default::default(),
             fields,
         }
     }
@@ -110,7 +111,7 @@ impl Decoder {
             Some(json) if self.strips_prefix => Ok(json),
             Some(_) => Err("the value begins with the five bytes of a schema registry; add `schema_prefix: strip` to the source"),
             None => Err("the value begins with a zero byte, as Avro and Protobuf from a schema registry do. `format: registry` \
-                 reads Avro, and `format: opaque` passes on any bytes"),
+                 reads them, and `format: opaque` passes on any bytes"),
         }
     }
 

@@ -42,8 +42,8 @@ impl SteppedReader {
         Self { inner, chains, intake, place: source.inner.describe(split, None), next, end, pending: None, times: None }
     }
 
-    async fn apply(&mut self, input: Batch) -> Result<(), SourceError> {
-        let (passed, times) = self.chains.apply(&input.values().collect()).await?;
+    async fn apply(&mut self, mut input: Batch) -> Result<(), SourceError> {
+        let (passed, times) = self.chains.apply(&mut input).await?;
         self.times = times;
         let times = self.times.as_mut().map(|times| std::mem::take(&mut times.of_batch)).unwrap_or_default().into_iter();
         let rejected = passed.rejected.into_iter().map(|rejection| (rejection.index, Err(rejection.reason)));
@@ -61,6 +61,7 @@ impl SteppedReader {
         });
         let record = input.first + u64::from(left.front()?.0);
         let (read, count) = output::cut(entries, (&input.split, self.next), limits, || format!("record {record} of {}", self.place));
+        let read = read.with_schema(input.schema.as_ref());
         self.next += count as u64;
         let passed = left.drain(..count).filter(|(_, output)| output.is_ok()).count();
         if let Some(handed) = &mut self.times {

@@ -19,7 +19,7 @@ fn limits(records: u32) -> BatchLimits {
 /// The source after a start, with a window behind the steps.
 async fn start(records: &[&'static str], before: &[Arc<dyn Step>], decided: Option<&Position>) -> Box<dyn Source> {
     let window = WindowStep::new(window::window(&[], &["count"]));
-    let steps = Steps { before: before.to_vec(), window: Some(window) };
+    let steps = Steps { before: before.to_vec(), window: Some(window), ..Steps::default() };
     let decided = decided.map(|position| (split(), position.clone())).into_iter().collect();
     Stepped::around(Box::new(Log { records: records.to_vec(), next: 0 }), &steps, &steps.inputs(&JSON).await.unwrap(), &decided).0
 }
@@ -169,6 +169,6 @@ async fn each_output_keeps_the_time_and_metadata_of_its_input() {
 
 #[tokio::test]
 async fn an_error_names_its_step() {
-    let steps = Steps { before: vec![words(), Arc::new(format::step(Format::Csv, &[]))], window: None };
+    let steps = Steps { before: vec![words(), Arc::new(format::step(Format::Csv, &[]))], ..Steps::default() };
     assert!(steps.inputs(&JSON).await.unwrap_err().message.starts_with("format: JSON has no fixed columns"));
 }

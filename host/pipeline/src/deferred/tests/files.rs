@@ -5,9 +5,10 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use weir_protocol::{Attempt, Epoch, Generation, Label, Labels, Lane, LedgerId};
 use weir_records::batch::Metadata;
+use weir_records::schema::{Column, Schema, Type};
 use weir_records::{Batch, BatchBuilder, Format, Input};
 
-use super::{PartLimits, runs, split, text};
+use super::{PartLimits, key, runs, split, text};
 use crate::deferred::spool::{Cut, Handle, NewSpool, Spool, Unreadable};
 use crate::deferred::spools::generation_of;
 use crate::deferred::{Folder, NewFile, OpenFile, mark};
@@ -109,6 +110,18 @@ async fn interleaved_splits_are_sorted_unless_a_repair_keeps_their_order() {
     assert_eq!(runs(&file.parts(&handle).await.unwrap()), ["a0+2 a5+1 b0+1", "b1+1"]);
     let handle = file.fill("t", Cut { keeps_order: true, ..sorted(4) }, &batches).await;
     assert_eq!(runs(&file.parts(&handle).await.unwrap()), ["b0+1 a0+2 b1+1", "a5+1"]);
+}
+
+#[tokio::test]
+async fn a_spool_keeps_its_schemas_and_they_change_no_part_or_key() {
+    let (file, bare) = (OneFile::default(), [text("a", 0, &["1"]), text("a", 1, &["2"]), text("a", 2, &["3", "4"]), text("a", 4, &["5"])]);
+    let [old, new] = [Type::Int, Type::Long].map(|kind| Some(Arc::new(Schema::from(vec![Column::new("id", kind)]))));
+    let typed = bare.iter().zip([&old, &old, &new, &None]).map(|(batch, schema)| Batch { schema: schema.clone(), ..batch.clone() });
+    let without = file.parts(&file.fill("t", sorted(3), &bare).await).await.unwrap();
+    let with = file.parts(&file.fill("t", sorted(3), &Vec::from_iter(typed)).await).await.unwrap();
+    assert_eq!(runs(&with), ["a0+2 a2+1", "a3+1 a4+1"]);
+    assert_eq!(Vec::from_iter(with.iter().flatten().map(|batch| &batch.schema)), [&old, &new, &new, &None]);
+    assert_eq!(Vec::from_iter(with.iter().map(|part| key(part))), Vec::from_iter(without.iter().map(|part| key(part))));
 }
 
 /// As from 4,000 small files, or from a compacted topic.

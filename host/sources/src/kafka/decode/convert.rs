@@ -1,8 +1,12 @@
 //! Makes plain JSON of a record that has a schema, or that is a change.
 
+use std::sync::Arc;
+
 use weir_formats::decode::changes::{Change, Envelope, Rows, Rules, Shaping};
 use weir_kafka::batch::Record;
+use weir_records::schema::{Schema, Wanted};
 
+use super::describe::Described;
 use super::halt::{self, Halt};
 use super::metadata::Origin;
 use super::registry::Registry;
@@ -40,6 +44,7 @@ pub(crate) struct Buffers {
     /// The rows since the last look at a key.
     unchecked: u8,
     has_null_list: bool,
+    described: Described,
 }
 
 pub(crate) struct Converter<'a> {
@@ -71,15 +76,30 @@ impl Buffers {
         let mut rows = config.changes.map(|changes| Rows::new(changes.into(), config.key_field.clone()));
         rows.iter_mut().for_each(|rows| rows.shaping = config.shaping());
         let (keys, values, (row, key)) = (Unpacker::new(config), Unpacker::new(config), Default::default());
-        config.converts().then_some(Self { keys, values, rows, shaping: config.shaping(), row, key, unchecked: 0, has_null_list: false })
+        config.converts().then_some(Self {
+            keys,
+            values,
+            rows,
+            shaping: config.shaping(),
+            row,
+            key,
+            unchecked: 0,
+            has_null_list: false,
+            described: Described::default(),
+        })
     }
 }
 
 impl Converter<'_> {
+    /// That of the last converted record, if the sinks want it.
+    pub(crate) fn schema(&self) -> Option<&Arc<Schema>> {
+        self.buffers.described.newest()
+    }
+
     /// Writes the JSON of the record at `place`, with its metadata.
     pub(crate) fn convert(&mut self, record: &Record<'_>, place: &Place, version: Option<i64>, out: &mut Vec<u8>) -> Result<(), Refusal> {
         let Self { config, decoder, registry, reading, .. } = *self;
-        let Buffers { keys, values, rows, shaping, row, key, unchecked, has_null_list } = &mut *self.buffers;
+        let Buffers { keys, values, rows, shaping, row, key, unchecked, has_null_list, described } = &mut *self.buffers;
         let (topic, rules) = (place.partition.topic.as_str(), reading.rules());
         let encoding = match (registry, config.format) {
             (Some(registry), _) => Encoding::Registry(Lookup { registry, abandon: &config.abandon, topic, rules }),
@@ -88,6 +108,10 @@ impl Converter<'_> {
             (None, _) => Encoding::Json,
         };
         let value = record.value.map(|value| values.value(value, record, encoding, decoder)).transpose()?;
+        if let Some(wanted) = decoder.describes.get().filter(|wanted| **wanted != Wanted::Nothing) {
+            let needs_key = *wanted == Wanted::Keys || rows.is_some() || config.metadata.key.is_some();
+            described.add(config, value, if needs_key { keys.describe_key(record, encoding, decoder, key)? } else { None });
+        }
         let mut write_key = |out: &mut Vec<u8>| keys.write_key(record, encoding, decoder, out);
         out.clear();
         let change = match rows {
@@ -102,10 +126,6 @@ impl Converter<'_> {
             Change::Truncate => return Err(truncate(config, reading, place, version)),
             Change::Incomplete(field) => return Err(incomplete(config, reading, place, &field)),
         };
-        if let Some(value) = &value {
-            let named = |(name, kind)| Some((shaping.name(name)?.into_owned(), kind));
-            decoder.column_types.get_or_init(|| value.column_types(envelope.op.map(|_| "after")).into_iter().filter_map(named).collect());
-        }
         if let Some(value) = value.filter(|_| reading == Reading::First && envelope.op.is_some()) {
             // The keys of a topic have one shape, so a sample is enough.
             if *unchecked == 0 && config.whole_key.is_none() {
@@ -117,6 +137,9 @@ impl Converter<'_> {
                     }
                     Err(_) => {}
                 }
+            }
+            if *unchecked == 0 {
+                decoder.traps.check_nulls(topic, value);
             }
             if decoder.skips_tombstones && envelope.is_delete() {
                 decoder.traps.check_delete(topic, out);

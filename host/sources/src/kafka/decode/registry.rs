@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use weir_formats::decode::changes::Rules;
 use weir_formats::decode::frame::{self, SchemaId};
-use weir_formats::decode::{Bytes, avro};
+use weir_formats::decode::{Bytes, avro, protobuf};
 use weir_kafka::batch::Record;
 use weir_protocol::Retry;
 use weir_records::source::SourceError;
@@ -60,6 +60,7 @@ impl Frames {
 #[derive(Debug)]
 pub(crate) enum Schema {
     Avro(avro::Schema),
+    Protobuf(protobuf::Schema),
     /// Weir needs nothing of a JSON Schema.
     Json,
 }

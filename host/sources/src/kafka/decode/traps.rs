@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
+use weir_formats::decode::Datum;
 use weir_formats::decode::changes::Shaping;
 use weir_formats::json;
 
@@ -14,6 +15,16 @@ impl Traps {
     /// True only at the first call with this name.
     pub(super) fn is_new(&self, name: &str) -> bool {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(name.to_owned())
+    }
+
+    /// By default, Confluent's converter for Protobuf cannot write NULL.
+    pub(super) fn check_nulls(&self, topic: &str, value: Datum<'_>) {
+        if matches!(value, Datum::Protobuf(message, _) if message.loses_nulls()) && self.is_new(&format!("nulls of {topic}")) {
+            tracing::warn!(
+                "the Protobuf schema in topic {topic} has no optional fields, so NULL arrives as 0 or as empty text. Set \
+                 `value.converter.optional.for.nullables=true` in the connector"
+            );
+        }
     }
 
     /// Debezium's router tells the rows of shards apart by a field that only their key has.

@@ -6,10 +6,12 @@ use weir_formats::decode::changes::Rules;
 use weir_formats::decode::frame::{self, SchemaId};
 use weir_formats::decode::{Bytes, Datum, connect};
 use weir_formats::json;
+use weir_formats::types::Type;
 use weir_kafka::batch::Record;
 
 use super::Decoder;
 use super::convert::Refusal;
+use super::describe::Key;
 use super::halt::{Halt, entry_for_schema};
 use super::registry::{Registry, Schema, Wanted};
 use crate::kafka::config::KafkaSourceConfig;
@@ -64,7 +66,7 @@ impl Unpacker {
                 .open(value)?
                 .ok_or_else(|| refuse("it is not JSON with just `schema` and `payload`; `format: json` reads other JSON")),
             Encoding::Registry(lookup) => match lookup.registry.frames.open(value, record, false, lookup.rules) {
-                Some(framed) => self.registered(framed, lookup, false),
+                Some(framed) => self.registered(framed, record, lookup, false),
                 None if frame::is_of_glue(value) => {
                     Err(refuse("it has the prefix of AWS Glue's registry, which Weir cannot ask; use another converter"))
                 }
@@ -95,6 +97,38 @@ impl Unpacker {
         Ok(())
     }
 
+    /// `None` if the record has no key that can be read.
+    pub(super) fn describe_key<'a>(
+        &'a mut self,
+        record: &Record<'a>,
+        encoding: Encoding<'_>,
+        decoder: &Decoder,
+        scratch: &mut Vec<u8>,
+    ) -> Result<Option<Key<'a>>, Refusal> {
+        let Some(key) = record.key else { return Ok(None) };
+        if let (Encoding::Registry(lookup), KeyFormat::Auto) = (encoding, self.key_format)
+            && let Some(framed) = lookup.registry.frames.open(key, record, true, lookup.rules)
+        {
+            return match self.registered(framed, record, lookup, true) {
+                Ok(Datum::Json(text)) => Ok(Some(Key::of_json(text, None))),
+                // Whether a record becomes a dead letter must not depend on the sinks.
+                Err(Refusal::Bad(_)) => Ok(None),
+                found => Ok(Some(Key::Typed(found?))),
+            };
+        }
+        let kind = match self.key_format {
+            KeyFormat::Auto | KeyFormat::Json => None,
+            KeyFormat::Text => Some(Type::String),
+            KeyFormat::Integer => Some(Type::Long),
+            KeyFormat::Bytes => Some(self.bytes.into()),
+        };
+        if kind.is_none() && matches!(self.connect.open(key), Ok(Some(_))) {
+            return Ok(self.connect.open(key)?.map(Key::Typed));
+        }
+        scratch.clear();
+        Ok(self.write_key(record, encoding, decoder, scratch).ok().map(|()| Key::of_json(scratch, kind)))
+    }
+
     /// Keys often have another converter than values, so one without a schema id is read as Kafka
     /// Connect's JSON, as JSON, or else as text.
     fn write_any_key(
@@ -108,7 +142,7 @@ impl Unpacker {
         if let Encoding::Registry(lookup) = encoding
             && let Some(framed) = lookup.registry.frames.open(key, record, true, lookup.rules)
         {
-            return Ok(self.registered(framed, lookup, true)?.write(out).map_err(|why| format!("in its key, {why}"))?);
+            return Ok(self.registered(framed, record, lookup, true)?.write(out).map_err(|why| format!("in its key, {why}"))?);
         }
         let (key, start) = (decoder.without_prefix(key).unwrap_or(key), out.len());
         for datum in self.connect.open(key).ok().flatten().into_iter().chain([Datum::Json(key)]) {
@@ -131,6 +165,7 @@ impl Unpacker {
     fn registered<'a>(
         &'a mut self,
         (id, bytes): (SchemaId, &'a [u8]),
+        record: &Record<'_>,
         Lookup { registry, abandon, topic, rules }: Lookup<'_>,
         is_key: bool,
     ) -> Result<Datum<'a>, Refusal> {
@@ -143,6 +178,12 @@ impl Unpacker {
         }
         match self.registered.as_ref().map(|(_, schema)| &**schema) {
             Some(Schema::Avro(schema)) => Ok(Datum::Avro(schema, bytes)),
+            Some(Schema::Protobuf(schema)) => {
+                // The message indexes follow the id, also in a header.
+                let header = record.header(if is_key { frame::KEY_HEADER } else { frame::VALUE_HEADER }).and_then(frame::prefix);
+                let (message, rest) = schema.open(header.map_or(bytes, |(_, indexes)| indexes))?;
+                Ok(Datum::Protobuf(message, if header.is_some() { bytes } else { bytes.split_at(bytes.len() - rest.len()).1 }))
+            }
             Some(Schema::Json) => Ok(Datum::Json(bytes)),
             None => Err(Refusal::Halt(Halt::NeedsSchema(wanted()))),
         }

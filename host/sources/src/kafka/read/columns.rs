@@ -7,6 +7,7 @@ use weir_formats::decode::changes::Rules;
 use weir_kafka::batch::Record;
 use weir_protocol::SplitId;
 use weir_records::batch::UNKNOWN_TIMESTAMP;
+use weir_records::schema::Schema;
 use weir_records::source::{BatchLimits, MAX_UNDECODABLE_BYTES, SourceError, Undecodable};
 use weir_records::{Batch, Column, Envelope, Framing, HeaderColumns};
 
@@ -42,6 +43,8 @@ pub(super) struct Columns<'a> {
     scratch: Vec<u8>,
     /// The total size of all columns.
     bytes: usize,
+    /// That of all its records.
+    schema: Option<Arc<Schema>>,
     values: Growing,
     keys: Growing,
     timestamps: Vec<i64>,
@@ -105,6 +108,7 @@ impl<'a> Columns<'a> {
             examines,
             scratch,
             bytes: 0,
+            schema: None,
             values,
             keys,
             timestamps,
@@ -166,6 +170,7 @@ impl<'a> Columns<'a> {
             None => self.decoder.rewrite(record.value.unwrap_or_default(), &origin, &mut scratch).map_err(Refusal::Bad),
         };
         let added = match rewritten {
+            Ok(_) if !self.takes_schema() => Added::No,
             Ok(value) => self.add_as(Ok(value), record, place),
             Err(Refusal::Bad(problem)) => self.add_as(Err(problem), record, place),
             Err(_) if !self.timestamps.is_empty() => Added::No,
@@ -181,6 +186,15 @@ impl<'a> Columns<'a> {
         }
         self.scratch = scratch;
         added
+    }
+
+    /// Whether the converted record has the batch's schema. The first one sets it.
+    fn takes_schema(&mut self) -> bool {
+        let schema = self.converter.as_ref().and_then(Converter::schema);
+        if self.values.bytes.is_empty() {
+            self.schema = schema.cloned();
+        }
+        self.schema.as_ref().map(|own| own.id()) == schema.map(|new| new.id())
     }
 
     fn add_as(&mut self, rewritten: Result<&[u8], Problem>, record: &Record<'_>, place: &mut Place) -> Added {
@@ -269,6 +283,7 @@ impl<'a> Columns<'a> {
         let Column { bytes, ends, absent } = self.values.finish();
         Some(Batch {
             absent: Some(absent),
+            schema: self.schema,
             keys: Some(self.keys.finish()),
             timestamps: Some(self.timestamps.into()),
             headers: Some(HeaderColumns {

@@ -148,7 +148,7 @@ async fn a_schema_that_cannot_be_used_stops_until_it_is_abandoned() {
     registry.serve("schemas/ids/5", json!({ "schema": "syntax = \"proto3\";", "schemaType": "PROTOBUF" }));
     registry.serve("schemas/ids/6", record("Orphan", "int", &["gone"]));
     let unknown = codes::REGISTRY_UNKNOWN_SCHEMA;
-    for (id, code) in [(3, unknown), (4, codes::REGISTRY_BAD_SCHEMA), (5, codes::REGISTRY_PROTOBUF), (6, unknown)] {
+    for (id, code) in [(3, unknown), (4, codes::REGISTRY_BAD_SCHEMA), (5, codes::REGISTRY_BAD_SCHEMA), (6, unknown)] {
         let cluster = cluster_with(&[&[&format!("\0\0\0\0{}\x02", char::from(id)), "\0\0\0\0\x01\x02"]]);
         let error = stop(&cluster, registry.keys(json!({ "timeout": "1s" }))).await;
         assert_eq!((error.code, error.retry, entries(&error)), (code, false, json!([format!("schema:{id}")])));

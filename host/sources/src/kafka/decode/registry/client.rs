@@ -9,7 +9,7 @@ use data_encoding::BASE64;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use weir_formats::decode::frame::SchemaId;
-use weir_formats::decode::{Bytes, MAX_SCHEMA_BYTES, avro};
+use weir_formats::decode::{Bytes, MAX_SCHEMA_BYTES, avro, protobuf};
 use weir_kafka::Address;
 use weir_kafka::http::{self, NoAnswer};
 
@@ -52,6 +52,9 @@ struct Registered {
 
 #[derive(Clone, Deserialize, PartialEq, Eq, PartialOrd, Ord)]
 struct Reference {
+    /// In Protobuf, the path of the import.
+    #[serde(default)]
+    name: String,
     subject: String,
     version: i64,
 }
@@ -62,6 +65,7 @@ struct References {
     seen: BTreeSet<Reference>,
     /// Each comes after those that it needs.
     texts: Vec<String>,
+    names: Vec<String>,
 }
 
 impl Client {
@@ -96,19 +100,21 @@ impl Client {
         if found.rules.to_string().contains("\"ENCRYPT") {
             tracing::warn!("schema {id} has a rule that encrypts fields, and Weir passes them on encrypted");
         }
-        match found.kind.as_deref().unwrap_or("AVRO") {
-            "AVRO" => {
-                let mut references = References { of: id, seen: BTreeSet::new(), texts: Vec::new() };
-                self.follow(&found, &mut references)?;
-                avro::Schema::parse_with(&found.schema, &references.texts, self.bytes).map(Schema::Avro).map_err(|why| unusable(id, &why))
-            }
-            "JSON" => Ok(Schema::Json),
-            "PROTOBUF" => {
-                let what = "Weir reads only Avro and JSON Schema; `format: opaque` passes on any bytes";
-                Err((codes::REGISTRY_PROTOBUF, format!("schema {id} is Protobuf. {what}. {}", way_on(id))))
-            }
-            _ => Err(unusable(id, "it is neither Avro nor JSON Schema")),
+        let (kind, mut references) =
+            (found.kind.as_deref().unwrap_or("AVRO"), References { of: id, seen: BTreeSet::new(), texts: Vec::new(), names: Vec::new() });
+        if kind == "JSON" {
+            return Ok(Schema::Json);
         }
+        self.follow(&found, &mut references)?;
+        let References { names, texts, .. } = references;
+        let parsed = match kind {
+            "AVRO" => avro::Schema::parse_with(&found.schema, &texts, self.bytes).map(Schema::Avro),
+            "PROTOBUF" => {
+                protobuf::Schema::parse(&found.schema, &Vec::from_iter(names.into_iter().zip(texts)), self.bytes).map(Schema::Protobuf)
+            }
+            _ => Err("it is not Avro, Protobuf or JSON Schema".to_owned()),
+        };
+        parsed.map_err(|why| unusable(id, &why))
     }
 
     fn follow(&self, schema: &Registered, all: &mut References) -> Result<(), Problem> {
@@ -133,6 +139,7 @@ impl Client {
             )?)?;
             self.follow(&found, all)?;
             all.texts.push(found.schema);
+            all.names.push(reference.name);
         }
         Ok(())
     }
@@ -143,6 +150,10 @@ impl Client {
             let root = self.base.split("/apis/").next().unwrap_or_default();
             let answer = self.get_under(root, &format!("apis/registry/v2/ids/{kind}/{number}?dereference=true"))?;
             let body = self.body(answer, &name, "Apicurio's serializer wrote the record, so `url` must name its registry", *id)?;
+            if body.trim_ascii_start().starts_with(b"syntax") {
+                let what = "is Protobuf from Apicurio's serializer, whose frame Weir does not read; use Confluent's serializer";
+                return Err((codes::REGISTRY_PROTOBUF, format!("{name} {what}. {}", way_on(*id))));
+            }
             let is_json = serde_json::from_slice::<serde_json::Value>(&body)
                 .is_ok_and(|schema| schema.get("type").is_some_and(|kind| kind == "object"));
             Ok(Registered { schema: String::from_utf8_lossy(&body).into(), kind: is_json.then(|| "JSON".into()), ..Registered::default() })

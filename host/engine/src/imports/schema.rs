@@ -1,0 +1,77 @@
+//! `weir:schema`.
+
+use std::sync::Arc;
+
+use wasmtime::component::{ComponentType, Linker, Lower};
+use weir_records::Batch;
+use weir_records::schema::{self, Schema, Touched, Wanted};
+use weir_records::secrets::hide;
+use weir_records::text::clean;
+
+use crate::store::State;
+
+pub(crate) const INTERFACES: [&str; 2] = ["weir:schema/columns@0.1.0", "weir:schema/fields@0.1.0"];
+const MAX_STATEMENTS: usize = 64;
+const MAX_STATEMENT_BYTES: usize = 1 << 20;
+
+/// What an instance can ask, and what it has said.
+#[derive(Default)]
+pub(crate) struct Schemas {
+    pub(crate) are_offered: bool,
+    /// For the running call, or the next one.
+    pub(crate) in_hand: Vec<Option<Arc<Schema>>>,
+    pub(crate) wanted: Wanted,
+    pub(crate) statements: Vec<String>,
+    pub(crate) touched: Option<Touched>,
+}
+
+impl Schemas {
+    pub(crate) fn show(&mut self, batches: &[Batch]) {
+        self.in_hand.extend(batches.iter().map(|batch| batch.schema.clone()));
+    }
+}
+
+#[derive(ComponentType, Lower)]
+#[component(record)]
+struct Column {
+    name: String,
+    kind: String,
+    required: bool,
+    key: bool,
+    #[component(name = "has-default")]
+    has_default: bool,
+    metadata: bool,
+}
+
+impl From<&schema::Column> for Column {
+    fn from(column: &schema::Column) -> Self {
+        let schema::Column { name, kind, required, key, has_default, metadata } = column.clone();
+        Self { name, kind: kind.map(String::from).unwrap_or_default(), required, key, has_default, metadata }
+    }
+}
+
+pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
+    let [for_sinks, for_steps] = INTERFACES;
+    let mut columns = linker.instance(for_sinks)?;
+    columns.func_wrap("ask", |mut store, (keys,): (bool,)| {
+        let own = &mut store.data_mut().schemas;
+        own.wanted = own.wanted.max(if keys { Wanted::Keys } else { Wanted::Columns });
+        Ok((own.are_offered,))
+    })?;
+    columns.func_wrap("ids", |store, (): ()| {
+        Ok((Vec::from_iter(store.data().schemas.in_hand.iter().map(|schema| schema.as_deref().map_or(0, Schema::id))),))
+    })?;
+    columns.func_wrap("get", |store, (index,): (u32,)| {
+        let schema = store.data().schemas.in_hand.get(index as usize).and_then(Option::as_deref);
+        Ok((Vec::from_iter(schema.into_iter().flat_map(Schema::columns).map(Column::from)),))
+    })?;
+    columns.func_wrap("plan", |mut store, (statement,): (String,)| {
+        let all = &mut store.data_mut().schemas.statements;
+        all.extend((all.len() < MAX_STATEMENTS).then(|| clean(&hide(&statement), MAX_STATEMENT_BYTES)));
+        Ok(())
+    })?;
+    linker.instance(for_steps)?.func_wrap("keep", |mut store, (written, removed): (Vec<String>, Vec<String>)| {
+        store.data_mut().schemas.touched = Some(Touched { written, removed });
+        Ok(())
+    })
+}

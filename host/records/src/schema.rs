@@ -1,0 +1,59 @@
+//! The types that go beside batches. Design note 35 has their way.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+pub use weir_formats::types::{Clock, Column, NAMES, Schema, Type};
+
+/// How much a sink asks of a source's schemas.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Wanted {
+    /// It has not asked.
+    #[default]
+    Nothing,
+    /// The columns, and the key of changes.
+    Columns,
+    /// Also the key of other records.
+    Keys,
+}
+
+/// The exceptions of a step that leaves fields as they are.
+#[derive(Clone, Debug, Default)]
+pub struct Touched {
+    /// It may set these.
+    pub written: Vec<String>,
+    /// Its output never has these.
+    pub removed: Vec<String>,
+}
+
+impl Touched {
+    /// The schema of the step's output.
+    pub fn apply(&self, input: &Schema) -> Schema {
+        let untyped =
+            |name: &String| Column { kind: None, required: false, ..input.get(name).cloned().unwrap_or_else(|| Column::new(name, None)) };
+        let all: Schema = input.columns().iter().cloned().chain(self.written.iter().map(untyped)).collect();
+        all.filtered(|name| !self.removed.iter().any(|removed| removed == name))
+    }
+}
+
+/// The columns of a CSV header, as far as a schema knows them.
+pub fn of_header(schema: &Schema, header: &[String]) -> Schema {
+    let untyped = header.iter().filter(|name| !name.is_empty()).map(|name| Column::new(name, None));
+    untyped.chain(Vec::from(schema.filtered(|name| header.iter().any(|known| known == name)))).collect()
+}
+
+/// Remembers what schemas have become, because a batch can be a single record.
+#[derive(Debug, Default)]
+pub struct Memo(BTreeMap<u64, Option<Arc<Schema>>>);
+
+impl Memo {
+    const CAPACITY: usize = 64;
+
+    /// `derive` must always give the same for the same input.
+    pub fn get(&mut self, input: &Schema, derive: impl FnOnce(&Schema) -> Option<Schema>) -> Option<Arc<Schema>> {
+        if self.0.len() > Self::CAPACITY {
+            self.0.clear();
+        }
+        self.0.entry(input.id()).or_insert_with(|| derive(input).map(Arc::new)).clone()
+    }
+}

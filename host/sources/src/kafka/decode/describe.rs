@@ -1,0 +1,98 @@
+//! The columns of a converted record. They depend only on its schemas and the configuration.
+
+use std::sync::Arc;
+
+use weir_formats::decode::Datum;
+use weir_formats::decode::changes::DELETED;
+use weir_formats::json;
+use weir_formats::types::{Clock, Column, Schema, Type};
+
+use crate::kafka::config::KafkaSourceConfig;
+use crate::kafka::config::changes::Changes;
+use crate::kafka::config::metadata::{Part, Spelling};
+
+/// A partition rarely mixes more.
+const SCHEMAS_KEPT: usize = 32;
+
+/// What is known of a record's key.
+pub(super) enum Key<'a> {
+    Typed(Datum<'a>),
+    /// Its columns, as [`Datum::columns`] would give them.
+    Plain(Schema),
+}
+
+/// A reader's last schemas, by the ids of value and key. The newest is first.
+#[derive(Default)]
+pub(super) struct Described(Vec<(Ids, Option<Arc<Schema>>)>);
+
+type Ids = [Option<u64>; 2];
+
+impl Key<'_> {
+    /// JSON tells the names of its fields. Only `key_format` tells a type.
+    pub(super) fn of_json(key: &[u8], kind: Option<Type>) -> Self {
+        Self::Plain(match json::members(key) {
+            Ok(members) => members.map(|(name, _)| Column::new(&name, None)).collect(),
+            Err(_) => vec![Column::new("", kind)].into(),
+        })
+    }
+}
+
+impl Described {
+    pub(super) fn newest(&self) -> Option<&Arc<Schema>> {
+        self.0.first()?.1.as_ref()
+    }
+
+    pub(super) fn add(&mut self, config: &KafkaSourceConfig, value: Option<Datum<'_>>, key: Option<Key<'_>>) {
+        let key_id = key.as_ref().map(|key| match key {
+            Key::Typed(datum) => datum.schema_id(),
+            Key::Plain(schema) => schema.id(),
+        });
+        let ids = [value.map(|value| value.schema_id()), key_id];
+        if let Some(at) = self.0.iter().position(|(known, _)| *known == ids) {
+            return self.0.swap(0, at);
+        }
+        let key = key.map(|key| match key {
+            Key::Typed(datum) => datum.columns(None),
+            Key::Plain(schema) => schema.into(),
+        });
+        self.0.insert(0, (ids, describe(config, value, &key.unwrap_or_default()).map(Arc::new)));
+        self.0.truncate(SCHEMAS_KEPT);
+    }
+}
+
+fn describe(config: &KafkaSourceConfig, value: Option<Datum<'_>>, key: &[Column]) -> Option<Schema> {
+    let is_debezium = config.changes == Some(Changes::Debezium);
+    let mut own = value.map(|value| value.columns(is_debezium.then_some("after"))).unwrap_or_default();
+    own.retain(|column| !column.name.is_empty());
+    if own.is_empty() && config.changes.is_none() {
+        return None;
+    }
+    let added = |name: &str, kind| Column { metadata: true, ..Column::new(name, kind) };
+    let metadata = config.metadata.parts().into_iter().map(|(name, part)| added(name, type_of(&part, key)));
+    let mark = config.changes.map(|_| added(DELETED, Type::Boolean));
+    Some(row(config, own.into(), key).into_iter().chain(mark).chain(metadata).collect())
+}
+
+/// The value's columns with those of the key, as the rows of changes have them.
+fn row(config: &KafkaSourceConfig, own: Schema, key: &[Column]) -> Vec<Column> {
+    let keyed = key.iter().map(|column| {
+        let name = config.key_field.as_ref().filter(|_| column.name.is_empty()).unwrap_or(&column.name);
+        Column { name: name.clone(), key: true, ..own.get(name).unwrap_or(column).clone() }
+    });
+    let all: Schema = own.columns().iter().cloned().chain(keyed).collect();
+    let Some(changes) = config.changes else { return all.filtered(|name| own.get(name).is_some()).into() };
+    let (shaping, joins_key) = (config.shaping(), changes == Changes::Upsert || config.whole_key == Some(true) || own.columns().is_empty());
+    let kept = all.filtered(|name| !name.is_empty() && shaping.name(name).is_some() && (joins_key || own.get(name).is_some()));
+    Vec::from(kept).into_iter().filter_map(|column| Some(Column { name: shaping.name(&column.name)?.into_owned(), ..column })).collect()
+}
+
+fn type_of(part: &Part, key: &[Column]) -> Type {
+    match (part, key) {
+        (Part::Key(Spelling::Text), [Column { name, kind, .. }]) if name.is_empty() => kind.clone().unwrap_or(Type::String),
+        (Part::Key(Spelling::Text), [_, ..]) | (Part::Headers(_) | Part::Before, _) => Type::Json,
+        (Part::Topic | Part::Key(_) | Part::Header(..) | Part::Op | Part::SourceTable, _) => Type::String,
+        (Part::Partition, _) => Type::Int,
+        (Part::Offset | Part::Version, _) => Type::Long,
+        (Part::Timestamp | Part::SourceTime, _) => Type::time(Clock::Utc),
+    }
+}
