@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use weir_sdk::error::{refused, unavailable};
-use weir_sdk::http::{Endpoint, Limits, Method, Request, Response, Transport, TransportError};
+use weir_sdk::http::{Endpoint, Limits, Method, Request, Response, Transport, TransportError, Upload as _};
 use weir_sdk::{Error, ErrorKind};
 
 use crate::config::Config;
@@ -158,6 +158,21 @@ impl<T: Transport> Client<T> {
     /// A GET that any front end answers.
     pub(crate) fn get_any(&mut self, path: &str, deadline: Deadline) -> Result<Reply, Error> {
         self.try_front_ends(|client, server| client.get_one(server, path, deadline))
+    }
+
+    /// A POST that any front end answers.
+    pub(crate) fn post(&mut self, path: &str, headers: &[(&str, &str)], body: &str, deadline: Deadline) -> Result<Reply, Error> {
+        self.try_front_ends(|client, server| {
+            let headers = client.identity().into_iter().chain(headers.iter().map(|&(name, value)| (name.into(), value.into()))).collect();
+            let limits = client.limits(deadline.at_ms).map_err(Failed::Everywhere)?;
+            let (request, until_ms) =
+                (Request { method: Method::Post, server, path: path.to_owned(), headers }, client.transport.now_ms() + limits.total_ms);
+            let answer = client.transport.upload(&request, limits).and_then(|mut upload| match upload.write(body.as_bytes(), until_ms) {
+                weir_sdk::http::Written::All => upload.finish(until_ms),
+                _ => upload.early_response(until_ms),
+            });
+            answer.map(|response| Reply::of(&response)).map_err(|error| Failed::Here(transport_error(&error)))
+        })
     }
 
     /// A GET that this front end, or the master it names, answers.

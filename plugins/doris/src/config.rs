@@ -10,6 +10,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use weir_sdk::http::Endpoint;
 use weir_sdk::table::changes::Deleted;
+use weir_sdk::table::ddl;
 
 use crate::endpoint;
 use crate::prepared::MayDrop;
@@ -116,6 +117,15 @@ pub(crate) struct Raw {
     /// The table's sequence column. A record changes nothing if the stored value is greater.
     #[schemars(length(min = 1))]
     version: Option<String>,
+    /// Create the table from the records' types, if it does not exist. See docs/types.md.
+    #[serde(default)]
+    create: bool,
+    /// Add a column for each new field in the records' types.
+    #[serde(default)]
+    add_columns: bool,
+    /// For `create`: the table's PROPERTIES, such as `replication_num: "1"`.
+    #[serde(default)]
+    table_properties: BTreeMap<String, String>,
     /// Additional Stream Load headers, sent unchanged, such as where, jsonpaths, partial_columns or
     /// timezone. If you set column_separator, enclose or escape, the sink sends CSV rows unchanged
     /// and Doris parses them. The sink refuses headers that affect exactly-once delivery, framing
@@ -244,6 +254,8 @@ pub(crate) struct Config {
     /// The field that marks a delete.
     pub(crate) deleted: Option<String>,
     pub(crate) version: Option<String>,
+    pub(crate) ddl: ddl::Keys,
+    pub(crate) table_properties: BTreeMap<String, String>,
     pub(crate) load_headers: Vec<(String, String)>,
     pub(crate) unknown_fields: UnknownFields,
     pub(crate) strict: bool,
@@ -290,6 +302,8 @@ pub(crate) enum ConfigError {
     Ratio(f64),
     #[error("key `unknown_fields`: with `jsonpaths` or `json_root`, the sink cannot tell which keys are unknown; remove `reject`")]
     RejectWithPaths,
+    #[error("`create` and `add_columns` do not work with `columns`, `jsonpaths` or `json_root`; rename fields in a `map` step")]
+    DdlWithMapping,
     #[error("key `load_headers`: remove `{name}`, which does not work with `key`, `deleted` or `version`: {instead}")]
     NotForChanges { name: &'static str, instead: &'static str },
 }
@@ -328,6 +342,7 @@ impl Config {
             check_value("function_column.sequence_col", version)?;
         }
         let deleted = raw.deleted.field().map(str::to_owned);
+        let ddl = ddl::Keys::new(raw.create, raw.add_columns);
         let config = Self {
             fe: endpoints("fe", &raw.fe)?,
             be: endpoints("be", &raw.be)?,
@@ -337,10 +352,16 @@ impl Config {
             database: raw.database,
             table: raw.table,
             columns: raw.columns,
-            unknown_fields: raw.unknown_fields.unwrap_or(if deleted.is_some() { UnknownFields::Reject } else { UnknownFields::Warn }),
+            unknown_fields: raw.unknown_fields.unwrap_or(if deleted.is_some() || ddl.are_set() {
+                UnknownFields::Reject
+            } else {
+                UnknownFields::Warn
+            }),
             key: raw.key,
             deleted,
             version: raw.version,
+            ddl,
+            table_properties: raw.table_properties,
             strict: raw.strict,
             max_filter_ratio: raw.max_filter_ratio,
             load_timeout_s: raw.load_timeout.unwrap_or_else(|| default_load_timeout(raw.prepared_lifetime)),
@@ -351,6 +372,9 @@ impl Config {
             labels_kept_s: raw.labels_kept,
             cluster: raw.cluster,
         };
+        if ddl.are_set() && (config.columns.is_some() || config.maps_json()) {
+            return Err(ConfigError::DdlWithMapping);
+        }
         let mut unfit = NOT_FOR_CHANGES.iter().flat_map(|(names, instead)| names.iter().map(move |name| (*name, *instead)));
         if let Some((name, instead)) = unfit.find(|(name, _)| config.takes_changes() && config.gives_header(name)) {
             return Err(ConfigError::NotForChanges { name, instead });
@@ -365,7 +389,7 @@ impl Config {
 
     /// Whether no record may pass without the table's schema.
     pub(crate) fn needs_schema(&self) -> bool {
-        self.unknown_fields == UnknownFields::Reject || self.takes_changes()
+        self.unknown_fields == UnknownFields::Reject || self.takes_changes() || self.ddl.are_set()
     }
 
     /// The rows that Doris may leave out.

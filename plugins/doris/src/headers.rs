@@ -97,7 +97,7 @@ pub(crate) fn load_headers(config: &Config, format: RowFormat, input: &Input) ->
         // The table's own sequence column counts. But with this header, Doris refuses a table without one.
         add("function_column.sequence_col", version);
     }
-    if config.takes_changes() && !config.gives_header("timezone") {
+    if (config.takes_changes() || config.ddl.are_set()) && !config.gives_header("timezone") {
         add("timezone", "UTC");
     }
     headers.extend(columns.map(|columns| ("columns".into(), columns)));

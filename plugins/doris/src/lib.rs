@@ -6,12 +6,13 @@
 //! through `client`, which handles servers, redirects and retries. `reply`, `verdict` and
 //! `prepared` interpret responses; `headers`, `rows` and `csv` build requests. `writer` keeps the
 //! `table` up to date, and `objects` checks each JSON record against it, with `skip` as its fast path.
-//! `changes` rewrites the records of a change stream, and `value` checks their values.
+//! `changes` rewrites the records of a change stream, and `value` checks their values. `ddl` creates the table, and adds columns.
 
 mod changes;
 mod client;
 mod config;
 mod csv;
+mod ddl;
 mod endpoint;
 mod error;
 mod headers;

@@ -46,6 +46,11 @@ impl<T: Transport> Client<T> {
         headers.push(("label".into(), PROBE_LABEL.into()));
         headers.extend_from_slice(load_headers);
         self.load_server(&path, &headers, deadline)?;
+        self.probe_cluster(deadline)
+    }
+
+    /// The checks that need no table.
+    pub(crate) fn probe_cluster(&mut self, deadline: Deadline) -> Result<(), Error> {
         self.two_phase_is_known(deadline)?;
         self.states_are_told(deadline)
     }

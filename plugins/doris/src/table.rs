@@ -34,6 +34,8 @@ pub(crate) struct Column {
     pub(crate) kind: String,
     /// The decimals of a DECIMAL.
     pub(crate) scale: Option<i64>,
+    /// All its digits.
+    pub(crate) precision: Option<i64>,
     /// Versions before 2025 do not report it.
     pub(crate) is_nullable: Option<bool>,
     pub(crate) is_key: Option<bool>,
@@ -71,6 +73,7 @@ impl Table {
                 name,
                 kind,
                 scale,
+                precision: text(column, "precision").parse().ok(),
                 is_nullable: flag("is_nullable"),
                 is_key: flag("is_key").or(shows_key.then(|| !aggregates(column))),
             })
@@ -117,7 +120,13 @@ impl Table {
     pub(crate) fn check(&self, format: RowFormat, given: &[String], config: &Config) -> Result<(), Error> {
         let table = &config.table;
         if self.columns.is_empty() && config.needs_schema() {
-            let who = if config.takes_changes() { "a sink with `key`, `deleted` or `version`" } else { "`unknown_fields: reject`" };
+            let who = if config.ddl.are_set() {
+                "a sink with `create` or `add_columns`"
+            } else if config.takes_changes() {
+                "a sink with `key`, `deleted` or `version`"
+            } else {
+                "`unknown_fields: reject`"
+            };
             return Err(refused(format!("{who} needs the columns of the table {table}; grant the user SELECT on it")));
         }
         if self.is_unique && config.version.is_none() && !config.gives_header("function_column.sequence_col") {

@@ -29,7 +29,7 @@ pub(crate) struct Writer {
     header: Vec<String>,
     /// Doris has said that its back ends store the tables.
     integrated: bool,
-    table: Table,
+    pub(crate) table: Table,
     /// When Doris last showed the table.
     seen_ms: Option<u64>,
     fields: Fields,
@@ -44,7 +44,8 @@ pub(crate) struct Writer {
 impl Writer {
     pub(crate) fn new(format: RowFormat, headers: Vec<(String, String)>, header: Vec<String>, config: &Config) -> Self {
         let (table, objects, header) = (Table::default(), Objects::default(), if format.is_csv() { header } else { Vec::new() });
-        let (fields, has_warned_of_zone) = (fields(&header, config, &table), config.gives_header("timezone") || config.takes_changes());
+        let (fields, has_warned_of_zone) =
+            (fields(&header, config, &table), config.gives_header("timezone") || config.takes_changes() || config.ddl.are_set());
         Self {
             format,
             headers,
@@ -86,6 +87,11 @@ impl Writer {
         self.fields = fields(&self.header, config, &table);
         self.table = table;
         Ok(())
+    }
+
+    /// Makes the next check ask for the table.
+    pub(crate) fn forget_table(&mut self) {
+        self.seen_ms = None;
     }
 
     /// The table, if the last answer is older than `lifetime_ms`. A failure counts only if records would

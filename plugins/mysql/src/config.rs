@@ -6,12 +6,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use weir_sdk::Error;
 use weir_sdk::table::bytes::{Decoder, Spelling};
-use weir_sdk::table::{Keys, Missing, Mode, Product, Server};
+use weir_sdk::table::{Keys, Missing, Mode, Product, Server, ddl};
 
 use crate::sql::name;
 
 /// A name has up to 64 characters of three bytes. The server refuses a longer one.
-const PRODUCT: Product = Product { name: "MySQL", schemes: &["mysql", "mariadb", "mysql2"], max_name_bytes: 192 };
+pub(crate) const PRODUCT: Product = Product { name: "MySQL", schemes: &["mysql", "mariadb", "mysql2"], max_name_bytes: 192 };
 const DEFAULT_PORT: u16 = 3306;
 
 #[derive(Deserialize, JsonSchema)]
@@ -30,8 +30,10 @@ pub(crate) struct Config {
     trust_server_key: Option<bool>,
     #[serde(flatten)]
     pub(crate) keys: Keys,
+    #[serde(flatten)]
+    pub(crate) ddl: ddl::Keys,
     /// How values of BINARY, VARBINARY and BLOB columns are spelled. text: they are the field's bytes. By
-    /// default base64 with `deleted`, as in change streams, and else text.
+    /// default base64 with `deleted`, `create` or `add_columns`, and else text.
     binary: Option<Spelling>,
     /// Accept a server that confirms a commit before it is on disk. A crash of the server can then lose
     /// records, unless its storage prevents that.
@@ -61,12 +63,18 @@ impl Config {
     pub(crate) fn complete(mut self) -> Result<Self, Error> {
         url::apply(&mut self)?;
         self.keys.check()?;
+        self.ddl.adapt(&mut self.keys);
+        self.binary = self.binary.or(self.ddl.are_set().then_some(Spelling::Base64));
         self.server.check(&PRODUCT, [("table", self.keys.table.as_str())])?;
         Ok(self)
     }
 
     pub(crate) fn trusts_server_key(&self) -> bool {
         self.trust_server_key.unwrap_or_default()
+    }
+
+    pub(crate) fn rules(&self) -> ddl::Rules {
+        ddl::Rules::of(&self.keys, self.relation(), ("binary", self.binary))
     }
 
     pub(crate) fn bytes(&self) -> Option<Decoder> {

@@ -4,10 +4,11 @@
 //! Modules in reading order: `sink` is the lifecycle of an instance. `probe`, `server` and `rights` have
 //! its checks. `table` reads the catalogue, and the SDK's `table` matches fields with columns. `rows` and
 //! `value` convert values, and `load` sends them. `settle` commits and aborts, using `labels` and `stage`.
-//! `session`, `login` and `connection` talk to the server.
+//! `session`, `login` and `connection` talk to the server. `ddl` creates the table, and adds columns.
 
 mod config;
 mod connection;
+mod ddl;
 mod error;
 mod handle;
 mod labels;

@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use weir_sdk::error::{Sign, refused, unavailable};
+use weir_sdk::schema::Schema;
 use weir_sdk::table::Gaps;
 use weir_sdk::table::search::{Deadline, Refusal, search};
 use weir_sdk::{Batch, Error, Rejection};
@@ -56,12 +57,18 @@ impl Loader {
         self.statements.db
     }
 
-    pub(crate) fn write(&mut self, config: &Config, batch: Batch<'_>, deadline: Deadline) -> Result<Vec<Rejection>, Error> {
+    pub(crate) fn write(
+        &mut self,
+        config: &Config,
+        batch: Batch<'_>,
+        schema: Option<&Schema>,
+        deadline: Deadline,
+    ) -> Result<Vec<Rejection>, Error> {
         let waits = self.gaps.may_wait(batch, || labels::is_careful(&mut self.statements.db, config).map(|careful| !careful))?;
         if !waits || self.rows.text.len() >= STATEMENT_BYTES {
             self.flush()?;
         }
-        let mut rejections = self.rows.add(&self.target, batch, self.statements.max_bytes)?;
+        let mut rejections = self.rows.add(&self.target, batch, schema, self.statements.max_bytes)?;
         if !waits {
             for rows in self.statements.cut(&self.rows.all) {
                 let Some(refusal) = self.statements.attempt(&self.rows.text, rows)? else { continue };

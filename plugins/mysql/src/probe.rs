@@ -1,6 +1,7 @@
 //! The checks of `open`. They change nothing.
 
 use weir_sdk::table::changes::{Deletes, warn_of_text_mark};
+use weir_sdk::table::ddl::Follower;
 use weir_sdk::{Error, Role, Setup, warn};
 
 use crate::config::Config;
@@ -8,12 +9,22 @@ use crate::session::Session;
 use crate::sql::name;
 use crate::table::catalogue::Definition;
 use crate::table::{self, Table, hazards};
-use crate::{labels, rights, stage};
+use crate::{ddl, labels, rights, stage};
 
 /// Returns the statement that grants the rights for lasting staging tables, if the login lacks them.
-pub(crate) fn check(db: &mut Session, config: &Config, setup: &Setup) -> Result<Option<String>, Error> {
+pub(crate) fn check(db: &mut Session, config: &Config, follower: Option<&mut Follower>, setup: &Setup) -> Result<Option<String>, Error> {
     db.server.check(config)?;
     let grant = rights::check(db, config)?;
+    config.keys.warn_if_unordered(&config.relation());
+    if setup.lane == 0 {
+        db.server.warn(config);
+    }
+    if let Some(follower) = follower {
+        follower.see(ddl::read(db, config)?);
+        if !follower.open(setup)? {
+            return Ok(grant);
+        }
+    }
     table::check_name(db, config)?;
     if labels::is_visible(db)? {
         Definition::read(db, labels::TABLE)?;
@@ -24,10 +35,8 @@ pub(crate) fn check(db: &mut Session, config: &Config, setup: &Setup) -> Result<
     if let Some(counter) = &table.counter {
         counter.check(&table.definition, 0)?;
     }
-    config.keys.warn_if_unordered(&config.relation());
     if setup.lane == 0 {
-        db.server.warn(config);
-        warn_of_collations(&table, if db.server.is_mariadb() { "utf8mb4_nopad_bin" } else { "utf8mb4_0900_bin" });
+        warn_of_collations(&table, ddl::exact_collation(db.server.is_mariadb()));
         if let Some(Deletes::Soft(mark)) = &table.mapping.deletes
             && table.column(mark).is_some_and(|column| !column.kind.collation.is_empty())
         {

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::io::Write as _;
 
+use weir_sdk::schema::Schema;
 use weir_sdk::table::changes::Deletes;
 use weir_sdk::table::{Converter, Dialect, Value};
 use weir_sdk::{Batch, Error, Rejection};
@@ -31,12 +32,19 @@ pub(crate) struct Rows {
 
 impl Rows {
     /// Appends a batch, and returns the records that no row can hold. A row may have `max_bytes`.
-    pub(crate) fn add(&mut self, table: &Table, batch: Batch<'_>, max_bytes: usize) -> Result<Vec<Rejection>, Error> {
+    pub(crate) fn add(
+        &mut self,
+        table: &Table,
+        batch: Batch<'_>,
+        schema: Option<&Schema>,
+        max_bytes: usize,
+    ) -> Result<Vec<Rejection>, Error> {
         let (has_order, keeps_all) = table.layout.as_ref().map_or((false, false), |layout: &Layout| (layout.has_order(), layout.keeps_all));
         let has_hard_deletes = table.mapping.deletes == Some(Deletes::Hard);
         let lacks = vec![Cell::new(b'0'); if keeps_all { table.mapping.written.len() } else { 0 }];
         let values = Values { has_hard_deletes, is_delete: Cell::new(false), lacks };
-        let (mut converter, mut rejections, text) = (Converter::new(&values, &table.mapping), Vec::new(), &mut self.text);
+        let (mut converter, mut rejections, text) =
+            (Converter::new(&values, &table.mapping).with_schema(schema), Vec::new(), &mut self.text);
         for (index, record) in batch.values()? {
             let start = text.len();
             text.push(b'(');

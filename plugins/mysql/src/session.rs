@@ -123,12 +123,14 @@ impl DerefMut for Session {
 /// not make.
 pub(crate) struct Sessions {
     pub(crate) call_limit: Duration,
+    pub(crate) is_mariadb: bool,
     idle: Option<Session>,
 }
 
 impl Sessions {
     pub(crate) fn open(config: &Config, call_limit: Duration) -> Result<Self, Error> {
-        Ok(Self { call_limit, idle: Some(Session::start(config, call_limit)?) })
+        let db = Session::start(config, call_limit)?;
+        Ok(Self { call_limit, is_mariadb: db.server.is_mariadb(), idle: Some(db) })
     }
 
     /// Reconnects if the idle session has died, or if its server is no longer the primary.

@@ -4,6 +4,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use weir_sdk::error::{broken, unavailable};
+use weir_sdk::schema::{self, Respelled};
+use weir_sdk::table::ddl::Follower;
 use weir_sdk::table::labels::{Cleaning, read_handle};
 use weir_sdk::table::search::{Deadline, careful_ms};
 use weir_sdk::{Batch, Error, ErrorKind, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict};
@@ -16,7 +18,7 @@ use crate::session::{Session, Sessions};
 use crate::sql::text;
 use crate::table::catalogue::Definition;
 use crate::table::{Table, hazards};
-use crate::{labels, probe, settle, stage};
+use crate::{ddl, labels, probe, settle, stage};
 
 const BATCH_BYTES: u32 = 1 << 20;
 /// Two round trips or more, because the server names no row, and a warning needs a query of its own.
@@ -35,6 +37,7 @@ pub(crate) struct Sink {
     missing_grant: Option<String>,
     sessions: Sessions,
     cleaning: Cleaning,
+    follower: Option<Follower>,
     /// The target at the last `begin`.
     table: Option<Rc<Table>>,
 }
@@ -49,9 +52,11 @@ impl Sink {
             lanes: setup.lanes,
             missing_grant: None,
             sessions,
+            follower: None,
             cleaning: Cleaning::default(),
             table: None,
         };
+        let mut follower = ddl::follower(&sink.config, sink.sessions.is_mariadb, setup);
         // A committer settles debts regardless of the input, the settings and the state of the table.
         if setup.role != Role::Committer {
             if let Some(why) = sink.in_session(|db, _| Ok(db.server.against_xa()))? {
@@ -60,13 +65,13 @@ impl Sink {
             // A running pipeline waits at a read-only server, because a fail-over may be under way.
             let is_final = |error: &Error| setup.role == Role::Probe && error::is(error, &[READ_ONLY]);
             sink.missing_grant = sink
-                .in_session(|db, config| probe::check(db, config, setup))
+                .in_session(|db, config| probe::check(db, config, follower.as_mut(), setup))
                 .map_err(|error| if is_final(&error) { Error { kind: ErrorKind::Refused, ..error } } else { error })?;
         }
         // The host takes the limits from a committer, which must open in any case.
         let ms_per_bad_record = sink.in_session(ms_per_bad_record).unwrap_or(MS_PER_BAD_RECORD);
         let profile = sink.config.keys.profile(sink.config.target(), BATCH_BYTES, ms_per_bad_record, setup);
-        Ok((sink, profile))
+        Ok((Self { follower, ..sink }, profile))
     }
 
     fn in_session<T>(&mut self, work: impl FnOnce(&mut Session, &Config) -> Result<T, Error>) -> Result<T, Error> {
@@ -121,17 +126,24 @@ impl weir_sdk::Sink for Sink {
     type Error = Error;
 
     fn begin(&mut self, Transaction { label, .. }: &Transaction) -> Result<Self::Open, Error> {
+        if let Some(follower) = self.follower.as_mut().filter(|follower| !follower.is_ready()) {
+            ddl::apply(self.sessions.take(&self.config)?, &self.config, follower)?;
+        }
         let mut db = self.sessions.take(&self.config)?;
         db.server.check(&self.config)?;
         labels::create_if_missing(&mut db)?;
         self.cleaning.run(self.config.keys.labels_kept_s, || labels::clean(&mut db))?;
         let began_at = labels::begin(&mut db, &self.config, label)?;
         let (table, stage) = self.open_table(&mut db, label)?;
+        self.follower.iter_mut().for_each(|follower| follower.see(ddl::definitions(&table.columns)));
         Ok((Loader::new(db, table, &self.config, stage), Handle { label: label.clone(), began_at, staged: None }))
     }
 
     fn invoke(&mut self, (mut loader, handle): Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
-        match loader.write(&self.config, batch, Deadline::of_call(self.sessions.call_limit)) {
+        let (schema, mut respelled) = (schema::of_batch(), Respelled::default());
+        let batch = respelled.of(batch, schema.as_deref(), &self.input);
+        self.follower.iter_mut().try_for_each(|follower| follower.check(schema.as_deref(), batch))?;
+        match loader.write(&self.config, batch, schema.as_deref(), Deadline::of_call(self.sessions.call_limit)) {
             Ok(rejections) => Ok(((loader, handle), rejections)),
             Err(error) => Err(self.give_up(loader, error)),
         }

@@ -45,7 +45,7 @@ impl Table {
         let columns = catalogue::columns(db, table, &definition)?;
         let copy = columns.iter().map(|column| Column { name: column.name.clone(), kind: column.kind.clone(), ..*column }).collect();
         let type_of = |column: &Column| Type::of(column, config, db);
-        let mut mapping = Mapping::new(copy, type_of, &config.keys, &config.relation(), input)?;
+        let mut mapping = Mapping::with_ddl(config.ddl, copy, type_of, &config.keys, &config.relation(), input)?;
         for (place, written) in mapping.written.iter_mut().enumerate() {
             written.kind.assign(place, written.part);
         }
@@ -132,7 +132,7 @@ pub(crate) fn check_name(db: &mut Session, config: &Config) -> Result<(), Error>
     ))?;
     let advice = match table.split_once('.') {
         Some((database, table)) => format!("`table` takes no database, so write `database: {database}, table: {table}`"),
-        None if similar.is_empty() => "create it, or correct `database` and `table`".into(),
+        None if similar.is_empty() => "create it or set `create: true`, or correct `database` and `table`".into(),
         None => format!("names are exact, so write {}", list(similar, " or ", |[table]| format!("`table: {table}`"))),
     };
     Err(refused(format!("the table {table:?} does not exist in database {:?}; {advice}", config.server.database)).with_code(NO_SUCH_TABLE))

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use weir_sdk::Error;
 use weir_sdk::table::bytes::{Decoder, Spelling};
-use weir_sdk::table::{Keys, Product, Server};
+use weir_sdk::table::{Keys, Product, Server, ddl};
 
 use crate::sql::{MAX_NAME_BYTES, name};
 
@@ -33,8 +33,10 @@ pub(crate) struct Config {
     given_schema: Option<String>,
     #[serde(flatten)]
     pub(crate) keys: Keys,
+    #[serde(flatten)]
+    pub(crate) ddl: ddl::Keys,
     /// How values of bytea columns are spelled. text: in PostgreSQL's syntax, such as \x00ff. By default
-    /// base64 with `deleted`, as in change streams, and else text.
+    /// base64 with `deleted`, `create` or `add_columns`, and else text.
     bytea: Option<Spelling>,
     /// The `options` of the URL.
     #[serde(skip)]
@@ -46,6 +48,8 @@ impl Config {
     pub(crate) fn complete(mut self) -> Result<Self, Error> {
         url::apply(&mut self)?;
         self.keys.check()?;
+        self.ddl.adapt(&mut self.keys);
+        self.bytea = self.bytea.or(self.ddl.are_set().then_some(Spelling::Base64));
         let role = self.role.as_deref().map(|role| ("role", role));
         self.server.check(&PRODUCT, [("schema", self.schema()), ("table", &self.keys.table)].into_iter().chain(role))?;
         Ok(self)
@@ -53,6 +57,10 @@ impl Config {
 
     pub(crate) fn schema(&self) -> &str {
         self.given_schema.as_deref().unwrap_or(DEFAULT_SCHEMA)
+    }
+
+    pub(crate) fn rules(&self) -> ddl::Rules {
+        ddl::Rules::of(&self.keys, self.relation(), ("bytea", self.bytea))
     }
 
     pub(crate) fn bytes(&self) -> Option<Decoder> {

@@ -3,6 +3,7 @@
 
 use postgres_protocol::message::frontend;
 use weir_sdk::error::{Sign, broken, unavailable};
+use weir_sdk::schema::Schema;
 use weir_sdk::table::search::{Deadline, Refusal, search};
 use weir_sdk::table::{Converter, Gaps, Mode};
 use weir_sdk::{Batch, Error, Rejection};
@@ -68,13 +69,13 @@ impl Loader {
         Self { stream, target, relation, defaults, gaps: Gaps::default(), text: Vec::new(), unsaved: 0, waiting: None, taken: 0 }
     }
 
-    pub(crate) fn write(&mut self, batch: Batch<'_>, deadline: Deadline) -> Result<Vec<Rejection>, Error> {
+    pub(crate) fn write(&mut self, batch: Batch<'_>, schema: Option<&Schema>, deadline: Deadline) -> Result<Vec<Rejection>, Error> {
         let waits = self.gaps.may_wait(batch, || labels::is_careful(self.stream.idle()?, &self.relation).map(|careful| !careful))?;
         if !waits || self.waiting.is_some_and(|(start, _)| self.text.len() - start >= SHARED_BYTES) {
             self.send_waiting()?;
         }
         let (first, streams) = (self.text.len(), !waits && self.defaults.is_none());
-        let (mut rows, mut rejections) = self.convert(batch, streams)?;
+        let (mut rows, mut rejections) = self.convert(batch, schema, streams)?;
         if waits {
             self.waiting.get_or_insert((first, 0)).1 += rows.len();
         } else {
@@ -96,8 +97,8 @@ impl Loader {
     }
 
     /// Appends the batch's rows to `text`. With `streams`, it starts a COPY and sends them meanwhile.
-    fn convert(&mut self, batch: Batch<'_>, streams: bool) -> Result<(Vec<Row>, Vec<Rejection>), Error> {
-        let mut converter = Converter::new(CopyText, &self.target.mapping);
+    fn convert(&mut self, batch: Batch<'_>, schema: Option<&Schema>, streams: bool) -> Result<(Vec<Row>, Vec<Rejection>), Error> {
+        let mut converter = Converter::new(CopyText, &self.target.mapping).with_schema(schema);
         let (mut rows, mut rejections) = (Vec::with_capacity(batch.count as usize), Vec::new());
         let first = self.text.len();
         let (mut sent, mut piece) = (first, if streams { FIRST_PIECE_BYTES } else { usize::MAX });

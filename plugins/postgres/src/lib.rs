@@ -5,11 +5,12 @@
 //! `table` reads the catalogue, and the SDK's `table` matches fields with columns. `rows` and `value`
 //! convert values, `defaults` fills in missing ones, and `copy` sends them. `settle` commits and
 //! aborts, using `labels` and `stage`. `locks` makes way for migrations. `session`, `login` and
-//! `connection` talk to the server.
+//! `connection` talk to the server. `ddl` creates the table, and adds columns.
 
 mod config;
 mod connection;
 mod copy;
+mod ddl;
 mod defaults;
 mod error;
 mod handle;

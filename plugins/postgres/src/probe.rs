@@ -5,19 +5,26 @@ use std::time::Duration;
 use weir_sdk::error::{refused, unavailable};
 use weir_sdk::table::Mode;
 use weir_sdk::table::changes::{Deletes, warn_of_text_mark};
+use weir_sdk::table::ddl::Follower;
 use weir_sdk::{Error, Role, Setup, warn};
 
 use crate::config::Config;
 use crate::connection::Connection;
 use crate::stage::{sequences, sift};
-use crate::{labels, locks, table};
+use crate::{ddl, labels, locks, table};
 
 /// Two epochs can be in flight.
 const SLOTS_PER_LANE: u32 = 2;
 const READ_ONLY: &str = "the login's transactions are read-only; turn off default_transaction_read_only for its role, its database \
                          and the server. A managed server may turn it on when its disk is full";
 
-pub(crate) fn check(db: &mut Connection, config: &Config, setup: &Setup, patience: Duration) -> Result<(), Error> {
+pub(crate) fn check(
+    db: &mut Connection,
+    config: &Config,
+    follower: Option<&mut Follower>,
+    setup: &Setup,
+    patience: Duration,
+) -> Result<(), Error> {
     let (slots, needed) = (db.value::<u32>("current_setting('max_prepared_transactions')::int")?, SLOTS_PER_LANE * setup.lanes);
     let (stages, is_probe) = (config.keys.mode != Mode::Prepared, setup.role == Role::Probe);
     if !stages && slots < needed {
@@ -29,6 +36,12 @@ pub(crate) fn check(db: &mut Connection, config: &Config, setup: &Setup, patienc
     if db.value("current_setting('transaction_read_only')::bool")? {
         // A running pipeline waits, because the cause may pass.
         return Err(if is_probe { refused(READ_ONLY) } else { unavailable(READ_ONLY) }.with_code("25006"));
+    }
+    if let Some(follower) = follower {
+        follower.see(ddl::read(db, config)?);
+        if !follower.open(setup)? {
+            return check_server(db, config, setup);
+        }
     }
     table::check_name(db, config)?;
     db.run("begin")?;
@@ -43,6 +56,19 @@ pub(crate) fn check(db: &mut Connection, config: &Config, setup: &Setup, patienc
         warn_of_text_mark(column);
     }
     db.run("rollback")?;
+    check_server(db, config, setup)?;
+    if is_probe || setup.lane == 0 {
+        warn_of_refused_rows(db, config)?;
+    }
+    if is_probe {
+        table.mapping.warn_of_misfit(&setup.input.columns);
+    }
+    Ok(())
+}
+
+/// The checks that need no table.
+fn check_server(db: &mut Connection, config: &Config, setup: &Setup) -> Result<(), Error> {
+    let (stages, is_probe) = (config.keys.mode != Mode::Prepared, setup.role == Role::Probe);
     labels::check_rights(db, config)?;
     config.keys.warn_if_unordered(&config.relation());
     if setup.lane == 0 && labels::are_beside_a_ledger(db)? {
@@ -54,11 +80,7 @@ pub(crate) fn check(db: &mut Connection, config: &Config, setup: &Setup, patienc
     if is_probe || (stages && setup.lane == 0) {
         warn_of_publications(db, stages)?;
     }
-    if is_probe || setup.lane == 0 {
-        warn_of_refused_rows(db, config)?;
-    }
     if is_probe {
-        table.mapping.warn_of_misfit(&setup.input.columns);
         warn_of_server(db, config)?;
     }
     Ok(())

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use weir_sdk::schema::{self, Respelled};
 use weir_sdk::table::Mode;
+use weir_sdk::table::ddl::Follower;
 use weir_sdk::table::labels::Cleaning;
 use weir_sdk::table::search::{Deadline, careful_ms};
 use weir_sdk::{Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict};
@@ -14,7 +16,7 @@ use crate::handle::Handle;
 use crate::session::Sessions;
 use crate::sql::text;
 use crate::stage::sequences;
-use crate::{labels, locks, probe, settle, stage, table};
+use crate::{ddl, labels, locks, probe, settle, stage, table};
 
 /// Each batch is one COPY, which costs the server about 2 ms besides its rows.
 const BATCH_BYTES: u32 = 4 << 20;
@@ -27,20 +29,23 @@ pub(crate) struct Sink {
     lanes: u32,
     sessions: Sessions,
     cleaning: Cleaning,
+    follower: Option<Follower>,
 }
 
 impl Sink {
     pub(crate) fn new(config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         let sessions = Sessions::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
         let target = format!("postgres://{}/{}/{}.{}", sessions.cluster, config.server.database, config.schema(), config.keys.table);
-        let mut sink = Self { config, input: setup.input.clone(), lanes: setup.lanes, sessions, cleaning: Cleaning::default() };
+        let mut sink =
+            Self { config, input: setup.input.clone(), lanes: setup.lanes, sessions, follower: None, cleaning: Cleaning::default() };
+        let mut follower = ddl::follower(&sink.config, setup);
         // A committer settles debts regardless of the input and the state of the table.
         if setup.role != Role::Committer {
             if sink.in_session(|db, _| probe::can_only_stage(db))? {
                 sink.config.keys.stage_by_default(setup, "the server's max_prepared_transactions is 0");
             }
             let patience = sink.sessions.patience();
-            sink.in_session(|db, config| probe::check(db, config, setup, patience))?;
+            sink.in_session(|db, config| probe::check(db, config, follower.as_mut(), setup, patience))?;
         }
         let ms_per_bad_record = sink.in_session(|db, config| {
             let is_careful = labels::exists(db)? && labels::is_careful(db, &config.relation())?;
@@ -48,7 +53,7 @@ impl Sink {
         });
         // The host takes the limits from a committer, which must open in any case.
         let profile = sink.config.keys.profile(target, BATCH_BYTES, ms_per_bad_record.unwrap_or(MS_PER_BAD_RECORD), setup);
-        Ok((sink, profile))
+        Ok((Self { follower, ..sink }, profile))
     }
 
     fn end_staging(&self, mut loader: Loader, handle: &Handle) -> Result<Connection, Error> {
@@ -74,6 +79,9 @@ impl weir_sdk::Sink for Sink {
     type Error = Error;
 
     fn begin(&mut self, Transaction { label, .. }: &Transaction) -> Result<Self::Open, Error> {
+        if let Some(follower) = self.follower.as_mut().filter(|follower| !follower.is_ready()) {
+            ddl::apply(self.sessions.take(&self.config)?, &self.config, follower)?;
+        }
         let config = &self.config;
         let mut db = self.sessions.take(config)?;
         labels::create_if_missing(&mut db, config)?;
@@ -81,6 +89,9 @@ impl weir_sdk::Sink for Sink {
         let began_at = labels::begin(&mut db, config, label)?;
         locks::hold(&mut db, config, self.sessions.patience())?;
         let target = table::inspect(&mut db, config, &self.input)?;
+        if let Some(follower) = &mut self.follower {
+            follower.see(ddl::read(&mut db, config)?);
+        }
         if config.keys.mode != Mode::Prepared {
             stage::create(&mut db, config, &target, label)?;
         }
@@ -90,7 +101,10 @@ impl weir_sdk::Sink for Sink {
     }
 
     fn invoke(&mut self, (mut loader, handle): Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
-        let rejections = loader.write(batch, Deadline::of_call(self.sessions.call_limit))?;
+        let (schema, mut respelled) = (schema::of_batch(), Respelled::default());
+        let batch = respelled.of(batch, schema.as_deref(), &self.input);
+        self.follower.iter_mut().try_for_each(|follower| follower.check(schema.as_deref(), batch))?;
+        let rejections = loader.write(batch, schema.as_deref(), Deadline::of_call(self.sessions.call_limit))?;
         Ok(((loader, handle), rejections))
     }
 

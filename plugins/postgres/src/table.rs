@@ -65,7 +65,8 @@ pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Re
     }
     let kinds = columns.iter().map(|column| (column.name.clone(), column.kind.clone())).collect();
     let not_null = columns.iter().filter(|column| column.not_null).map(|column| column.name.clone()).collect();
-    let mapping = Mapping::new(columns.clone(), |column| Type::of(column, config), &config.keys, &config.relation(), input)?;
+    let mapping =
+        Mapping::with_ddl(config.ddl, columns.clone(), |column| Type::of(column, config), &config.keys, &config.relation(), input)?;
     check_changes(db, config, &columns, &mapping)?;
     let is_soft = matches!(mapping.deletes, Some(Deletes::Soft(_)));
     let marked = mapping.written.iter().filter(|one| is_soft && matches!(one.part, Part::Mark | Part::Version));
@@ -165,7 +166,7 @@ pub(crate) fn check_name(db: &mut Connection, config: &Config) -> Result<(), Err
     let similar: Vec<String> = db.list(&format!("format('`schema: %s, table: %s`', a, b) from ({similar} limit 3) similar_names(a, b)"))?;
     let advice = match table.split_once('.') {
         Some((schema, table)) => format!("`table` takes no schema, so write `schema: {schema}, table: {table}`"),
-        None if similar.is_empty() => "create it, or correct `database`, `schema` and `table`".into(),
+        None if similar.is_empty() => "create it or set `create: true`, or correct `database`, `schema` and `table`".into(),
         None => format!("names are exact, so write {}", similar.join(" or ")),
     };
     Err(refused(format!("the table {table:?} does not exist in schema {schema:?}")).with_code("42P01").with_advice(&advice))

@@ -5,6 +5,7 @@ Derive the class from `Staged`, `Keyed`, `Deferred`, `Simple` or `Sink`, and mar
 `weir.testing`.
 """
 
+from . import schema
 from .batch import Batch, Column, Headers, Record
 from .contract import (
     Format,
@@ -60,5 +61,6 @@ __all__ = [
     "Verdict",
     "export",
     "info",
+    "schema",
     "warn",
 ]

@@ -43,6 +43,8 @@ pub enum Sign {
     StoredNothing,
     /// With `bad_data`: a repeat of this `send` would double some records.
     PartlyStored,
+    /// The target must change for this batch's schema. The host settles its transactions, and shows the schema in each next `begin`.
+    NewColumns,
 }
 
 impl Error {
@@ -53,6 +55,7 @@ impl Error {
             Sign::EpochTooLarge => "epoch too large",
             Sign::StoredNothing => "stored nothing",
             Sign::PartlyStored => "partly stored",
+            Sign::NewColumns => "new columns",
         };
         Self { message: format!("{words}: {}", self.message), ..self }
     }

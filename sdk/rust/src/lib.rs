@@ -20,6 +20,7 @@ pub mod keyed;
 pub mod log;
 #[cfg(all(feature = "patterns", feature = "tcp"))]
 pub mod net;
+pub mod schema;
 mod simple;
 mod sink;
 #[cfg(feature = "patterns")]

@@ -3,11 +3,13 @@
 //! which field fills which column, and a [`Converter`] writes the rows. [`changes`] has the rules of
 //! deletes and versions. [`number`], [`time`] and [`bytes`] find values that a column would change,
 //! [`search`] finds the rows that the server refuses, and [`labels`] tells how a transaction ended.
+//! [`ddl`] creates the table, and adds its columns.
 
 pub mod bytes;
 pub mod changes;
 #[cfg(feature = "tls")]
 mod connect;
+pub mod ddl;
 #[cfg(feature = "parquet")]
 mod declared;
 pub mod effects;

@@ -13,6 +13,21 @@ export interface Platform {
   openFolder(path: string): Files;
   connect(host: string, port: number, until: number): Connection;
   request(request: HttpRequest, until: number): HttpResponse;
+  schema: { ask(keys: boolean): boolean; get(index: number): SchemaColumn[]; plan(statement: string): void };
+}
+
+/** A field at the top of a record. */
+export interface SchemaColumn {
+  name: string;
+  /** Its type, such as `decimal(12,2)`. Empty if the field has none. */
+  kind: string;
+  /** It is never null, except in a delete. */
+  required: boolean;
+  key: boolean;
+  /** The source gives it a default other than null. */
+  hasDefault: boolean;
+  /** The host adds it to each record. */
+  metadata: boolean;
 }
 
 /** The code of each error is POSIX's name, such as `ENOENT`. */

@@ -96,7 +96,7 @@ impl<F: Folder> Files<F> {
         }
         let number = newest.map_or(0, |full| full.number + 1);
         stems.insert(stem.to_owned(), Newest { index: self.entries.len(), number });
-        // Without `roll_bytes`, a stem has a second file only if Parquet ran out of buffers.
+        // Without `roll_bytes`, a stem has a second file only if Parquet ran out of buffers, or got a new schema.
         let number = (layout.roll_bytes.is_some() || number > 0).then_some(number);
         self.create(folder, files::name(stem, label.as_str(), number, &layout.extension), &layout.header, chunk)
     }

@@ -10,5 +10,6 @@
 #include "weir/json.h"
 #include "weir/log.h"
 #include "weir/plugin.h"
+#include "weir/schema.h"
 #include "weir/sha256.h"
 #include "weir/tcp.h"

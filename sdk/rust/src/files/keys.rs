@@ -17,7 +17,7 @@ use crate::table;
 /// Flatten it into a sink's config. The sink adds the key `prefix` itself.
 #[derive(Deserialize, JsonSchema)]
 pub struct Keys {
-    /// The format of the files. By default, it is that of the records. `parquet` needs `columns`.
+    /// The format of the files. By default, it is that of the records. `parquet` needs `columns`, or records with types.
     format: Option<FileFormat>,
     /// The end of each file's name, without the first dot. The default is `jsonl` for JSON, `csv`
     /// for CSV, `parquet` for Parquet, `txt` for lines and `bin` for other input. Except for Parquet,

@@ -1,15 +1,18 @@
-//! Writes Parquet with declared columns, and rejects a record if a column would change one of its values.
+//! Writes Parquet with declared columns or those of a schema, and rejects a record if a column would change one of its values.
 //!
 //! In reading order: a [`Table`] is the checked keys, with the [`kind`] of each column. [`cells`] converts
 //! a record into a *row*, which waits in its file's buffer. So a file with few records needs little
 //! memory, however many columns it has. [`file`] turns a buffer into a row group, and [`chunk`] encodes
-//! each of its columns. [`floats`] adapts their statistics to what readers expect.
+//! each of its columns. [`floats`] adapts their statistics to what readers expect. [`nested`] takes lists, maps
+//! and structs apart, and [`follow`] changes the table with the records' schema.
 
 mod cells;
 mod chunk;
 mod file;
 mod floats;
+mod follow;
 mod kind;
+mod nested;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -21,6 +24,7 @@ use super::encoding::{ChunkSize, Encoding, File, Take};
 use crate::table::{Converter, Mapping};
 use crate::{Batch, Error, Format, Input, Rejection, Role};
 use cells::Cells;
+pub(super) use follow::Follower;
 use table::Column;
 pub(super) use table::{ColumnUnit, Columns, Missing, Table};
 
@@ -77,7 +81,8 @@ impl Encoding for Encoder {
     }
 
     fn begin_file(&self) -> Result<Box<dyn File>, Error> {
-        let order = self.mapping.written.iter().filter_map(|written| written.kind).collect();
+        let order =
+            self.mapping.written.iter().flat_map(|written| &written.kind).flat_map(|column| self.table.leaves(column)).copied().collect();
         Ok(Box::new(file::ParquetFile::new(self.table.clone(), order)?))
     }
 

@@ -80,6 +80,12 @@ impl Settings {
         };
         self.prefix.fields().filter(|field| !is_known(field)).for_each(super::router::warn_of_absence);
         self.encoding(input)?.warn(input, role);
+        #[cfg(feature = "parquet")]
+        if let Some(mut follower) = super::parquet::Follower::new(self, input).filter(|follower| follower.table.types.id() == 0) {
+            for schema in crate::schema::in_hand() {
+                follower.next(schema.as_deref())?.iter().for_each(|encoder| encoder.warn(input, Role::Writer));
+            }
+        }
         Ok(())
     }
 
@@ -109,9 +115,10 @@ impl Settings {
         Ok(router.with_unit(self.time_unit).with_zones(self.zone.clone(), self.time_zone.clone()))
     }
 
+    /// Parquet without `columns` gets its encoding only with the first batch.
     pub(super) fn encoding(&self, input: &Input) -> Result<Box<dyn Encoding>, Error> {
         #[cfg(feature = "parquet")]
-        if let Some(table) = &self.table {
+        if let Some(table) = self.table.as_ref().filter(|table| table.types.id() != 0) {
             return Ok(Box::new(super::parquet::Encoder::new(table, &self.prefix, self.time_field.as_deref(), input)?));
         }
         let wanted = match self.format {

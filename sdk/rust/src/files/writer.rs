@@ -28,6 +28,8 @@ pub struct Piece {
 pub struct Writer {
     stems: Stems,
     encoding: Box<dyn Encoding>,
+    #[cfg(feature = "parquet")]
+    follower: Option<Box<super::parquet::Follower>>,
     roll_bytes: Option<u64>,
     series: BTreeMap<String, Series>,
     totals: Totals,
@@ -47,12 +49,39 @@ impl Writer {
             None => Stems::Routed(Box::new(settings.router(input)?)),
         };
         let (encoding, roll_bytes) = (settings.encoding(input)?, settings.roll_bytes);
-        Ok(Self { stems, encoding, roll_bytes, series: BTreeMap::new(), totals: Totals::default(), records: 0 })
+        Ok(Self {
+            stems,
+            encoding,
+            #[cfg(feature = "parquet")]
+            follower: super::parquet::Follower::new(settings, input).map(Box::new),
+            roll_bytes,
+            series: BTreeMap::new(),
+            totals: Totals::default(),
+            records: 0,
+        })
     }
 
     /// Takes a batch, and returns the records that no file can hold. `now_ms` is the time of records that
     /// have none. A buffer becomes a piece at 1 MiB of text, or with a whole row group of Parquet.
     pub fn write(&mut self, batch: Batch<'_>, now_ms: i64) -> Result<Vec<Rejection>, Error> {
+        #[cfg(feature = "parquet")]
+        if let Some(follower) = &mut self.follower {
+            // Null records have no schema.
+            if batch.absent.len() == batch.count as usize {
+                return Ok((0..batch.count).map(|index| Rejection { index, reason: "the record is null".into() }).collect());
+            }
+            let mut respelled = crate::schema::Respelled::default();
+            let (batch, next) = follower.prepare(batch, &mut respelled)?;
+            if let Some(encoder) = next {
+                self.end_all()?;
+                self.encoding = Box::new(encoder);
+            }
+            return self.add(batch, now_ms);
+        }
+        self.add(batch, now_ms)
+    }
+
+    fn add(&mut self, batch: Batch<'_>, now_ms: i64) -> Result<Vec<Rejection>, Error> {
         let (stems, all, mut shared) = self.parts();
         let encoding = shared.encoding;
         let rejections = match stems {

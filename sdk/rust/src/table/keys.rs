@@ -15,7 +15,7 @@ use crate::{Error, Profile, Setup};
 /// Flatten it into a sink's config.
 #[derive(Deserialize, JsonSchema)]
 pub struct Keys {
-    /// The table's exact name, without schema and quotes. It must exist.
+    /// The table's exact name, without schema and quotes.
     pub table: String,
     /// prepared: insert in prepared transactions. staged: insert through a staging table. upsert:
     /// insert, update or delete by `key`, through a staging table. Without this key, a server that cannot prepare gets staged.

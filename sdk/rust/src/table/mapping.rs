@@ -11,6 +11,7 @@ use super::names::{bare, has_indent, respell};
 use super::rules::Rules;
 use super::{Column, Fill, Keys, Missing, Unknown, Value, flat};
 use crate::error::refused;
+use crate::schema::Schema;
 use crate::{Error, Format, Input};
 
 /// How many dropped fields an instance names, and how much of each name.
@@ -48,6 +49,10 @@ pub struct Mapping<T> {
     missing: Missing,
     unknown: Unknown,
     origin: Origin,
+    /// With `create` or `add_columns`: the fields in `omit`.
+    omitted: Vec<String>,
+    /// With `add_columns`: what happens if a field is missing although the record's schema has it.
+    missing_in_schema: Option<Missing>,
 }
 
 /// Where the columns come from. The remedies in messages depend on it.
@@ -57,6 +62,8 @@ pub(super) enum Origin {
     Catalogue,
     /// From the key `columns`.
     Config,
+    /// From a database, into which the sink adds them.
+    Schema,
 }
 
 /// A column that the sink writes.
@@ -98,6 +105,19 @@ impl<T> Mapping<T> {
         Self::of(Origin::Catalogue, columns, type_of, keys, relation, input)
     }
 
+    /// The same for a sink with `create` and `add_columns`.
+    pub fn with_ddl<K>(
+        ddl: super::ddl::Keys,
+        columns: Vec<Column<K>>,
+        type_of: impl Fn(&Column<K>) -> Result<T, Error>,
+        keys: &Keys,
+        relation: &str,
+        input: &Input,
+    ) -> Result<Self, Error> {
+        let origin = if ddl.are_set() { Origin::Schema } else { Origin::Catalogue };
+        Ok(Self { missing_in_schema: ddl.missing, ..Self::of(origin, columns, type_of, keys, relation, input)? })
+    }
+
     pub(super) fn of<K>(
         origin: Origin,
         columns: Vec<Column<K>>,
@@ -113,7 +133,7 @@ impl<T> Mapping<T> {
             Format::Lines | Format::Opaque => return Err(refused("the sink needs fields; set the source's `format` to `json` or `csv`")),
         };
         let fields: Vec<_> = columns.iter().map(|column| keys.columns.get(&column.name).unwrap_or(&column.name).clone()).collect();
-        let config = &Rules::new(keys, relation, &columns, &fields)?;
+        let config = &Rules::new(keys, relation, &columns, &fields, origin == Origin::Schema)?;
         let with = |fields| Self::with_fields(origin, &columns, fields, &type_of, config, header);
         // A header that fits as it is keeps its meaning, even if `unknown_fields` drops a similar field.
         with(fields.clone()).or_else(|error| header.map_or(Err(error), |header| with(respell(&fields, header))))
@@ -155,8 +175,23 @@ impl<T> Mapping<T> {
         });
         let (key, deletes, takes_changes) = (config.key.clone(), config.deletes.clone(), mark.is_some() || version.is_some());
         let (missing, unknown, flat) = (*missing, *unknown, flat::layouts(&written));
-        let mut mapping =
-            Self { written, defaulted, key, deletes, mark, takes_changes, places, flat, unwritten, header: None, missing, unknown, origin };
+        let mut mapping = Self {
+            written,
+            defaulted,
+            key,
+            deletes,
+            mark,
+            takes_changes,
+            places,
+            flat,
+            unwritten,
+            header: None,
+            missing,
+            unknown,
+            origin,
+            omitted: if origin == Origin::Schema { config.keys.omit.clone() } else { Vec::new() },
+            missing_in_schema: None,
+        };
         let fit = |header: &Vec<String>| {
             mapping.reads_any(header).and_then(|()| mapping.uses(header)).map_err(|why| refused(misfit(header, &why)))
         };
@@ -198,7 +233,7 @@ impl<T> Mapping<T> {
             return Err(no_mark(&mark.field));
         }
         let mut absent = self.written.iter().filter(|one| !fields.is_empty() && !fields.contains(&one.field));
-        let complete = absent.try_for_each(|one| self.allow_missing(one).map(drop));
+        let complete = absent.try_for_each(|one| self.allow_missing(one, None).map(drop));
         // An unknown field explains a missing one. But no field is named as dropped unless the rest fits.
         if self.unknown == Unknown::Ignore {
             complete.clone()?;
@@ -215,6 +250,9 @@ impl<T> Mapping<T> {
 
     /// Fails, or names the dropped field once.
     pub(super) fn allow_unknown(&self, field: &str) -> Result<(), String> {
+        if self.omitted.iter().any(|omitted| omitted == field) {
+            return Ok(());
+        }
         if self.unknown == Unknown::Reject {
             return Err(format!(
                 "the field {field:?} has no written column; {}, or set `unknown_fields: ignore` to drop it",
@@ -239,7 +277,7 @@ impl<T> Mapping<T> {
             (_, Some(Written { column, .. })) if self.origin == Origin::Config => {
                 format!("to write it, give the column {column:?} its name")
             }
-            _ if self.origin == Origin::Config => "to write it, add it to `columns`".into(),
+            _ if self.origin == Origin::Config => "to write it, add it to `columns`, or to `types` if the sink has none".into(),
             (_, Some(Written { column, .. })) => {
                 let field =
                     if field.chars().all(|letter| letter.is_alphanumeric() || letter == '_') { field } else { &format!("{field:?}") };
@@ -250,11 +288,16 @@ impl<T> Mapping<T> {
     }
 
     /// The value of a column whose field is missing.
-    pub(super) fn allow_missing(&self, Written { field, part, .. }: &Written<T>) -> Result<Value<'static>, String> {
+    pub(super) fn allow_missing(
+        &self,
+        Written { field, part, .. }: &Written<T>,
+        schema: Option<&Schema>,
+    ) -> Result<Value<'static>, String> {
         if self.takes_changes {
             part.allow_none(field)?;
         }
-        match self.missing {
+        let is_due = |_: &Missing| *part != Part::Value || schema.is_some_and(|schema| schema.get(field).is_some());
+        match self.missing_in_schema.filter(is_due).unwrap_or(self.missing) {
             Missing::SetNull => Ok(Value::Null),
             Missing::Default => Ok(Value::Default),
             Missing::Reject if self.origin == Origin::Config => {

@@ -5,6 +5,7 @@ use weir_formats::{csv, json};
 use super::changes::{Part, is_delete};
 use super::mapping::{Mark, Use};
 use super::{Dialect, Mapping, Value, Written, flat};
+use crate::schema::Schema;
 
 const TOO_MANY: &str = "the row has more fields than the header";
 
@@ -15,12 +16,18 @@ pub struct Converter<'a, D: Dialect> {
     fields: Vec<Option<&'a str>>,
     /// Whether the current record is a delete.
     is_delete: bool,
+    schema: Option<&'a Schema>,
 }
 
 impl<'a, D: Dialect> Converter<'a, D> {
     /// Make one for each batch.
     pub fn new(dialect: D, mapping: &'a Mapping<D::Type>) -> Self {
-        Self { dialect, mapping, fields: Vec::new(), is_delete: false }
+        Self { dialect, mapping, fields: Vec::new(), is_delete: false, schema: None }
+    }
+
+    /// With the batch's schema, for `add_columns`.
+    pub fn with_schema(self, schema: Option<&'a Schema>) -> Self {
+        Self { schema, ..self }
     }
 
     /// Appends one row, or nothing if it returns the reason for a rejection.
@@ -99,7 +106,7 @@ impl<'a, D: Dialect> Converter<'a, D> {
     }
 
     fn put_missing(&self, to: &Written<D::Type>, out: &mut Vec<u8>) -> Result<(), String> {
-        self.put(to, self.replacement(to).map_or_else(|| self.mapping.allow_missing(to), Ok)?, out)
+        self.put(to, self.replacement(to).map_or_else(|| self.mapping.allow_missing(to, self.schema), Ok)?, out)
     }
 
     #[inline(always)]

@@ -15,9 +15,16 @@ pub(super) struct Rules<'a> {
 }
 
 impl<'a> Rules<'a> {
-    /// `fields` has the field of each column.
-    pub(super) fn new<K>(keys: &'a Keys, relation: &'a str, columns: &[Column<K>], fields: &[String]) -> Result<Self, Error> {
-        let mut named = keys.columns.keys().chain(&keys.key).chain(&keys.version).chain(&keys.omit).chain(&keys.round);
+    /// `fields` has the field of each column. For a table that `may_grow`, keys can name later columns.
+    pub(super) fn new<K>(
+        keys: &'a Keys,
+        relation: &'a str,
+        columns: &[Column<K>],
+        fields: &[String],
+        may_grow: bool,
+    ) -> Result<Self, Error> {
+        let mut named =
+            keys.columns.keys().chain(&keys.omit).chain(&keys.round).filter(|_| !may_grow).chain(&keys.key).chain(&keys.version);
         if let Some(name) = named.find(|name| columns.iter().all(|column| column.name != **name)) {
             return Err(refused(format!("{relation} has no column {name:?}; correct `columns`, `key`, `version`, `omit` or `round`")));
         }

@@ -91,6 +91,12 @@ impl Shape {
         Ok(ms * 1000 + parts.clock.map_or(0, |clock| i64::from(clock.nanos / 1000 % 1000)))
     }
 
+    /// The microseconds since midnight, for a column that keeps only the clock.
+    pub fn micros_of_day(self, value: &[u8]) -> Result<i64, &'static str> {
+        let Clock { hour, minute, second, nanos, .. } = self.keep(value)?.clock.ok_or(BAD_TIME)?;
+        Ok(i64::from((hour * 60 + minute) * 60 + second) * 1_000_000 + i64::from(nanos / 1000))
+    }
+
     /// The fast path, for ISO 8601 that fits the column. Returns the text to keep, and what to add.
     #[inline]
     fn exact(self, value: &[u8]) -> Option<(&[u8], &'static str)> {

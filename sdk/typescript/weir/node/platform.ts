@@ -11,6 +11,7 @@ export const platform: Platform = {
   openFolder,
   connect,
   request,
+  schema: { ask: () => false, get: () => [], plan: (statement) => platform.log(statement) },
 };
 
 function withGlobals<T>(globals: object, call: () => T): T {

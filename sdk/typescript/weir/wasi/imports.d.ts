@@ -152,3 +152,9 @@ declare module 'wasi:http/outgoing-handler@0.2.12' {
   import type { FutureIncomingResponse, OutgoingRequest } from 'wasi:http/types@0.2.12';
   export function handle(request: OutgoingRequest, options: null): FutureIncomingResponse;
 }
+
+declare module 'weir:schema/columns@0.1.0' {
+  export function ask(keys: boolean): boolean;
+  export function get(index: number): import('../platform.ts').SchemaColumn[];
+  export function plan(statement: string): void;
+}

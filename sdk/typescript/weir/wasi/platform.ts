@@ -1,5 +1,6 @@
 import { getEnvironment } from 'wasi:cli/environment@0.2.12';
 import { getStderr } from 'wasi:cli/stderr@0.2.12';
+import { ask, get, plan } from 'weir:schema/columns@0.1.0';
 import { encode } from '../bytes.ts';
 import type { Platform } from '../platform.ts';
 import { openFolder } from './files.ts';
@@ -30,4 +31,5 @@ export const platform: Platform = {
   openFolder,
   connect,
   request,
+  schema: { ask, get, plan },
 };

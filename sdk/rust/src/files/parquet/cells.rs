@@ -1,7 +1,8 @@
 //! Converts the fields of a record into a row.
 //!
 //! A row is its length, and then a *cell* for each column. A cell is the byte [`NULL`], or the byte
-//! [`PRESENT`] and the value in Parquet's plain encoding. A boolean takes a whole byte.
+//! [`PRESENT`] and the value in Parquet's plain encoding. A boolean takes a whole byte. [`super::nested`] has the
+//! cells of lists, maps and structs.
 
 use parquet::basic::Type as Physical;
 use weir_formats::json::{self, Depth};
@@ -9,7 +10,7 @@ use weir_formats::json::{self, Depth};
 use super::kind::Kind;
 use super::table::{Column, ColumnUnit, Table};
 use crate::table::time::Shape;
-use crate::table::{Dialect, Value, number};
+use crate::table::{Dialect, Value, bytes, number};
 
 pub(super) const NULL: u8 = 0;
 const PRESENT: u8 = 1;
@@ -21,6 +22,8 @@ const NO_BOOLEAN: &str = "the value is not true, false, 1 or 0; convert it in a 
 const NO_DAYS: &str = "the number is no count of whole days within the years 1 to 9999; check `column_units`";
 const DAYS: std::ops::RangeInclusive<i128> = -719_162..=2_932_896;
 const NO_JSON: &str = "the value is not valid JSON; give the column the type string";
+const NO_BYTES: &str = "the value is not base64, or not hexadecimal for `bytes(hex)`; give the column the type string";
+const NO_UUID: &str = "the value is not a UUID; give the column the type string";
 const NO_UTF8: &str = "the text is not valid UTF-8; convert the input's encoding";
 const BEYOND_INT: &str = "the number does not fit 32 bits; give the column the type long";
 const BEYOND_LONG: &str = "the number does not fit 64 bits; give the column the type \"decimal(38,0)\" or string";
@@ -47,12 +50,16 @@ impl Dialect for Cells<'_> {
 
     #[inline]
     fn takes_json(&self, to: &Self::Type) -> bool {
-        matches!(to, Some(Column { kind: Kind::Json, .. }))
+        matches!(to, Some(Column { kind: Kind::Json | Kind::Nested(_), .. }))
     }
 
     #[inline]
     fn value(&self, to: &Self::Type, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
-        to.as_ref().map_or(Ok(()), |column| self.cell(column, value, out)).map_err(str::to_owned)
+        match to {
+            Some(Column { kind: Kind::Nested(tree), .. }) => self.0.trees.get(*tree).ok_or(NESTED)?.write(self, value, out),
+            Some(column) => Ok(self.cell(column, value, out)?),
+            None => Ok(()),
+        }
     }
 
     fn mark(&self, _: bool, _: &mut Vec<u8>) {}
@@ -62,7 +69,7 @@ impl Dialect for Cells<'_> {
 
 impl Cells<'_> {
     #[inline]
-    fn cell(&self, column: &Column, value: Value<'_>, out: &mut Vec<u8>) -> Checked {
+    pub(super) fn cell(&self, column: &Column, value: Value<'_>, out: &mut Vec<u8>) -> Checked {
         use Kind::{Decimal, Double, Float, Int, Json, Long};
         let is_empty = matches!(value, Value::Cell([])) && column.kind != Kind::String;
         if is_empty || matches!(value, Value::Null | Value::Default | Value::Unused) {
@@ -114,7 +121,16 @@ impl Cells<'_> {
             Kind::LocalTimestamp => out.extend(Shape { zone: false, ..shape(true) }.micros(text, &Default::default())?.to_le_bytes()),
             Kind::Date => out.extend(shape(false).days(text)?.to_le_bytes()),
             Kind::Timestamp => out.extend(shape(true).micros(text, &self.0.zone)?.to_le_bytes()),
-            Kind::String | Kind::Json => {
+            Kind::Time => out.extend(Shape { date: false, zone: false, ..shape(true) }.micros_of_day(text)?.to_le_bytes()),
+            Kind::Uuid => {
+                let digits: Vec<_> = text.iter().copied().filter(|byte| *byte != b'-').collect();
+                out.extend(bytes::from_hex(&digits).filter(|bytes| bytes.len() == super::kind::WIDE_BYTES).ok_or(NO_UUID)?);
+            }
+            Kind::Bytes { is_hex } => {
+                let bytes = if is_hex { bytes::from_hex(text) } else { bytes::from_base64(text) }.ok_or(NO_BYTES)?;
+                out.extend((bytes.len() as u32).to_le_bytes().into_iter().chain(bytes));
+            }
+            Kind::String | Kind::Json | Kind::Nested(_) => {
                 if !text.is_ascii() && json::utf8(text).is_err() {
                     return Err(NO_UTF8);
                 }

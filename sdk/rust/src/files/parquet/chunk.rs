@@ -10,6 +10,7 @@ use parquet::file::writer::{SerializedPageWriter, TrackedWrite};
 use super::cells::{LENGTH_BYTES, NULL};
 use super::floats;
 use super::kind::WIDE_BYTES;
+use super::nested::END;
 use super::table::{Column, Table};
 
 /// The rows that go to the encoder at once. The first of them decide about the dictionary.
@@ -22,6 +23,14 @@ const REPEAT_SHARE: usize = 64;
 pub(super) struct Chunk {
     pub(super) pages: Bytes,
     pub(super) about: ColumnCloseResult,
+}
+
+/// One column of some rows.
+#[derive(Default)]
+struct Step<V> {
+    levels: Vec<i16>,
+    repetitions: Vec<i16>,
+    values: Vec<V>,
 }
 
 pub(super) struct Rows<'a> {
@@ -60,30 +69,45 @@ impl<'a> Rows<'a> {
     /// `read` gives the value at an offset, and moves the offset behind it.
     fn encode<T: DataType>(&mut self, column: &Column, read: impl Fn(&Bytes, &mut usize) -> Option<T::T>) -> Result<Chunk> {
         let cut_short = || ParquetError::General("a row is cut short".to_owned());
-        let (mut levels, mut values) = (Vec::new(), Vec::new());
-        let mut steps = self.cursors.chunks_mut(STEP_ROWS);
-        // The level of a null is 0, and it has no value.
-        let mut read_step = |levels: &mut Vec<i16>, values: &mut Vec<T::T>| {
+        let (about, mut step) = (self.table.schema.column(column.place), Step::default());
+        let (is_nested, whole, mut steps) = (about.max_def_level() > 1, about.max_def_level(), self.cursors.chunks_mut(STEP_ROWS));
+        // A null has a lower level than a value, and nothing else.
+        let mut read_step = |Step { levels, repetitions, values }: &mut Step<T::T>| {
             levels.clear();
+            repetitions.clear();
             values.clear();
-            for at in steps.next().unwrap_or_default() {
-                let is_present = fixed(&self.bytes, at).ok_or_else(cut_short)? != [NULL];
-                levels.push(is_present.into());
+            let mut cell = |at: &mut usize, around: i16| {
+                let is_present = fixed(&self.bytes, at)? != [NULL];
+                levels.push(if is_present { whole } else { around });
                 if is_present {
-                    values.push(read(&self.bytes, at).ok_or_else(cut_short)?);
+                    values.push(read(&self.bytes, at)?);
+                }
+                Some(())
+            };
+            let mut rows = steps.next().unwrap_or_default().iter_mut();
+            if !is_nested {
+                return rows.try_for_each(|at| cell(at, 0));
+            }
+            for at in rows {
+                while let [repetition] = fixed(&self.bytes, at)?
+                    && repetition != END
+                {
+                    let [around] = fixed(&self.bytes, at)?;
+                    repetitions.push(repetition.into());
+                    cell(at, around.into())?;
                 }
             }
-            Ok::<(), ParquetError>(())
+            Some(())
         };
-        read_step(&mut levels, &mut values)?;
+        read_step(&mut step).ok_or_else(cut_short)?;
         let properties =
-            if has_repeats(values.iter().map(AsBytes::as_bytes).collect()) { &self.table.with_dictionary } else { &self.table.plain };
+            if has_repeats(step.values.iter().map(AsBytes::as_bytes).collect()) { &self.table.with_dictionary } else { &self.table.plain };
         let mut pages = TrackedWrite::new(Vec::new());
         let out = Box::new(SerializedPageWriter::new(&mut pages));
-        let mut writer = ColumnWriterImpl::<T>::new(self.table.schema.column(column.place), properties.clone(), out);
-        while !levels.is_empty() {
-            writer.write_batch(&values, Some(&levels), None)?;
-            read_step(&mut levels, &mut values)?;
+        let mut writer = ColumnWriterImpl::<T>::new(about, properties.clone(), out);
+        while !step.levels.is_empty() {
+            writer.write_batch(&step.values, Some(&step.levels), is_nested.then_some(&step.repetitions))?;
+            read_step(&mut step).ok_or_else(cut_short)?;
         }
         let about = floats::drop_bounds_if_nan(writer.close()?)?;
         Ok(Chunk { pages: pages.into_inner()?.into(), about })

@@ -3,15 +3,15 @@
 use parquet::basic::{LogicalType, Repetition, TimeUnit, Type as Physical};
 use parquet::errors::Result;
 use parquet::schema::types::Type;
+use weir_formats::types::WIDE_PRECISION;
 
-/// The most digits of a decimal, and of one that fits 32 and 64 bits.
-const MAX_PRECISION: u8 = 38;
+use crate::schema::{self, Clock};
+
+/// The most digits of a decimal that fits 32 and 64 bits.
 const INT32_PRECISION: u8 = 9;
 const INT64_PRECISION: u8 = 18;
 /// The size of a wider decimal.
 pub(super) const WIDE_BYTES: usize = size_of::<i128>();
-
-pub(super) const NAMES: &str = "boolean, int, long, float, double, decimal(p,s), string, date, timestamp, local_timestamp or json";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -35,36 +35,38 @@ pub(super) enum Kind {
     LocalTimestamp,
     /// Stored as a string, because several engines cannot read Parquet's own type for JSON.
     Json,
+    /// Microseconds since midnight.
+    Time,
+    Bytes {
+        is_hex: bool,
+    },
+    Uuid,
+    /// A list, a map or a struct, with its index among the table's trees.
+    Nested(usize),
 }
 
 impl Kind {
-    /// The error says what to write instead.
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
-        Ok(match text {
-            "boolean" => Self::Boolean,
-            "int" => Self::Int,
-            "long" => Self::Long,
-            "float" => Self::Float,
-            "double" => Self::Double,
-            "string" => Self::String,
-            "date" => Self::Date,
-            "timestamp" => Self::Timestamp,
-            "local_timestamp" => Self::LocalTimestamp,
-            "json" => Self::Json,
-            _ if text.starts_with("decimal") => Self::decimal(text).ok_or_else(|| {
-                format!(
-                    "write for example \"decimal(12,2)\", in quotes: 1 to {MAX_PRECISION} digits in all, and how many of them are decimals"
-                )
-            })?,
-            _ => return Err(format!("write {NAMES}")),
-        })
-    }
-
-    fn decimal(text: &str) -> Option<Self> {
-        let (precision, scale) = text.strip_prefix("decimal(")?.strip_suffix(')')?.split_once(',')?;
-        let (precision, scale): (u8, u8) = (precision.trim().parse().ok()?, scale.trim().parse().ok()?);
-        let fits = (1..=MAX_PRECISION).contains(&precision) && scale <= precision;
-        fits.then(|| Self::Decimal { precision, scale, limit: 10_u128.pow(precision.into()) })
+    /// For a single value. Most engines read no wider decimal, so that becomes text.
+    pub(super) fn of(kind: &schema::Type) -> Self {
+        use schema::Type as Given;
+        match *kind {
+            Given::Boolean => Self::Boolean,
+            Given::Int => Self::Int,
+            Given::Long => Self::Long,
+            Given::Float => Self::Float,
+            Given::Double => Self::Double,
+            Given::Decimal(digits @ ..=WIDE_PRECISION, scale) => {
+                Self::Decimal { precision: digits as u8, scale: scale as u8, limit: 10_u128.pow(digits.into()) }
+            }
+            Given::Decimal(..) | Given::AnyDecimal | Given::String => Self::String,
+            Given::Bytes | Given::HexBytes => Self::Bytes { is_hex: *kind == Given::HexBytes },
+            Given::Uuid => Self::Uuid,
+            Given::Time(Clock::Date, _) => Self::Date,
+            Given::Time(Clock::TimeOfDay, _) => Self::Time,
+            Given::Time(Clock::Utc, _) => Self::Timestamp,
+            Given::Time(Clock::Local, _) => Self::LocalTimestamp,
+            Given::Json | Given::List(_) | Given::Map(_) | Given::Struct(_) => Self::Json,
+        }
     }
 
     #[inline]
@@ -72,19 +74,23 @@ impl Kind {
         match self {
             Self::Boolean => Physical::BOOLEAN,
             Self::Int | Self::Date | Self::Decimal { precision: ..=INT32_PRECISION, .. } => Physical::INT32,
-            Self::Long | Self::Timestamp | Self::LocalTimestamp | Self::Decimal { precision: ..=INT64_PRECISION, .. } => Physical::INT64,
-            Self::Decimal { .. } => Physical::FIXED_LEN_BYTE_ARRAY,
+            Self::Long | Self::Time | Self::Timestamp | Self::LocalTimestamp | Self::Decimal { precision: ..=INT64_PRECISION, .. } => {
+                Physical::INT64
+            }
+            Self::Decimal { .. } | Self::Uuid => Physical::FIXED_LEN_BYTE_ARRAY,
             Self::Float => Physical::FLOAT,
             Self::Double => Physical::DOUBLE,
-            Self::String | Self::Json => Physical::BYTE_ARRAY,
+            Self::String | Self::Json | Self::Bytes { .. } | Self::Nested(_) => Physical::BYTE_ARRAY,
         }
     }
 
-    /// A nullable column of this type.
-    pub(super) fn field(self, name: &str) -> Result<Type> {
-        let field = Type::primitive_type_builder(name, self.physical()).with_repetition(Repetition::OPTIONAL);
+    /// A column of this type.
+    pub(super) fn field(self, name: &str, repetition: Repetition) -> Result<Type> {
+        let field = Type::primitive_type_builder(name, self.physical()).with_repetition(repetition);
         match self {
-            Self::Boolean | Self::Int | Self::Long | Self::Float | Self::Double => field,
+            Self::Boolean | Self::Int | Self::Long | Self::Float | Self::Double | Self::Bytes { .. } | Self::Nested(_) => field,
+            Self::Time => field.with_logical_type(Some(LogicalType::time(false, TimeUnit::MICROS))),
+            Self::Uuid => field.with_length(WIDE_BYTES as i32).with_logical_type(Some(LogicalType::Uuid)),
             Self::String | Self::Json => field.with_logical_type(Some(LogicalType::String)),
             Self::Date => field.with_logical_type(Some(LogicalType::Date)),
             Self::Timestamp | Self::LocalTimestamp => {

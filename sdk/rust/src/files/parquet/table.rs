@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use parquet::basic::{Compression, GzipLevel};
 use parquet::file::properties::{EnabledStatistics, WriterProperties, WriterPropertiesPtr};
@@ -12,18 +12,21 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use weir_formats::time::{Order, TimeZone, Unit};
+use weir_formats::types::{NAMES, WIDE_PRECISION};
 
-use super::kind::{self, Kind};
+use super::kind::Kind;
+use super::nested::{self, Tree};
 use crate::Error;
 use crate::error::{broken, refused};
 use crate::files::Keys;
 use crate::files::compression::GZIP_LEVEL;
 use crate::files::keys::Codec;
+use crate::schema;
 use crate::table::{self, DecimalMark, Unknown};
 
 /// Each column of each row group takes memory until its file ends.
 const MAX_COLUMNS: usize = 2_000;
-const NO_COLUMNS: &str = "`format: parquet` needs `columns`, such as `columns: { id: long, name: string }`; \
+pub(super) const NO_COLUMNS: &str = "`format: parquet` needs `columns`, such as `columns: { id: long, name: string }`, because the records have no types; \
                           `weir check --connect --columns` guesses them from the first records";
 
 /// The `columns` key: names and types, in the order of the config.
@@ -73,8 +76,15 @@ pub(super) struct Column {
 }
 
 /// The columns of the files, and the rules for their values.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(in crate::files) struct Table {
+    /// Empty until the records bring a schema.
+    pub(in crate::files) types: schema::Schema,
+    pub(super) trees: Arc<[Tree]>,
+    round: Vec<String>,
+    units: BTreeMap<String, ColumnUnit>,
+    /// Without `columns`: the types of the instance's last file.
+    pub(super) latest: Arc<Mutex<schema::Schema>>,
     pub(super) columns: Vec<(String, Column)>,
     pub(super) missing: Missing,
     pub(super) unknown: Unknown,
@@ -83,7 +93,7 @@ pub(in crate::files) struct Table {
     pub(super) unit: Option<Unit>,
     pub(super) order: Option<Order>,
     pub(super) decimal_mark: Option<DecimalMark>,
-    pub(super) schema: SchemaDescriptor,
+    pub(super) schema: Arc<SchemaDescriptor>,
     /// The properties for a column without a dictionary, and with one.
     pub(super) plain: WriterPropertiesPtr,
     pub(super) with_dictionary: WriterPropertiesPtr,
@@ -95,27 +105,65 @@ impl Table {
         if !keys.is_parquet() {
             return given_key(keys).map_or(Ok(None), |key| Err(refused(format!("`{key}` needs `format: parquet`"))));
         }
-        let columns = columns(keys)?;
+        let types = match &keys.columns {
+            None if keys.column_units.is_some() => {
+                return Err(refused("`column_units` needs `columns`; in `types`, write for example `timestamp(ms)`"));
+            }
+            None if schema::ask(false) => schema::Schema::default(),
+            _ => declared(keys)?,
+        };
         let codec = match keys.compression {
             None | Some(Codec::Snappy) => Compression::SNAPPY,
             Some(Codec::Gzip) => Compression::GZIP(GzipLevel::try_new(GZIP_LEVEL).map_err(broken)?),
             Some(Codec::None) => Compression::UNCOMPRESSED,
             Some(Codec::Zstd) => return Err(refused("Parquet cannot have `compression: zstd`; write snappy, gzip or none")),
         };
-        let fields: Result<_, _> = columns.iter().map(|(name, column)| column.kind.field(name).map(Arc::new)).collect();
-        let schema = fields.and_then(|fields| Type::group_type_builder("schema").with_fields(fields).build()).map_err(broken)?;
-        Ok(Some(Self {
-            columns,
+        let empty = Self {
+            types: schema::Schema::default(),
+            columns: Vec::new(),
+            trees: Arc::default(),
+            round: keys.round.clone().unwrap_or_default(),
+            units: keys.column_units.clone().unwrap_or_default(),
+            latest: Arc::default(),
             missing: keys.missing_fields.unwrap_or_default(),
             unknown: keys.unknown_fields.unwrap_or_default(),
             zone: zone.clone(),
             unit,
             order: keys.date_order.map(Into::into),
             decimal_mark: keys.decimal_mark,
-            schema: SchemaDescriptor::new(Arc::new(schema)),
+            schema: descriptor(Vec::new())?,
             plain: properties(codec, false),
             with_dictionary: properties(codec, true),
-        }))
+        };
+        empty.with_types(types).map(Some)
+    }
+
+    /// The same rules for other columns.
+    pub(super) fn with_types(&self, types: schema::Schema) -> Result<Self, Error> {
+        let (mut columns, mut trees, mut fields, mut place) = (Vec::new(), Vec::new(), Vec::new(), 0);
+        for schema::Column { name, kind, .. } in types.columns() {
+            let kind = kind.as_ref().ok_or_else(|| refused(schema::untyped(name)))?;
+            let single = Column { place, kind: Kind::of(kind), may_round: self.round.contains(name), unit: self.units.get(name).copied() };
+            let tree = kind.is_nested().then(|| Tree::new(kind, single));
+            place += tree.as_ref().map_or(1, |tree| tree.leaves.len());
+            if place > MAX_COLUMNS {
+                return Err(refused(format!(
+                    "the files would have more than {MAX_COLUMNS} columns; put rare fields into one column of the type json"
+                )));
+            }
+            columns.push((name.clone(), if tree.is_some() { Column { kind: Kind::Nested(trees.len()), ..single } } else { single }));
+            trees.extend(tree);
+            fields.push(nested::field(name, kind).map_err(broken)?);
+        }
+        Ok(Self { types, columns, trees: trees.into(), schema: descriptor(fields)?, ..self.clone() })
+    }
+
+    /// The columns of the file that one of the table's has.
+    pub(super) fn leaves<'a>(&'a self, column: &'a Column) -> &'a [Column] {
+        match column.kind {
+            Kind::Nested(tree) => self.trees.get(tree).map_or(&[], |tree| &tree.leaves),
+            _ => std::slice::from_ref(column),
+        }
     }
 
     /// The names of two columns that differ only in case.
@@ -123,6 +171,10 @@ impl Table {
         let mut seen = BTreeMap::new();
         self.columns.iter().find_map(|(name, _)| Some((seen.insert(name.to_lowercase(), name)?, name)))
     }
+}
+
+fn descriptor(fields: Vec<Arc<Type>>) -> Result<Arc<SchemaDescriptor>, Error> {
+    Ok(SchemaDescriptor::new(Type::group_type_builder("schema").with_fields(fields).build().map_err(broken)?.into()).into())
 }
 
 fn given_key(keys: &Keys) -> Option<&'static str> {
@@ -138,11 +190,8 @@ fn given_key(keys: &Keys) -> Option<&'static str> {
     given.into_iter().find_map(|(key, is_given)| is_given.then_some(key))
 }
 
-fn columns(keys: &Keys) -> Result<Vec<(String, Column)>, Error> {
+fn declared(keys: &Keys) -> Result<schema::Schema, Error> {
     let Columns(given) = keys.columns.as_ref().filter(|given| !given.0.is_empty()).ok_or_else(|| refused(NO_COLUMNS))?;
-    if given.len() > MAX_COLUMNS {
-        return Err(refused(format!("`columns` has more than {MAX_COLUMNS} columns; put rare fields into one column of the type json")));
-    }
     let round = keys.round.as_deref().unwrap_or_default();
     if let Some(name) = round.iter().find(|name| given.iter().all(|(column, _)| column != *name)) {
         return Err(refused(format!("`round` names {name:?}, which is not in `columns`")));
@@ -159,12 +208,18 @@ fn columns(keys: &Keys) -> Result<Vec<(String, Column)>, Error> {
             return Err(refused(format!("{name:?} is the `time_field`; give its unit in `time_unit`, and not in `column_units`")));
         }
     }
-    let column = |(place, (name, kind)): (usize, &(String, String))| match Kind::parse(kind) {
+    let is_too_wide = |kind: &schema::Type| *kind != schema::Type::String && Kind::of(kind) == Kind::String;
+    let column = |(name, text): &(String, String)| match text.parse::<schema::Type>() {
         _ if name.is_empty() => Err(refused("a column in `columns` has an empty name")),
-        Ok(kind) => Ok((name.clone(), Column { place, kind, may_round: round.contains(name), unit: units.get(name).copied() })),
-        Err(advice) => Err(refused(format!("column {name:?} cannot have the type {kind:?}; {advice}"))),
+        Ok(kind) if !kind.contains(&is_too_wide) => Ok(schema::Column::new(name, kind)),
+        other => {
+            let advice = other
+                .err()
+                .unwrap_or_else(|| format!("write for example \"decimal(12,2)\", in quotes: 1 to {WIDE_PRECISION} digits in all"));
+            Err(refused(format!("column {name:?} cannot have the type {text:?}; {advice}")))
+        }
     };
-    given.iter().enumerate().map(column).collect()
+    given.iter().map(column).collect()
 }
 
 /// Pages of version 1, plain or with a dictionary, are those that every engine reads. Only row groups have
@@ -218,8 +273,8 @@ impl JsonSchema for Columns {
             "additionalProperties": {
                 "title": "the type of a column",
                 "type": "string",
-                "pattern": r"^(boolean|int|long|float|double|string|date|timestamp|local_timestamp|json|decimal\( *[0-9]{1,2} *, *[0-9]{1,2} *\))$",
-                "x-weir-write": format!("write {}, and put a decimal in quotes", kind::NAMES),
+                "pattern": r"^(boolean|int|long|float|double|string|uuid|json|bytes(\(hex\))?|(date|time|timestamp|local_timestamp)(\([a-z]+\))?|(list|map|struct)<.+>|decimal\( *[0-9]{1,2} *, *[0-9]{1,2} *\))$",
+                "x-weir-write": format!("write {NAMES}, and put a decimal in quotes"),
                 "examples": ["decimal(12,2)"],
             },
         })

@@ -183,7 +183,11 @@ fn a_rejected_record_leaves_no_value_in_any_column() {
     let (reasons, file) = convert(r#""columns":{"z":"int","a":"string"}"#, &JSON, &records);
     assert_eq!(read(file.unwrap()).1, ["1|x", "null|y", "8|"]);
     assert_eq!(reasons.len(), 4);
-    assert!(reasons[1].contains(r#""b""#) && reasons[1].contains("add it to `columns`, or set `unknown_fields: ignore`"), "{reasons:?}");
+    assert!(
+        reasons[1].contains(r#""b""#)
+            && reasons[1].contains("`columns`, or to `types` if the sink has none, or set `unknown_fields: ignore`"),
+        "{reasons:?}"
+    );
 
     let keys = r#""columns":{"z":"int","a":"string"},"missing_fields":"reject","unknown_fields":"ignore""#;
     let (reasons, file) = convert(keys, &JSON, &[r#"{"z":1}"#, r#"{"z":2,"a":null,"b":3}"#]);
@@ -231,7 +235,7 @@ fn keys_that_cannot_work_are_refused_with_a_remedy() {
         (r#""format":"parquet","columns":{"a":"bigint"}"#, "write boolean, int, long"),
         (r#""format":"parquet","columns":{"a":"decimal(12"}"#, "in quotes"),
         (r#""format":"parquet","columns":{"a":"decimal(39,0)"}"#, "1 to 38"),
-        (r#""format":"parquet","columns":{"a":"decimal(2,3)"}"#, "1 to 38"),
+        (r#""format":"parquet","columns":{"a":"decimal(2,3)"}"#, "how many of them are decimals"),
         (r#""format":"parquet","columns":{"":"int"}"#, "empty name"),
         (r#""format":"parquet","columns":{"a":"int"},"round":["b"]"#, "not in `columns`"),
         (r#""format":"parquet","columns":{"a":"int"},"compression":"zstd""#, "snappy, gzip or none"),

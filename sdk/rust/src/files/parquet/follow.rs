@@ -1,0 +1,70 @@
+//! Takes a file's columns from the schemas of its records.
+//!
+//! A file keeps the columns of the one before it. So partitions with old and new schemas, and tombstones, share a file.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, PoisonError};
+
+use super::table::NO_COLUMNS;
+use super::{Encoder, Missing, Table};
+use crate::error::refused;
+use crate::files::Settings;
+use crate::schema::{self, Column, Respelled, Schema};
+use crate::table::Unknown;
+use crate::{Batch, Error, Input};
+
+pub(in crate::files) struct Follower {
+    settings: Settings,
+    pub(in crate::files) table: Arc<Table>,
+    input: Input,
+    /// The id of the open files' schema, and those that it covers.
+    current: u64,
+    covered: BTreeSet<u64>,
+}
+
+impl Follower {
+    /// `None` for another format.
+    pub(in crate::files) fn new(settings: &Settings, input: &Input) -> Option<Self> {
+        Some(Self {
+            table: settings.table.clone()?,
+            settings: settings.clone(),
+            input: input.clone(),
+            current: 0,
+            covered: BTreeSet::new(),
+        })
+    }
+
+    /// The batch with its times as text, and the result of [`Follower::next`]. `columns` wins over any schema.
+    pub(in crate::files) fn prepare<'a>(
+        &mut self,
+        batch: Batch<'a>,
+        respelled: &'a mut Respelled,
+    ) -> Result<(Batch<'a>, Option<Encoder>), Error> {
+        if self.table.types.id() != 0 {
+            return Ok((respelled.of(batch, Some(&self.table.types), &self.input), None));
+        }
+        let schema = schema::of_batch();
+        Ok((respelled.of(batch, schema.as_deref(), &self.input), self.next(schema.as_deref())?))
+    }
+
+    /// The encoder for new files, if records of this schema need some.
+    pub(in crate::files) fn next(&mut self, schema: Option<&Schema>) -> Result<Option<Encoder>, Error> {
+        let (schema, Settings { prefix, time_field, .. }) = (schema.ok_or_else(|| refused(NO_COLUMNS))?, &self.settings);
+        if !self.covered.insert(schema.id()) {
+            return Ok(None);
+        }
+        // Query engines take such a column from its folder.
+        let is_folder = |name: &str| prefix.fields().any(|field| field == name) && prefix.folder_keys().iter().any(|key| *key == name);
+        let is_written = |column: &&Column| !is_folder(&column.name) && (column.kind.is_some() || self.table.unknown == Unknown::Reject);
+        let own: Schema = schema.columns().iter().filter(is_written).map(|column| Column::new(&column.name, column.kind.clone())).collect();
+        let mut latest = self.table.latest.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = if self.table.missing == Missing::Reject { own.clone() } else { latest.merged(&own) };
+        if all.id() == self.current && self.current != 0 {
+            return Ok(None);
+        }
+        // All of them together may be too many.
+        let table = Arc::new(self.table.with_types(all).or_else(|_| self.table.with_types(own))?);
+        (*latest, self.current, self.covered) = (table.types.clone(), table.types.id(), [schema.id()].into());
+        Encoder::new(&table, prefix, time_field.as_deref(), &self.input).map(Some)
+    }
+}

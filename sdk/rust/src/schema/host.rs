@@ -1,0 +1,46 @@
+//! The calls of `weir:schema`. `native` stands in for them outside of WebAssembly.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use super::{Column, Schema};
+use bindings::weir::schema::columns;
+
+#[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated")]
+mod bindings {
+    wit_bindgen::generate!({ path: "../../wit/schema/since-v0.1.0", world: "for-sinks" });
+}
+
+const SCHEMAS_KEPT: usize = 64;
+
+/// Asks for the schemas of the source and of a window, in `open` and in every role. With `keys`, also for the keys of
+/// records that are no changes. False if the records cannot have types.
+pub fn ask(keys: bool) -> bool {
+    columns::ask(keys)
+}
+
+/// The schemas of the running call. In `send`, there is one for each batch of the part.
+pub fn in_hand() -> Vec<Option<Rc<Schema>>> {
+    thread_local!(static KNOWN: RefCell<BTreeMap<u64, Rc<Schema>>> = const { RefCell::new(BTreeMap::new()) });
+    let column = |columns::Column { name, kind, required, key, has_default, metadata }| Column {
+        name,
+        kind: kind.parse().ok(),
+        required,
+        key,
+        has_default,
+        metadata,
+    };
+    KNOWN.with_borrow_mut(|known| {
+        if known.len() > SCHEMAS_KEPT {
+            known.clear();
+        }
+        let mut get = |id, index| known.entry(id).or_insert_with(|| Rc::new(columns::get(index).into_iter().map(column).collect())).clone();
+        columns::ids().into_iter().zip(0..).map(|(id, index)| (id != 0).then(|| get(id, index))).collect()
+    })
+}
+
+/// Tells `weir check --connect --ddl` of a statement that a writer would run.
+pub fn plan(statement: &str) {
+    columns::plan(statement);
+}
