@@ -164,7 +164,7 @@ for-postgres: install-postgres
 for-mysql: install-mysql
 for-s3: install-s3 install-parquet install-kafka
 for-clickhouse: install-clickhouse
-for-kafka: install-kafka install-debezium install-postgres install-mysql compiled-steps
+for-kafka: install-kafka install-debezium install-confluent install-postgres install-mysql compiled-steps
 for-languages: guests steps $(addprefix install-,postgres mysql s3 clickhouse registry)
 	@scripts/tools.sh chromium valkey && $(call COMPILE,guests)
 for-steps: install-postgres install-s3 compiled-steps
@@ -172,7 +172,7 @@ for-flink: install-kafka install-postgres install-mysql install-s3 compiled-step
 	@scripts/tools.sh valkey python && scripts/build-on-sdk.sh build/guests guest-examples/valkey-c
 
 .PHONY: servers compiled-steps
-servers: $(addprefix install-,postgres mysql s3 parquet clickhouse kafka debezium registry)
+servers: $(addprefix install-,postgres mysql s3 parquet clickhouse kafka debezium confluent registry)
 install-%:
 	@scripts/$*.sh install >/dev/null
 compiled-steps: dev steps

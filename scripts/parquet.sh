@@ -2,7 +2,7 @@
 # Reads Parquet files with DuckDB and pyarrow, for tests. Installs both into the cache folder, if they
 # are missing.
 #
-#   scripts/parquet.sh install
+#   scripts/parquet.sh install          prints their folder
 #   scripts/parquet.sh COMMAND ARG...   runs a command of parquet.py
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
@@ -14,3 +14,4 @@ readers=$cache/$(IFS=-; echo "${packages[*]//==/-}")
 [ $# -gt 0 ] || die "usage: parquet.sh install | COMMAND ARG..."
 pip_packages "$readers" "${packages[@]}"
 [ "$1" = install ] || AWS_EC2_METADATA_DISABLED=true PYTHONPATH=$readers exec python3 -s "$root/scripts/parquet.py" "$@"
+echo "$readers"

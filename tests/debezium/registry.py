@@ -2,8 +2,9 @@
 
 Usage: registry.py SCHEMAS [CERTIFICATES USER:PASSWORD]
 
-SCHEMAS is a folder with one Avro schema in each file, which is named after its id. With
-CERTIFICATES, the server demands TLS, a client certificate and the login.
+SCHEMAS is a folder with one Avro schema in each file, which is named after its id. A file
+ID.json or SUBJECT.json is a whole answer.
+With CERTIFICATES, the server demands TLS, a client certificate and the login.
 """
 
 import base64
@@ -21,6 +22,7 @@ class Registry(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         route, _, name = self.path.partition("?")[0].rpartition("/")
         file = pathlib.Path(schemas, name)
+        whole = pathlib.Path(schemas, f"{route.split('/')[2] if '/versions' in route else name}.json")
         login = base64.b64decode(self.headers.get("Authorization", "")[6:]).decode()
         if secure and login != secure[1]:
             status, answer = 401, {"error_code": 401, "message": f"{login} is unknown"}
@@ -28,6 +30,8 @@ class Registry(http.server.BaseHTTPRequestHandler):
             status, answer = 200, ["AVRO"]
         elif route == "/schemas/ids" and file.is_file():
             status, answer = 200, {"schema": file.read_text(encoding="utf-8")}
+        elif whole.is_file():
+            status, answer = 200, json.loads(whole.read_bytes())
         else:
             status, answer = 404, {"error_code": 40403, "message": "no such schema"}
         self.send_response(status)

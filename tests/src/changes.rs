@@ -1,6 +1,7 @@
 //! Change streams for tests: recorded events, a stand-in for a schema registry, and a job with a real
 //! Debezium.
 
+pub mod growth;
 pub mod job;
 pub mod replica;
 pub mod types;
@@ -74,6 +75,16 @@ impl Registry {
             std::fs::write(self.schemas.path().join(schema["id"].to_string()), schema["schema"].as_str().unwrap()).unwrap();
         }
         self
+    }
+
+    /// The same orders in Avro and in Protobuf, from Confluent's serializers. pyarrow writes them to `parquet`, too.
+    pub fn serialize_orders(&self, count: usize, parquet: &Path) -> [Vec<Record<Vec<u8>>>; 2] {
+        let done = crate::script::script("confluent.sh").arg(count.to_string()).args([self.schemas.path(), parquet]).output().unwrap();
+        assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+        let lines = String::from_utf8(done.stdout).unwrap();
+        let record =
+            |text: &str| Record { value: Some(BASE64.decode(text.as_bytes()).unwrap()), timestamp: 1_700_000_000_000, ..Record::default() };
+        [0, 1].map(|format| lines.split_whitespace().skip(format).step_by(2).map(record).collect())
     }
 
     /// The keys of a source that reads with it.

@@ -89,14 +89,14 @@ impl TableSpec {
     /// The same table with one more column, which does not take NULL.
     #[must_use]
     pub fn column(mut self, name: impl Into<String>, kind: ColumnType) -> Self {
-        self.columns.push(Column { name: name.into(), kind, nullable: false, length: None });
+        self.columns.push(Column { name: name.into(), kind, nullable: false, length: None, digits: None });
         self
     }
 
     /// The same table with one more column, which takes NULL.
     #[must_use]
     pub fn nullable(mut self, name: impl Into<String>, kind: ColumnType) -> Self {
-        self.columns.push(Column { name: name.into(), kind, nullable: true, length: None });
+        self.columns.push(Column { name: name.into(), kind, nullable: true, length: None, digits: None });
         self
     }
 
@@ -140,6 +140,15 @@ pub struct Column {
     /// The most bytes of a text, as in `VARCHAR(10)`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub length: Option<usize>,
+    /// The precision and the scale of a decimal. By default, 12 and 2.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub digits: Option<(usize, usize)>,
+}
+
+impl Column {
+    pub(crate) fn precision_and_scale(&self) -> (usize, usize) {
+        self.digits.unwrap_or((12, 2))
+    }
 }
 
 /// The types whose values the emulator checks.
@@ -161,7 +170,7 @@ pub enum ColumnType {
     Datetime,
     /// `YYYY-MM-DD`. A time behind it is dropped.
     Date,
-    /// `DECIMAL(12,2)`.
+    /// A number with fixed digits.
     Decimal,
     /// A document. A string is parsed.
     Json,

@@ -11,6 +11,7 @@ static int open_sink(weir_sink *sink, const weir_setup *setup, weir_profile *pro
     (void)sink, (void)setup;
     profile->keys = profile->timestamps = profile->headers = true;
     weir_warn("opened");
+    if (weir_schema_ask(false)) weir_schema_plan("planned");
     return 0;
 }
 
@@ -52,6 +53,12 @@ static int post_lines(const weir_sink *sink, weir_response *response) {
 }
 
 static int write_batch(weir_sink *sink, const weir_batch *batch) {
+    const weir_record_schema schema = weir_schema_of(0);
+    for (size_t i = 0; i < schema.count; i++) {
+        const weir_schema_column one = schema.columns[i];
+        weir_warn("column %.*s: %.*s %d%d%d%d", (int)one.name.size, one.name.data, (int)one.type.size, one.type.data,
+                  one.required, one.key, one.has_default, one.metadata);
+    }
     weir_clear(&sink->lines);
     for (uint32_t i = 0; i < batch->count; i++) {
         const weir_bytes value = weir_value(batch, i);

@@ -13,6 +13,7 @@ import (
 	"weir"
 	"weir/weirhttp"
 	"weir/weirnet"
+	"weir/weirschema"
 )
 
 func init() {
@@ -32,10 +33,17 @@ func (n *Network) Open(weir.Setup) (weir.Profile, error) {
 		return weir.Profile{}, err
 	}
 	weir.Warnf("opened; Shanghai has %s", time.Now().In(zone).Format("-0700"))
+	if weirschema.Ask(false) {
+		weirschema.Plan("planned")
+	}
 	return weir.Profile{Target: "network:" + n.Via, Keys: true, Timestamps: true, Headers: true}, nil
 }
 
 func (n *Network) Write(batch *weir.Batch) ([]weir.Rejection, error) {
+	bit := map[bool]int{true: 1}
+	for _, c := range weirschema.Columns(0) {
+		weir.Warnf("column %s: %s %d%d%d%d", c.Name, c.Type, bit[c.Required], bit[c.Key], bit[c.HasDefault], bit[c.Metadata])
+	}
 	var lines []byte
 	var rejections []weir.Rejection
 	for i, value := range batch.Values() {

@@ -27,9 +27,14 @@ class Network(weir.Simple):
         self.config = config
         offset = datetime.now(ZoneInfo("Asia/Shanghai")).strftime("%z")
         weir.warn(f"opened; Shanghai has {offset}")
+        if weir.schema.ask():
+            weir.schema.plan("planned")
         return weir.Profile(config.address, keys=True, timestamps=True, headers=True)
 
     def write(self, batch: weir.Batch) -> weir.Rejections:
+        for c in weir.schema.columns():
+            flags = f"{c.required:d}{c.key:d}{c.has_default:d}{c.metadata:d}"
+            weir.warn(f"column {c.name}: {c.type} {flags}")
         lines, rejections = [], []
         for record in batch:
             if record.value == b"crash":

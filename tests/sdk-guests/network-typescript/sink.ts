@@ -1,6 +1,6 @@
 // Sends each record with all its columns over TCP, TLS or HTTP, for the host's system tests.
 
-import { field, log, type Rejection, request, type SinkRecord, Socket, simple, unavailable } from 'weir';
+import { field, log, type Rejection, request, type SinkRecord, Socket, schema, simple, unavailable } from 'weir';
 
 type Parts = (string | Uint8Array)[];
 
@@ -14,9 +14,13 @@ export default simple({
 
   open({ via, address }) {
     log.warn('opened');
+    if (schema.ask()) schema.plan('planned');
     return {
       profile: { target: `${via}:${address}`, keys: true, timestamps: true, headers: true },
       write(batch) {
+        for (const { name, kind, required, key, hasDefault, metadata } of schema.columns()) {
+          log.warn(`column ${name}: ${kind} ${+required}${+key}${+hasDefault}${+metadata}`);
+        }
         const lines: Parts = [];
         const rejections: Rejection[] = [];
         for (const record of batch) {

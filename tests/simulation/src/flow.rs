@@ -162,7 +162,7 @@ impl World {
             silence: Duration::from_secs(1),
             ..window(Duration::from_millis(plan.every.cast_unsigned()))
         });
-        Steps { before, window }
+        Steps { before, window, ..Steps::default() }
     }
 }
 

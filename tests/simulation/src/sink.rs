@@ -51,6 +51,7 @@ impl HostSink {
             max_batch_bytes: None,
             long_records: false,
             null_columns: false,
+            schemas: Default::default(),
             max_batch_records: None,
             prepared_lifetime: self.plan.lifetime.map(Duration::from_millis),
             settle_ms: u32::try_from(settle).unwrap(),

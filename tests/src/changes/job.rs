@@ -163,19 +163,10 @@ impl<'a> Run<'a> {
         let log = self.project.run(0).await;
         for (replica, table) in self.replicas.iter().flat_map(|replica| TABLES.iter().map(move |table| (replica, table))) {
             for copy in FORMATS.map(|format| format!("{format}_{}", table.name)) {
-                assert_eq!(self.differences(table, &replica.rows(&copy)), [""; 0], "{copy} at {}", replica.name());
+                assert_eq!(table.differences(&self.source, &replica.rows(&copy)), [""; 0], "{copy} at {}", replica.name());
             }
         }
         log
-    }
-
-    /// The source compares, so each value counts as one of its own type.
-    fn differences(&self, table: &Table, rows: &[String]) -> Vec<String> {
-        assert_ne!(self.source.count(table.name), 0);
-        let inserts: String = rows.iter().map(|row| format!("insert into shown values ($row${row}$row$);")).collect();
-        let (own, copy) = (format!("table {}", table.name), table.of_json());
-        let only = |side: &str, one: &str, other: &str| format!("(select '{side} ' || d::text from ({one} except all {other}) d limit 3)");
-        self.source.admin(&format!("truncate shown; {inserts} {} union all {}", only("missing", &own, &copy), only("extra", &copy, &own)))
     }
 }
 

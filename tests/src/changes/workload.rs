@@ -96,9 +96,18 @@ impl Table {
         format!("({value})::{kind}")
     }
 
+    /// The source compares, so each value counts as one of its own type.
+    pub fn differences(&self, source: &crate::database::Database, rows: &[String]) -> Vec<String> {
+        assert_ne!(source.count(self.name), 0);
+        let inserts: String = rows.iter().map(|row| format!("insert into shown values ($row${row}$row$);")).collect();
+        let (own, copy) = (format!("table {}", self.name), self.of_json());
+        let only = |side: &str, one: &str, other: &str| format!("(select '{side} ' || d::text from ({one} except all {other}) d limit 3)");
+        source.admin(&format!("truncate shown; {inserts} {} union all {}", only("missing", &own, &copy), only("extra", &copy, &own)))
+    }
+
     /// A query that reads the JSON objects in `shown (r)` as rows of this table. Documents and lists
     /// may be text there, and bytes base64.
-    pub fn of_json(&self) -> String {
+    fn of_json(&self) -> String {
         let column = |(name, kind, _): &(&str, &str, _)| match (*kind, format!("(r->>'{name}')")) {
             ("bytea", text) => format!(r"case when starts_with({text}, '\x') then {text}::bytea else decode({text}, 'base64') end"),
             (_, text) if kind.ends_with("[]") => {

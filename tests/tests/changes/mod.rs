@@ -3,7 +3,10 @@
 mod attacks;
 mod commands;
 mod examples;
+mod new_tables;
+mod parquet;
 mod traps;
+mod typed;
 mod types;
 
 use std::path::PathBuf;

@@ -1,5 +1,6 @@
 //! Each type comes back as it left.
 
+use weir_tests::changes::growth;
 use weir_tests::changes::types::{MODES, copy_mysql, copy_postgres};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -24,4 +25,14 @@ async fn other_modes_of_mysql() {
     for mode in &MODES[1..] {
         copy_mysql(*mode).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_tables_follow_their_source() {
+    growth::copy(3).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn twenty_kills_while_tables_grow() {
+    growth::copy(20).await;
 }

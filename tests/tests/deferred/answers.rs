@@ -98,7 +98,12 @@ async fn an_early_success_counts_only_after_a_lost_answer() {
     let (project, listener) = (weir_tests::project::Project::default(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
     project.write("in.txt", "x".repeat(15 << 20) + "\n");
     let sink = format!("plugin: http, config: {{ url: 'http://{}/' }}", listener.local_addr().unwrap());
-    project.write("weir.yaml", format!("pipelines: {{ a: {{ source: {{ file: {{ path: in.txt, max_record_bytes: 16MiB }} }}, sinks: {{ out: {{ {sink} }} }} }} }}"));
+    project.write(
+        "weir.yaml",
+        format!(
+            "pipelines: {{ a: {{ source: {{ file: {{ path: in.txt, max_record_bytes: 16MiB }} }}, sinks: {{ out: {{ {sink} }} }} }} }}"
+        ),
+    );
     let (sender, posts) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
         let mut count = 0;

@@ -140,7 +140,7 @@ async fn a_check_names_what_would_break_the_files_or_their_readers() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_guess_can_read_the_whole_source() {
-    let (project, _) = with_input(&format!("id,n\n{}2,many\n", "1,1\n".repeat(2000)));
+    let (project, _) = with_input(format!("id,n\n{}2,many\n", "1,1\n".repeat(2000)));
     let config = configure(&project, CSV_FILE, "prefix: orders", "");
     says(&weir(&config, &["check", "--connect", "--columns"]).await.stdout, &["n: long"]);
     says(&weir(&config, &["check", "--connect", "--columns", "--all"]).await.stdout, &["n: string"]);

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Edges between our crates, as drawn.
 const ALLOWED: &[(&str, &[&str])] = &[
     ("weir-protocol", &[]),
-    ("weir-records", &["weir-protocol"]),
+    ("weir-records", &["weir-protocol", "weir-formats"]),
     ("weir-tls", &[]),
     ("weir-formats", &[]),
     ("weir-kafka", &["weir-formats"]),

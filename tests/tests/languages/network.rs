@@ -7,7 +7,7 @@ use std::sync::{Arc, mpsc};
 
 use rustls::pki_types::PrivateKeyDer;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
-use weir_tests::host::Host;
+use weir_tests::host::{Host, says, weir};
 use weir_tests::kafka::{Kafka, Record};
 use weir_tests::pipeline::letters_into_files;
 use weir_tests::project::Project;
@@ -100,6 +100,18 @@ async fn sends_records(language: &str) {
     }
 }
 
+async fn sees_columns(language: &str) {
+    let (project, topic) = (Project::default(), Kafka::shared().topic(1));
+    let record = r#"{"schema":{"type":"struct","fields":[{"field":"größe","type":"int32","optional":true,"default":1}]},"payload":{}}"#;
+    Kafka::shared().write(&topic, [Record::of(record)]);
+    let source = Kafka::shared().source(&format!("topics: [{topic}], format: connect-json, follow: false, metadata: {{ offset: at }}"));
+    let address = format!("'127.0.0.1:{}'", Server::start(&project, false).port);
+    let pipeline = pipeline(language, &source, &format!("via: tcp, address: {address}"), &format!("tcp: [{address}]"));
+    let config = project.config(&paths::test_guests(), &(pipeline + "  types: { id: uuid key, tags: list<int> required }"));
+    says(&weir(&config, &["check", "--connect", "--ddl"]).await.stdout, &["\nplanned;"]);
+    says(&project.run(0).await, &["größe: int 0010", "at: long 0001", "id: uuid 1100", "tags: list<int> 1000"]);
+}
+
 /// The log must name the line of the sink's source that has the text `marker`.
 async fn shows_the_place_of_a_crash(language: &str, file: &str, marker: &str) {
     let source = std::fs::read_to_string(paths::root().join(format!("tests/sdk-guests/network-{language}/{file}"))).unwrap();
@@ -114,23 +126,27 @@ async fn shows_the_place_of_a_crash(language: &str, file: &str, marker: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sink_in_c_uses_the_network_and_names_its_bug() {
     sends_records("c").await;
+    sees_columns("c").await;
     shows_the_place_of_a_crash("c", "sink.c", "assert(!weir_equals").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sink_in_go_uses_the_network_and_names_its_bug() {
     sends_records("go").await;
+    sees_columns("go").await;
     shows_the_place_of_a_crash("go", "sink.go", "asked to crash").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sink_in_python_uses_the_network_and_names_its_bug() {
     sends_records("python").await;
+    sees_columns("python").await;
     shows_the_place_of_a_crash("python", "sink.py", "asked to crash").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sink_in_typescript_uses_the_network_and_names_its_bug() {
     sends_records("typescript").await;
+    sees_columns("typescript").await;
     shows_the_place_of_a_crash("typescript", "sink.ts", "asked to crash").await;
 }

@@ -27,6 +27,12 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     };
     let (avro, plain, typed) =
         (fill("avro.jsonl", "items", many), fill("json-without-schema.jsonl", "stock", many), fill("json-with-schema.jsonl", "stock", few));
+    let orders = Registry::start(None);
+    let [in_avro, in_protobuf] = orders.serialize_orders(1000, &orders.schemas.path().join("orders.parquet")).map(|records| {
+        let topic = kafka.topic(1);
+        kafka.write_bytes(&topic, records.into_iter().cycle().take(many as usize));
+        topic
+    });
     let weir = |topic: &str, keys: &str, records| {
         null::run(&project, Host::Weir, &kafka.source(&format!("topics: [{topic}], follow: false, {keys}")), "", records)
     };
@@ -40,10 +46,12 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         Contestant::new("Avro envelopes as rows", many, || weir(&avro, &format!("{}, changes: debezium", registry.keys()), many)),
         Contestant::new("JSON envelopes", many, || weir(&plain, "format: json, changes: debezium", many)),
         Contestant::new("JSON envelopes with schemas", few, || weir(&typed, "format: connect-json, changes: debezium", few)),
+        Contestant::new("orders in Avro", many, || weir(&in_avro, &orders.keys(), many)),
+        Contestant::new("orders in Protobuf", many, || weir(&in_protobuf, &orders.keys(), many)),
     ];
     rehearse(&mut contestants)?;
     let series = rounds(bench.arguments.runs, contestants)?;
-    let [avro, again, java, rows, plain, typed] = series.as_slice() else { bail!("six series were expected") };
+    let [avro, again, java, rows, plain, typed, in_avro, in_protobuf] = series.as_slice() else { bail!("eight series were expected") };
     let rate = |runs: &Runs| {
         let rates = runs.usages.iter().map(|usage| runs.records as f64 / usage.cpu / 1e6);
         Row::value(&runs.what, rates, "million a CPU-second").held_to(Goal::AtLeast(0.4))
@@ -55,5 +63,6 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         Row::of(rows),
         rate(plain),
         rate(typed),
+        Row::of(in_protobuf).against(in_protobuf, in_avro, Figure::Cpu, Some(Goal::AtMost(1.3))),
     ])
 }

@@ -30,14 +30,19 @@ pub(super) fn cast(text: &str, is_quoted: bool, column: &Column, zone: FixedOffs
         (ColumnType::Boolean, _) => None,
         (_, "true" | "false") if !is_quoted => Some(Cast::Changed(u8::from(plain == "true").to_string())),
         (ColumnType::Json, _) => serde_json::from_str::<serde_json::Value>(plain).ok().map(|document| Cast::Changed(document.to_string())),
-        (ColumnType::Decimal, _) => {
-            plain.parse::<f64>().ok().filter(|number| number.abs() < 1e10).map(|number| Cast::Changed(format!("{number:.2}")))
-        }
+        (ColumnType::Decimal, _) => decimal(plain, column.precision_and_scale()),
         (ColumnType::Int, _) => integer::<i32>(plain),
         (ColumnType::Bigint, _) => integer::<i64>(plain),
         (ColumnType::Double, _) => plain.parse::<f64>().ok().map(|_| Cast::Same),
     };
     cast.unwrap_or(Cast::Invalid)
+}
+
+/// Rounds a number with more decimals.
+fn decimal(text: &str, (precision, scale): (usize, usize)) -> Option<Cast> {
+    let number = text.parse::<f64>().ok().filter(|number| number.abs() < 10_f64.powi((precision - scale) as i32))?;
+    let is_exact = text.parse::<serde_json::Number>().is_ok() && text.split_once('.').map_or(0, |(_, decimals)| decimals.len()) == scale;
+    Some(Cast::Changed(if is_exact { text.to_owned() } else { format!("{number:.scale$}") }))
 }
 
 fn cut(text: &str, length: Option<usize>) -> Cast {

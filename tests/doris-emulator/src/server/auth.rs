@@ -41,6 +41,11 @@ impl Credentials {
         if needs_load && !known.may_load { Err(Refusal::NoPrivilege) } else { Ok(()) }
     }
 
+    /// Only the first user may create and change tables.
+    pub(crate) fn is_owner(&self, state: &State) -> bool {
+        state.users.read().unwrap_or_else(PoisonError::into_inner).first().is_some_and(|first| first.name == self.user)
+    }
+
     /// Whether the user may read tables.
     pub(crate) fn may_select(&self, state: &State) -> bool {
         let users = state.users.read().unwrap_or_else(PoisonError::into_inner);

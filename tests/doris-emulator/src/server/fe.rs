@@ -74,12 +74,12 @@ async fn look_for_early_body(state: &State, socket: &Shared, head: &Head) -> Res
     if settings.fe_early_close { Err(Dropped) } else { Ok(()) }
 }
 
-fn ok(text: String) -> Response<Body> {
+pub(super) fn ok(text: String) -> Response<Body> {
     http_answer(StatusCode::OK, JSON, text)
 }
 
 /// What an FE says to a request without, or with wrong, credentials: HTTP 200 and code 401.
-fn authorized(state: &State, head: &Head) -> Option<Response<Body>> {
+pub(super) fn authorized(state: &State, head: &Head) -> Option<Response<Body>> {
     let data = match Credentials::of(&head.headers) {
         None => "Need auth information.".to_owned(),
         Some(credentials) => {
@@ -254,7 +254,8 @@ fn schema(state: &State, db: &str, table: &str) -> Response<Body> {
         let aggregation = if spec.key_type == KeyType::Unique && !spec.keys.contains(&column.name) { "NONE" } else { "" };
         let mut property = json!({ "name": column.name, "type": kind(column), "comment": "", "aggregation_type": aggregation });
         if column.kind == crate::types::ColumnType::Decimal {
-            property["scale"] = "2".into();
+            let (precision, scale) = column.precision_and_scale();
+            (property["precision"], property["scale"]) = (precision.to_string().into(), scale.to_string().into());
         }
         if newest {
             property["is_nullable"] = if column.nullable { "Yes" } else { "No" }.into();

@@ -131,6 +131,7 @@ async fn request_on(state: Arc<State>, socket: Arc<Shared>, request: Request<Inc
     }
     match role {
         Role::Control => control::answer(&state, &head, body).await,
+        Role::Fe { .. } if head.uri.path().starts_with("/api/query/") => super::statement::answer(&state, &head, body).await,
         Role::Fe { follower } => fe::answer(&state, &socket, &head, follower).await,
         // A BE keeps working after the client disconnects, so it runs in a separate task.
         Role::Be { number } => {

@@ -11,6 +11,7 @@ mod load;
 mod reply;
 mod request;
 mod state;
+mod statement;
 mod tap;
 mod two_phase;
 

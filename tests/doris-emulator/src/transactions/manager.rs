@@ -87,7 +87,8 @@ impl Manager {
             Record::Table { spec, db_id, table_id } => {
                 let database = self.databases.entry(spec.db.clone()).or_insert_with(|| Database::new(db_id));
                 let name = spec.table.clone();
-                database.tables.insert(name, Table { id: table_id, spec: Arc::new(spec), loads: Vec::new() });
+                let loads = database.tables.remove(&name).filter(|old| old.id == table_id).map(|old| old.loads).unwrap_or_default();
+                database.tables.insert(name, Table { id: table_id, spec: Arc::new(spec), loads });
             }
             Record::DropTable { db, table } => {
                 if let Some(database) = self.databases.get_mut(&db) {
@@ -188,6 +189,13 @@ impl Manager {
         let table_id = self.next_id()?;
         self.record(vec![Record::Table { spec, db_id, table_id }])?;
         Ok(true)
+    }
+
+    /// Gives a table other columns. A load that has begun keeps those that it was planned with.
+    pub(crate) fn alter_table(&mut self, spec: TableSpec) -> Result<(), Refusal> {
+        let ids = self.databases.get(&spec.db).and_then(|database| Some((database.id, database.tables.get(&spec.table)?.id)));
+        let (db_id, table_id) = ids.ok_or_else(|| Refusal::UnknownTable { table: spec.table.clone() })?;
+        self.record(vec![Record::Table { spec, db_id, table_id }])
     }
 
     /// Drops a table with its visible rows; its transactions stay. False if there is none.

@@ -43,6 +43,7 @@ impl NativeSink for Null {
             also_known_as: vec![],
             long_records: true,
             null_columns: true,
+            schemas: Default::default(),
             labels_kept: None,
         })
     }
