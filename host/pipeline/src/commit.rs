@@ -245,7 +245,9 @@ impl SinkCommitters {
                 CommitProblem::Failed(error) => (Err(error), Some(failure.permit)),
             },
         };
-        self.put_back(committer, answer.0.is_ok()).await;
+        // Only this instance knows that its next request is a repeat.
+        let is_kept = answer.0.as_ref().err().is_none_or(|error| error.message().starts_with(crate::signs::ANSWER_LOST));
+        self.put_back(committer, is_kept).await;
         Ok(answer)
     }
 

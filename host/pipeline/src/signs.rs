@@ -6,3 +6,4 @@ pub(crate) const EPOCH_TOO_LARGE: &str = "epoch too large: ";
 pub(crate) const STORED_NOTHING: &str = "stored nothing: ";
 pub(crate) const PARTLY_STORED: &str = "partly stored: ";
 pub(crate) const NEW_COLUMNS: &str = "new columns: ";
+pub(crate) const ANSWER_LOST: &str = "answer lost: ";

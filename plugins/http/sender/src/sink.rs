@@ -125,10 +125,12 @@ impl Http {
         if error.nothing_sent() {
             return self.unsent(error.into());
         }
-        if !error.to_string().contains(WasiClient::TOO_EARLY) {
-            self.unanswered = key.map(str::to_owned);
+        if key.is_none() || error.to_string().contains(WasiClient::TOO_EARLY) {
+            return error.into();
         }
-        error.into()
+        self.unanswered = key.map(str::to_owned);
+        // After this sign, the host keeps the instance.
+        Error::from(error).while_doing("answer lost")
     }
 
     fn token(&mut self) -> Result<Option<String>, Error> {
