@@ -45,7 +45,10 @@ def pipe() -> list[int]:
 
 def look(url: str, requests: int, answers: int) -> Any:
     def call(method: str, session: dict[str, str], **params: object) -> Any:
-        os.write(requests, json.dumps({"id": 1, "method": method, "params": params, **session}).encode() + b"\0")
+        os.write(
+            requests,
+            json.dumps({"id": 1, "method": method, "params": params, **session}).encode() + b"\0",
+        )
         while True:
             text = b""
             while (byte := os.read(answers, 1)) not in (b"\0", b""):
@@ -53,7 +56,9 @@ def look(url: str, requests: int, answers: int) -> Any:
             if "id" in (answer := json.loads(text)):
                 return answer.get("result", {})
 
-    session = call("Target.attachToTarget", {}, flatten=True, **call("Target.createTarget", {}, url=url))
+    session = call(
+        "Target.attachToTarget", {}, flatten=True, **call("Target.createTarget", {}, url=url)
+    )
     while True:
         result = call("Runtime.evaluate", session, expression=LOOK, returnByValue=True)
         if sections := result.get("result", {}).get("value"):
@@ -64,8 +69,18 @@ def main() -> None:
     signal.alarm(120)
     (its_input, requests), (answers, its_output) = pipe(), pipe()
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as profile:
-        flags = [*FLAGS, f"--user-data-dir={profile}", *(["--no-sandbox"] if os.geteuid() == 0 else [])]
-        command = ["bash", "-c", f'exec chromium "$@" 3<&{its_input} 4>&{its_output}', "bash", *flags]
+        flags = [
+            *FLAGS,
+            f"--user-data-dir={profile}",
+            *(["--no-sandbox"] if os.geteuid() == 0 else []),
+        ]
+        command = [
+            "bash",
+            "-c",
+            f'exec chromium "$@" 3<&{its_input} 4>&{its_output}',
+            "bash",
+            *flags,
+        ]
         with subprocess.Popen(command, pass_fds=[its_input, its_output], stdout=sys.stderr):
             os.close(its_output)
             try:

@@ -22,7 +22,9 @@ class Registry(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         route, _, name = self.path.partition("?")[0].rpartition("/")
         file = pathlib.Path(schemas, name)
-        whole = pathlib.Path(schemas, f"{route.split('/')[2] if '/versions' in route else name}.json")
+        whole = pathlib.Path(
+            schemas, f"{route.split('/')[2] if '/versions' in route else name}.json"
+        )
         login = base64.b64decode(self.headers.get("Authorization", "")[6:]).decode()
         if secure and login != secure[1]:
             status, answer = 401, {"error_code": 401, "message": f"{login} is unknown"}

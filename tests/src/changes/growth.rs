@@ -94,7 +94,8 @@ pub async fn copy(kills: usize) {
         }
     }
     targets.configure(&prefix, &registry, false);
-    for log in futures_util::future::join_all(targets.projects.iter().map(|project| project.run(0))).await {
+    let [first, second, third] = targets.projects.each_ref().map(|project| project.run(0));
+    for log in <[String; 3]>::from(tokio::join!(first, second, third)) {
         crate::host::says(&log, &["ran ALTER TABLE"]);
     }
     for table in &tables {

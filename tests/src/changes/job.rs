@@ -8,7 +8,7 @@ use fastrand::Rng;
 use serde_json::json;
 
 use super::replica::Replica;
-use super::workload::{TABLES, TYPES, Table};
+use super::workload::{TABLES, TYPES};
 use super::{Program, Registry, reading_postgres};
 use crate::database::Database;
 use crate::host::{Host, weir};

@@ -9,7 +9,7 @@ use weir_tests::project::Project;
 
 use super::typed::{CHANGES, Typed};
 
-const SINK: &str = "plugin: file, config: { directory: out, prefix: orders, format: parquet }";
+const SINK: &str = "plugin: file, config: { directory: ./out, prefix: orders, format: parquet }";
 
 /// Each file as its columns and its rows, sorted.
 fn files(project: &Project) -> Vec<String> {
@@ -33,7 +33,7 @@ async fn avro_and_protobuf_keep_their_types_and_values() {
     let [avro, mut protobuf] = registry.serialize_orders(1500, &source.join("orders.parquet"));
     // The id and the message indexes can also be in a header.
     let Record { value: Some(value), headers, .. } = &mut protobuf[7] else { panic!() };
-    headers.push(("__value_schema_id".into(), Some(value.drain(..8).collect())));
+    headers.push(("__value_schema_id".into(), Some(value.drain(..8).map(char::from).collect())));
     for records in [avro, protobuf] {
         let (project, topic) = (Project::default(), Kafka::shared().topic(1));
         let out = project.folder("out");
@@ -71,7 +71,7 @@ async fn types_pass_steps_and_a_window_remembers_them() {
     typed.project.folder("out");
     let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
     [1, 2, 4].into_iter().for_each(|n| typed.send(0, "a", json!({ "at:int64": now, "shop:int32": 7, "n:int32": n, "old:string": "0.5" })));
-    let window = "window: { every: 365d, at_end: keep, by: [shop], rows: { all: count, total: sum n, least: min price } }";
+    let window = "window: { every: 365d, at_end: keep, late: drop, by: [shop], rows: { all: count, total: sum n, least: min price } }";
     let steps = format!(
         "{{ filter: '.n != 2' }}, {{ map: '.price = del(.old)' }}, {{ {window} }}, {{ map: 'del(.window_start); del(.window_end)' }}"
     );

@@ -34,7 +34,7 @@ impl Typed {
 
     /// Returns what this run has logged.
     pub(super) async fn run(&self, code: i32) -> String {
-        let end = weir_tests::host::weir(&self.project.join("weir.yaml"), &["run"]).await;
+        let end = weir_tests::host::weir(&self.project.join("weir.yaml"), &["run", "--log", "info"]).await;
         assert_eq!(end.code, Some(code), "{}", end.stderr);
         end.stderr
     }

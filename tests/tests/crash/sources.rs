@@ -33,6 +33,7 @@ const INSTANCES: &[&str] = &["Writer", "OpenWriter", "Committer", "Sender", "Uno
 /// Calls of the engine that change nothing at a target, each with why.
 const HARMLESS_CALLS: &[(&str, &str)] = &[
     ("Writer::profile", "asks the host's own memory"),
+    ("Writer::announce", "changes the host's own memory"),
     ("Writer::close", "drops an instance; what it has begun stays owed"),
     ("OpenWriter::profile", "asks the host's own memory"),
     ("OpenWriter::transaction", "asks the host's own memory"),

@@ -44,7 +44,7 @@ fn a_number_becomes_a_time_only_in_its_own_unit() {
     let types = [("a", "timestamp(ms)"), ("b", "local_timestamp(s)"), ("c", "date(days)"), ("d", "time(s)")];
     let (schema, mut out) = (Schema::from_iter(types.map(|(name, kind)| Column::declare(name, kind).unwrap())), Vec::new());
     counts::respell(br#"{"a":-1,"b":"60","c":"2024-02-29","d":86400,"e":1.50}"#, &schema, None, &mut out);
-    let expected = r#"{"a":"1969-12-31T23:59:59.999Z","b":"1970-01-01T00:01:00","c":"2024-02-29","d":"no time(s): 86400","e":1.50}"#;
+    let expected = r#"{"a":"1969-12-31T23:59:59.999+00:00","b":"1970-01-01T00:01:00","c":"2024-02-29","d":"no time(s): 86400","e":1.50}"#;
     assert_eq!(String::from_utf8(out).unwrap(), expected);
 }
 

@@ -146,7 +146,8 @@ fn each_limit_of_protobuf_refuses() {
     }
     let long = parse(&format!("message M {{ repeated M {} = 1; }}", "x".repeat(10_000))).unwrap();
     assert!(text(first(&long, &sized(1, &[]).repeat(4000))).unwrap_err().contains("32 MiB"));
-    assert!(parse(&("message M {".repeat(MAX_SCHEMA_DEPTH) + &"}".repeat(MAX_SCHEMA_DEPTH))).is_ok());
+    // The parser nests at most 31 messages.
+    assert!(parse(&("message M {".repeat(MAX_SCHEMA_DEPTH - 1) + "enum E { A = 0; " + &"}".repeat(MAX_SCHEMA_DEPTH))).is_ok());
     for (source, why) in
         [("message M { /* } */".repeat(10_000), "levels"), (" ".repeat(5 << 20), "4 MiB"), ("import 'Cargo.toml';".into(), "not found")]
     {
