@@ -12,8 +12,8 @@ use crate::session::Session;
 use crate::sql::{list, name, names};
 use crate::table::catalogue::{self, Column};
 
-/// An index takes 3,072 bytes, and a character up to four.
-const KEY_CHARACTERS: usize = 768;
+/// An index takes 3,072 bytes, and a character up to four. That of a staging table needs a few more.
+const KEY_CHARACTERS: usize = 750;
 /// The server cannot make the change without a copy of the table.
 const NEEDS_COPY: [u16; 4] = [1845, 1846, 4080, 4092];
 
