@@ -26,7 +26,8 @@ FLAGS = [
     "--disable-background-networking",
     "--disable-component-update",
 ]
-LOOK = """document.readyState == 'complete' && [...document.querySelectorAll('section')].map(section => ({
+LOOK = """document.readyState == 'complete' &&
+[...document.querySelectorAll('section')].map(section => ({
     text: section.innerText,
     colour: getComputedStyle(section.querySelector('.state')).color,
     fits: section.scrollWidth <= innerWidth,

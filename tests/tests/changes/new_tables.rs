@@ -42,7 +42,11 @@ async fn two_lanes_add_one_column<P: Product>(db: Database<P>) {
     }
     says(&weir(&config, &["check", "--connect", "--ddl"]).await.stdout, &["CREATE TABLE", "late", "drop table t; --"]);
     let log = typed.run(0).await;
-    assert_eq!(["ran CREATE", "ran ALTER", "secret", "must wait"].map(|words| log.matches(words).count()), [1, 1, 0, 0], "{log}");
+    assert_eq!(
+        ["plugin: ran CREATE", "plugin: ran ALTER", "secret", "must wait"].map(|words| log.matches(words).count()),
+        [1, 1, 0, 0],
+        "{log}"
+    );
     says(&log, &["\"late\" has a default", "some records lacks"]);
     assert_eq!((rows(&db, "n, late"), db.unfinished()), (["a0 1", "a1 1", "b0 2 y", "b1 2 y"].map(String::from).into(), 0));
     for (number, point) in ["sink.begin.after", "sink.precommit.after", "sink.commit.before"].into_iter().enumerate() {

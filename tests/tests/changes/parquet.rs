@@ -9,7 +9,7 @@ use weir_tests::project::Project;
 
 use super::typed::{CHANGES, Typed};
 
-const SINK: &str = "plugin: file, config: { directory: ./out, prefix: orders, format: parquet }";
+const SINK: &str = "plugin: file, config: { directory: /out, prefix: orders, format: parquet }, grant: { folders: { /out: ./out } }";
 
 /// Each file as its columns and its rows, sorted.
 fn files(project: &Project) -> Vec<String> {
@@ -78,7 +78,7 @@ async fn types_pass_steps_and_a_window_remembers_them() {
     let config = typed.configure("", SINK, &format!("time: at, steps: [{steps}], types: {{ price: 'decimal(4,2)' }}"));
     typed.run(0).await;
     assert_eq!(files(&typed.project), [""; 0]);
-    let closed = weir(&config, &["close", "copy", "--yes"]).await;
+    let closed = weir(&config, &["close", "copy"]).await;
     assert_eq!(files(&typed.project), ["shop int32|all int64|total decimal128(38, 0)|least decimal128(4, 2): 7|2|5|0.50"], "{closed:?}");
 }
 
