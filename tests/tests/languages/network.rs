@@ -118,7 +118,9 @@ async fn shows_the_place_of_a_crash(language: &str, file: &str, marker: &str) {
     let line = source.lines().position(|line| line.contains(marker)).unwrap() + 1;
     let project = Project::default();
     project.write("in.txt", "crash\n");
-    let pipeline = pipeline(language, "file: { path: in.txt, format: lines }", "via: tcp, address: '127.0.0.1:1'", "tcp: ['127.0.0.1:1']");
+    let address = format!("'127.0.0.1:{}'", Server::start(&project, false).port);
+    let pipeline =
+        pipeline(language, "file: { path: in.txt, format: lines }", &format!("via: tcp, address: {address}"), &format!("tcp: [{address}]"));
     let host = Host::start(&project.config(&paths::test_guests(), &pipeline), &[]);
     host.says(&format!("{file}:{line}")).await;
 }
