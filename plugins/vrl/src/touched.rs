@@ -26,7 +26,8 @@ fn find(source: &str, program: &ProgramInfo) -> Option<[Vec<String>; 2]> {
     // VRL counts `del` as a read. Its types tell what becomes of fields that were there.
     let read: BTreeSet<_> = top_fields(&program.target_queries).flatten().collect();
     let known: BTreeMap<_, _> = read.iter().map(|name| (name.as_str().into(), Kind::any().without_undefined())).collect();
-    let before = ExternalEnv::new_with_kind(Kind::object(Collection::from(known).with_unknown(Kind::any())), Kind::object(Collection::any()));
+    let before =
+        ExternalEnv::new_with_kind(Kind::object(Collection::from(known).with_unknown(Kind::any())), Kind::object(Collection::any()));
     let after = compile_with_external(source, &functions::all(), &before, CompileConfig::default()).ok()?.program.final_type_info();
     for name in read {
         match after.state.external.target_kind().as_object()?.known().get(&name.as_str().into()) {
