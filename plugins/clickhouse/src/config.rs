@@ -60,8 +60,8 @@ pub(crate) struct Config {
     /// What to do with a record that has a field without a column.
     #[serde(default)]
     pub(crate) unknown_fields: Unknown,
-    /// What to do if a field is missing or null, and its column is neither Nullable nor has a DEFAULT. default: store
-    /// the type's zero.
+    /// What to do if a field is null, or missing without a DEFAULT, and its column is not Nullable. default: store
+    /// the DEFAULT or the type's zero.
     #[serde(default)]
     pub(crate) missing_fields: Missing,
     /// Columns whose decimals may be cut.

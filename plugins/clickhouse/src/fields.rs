@@ -1,19 +1,18 @@
-//! Finds the records that ClickHouse would change in silence. It drops unknown fields, stores zeros for
-//! missing ones, lets integers wrap around, cuts decimals, and guesses at times.
+//! Finds the records that ClickHouse would change in silence. It drops unknown fields, and stores zeros for
+//! missing ones. `kind` judges the values.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
 
 use weir_sdk::deferred::Part;
 use weir_sdk::error::bad_data;
-use weir_sdk::formats::time::{Parts, Unit};
 use weir_sdk::formats::{csv, json};
-use weir_sdk::table::{Unknown, number, respell};
+use weir_sdk::table::{Unknown, respell};
 use weir_sdk::{Error, Format, Input, warn};
 
 use crate::catalogue::Column;
 use crate::config::{Config, Missing};
+use crate::kind::{Kind, bare};
 
 /// How many dropped fields an instance names.
 const MAX_NAMED: usize = 20;
@@ -27,17 +26,7 @@ pub(crate) struct Fields {
 struct Rule {
     name: String,
     is_required: bool,
-    is_text: bool,
-    range: Option<RangeInclusive<i128>>,
-    scale: Option<i64>,
-    time: Option<Time>,
-}
-
-#[derive(Clone, Copy)]
-enum Time {
-    Day,
-    /// With the unit in which the server reads a number.
-    Instant(Option<Unit>),
+    kind: Kind,
 }
 
 impl Fields {
@@ -70,9 +59,9 @@ impl Fields {
                 Some(row) if part.input.format == Format::Csv => {
                     self.check_row(config, header.iter().zip(csv::fields(row).map_while(Result::ok)))
                 }
-                Some(object) => json::members(object).and_then(|members| {
-                    self.check_row(config, members.map(|(name, written)| (name, (written != "null").then(|| written.trim_matches('"')))))
-                }),
+                Some(object) => {
+                    json::members(object).and_then(|members| self.check_row(config, members.map(|(name, written)| (name, bare(written)))))
+                }
             };
             checked.map_err(|why| bad_data(format!("the record {} does not fit: {why}", record.id())))
         })
@@ -88,9 +77,10 @@ impl Fields {
                 self.allow_unknown(config, name)?;
                 continue;
             };
-            if let Some(value) = value.as_ref().map(AsRef::as_ref).filter(|value| rule.is_text || !value.is_empty()) {
+            let value = value.as_ref().map(AsRef::as_ref);
+            if rule.kind.is_text() || value != Some(b"") {
                 *is_filled = true;
-                rule.check(config, value).map_err(|why| format!("column {name}: {why}"))?;
+                rule.kind.check(config, &rule.name, value).map_err(|why| format!("column {name}: {why}"))?;
             }
         }
         match self
@@ -100,7 +90,7 @@ impl Fields {
             .find(|(rule, is_filled)| rule.is_required && !is_filled && config.missing_fields == Missing::Reject)
         {
             Some((Rule { name, .. }, _)) => {
-                Err(format!("the field {name:?} is missing or null; give its column a DEFAULT, or set `missing_fields: default`"))
+                Err(format!("the field {name:?} is missing; give its column a DEFAULT, or set `missing_fields: default`"))
             }
             None => Ok(()),
         }
@@ -120,49 +110,7 @@ impl Fields {
 
 impl Rule {
     fn of(Column { name, kind, default_kind }: Column) -> Self {
-        let kind = kind.trim_start_matches("LowCardinality(").trim_end_matches(')');
-        let is_required = default_kind.is_empty() && !["Nullable(", "Variant(", "Dynamic"].iter().any(|start| kind.starts_with(start));
-        let base = kind.trim_start_matches("Nullable(");
-        let bits = |start: &str| base.strip_prefix(start)?.parse::<u32>().ok().filter(|bits| (8..=64).contains(bits));
-        let range =
-            bits("UInt").map(|bits| 0..=(1 << bits) - 1).or_else(|| bits("Int").map(|bits| -(1 << (bits - 1))..=(1 << (bits - 1)) - 1));
-        let scale = base.strip_prefix("Decimal(").and_then(|sizes| sizes.split_once(", ")?.1.parse().ok());
-        let time = base.strip_prefix("Date").map(|rest| match rest.strip_prefix("Time64(").and_then(|scale| scale.chars().next()) {
-            None if !rest.starts_with("Time") => Time::Day,
-            None | Some('0') => Time::Instant(Some(Unit::Seconds)),
-            Some('3') => Time::Instant(Some(Unit::Milliseconds)),
-            Some('6') => Time::Instant(Some(Unit::Microseconds)),
-            Some(scale) => Time::Instant((scale == '9').then_some(Unit::Nanoseconds)),
-        });
-        Self { name, time, is_required, is_text: base.contains("String") || base.starts_with("Enum"), range, scale }
-    }
-
-    fn check(&self, config: &Config, value: &[u8]) -> Result<(), &'static str> {
-        match (&self.range, self.scale) {
-            (Some(range), _) if !matches!(value, b"true" | b"false") => number::units(value, 0, false)
-                .ok()
-                .filter(|number| range.contains(number))
-                .map(drop)
-                .ok_or("the value is no integer that fits"),
-            (_, Some(scale)) if !config.round.contains(&self.name) => number::check_scale(value, scale),
-            _ => self.time.map_or(Ok(()), |time| time.check(value)),
-        }
-    }
-}
-
-impl Time {
-    fn check(self, value: &[u8]) -> Result<(), &'static str> {
-        if Parts::from_number(value, Some(Unit::Nanoseconds)).is_err() {
-            let unclear = "the value is no valid date, or its order is unclear; write it like 2026-03-01 in a `map` step";
-            return Parts::parse(value).and_then(|parts| parts.date).map(drop).ok_or(unclear);
-        }
-        let fits = match self {
-            Self::Day => number::units(value, 0, false).is_ok_and(|days| u16::try_from(days).is_ok()),
-            Self::Instant(unit) => {
-                value == b"0"
-                    || unit.is_some() && Parts::from_number(value, None).is_ok_and(|time| Parts::from_number(value, unit) == Ok(time))
-            }
-        };
-        fits.then_some(()).ok_or("the number does not count in the column's unit; change the column's type, or convert it in a `map` step")
+        let kind = Kind::of(&kind);
+        Self { name, is_required: default_kind.is_empty() && !kind.takes_null, kind }
     }
 }

@@ -6,6 +6,7 @@
 mod catalogue;
 mod config;
 mod fields;
+mod kind;
 mod repeats;
 
 use weir_http_sender::Http;

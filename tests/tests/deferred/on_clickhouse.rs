@@ -60,8 +60,8 @@ async fn the_printed_statements_mend_a_table_and_its_views() {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_value_changes_in_silence() {
     let (server, project) = (ClickHouse::start(), Project::default());
-    let columns =
-        "id UInt8, price Nullable(Decimal(6, 2)), at Nullable(DateTime64(3, 'UTC')), day Nullable(Date), CONSTRAINT lucky CHECK id != 13";
+    let columns = "id UInt8, price Nullable(Decimal(6, 2)), at Nullable(DateTime64(3, 'UTC')), day Nullable(Date), n Int8 DEFAULT 7, \
+         deep Array(Tuple(`a, b` Enum8(')' = 1), m Map(String, UInt8))) DEFAULT [], CONSTRAINT lucky CHECK id != 13";
     server.sql(&format!("CREATE TABLE t ({columns}) {ENGINE}"));
     configure(&project, &server, "json", 1000, "");
     let bad = [
@@ -74,14 +74,20 @@ async fn no_value_changes_in_silence() {
         (r#"{"id":7,"day":1772366400}"#, "the column's unit"),
         (r#"{"id":8,"at":1772366400}"#, "the column's unit"),
         (r#"{"id":9,"at":"01/02/2026"}"#, "order is unclear"),
+        (r#"{"id":10,"n":null}"#, "a null would become"),
+        (r#"{"id":11,"deep":[{"a, b":")","m":{"x":300}}]}"#, "no integer that fits"),
+        (r#"{"id":12,"deep":[{"a, b":")","m":{},"z":1}]}"#, "the tuple lacks"),
         (r#"{"id":13}"#, "lucky"),
     ];
-    let good = [r#"{"id":1,"price":"0.50","at":"2026-03-01T12:00:00+01:00"}"#, r#"{"id":2,"at":1772366400123,"day":20513}"#];
+    let good = [
+        r#"{"id":1,"price":"0.50","at":"2026-03-01T12:00:00+01:00"}"#,
+        r#"{"id":2,"at":1772366400123,"day":20513,"deep":[{"m":{"x":255},"a, b":")"}]}"#,
+    ];
     project.write("in/a.jsonl", [good[0], &bad.map(|(record, _)| record).join("\n"), good[1], ""].join("\n"));
-    says(&project.run(0).await, &["10 set aside"]);
+    says(&project.run(0).await, &["13 set aside"]);
     assert_eq!(
         server.sql("SELECT * FROM t ORDER BY id"),
-        ["1\t0.5\t2026-03-01 11:00:00.000\t\\N", "2\t\\N\t2026-03-01 12:00:00.123\t2026-03-01"]
+        ["1\t0.5\t2026-03-01 11:00:00.000\t\\N\t7\t[]", "2\t\\N\t2026-03-01 12:00:00.123\t2026-03-01\t7\t[(')',{'x':255})]"]
     );
     for (record, reason) in bad {
         says(aside(&project).iter().find(|letter| letter.value() == record.as_bytes()).expect(record).reason(), &[reason]);
