@@ -45,6 +45,8 @@ pub enum Sign {
     PartlyStored,
     /// The target must change for this batch's schema. The host settles its transactions, and shows the schema in each next `begin`.
     NewColumns,
+    /// This `send` may have arrived. The host keeps the instance for the repeat.
+    AnswerLost,
 }
 
 impl Error {
@@ -56,6 +58,7 @@ impl Error {
             Sign::StoredNothing => "stored nothing",
             Sign::PartlyStored => "partly stored",
             Sign::NewColumns => "new columns",
+            Sign::AnswerLost => "answer lost",
         };
         Self { message: format!("{words}: {}", self.message), ..self }
     }

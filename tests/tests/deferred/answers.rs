@@ -91,13 +91,18 @@ async fn redirects_are_followed_only_within_the_server() {
     assert!(pipeline.finish().await.contains("no such redirect") && other.requests().is_empty());
 }
 
-/// The server answers each request after its head, but reads the third one whole and drops the connection.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_early_success_counts_only_after_a_lost_answer() {
+async fn an_early_success_counts_only_after_a_lost_answer_or_by_its_key() {
+    assert_eq!(posts_to_an_early_server("").await, Some(4));
+    assert_eq!(posts_to_an_early_server("accept_early: true").await, Some(1));
+}
+
+/// The server answers each request after its head, but reads the third one whole and drops the connection.
+async fn posts_to_an_early_server(keys: &str) -> Option<usize> {
     use std::io::{BufRead as _, BufReader, Write as _};
     let (project, listener) = (weir_tests::project::Project::default(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
     project.write("in.txt", "x".repeat(15 << 20) + "\n");
-    let sink = format!("plugin: http, config: {{ url: 'http://{}/' }}", listener.local_addr().unwrap());
+    let sink = format!("plugin: http, config: {{ url: 'http://{}/', {keys} }}", listener.local_addr().unwrap());
     project.write(
         "weir.yaml",
         format!(
@@ -119,5 +124,5 @@ async fn an_early_success_counts_only_after_a_lost_answer() {
         }
     });
     project.run(0).await;
-    assert_eq!(posts.try_iter().map(|(count, _)| count).max(), Some(4));
+    posts.try_iter().map(|(count, _)| count).max()
 }

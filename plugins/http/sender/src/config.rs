@@ -87,6 +87,9 @@ pub struct Raw {
     /// Follow the redirects 307 and 308 within the server of `url`.
     #[serde(default)]
     redirects: bool,
+    /// The target answers a key that it knows before it has read the body. Weir then takes each early success.
+    #[serde(default)]
+    accept_early: bool,
     /// Get a bearer token by OAuth2's client credentials.
     oauth: Option<RawLogin>,
 }
@@ -99,6 +102,7 @@ pub(crate) struct Config {
     pub(crate) chunked: bool,
     pub(crate) splits: bool,
     pub(crate) redirects: bool,
+    pub(crate) accepts_early: bool,
     pub(crate) login: Option<Login>,
     pub(crate) statuses: Statuses,
     pub(crate) secrets: Secrets,
@@ -125,6 +129,7 @@ impl Config {
             login: raw.oauth.as_ref().map(Login::new).transpose()?,
             splits: raw.split,
             redirects: raw.redirects,
+            accepts_early: raw.accept_early,
             secrets: Secrets::new(&url, &raw.headers),
             statuses: Statuses::new(raw.accept.as_deref(), raw.reject.as_deref())?,
             limits: Limits { connect_ms: total_ms.min(CONNECT_MS), total_ms },

@@ -116,7 +116,7 @@ impl Http {
     fn exchange(&mut self, mut call: Call, key: Option<&str>) -> Result<Answer, Error> {
         let token = self.token().map_err(|error| self.unsent(error))?;
         call.headers.extend(token.map(|token| ("authorization".to_owned(), format!("Bearer {token}"))));
-        let is_repeat = key.is_some() && self.unanswered.as_deref() == key;
+        let is_repeat = key.is_some() && (self.config.accepts_early || self.unanswered.as_deref() == key);
         let answer = if is_repeat { WasiClient.repeat(&call) } else { self.config.url.exchange(&call) };
         answer.map_err(|error| self.failed(error, key))
     }
@@ -125,12 +125,14 @@ impl Http {
         if error.nothing_sent() {
             return self.unsent(error.into());
         }
-        if key.is_none() || error.to_string().contains(WasiClient::TOO_EARLY) {
+        if key.is_none() {
             return error.into();
         }
+        if error.to_string().contains(WasiClient::TOO_EARLY) {
+            return Error::from(error).with_advice("if it does so only for a key that it knows, give the `http` sink `accept_early: true`");
+        }
         self.unanswered = key.map(str::to_owned);
-        // After this sign, the host keeps the instance.
-        Error::from(error).while_doing("answer lost")
+        Error::from(error).with_sign(Sign::AnswerLost)
     }
 
     fn token(&mut self) -> Result<Option<String>, Error> {
