@@ -112,7 +112,22 @@ impl<P: Platform> Bucket<P> {
 
     /// An upload that is gone has no parts.
     pub(crate) fn list_parts(&self, files: &[File]) -> Result<Vec<Vec<Part>>, Error> {
-        self.all(files.iter().map(|file| Call::list_parts(upload(file))), |answer| answer.map(Option::unwrap_or_default))
+        let first_pages = self.all(files.iter().map(|file| Call::list_parts_after(upload(file), None)), |answer| answer)?;
+        files.iter().zip(first_pages).map(|(file, page)| self.with_later_pages(file, page)).collect()
+    }
+
+    /// A short list would make a whole upload look damaged.
+    fn with_later_pages(&self, file: &File, (mut parts, mut has_more): (Vec<Part>, bool)) -> Result<Vec<Part>, Error> {
+        while has_more {
+            let last = parts.last().map(|part| part.number);
+            let (page, goes_on) = self.one(Call::list_parts_after(upload(file), last))?;
+            has_more = goes_on;
+            parts.extend(page.into_iter().filter(|part| Some(part.number) > last));
+            if has_more && parts.last().map(|part| part.number) == last {
+                return Err(weir_sdk::error::unavailable("the store repeats a page of an upload's parts"));
+            }
+        }
+        Ok(parts)
     }
 
     pub(crate) fn complete(&self, files: &[(File, Vec<Part>)]) -> Result<Vec<Completion>, Error> {

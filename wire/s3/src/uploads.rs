@@ -63,7 +63,16 @@ impl Call<Option<Vec<Part>>> {
     /// The parts of an upload, by number. `None` if it is gone; SeaweedFS gives an empty list instead.
     /// It fails if they do not fit one page, which has 1,000.
     pub fn list_parts(upload: Upload<'_>) -> Self {
-        upload.call(LIST, |response, _| parts(&response.body).map(Some)).expecting(|refusal| refusal.is(GONE).then_some(None))
+        let read = |response: Response, _: &Bucket| parts(&response.body).and_then(|(parts, has_more)| (!has_more).then_some(Some(parts)));
+        upload.call(LIST, read).expecting(|refusal| refusal.is(GONE).then_some(None))
+    }
+}
+
+impl Call<(Vec<Part>, bool)> {
+    /// A page of the parts behind this number, and whether more follow. It is empty if the upload is gone.
+    pub fn list_parts_after(upload: Upload<'_>, number: Option<u32>) -> Self {
+        let call = upload.call(LIST, |response, _| parts(&response.body)).expecting(|refusal| refusal.is(GONE).then(Default::default));
+        number.into_iter().fold(call, |call, number| call.with_query("part-number-marker", &number.to_string()))
     }
 }
 
@@ -86,7 +95,7 @@ impl Call<()> {
     }
 }
 
-fn parts(body: &[u8]) -> Option<Vec<Part>> {
+fn parts(body: &[u8]) -> Option<(Vec<Part>, bool)> {
     xml::read(body, "ListPartsResult", |root| {
         let part = |node| {
             let (number, size) = (xml::text(node, "PartNumber")?.parse().ok()?, xml::text(node, "Size")?.parse().ok()?);
@@ -96,7 +105,6 @@ fn parts(body: &[u8]) -> Option<Vec<Part>> {
         parts.sort_by_key(|part| part.number);
         // SeaweedFS lists a part again for each repeated request, as after a lost answer.
         parts.dedup_by_key(|part| (part.number, part.size));
-        // A short list would make a whole upload look damaged.
-        (xml::text(root, "IsTruncated") != Some("true")).then_some(parts)
+        Some((parts, xml::text(root, "IsTruncated") == Some("true")))
     })
 }

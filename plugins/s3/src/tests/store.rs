@@ -75,13 +75,13 @@ impl Store {
                 self.uploads.insert(id.clone(), BTreeMap::new());
                 xml(200, format!("<InitiateMultipartUploadResult><UploadId>{id}</UploadId></InitiateMultipartUploadResult>"))
             }
-            (Action::ListParts, None) if self.lists_dead_uploads => listing(&BTreeMap::new()),
+            (Action::ListParts, None) if self.lists_dead_uploads => listing(&BTreeMap::new(), request),
             (_, None) => failure(404, "NoSuchUpload"),
             (Action::UploadPart, Some(parts)) => {
                 parts.insert(request.query["partNumber"].parse().unwrap(), request.body.clone());
                 tagged(&request.body, Vec::new())
             }
-            (Action::ListParts, Some(parts)) => listing(parts),
+            (Action::ListParts, Some(parts)) => listing(parts, request),
             (Action::CompleteUpload, Some(_)) => self.complete(request, &id),
             (Action::AbortUpload, Some(_)) => {
                 self.uploads.remove(&id);
@@ -161,11 +161,14 @@ fn xml(status: u16, text: String) -> Answer {
     Answer { status, body: text.into(), ..Answer::default() }
 }
 
-fn listing(parts: &BTreeMap<u32, Vec<u8>>) -> Answer {
+/// A page has two parts.
+fn listing(parts: &BTreeMap<u32, Vec<u8>>, request: &Request) -> Answer {
     let entry = |(number, part): (&u32, &Vec<u8>)| {
         format!("<Part><PartNumber>{number}</PartNumber><ETag>{}</ETag><Size>{}</Size></Part>", tag(part), part.len())
     };
-    xml(200, format!("<ListPartsResult><IsTruncated>false</IsTruncated>{}</ListPartsResult>", parts.iter().map(entry).collect::<String>()))
+    let mut rest = parts.range(request.query.get("part-number-marker").map_or(0, |last| last.parse().unwrap()) + 1..);
+    let page: String = rest.by_ref().take(2).map(entry).collect();
+    xml(200, format!("<ListPartsResult><IsTruncated>{}</IsTruncated>{page}</ListPartsResult>", rest.next().is_some()))
 }
 
 fn tagged(content: &[u8], body: Vec<u8>) -> Answer {
