@@ -16,7 +16,7 @@ use crate::component::Inspection;
 use crate::engine::linker;
 use crate::error::EngineError;
 use crate::imports::faults;
-use crate::imports::log::Origin;
+use crate::imports::log::{Echoes, Origin};
 use crate::instance::Instance;
 use crate::limits::{
     DESCRIBE_LIMIT, Limits, MAX_DESCRIPTION_ITEMS, MAX_DOCUMENTATION_BYTES, MAX_FORMAT_BYTES, MAX_NAME_BYTES, MAX_OTHER_NAMES,
@@ -40,6 +40,7 @@ struct Shared {
     /// Makes instances that can be interrupted. Only a conformance suite asks for it.
     interruptible: OnceLock<Result<Maker, String>>,
     exports_timer: bool,
+    echoes: Arc<Echoes>,
 }
 
 impl fmt::Debug for Plugin {
@@ -56,7 +57,14 @@ impl Plugin {
         let exports_timer = instance.has_timer();
         drop(instance); // It was granted nothing, so it has nothing under way.
         Ok(Self {
-            shared: Arc::new(Shared { inspection, description, maker, interruptible: OnceLock::new(), exports_timer }),
+            shared: Arc::new(Shared {
+                inspection,
+                description,
+                maker,
+                interruptible: OnceLock::new(),
+                exports_timer,
+                echoes: Arc::default(),
+            }),
             schemas: None,
         })
     }
@@ -181,6 +189,7 @@ impl Plugin {
             sink: request.sink.to_string(),
             lane: if role == Role::Writer { request.lane.0 } else { 0 },
             role: role.as_str(),
+            echoes: self.shared.echoes.clone(),
         };
         let mut instance: Instance = Instance::start(maker, origin, grants, limits).await?;
         if let Some((own, next)) = instance.schemas().zip(self.schemas.clone()) {

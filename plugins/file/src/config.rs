@@ -38,7 +38,7 @@ pub struct Config {
 #[schemars(title = "Config of the file sink", extend("x-weir-needs-fields" = { "format": "parquet" }))]
 #[schemars(extend("x-weir-dated-names" = { "template": "prefix", "time": "time_field", "zone": "zone" }))]
 pub struct Raw {
-    /// The folder to write into, such as `./out`. With `grant`, it is the plugin's path of a granted folder, or of
+    /// The folder to write into. With `grant`, it is the plugin's path of a granted folder, or of
     /// one inside it. It must exist, because a missing folder often means a missing mount.
     #[schemars(length(max = 1024), pattern(r"^/+(([^/.]|\.[^/.]|\.\.[^/])[^/]*(/+|$))*$"), extend("examples" = ["/out", "/out/orders"]))]
     directory: String,

@@ -1,6 +1,10 @@
 //! A plugin's stdout and stderr: each line becomes a log line of the host, bounded in length and
 //! rate. The last lines are kept for errors.
 
+mod echoes;
+
+pub(crate) use echoes::Echoes;
+
 use std::collections::VecDeque;
 use std::io;
 use std::pin::Pin;
@@ -27,7 +31,7 @@ const WRITE_BYTES: usize = 64 * 1024;
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Whose log it is.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Origin {
     pub(crate) plugin: String,
     pub(crate) pipeline: String,
@@ -35,6 +39,7 @@ pub(crate) struct Origin {
     pub(crate) sink: String,
     pub(crate) lane: u32,
     pub(crate) role: &'static str,
+    pub(crate) echoes: Arc<Echoes>,
 }
 
 impl Origin {
@@ -42,11 +47,11 @@ impl Origin {
 
     /// For an instance that only answers `describe`.
     pub(crate) fn describing(plugin: &str) -> Self {
-        Self { plugin: plugin.to_owned(), pipeline: String::new(), sink: String::new(), lane: 0, role: "describe" }
+        Self { plugin: plugin.to_owned(), role: "describe", ..Self::default() }
     }
 
     pub(crate) fn step(plugin: &str, pipeline: &str, step: &str) -> Self {
-        Self { plugin: plugin.to_owned(), pipeline: pipeline.to_owned(), sink: step.to_owned(), lane: 0, role: Self::STEP }
+        Self { plugin: plugin.to_owned(), pipeline: pipeline.to_owned(), sink: step.to_owned(), role: Self::STEP, ..Self::default() }
     }
 
     /// The log fields `step`, `sink` and `lane`.
@@ -184,6 +189,7 @@ impl Log {
             let Origin { plugin, pipeline, role, .. } = &self.origin;
             let (step, sink, lane) = self.origin.place();
             match text.strip_prefix("warning: ") {
+                Some(text) if self.origin.is_echo(text) => {}
                 Some(text) => tracing::warn!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}"),
                 None => tracing::info!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}"),
             }
@@ -328,7 +334,7 @@ mod tests {
     use crate::limits::{LOG_LINES_PER_SECOND, LOG_TAIL_LINES, MAX_LOG_LINE_BYTES};
 
     fn log() -> std::sync::Arc<Log> {
-        Log::new(Origin { plugin: "p".into(), pipeline: "p".into(), sink: "s".into(), lane: 0, role: "writer" })
+        Log::new(Origin::default())
     }
 
     #[test]

@@ -152,7 +152,7 @@ mod tests {
     use crate::imports::log::Origin;
 
     fn sockets(grants: &[&str]) -> Arc<Sockets> {
-        let log = Log::new(Origin { plugin: "p".into(), pipeline: "p".into(), sink: "s".into(), lane: 0, role: "writer" });
+        let log = Log::new(Origin::default());
         Sockets::new(grants.iter().map(|grant| grant.parse().unwrap()).collect(), log)
     }
 

@@ -33,7 +33,7 @@ impl Fixture {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let grants = Grants { http: vec![address.parse().unwrap()], ..Grants::default() };
-        let log = Log::new(Origin { plugin: "p".into(), pipeline: "p".into(), sink: "s".into(), lane: 0, role: "writer" });
+        let log = Log::new(Origin::default());
         let gate = Gate::default();
         let client = Client::new(Arc::new(grants), weir_tls::client(None, None, None).unwrap().into(), gate.clone(), log.clone());
         Self { client, gate, log, listener, address }
