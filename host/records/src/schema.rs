@@ -36,8 +36,10 @@ impl Touched {
     }
 }
 
-/// The columns of a CSV header, as far as a schema knows them.
+/// The columns of a CSV header, as far as a schema knows them. Names may differ in case and spacing.
 pub fn of_header(schema: &Schema, header: &[String]) -> Schema {
+    let names = weir_formats::names::respell(&Vec::from_iter(schema.columns().iter().map(|column| column.name.clone())), header);
+    let schema: Schema = schema.columns().iter().zip(names).map(|(column, name)| Column { name, ..column.clone() }).collect();
     let untyped = header.iter().filter(|name| !name.is_empty()).map(|name| Column::new(name, None));
     untyped.chain(Vec::from(schema.filtered(|name| header.iter().any(|known| known == name)))).collect()
 }
@@ -55,5 +57,17 @@ impl Memo {
             self.0.clear();
         }
         self.0.entry(input.id()).or_insert_with(|| derive(input).map(Arc::new)).clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_header_in_another_case_has_the_declared_types() -> Result<(), String> {
+        let (declared, header) = (Schema::from(vec![Column::declare("order_id", "long key")?]), ["note", "Order ID "].map(String::from));
+        assert_eq!(of_header(&declared, &header).columns(), [Column::new("note", None), Column::declare("Order ID ", "long key")?]);
+        Ok(())
     }
 }

@@ -19,7 +19,6 @@ pub mod geometry;
 mod keys;
 pub mod labels;
 mod mapping;
-mod names;
 pub mod number;
 mod rows;
 mod rules;
@@ -29,6 +28,7 @@ pub mod time;
 mod url;
 
 use serde::Deserialize;
+use weir_formats::names;
 
 #[cfg(feature = "tls")]
 pub use connect::cut_off;

@@ -28,6 +28,7 @@ pub mod decode;
 mod field;
 pub mod guess;
 pub mod json;
+pub mod names;
 mod number;
 mod picker;
 pub mod time;

@@ -22,12 +22,13 @@ pub fn respell(wanted: &[String], header: &[String]) -> Vec<String> {
     wanted.iter().map(|name| spelling(name).unwrap_or_else(|| name.clone())).collect()
 }
 
-pub(super) fn has_indent(field: &str) -> bool {
+/// Whether it begins with a space.
+pub fn has_indent(field: &str) -> bool {
     field.starts_with(char::is_whitespace)
 }
 
 /// Without case, spaces, underscores and hyphens.
-pub(super) fn bare(name: &str) -> String {
+pub fn bare(name: &str) -> String {
     name.chars().filter(|letter| !letter.is_whitespace() && !matches!(letter, '_' | '-')).flat_map(char::to_lowercase).collect()
 }
 
