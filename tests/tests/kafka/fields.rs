@@ -1,6 +1,6 @@
 //! The released differences in how a window, the file sink and the Kafka sink read the same records.
 
-use weir_tests::kafka::{Kafka, Pipe};
+use weir_tests::kafka::{Kafka, Pipe, Record};
 use weir_tests::{letters, pipeline};
 
 const RECORDS: &str = r#"{"a":{"b":2},"t":"2026-03-01 12:00:00"}
@@ -49,4 +49,22 @@ async fn the_kafka_sink_reads_keys() {
     let reasons = run(&pipe, &pipe.sink("key_field: a.b"), "").await;
     assert!(matches!(&reasons[..], [nested] if nested.contains("no field a.b")), "{reasons:?}");
     assert_eq!(pipe.kafka.read(&pipe.output).into_iter().filter_map(|record| record.key).collect::<Vec<_>>(), ["1", "3", "4"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replayed_letter_keeps_its_key_and_headers() {
+    let pipe = Pipe::new(Kafka::shared());
+    let (dead, headers) = (pipe.project.folder("dead"), vec![("a".to_owned(), Some("1".to_owned())), ("a".to_owned(), None)]);
+    pipe.kafka.write(&pipe.input, [Record { key: Some("k\0".into()), headers: headers.clone(), ..Record::of("broken") }]);
+    let keys = format!("dead_letter: {{ {} }}", pipeline::letters_into_files());
+    let config = pipe.config_of(&pipe.source("follow: false, format: json, validate: true"), &pipe.sink(""), &keys);
+    pipe.run_as_configured(0).await;
+    for file in std::fs::read_dir(dead).unwrap().flatten().filter(|file| !file.file_name().to_string_lossy().starts_with('.')) {
+        std::fs::write(file.path(), std::fs::read_to_string(file.path()).unwrap().replace("broken", "{}")).unwrap();
+    }
+    let end = weir_tests::host::weir(&config, &["replay", pipeline::PIPELINE]).await;
+    assert_eq!(end.code, Some(0), "{end:?}");
+    pipe.shows(1).await;
+    let record = pipe.kafka.read(&pipe.output).remove(0);
+    assert_eq!((record.key.as_deref(), record.value.as_deref(), record.headers), (Some("k\0"), Some("{}"), headers));
 }
