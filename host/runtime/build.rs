@@ -39,7 +39,9 @@ fn build() -> Result<()> {
     // The outer cargo holds the lock of its own target folder. `.cargo/config.toml` and the Makefile
     // name one folder for all builds of plugins.
     let target_folder = env::var_os("WEIR_PLUGIN_TARGET_DIR").map_or_else(|| out.join("target"), PathBuf::from);
-    compile(&root.join("plugins"), &names, &target_folder)?;
+    if !names.is_empty() {
+        compile(&root.join("plugins"), &names, &target_folder)?;
+    }
 
     let mut sinks = String::new();
     for name in names {

@@ -159,6 +159,9 @@ fn config() -> wasmtime::Config {
     config.parallel_compilation(true);
     // WASI 0.2 plugins do not need it, and a call costs a quarter as much without it.
     config.concurrency_support(false);
+    if std::env::var_os("WEIR_PERF_MAP").is_some() {
+        config.profiler(wasmtime::ProfilingStrategy::PerfMap);
+    }
     // By default each memory reserves 4 GiB of addresses, which saves a check at each access.
     if address_space_limit().is_some() {
         config.memory_reservation(0).memory_reservation_for_growth(SPARE_ADDRESS_BYTES).memory_guard_size(GUARD_BYTES);
