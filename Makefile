@@ -168,7 +168,7 @@ for-kafka: install-kafka install-debezium install-confluent install-postgres ins
 for-languages: guests steps $(addprefix install-,postgres mysql s3 clickhouse registry)
 	@scripts/tools.sh chromium valkey && $(call COMPILE,guests)
 for-steps: install-postgres install-s3 compiled-steps
-for-flink: install-kafka install-postgres install-mysql install-s3 compiled-steps flink-dev
+for-flink: install-kafka install-postgres install-mysql install-s3 install-flink compiled-steps flink-dev
 	@scripts/tools.sh valkey python && scripts/build-on-sdk.sh build/guests guest-examples/valkey-c
 
 .PHONY: servers compiled-steps
@@ -186,8 +186,9 @@ test-all: test $(addprefix test-,$(SUITES)) ## Run `make test`, every suite, and
 $(filter-out long-6,$(addprefix long-,$(PARTS))): for-tests
 	@$(call RUN_TESTS,$@)
 long-2: servers
+long-3: install-kafka install-postgres install-flink flink-dev
 long-4: install-parquet
-long-5: servers sdk-tools compiled-steps
+long-5: servers sdk-tools compiled-steps install-flink flink-dev
 long-6: for-tests for-flink build instructions flink
 	@WEIR_TEST_BINARIES="$(CURDIR)/build" $(call RUN_TESTS,$@) && scripts/flink-connector.sh test
 	@if [ "$$(id -u)" = 0 ]; then $(MAKE) test-install; else echo "test-long: only root can test the packages"; fi

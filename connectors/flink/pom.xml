@@ -37,20 +37,20 @@
       <version>${flink.version}</version>
       <scope>provided</scope>
     </dependency>
-    <!-- Only the job of `weir flink submit` needs it. -->
+    <!-- Only the job of `weir flink submit` needs these two. -->
     <dependency>
       <groupId>org.apache.flink</groupId>
       <artifactId>flink-sql-connector-kafka</artifactId>
       <version>${flink.kafka.version}</version>
       <scope>provided</scope>
     </dependency>
-
     <dependency>
       <groupId>org.apache.flink</groupId>
       <artifactId>flink-clients</artifactId>
       <version>${flink.version}</version>
-      <scope>test</scope>
+      <scope>provided</scope>
     </dependency>
+
     <dependency>
       <groupId>org.apache.flink</groupId>
       <artifactId>flink-table-api-java-bridge</artifactId>

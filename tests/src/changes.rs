@@ -4,6 +4,7 @@
 pub mod growth;
 pub mod job;
 pub mod replica;
+pub mod round_trip;
 pub mod types;
 pub mod workload;
 

@@ -1,5 +1,6 @@
 //! A real Apache Flink on loopback. Its JVMs are started directly, so that their process ids are known.
 
+pub mod commands;
 pub mod job;
 
 use std::fs::File;
@@ -9,8 +10,9 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
-use serde_json::{Value, json};
+use serde_json::Value;
 
+use crate::moments::Moments;
 use crate::paths;
 
 /// The longest wait for the cluster.
@@ -37,6 +39,7 @@ const TASK_MEMORY: &[(&str, u64)] = &[
     ("jvm-overhead.max", 192),
 ];
 const LOG: &str = "rootLogger.level = WARN\nrootLogger.appenderRef.out.ref = Out\nlogger.weir.name = weir\nlogger.weir.level = INFO\n\
+                   logger.kafka.name = org.apache.flink.kafka\nlogger.kafka.level = INFO\n\
                    appender.out.name = Out\nappender.out.type = CONSOLE\nappender.out.layout.type = PatternLayout\n\
                    appender.out.layout.pattern = %d %p %c - %m%n\n";
 
@@ -65,6 +68,11 @@ pub struct Cluster {
 }
 
 impl Cluster {
+    /// Installs Flink, and starts a cluster in the project's folder.
+    pub fn of(project: &crate::project::Project, task_managers: usize, slots: usize) -> anyhow::Result<Self> {
+        Self::start(script(&["install"])?.map_err(anyhow::Error::msg)?.remove(0), project.folder("flink"), task_managers, slots)
+    }
+
     /// Starts it in an empty folder, and waits until it is ready.
     pub fn start(home: PathBuf, folder: PathBuf, task_managers: usize, slots: usize) -> anyhow::Result<Self> {
         let (rest, rpc) = (free_port()?, free_port()?);
@@ -75,7 +83,7 @@ impl Cluster {
             "rest.port: {rest}\nrest.address: 127.0.0.1\nrest.bind-address: 127.0.0.1\njobmanager.rpc.port: {rpc}\n\
              jobmanager.rpc.address: 127.0.0.1\njobmanager.bind-host: 127.0.0.1\ntaskmanager.host: 127.0.0.1\n\
              taskmanager.bind-host: 127.0.0.1\ntaskmanager.numberOfTaskSlots: {slots}\ntaskmanager.load-balance.mode: SLOTS\n\
-             jobmanager.memory.process.size: 1024m\nheartbeat.interval: 1000\npekko.ask.timeout: 60s\nio.tmp.dirs: {}\n\
+             jobmanager.memory.process.size: 1024m\nheartbeat.interval: 1000\nweb.refresh-interval: 100\npekko.ask.timeout: 60s\nio.tmp.dirs: {}\n\
              env.java.opts.client: {}\n",
             folder.join("tmp").display(),
             opens().chain(QUICK_START.map(str::to_owned)).collect::<Vec<_>>().join(" ")
@@ -129,16 +137,19 @@ impl Cluster {
         Ok(())
     }
 
-    /// Stops a job with a savepoint, and returns the savepoint's path. Retries while the job restarts.
-    pub fn stop(&self, job: &str) -> anyhow::Result<String> {
-        let request = json!({ "targetDirectory": format!("file://{}/savepoints", self.folder.display()), "drain": false });
-        let path = self.until("the job stops with a savepoint", || {
-            let trigger = body(ureq::post(self.url(&format!("jobs/{job}/stop"))).send(request.to_string()));
-            let Some(trigger) = trigger["request-id"].as_str() else { return Ok(None) };
-            let status = || Some(self.get(&format!("jobs/{job}/savepoints/{trigger}"))).filter(|now| now["status"]["id"] == "COMPLETED");
-            Ok(self.until("the savepoint ends", || Ok(status()))?["operation"]["location"].as_str().map(str::to_owned))
-        })?;
-        self.until("the job finishes", || Ok((self.get(&format!("jobs/{job}"))["state"] == "FINISHED").then_some(path.clone())))
+    /// Kills a worker, or for an odd number a TaskManager, whose workers must then end. Returns what it has killed.
+    pub fn kill(&mut self, number: usize, moments: &mut Moments) -> anyhow::Result<&'static str> {
+        let first = usize::from(moments.once_in(2));
+        let mut all = (0..self.processes.len() - 1).cycle().skip(first).map(|index| (index, self.workers(index)));
+        let (index, workers) = self.until("a TaskManager has workers", || Ok(all.next().filter(|(_, workers)| !workers.is_empty())))?;
+        if number.is_multiple_of(2) {
+            // It may just have ended by itself.
+            Command::new("sh").arg("-c").arg(format!("kill -KILL {}", workers[number / 2 % workers.len()])).output()?;
+            return Ok("a worker");
+        }
+        self.replace_task_manager(index)?;
+        self.until("its workers end", || Ok(workers.iter().all(|pid| running(*pid).is_none()).then_some(())))?;
+        Ok("a TaskManager")
     }
 
     /// An answer of the REST API, or null.
@@ -157,7 +168,8 @@ impl Cluster {
         }
         let of_manager = std::fs::read_to_string(self.folder.join("jobmanager.log")).unwrap_or_default();
         let logs = (0..self.processes.len() - 1).map(|index| self.log(index)).chain([of_manager]).map(|log| {
-            let lines: Vec<_> = log.lines().filter(|line| !line.starts_with('\t')).collect();
+            let lines: Vec<_> =
+                log.lines().filter(|line| !line.starts_with('\t') && !line.is_empty() && !line.contains("INFO org.")).collect();
             lines[lines.len().saturating_sub(20)..].join("\n")
         });
         bail!("gave up waiting until {what}, after {:.0?}:\n{}", since.elapsed(), logs.collect::<Vec<_>>().join("\n\n"))

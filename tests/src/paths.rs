@@ -25,7 +25,7 @@ fn user_cache() -> PathBuf {
 /// A binary of this workspace: from the folder `WEIR_TEST_BINARIES` if that has it, or else as built
 /// beside the running one.
 pub fn binary(name: &str) -> PathBuf {
-    if let Some(chosen) = std::env::var_os("WEIR_TEST_BINARIES").map(|folder| Path::new(&folder).join(name)).filter(|path| path.is_file()) {
+    if let Some(chosen) = chosen(name) {
         return chosen;
     }
     let mut folder = std::env::current_exe().unwrap();
@@ -67,7 +67,11 @@ pub fn released(version: &str, name: &str) -> PathBuf {
 
 /// The jar of the Flink connector.
 pub fn connector() -> PathBuf {
-    built("weir-flink.jar", "make flink")
+    chosen("weir-flink.jar").unwrap_or_else(|| built("weir-flink.jar", "make flink"))
+}
+
+fn chosen(name: &str) -> Option<PathBuf> {
+    std::env::var_os("WEIR_TEST_BINARIES").map(|folder| Path::new(&folder).join(name)).filter(|path| path.is_file())
 }
 
 fn built(kind: &str, how: &str) -> PathBuf {

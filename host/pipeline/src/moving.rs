@@ -46,8 +46,8 @@ pub struct Moving<'a> {
 }
 
 impl Moving<'_> {
-    /// Raises a generation with `manifest`, decides where new splits begin, and steps down. The
-    /// beginnings make every later job or host start at the same records.
+    /// Raises a generation with `manifest`, decides where these splits begin, and steps down. So every
+    /// later job or host starts at the same records.
     pub async fn record(self, manifest: &Manifest, beginnings: Positions) -> Result<(), Stop> {
         let Self { ledger, lease, pipeline, known } = self;
         lease.ready().await.map_err(Stop::from_lease)?;
@@ -74,7 +74,7 @@ impl Stop {
     pub fn moved(pipeline: &PipelineId) -> Self {
         let message = format!(
             "pipeline {pipeline} has moved to Flink, so a host would write its records a second time. Remove it from this host's \
-             configuration. If the job has committed nothing, `weir flink revert {pipeline}` gives the pipeline back"
+             configuration. After `flink stop`, `weir flink revert {pipeline} --savepoint PATH` gives the pipeline back"
         );
         Self::new(codes::PIPELINE_MOVED, Then::EndPipeline, message)
     }

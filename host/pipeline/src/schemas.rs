@@ -80,7 +80,7 @@ impl Schemas {
 
     /// Awaits the schema of a failed call, if the sink says so.
     pub(crate) fn failed(&self, sink: &SinkId, schema: Option<Arc<Schema>>, error: &PluginError) {
-        if let Some(schema) = schema.filter(|_| error.message().starts_with(signs::NEW_COLUMNS)) {
+        if let Some(schema) = schema.filter(|_| needs_columns(error)) {
             let (since, mut all) = (self.generation, lock(&self.awaited.0));
             all.entry((sink.clone(), schema.id())).or_insert(Entry { schema, since, is_new: true }).since = since;
         }
@@ -90,6 +90,11 @@ impl Schemas {
     pub(crate) fn prepared(&self, sink: &SinkId) {
         lock(&self.awaited.0).retain(|(id, _), entry| id != sink || entry.since == self.generation);
     }
+}
+
+/// Whether the sink must see the call's schema in its next `begin`.
+pub fn needs_columns(error: &PluginError) -> bool {
+    error.message().starts_with(signs::NEW_COLUMNS)
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -35,6 +35,27 @@ pub struct Past {
     /// not know the field refuses the manifest.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub moved: bool,
+    /// Where it has moved to. Weir 0.3.0 did not note that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub destination: Option<Box<Destination>>,
+}
+
+/// What the way back needs to know of a move to Flink.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Destination {
+    /// Tells this move from the pipeline's earlier ones.
+    pub id: String,
+    /// Flink's folder.
+    pub home: Option<String>,
+    /// The connector.
+    pub jar: Option<String>,
+    /// The cluster's address.
+    pub jobmanager: Option<String>,
+    /// The folder for checkpoints.
+    pub checkpoints: Option<String>,
+    /// The connector's option of this name.
+    pub register: Option<String>,
 }
 
 /// A target that a configuration declares permanently gone.

@@ -26,7 +26,7 @@ mod explain;
 pub(crate) mod hints;
 mod node;
 mod own_output;
-mod passwords;
+pub(crate) mod passwords;
 pub(crate) mod pin;
 mod raw;
 pub(crate) mod reach;

@@ -48,7 +48,11 @@ impl Worker {
             )
         };
         let [sink, of_letters] = &open.sinks;
-        let mut parts = vec![part(sink, &config.sink, config.sink_input.clone())?];
+        let mut first = part(sink, &config.sink, config.inputs.sinks.clone())?;
+        if config.steps.types.id() != 0 || config.source.as_ref().is_some_and(|(source, _)| source.converts()) {
+            first.plugin = first.plugin.with_schemas(Vec::new());
+        }
+        let mut parts = vec![first];
         if let Some((letters, _)) = &config.dead_letter {
             parts.push(part(of_letters, letters, dead_letters::input())?);
         }
@@ -56,7 +60,7 @@ impl Worker {
         let mut profiles = Vec::new();
         for (index, part) in parts.iter_mut().enumerate() {
             let profile = match writing.as_ref().and_then(|writing| writing.profile(index)) {
-                Some(profile) => profile.clone(),
+                Some(profile) => profile,
                 None => part.committer().await?.profile().clone(),
             };
             profiles.push(part.describe(profile));
@@ -67,8 +71,8 @@ impl Worker {
     /// Carries out a request that follows `OPEN`.
     pub(crate) async fn answer(&mut self, request: Request) -> Result<Answer, WorkerError> {
         match request {
-            Request::Hello | Request::Open(_) => Err(WorkerError::protocol("the worker is open already")),
-            Request::Begin(transactions) => self.writing()?.begin(transactions),
+            Request::Hello | Request::Open(_) | Request::Login(..) => Err(WorkerError::protocol("the worker is open already")),
+            Request::Begin(transactions, awaited) => self.writing()?.begin(transactions, awaited),
             Request::Batch(incoming) => self.writing()?.write(*incoming).await,
             Request::Precommit => self.writing()?.precommit().await,
             Request::Commit(part, permit) => self.part(part)?.commit(permit).await.map(Answer::Committed),

@@ -33,11 +33,11 @@ use crate::{Contradiction, Rehearsed, SourceKind};
 use brokers::Brokers;
 pub use config::KafkaSourceConfig;
 pub use config::own_output::Output;
-pub use decode::Decoder;
+use decode::Decoder;
 use decode::registry::Registry;
 pub(crate) use decode::registry::Schemas;
-pub use decode::supplied::Decoded;
-pub use handover::{Handover, Subscription};
+pub use decode::relayed::{BatchDecoder, Decoded};
+pub use handover::{Handover, Reached, Subscription};
 pub use network::{Socket, Sockets};
 use partitions::state::HELD_AFTER;
 use partitions::{Shared, group, refresh};
@@ -103,11 +103,7 @@ impl SourceKind for KafkaSourceConfig {
 impl KafkaSource {
     fn new(config: &KafkaSourceConfig, folder: &Path, schemas: Schemas) -> Result<Self, SourceError> {
         let brokers = Brokers::new(config, folder)?;
-        let registry = config
-            .registry
-            .as_ref()
-            .map(|registry| Registry::new(registry, folder, config.timeout.0, config.bytes.into(), schemas))
-            .transpose()?;
+        let registry = Registry::of(config, folder, schemas)?;
         let readers = Arc::new(Readers::new(Decoder::new(config), registry));
         Ok(Self { shared: Arc::new(Shared::new(config.clone(), brokers)), readers, tasks: JoinSet::new() })
     }

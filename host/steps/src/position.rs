@@ -43,3 +43,8 @@ pub fn of_source(position: &Position) -> Position {
 pub fn all_of_source(positions: &Positions) -> Positions {
     positions.iter().map(|(split, position)| (split.clone(), of_source(position))).collect()
 }
+
+/// The position after the source alone has gone on from `old`, up to its record `input`.
+pub fn after_skip(old: Option<&Position>, inner: Position, input: u64) -> Position {
+    old.and_then(numbers).map(|numbers| join(Numbers { input, ..numbers }, &inner)).unwrap_or(inner)
+}

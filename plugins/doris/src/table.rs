@@ -21,6 +21,7 @@ const HIDDEN_COLUMNS: [&str; 2] = [DELETE_SIGN, SEQUENCE];
 pub(crate) struct Table {
     pub(crate) columns: Vec<Column>,
     pub(crate) is_unique: bool,
+    keeps_duplicates: bool,
     /// Whether it has a sequence column. Only versions that list the table's indexes report this.
     pub(crate) has_sequence: Option<bool>,
     /// The type of that column.
@@ -87,6 +88,7 @@ impl Table {
         Some(Self {
             columns,
             is_unique: text(data, "keysType") == "UNIQUE_KEYS",
+            keeps_duplicates: text(data, "keysType") == "DUP_KEYS",
             has_sequence: sign.map(|_| sequence.is_some()),
             sequence_kind,
         })
@@ -128,6 +130,11 @@ impl Table {
                 "`unknown_fields: reject`"
             };
             return Err(refused(format!("{who} needs the columns of the table {table}; grant the user SELECT on it")));
+        }
+        if self.keeps_duplicates && std::env::var_os("WEIR_UPDATES").is_some() {
+            return Err(refused(format!(
+                "{table} would keep every version of a row; use a table with a UNIQUE KEY, or set the option `updates` to false"
+            )));
         }
         if self.is_unique && config.version.is_none() && !config.gives_header("function_column.sequence_col") {
             weir_sdk::log::warn_if_unordered(&format!("table {}.{table}", config.database));

@@ -24,7 +24,7 @@ const STATEMENTS: usize = 30;
 const MAX_LINES: usize = 25;
 
 /// At first, each has its key and one more column.
-const GROWN: [Table; 3] = [
+pub(super) const GROWN: [Table; 3] = [
     Table {
         name: "items",
         keys: 1,

@@ -2,17 +2,17 @@
 //! TaskManagers and workers are killed. The demo and the soak run it.
 
 use std::path::PathBuf;
-use std::process::Output;
 use std::time::Duration;
 
-use anyhow::{anyhow, ensure};
+use anyhow::ensure;
 use tokio::task::block_in_place;
 
-use super::{Cluster, running, script};
+use super::Cluster;
+use super::commands::outcome;
 use crate::compare::Comparison;
 use crate::database::{Database, ORDERS, PREPARED_SLOTS};
 use crate::emulator::{Emulator, ORDERS_COLUMNS};
-use crate::host::{Host, signal};
+use crate::host::Host;
 use crate::kafka::{Kafka, Record};
 use crate::moments::Moments;
 use crate::pipeline::{self, PIPELINE};
@@ -66,27 +66,26 @@ impl Job {
         eprintln!("{name}: Flink runs the pipeline as job {job}, and the host refuses it");
         for kill in 0..self.kills {
             if kill == self.kills / 2 {
-                let refused = run.try_submit(&["--again"])?;
-                ensure!(String::from_utf8_lossy(&refused.stderr).contains("still has a job"), "a second job was not refused: {refused:?}");
-                job = run.submit(&["--parallelism", "3", "--savepoint", &run.cluster.stop(&job)?])?;
+                let refused = run.submit(&["--again"]);
+                ensure!(format!("{refused:?}").contains("still has a job"), "a second job was not refused: {refused:?}");
+                job = run.submit(&["--parallelism", "3", "--savepoint", &run.cluster.stop(&job, false)?])?;
                 eprintln!("{name}: rescaled from 2 to 3 through a savepoint, as job {job}");
             }
             run.await_all()?;
             feed(&mut run);
             tokio::time::sleep(moments.within(KILL_WITHIN)).await;
-            eprintln!("{name}: killed {} with {} transactions open", run.kill(kill, &mut moments)?, run.unfinished());
+            eprintln!("{name}: killed {} with {} transactions open", run.cluster.kill(kill, &mut moments)?, run.unfinished());
         }
         feed(&mut run);
         run.await_all()?;
         run.cluster.until("no transaction is left open", || Ok((run.unfinished() == 0).then_some(())))?;
-        run.cluster.stop(&job)?;
+        run.cluster.stop(&job, false)?;
         run.compare(self.orders).await
     }
 }
 
 impl Run {
     async fn new() -> anyhow::Result<Self> {
-        let home = script(&["install"])?.map_err(|why| anyhow!(why))?.remove(0);
         let (kafka, server, project) = (Kafka::start(&[]), Server::start_with(&[PREPARED_SLOTS]), Project::default());
         let (topic, db, emulator) = (kafka.topic(PARTITIONS), Database::on(&server), Emulator::start(&project.folder("doris")).await);
         emulator.create_table("shop", PIPELINE, ORDERS_COLUMNS).await;
@@ -104,7 +103,7 @@ impl Run {
             pipeline::letters_into_files()
         );
         let config = project.config(&paths::plugins(), &yaml);
-        let cluster = Cluster::start(home, project.folder("flink"), TASK_MANAGERS, 2)?;
+        let cluster = Cluster::of(&project, TASK_MANAGERS, 2)?;
         Ok(Self { cluster, kafka, topic, emulator, db, _server: server, config, project, fed: (0, 0) })
     }
 
@@ -125,42 +124,9 @@ impl Run {
         assert_eq!(end.code, Some(0), "{}", end.log);
     }
 
-    fn try_submit(&self, flags: &[&str]) -> anyhow::Result<Output> {
-        let (weir, checkpoints) = (paths::binary("weir"), self.project.folder("checkpoints"));
-        let mut command = self.cluster.client(&weir);
-        command
-            .args(["flink", "submit"])
-            .arg(&self.config)
-            .args(flags)
-            .arg("--checkpoints")
-            .arg(checkpoints)
-            .arg("--jar")
-            .arg(paths::connector());
-        // The workers are the binary under test, and find the plugins that the host has compiled.
-        command.arg(format!("--option=binary={}", weir.display())).arg(format!("--option=cache={}", paths::compiled().display()));
-        Ok(command.output()?)
-    }
-
     /// Returns the job's id.
     fn submit(&self, flags: &[&str]) -> anyhow::Result<String> {
-        let output = self.try_submit(flags)?;
-        ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        Ok(String::from_utf8(output.stdout)?.trim().to_owned())
-    }
-
-    /// Returns what it has killed.
-    fn kill(&mut self, number: usize, moments: &mut Moments) -> anyhow::Result<&'static str> {
-        let first = usize::from(moments.once_in(2));
-        let mut all = (0..TASK_MANAGERS).cycle().skip(first).map(|index| (index, self.cluster.workers(index)));
-        let (index, workers) =
-            self.cluster.until("a TaskManager has workers", || Ok(all.next().filter(|(_, workers)| !workers.is_empty())))?;
-        if number.is_multiple_of(2) {
-            signal(workers[number / 2 % workers.len()], "KILL");
-            return Ok("a worker");
-        }
-        self.cluster.replace_task_manager(index)?;
-        self.cluster.until("its workers end", || Ok(workers.iter().all(|pid| running(*pid).is_none()).then_some(())))?;
-        Ok("a TaskManager")
+        outcome(self.cluster.submit(&self.project).args(flags))
     }
 
     fn has_all(&self) -> bool {

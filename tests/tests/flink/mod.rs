@@ -1,5 +1,8 @@
-//! `weir worker` over its pipe, and `weir flink` with a real Kafka. `make demo-flink` runs both on a real
-//! cluster.
+//! `weir worker` over its pipe, and `weir flink` with a real Kafka and on a real cluster.
 
+mod logins;
+mod mishaps;
+mod rig;
 mod submit;
+mod way_back;
 mod worker;

@@ -69,6 +69,7 @@ async fn a_job_starts_at_the_ledgers_offsets_and_hosts_refuse_the_pipeline_until
     says(&submitted(project, &["--savepoint", "/new"]).await, &["-s file:///new"]);
     project.write("jobs", "01.03.2026 12:00:00 : 42 : weir-orders (RESTARTING)\n");
     refused(project, &["--savepoint", "/new"], &["still has a job"]).await;
+    project.write("jobs", "");
 
     assert_eq!(weir(&project.join("weir.yaml"), &["flink", "revert", "orders", "--yes"]).await.code, Some(0));
     says(&project.run(0).await, &["orders: done, 2 records read"]);
@@ -135,19 +136,26 @@ async fn a_running_or_killed_host_keeps_its_pipeline() {
 #[tokio::test]
 async fn all_that_cannot_run_on_flink_is_refused_by_name_before_a_ledger_exists() {
     let project = Project::default();
-    let source = "kafka: { brokers: ['127.0.0.1:1'], topics: [a], format: json, tls: true, cert_file: c, key_file: k, \
-                  sasl: { mechanism: OAUTHBEARER, token_file: t } }";
+    let source = "kafka: { brokers: ['127.0.0.1:1'], topics: [a], format: json }";
     let window = "time: t, steps: [{ window: { every: 1m, rows: { n: count }, late: drop } }]";
     project.quick_config(source, "plugin: file, config: { directory: /out }", &format!("{window}, delivery: at-most-once"));
-    let named =
-        ["`cert_file` cannot", "`OAUTHBEARER` as `mechanism`", "`window` cannot", "Flink SQL", "`records` cannot", "`at-most-once`"];
+    let named = ["`window` cannot", "Flink SQL", "`records` cannot", "`at-most-once`"];
     refused(&project, &[], &named).await;
-    let source = "kafka: { brokers: ['127.0.0.1:1'], topics: [a], format: registry, registry: { url: 'http://127.0.0.1:1' }, \
-                  changes: debezium, metadata: { version: v, before: b } }";
-    project.quick_config(source, "plugin: file, config: { directory: /out }", "");
-    refused(&project, &[], &["`registry` cannot", "`registry` as `format`", "`changes` cannot", "`version` cannot", "`before` cannot"])
-        .await;
     project.quick_config("generate: { records: 1 }", "plugin: file, config: { directory: /out }", "");
     refused(&project, &[], &["config-not-on-flink", "`generate` cannot run on Flink"]).await;
     assert!(!project.join("weir.db").exists());
+}
+
+/// The job's graph is made of the description alone.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_description_has_no_secret_of_the_source() {
+    let pipe = crate::kafka::access::secure_pipe();
+    let password = std::fs::read_to_string(pipe.kafka.folder.join("password")).unwrap();
+    pipe.project.write("secret", &password);
+    let keys = "tls: true, ca_file: ca.pem, cert_file: client.pem, key_file: client.key, sasl: { mechanism: PLAIN, user: weir, password: '${file:secret}' }, \
+                format: registry, registry: { url: 'https://127.0.0.1:1', user: weir, password: '${file:secret}' }";
+    let source = format!("kafka: {{ brokers: ['{}'], topics: [{}], {keys} }}", pipe.kafka.secure[1], pipe.input);
+    pipe.project.config(&paths::plugins(), &format!("orders: {{ source: {{ {source} }}, sinks: {{ out: {{ {} }} }} }}", pipe.sink("")));
+    let given = submitted(&pipe.project, &[]).await;
+    assert!(given.contains("secret}") && !given.contains(&password) && !given.contains("PRIVATE"), "{given}");
 }

@@ -1,12 +1,12 @@
 //! The Kafka source and the Kafka sink against real brokers.
 
-mod access;
+pub(crate) mod access;
 mod answers;
 mod examples;
 mod fields;
 mod joining;
 mod losses;
-mod oauth;
+pub(crate) mod oauth;
 mod production;
 mod proxy;
 mod reading;

@@ -15,10 +15,10 @@ use weir_tests::kafka::{Kafka, Pipe, Record};
 use crate::kafka::access::{SECURE, check, secure_pipe};
 use crate::kafka::proxy;
 
-const SECRET: &str = "a+secret/of=ours";
+pub(crate) const SECRET: &str = "a+secret/of=ours";
 /// How every token begins.
-const TOKEN_START: &str = "eyJhbGciOiJub25lIn0";
-const LIFETIME_S: u64 = 6;
+pub(crate) const TOKEN_START: &str = "eyJhbGciOiJub25lIn0";
+pub(crate) const LIFETIME_S: u64 = 6;
 
 /// Serves HTTPS, and notes each token that it gives out in the file `issued`.
 const ISSUER: &str = r#"
@@ -47,13 +47,13 @@ print(server.server_port, flush=True)
 sys.stdin.read()
 "#;
 
-struct Issuer {
+pub(crate) struct Issuer {
     program: Child,
-    address: String,
+    pub(crate) address: String,
 }
 
 impl Issuer {
-    fn start(pipe: &Pipe<'_>) -> Self {
+    pub(crate) fn start(pipe: &Pipe<'_>) -> Self {
         let mut python = Command::new("python3");
         python.args(["-c", ISSUER]).arg(&SECURE.folder).args([SECRET, &LIFETIME_S.to_string()]).current_dir(pipe.project.path());
         let mut program = python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();

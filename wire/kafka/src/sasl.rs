@@ -176,6 +176,11 @@ impl Login {
         Self { token_file: self.token_file.map(|file| folder.join(file)), ..self }
     }
 
+    /// The password or the current token, for another client.
+    pub fn secret(&self, network: &impl Network, limit: Duration) -> Result<String, Error> {
+        self.attempt(network, limit, |attempt| Ok(attempt.secret.clone()))
+    }
+
     /// Gets the secret, and lets `connect` log in with it. A token may take `limit`.
     pub(crate) fn attempt<T>(
         &self,

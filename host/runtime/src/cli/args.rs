@@ -143,7 +143,7 @@ pub(super) struct ConfigArgs {
     pub(super) config: PathBuf,
 }
 
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(super) struct EngineArgs {
     /// The folder for compiled plugins; give only trusted users write access. Default:
     /// weir/compiled in the user's cache folder

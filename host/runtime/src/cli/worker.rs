@@ -13,7 +13,7 @@ use super::Failure;
 use super::args::EngineArgs;
 use super::load;
 use crate::config::ProcessVariables;
-use crate::config::worker::{self, Options};
+use crate::config::worker::{self, Connection, Options};
 use crate::error::{Exit, code};
 use crate::worker::answers::Answer;
 use crate::worker::requests::{FrameReader, Open, Request};
@@ -38,9 +38,9 @@ async fn serve(engine: &EngineArgs) -> io::Result<Exit> {
     // The standard streams would copy each batch through their buffers.
     let unbuffered = |stream: BorrowedFd<'_>| stream.try_clone_to_owned().map(File::from);
     let (mut requests, mut stdout) = (read_in_background(unbuffered(io::stdin().as_fd())?)?, unbuffered(io::stdout().as_fd())?);
-    let mut open = None;
+    let (mut open, mut connection) = (None, None);
     while let Some(request) = requests.recv().await {
-        let mut answering = pin!(answer(request, &mut open, engine));
+        let mut answering = pin!(answer(request, (&mut open, &mut connection), engine));
         let answer = loop {
             match tokio::time::timeout(BUSY_EVERY, &mut answering).await {
                 Ok(answer) => break answer.unwrap_or_else(Answer::Error),
@@ -71,7 +71,11 @@ fn read_in_background(pipe: File) -> io::Result<mpsc::Receiver<Result<Request, W
     Ok(receiver)
 }
 
-async fn answer(request: Result<Request, WorkerError>, worker: &mut Option<Worker>, engine: &EngineArgs) -> Result<Answer, WorkerError> {
+async fn answer(
+    request: Result<Request, WorkerError>,
+    (worker, connection): (&mut Option<Worker>, &mut Option<Connection>),
+    engine: &EngineArgs,
+) -> Result<Answer, WorkerError> {
     match (request?, worker) {
         (request, Some(worker)) => worker.answer(request).await,
         (Request::Hello, None) => Ok(Answer::Hello),
@@ -79,6 +83,12 @@ async fn answer(request: Result<Request, WorkerError>, worker: &mut Option<Worke
             let (opened, answer) = Box::pin(open(&request, engine)).await?;
             *worker = Some(opened);
             Ok(answer)
+        }
+        (Request::Login(folder, yaml), None) => {
+            let known = connection.take().map_or_else(|| Connection::read(folder.into(), yaml, &ProcessVariables), Ok);
+            let Connection { source, folder, login } = connection.insert(known.map_err(|report| WorkerError::from(&report))?);
+            let all = source.flink_properties(folder).into_iter().chain([("weir.secret", source.secret(folder).await?)]);
+            Ok(Answer::Login(all.map(|(key, value)| (key.to_owned(), value)).chain(login.clone()).collect()))
         }
         (_, None) => Err(WorkerError::protocol("OPEN must succeed first")),
     }

@@ -3,7 +3,7 @@
 //! The lists name the keys that are known to work there. Every other key is refused, also one that a
 //! later version adds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value as Json, json};
 use weir_protocol::{PipelineId, SinkId};
@@ -19,6 +19,7 @@ use crate::error::code;
 const PIPELINE: &[&str] = &[
     "source",
     "steps",
+    "types",
     "time",
     "state",
     "spool",
@@ -33,14 +34,15 @@ const PIPELINE: &[&str] = &[
     "abandon",
 ];
 /// The keys of a Kafka source that a worker needs to decode values, or that its schema requires.
-const DECODING: &[&str] = &["brokers", "format", "columns", "validate", "tombstones", "schema_prefix", "metadata"];
-/// The other keys of a Kafka source.
-const READING: &[&str] =
-    &["topics", "pattern", "start", "follow", "group", "client_id", "tls", "ca_file", "sasl", "discover_every", "timeout", "abandon"];
-/// A worker cannot count versions, because it has no position to keep the last one in.
-const METADATA: &[&str] = &["topic", "partition", "offset", "timestamp", "key", "key_base64", "headers", "headers_base64"];
-const FORMATS: &[&str] = &["opaque", "lines", "json", "csv"];
-const MECHANISMS: &[&str] = &["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"];
+const DECODING: &str = "brokers format columns validate tombstones schema_prefix metadata registry changes key_field key_format whole_key \
+                        unchanged omit names bytes timeout abandon";
+/// Those that Flink's client needs.
+const CONNECTING: &str = "brokers group client_id tls ca_file cert_file key_file sasl discover_every timeout";
+/// Those that the job's description covers.
+const READING: &str = "topics pattern start follow";
+const CHECKPOINT: &[&str] = &["interval"];
+const SOURCE: &[&str] = &["kafka"];
+const DELIVERIES: &[&str] = &["exactly-once", "at-least-once"];
 const STEP: &[&str] = &["filter", "map", "format", "plugin", "sha256", "config", "limits"];
 const SINK: &[&str] = &["plugin", "sha256", "config", "grant", "limits"];
 const LETTER_LIMITS: &[&str] = &["stop_after", "stop_at_share", "window"];
@@ -61,6 +63,10 @@ pub(crate) struct JobOptions {
     pub(crate) sinks: BTreeMap<SinkId, String>,
     /// The Kafka properties for the source's login.
     pub(crate) login: Vec<(&'static str, String)>,
+    /// The source's keys for a `LOGIN` frame, if those properties cannot say it all.
+    pub(crate) connection: Option<String>,
+    /// The keys whose secret is in the file itself, and so in the job.
+    pub(crate) literal_secrets: BTreeSet<String>,
 }
 
 impl Draft {
@@ -68,9 +74,9 @@ impl Draft {
     pub(crate) fn refuse_for_flink(&mut self, pipeline: &PipelineId) {
         let at = &pipeline_path(pipeline);
         self.refuse_other_keys(at, &[PIPELINE], REMOVE);
-        self.refuse_other_keys(&under(at, "checkpoint"), &[&["interval"]], "remove it; on Flink only `interval` ends an epoch");
-        self.refuse_other_keys(&under(at, "source"), &[&["kafka"]], "only a pipeline with a `kafka` source can move");
-        self.refuse_for_source(&under(&under(at, "source"), "kafka"));
+        self.refuse_other_keys(&under(at, "checkpoint"), &[CHECKPOINT], "remove it; on Flink only `interval` ends an epoch");
+        self.refuse_other_keys(&under(at, "source"), &[SOURCE], "only a pipeline with a `kafka` source can move");
+        self.refuse_other_keys(&under(&under(at, "source"), "kafka"), &[&kafka_keys()], REMOVE);
         for sink in keys(self.node(&under(at, "sinks"))) {
             self.refuse_other_keys(&under(&under(at, "sinks"), &sink), &[SINK], REMOVE);
         }
@@ -96,21 +102,7 @@ impl Draft {
             self.refuse_other_keys(&step, &[STEP], help);
         }
         self.refuse_other_keys(&under(at, "dead_letter"), &[SINK, LETTER_LIMITS], REMOVE);
-        self.refuse_other_values(at, "delivery", &["exactly-once", "at-least-once"]);
-    }
-
-    fn refuse_for_source(&mut self, at: &[Segment]) {
-        self.refuse_other_keys(at, &[DECODING, READING], REMOVE);
-        self.refuse_other_keys(&under(at, "metadata"), &[METADATA], REMOVE);
-        self.refuse_other_values(at, "format", FORMATS);
-        self.refuse_other_values(&under(at, "sasl"), "mechanism", MECHANISMS);
-        let at = under(&under(at, "sasl"), "password");
-        let Some(password) = self.node(&at).and_then(Node::text).filter(|password| password.variables().next().is_some()) else { return };
-        // Kafka's client pastes the variable into a quoted string.
-        if sole_variable(password).is_none() || password.text.contains(['"', '\\', '\n']) {
-            let message = "on Flink, this password must be one environment variable, without quotes and backslashes in its value";
-            self.refuse::<()>(&at, code::CONFIG_NOT_ON_FLINK, message.to_owned(), "write `${NAME}`, and set NAME on every Flink process");
-        }
+        self.refuse_other_values(at, "delivery", DELIVERIES);
     }
 
     fn refuse_other_keys(&mut self, at: &[Segment], known: &[&[&str]], help: &str) {
@@ -133,15 +125,21 @@ impl Draft {
         self.refuse::<()>(&at, code::CONFIG_NOT_ON_FLINK, message, &format!("Flink can run {known}"));
     }
 
-    /// Meaningful only if the file has no errors.
-    pub(crate) fn job_options(&self, pipeline: &PipelineId) -> Option<JobOptions> {
+    /// Meaningful only if the file has no errors. Without `keeps_variables`, those of the source are expanded, except in its logins.
+    pub(crate) fn job_options(&self, pipeline: &PipelineId, keeps_variables: bool) -> Option<JobOptions> {
         let (at, mut written) = (pipeline_path(pipeline), yaml::parse(&self.text, &mut Vec::new())?);
+        super::short_source::expand(&mut written);
         super::each::expand(&mut written, &mut Vec::new());
         let (written, source) = (descend(&written, &at)?.0, self.node(&at)?.get("source")?.get("kafka")?);
-        let decoding: Map<_, _> = DECODING.iter().filter_map(|key| Some(((*key).to_owned(), source.get(key)?.to_json()))).collect();
-        let expanded = json!({ "kafka": decoding, "folder": self.folder.to_str()? });
-        let mut shared: Map<String, Json> = serde_json::from_str(&expanded.to_string().replace("${", "$${")).ok()?;
-        shared.extend(["steps", "dead_letter"].into_iter().filter_map(|key| Some((key.to_owned(), written.get(key)?.to_json()))));
+        let escaped = |expanded: Json| serde_json::from_str::<Json>(&expanded.to_string().replace("${", "$${")).ok();
+        let value = |key: &str| match keeps_variables || ["sasl", "registry"].contains(&key) {
+            true => Some(written.get("source")?.get("kafka")?.get(key)?.to_json()),
+            false => escaped(source.get(key)?.to_json()),
+        };
+        let of_source = |keys: &str| Json::Object(keys.split(' ').filter_map(|key| Some((key.to_owned(), value(key)?))).collect());
+        let mut shared =
+            Map::from_iter([("kafka".to_owned(), of_source(DECODING)), ("folder".to_owned(), escaped(json!(self.folder.to_str()?))?)]);
+        shared.extend(["steps", "types", "dead_letter"].into_iter().filter_map(|key| Some((key.to_owned(), written.get(key)?.to_json()))));
         let mut sinks = BTreeMap::new();
         for (index, sink) in written.get("sinks")?.entries().iter().enumerate() {
             let mut options = shared.clone();
@@ -149,8 +147,14 @@ impl Draft {
             options.insert("drop_unreadable".to_owned(), (index > 0).into());
             sinks.insert(sink.key.parse().ok()?, Json::Object(options).to_string());
         }
-        Some(JobOptions { sinks, login: source.get("sasl").and_then(login).unwrap_or_default() })
+        let login = source.get("sasl").map_or(Some(Vec::new()), login).filter(|_| !keeps_variables);
+        let connection = login.is_none().then(|| format!("{:#}", of_source(CONNECTING)));
+        Some(JobOptions { sinks, login: login.unwrap_or_default(), connection, literal_secrets: super::passwords::literals("", written) })
     }
+}
+
+fn kafka_keys() -> Vec<&'static str> {
+    [DECODING, CONNECTING, READING].into_iter().flat_map(|keys| keys.split(' ')).collect()
 }
 
 fn pipeline_path(pipeline: &PipelineId) -> Vec<Segment> {
@@ -163,11 +167,15 @@ fn sole_variable(text: &super::node::Text) -> Option<&str> {
     only.written.strip_prefix("${")?.strip_suffix('}').filter(|name| !name.contains(':') && only.value.len() == text.text.len())
 }
 
-/// Kafka's client reads a password's variable itself, through a config provider.
+/// Kafka's client reads a password's variable itself, through a config provider. The JobManager then needs no `weir`.
 fn login(sasl: &Node) -> Option<Vec<(&'static str, String)>> {
     let quoted = |text: &str| format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"));
     let (mechanism, user, password) = (sasl.get("mechanism")?.text()?, sasl.get("user")?.text()?, sasl.get("password")?.text()?);
-    let password = sole_variable(password).map_or_else(|| password.text.clone(), |name| format!("${{env:{name}}}"));
+    let password = match password.variables().next() {
+        None => password.text.clone(),
+        // The client pastes the value into a quoted string.
+        Some(_) => format!("${{env:{}}}", sole_variable(password).filter(|_| !password.text.contains(['"', '\\', '\n']))?),
+    };
     let module = if mechanism.text == "PLAIN" { "plain.PlainLoginModule" } else { "scram.ScramLoginModule" };
     let jaas = format!("{KAFKA_PACKAGE}.security.{module} required username={} password={};", quoted(&user.text), quoted(&password));
     Some(vec![
@@ -176,4 +184,47 @@ fn login(sasl: &Node) -> Option<Vec<(&'static str, String)>> {
         ("config.providers", "env".to_owned()),
         ("config.providers.env.class", format!("{KAFKA_PACKAGE}.config.provider.EnvVarConfigProvider")),
     ])
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "tests")]
+
+    use super::*;
+
+    /// A schema, with all that it refers to or holds many of.
+    fn forms<'a>(root: &'a Json, schema: &'a Json) -> Vec<&'a Json> {
+        let choices = ["anyOf", "oneOf", "allOf"].into_iter().filter_map(|key| schema[key].as_array()).flatten();
+        let inner = ["items", "additionalProperties"].into_iter().filter_map(|key| schema.get(key));
+        let named = schema["$ref"].as_str().and_then(|path| root.pointer(path.trim_start_matches('#')));
+        choices.chain(inner).chain(named).flat_map(|next| forms(root, next)).chain([schema]).collect()
+    }
+
+    #[test]
+    fn the_manual_lists_all_that_cannot_move() {
+        let root = crate::config::editor_schema();
+        let mut table = String::from("| under | cannot move |\n| --- | --- |\n");
+        for (path, known) in [
+            ("", [PIPELINE, &["each"]].concat()),
+            ("source", SOURCE.into()),
+            ("source.kafka", kafka_keys()),
+            ("steps", STEP.into()),
+            ("checkpoint", CHECKPOINT.into()),
+            ("delivery", DELIVERIES.into()),
+            ("sinks", SINK.into()),
+            ("dead_letter", [SINK, LETTER_LIMITS].concat()),
+        ] {
+            let found = format!("pipelines.{path}")
+                .split_terminator('.')
+                .fold(vec![&root], |all, key| all.into_iter().flat_map(|form| forms(&root, &form["properties"][key])).collect());
+            let keys = found.iter().filter_map(|form| form["properties"].as_object()).flat_map(Map::keys).map(String::as_str);
+            let values = found.iter().flat_map(|form| form["enum"].as_array().into_iter().flatten().chain([&form["const"]]));
+            let mut names: BTreeSet<_> = keys.chain(values.filter_map(Json::as_str)).collect();
+            assert!(known.iter().all(|name| names.contains(name)), "{path}: {names:?}");
+            names.retain(|name| !known.contains(name));
+            table.extend((!names.is_empty()).then(|| format!("| `{path}` | `{}` |\n", Vec::from_iter(names).join("`, `"))));
+        }
+        let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/flink.md")).unwrap();
+        assert!(manual.contains(&format!("{table}\n")), "{table}");
+    }
 }

@@ -10,7 +10,7 @@ use weir_records::secrets::{self, is_secret_name};
 use super::node::{Node, Origin, Value};
 
 /// The keys of these mappings are names of fields, and their values are no passwords.
-const FIELD_MAPS: [&str; 4] = ["columns", "metadata", "rows", "tests"];
+const FIELD_MAPS: [&str; 5] = ["columns", "metadata", "rows", "tests", "types"];
 /// A shorter text is hidden only inside a connection string. Elsewhere it would match ordinary words,
 /// ports and counts.
 const MIN_BYTES: usize = 6;
@@ -27,6 +27,23 @@ pub(super) fn register(root: &Node) {
 /// Hides one password from now on. A plugin's log shows a text of several lines line by line.
 pub(super) fn add(secret: &str) {
     secret.lines().map(str::trim).filter(|line| line.len() >= MIN_BYTES).for_each(|line| secrets::add("", line, ""));
+}
+
+/// The keys below a node that hold a password itself. The node's variables are not replaced yet.
+pub(super) fn literals(key: &str, node: &Node) -> BTreeSet<String> {
+    match &node.value {
+        _ if FIELD_MAPS.contains(&key) || ["filter", "map"].contains(&key) => BTreeSet::new(),
+        Value::Map(entries) => entries.iter().flat_map(|entry| literals(&entry.key, &entry.node)).collect(),
+        Value::List(items) => items.iter().flat_map(|item| literals(key, item)).collect(),
+        Value::Text(text) if is_literal(key, &text.text) => [key.to_owned()].into(),
+        _ => BTreeSet::new(),
+    }
+}
+
+/// Whether a key's text holds a password, and not a variable in its place.
+pub(crate) fn is_literal(key: &str, text: &str) -> bool {
+    let mut places = in_urls(text).into_iter().chain(after_names(text, "=", &[])).chain(is_secret_name(key).then_some(0..text.len()));
+    places.any(|place| text.get(place).is_some_and(|secret| !secret.is_empty() && !secret.replace("$${", "").contains("${")))
 }
 
 #[derive(Default)]

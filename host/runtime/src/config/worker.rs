@@ -4,18 +4,19 @@
 mod options;
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use schemars::JsonSchema;
 use serde_json::Value as Json;
 use weir_pipeline::dead_letters::limits::Limits;
 use weir_protocol::{Delivery, PipelineId};
 use weir_records::{Guarantee, Input};
-use weir_sources::kafka::{Decoder, KafkaSourceConfig};
-use weir_steps::Steps;
+use weir_sources::kafka::KafkaSourceConfig;
+use weir_steps::{Inputs, Steps};
 
 use super::catalog::Catalog;
 use super::check::{Draft, under};
+use super::node::Node;
 use super::report::Report;
 use super::steps::StepsReader;
 use super::steps::raw::Step;
@@ -30,13 +31,11 @@ pub(crate) use options::Options;
 pub(crate) struct WorkerConfig {
     pub(crate) sink: SinkConfig,
     pub(crate) dead_letter: Option<(SinkConfig, Limits)>,
-    /// Decodes the values of Kafka records.
-    pub(crate) decoder: Option<Decoder>,
-    /// The format before the steps.
-    pub(crate) input: Input,
+    /// The source whose records it decodes, and the folder of its files.
+    pub(crate) source: Option<(KafkaSourceConfig, PathBuf)>,
     pub(crate) steps: Steps,
-    /// The format after them.
-    pub(crate) sink_input: Input,
+    /// The formats before and after them.
+    pub(crate) inputs: Inputs,
     pub(crate) drops_unreadable: bool,
 }
 
@@ -86,6 +85,12 @@ struct Keys {
     #[serde(default, skip_serializing)]
     #[schemars(length(max = 64))]
     steps: Vec<Step>,
+    /// The types of the fields that the sink gets.
+    #[serde(default)]
+    types: BTreeMap<String, String>,
+    /// Whether a record replaces the earlier one of its key. The plugin then has the variable WEIR_UPDATES.
+    #[serde(default)]
+    updates: bool,
     /// Whether another worker writes the dead letters of decoding and steps.
     #[serde(default)]
     drop_unreadable: bool,
@@ -108,10 +113,12 @@ pub(crate) async fn check(
     draft.refuse_for_worker(&[]);
     let delivery = draft.field(&[], "delivery", raw::DeliveryName::default()).map(Delivery::from);
     let source: Option<KafkaSourceConfig> = draft.section(&under(&[], "kafka"));
-    let decoder = source.as_ref().map(Decoder::new);
     let input = source.as_ref().map(KafkaSourceConfig::decoded_input).or_else(|| read_input(&mut draft));
     let (steps, _) = StepsReader { draft: &mut draft, catalog, pipeline: pipeline.as_str(), at: &[], input: input.clone() }.read().await;
-    let sink = sinks::read(&mut draft, &[], delivery, catalog);
+    let mut sink = sinks::read(&mut draft, &[], delivery, catalog);
+    if let (Some(sink), Some(true)) = (&mut sink, draft.field(&[], "updates", false)) {
+        sink.grants.env.insert("WEIR_UPDATES".to_owned(), "1".to_owned());
+    }
     let dead_letter = sinks::read_dead_letter(&mut draft, &[], delivery, catalog);
     let drops_unreadable = draft.field(&[], "drop_unreadable", false);
     if delivery == Some(Delivery::ExactlyOnce) {
@@ -134,11 +141,34 @@ pub(crate) async fn check(
         return Err(draft.report());
     };
     match steps.inputs(&input).await {
-        Ok(inputs) => Ok(WorkerConfig { sink, dead_letter, decoder, input, steps, sink_input: inputs.sinks, drops_unreadable }),
+        Ok(inputs) => {
+            Ok(WorkerConfig { sink, dead_letter, source: source.map(|source| (source, options.folder())), steps, inputs, drops_unreadable })
+        }
         Err(error) => {
             draft.refuse::<()>(&under(&[], "steps"), error.code, error.message, error.code.remedy);
             Err(draft.report())
         }
+    }
+}
+
+/// The source of a `LOGIN` frame, with this machine's variables.
+pub(crate) struct Connection {
+    pub(crate) source: KafkaSourceConfig,
+    pub(crate) folder: PathBuf,
+    /// What the connector needs of `sasl`, besides the secret.
+    pub(crate) login: Vec<(String, String)>,
+}
+
+impl Connection {
+    pub(crate) fn read(folder: PathBuf, yaml: String, variables: &dyn Variables) -> Result<Self, Report> {
+        let schema = schemars::schema_for!(KafkaSourceConfig).to_value();
+        let mut draft = Draft::by_schema(Path::new("options"), folder.clone(), yaml, variables, &schema)?;
+        let Some(source) = draft.section(&[]).filter(|_| draft.errors.is_empty()) else { return Err(draft.report()) };
+        let (at, text) = (under(&[], "sasl"), |node: &Node| Some(node.text()?.text.clone()));
+        let own = ["mechanism", "user"].into_iter().filter_map(|key| Some((format!("weir.{key}"), text(draft.node(&under(&at, key))?)?)));
+        let extensions = draft.node(&under(&at, "extensions")).into_iter().flat_map(Node::entries);
+        let login = own.chain(extensions.filter_map(|entry| Some((format!("weir.extension.{}", entry.key), text(&entry.node)?)))).collect();
+        Ok(Self { source, folder, login })
     }
 }
 

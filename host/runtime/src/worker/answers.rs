@@ -10,7 +10,7 @@ use weir_records::{Call, Guarantee, Profile};
 
 use super::WorkerError;
 use super::batch::{HEADERS, KEYS, TIMESTAMPS};
-use super::requests::{ABORT, BATCH, BEGIN, COMMIT, HELLO, OPEN, PRECOMMIT, PROTOCOL, TICK};
+use super::requests::{ABORT, BATCH, BEGIN, COMMIT, HELLO, LOGIN, OPEN, PRECOMMIT, PROTOCOL, TICK};
 
 /// Added to the kind of a request.
 const ANSWER: u8 = 128;
@@ -29,6 +29,7 @@ pub(crate) enum Answer {
     Committed(Verdict),
     Aborted,
     Ticked(Option<Duration>),
+    Login(Vec<(String, String)>),
     Busy,
     Error(WorkerError),
 }
@@ -95,6 +96,10 @@ impl Answer {
                 out.put_i64_le(delay.map_or(-1, |delay| millis(delay).into()));
                 TICK
             }
+            Self::Login(properties) => {
+                put_list(out, properties, |out, (key, value)| [key, value].into_iter().for_each(|text| put_bytes(out, text)));
+                LOGIN
+            }
             Self::Busy => return BUSY,
             Self::Error(error) => {
                 put_error(out, error);
@@ -142,6 +147,7 @@ fn put_error(out: &mut Vec<u8>, error: &WorkerError) {
     out.put_u8((error.code.retry == Retry::Later).into());
     out.put_u32_le(error.retry_after.map_or(0, millis));
     put_bytes(out, hide(&error.message).as_bytes());
+    error.awaited.iter().for_each(|schema| put_bytes(out, serde_json::json!(**schema).to_string()));
 }
 
 fn put_list<T>(out: &mut Vec<u8>, items: &[T], put: impl Fn(&mut Vec<u8>, &T)) {

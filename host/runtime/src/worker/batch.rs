@@ -11,6 +11,7 @@ pub(super) const KEYS: u8 = 1;
 pub(super) const TIMESTAMPS: u8 = 2;
 pub(super) const HEADERS: u8 = 4;
 const LINE_FEEDS: u8 = 8;
+const VERSION: u8 = 16;
 
 /// The contents of a `BATCH` frame.
 #[derive(Debug)]
@@ -20,13 +21,15 @@ pub(crate) struct Incoming {
     pub(super) has_ids: bool,
     /// Empty if the split is its own name.
     pub(super) place: String,
+    /// The last version of its partition before it.
+    pub(super) version: Option<i64>,
 }
 
 pub(super) fn read(fields: &mut Fields) -> Result<Incoming, WorkerError> {
     let (split, place, first, flags) = (fields.text()?, fields.text()?, fields.u64()?, fields.u8()?);
     let has_ids = !split.is_empty();
     let split = SplitId::try_from(if has_ids { split } else { "unnamed".to_owned() }).map_err(WorkerError::protocol)?;
-    require(flags <= KEYS | TIMESTAMPS | HEADERS | LINE_FEEDS, "has unknown flags")?;
+    require(flags <= KEYS | TIMESTAMPS | HEADERS | LINE_FEEDS | VERSION, "has unknown flags")?;
     let values = column(fields)?;
     let count = values.count();
     require((1..=MAX_BATCH_RECORDS).contains(&count), "must have from 1 to 65,536 records")?;
@@ -43,7 +46,7 @@ pub(super) fn read(fields: &mut Fields) -> Result<Incoming, WorkerError> {
         batch.headers.as_ref().map(|headers| headers.ends.len()),
     ];
     require(lengths.into_iter().flatten().all(|length| length == count as usize), "has columns of different lengths")?;
-    Ok(Incoming { batch, has_ids, place })
+    Ok(Incoming { batch, has_ids, place, version: (flags & VERSION != 0).then(|| fields.u64()).transpose()?.map(u64::cast_signed) })
 }
 
 fn column(fields: &mut Fields) -> Result<Column, WorkerError> {

@@ -1,9 +1,11 @@
 //! The contents of an `ERROR` frame.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use weir_pipeline::stop::Stop;
 use weir_protocol::{Code, SinkId};
+use weir_records::schema::Schema;
 use weir_records::source::SourceError;
 use weir_records::{Call, PluginError, codes};
 
@@ -23,11 +25,13 @@ pub(crate) struct WorkerError {
     pub(crate) call: Option<Call>,
     pub(crate) retry_after: Option<Duration>,
     pub(crate) message: String,
+    /// The schema that the sink must see in its next `begin`.
+    pub(crate) awaited: Option<Arc<Schema>>,
 }
 
 impl WorkerError {
     pub(crate) fn new(code: Code, message: String) -> Self {
-        Self { code, call: None, retry_after: None, message }
+        Self { code, call: None, retry_after: None, message, awaited: None }
     }
 
     /// The caller has broken the protocol. The worker ends after it has said so.
@@ -44,7 +48,7 @@ impl WorkerError {
             codes::PLUGIN_BAD_DATA => format!("sink {sink}: {error}. {BAD_DATA_REMEDY}"),
             _ => Stop::from_plugin(sink, error).message,
         };
-        Self { code, call, retry_after, message }
+        Self { code, call, retry_after, message, awaited: None }
     }
 }
 

@@ -2,8 +2,12 @@
 
 #![expect(clippy::disallowed_methods, reason = "a worker has no ledger, so its calls need no lease or fault points")]
 
+use std::sync::Arc;
+
 use weir_pipeline::codes::PREPARED_WRONG;
+use weir_pipeline::schemas::needs_columns;
 use weir_protocol::{SinkId, Transaction};
+use weir_records::schema::Schema;
 use weir_records::{Batch, OpenWriter, PluginError, Profile, Rejection, Writer};
 
 use super::WorkerError;
@@ -13,6 +17,8 @@ use super::sink::WorkerSink;
 pub(super) struct Output {
     pub(super) sink: SinkId,
     pub(super) profile: Profile,
+    /// What the next `begin` must see, besides the schema of its batch.
+    pub(super) awaited: Option<Arc<Schema>>,
     format: String,
     state: State,
     /// How many records the open transaction has taken.
@@ -28,16 +34,27 @@ enum State {
 impl Output {
     pub(super) async fn open(part: &WorkerSink) -> Result<Self, WorkerError> {
         let (writer, format) = (part.open_writer().await?, part.plugin.description().written_format().to_owned());
-        Ok(Self { sink: part.request.sink.clone(), profile: writer.profile().clone(), format, state: State::Idle(writer), records: 0 })
+        Ok(Self {
+            sink: part.request.sink.clone(),
+            profile: writer.profile().clone(),
+            awaited: None,
+            format,
+            state: State::Idle(writer),
+            records: 0,
+        })
     }
 
     pub(super) async fn write(&mut self, transaction: &Transaction, batch: &Batch) -> Result<Vec<Rejection>, WorkerError> {
         self.state = match std::mem::replace(&mut self.state, State::Closed) {
-            State::Idle(writer) => State::Open(writer.begin(transaction).await.map_err(|error| self.failed(error))?),
+            State::Idle(mut writer) => {
+                let first = self.awaited.clone().or_else(|| batch.schema.clone());
+                writer.announce(batch.schema.iter().cloned().chain(self.awaited.take()).collect());
+                State::Open(writer.begin(transaction).await.map_err(|error| self.failed_at(first, error))?)
+            }
             other => other,
         };
         let State::Open(writer) = &mut self.state else { return Err(WorkerError::protocol("the writer is closed")) };
-        let rejections = writer.invoke(batch).await.map_err(|error| self.failed(error))?;
+        let rejections = writer.invoke(batch).await.map_err(|error| self.failed_at(batch.schema.clone(), error))?;
         self.records += u64::from(batch.count) - rejections.len() as u64;
         Ok(rejections)
     }
@@ -72,6 +89,10 @@ impl Output {
         if let Err(error) = closed {
             tracing::warn!(sink = %self.sink, %error, "a writer did not close in time");
         }
+    }
+
+    fn failed_at(&self, schema: Option<Arc<Schema>>, error: PluginError) -> WorkerError {
+        WorkerError { awaited: schema.filter(|_| needs_columns(&error)), ..self.failed(error) }
     }
 
     fn failed(&self, error: PluginError) -> WorkerError {

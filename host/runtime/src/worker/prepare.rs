@@ -1,21 +1,25 @@
 //! Decodes a batch, applies the steps, and cuts the result to the sink's limits.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use weir_pipeline::schemas::Declared;
 use weir_protocol::{Code, SplitId};
 use weir_records::batch::Metadata;
+use weir_records::schema::Schema;
 use weir_records::source::{BatchLimits, MAX_BATCH_RECORDS, MAX_RECORD_BYTES};
 use weir_records::{Batch, BatchBuilder, Profile};
 use weir_sources::codes::RECORD_TOO_LONG;
-use weir_sources::kafka::{Decoded, Decoder};
+use weir_sources::kafka::{BatchDecoder, Decoded};
 use weir_steps::Chain;
 use weir_steps::codes::STEP_REJECTED;
 
 use super::WorkerError;
 
 pub(super) struct Prepare {
-    decoder: Option<Decoder>,
+    decoder: Option<BatchDecoder>,
     chain: Option<Chain>,
+    declared: Option<Declared>,
     limits: BatchLimits,
     /// Behind steps: the number of each split's next record. A step may make many of one.
     numbers: BTreeMap<SplitId, u64>,
@@ -39,11 +43,15 @@ pub(super) struct Refused {
 }
 
 impl Prepare {
-    pub(super) fn new(decoder: Option<Decoder>, chain: Option<Chain>, profile: &Profile) -> Self {
+    pub(super) fn new(decoder: Option<BatchDecoder>, chain: Option<Chain>, declared: Option<Declared>, profile: &Profile) -> Self {
         let bytes = profile.batch_bytes();
         let record_bytes = if profile.long_records { MAX_RECORD_BYTES } else { bytes };
         let limits = BatchLimits { bytes, record_bytes, records: profile.max_batch_records.unwrap_or(MAX_BATCH_RECORDS), ends: true };
-        Self { decoder, chain, limits, numbers: BTreeMap::new() }
+        Self { decoder, chain, declared, limits, numbers: BTreeMap::new() }
+    }
+
+    pub(super) fn reads_metadata(&self) -> bool {
+        self.decoder.as_ref().is_some_and(BatchDecoder::rewrites)
     }
 
     /// No record of this split will follow.
@@ -51,12 +59,15 @@ impl Prepare {
         self.numbers.remove(split);
     }
 
-    pub(super) async fn apply(&mut self, input: &Batch, place: &str) -> Result<Ready, WorkerError> {
-        let decoded = self.decoder.as_ref().map(|decoder| decoder.decode_batch(input, place)).transpose()?.flatten();
+    pub(super) async fn apply(&mut self, input: &Batch, place: &str, version: Option<i64>) -> Result<Ready, WorkerError> {
+        let decoded = match &mut self.decoder {
+            Some(decoder) => decoder.decode(input, place, version).await?,
+            None => None,
+        };
         if decoded.is_none() && self.chain.is_none() && input.count <= self.limits.records && size(input) <= self.limits.bytes {
-            return Ok(Ready { batches: vec![input.clone()], refused: Vec::new() });
+            return Ok(Ready { batches: vec![Batch { schema: self.for_sink(None), ..input.clone() }], refused: Vec::new() });
         }
-        let unchanged = || Decoded { values: input.values().collect(), origins: (0..input.count).collect(), refused: Vec::new() };
+        let unchanged = || Decoded { values: input.values().collect(), origins: (0..input.count).collect(), ..Decoded::default() };
         let mut decoded = decoded.unwrap_or_else(unchanged);
         if let Some(chain) = self.chain.as_mut().filter(|_| !decoded.origins.is_empty()) {
             let (passed, _) = chain.apply(&decoded.values).await?;
@@ -67,13 +78,24 @@ impl Prepare {
         Ok(self.cut(input, decoded))
     }
 
-    fn cut(&mut self, input: &Batch, Decoded { values, origins, refused }: Decoded) -> Ready {
+    /// A record's own schema after the steps, with the declared types.
+    fn for_sink(&mut self, own: Option<Arc<Schema>>) -> Option<Arc<Schema>> {
+        let kept = self.chain.as_mut().map(|chain| chain.schema(own.as_deref())).unwrap_or(own);
+        self.declared.as_ref().map(|declared| declared.over(kept.as_deref())).unwrap_or(kept)
+    }
+
+    fn cut(&mut self, input: &Batch, Decoded { values, origins, refused, schemas }: Decoded) -> Ready {
+        let (mut schema, mut changes) = (self.for_sink(None), schemas.into_iter().peekable());
+        let finish = |open: BatchBuilder, first, schema| Batch { schema, ..open.finish(input.split.clone(), first) };
         let kept = origins.into_iter().zip(values.values().map(Ok));
         let mut outcomes: Vec<_> = kept.chain(refused.into_iter().map(|(index, code, reason)| (index, Err((code, reason))))).collect();
         outcomes.sort_by_key(|(index, _)| *index);
         let (mut ready, mut open, mut first, mut next) = (Ready::default(), BatchBuilder::default(), 0, 0);
         for (index, outcome) in outcomes {
-            let (record, metadata) = (self.number(input, index), input.metadata(index));
+            let (record, mut metadata) = (self.number(input, index), input.metadata(index));
+            if let Some((metadata, decoder)) = metadata.as_mut().zip(self.decoder.as_ref()) {
+                metadata.headers.retain(|[name, _]| !decoder.drops_header(name.unwrap_or_default()));
+            }
             let value = match outcome.and_then(|value| self.check_length(value, metadata.as_ref())) {
                 Ok(value) => value,
                 Err((code, reason)) => {
@@ -81,13 +103,15 @@ impl Prepare {
                     continue;
                 }
             };
-            if !open.is_empty() && (record != next || !open.has_room(value, &self.limits)) {
-                ready.batches.push(std::mem::take(&mut open).finish(input.split.clone(), first));
+            let change = std::iter::from_fn(|| changes.next_if(|(from, _)| *from <= index)).last();
+            if !open.is_empty() && (record != next || change.is_some() || !open.has_room(value, &self.limits)) {
+                ready.batches.push(finish(std::mem::take(&mut open), first, schema.clone()));
             }
+            schema = change.map_or(schema, |(_, own)| self.for_sink(own));
             (first, next) = (if open.is_empty() { record } else { first }, record + 1);
             open.push(value, metadata.as_ref());
         }
-        ready.batches.extend((!open.is_empty()).then(|| open.finish(input.split.clone(), first)));
+        ready.batches.extend((!open.is_empty()).then(|| finish(open, first, schema)));
         ready
     }
 

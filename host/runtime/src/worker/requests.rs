@@ -4,6 +4,7 @@ use std::io::Read;
 
 use weir_protocol::requested::{self, RequestedPermit};
 use weir_protocol::{AbortPermit, Epoch, Lane, PipelineId, SinkId, Transaction};
+use weir_records::schema::Schema;
 
 use super::WorkerError;
 use super::batch::{self, Incoming};
@@ -23,18 +24,21 @@ pub(super) const PRECOMMIT: u8 = 5;
 pub(super) const COMMIT: u8 = 6;
 pub(super) const ABORT: u8 = 7;
 pub(super) const TICK: u8 = 8;
+pub(super) const LOGIN: u8 = 9;
 
 /// A checked frame. The numbers are indexes of parts.
 pub(crate) enum Request {
     Hello,
     Open(Open),
-    /// The sink's transaction, and that of the dead letters unless its label is empty.
-    Begin(Vec<Transaction>),
+    /// The sink's transaction, and that of the dead letters unless its label is empty. Then the awaited schema.
+    Begin(Vec<Transaction>, Option<Schema>),
     Batch(Box<Incoming>),
     Precommit,
     Commit(usize, RequestedPermit),
     Abort(usize, AbortPermit),
     Tick(usize, bool),
+    /// A folder, and the keys of a Kafka source.
+    Login(String, String),
 }
 
 /// The contents of an `OPEN` frame. Its options may hold passwords.
@@ -85,7 +89,9 @@ impl<R: Read> FrameReader<R> {
                 let (epoch, label, of_letters) = (Epoch(fields.u64()?), fields.name()?, fields.text()?);
                 let of_letters = (!of_letters.is_empty()).then(|| of_letters.try_into()).transpose().map_err(WorkerError::protocol)?;
                 let labels = std::iter::once(label).chain(of_letters).enumerate();
-                Request::Begin(labels.map(|(part, label)| self.transaction(part, epoch, label)).collect::<Result<_, _>>()?)
+                // A crash can have cut the schema off. The sink then asks for it again.
+                let awaited = (!fields.0.is_empty()).then(|| fields.text()).transpose()?.and_then(|text| serde_json::from_str(&text).ok());
+                Request::Begin(labels.map(|(part, label)| self.transaction(part, epoch, label)).collect::<Result<_, _>>()?, awaited)
             }
             BATCH => Request::Batch(Box::new(batch::read(fields)?)),
             PRECOMMIT => Request::Precommit,
@@ -100,6 +106,7 @@ impl<R: Read> FrameReader<R> {
                 Request::Abort(part, requested::abort_permit(transaction))
             }
             TICK => Request::Tick(fields.bool()?.into(), fields.bool()?),
+            LOGIN => Request::Login(fields.text()?, fields.text()?),
             kind => return Err(WorkerError::protocol(format_args!("there is no request of kind {kind}"))),
         })
     }

@@ -2,10 +2,13 @@
 
 use weir_pipeline::codes::RECORD_REJECTED;
 use weir_pipeline::dead_letters::stream::{Letter, LetterStream};
+use weir_pipeline::schemas::Declared;
 use weir_pipeline::stop::Stop;
 use weir_protocol::{Code, Label, SplitId, Transaction};
+use weir_records::schema::Schema;
 use weir_records::{Batch, Profile, Rejection};
 use weir_sources::codes::RECORD_TOO_LONG;
+use weir_sources::kafka::BatchDecoder;
 use weir_steps::{RECORDS_BEFORE_WARNING, Steps};
 
 use super::WorkerError;
@@ -43,22 +46,38 @@ struct Epoch {
 
 impl Writing {
     pub(super) async fn open(parts: &[WorkerSink], config: WorkerConfig) -> Result<Self, WorkerError> {
-        let WorkerConfig { steps, input, decoder, dead_letter, drops_unreadable, .. } = config;
-        let chain = if steps.before.is_empty() { None } else { Some(steps.open_before(&input).await?) };
+        let WorkerConfig { steps, inputs, source, dead_letter, drops_unreadable, .. } = config;
+        let chain = if steps.before.is_empty() { None } else { Some(steps.open_before(&inputs.source).await?) };
         let sink = Output::open(parts.first().ok_or_else(|| Stop::internal("a worker has no sink".to_owned()))?).await?;
         let mut letters = None;
         if let Some((part, (_, limits))) = parts.get(1).zip(dead_letter) {
             let stream = LetterStream::new(part.request.pipeline.clone(), part.request.sink.clone(), limits);
             letters = Some((Output::open(part).await?, stream));
         }
-        Ok(Self { prepare: Prepare::new(decoder, chain, &sink.profile), steps, sink, letters, drops_unreadable, state: State::Idle })
+        let decoder = source.map(|(source, folder)| BatchDecoder::new(source, &folder, sink.profile.schemas)).transpose()?;
+        let declared = Declared::new(&steps, &inputs, &sink.sink);
+        Ok(Self {
+            prepare: Prepare::new(decoder, chain, declared, &sink.profile),
+            steps,
+            sink,
+            letters,
+            drops_unreadable,
+            state: State::Idle,
+        })
     }
 
-    pub(super) fn profile(&self, part: usize) -> Option<&Profile> {
-        if part == 0 { Some(&self.sink.profile) } else { self.letters.as_ref().map(|(output, _)| &output.profile) }
+    /// The sink's profile also asks for the columns that the decoder reads.
+    pub(super) fn profile(&self, part: usize) -> Option<Profile> {
+        match part {
+            0 if self.prepare.reads_metadata() => {
+                Some(Profile { keys: true, timestamps: true, headers: true, ..self.sink.profile.clone() })
+            }
+            0 => Some(self.sink.profile.clone()),
+            _ => self.letters.as_ref().map(|(output, _)| output.profile.clone()),
+        }
     }
 
-    pub(super) fn begin(&mut self, transactions: Vec<Transaction>) -> Result<Answer, WorkerError> {
+    pub(super) fn begin(&mut self, transactions: Vec<Transaction>, awaited: Option<Schema>) -> Result<Answer, WorkerError> {
         match &self.state {
             State::Idle => {}
             State::Begun(_) => return Err(WorkerError::protocol("BEGIN came before the PRECOMMIT of the last transaction")),
@@ -66,6 +85,7 @@ impl Writing {
         }
         let label = transactions.first().map(|transaction| transaction.label.to_string()).unwrap_or_default();
         self.state = State::Begun(Epoch { transactions, unnamed: (label.try_into().map_err(WorkerError::protocol)?, 0) });
+        self.sink.awaited = awaited.map(Into::into);
         Ok(Answer::Begun)
     }
 
@@ -126,13 +146,17 @@ impl Writing {
         Ok(Answer::Prepared(parts))
     }
 
-    async fn write_in(&mut self, epoch: &mut Epoch, Incoming { mut batch, has_ids, place }: Incoming) -> Result<Answer, WorkerError> {
+    async fn write_in(
+        &mut self,
+        epoch: &mut Epoch,
+        Incoming { mut batch, has_ids, place, version }: Incoming,
+    ) -> Result<Answer, WorkerError> {
         if !has_ids {
             (batch.split, batch.first) = epoch.unnamed.clone();
             epoch.unnamed.1 += u64::from(batch.count);
         }
         let place = if place.is_empty() { batch.split.as_str() } else { &place };
-        let ready = self.prepare.apply(&batch, place).await?;
+        let ready = self.prepare.apply(&batch, place, version).await?;
         let mut letters = Vec::new();
         for refused in ready.refused {
             letters.extend(self.unreadable(&batch, place, refused)?);

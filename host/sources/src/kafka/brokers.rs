@@ -43,6 +43,12 @@ impl Brokers {
         }))
     }
 
+    /// What a login would show a broker now.
+    pub(super) async fn secret(self: Arc<Self>) -> Result<String, SourceError> {
+        let get = move || self.login.as_ref().map(|login| login.secret(&self.sockets, self.timeout)).transpose();
+        Ok(tokio::task::spawn_blocking(get).await.map_err(|error| cut_off(&error))?.map_err(coded)?.unwrap_or_default())
+    }
+
     /// Starts the work at once on a thread that may block, and retries it for the configured time.
     pub(super) fn ask<T, W>(self: &Arc<Self>, work: W) -> impl Future<Output = Result<T, SourceError>> + use<T, W>
     where

@@ -247,13 +247,18 @@ impl KafkaSourceConfig {
     }
 
     /// Debezium creates a table's topic with its first row. With `start: latest`, a restart could skip that row.
-    pub(super) fn awaits_topics(&self) -> bool {
+    pub fn awaits_topics(&self) -> bool {
         self.follow && self.changes.is_some() && !matches!(self.start.origin(), Ok(Origin::Moment(weir_kafka::Moment::Latest)))
     }
 
     /// Whether values have a schema or are changes.
-    pub(super) fn converts(&self) -> bool {
+    pub fn converts(&self) -> bool {
         self.changes.is_some() || matches!(self.format, ValueFormat::Registry | ValueFormat::ConnectJson)
+    }
+
+    /// Whether a null value becomes a row, and so gets a version.
+    pub(super) fn converts_tombstones(&self) -> bool {
+        self.changes.is_some() && self.tombstones == Tombstones::Keep
     }
 
     pub(super) fn decoded_format(&self) -> Format {

@@ -2,15 +2,16 @@
 //! module here knows a broker.
 //!
 //! `metadata` adds fields. A record with a schema, or a change, goes through `convert`. `unpack` finds its
-//! schema, perhaps in the `registry`, `describe` names its columns, and `halt` says why it stops the pipeline. `supplied` takes the
-//! records of Flink and of `weir test`.
+//! schema, perhaps in the `registry`, `describe` names its columns, and `halt` says why it stops the pipeline. `relayed` takes the
+//! records of Flink, and `supplied` those of `weir test`.
 
 pub(super) mod convert;
 mod describe;
 pub(super) mod halt;
 pub(super) mod metadata;
 pub(super) mod registry;
-pub(super) mod supplied;
+pub(super) mod relayed;
+mod supplied;
 mod traps;
 mod unpack;
 
@@ -34,7 +35,7 @@ pub(super) type Problem = (Code, String);
 
 /// Decodes values as a configuration describes them.
 #[derive(Debug)]
-pub struct Decoder {
+pub(crate) struct Decoder {
     pub(super) is_json: bool,
     pub(super) skips_tombstones: bool,
     /// Whether it may change a value.
@@ -53,7 +54,7 @@ pub struct Decoder {
 
 impl Decoder {
     /// Uses only the keys that describe values.
-    pub fn new(config: &KafkaSourceConfig) -> Self {
+    pub(crate) fn new(config: &KafkaSourceConfig) -> Self {
         let (fields, strips_prefix) = (Fields::new(&config.metadata), config.schema_prefix == SchemaPrefix::Strip);
         Self {
             is_json: config.decoded_format() == Format::Json,

@@ -9,7 +9,7 @@ use weir_records::source::SourceError;
 
 use crate::codes::BAD_POSITION;
 
-const UNKNOWN_EPOCH: i32 = -1;
+pub(super) const UNKNOWN_EPOCH: i32 = -1;
 
 /// A position, as the ledger keeps it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

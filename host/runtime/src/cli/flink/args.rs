@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use weir_protocol::past::Destination;
 use weir_protocol::{MAX_LANE, PipelineId};
 
 use crate::cli::args::{ConfigArgs, EngineArgs, FileArgs};
@@ -12,9 +13,9 @@ pub(in crate::cli) enum FlinkCommand {
     /// Run a stopped pipeline as a job on a Flink cluster, from the ledger's offsets on
     #[command(after_help = "Example: weir flink submit weir.yaml --parallelism 8 --checkpoints s3://bucket/orders")]
     Submit(Box<SubmitArgs>),
-    /// Let hosts run a moved pipeline again, from where they stopped
-    #[command(after_help = "Example: weir flink revert orders")]
-    Revert(RevertArgs),
+    /// Let hosts run a moved pipeline again, from where its job has ended
+    #[command(after_help = "Example: weir flink revert orders --savepoint s3://bucket/savepoint-1a2b3c")]
+    Revert(Box<RevertArgs>),
 }
 
 #[derive(Debug, Args)]
@@ -27,6 +28,21 @@ pub(in crate::cli) struct SubmitArgs {
     /// The job's parallelism. Default: the pipeline's `lanes`
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=i64::from(MAX_LANE) + 1))]
     pub(super) parallelism: Option<u32>,
+    /// Continue a moved pipeline from this savepoint or retained checkpoint
+    #[arg(long, value_name = "URI")]
+    pub(super) savepoint: Option<String>,
+    /// Start a moved pipeline at the ledger's offsets again, if no job has committed
+    #[arg(long, conflicts_with = "savepoint")]
+    pub(super) again: bool,
+    /// Move the pipeline, and write its job to this file for Flink's application mode, instead of submitting it
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["savepoint", "again"])]
+    pub(super) describe: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) flink: FlinkArgs,
+}
+
+#[derive(Clone, Debug, Args)]
+pub(super) struct FlinkArgs {
     /// The REST address of a session cluster. Default: the one in Flink's configuration
     #[arg(long, value_name = "HOST:PORT")]
     pub(super) jobmanager: Option<String>,
@@ -34,13 +50,6 @@ pub(in crate::cli) struct SubmitArgs {
     /// configuration
     #[arg(long, value_name = "URI")]
     pub(super) checkpoints: Option<String>,
-    /// Continue a moved pipeline from this savepoint or retained checkpoint
-    #[arg(long, value_name = "URI")]
-    pub(super) savepoint: Option<String>,
-    /// Start a moved pipeline at the ledger's offsets again; this duplicates the records that an
-    /// earlier job has committed
-    #[arg(long, conflicts_with = "savepoint")]
-    pub(super) again: bool,
     /// A setting of Flink; may be given several times
     #[arg(long, short = 'D', value_name = "KEY=VALUE", value_parser = pair)]
     pub(super) define: Vec<(String, String)>,
@@ -63,9 +72,50 @@ pub(in crate::cli) struct RevertArgs {
     pub(super) pipeline: PipelineId,
     #[command(flatten)]
     pub(super) config: ConfigArgs,
+    /// The last savepoint or retained checkpoint of its job; needed if that has committed
+    #[arg(long, value_name = "URI")]
+    pub(super) savepoint: Option<String>,
+    /// You promise that the job has ended, and its cluster is gone
+    #[arg(long)]
+    pub(super) ended: bool,
+    /// Change only the ledger; hosts then write again what the job has committed
+    #[arg(long, conflicts_with = "savepoint")]
+    pub(super) force: bool,
     /// Do not ask for confirmation
     #[arg(long)]
     pub(super) yes: bool,
+    #[command(flatten)]
+    pub(super) flink: FlinkArgs,
+}
+
+impl FlinkArgs {
+    /// What the ledger keeps of them. Other settings could hold secrets.
+    pub(super) fn destination(&self, id: String) -> Destination {
+        let path = |path: &Option<PathBuf>| Some(std::path::absolute(path.as_ref()?).ok()?.display().to_string());
+        let last = |pairs: &[(String, String)], name| pairs.iter().rfind(|(key, _)| key == name).map(|(_, value)| value.clone());
+        Destination {
+            id,
+            home: path(&self.home()),
+            jar: path(&self.jar),
+            jobmanager: self.jobmanager.clone(),
+            checkpoints: last(&self.define, "execution.checkpointing.dir").or_else(|| self.checkpoints.as_deref().map(super::client::uri)),
+            register: last(&self.option, "register"),
+        }
+    }
+
+    /// With the flags of the move in place of missing ones.
+    pub(super) fn or_those_of(mut self, earlier: &Destination) -> Self {
+        let path = |path: &Option<String>| path.as_ref().map(PathBuf::from).filter(|path| path.exists());
+        (self.flink_home, self.jar) = (self.flink_home.or(path(&earlier.home)), self.jar.or(path(&earlier.jar)));
+        (self.jobmanager, self.checkpoints) =
+            (self.jobmanager.or(earlier.jobmanager.clone()), self.checkpoints.or(earlier.checkpoints.clone()));
+        self.option.splice(..0, earlier.register.clone().map(|folder| ("register".to_owned(), folder)));
+        self
+    }
+
+    pub(super) fn home(&self) -> Option<PathBuf> {
+        self.flink_home.clone().or_else(|| std::env::var_os("FLINK_HOME").filter(|home| !home.is_empty()).map(PathBuf::from))
+    }
 }
 
 fn pair(text: &str) -> Result<(String, String), &'static str> {

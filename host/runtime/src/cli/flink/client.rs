@@ -9,8 +9,9 @@ use std::process::Stdio;
 
 use tokio::process::Command;
 use weir_protocol::{Code, PipelineId};
+use weir_sources::kafka::Reached;
 
-use super::args::SubmitArgs;
+use super::args::FlinkArgs;
 use super::cannot_move;
 use super::job::Properties;
 use crate::cli::Failure;
@@ -32,12 +33,11 @@ pub(super) struct Client {
 }
 
 /// A job's description, in a private file. Dropping it removes the file.
-pub(super) struct Description(PathBuf);
+struct Description(PathBuf);
 
 impl Client {
-    pub(super) fn find(args: &SubmitArgs, settings: Properties) -> Result<Self, Failure> {
-        let home = args.flink_home.clone().or_else(|| std::env::var_os("FLINK_HOME").filter(|home| !home.is_empty()).map(PathBuf::from));
-        let programs = match home {
+    pub(super) fn find(args: &FlinkArgs, settings: Properties) -> Result<Self, Failure> {
+        let programs = match args.home() {
             Some(home) => vec![home.join("bin/flink")],
             None => std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).map(|folder| folder.join("flink")).collect(),
         };
@@ -50,22 +50,34 @@ impl Client {
         Ok(Self { program, jar: std::path::absolute(&jar).unwrap_or(jar), jobmanager: args.jobmanager.clone(), settings })
     }
 
-    /// Checks that the cluster answers and has no such job, and that the job can be built.
-    pub(super) async fn check(&self, description: &Properties) -> Result<Description, Failure> {
-        let failed = |what: &str, said: String| refused(format!("{what}, so nothing was changed:{said}"));
-        let jobs = self.flink("list", &[]).await.map_err(|said| failed("Flink cannot list the cluster's jobs", said))?;
-        let name = self.settings.get("pipeline.name").cloned().unwrap_or_default();
-        if let Some(line) = jobs.lines().find(|line| line.contains(&format!(" : {name} ("))) {
+    /// Fails if the cluster has such a job. The inner error says why it does not answer.
+    pub(super) async fn refuse_running(&self) -> Result<Result<(), String>, Failure> {
+        let (jobs, name) = (self.flink("list", &[]).await, self.settings.get("pipeline.name").cloned().unwrap_or_default());
+        if let Some(line) = jobs.iter().flat_map(|jobs| jobs.lines()).find(|line| line.contains(&format!(" : {name} ("))) {
             return Err(cannot_move(format!("the cluster still has a job of this name. Stop it first with `flink stop`:\n    {line}")));
         }
-        let description = Description::write(description)
-            .map_err(|error| coded(code::INTERNAL, format!("cannot write into {}: {error}", std::env::temp_dir().display())))?;
-        self.flink("run", &self.job("check", &description)).await.map_err(|said| failed("Flink cannot build the job", said))?;
-        Ok(description)
+        Ok(jobs.map(drop))
     }
 
-    /// Submits the job, and returns its id.
-    pub(super) async fn run(&self, description: &Description, savepoint: Option<&str>, pipeline: &PipelineId) -> Result<String, Failure> {
+    /// Runs an action of the connector on this machine. Returns what it has read in a savepoint.
+    pub(super) async fn ask(&self, action: &str, description: &Properties, otherwise: &str) -> Result<Reached, Failure> {
+        let said = self.flink("run", &self.job(action, &Description::write(description)?)).await;
+        let said = said.map_err(|said| refused(format!("{otherwise}:{said}")))?;
+        said.lines().filter_map(|line| line.strip_prefix("weir warning ")).for_each(|warning| tracing::warn!("{warning}"));
+        let read = |line: &str| {
+            let [topic, index, offset, version] = Vec::from_iter(line.split(' ')).try_into().ok()?;
+            Some((
+                (topic.to_owned(), index.parse().ok()?),
+                (offset.parse().ok()?, Some(version.parse().ok()?).filter(|version| *version > 0)),
+            ))
+        };
+        let all: Option<_> = said.lines().filter_map(|line| line.strip_prefix("weir reached ")).map(read).collect();
+        all.ok_or_else(|| refused(format!("{otherwise}:{}", shown(&said))))
+    }
+
+    /// Submits the job, waits until its workers have opened, and returns its id.
+    pub(super) async fn run(&self, description: &Properties, savepoint: Option<&str>, pipeline: &PipelineId) -> Result<String, Failure> {
+        let description = &Description::write(description)?;
         let savepoint = savepoint.map(uri);
         let restore = savepoint.iter().flat_map(|path| ["-s", path]).map(OsStr::new);
         let arguments: Vec<_> = [OsStr::new("-d")].into_iter().chain(restore).chain(self.job("run", description)).collect();
@@ -74,8 +86,8 @@ impl Client {
         self.flink("run", &arguments).await.and_then(id).map_err(|said| {
             let retry = if savepoint.is_some() { "submit again" } else { "submit with `--again`" };
             refused(format!(
-                "Flink has not confirmed the job, and the ledger says that pipeline {pipeline} has moved. If `flink list` shows no job, \
-                 correct the cause and {retry}:{said}"
+                "the job has not started, and the ledger says that pipeline {pipeline} has moved. Correct the cause. If `flink list` \
+                 shows no job, {retry}:{said}"
             ))
         })
     }
@@ -98,14 +110,17 @@ impl Client {
 }
 
 impl Description {
-    fn write(properties: &Properties) -> std::io::Result<Self> {
+    fn write(properties: &Properties) -> Result<Self, Failure> {
+        Self::create(properties)
+            .map_err(|error| coded(code::INTERNAL, format!("cannot write into {}: {error}", std::env::temp_dir().display())))
+    }
+
+    fn create(properties: &Properties) -> std::io::Result<Self> {
         let path =
             std::env::temp_dir().join(format!("weir-job-{:016x}.properties", getrandom::u64().map_err(|_| std::io::ErrorKind::Other)?));
         let mut file = std::fs::File::options().write(true).create_new(true).mode(0o600).open(&path)?;
         let description = Self(path);
-        let lines: String =
-            properties.iter().map(|(key, value)| [escaped(key), "=".to_owned(), escaped(value), "\n".to_owned()].concat()).collect();
-        file.write_all(lines.as_bytes()).map(|()| description)
+        file.write_all(as_text(properties, false).as_bytes()).map(|()| description)
     }
 }
 
@@ -115,10 +130,16 @@ impl Drop for Description {
     }
 }
 
-/// A key or value as Java's `Properties.load` reads it.
-fn escaped(text: &str) -> String {
+/// The file for Java's `Properties.load`. People read a `kept` one, so its values have only the escapes that they need.
+pub(super) fn as_text(properties: &Properties, is_kept: bool) -> String {
+    const MARKS: &[u8] = b"\\=:#! ";
+    let value = |value: &str| escaped(value, if is_kept && !value.starts_with(' ') { b"\\" } else { MARKS });
+    properties.iter().flat_map(|(key, text)| [escaped(key, MARKS), "=".to_owned(), value(text), "\n".to_owned()]).collect()
+}
+
+fn escaped(text: &str, marks: &[u8]) -> String {
     text.encode_utf16().fold(String::new(), |mut out, unit| {
-        let _ = match u8::try_from(unit).ok().filter(|byte| byte.is_ascii_graphic() && !b"\\=:#!".contains(byte)) {
+        let _ = match u8::try_from(unit).ok().filter(|byte| (b' '..=b'~').contains(byte) && !marks.contains(byte)) {
             Some(byte) => out.write_char(byte.into()),
             None => write!(out, "\\u{unit:04x}"),
         };
@@ -136,6 +157,8 @@ pub(super) fn uri(place: &str) -> String {
 
 /// The end of Flink's output without its stack frames, indented. The root cause comes last.
 fn shown(said: &str) -> String {
+    // The connector's own error says it all.
+    let said = said.rfind("error[").and_then(|at| said.get(at..)).unwrap_or(said);
     let is_noise = |line: &str| ["at ", "... ", "---", "WARNING: "].iter().any(|start| line.trim_start().starts_with(start));
     let lines: Vec<_> = said.lines().filter(|line| !line.trim().is_empty() && !is_noise(line)).collect();
     lines.iter().skip(lines.len().saturating_sub(LINES_SHOWN)).flat_map(|line| ["\n    ", line.trim()]).collect()
@@ -145,7 +168,7 @@ fn missing(message: &str) -> Failure {
     coded(code::FLINK_MISSING, message.to_owned())
 }
 
-fn refused(message: String) -> Failure {
+pub(super) fn refused(message: String) -> Failure {
     coded(code::FLINK_REFUSED, message)
 }
 

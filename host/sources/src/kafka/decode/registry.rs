@@ -19,6 +19,7 @@ use weir_records::source::SourceError;
 
 use super::Problem;
 use crate::kafka::codes;
+use crate::kafka::config::KafkaSourceConfig;
 use crate::kafka::config::registry::RegistryConfig;
 use client::Client;
 
@@ -86,6 +87,11 @@ struct Progress {
 }
 
 impl Registry {
+    /// That of a source, if it has one.
+    pub(crate) fn of(source: &KafkaSourceConfig, folder: &Path, schemas: Schemas) -> Result<Option<Self>, SourceError> {
+        source.registry.as_ref().map(|config| Self::new(config, folder, source.timeout.0, source.bytes.into(), schemas)).transpose()
+    }
+
     pub(crate) fn new(
         config: &RegistryConfig,
         folder: &Path,

@@ -18,7 +18,7 @@ import weir.flink.contract.WeirException;
 import weir.flink.rules.Store;
 
 /** The register on one of Flink's file systems. */
-final class FlinkStore implements Store {
+public final class FlinkStore implements Store {
     private static final int LISTINGS = 100;
 
     private interface Action<T> {

@@ -1,21 +1,23 @@
 package weir.flink;
 
-import static java.util.stream.Collectors.joining;
-
 import java.io.IOException;
 import java.io.Serializable;
-import java.util.Arrays;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
-import org.apache.flink.api.common.TaskInfo;
+import org.apache.flink.util.function.FunctionWithException;
+import org.slf4j.LoggerFactory;
+import weir.flink.contract.PluginException;
 import weir.flink.contract.WeirException;
 import weir.flink.rules.Policy;
 import weir.flink.worker.PluginFile;
 import weir.flink.worker.Program;
 import weir.flink.worker.Setup;
+import weir.flink.worker.Traffic;
+import weir.flink.worker.Worker;
 
 /** A sink's options, divided between the rules, the start of a worker, and the worker itself. */
 final class Options implements Serializable {
@@ -28,18 +30,24 @@ final class Options implements Serializable {
             "format",
             "columns",
             "steps",
+"types",
+"updates",
             "folder",
             "drop-unreadable",
             "yaml");
-    private static final List<String> GROUPS = List.of("config.", "grant.", "limits.", "dead-letter.", "kafka.");
+    private static final List<String> GROUPS = List.of("config.", "grant.", "limits.", "dead-letter.", "kafka.", "types.");
 
     final Policy policy;
+    /** Options that a worker gets only if its plugin opens with them. Null in the graph of an older job. */
+    private final TreeMap<String, String> preferred;
+
     private final String binary;
     private final String cache;
     private final TreeMap<String, String> forWorker;
     private final TreeMap<String, PluginFile> files = new TreeMap<>();
 
-    Options(Map<String, String> options, ClassLoader resources) throws IOException {
+    Options(Map<String, String> options, Map<String, String> preferred, ClassLoader resources) throws IOException {
+        this.preferred = new TreeMap<>(preferred);
         forWorker = new TreeMap<>(options);
         binary = forWorker.remove("binary");
         cache = forWorker.remove("cache");
@@ -83,30 +91,30 @@ final class Options implements Serializable {
         }
     }
 
-    /** A list for the worker. The quotes keep commas and brackets in the items, and {@code $$} keeps a dollar sign. */
-    static String list(String... items) {
-        return Arrays.stream(items)
-                .map(item -> "'" + item.replace("'", "''").replace("${", "$${") + "'")
-                .collect(joining(", ", "[", "]"));
-    }
-
-    /** Runs on a TaskManager. */
-    Program program() throws IOException {
-        return new Program(binary, cache);
-    }
-
-    /** Runs on a TaskManager, and fetches the plugins' files. */
-    Setup setup(TaskInfo task, boolean hasIds, ClassLoader resources) throws IOException {
+    /** Fetches the plugins' files, and starts a writer's worker, or without {@code traffic} a committer's. */
+    Worker start(int lane, int lanes, boolean hasIds, Optional<Traffic> traffic) throws IOException {
+        Program program = new Program(binary, cache);
         Map<String, String> options = new TreeMap<>(forWorker);
         if (!files.isEmpty()) {
-            options.put("plugins", PluginFile.install(files.values(), resources));
+            // In a task's thread, this is the job's class loader. A committer's context does not offer it.
+            options.put("plugins", PluginFile.install(files.values(), Thread.currentThread().getContextClassLoader()));
         }
-        return new Setup(
-                policy.pipeline,
-                policy.sink,
-                task.getIndexOfThisSubtask(),
-                task.getNumberOfParallelSubtasks(),
-                hasIds,
-                options);
+        FunctionWithException<Map<String, String>, Worker, IOException> start = all -> {
+            Setup setup = new Setup(policy.pipeline, policy.sink, lane, lanes, hasIds, all);
+            return traffic.isPresent() ? Worker.writer(program, setup, traffic.get()) : Worker.committer(program, setup);
+        };
+        if (preferred != null && !preferred.isEmpty()) {
+            try {
+                Map<String, String> all = new TreeMap<>(preferred);
+                all.putAll(options);
+                return start.apply(all);
+            } catch (PluginException e) {
+                if (e.mayRetry()) {
+                    throw e;
+                }
+                LoggerFactory.getLogger(Options.class).warn("{} goes on without {}: {}", policy.pipeline, preferred, e.getMessage());
+            }
+        }
+        return start.apply(options);
     }
 }

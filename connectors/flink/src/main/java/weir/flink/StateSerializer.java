@@ -3,6 +3,7 @@ package weir.flink;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import java.io.IOException;
+import java.util.List;
 import org.apache.flink.core.io.SimpleVersionedSerializer;
 import org.apache.flink.util.function.FunctionWithException;
 import weir.flink.contract.WeirException;
@@ -10,8 +11,8 @@ import weir.flink.rules.Committable;
 import weir.flink.rules.Committables;
 
 /** The sink's parts of checkpoints and savepoints. */
-final class StateSerializer<T> implements SimpleVersionedSerializer<T> {
-    static final StateSerializer<String> WRITER =
+public final class StateSerializer<T> implements SimpleVersionedSerializer<T> {
+    public static final StateSerializer<String> WRITER =
             new StateSerializer<>(path -> path.getBytes(UTF_8), bytes -> new String(bytes, UTF_8));
     static final StateSerializer<Committable> COMMITTER =
             new StateSerializer<>(Committables::encode, Committables::decode);
@@ -27,6 +28,14 @@ final class StateSerializer<T> implements SimpleVersionedSerializer<T> {
             FunctionWithException<byte[], T, IOException> decode) {
         this.encode = encode;
         this.decode = decode;
+    }
+
+    /** Also adds each committable that it reads to a list. */
+    public static StateSerializer<Committable> collecting(List<Committable> all) {
+        return new StateSerializer<>(Committables::encode, bytes -> {
+            all.add(Committables.decode(bytes));
+            return all.get(all.size() - 1);
+        });
     }
 
     @Override

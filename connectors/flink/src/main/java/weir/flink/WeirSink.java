@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
+import org.apache.flink.api.common.TaskInfo;
 import org.apache.flink.api.connector.sink2.Committer;
 import org.apache.flink.api.connector.sink2.CommitterInitContext;
 import org.apache.flink.api.connector.sink2.InitContext;
@@ -28,7 +29,7 @@ import weir.flink.rules.Clock;
 import weir.flink.rules.Committable;
 import weir.flink.rules.Ids;
 import weir.flink.rules.Writer;
-import weir.flink.worker.Setup;
+import weir.flink.worker.Traffic;
 import weir.flink.worker.Worker;
 
 /**
@@ -50,16 +51,21 @@ public final class WeirSink<T>
                 SupportsCommitter<Committable>,
                 SupportsPreWriteTopology<T> {
     private static final long serialVersionUID = 1;
+    private static final long GRACE_MS = 15_000;
 
     private final Options options;
     private final RecordSerializer<T> serializer;
     private final Clock clock;
-    /** This field and the next are set when Flink builds the graph. */
+    private final boolean hasNeighbours;
+    /** This field and the next two are set when Flink builds the graph. */
     private Checkpoints checkpoints;
+
+    private boolean retainsCheckpoints;
     /** Tells two submissions apart, which can have the same job id under high availability. */
     private String submission;
 
-    WeirSink(Options options, RecordSerializer<T> serializer, Clock clock) {
+    WeirSink(Options options, RecordSerializer<T> serializer, Clock clock, boolean hasNeighbours) {
+        this.hasNeighbours = hasNeighbours;
         this.options = options;
         this.serializer = serializer;
         this.clock = clock;
@@ -78,6 +84,7 @@ public final class WeirSink<T>
         } catch (WeirException e) {
             throw new IllegalArgumentException(e.getMessage(), e);
         }
+        retainsCheckpoints = input.getExecutionEnvironment().getCheckpointConfig().isExternalizedCheckpointsEnabled();
         submission = Ids.random();
         return input;
     }
@@ -93,7 +100,7 @@ public final class WeirSink<T>
         return start(context, () -> {
             WriterMetrics metrics = new WriterMetrics(context.metricGroup());
             openSerializer(context);
-            Worker worker = Worker.writer(options.program(), setup(context), metrics);
+            Worker worker = worker(context, Optional.of(metrics));
             try {
                 // After a rescale, a writer can get several states. They all name one family.
                 Optional<String> state = states.stream().findFirst();
@@ -129,7 +136,7 @@ public final class WeirSink<T>
             return new FlinkCommitter(
                     options.policy,
                     attempt,
-                    Worker.committer(options.program(), setup(context)),
+                    worker(context, Optional.empty()),
                     clock,
                     context.metricGroup());
         });
@@ -137,7 +144,7 @@ public final class WeirSink<T>
 
     /**
      * Ends a new job at a mistake that only the operator can mend, because Flink's default is to restart for ever. A job
-     * with a checkpoint keeps its restart strategy: its end could delete that checkpoint.
+     * with a checkpoint keeps its restart strategy: its end could delete that checkpoint. A stopped job ends only if that stays.
      */
     private <R> R start(InitContext context, SupplierWithException<R, IOException> start) throws IOException {
         try {
@@ -154,19 +161,20 @@ public final class WeirSink<T>
             boolean mayPass = e instanceof PluginException
                     ? ((PluginException) e).mayRetry()
                     : List.of("flink-store", "flink-worker").contains(e.code());
-            if (isNew && !mayPass) {
+            if (hasNeighbours && context.getRestoredCheckpointId().isPresent()) {
+                clock.sleep(GRACE_MS);
+            }
+            boolean staysStopped = retainsCheckpoints && List.of(Writer.STOPPED_CODE, "flink-ended").contains(e.code());
+            if ((isNew && !mayPass) || staysStopped) {
                 throw new SuppressRestartsException(e);
             }
             throw e;
         }
     }
 
-    private Setup setup(InitContext context) throws IOException {
-        // In a task's thread, this is the job's class loader. A committer's context does not offer it.
-        return options.setup(
-                context.getTaskInfo(),
-                serializer.hasIds(),
-                Thread.currentThread().getContextClassLoader());
+    private Worker worker(InitContext context, Optional<Traffic> traffic) throws IOException {
+        TaskInfo task = context.getTaskInfo();
+        return options.start(task.getIndexOfThisSubtask(), task.getNumberOfParallelSubtasks(), serializer.hasIds(), traffic);
     }
 
     private Attempt attempt(InitContext context, MetricGroup operator) {

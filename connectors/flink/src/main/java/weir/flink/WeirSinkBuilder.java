@@ -1,14 +1,18 @@
 package weir.flink;
 
 import java.io.IOException;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
 import weir.flink.rules.Clock;
+import weir.flink.worker.Yaml;
 
 /** Collects the options of a {@link WeirSink}. They have the same keys as in SQL, and docs/flink.md lists them. */
 public final class WeirSinkBuilder<T> {
     private final Map<String, String> options = new TreeMap<>();
+    private final Map<String, String> preferred = new TreeMap<>();
+    private boolean hasNeighbours;
     private RecordSerializer<T> serializer;
     private ClassLoader resources = Thread.currentThread().getContextClassLoader();
     private Clock clock = new Clock();
@@ -32,7 +36,7 @@ public final class WeirSinkBuilder<T> {
 
     /** The names of the fields for {@code csv}. */
     public WeirSinkBuilder<T> columns(String... names) {
-        return option("columns", Options.list(names));
+        return option("columns", Yaml.list(List.of(names)));
     }
 
     /** Sets any option, such as {@code config.table}. Write secrets as {@code ${NAME}} or {@code ${file:PATH}}. */
@@ -43,6 +47,18 @@ public final class WeirSinkBuilder<T> {
 
     public WeirSinkBuilder<T> options(Map<String, String> more) {
         more.forEach(this::option);
+        return this;
+    }
+
+    /** Options that apply only if the plugin accepts them at its start. */
+    public WeirSinkBuilder<T> preferring(Map<String, String> more) {
+        preferred.putAll(more);
+        return this;
+    }
+
+    /** With true, a failed restore waits 15 seconds, so that the sinks in other tasks can repeat their commits first. */
+    public WeirSinkBuilder<T> besideOthers(boolean hasNeighbours) {
+        this.hasNeighbours = hasNeighbours;
         return this;
     }
 
@@ -73,7 +89,7 @@ public final class WeirSinkBuilder<T> {
             throw new IllegalArgumentException("error[flink-option]: the sink needs a `serializer`");
         }
         try {
-            return new WeirSink<>(new Options(options, resources), serializer, clock);
+            return new WeirSink<>(new Options(options, preferred, resources), serializer, clock, hasNeighbours);
         } catch (IOException e) {
             throw new IllegalArgumentException(e.getMessage(), e);
         }

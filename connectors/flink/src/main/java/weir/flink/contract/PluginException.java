@@ -7,10 +7,12 @@ public final class PluginException extends WeirException {
     private static final long serialVersionUID = 1;
     private static final Set<String> WRITES = Set.of("begin", "invoke", "precommit");
     private static final Set<String> WAITS = Set.of("plugin-unavailable", "plugin-timeout");
+    private static final Set<String> STOPS = Set.of("dead-letter-threshold", "change-truncate", "change-incomplete");
 
     private final String call;
     private final boolean mayRetry;
     private final long retryAfterMs;
+    private String awaited = "";
 
     /** {@code call} is the plugin's function that failed, or empty. */
     public PluginException(String code, String call, boolean mayRetry, long retryAfterMs, String message) {
@@ -18,6 +20,21 @@ public final class PluginException extends WeirException {
         this.call = call;
         this.mayRetry = mayRetry;
         this.retryAfterMs = retryAfterMs;
+    }
+
+    public PluginException awaiting(String schema) {
+        awaited = schema;
+        return this;
+    }
+
+    /** The schema that the sink must see in its next {@code begin}, or empty. */
+    public String awaited() {
+        return awaited;
+    }
+
+    /** Whether the job must not go on by itself. */
+    public boolean stopsJob() {
+        return STOPS.contains(code());
     }
 
     /** Whether the same request can succeed later without the operator. */

@@ -18,6 +18,11 @@ public interface Plugins {
     /** Names the next transaction. Each part begins it at its target with the first record. */
     void begin(Label label) throws IOException;
 
+    /** The same, with the schema of {@link PluginException#awaited}. */
+    default void begin(Label label, String awaited) throws IOException {
+        begin(label);
+    }
+
     /** Copies the record. An error may concern earlier records of the transaction. */
     void write(WeirRecord record) throws IOException;
 

@@ -19,6 +19,7 @@ public final class WeirRecord {
     private String split = "";
     private String place = "";
     private long number;
+    private long lastVersion;
     private boolean skipped;
 
     /** Sets the value, without a line feed at its end. Null is a tombstone, which most sinks reject. */
@@ -97,6 +98,16 @@ public final class WeirRecord {
         return place;
     }
 
+    /** For a Kafka source with versions: the last one of the split before this record. */
+    public WeirRecord lastVersion(long version) {
+        lastVersion = version;
+        return this;
+    }
+
+    public long lastVersion() {
+        return lastVersion;
+    }
+
     /** Writes nothing for this element. */
     public void skip() {
         skipped = true;
@@ -116,6 +127,7 @@ public final class WeirRecord {
             split = "";
             place = "";
             number = 0;
+            lastVersion = 0;
         }
         if (!headerNames.isEmpty()) {
             headerNames.clear();

@@ -8,6 +8,7 @@ public final class KafkaRecord {
     public String split;
     public String place;
     public long offset;
+    public long lastVersion;
     public long timestamp;
     public byte[] key;
     public byte[] value;
@@ -22,7 +23,7 @@ public final class KafkaRecord {
         @Override
         public void serialize(KafkaRecord from, WeirRecord record) {
             record.id(from.split, from.offset)
-                    .place(from.place)
+                    .place(from.place).lastVersion(from.lastVersion)
                     .timestamp(from.timestamp)
                     .key(from.key)
                     .value(from.value);

@@ -6,7 +6,7 @@ import java.util.Map;
 import org.apache.flink.api.common.eventtime.WatermarkStrategy;
 import org.apache.flink.configuration.Configuration;
 import org.apache.flink.configuration.PipelineOptions;
-import org.apache.flink.streaming.api.datastream.DataStream;
+import org.apache.flink.streaming.api.datastream.SingleOutputStreamOperator;
 import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
 import weir.flink.WeirSink;
 import weir.flink.contract.WeirException;
@@ -17,38 +17,58 @@ public final class PipelineJob {
 
     private PipelineJob() {}
 
-    /** Takes {@code run} or {@code check}, and the description's file. A check only builds the graph. */
+    /** Takes {@code run}, {@code check} or {@code revert}, and the description's file. Only the first submits a job. */
     public static void main(String[] arguments) throws Exception {
-        if (arguments.length != 2 || !arguments[0].matches("run|check")) {
+        if (arguments.length != 2 || !arguments[0].matches("run|check|revert")) {
             throw new WeirException(
                     "flink-option",
-                    "this job takes `run` or `check`, and a description. Start it with `weir flink submit`");
+                    "this job takes `run` and a file, which `weir flink submit --describe FILE` writes");
         }
         StreamExecutionEnvironment job = StreamExecutionEnvironment.getExecutionEnvironment();
-        try (PluginJar plugins = new PluginJar()) {
-            build(job, new Description(Path.of(arguments[1])), plugins);
-            if (arguments[0].equals("run")) {
-                job.execute();
+        Description description = new Description(Path.of(arguments[1]));
+        requireKafka();
+        if (arguments[0].equals("run")) {
+            run(job, description);
+            return;
+        }
+        try (Handover handover = new Handover(description, job.getConfiguration(), System.out::println); PluginJar plugins = new PluginJar()) {
+            if (arguments[0].equals("revert")) {
+                handover.revert();
             } else {
+                build(job, description, plugins);
                 job.getStreamGraph().getJobGraph();
+                handover.check();
+            }
+        }
+    }
+
+    private static void run(StreamExecutionEnvironment job, Description description) throws Exception {
+        try (PluginJar plugins = new PluginJar()) {
+            build(job, description, plugins);
+            if (description.optional("client.binary").isPresent()) {
+                Opening.await(job.getConfiguration(), job.executeAsync().getJobID());
+            } else {
+                job.execute();
             }
         }
     }
 
     static void build(StreamExecutionEnvironment job, Description description, PluginJar plugins) throws IOException {
-        requireKafka();
+        job.configure(Configuration.fromMap(description.below("flink.")));
         // No sink changes a record, so they can all get the same object.
         job.configure(new Configuration().set(PipelineOptions.OBJECT_REUSE, true));
         Map<String, String> files = plugins.ship(description.below("plugin."), job);
-        DataStream<KafkaRecord> records = job.fromSource(
+        SingleOutputStreamOperator<KafkaRecord> records = job.fromSource(
                         Topics.source(description), WatermarkStrategy.noWatermarks(), "Kafka")
                 .uid("weir-source");
+        // In one thread, a sink that waits for its target would hold the commits of the others.
+        boolean hasSeveral = description.list("sinks").size() > 1;
+        if (hasSeveral) {
+            records.disableChaining();
+        }
         for (String name : description.list("sinks")) {
             WeirSink<KafkaRecord> sink = WeirSink.<KafkaRecord>builder()
-                    .name(description.required("pipeline"))
-                    .option("sink-name", name)
-                    .options(files)
-                    .options(description.below("sink." + name + "."))
+.options(files).options(description.sink(name)).besideOthers(hasSeveral)
                     .resources(plugins.resources())
                     .serializer(new KafkaRecord.Serializer())
                     .build();

@@ -1,42 +1,104 @@
 package weir.flink.job;
 
+import static java.util.stream.Collectors.toSet;
+
+import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.Map;
-import java.util.Optional;
-import java.util.regex.Pattern;
-import org.apache.flink.api.common.typeinfo.TypeInformation;
+import java.util.Objects;
+import java.util.Set;
+import org.apache.flink.api.connector.source.Boundedness;
 import org.apache.flink.api.connector.source.Source;
+import org.apache.flink.api.connector.source.SourceReader;
+import org.apache.flink.api.connector.source.SourceReaderContext;
+import org.apache.flink.api.connector.source.SplitEnumerator;
+import org.apache.flink.api.connector.source.SplitEnumeratorContext;
 import org.apache.flink.connector.kafka.source.KafkaSource;
 import org.apache.flink.connector.kafka.source.KafkaSourceBuilder;
+import org.apache.flink.connector.kafka.source.enumerator.KafkaSourceEnumState;
+import org.apache.flink.connector.kafka.source.enumerator.KafkaSourceEnumStateSerializer;
 import org.apache.flink.connector.kafka.source.enumerator.initializer.OffsetsInitializer;
-import org.apache.flink.connector.kafka.source.reader.deserializer.KafkaRecordDeserializationSchema;
-import org.apache.flink.kafka.shaded.org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.flink.connector.kafka.source.enumerator.subscriber.KafkaSubscriber;
+import org.apache.flink.connector.kafka.source.split.KafkaPartitionSplit;
+import org.apache.flink.core.io.SimpleVersionedSerializer;
+import org.apache.flink.kafka.shaded.org.apache.kafka.clients.admin.AdminClient;
 import org.apache.flink.kafka.shaded.org.apache.kafka.common.TopicPartition;
-import org.apache.flink.kafka.shaded.org.apache.kafka.common.header.Header;
-import org.apache.flink.util.Collector;
+import org.apache.flink.kafka.shaded.org.apache.kafka.common.Uuid;
 import weir.flink.contract.WeirException;
-import weir.flink.contract.WeirRecord;
 
-/** The job's source. Only this file needs Flink's Kafka connector. */
-final class Topics {
-    private Topics() {}
+/** The job's source: Flink's Kafka source, whose splits are {@link Place}s. It is built where it runs, so the graph has no secret. */
+final class Topics implements Source<KafkaRecord, KafkaPartitionSplit, KafkaSourceEnumState> {
+    private static final long serialVersionUID = 1;
+
+    private final Description description;
+
+    private Topics(Description description) {
+        this.description = description;
+    }
 
     static Source<KafkaRecord, ?, ?> source(Description description) throws WeirException {
+        // Java may refuse a pattern that a host takes.
+        Objects.requireNonNull(description.topics());
+        return new Topics(description);
+    }
+
+    @Override
+    public Boundedness getBoundedness() {
+        return description.says("bounded") ? Boundedness.BOUNDED : Boundedness.CONTINUOUS_UNBOUNDED;
+    }
+
+    @Override
+    public SourceReader<KafkaRecord, KafkaPartitionSplit> createReader(SourceReaderContext context) throws Exception {
+        Records records = new Records(description);
+        return new Reader(kafka(records).createReader(context), records, description);
+    }
+
+    @Override
+    public SplitEnumerator<KafkaPartitionSplit, KafkaSourceEnumState> createEnumerator(SplitEnumeratorContext<KafkaPartitionSplit> context) throws IOException {
+        return kafka(new Records(description)).createEnumerator(context);
+    }
+
+    @Override
+    public SplitEnumerator<KafkaPartitionSplit, KafkaSourceEnumState> restoreEnumerator(SplitEnumeratorContext<KafkaPartitionSplit> context, KafkaSourceEnumState state) throws IOException {
+        return kafka(new Records(description)).restoreEnumerator(context, state);
+    }
+
+    @Override
+    public SimpleVersionedSerializer<KafkaPartitionSplit> getSplitSerializer() {
+        return new Place.Serializer();
+    }
+
+    @Override
+    public SimpleVersionedSerializer<KafkaSourceEnumState> getEnumeratorCheckpointSerializer() {
+        return new KafkaSourceEnumStateSerializer();
+    }
+
+    private KafkaSource<KafkaRecord> kafka(Records records) throws IOException {
+        KafkaSubscriber named = description.optional("pattern").isPresent() || description.says("awaits-topics")
+            ? KafkaSubscriber.getTopicPatternSubscriber(description.topics()) : KafkaSubscriber.getTopicListSubscriber(description.list("topics"));
+        Map<String, String> ids = description.below("live-id.");
         KafkaSourceBuilder<KafkaRecord> source = KafkaSource.<KafkaRecord>builder()
+                .setKafkaSubscriber(admin -> refuseReplaced(admin, named.getSubscribedTopicPartitions(admin), ids))
                 .setStartingOffsets(new LedgerOffsets(description.below("offset.")))
-                .setDeserializer(new Records(description.below("topic-id.")));
-        description.below("kafka.").forEach(source::setProperty);
-        Optional<String> pattern = description.optional("pattern");
-        if (pattern.isPresent()) {
-            source.setTopicPattern(Pattern.compile(pattern.get()));
-        } else {
-            source.setTopics(description.list("topics"));
-        }
-        if (description.optional("bounded").orElse("").equals("true")) {
+                .setDeserializer(records);
+        Logins.properties(description).forEach(source::setProperty);
+        if (description.says("bounded")) {
             source.setBounded(OffsetsInitializer.latest());
         }
         return source.build();
+    }
+
+    /** Runs at each discovery. In a topic that was made again, the offsets name other records. */
+    private static Set<TopicPartition> refuseReplaced(AdminClient admin, Set<TopicPartition> found, Map<String, String> ids) {
+        Set<String> names = found.stream().map(TopicPartition::topic).filter(ids::containsKey).collect(toSet());
+        admin.describeTopics(names).allTopicNames().toCompletionStage().toCompletableFuture().join().forEach((name, topic) -> {
+            if (!topic.topicId().equals(Uuid.ZERO_UUID) && !topic.topicId().toString().equals(ids.get(name))) {
+                throw new UncheckedIOException(new WeirException("kafka-topic-replaced", "topic " + name + " was deleted and made again. Cancel the job. " + Place.BY_A_HOST));
+            }
+        });
+        return found;
     }
 
     /** Flink's own initializer would ask the consumer group, which may lag, and skip records that Kafka has deleted. */
@@ -70,53 +132,4 @@ final class Topics {
         }
     }
 
-    /** Gives each record the id that it has on a host. */
-    private static final class Records implements KafkaRecordDeserializationSchema<KafkaRecord> {
-        private static final long serialVersionUID = 1;
-        private static final String[] NO_NAMES = {};
-        private static final byte[][] NO_VALUES = {};
-
-        private final HashMap<String, String> topicIds;
-        /** The last record's partition. Records come in long runs from one partition. */
-        private String topic = "";
-
-        private int partition;
-        private String split = "";
-        private String place = "";
-
-        Records(Map<String, String> topicIds) {
-            this.topicIds = new HashMap<>(topicIds);
-        }
-
-        @Override
-        public void deserialize(ConsumerRecord<byte[], byte[]> from, Collector<KafkaRecord> out) {
-            if (from.partition() != partition || !from.topic().equals(topic)) {
-                topic = from.topic();
-                partition = from.partition();
-                split = "kafka:" + topicIds.getOrDefault(topic, topic) + ":" + partition;
-                place = "topic " + topic + ", partition " + partition;
-            }
-            KafkaRecord record = new KafkaRecord();
-            record.split = split;
-            record.place = place;
-            record.offset = from.offset();
-            record.timestamp =
-                    from.timestamp() == ConsumerRecord.NO_TIMESTAMP ? WeirRecord.NO_TIMESTAMP : from.timestamp();
-            record.key = from.key();
-            record.value = from.value();
-            Header[] headers = from.headers().toArray();
-            record.headerNames = headers.length == 0 ? NO_NAMES : new String[headers.length];
-            record.headerValues = headers.length == 0 ? NO_VALUES : new byte[headers.length][];
-            for (int i = 0; i < headers.length; i++) {
-                record.headerNames[i] = headers[i].key();
-                record.headerValues[i] = headers[i].value();
-            }
-            out.collect(record);
-        }
-
-        @Override
-        public TypeInformation<KafkaRecord> getProducedType() {
-            return TypeInformation.of(KafkaRecord.class);
-        }
-    }
 }

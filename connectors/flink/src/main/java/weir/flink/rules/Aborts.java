@@ -107,7 +107,7 @@ final class Aborts {
                 throw e;
             }
             if (!policy.atLeastOnce && occasion != Occasion.ORPHAN) {
-                throw OlderState.error(register.family, label);
+                throw OlderState.error(policy, register.family, label);
             }
         }
     }

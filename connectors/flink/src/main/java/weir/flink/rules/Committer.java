@@ -41,6 +41,9 @@ public final class Committer {
     public boolean settle(Committable work) throws IOException {
         timer.check();
         Register register = new Register(store, Family.stored(work.family, policy));
+        if (work.epoch <= attempt.restored) {
+            Ending.refuseEnded(register);
+        }
         if (work instanceof Commit) {
             return commit(register, (Commit) work);
         }
@@ -84,7 +87,7 @@ public final class Committer {
                     part,
                     "flink-transaction-lost",
                     "has lost it, and Flink cannot repair that. Restore an earlier savepoint with the option `fork` set to `"
-                            + register.family.id + "`, which writes other records twice");
+                            + policy.forkAlso(register.family.id) + "`, which writes other records twice");
         } else if (verdict == Verdict.UNKNOWN && !register.confirms(label)) {
             giveUp(
                     register,
@@ -92,7 +95,7 @@ public final class Committer {
                     part,
                     "flink-transaction-unknown",
                     "does not remember it. Look whether its records are there. If not, restore an earlier savepoint with the option `fork` set to `"
-                            + register.family.id + "`");
+                            + policy.forkAlso(register.family.id) + "`");
         }
         return verdict == Verdict.COMMITTED;
     }
@@ -105,8 +108,7 @@ public final class Committer {
             throw new WeirException(
                     code,
                     "cannot commit " + transaction + ": " + part.target + " " + problem
-                            + ". To go on without these records, set the option `skip` to `" + register.family.id + ":"
-                            + label.epoch + "`");
+                            + ". To go on without these records, set the option `skip` to `" + policy.skipAlso(register.family.id, label.epoch) + "`");
         }
         LOG.warn("Skipped {} at {} after {}, as the option `skip` allows", transaction, part.target, code);
     }

@@ -18,6 +18,9 @@ final class Expiry {
     /** The time between the end of a checkpoint and its commits. */
     static final long MARGIN_MS = 60_000;
 
+    /** While another lane keeps failing, this one prepares for each checkpoint that begins. Its restart aborts them all. */
+    static final int MOST_UNSETTLED = 8;
+
     private static final long NONE = Long.MIN_VALUE;
 
     private final Clock clock;
@@ -56,6 +59,10 @@ final class Expiry {
         if (!unsettled.isEmpty() && oldestAgeMs() >= lifetimeMs - reserveMs) {
             throw error("the transaction " + unsettled.getFirst().getKey() + " has waited " + seconds(oldestAgeMs())
                     + " for a checkpoint, so Flink must replay it");
+        }
+        if (unsettled.size() > MOST_UNSETTLED) {
+            throw new WeirException("flink-expiry", "more than " + MOST_UNSETTLED
+                + " transactions of this lane wait for a checkpoint, so Flink must replay them. Look why its checkpoints fail");
         }
     }
 

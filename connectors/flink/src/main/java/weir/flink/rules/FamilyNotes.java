@@ -36,7 +36,7 @@ final class FamilyNotes {
     /** Leaves this writer's note, and returns the family of its state. A forked family counts as none. */
     Optional<Family> announce(Optional<String> state) throws IOException {
         Optional<Family> own =
-                state.map(path -> Family.stored(path, policy)).filter(family -> !family.id.equals(policy.fork));
+                Optional.ofNullable(state.isPresent() ? Family.stored(state.get(), policy) : null).filter(family -> !policy.forks(family.id));
         String name = name(attempt.lane, own.map(family -> family.id).orElse(NONE));
         store.write(
                 Family.join(folder, name),
@@ -71,7 +71,7 @@ final class FamilyNotes {
                 // A note without its line feed is still being written.
                 Optional<String> text = store.read(Family.join(folder, name)).filter(path -> path.endsWith("\n"));
                 if (text.isPresent()) {
-                    return text.map(path -> Family.stored(path.stripTrailing(), policy));
+                    return Optional.of(Family.stored(text.get().stripTrailing(), policy));
                 }
             }
         }

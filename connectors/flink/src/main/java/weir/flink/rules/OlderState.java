@@ -9,19 +9,19 @@ import weir.flink.rules.Entry.Kind;
 final class OlderState {
     private OlderState() {}
 
-    static void check(Family family, List<String> names, long restored) throws WeirException {
+    static void check(Policy policy, Family family, List<String> names, long restored) throws WeirException {
         for (Entry done : Register.entries(names, Kind.DONE)) {
             if (restored > 0 && done.label.epoch > restored) {
-                throw error(family, done.label);
+                throw error(policy, family, done.label);
             }
         }
     }
 
-    static WeirException error(Family family, Label committed) {
+    static WeirException error(Policy policy, Family family, Label committed) {
         return new WeirException(
                 "flink-older-state",
                 "the job's state is older than the committed transaction " + committed
                         + ", so it would write records twice. Restore the newest checkpoint or savepoint. To accept the duplicates, set the option `fork` to `"
-                        + family.id + "`");
+                        + policy.forkAlso(family.id) + "`");
     }
 }

@@ -1,6 +1,7 @@
 package weir.flink.rules;
 
 import java.io.IOException;
+import java.util.Collections;
 import java.util.List;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -14,7 +15,7 @@ final class Orphans {
     private Orphans() {}
 
     static void refuseOwn(Policy policy, Family own) throws WeirException {
-        if (own.id.equals(policy.sweep)) {
+        if (policy.swept().contains(own.id)) {
             throw new WeirException(
                     "flink-option",
                     "`sweep` names the job's own family " + own.id
@@ -25,8 +26,8 @@ final class Orphans {
     /** Aborts the transactions of the family in the option {@code sweep}, and warns of those of the others. */
     static void visit(Policy policy, Family own, Store store, Aborts aborts) throws IOException {
         List<String> families = store.list(own.parent);
-        if (policy.sweep != null && !families.contains(policy.sweep)) {
-            LOG.warn("The option `sweep` has no effect, because {} has no family {}", own.parent, policy.sweep);
+        if (!policy.swept().isEmpty() && Collections.disjoint(families, policy.swept())) {
+            LOG.warn("The option `sweep` has no effect, because {} has no family {}", own.parent, policy.swept());
         }
         for (String id : families) {
             if (!id.matches(Ids.FORM) || id.equals(own.id)) {
@@ -35,7 +36,7 @@ final class Orphans {
             Register register = new Register(store, new Family(own.parent, id));
             List<String> names = register.names();
             List<Entry> open = Register.entries(names, Kind.OPEN);
-            if (id.equals(policy.sweep)) {
+            if (policy.swept().contains(id)) {
                 for (List<Entry> entries : List.of(open, Register.entries(names, Kind.ABORTED))) {
                     for (Entry entry : entries) {
                         aborts.ofOrphan(register, entry);
@@ -46,7 +47,7 @@ final class Orphans {
                         "Another job has {} open transactions in {}. If it has ended and you will never restore it, set the option `sweep` to `{}`",
                         open.size(),
                         register.family.path(),
-                        id);
+policy.sweepAlso(id));
             }
         }
     }

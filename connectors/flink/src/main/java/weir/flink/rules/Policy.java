@@ -1,6 +1,7 @@
 package weir.flink.rules;
 
 import java.io.Serializable;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import weir.flink.contract.WeirException;
@@ -8,7 +9,7 @@ import weir.flink.contract.WeirException;
 /** The options that the rules obey. */
 public final class Policy implements Serializable {
     /** The options that only the rules read. The worker reads {@code delivery}, too. */
-    public static final Set<String> KEYS = Set.of("name", "sink-name", "register", "fork", "sweep", "skip");
+    public static final Set<String> KEYS = Set.of("name", "sink-name", "register", "fork", "sweep", "skip", "move", "repeatable");
 
     private static final long serialVersionUID = 1;
     private static final String NAME = "[a-z0-9][a-z0-9_-]{0,62}";
@@ -18,12 +19,16 @@ public final class Policy implements Serializable {
     public final String pipeline;
     public final String sink;
     final boolean atLeastOnce;
-    /** This field and the next three are null without their option. */
+    /** This field and the next four are null without their option. */
     public final String register;
 
-    final String fork;
-    final String sweep;
+    private final String fork;
+    private final String sweep;
     private final String skip;
+    /** Names the move of a pipeline from its hosts. */
+    final String move;
+    /** Whether an earlier job may have started at the same offsets. */
+    final boolean repeatable;
 
     /** Checks the options in {@link #KEYS}, of which {@code name} and {@code sink-name} are required. */
     public Policy(Map<String, String> options) throws WeirException {
@@ -36,10 +41,12 @@ public final class Policy implements Serializable {
                 checked(options, "delivery", "exactly-once|at-least-once", "`exactly-once` or `at-least-once`");
         atLeastOnce = "at-least-once".equals(delivery);
         register = checked(options, "register", "/.*|[a-zA-Z][a-zA-Z0-9+.-]*:/.*", "an absolute path or a URI");
-        fork = checked(options, "fork", Ids.FORM, FAMILY_IN_WORDS);
-        sweep = checked(options, "sweep", Ids.FORM, FAMILY_IN_WORDS);
-        skip = checked(options, "skip", Ids.FORM + ":[0-9]{1,18}", "FAMILY:EPOCH, as the error shows it");
-        if (fork != null && fork.equals(sweep)) {
+        fork = checked(options, "fork", listOf(Ids.FORM), FAMILY_IN_WORDS);
+        sweep = checked(options, "sweep", listOf(Ids.FORM), FAMILY_IN_WORDS);
+        skip = checked(options, "skip", listOf(Ids.FORM + ":[0-9]{1,18}"), "FAMILY:EPOCH, as the error shows it");
+        move = checked(options, "move", "[0-9a-f]*", "the id that `weir flink submit` gives it");
+        repeatable = "true".equals(options.get("repeatable"));
+        if (swept().stream().anyMatch(this::forks)) {
             throw new WeirException(
                     "flink-option",
                     "`sweep` and `fork` name the same family. Remove `sweep` until you have restored this job from a state of its own");
@@ -58,8 +65,39 @@ public final class Policy implements Serializable {
 
     /** Whether the operator has given up this epoch's lost and unknown transactions. */
     boolean skips(String family, long epoch) {
-        return skip != null
-                && skip.startsWith(family + ":")
-                && epoch <= Long.parseLong(skip.substring(family.length() + 1));
+        return items(skip).stream().anyMatch(item -> item.startsWith(family + ":") && epoch <= Long.parseLong(item.substring(family.length() + 1)));
+    }
+
+    boolean forks(String family) {
+        return items(fork).contains(family);
+    }
+
+    List<String> swept() {
+        return items(sweep);
+    }
+
+    /** Each sink has its own family, so the advice keeps those that the option has already. */
+    String forkAlso(String family) {
+        return also(fork, family);
+    }
+
+    String sweepAlso(String family) {
+        return also(sweep, family);
+    }
+
+    String skipAlso(String family, long epoch) {
+        return also(skip, family + ":" + epoch);
+    }
+
+    private static String also(String list, String item) {
+        return list == null ? item : list + "," + item;
+    }
+
+    private static String listOf(String form) {
+        return form + "(," + form + ")*";
+    }
+
+    private static List<String> items(String list) {
+        return list == null ? List.of() : List.of(list.split(",", -1));
     }
 }

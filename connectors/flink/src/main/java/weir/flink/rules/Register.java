@@ -65,6 +65,15 @@ final class Register {
                 .anyMatch(done -> done.label.writer.equals(label.writer) && done.label.epoch >= label.epoch);
     }
 
+    /** The text of a file that is no entry. */
+    Optional<String> note(String name) throws IOException {
+        return store.exists(path(name)) ? store.read(path(name)) : Optional.empty();
+    }
+
+    void addNote(String name, String text) throws IOException {
+        store.write(path(name), text);
+    }
+
     /** Notes that this checkpoint of this job will never complete. */
     void addVoid(String jobKey, long checkpoint) throws IOException {
         store.write(voidPath(jobKey, checkpoint), "");

@@ -24,6 +24,7 @@ final class Sweeps {
     /** Without this limit, a loop of restarts would make a sweep outlast the checkpoint's time-out. */
     static final int MOST_REPEATS = 8;
 
+    private final Policy policy;
     private final Attempt attempt;
     private final String writer;
     private final Register register;
@@ -36,7 +37,8 @@ final class Sweeps {
     private long dueAt;
 
     /** Lists the folder, and aborts nothing. */
-    Sweeps(Attempt attempt, String writer, Register register, Plugins plugins, Clock clock) throws IOException {
+    Sweeps(Policy policy, Attempt attempt, String writer, Register register, Plugins plugins, Clock clock) throws IOException {
+        this.policy = policy;
         this.attempt = attempt;
         this.writer = writer;
         this.register = register;
@@ -102,7 +104,7 @@ final class Sweeps {
 
     private List<String> guardedListing() throws IOException {
         List<String> names = register.names();
-        OlderState.check(register.family, names, attempt.restored);
+        OlderState.check(policy, register.family, names, attempt.restored);
         return names;
     }
 

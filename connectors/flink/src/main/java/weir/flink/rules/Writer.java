@@ -25,10 +25,16 @@ public final class Writer {
     /** How long a writer with a deferred error lets the other lanes sweep. */
     static final long GRACE_MS = 30_000;
 
+    public static final String STOPPED_CODE = "flink-stopped";
+    /** The endings of two notes of a job: the error that has stopped it, and the schema whose columns all lanes must add first. */
+    private static final String STOPPED = ".stopped";
+
+    private static final String AWAITED = ".awaited";
     private static final Logger LOG = LoggerFactory.getLogger(Writer.class);
 
     private final String id = Ids.random();
     private final Policy policy;
+    private final Store store;
     private final Attempt attempt;
     private final Plugins plugins;
     private final Clock clock;
@@ -40,7 +46,10 @@ public final class Writer {
     private final List<Long> offeredTo = new ArrayList<>();
 
     private long epoch;
+    private boolean hasBegun;
     private boolean hasSwept;
+    /** The schema that the last {@code begin} has seen, or empty. */
+    private String awaited = "";
     /** This field and the next two are null if there is none. */
     private Label open;
 
@@ -58,6 +67,7 @@ public final class Writer {
             Clock clock)
             throws IOException {
         this.policy = policy;
+ this.store = store;
         this.attempt = attempt;
         this.plugins = plugins;
         this.clock = clock;
@@ -72,7 +82,13 @@ public final class Writer {
                 "Lane {} of {} is the writer {}, with the register {}", attempt.lane, attempt.lanes, id, family.path());
         Orphans.refuseOwn(policy, family);
         register = new Register(store, family);
-        sweeps = new Sweeps(attempt, id, register, plugins, clock);
+        Ending.refuseEnded(register);
+        Ending.refuseRepeat(policy, family, attempt, store);
+        Optional<String> stop = register.note(attempt.jobKey + STOPPED);
+        if (stop.isPresent()) {
+            throw new WeirException(STOPPED_CODE, "the job stays stopped until you start it again from its last checkpoint, after " + stop.get());
+        }
+        sweeps = new Sweeps(policy, attempt, id, register, plugins, clock);
         if (attempt.lane == 0) {
             Orphans.visit(policy, family, store, aborts);
         }
@@ -96,11 +112,23 @@ public final class Writer {
         open = Label.of(policy.pipeline, id, epoch, attempt.lane);
         expiry.began(open);
         register.add(open, Kind.OPEN, Aborts.targets(plugins));
-        plugins.begin(open);
+        if (!hasBegun) {
+ Ending.refuseRival(policy, register, store, open);
+ hasBegun = true;
+ }
+        awaited = register.note(attempt.jobKey + AWAITED).orElse("");
+        plugins.begin(open, awaited);
     }
 
     /** Holds an error back until the first snapshot has swept. That snapshot fails, so the dropped records come again. */
-    private void defer(PluginException error) throws PluginException {
+    private void defer(PluginException error) throws IOException {
+        if (error.stopsJob()) {
+            register.addNote(attempt.jobKey + STOPPED, error.getMessage());
+        }
+        if (!error.awaited().isEmpty() && !error.awaited().equals(awaited)) {
+            register.addNote(attempt.jobKey + AWAITED, error.awaited());
+            throw error;
+        }
         if (hasSwept || !error.mayBeLock()) {
             throw error;
         }
@@ -126,6 +154,9 @@ public final class Writer {
     }
 
     private Optional<Commit> end(List<Prepared> parts) throws IOException {
+        if (!awaited.isEmpty() && parts.stream().anyMatch(part -> part.part == Plugins.SINK)) {
+            register.remove(attempt.jobKey + AWAITED);
+        }
         if (policy.atLeastOnce || parts.isEmpty()) {
             for (Prepared part : parts) {
                 commitAtOnce(open, part);
@@ -152,6 +183,7 @@ public final class Writer {
 
     /** Returns the writer's state. */
     public String snapshot(long checkpoint) throws IOException {
+        Ending.refuseEnded(register);
         if (!hasSwept) {
             sweeps.first(aborts);
             hasSwept = true;

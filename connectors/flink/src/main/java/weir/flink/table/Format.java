@@ -68,6 +68,11 @@ final class Format {
         return encoding.getChangelogMode().containsOnly(RowKind.INSERT);
     }
 
+    /** Whether a record has one field for each column. */
+    boolean hasPlainFields() {
+        return name.equals(inContract());
+    }
+
     /** What the records are, in the words of Weir's contract. */
     String inContract() {
         if (name.equals("csv")) {

@@ -1,9 +1,11 @@
 package weir.flink.table;
 
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
 import org.apache.flink.api.common.serialization.SerializationSchema;
 import org.apache.flink.table.api.DataTypes;
@@ -17,14 +19,18 @@ import org.apache.flink.table.factories.DynamicTableFactory;
 import org.apache.flink.table.types.DataType;
 import org.apache.flink.table.types.logical.LogicalTypeFamily;
 import org.apache.flink.types.RowKind;
+import org.slf4j.LoggerFactory;
 import weir.flink.WeirSink;
 import weir.flink.WeirSinkBuilder;
+import weir.flink.worker.Yaml;
 
 /** A table whose rows go to a {@link WeirSink}. */
 final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
     /** Flink's formats write bytes in base64. Without its option here, a plugin would store that text. */
     private static final Map<String, String> BYTES_OPTIONS =
             Map.of("postgres", "config.bytea", "mysql", "config.binary");
+    /** These append rows unless they get a mode. */
+    private static final Set<String> WITH_MODES = Set.of("postgres", "mysql");
 
     private final DynamicTableFactory.Context table;
     private final Map<String, String> options;
@@ -37,6 +43,8 @@ final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
     private final Integer parallelism;
     /** Flink appends these columns to each row. */
     private List<String> metadata = List.of();
+    /** What the query sends. */
+    private ChangelogMode changes = ChangelogMode.insertOnly();
 
     WeirTableSink(
             DynamicTableFactory.Context table,
@@ -58,6 +66,7 @@ final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
         if (keys == null || !values.isInsertOnly()) {
             return values.encoding.getChangelogMode();
         }
+        changes = requested;
         // A new value replaces the old one of its key, so UPDATE_BEFORE is not needed.
         return ChangelogMode.newBuilder()
                 .addContainedKind(RowKind.INSERT)
@@ -89,7 +98,16 @@ final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
     public SinkRuntimeProvider getSinkRuntimeProvider(Context context) {
         DataType row = table.getPhysicalRowDataType();
         int[] key = table.getPrimaryKeyIndexes();
-        Optional<DataType> marked = withDeleteMark(row);
+        List<String> keyNames = DataType.getFieldNames(Projection.of(key).project(row));
+        // Inserts alone are also right in a table that takes no upsert.
+        boolean hasUpdates = !changes.containsOnly(RowKind.INSERT);
+        Map<String, String> upsert = upsert(keyNames);
+        Map<String, String> all = new TreeMap<>(hasUpdates ? upsert : Map.of());
+        all.putAll(options);
+        if (hasUpdates) {
+            all.putIfAbsent("updates", "true");
+        }
+        Optional<DataType> marked = withDeleteMark(row, all.getOrDefault("config.deleted", "false"));
         DataType written = marked.orElse(row);
         SerializationSchema<RowData> format = values.encoding.createRuntimeEncoder(context, written);
         RowSerializer serializer = new RowSerializer(
@@ -110,17 +128,41 @@ final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
         if (bytesOption != null && hasBytes(row)) {
             sink.option(bytesOption, "base64");
         }
+        if (values.hasPlainFields() && Collections.disjoint(all.keySet(), Set.of("steps", "yaml", "types", "columns"))) {
+            all.put("types", Columns.declare(written, keyNames, values.inContract().equals("json"), all));
+        }
         return SinkV2Provider.of(
-                sink.options(options)
+                sink.options(all).preferring(hasUpdates ? Map.of() : upsert)
                         .resources(table.getClassLoader())
                         .serializer(serializer)
                         .build(),
                 parallelism);
     }
 
+    /** The options with which a plugin writes by the primary key. A written mode stays. */
+    private Map<String, String> upsert(List<String> key) {
+        if (keys == null || !values.isInsertOnly() || !WITH_MODES.contains(options.getOrDefault("plugin", "")) || options.getOrDefault("yaml", "").contains("mode")) {
+            return Map.of();
+        }
+        if (options.containsKey("config.mode")) {
+            if (!changes.containsOnly(RowKind.INSERT) && !options.get("config.mode").equals("upsert")) {
+                LoggerFactory.getLogger(WeirTableSink.class).warn("The query updates rows of {}, but its `config.mode` only appends. Remove that option", table.getObjectIdentifier());
+            }
+            return Map.of();
+        }
+        Map<String, String> upsert = new TreeMap<>(Map.of("config.mode", "upsert"));
+        // With other names for the columns, the target's own primary key applies.
+        if (options.keySet().stream().noneMatch(option -> option.startsWith("config.columns"))) {
+            upsert.put("config.key", Yaml.list(key));
+        }
+        if (!changes.containsOnly(RowKind.INSERT) && !dropsDeletes) {
+            upsert.put("config.deleted", "__weir_deleted");
+        }
+        return upsert;
+    }
+
     /** The row with the field that {@code config.deleted} names. Empty if there is none to add. */
-    private Optional<DataType> withDeleteMark(DataType row) {
-        String mark = options.getOrDefault("config.deleted", "false");
+    private Optional<DataType> withDeleteMark(DataType row, String mark) {
         if (mark.equals("false")
                 || !values.isInsertOnly()
                 || DataType.getFieldNames(row).contains(mark)) {
@@ -147,6 +189,7 @@ final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
     public DynamicTableSink copy() {
         WeirTableSink copy = new WeirTableSink(table, options, values, keys, dropsDeletes, parallelism);
         copy.metadata = metadata;
+        copy.changes = changes;
         return copy;
     }
 

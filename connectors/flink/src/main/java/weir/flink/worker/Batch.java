@@ -12,6 +12,7 @@ final class Batch {
     static final int TIMESTAMPS = 2;
     static final int HEADERS = 4;
     static final int LINE_FEEDS = 8;
+    private static final int VERSION = 16;
 
     private final int flags;
     private final Column values = new Column();
@@ -23,6 +24,7 @@ final class Batch {
     private String split = "";
     private String place = "";
     private long first;
+    private long lastVersion;
     private int count;
     private long bytes;
 
@@ -53,6 +55,7 @@ final class Batch {
             split = record.split();
             place = record.place();
             first = record.number();
+ lastVersion = record.lastVersion();
         }
         count++;
         bytes += size;
@@ -81,7 +84,7 @@ final class Batch {
     /** The fields of the frame. They share this batch's buffers, so it must not change until the answer. */
     List<Buffer> fields() {
         List<Buffer> frame = new ArrayList<>();
-        frame.add(new Buffer().text(split).text(place).u64(first).u8(flags));
+        frame.add(new Buffer().text(split).text(place).u64(first).u8(lastVersion == 0 ? flags : flags | VERSION));
         values.appendTo(frame);
         if (has(KEYS)) {
             keys.appendTo(frame);
@@ -94,6 +97,9 @@ final class Batch {
             headerNames.appendTo(frame);
             headerValues.appendTo(frame);
         }
+        if (lastVersion != 0) {
+ frame.add(new Buffer().u64(lastVersion));
+ }
         return frame;
     }
 

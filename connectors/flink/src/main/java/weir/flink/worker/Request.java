@@ -9,7 +9,8 @@ enum Request {
     PRECOMMIT(5),
     COMMIT(6),
     ABORT(7),
-    TICK(8);
+    TICK(8),
+    LOGIN(9);
 
     final int kind;
 

@@ -18,7 +18,7 @@ public final class Worker implements Plugins, AutoCloseable {
     private static final int WRITER = 0;
     private static final int COMMITTER = 1;
     /** A busy worker sends a frame every two seconds, and ends a long call by itself. */
-    private static final long SILENCE_MS = 60_000;
+    static final long SILENCE_MS = 60_000;
 
     private static final List<Verdict> VERDICTS =
             List.of(Verdict.COMMITTED, Verdict.ALREADY_COMMITTED, Verdict.LOST, Verdict.UNKNOWN);
@@ -49,13 +49,7 @@ public final class Worker implements Plugins, AutoCloseable {
 
     private Worker(Pipe pipe, Setup setup, int role, Traffic traffic) throws IOException {
         this.pipe = pipe;
-        Answer hello = pipe.call(Request.HELLO, new Buffer().u32(PROTOCOL));
-        if (hello.u32() != PROTOCOL) {
-            throw new WeirException(
-                    "flink-binary",
-                    "Weir " + hello.text()
-                            + " does not fit this jar. Set the option `binary` to the `weir` of the jar's version");
-        }
+        greet(pipe);
         Buffer open = new Buffer()
                 .u8(role)
                 .text(setup.pipeline)
@@ -72,6 +66,16 @@ public final class Worker implements Plugins, AutoCloseable {
         batches = new Batches(pipe, traffic, opened.u8() | (isText ? Batch.LINE_FEEDS : 0), batchBytes, batchRecords);
         for (long left = opened.u32(); left > 0; left--) {
             profiles.add(profile(opened));
+        }
+    }
+
+    static void greet(Pipe pipe) throws IOException {
+        Answer hello = pipe.call(Request.HELLO, new Buffer().u32(PROTOCOL));
+        if (hello.u32() != PROTOCOL) {
+            throw new WeirException(
+                    "flink-binary",
+                    "Weir " + hello.text()
+                            + " does not fit this jar. Set the option `binary` to the `weir` of the jar's version");
         }
     }
 
@@ -96,9 +100,13 @@ public final class Worker implements Plugins, AutoCloseable {
 
     @Override
     public void begin(Label label) throws IOException {
-        pipe.call(
-                Request.BEGIN,
-                new Buffer().u64(label.epoch).text(label.at(SINK)).text(label.at(DEAD_LETTERS)));
+        begin(label, "");
+    }
+
+    @Override
+    public void begin(Label label, String awaited) throws IOException {
+        Buffer request = new Buffer().u64(label.epoch).text(label.at(SINK)).text(label.at(DEAD_LETTERS));
+        pipe.call(Request.BEGIN, awaited.isEmpty() ? request : request.text(awaited));
     }
 
     @Override

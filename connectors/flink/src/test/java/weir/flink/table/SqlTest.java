@@ -36,6 +36,10 @@ import weir.flink.testing.PostgresTarget;
 import weir.flink.testing.Target;
 
 class SqlTest extends OnCluster {
+    private static final String COUNTS = "id INT, n BIGINT, PRIMARY KEY (id) NOT ENFORCED";
+    /** Updates both keys, and then deletes the second. */
+    private static final String COUNTING = " SELECT id, COUNT(*) FROM (VALUES 1, 2, 1, 2, 2) AS t(id) GROUP BY id HAVING COUNT(*) < 3";
+
     private Job job;
     private StreamExecutionEnvironment graph;
     private StreamTableEnvironment sql;
@@ -143,6 +147,36 @@ class SqlTest extends OnCluster {
         run("INSERT INTO pg VALUES (x'00ff10')", "INSERT INTO my VALUES (x'6869')");
         assertEquals(List.of("\\x00ff10"), postgres.records());
         assertEquals(List.of("hi"), mysql.records());
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"json", "csv"})
+    void aPrimaryKeySelectsTheUpsert(String format) throws Exception {
+        Target postgres = new PostgresTarget("id int PRIMARY KEY, n bigint");
+        Target mysql = new MysqlTarget("id int PRIMARY KEY, n bigint");
+        Target plain = new PostgresTarget("id int, n bigint");
+        create("pg", COUNTS, postgres, Map.of("format", format));
+        create("my", COUNTS, mysql, Map.of("format", format));
+        create("plain", COUNTS, plain, Map.of("format", format));
+        run("INSERT INTO pg" + COUNTING, "INSERT INTO my" + COUNTING, "INSERT INTO plain VALUES (1, 2)");
+        for (Target table : List.of(postgres, mysql, plain)) {
+            assertEquals("[1|2]", table.records().toString().replace('\t', '|'));
+        }
+    }
+
+    @Test
+    void updatesNeedAKeyInTheTarget() throws Exception {
+        create("plain", COUNTS, new PostgresTarget("id int, n bigint"), Map.of("format", "json"));
+        assertError("plugin-refused", () -> run("INSERT INTO plain" + COUNTING), "unique");
+    }
+
+    @Test
+    void theTablesTypesCreateTheTarget() throws Exception {
+        PostgresTarget server = new PostgresTarget("unused int");
+        String table = server.options().get("config.table") + "_new";
+        create("db", "id INT, price DECIMAL(10, 2), born DATE, seen TIMESTAMP_LTZ(3), tags ARRAY<STRING>, PRIMARY KEY (id) NOT ENFORCED", server, Map.of("format", "json", "config.table", table, "config.create", "true"));
+        run("INSERT INTO db VALUES (1, 0.10, DATE '1960-01-02', TO_TIMESTAMP_LTZ(1500, 3), ARRAY['a,b'])");
+        assertEquals(List.of("1|0.10|1960-01-03|t|a,b"), server.sql("SELECT id, price, born + 1, seen = to_timestamp(1.5), tags[1] FROM public." + table + " GROUP BY id"));
     }
 
     @Test
