@@ -30,12 +30,13 @@ final class Options implements Serializable {
             "format",
             "columns",
             "steps",
-"types",
-"updates",
+            "types",
+            "updates",
             "folder",
             "drop-unreadable",
             "yaml");
-    private static final List<String> GROUPS = List.of("config.", "grant.", "limits.", "dead-letter.", "kafka.", "types.");
+    private static final List<String> GROUPS =
+            List.of("config.", "grant.", "limits.", "dead-letter.", "kafka.", "types.");
 
     final Policy policy;
     /** Options that a worker gets only if its plugin opens with them. Null in the graph of an older job. */
@@ -97,11 +98,15 @@ final class Options implements Serializable {
         Map<String, String> options = new TreeMap<>(forWorker);
         if (!files.isEmpty()) {
             // In a task's thread, this is the job's class loader. A committer's context does not offer it.
-            options.put("plugins", PluginFile.install(files.values(), Thread.currentThread().getContextClassLoader()));
+            options.put(
+                    "plugins",
+                    PluginFile.install(files.values(), Thread.currentThread().getContextClassLoader()));
         }
         FunctionWithException<Map<String, String>, Worker, IOException> start = all -> {
             Setup setup = new Setup(policy.pipeline, policy.sink, lane, lanes, hasIds, all);
-            return traffic.isPresent() ? Worker.writer(program, setup, traffic.get()) : Worker.committer(program, setup);
+            return traffic.isPresent()
+                    ? Worker.writer(program, setup, traffic.get())
+                    : Worker.committer(program, setup);
         };
         if (preferred != null && !preferred.isEmpty()) {
             try {
@@ -112,7 +117,8 @@ final class Options implements Serializable {
                 if (e.mayRetry()) {
                     throw e;
                 }
-                LoggerFactory.getLogger(Options.class).warn("{} goes on without {}: {}", policy.pipeline, preferred, e.getMessage());
+                LoggerFactory.getLogger(Options.class)
+                        .warn("{} goes on without {}: {}", policy.pipeline, preferred, e.getMessage());
             }
         }
         return start.apply(options);

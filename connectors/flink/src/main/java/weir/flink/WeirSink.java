@@ -84,7 +84,8 @@ public final class WeirSink<T>
         } catch (WeirException e) {
             throw new IllegalArgumentException(e.getMessage(), e);
         }
-        retainsCheckpoints = input.getExecutionEnvironment().getCheckpointConfig().isExternalizedCheckpointsEnabled();
+        retainsCheckpoints =
+                input.getExecutionEnvironment().getCheckpointConfig().isExternalizedCheckpointsEnabled();
         submission = Ids.random();
         return input;
     }
@@ -134,11 +135,7 @@ public final class WeirSink<T>
         return start(context, () -> {
             Attempt attempt = attempt(context, context.metricGroup());
             return new FlinkCommitter(
-                    options.policy,
-                    attempt,
-                    worker(context, Optional.empty()),
-                    clock,
-                    context.metricGroup());
+                    options.policy, attempt, worker(context, Optional.empty()), clock, context.metricGroup());
         });
     }
 
@@ -164,7 +161,8 @@ public final class WeirSink<T>
             if (hasNeighbours && context.getRestoredCheckpointId().isPresent()) {
                 clock.sleep(GRACE_MS);
             }
-            boolean staysStopped = retainsCheckpoints && List.of(Writer.STOPPED_CODE, "flink-ended").contains(e.code());
+            boolean staysStopped = retainsCheckpoints
+                    && List.of(Writer.STOPPED_CODE, "flink-ended").contains(e.code());
             if ((isNew && !mayPass) || staysStopped) {
                 throw new SuppressRestartsException(e);
             }
@@ -174,7 +172,8 @@ public final class WeirSink<T>
 
     private Worker worker(InitContext context, Optional<Traffic> traffic) throws IOException {
         TaskInfo task = context.getTaskInfo();
-        return options.start(task.getIndexOfThisSubtask(), task.getNumberOfParallelSubtasks(), serializer.hasIds(), traffic);
+        return options.start(
+                task.getIndexOfThisSubtask(), task.getNumberOfParallelSubtasks(), serializer.hasIds(), traffic);
     }
 
     private Attempt attempt(InitContext context, MetricGroup operator) {

@@ -44,7 +44,8 @@ final class Description implements Serializable {
 
     /** The connector's options for one sink, without the files of plugins. */
     Map<String, String> sink(String name) throws WeirException {
-        Map<String, String> options = new TreeMap<>(Map.of("name", required("pipeline"), "sink-name", name, "repeatable", String.valueOf(says("repeatable"))));
+        Map<String, String> options = new TreeMap<>(Map.of(
+                "name", required("pipeline"), "sink-name", name, "repeatable", String.valueOf(says("repeatable"))));
         options.putAll(below("sink." + name + "."));
         return options;
     }
@@ -52,7 +53,10 @@ final class Description implements Serializable {
     /** Matches the names of the topics. */
     Pattern topics() throws WeirException {
         Optional<String> pattern = optional("pattern");
-        return Pattern.compile(pattern.isPresent() ? pattern.get() : list("topics").stream().map(Pattern::quote).collect(joining("|")));
+        return Pattern.compile(
+                pattern.isPresent()
+                        ? pattern.get()
+                        : list("topics").stream().map(Pattern::quote).collect(joining("|")));
     }
 
     List<String> list(String key) throws WeirException {

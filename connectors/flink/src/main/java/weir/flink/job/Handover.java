@@ -38,7 +38,8 @@ final class Handover implements AutoCloseable {
         for (String name : description.list("sinks")) {
             Map<String, String> options = description.sink(name);
             description.below("plugin.").forEach((plugin, file) -> options.put("plugin." + plugin, file));
-            List.of("binary", "cache").forEach(key -> description.optional("client." + key).ifPresent(own -> options.put(key, own)));
+            List.of("binary", "cache")
+                    .forEach(key -> description.optional("client." + key).ifPresent(own -> options.put(key, own)));
             LocalSink sink = new LocalSink(options);
             sinks.put(Family.owner(sink.policy()), sink);
         }
@@ -68,23 +69,30 @@ final class Handover implements AutoCloseable {
         }
         for (Map.Entry<String, LocalSink> sink : sinks.entrySet()) {
             if (savepoint.families.containsKey(sink.getKey())) {
-                Ending.atSavepoint(sink.getValue().policy(), store, savepoint.families.get(sink.getKey()), savepoint.id).checkRestore();
+                Ending.atSavepoint(sink.getValue().policy(), store, savepoint.families.get(sink.getKey()), savepoint.id)
+                        .checkRestore();
             }
         }
     }
 
     /** Settles all transactions, and reports where hosts go on. */
     void revert() throws IOException {
-        Optional<Savepoint> savepoint = Optional.ofNullable(description.optional("client.savepoint").isPresent() ? savepoint() : null);
+        Optional<Savepoint> savepoint =
+                Optional.ofNullable(description.optional("client.savepoint").isPresent() ? savepoint() : null);
         List<Place> places = savepoint.isPresent() ? places(savepoint.get()) : List.of();
         Map<String, Ending> endings = endings(savepoint);
         for (Map.Entry<String, Ending> ending : endings.entrySet()) {
             if (!ending.getValue().isVisible()) {
-                String fact = "this machine sees no files in " + ending.getValue().folder();
+                String fact =
+                        "this machine sees no files in " + ending.getValue().folder();
                 if (savepoint.isPresent() && savepoint.get().families.containsKey(ending.getKey())) {
-                    throw new WeirException("flink-register", fact + ", so it cannot look for later commits. Name the register with `--option register=FOLDER`");
+                    throw new WeirException(
+                            "flink-register",
+                            fact
+                                    + ", so it cannot look for later commits. Name the register with `--option register=FOLDER`");
                 }
-                out.accept("weir warning " + fact + ". If a job has run with this sink, hosts will write its records again");
+                out.accept("weir warning " + fact
+                        + ". If a job has run with this sink, hosts will write its records again");
             }
         }
         end(endings, savepoint);
@@ -104,12 +112,17 @@ final class Handover implements AutoCloseable {
             if (place.isOf(description)) {
                 places.add(place);
             } else {
-                out.accept("weir warning the ledger does not get the offset of " + place.getTopicPartition() + ", because the pipeline no longer reads that topic");
+                out.accept("weir warning the ledger does not get the offset of " + place.getTopicPartition()
+                        + ", because the pipeline no longer reads that topic");
             }
         }
-        boolean isBounded = savepoint.splits.stream().allMatch(split -> split.getStoppingOffset().isPresent());
+        boolean isBounded = savepoint.splits.stream()
+                .allMatch(split -> split.getStoppingOffset().isPresent());
         if (savepoint.families.isEmpty() || (isBounded && !missing.isEmpty())) {
-            throw new WeirException("flink-state", "the savepoint has no offsets for " + missing + ". Flink forgets those of a partition that `follow: false` has read to its end; let the job finish there");
+            throw new WeirException(
+                    "flink-state",
+                    "the savepoint has no offsets for " + missing
+                            + ". Flink forgets those of a partition that `follow: false` has read to its end; let the job finish there");
         }
         return places;
     }
@@ -119,7 +132,11 @@ final class Handover implements AutoCloseable {
             ending.check();
         }
         for (String sink : savepoint.map(state -> state.families.keySet()).orElse(Set.of())) {
-            endings.get(sink).commit(savepoint.orElseThrow().decidedBy(sink), sinks.get(sink).committer(), clock);
+            endings.get(sink)
+                    .commit(
+                            savepoint.orElseThrow().decidedBy(sink),
+                            sinks.get(sink).committer(),
+                            clock);
         }
         for (Ending ending : endings.values()) {
             ending.bar();
@@ -146,15 +163,25 @@ final class Handover implements AutoCloseable {
         for (Map.Entry<String, LocalSink> sink : sinks.entrySet()) {
             Policy policy = sink.getValue().policy();
             Optional<String> state = savepoint.map(whole -> whole.families.get(sink.getKey()));
-            endings.put(sink.getKey(), state.isPresent() ? Ending.atSavepoint(policy, store, state.get(), savepoint.orElseThrow().id) : Ending.atLedger(policy, store, register()));
+            endings.put(
+                    sink.getKey(),
+                    state.isPresent()
+                            ? Ending.atSavepoint(policy, store, state.get(), savepoint.orElseThrow().id)
+                            : Ending.atLedger(policy, store, register()));
         }
         return endings;
     }
 
     private String register() throws WeirException {
-        return description.optional("client.register").or(() -> Optional.ofNullable(sinks.values().iterator().next().policy().register))
-            .or(() -> settings.getOptional(CheckpointingOptions.CHECKPOINTS_DIRECTORY).map(folder -> folder + "/weir"))
-            .orElseThrow(() -> new WeirException("flink-register", "the job's register is not known. Add `--checkpoints` or `--option register=FOLDER`, as the job had it"));
+        return description
+                .optional("client.register")
+                .or(() -> Optional.ofNullable(sinks.values().iterator().next().policy().register))
+                .or(() -> settings.getOptional(CheckpointingOptions.CHECKPOINTS_DIRECTORY)
+                        .map(folder -> folder + "/weir"))
+                .orElseThrow(
+                        () -> new WeirException(
+                                "flink-register",
+                                "the job's register is not known. Add `--checkpoints` or `--option register=FOLDER`, as the job had it"));
     }
 
     private Savepoint savepoint() throws IOException {
@@ -164,7 +191,10 @@ final class Handover implements AutoCloseable {
         } catch (WeirException e) {
             throw e;
         } catch (IOException e) {
-            throw new WeirException("flink-store", "this machine cannot read " + path + ": " + e.getMessage() + ". Check the path, and the file systems of Flink's client");
+            throw new WeirException(
+                    "flink-store",
+                    "this machine cannot read " + path + ": " + e.getMessage()
+                            + ". Check the path, and the file systems of Flink's client");
         }
     }
 
@@ -172,14 +202,18 @@ final class Handover implements AutoCloseable {
         String pipeline = description.required("pipeline");
         for (String owner : savepoint.families.keySet()) {
             if (!sinks.containsKey(owner) && !(mayLackSinks && owner.startsWith(pipeline + "."))) {
-                throw new WeirException("flink-state", "the savepoint belongs to the sink " + owner + ", and the pipeline has " + sinks.keySet() + ". Use its own savepoint, and the names that its job had");
+                throw new WeirException(
+                        "flink-state",
+                        "the savepoint belongs to the sink " + owner + ", and the pipeline has " + sinks.keySet()
+                                + ". Use its own savepoint, and the names that its job had");
             }
         }
     }
 
     private void report(Place place) {
         if (place.getStartingOffset() >= 0) {
-            out.accept("weir reached " + place.getTopic() + " " + place.getPartition() + " " + place.getStartingOffset() + " " + place.version);
+            out.accept("weir reached " + place.getTopic() + " " + place.getPartition() + " " + place.getStartingOffset()
+                    + " " + place.version);
         }
     }
 

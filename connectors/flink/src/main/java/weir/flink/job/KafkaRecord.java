@@ -23,7 +23,8 @@ public final class KafkaRecord {
         @Override
         public void serialize(KafkaRecord from, WeirRecord record) {
             record.id(from.split, from.offset)
-                    .place(from.place).lastVersion(from.lastVersion)
+                    .place(from.place)
+                    .lastVersion(from.lastVersion)
                     .timestamp(from.timestamp)
                     .key(from.key)
                     .value(from.value);

@@ -34,9 +34,11 @@ final class Logins {
     static Map<String, String> properties(Description description) throws IOException {
         Map<String, String> all = description.below("kafka.");
         if (description.optional("connection").isPresent()) {
-            Map<String, String> worker = description.sink(description.list("sinks").get(0));
+            Map<String, String> worker =
+                    description.sink(description.list("sinks").get(0));
             worker.keySet().retainAll(Set.of("binary", "cache"));
-            worker.putAll(Map.of("folder", description.required("folder"), "connection", description.required("connection")));
+            worker.putAll(
+                    Map.of("folder", description.required("folder"), "connection", description.required("connection")));
             try (Login login = start(worker)) {
                 login.properties().forEach(all::putIfAbsent);
             }
@@ -45,14 +47,18 @@ final class Logins {
             }
         }
         if (all.containsKey("weir.cert-file")) {
-            addCertificate(all, all.get("weir.cert-file"), all.getOrDefault("weir.key-file", all.get("weir.cert-file")));
+            addCertificate(
+                    all, all.get("weir.cert-file"), all.getOrDefault("weir.key-file", all.get("weir.cert-file")));
         }
         all.keySet().removeIf(key -> key.startsWith("weir."));
         return all;
     }
 
     static Login start(Map<String, ?> worker) throws IOException {
-        return new Login(new Program((String) worker.get("binary"), (String) worker.get("cache")), (String) worker.get("folder"), (String) worker.get("connection"));
+        return new Login(
+                new Program((String) worker.get("binary"), (String) worker.get("cache")),
+                (String) worker.get("folder"),
+                (String) worker.get("connection"));
     }
 
     private static void addSasl(Map<String, String> all, Map<String, String> worker) {
@@ -65,13 +71,19 @@ final class Logins {
             all.put("sasl.client.callback.handler.class", Tokens.class.getName());
         } else {
             Class<?> module = mechanism.equals("PLAIN") ? PlainLoginModule.class : ScramLoginModule.class;
-            all.put("sasl.jaas.config", jaas(module, Map.of("username", all.get("weir.user"), "password", all.get("weir.secret"))));
+            all.put(
+                    "sasl.jaas.config",
+                    jaas(module, Map.of("username", all.get("weir.user"), "password", all.get("weir.secret"))));
         }
     }
 
     private static String jaas(Class<?> module, Map<String, String> options) {
         StringBuilder text = new StringBuilder(module.getName()).append(" required");
-        options.forEach((key, value) -> text.append(" " + key + "=\"" + value.replace("\\", "\\\\").replace("\"", "\\\"").replace("\n", "\\n").replace("\r", "\\r") + "\""));
+        options.forEach((key, value) -> text.append(" " + key + "=\""
+                + value.replace("\\", "\\\\")
+                        .replace("\"", "\\\"")
+                        .replace("\n", "\\n")
+                        .replace("\r", "\\r") + "\""));
         return text.append(';').toString();
     }
 
@@ -82,7 +94,11 @@ final class Logins {
             all.put("ssl.keystore.certificate.chain", chain);
             all.put("ssl.keystore.key", asPkcs8(Files.readString(Path.of(keyFile)), chain));
         } catch (IOException | GeneralSecurityException e) {
-            throw new WeirException("flink-option", "cannot read " + chainFile + " and " + keyFile + ". Put them on the JobManager and on each TaskManager", e);
+            throw new WeirException(
+                    "flink-option",
+                    "cannot read " + chainFile + " and " + keyFile
+                            + ". Put them on the JobManager and on each TaskManager",
+                    e);
         }
     }
 
@@ -92,12 +108,21 @@ final class Logins {
         if (!old.find()) {
             return key;
         }
-        byte[] first = chain.substring(Math.max(0, chain.indexOf("-----BEGIN CERTIFICATE"))).getBytes(UTF_8);
-        byte[] info = CertificateFactory.getInstance("X.509").generateCertificate(new ByteArrayInputStream(first)).getPublicKey().getEncoded();
+        byte[] first = chain.substring(Math.max(0, chain.indexOf("-----BEGIN CERTIFICATE")))
+                .getBytes(UTF_8);
+        byte[] info = CertificateFactory.getInstance("X.509")
+                .generateCertificate(new ByteArrayInputStream(first))
+                .getPublicKey()
+                .getEncoded();
         int at = 2 + (info[1] < 0 ? info[1] & 0x7f : 0);
         byte[] algorithm = Arrays.copyOfRange(info, at, at + 2 + info[at + 1]);
-        byte[] wrapped = der(SEQUENCE, VERSION_0, algorithm, der(OCTETS, Base64.getMimeDecoder().decode(old.group(1))));
-        return "-----BEGIN PRIVATE KEY-----\n" + Base64.getMimeEncoder().encodeToString(wrapped) + "\n-----END PRIVATE KEY-----\n";
+        byte[] wrapped = der(
+                SEQUENCE,
+                VERSION_0,
+                algorithm,
+                der(OCTETS, Base64.getMimeDecoder().decode(old.group(1))));
+        return "-----BEGIN PRIVATE KEY-----\n" + Base64.getMimeEncoder().encodeToString(wrapped)
+                + "\n-----END PRIVATE KEY-----\n";
     }
 
     private static byte[] der(int tag, byte[]... parts) {

@@ -29,7 +29,8 @@ final class Opening {
     private static final long POLL_MS = 250;
     private static final int MOST_FAILURES = 10;
     /** Tells a failed start from a later failure, which a restart may mend. */
-    private static final Pattern AT_START = Pattern.compile("StreamTask\\.restore|OperatorCoordinator|NoResourceAvailable");
+    private static final Pattern AT_START =
+            Pattern.compile("StreamTask\\.restore|OperatorCoordinator|NoResourceAvailable");
 
     private Opening() {}
 
@@ -39,7 +40,8 @@ final class Opening {
         Object id = clusters.getClusterId(all);
         // A cluster that Flink starts for this job alone has no id yet.
         if (id != null) {
-            try (ClusterDescriptor<Object> cluster = clusters.createClusterDescriptor(all); ClusterClient<Object> client = cluster.retrieve(id).getClusterClient()) {
+            try (ClusterDescriptor<Object> cluster = clusters.createClusterDescriptor(all);
+                    ClusterClient<Object> client = cluster.retrieve(id).getClusterClient()) {
                 await((RestClusterClient<?>) client, job);
             }
         }
@@ -53,13 +55,20 @@ final class Opening {
         for (long deadline = clock.nowMs() + PATIENCE_MS; clock.nowMs() < deadline; clock.sleep(POLL_MS)) {
             JobDetailsInfo details = cluster.getJobDetails(job).get();
             boolean hasFailed = List.of(JobStatus.FAILED, JobStatus.CANCELED).contains(details.getJobStatus());
-            List<JobExceptionsInfoWithHistory.RootExceptionInfo> failures = cluster.sendRequest(JobExceptionsHeaders.getInstance(), ofJob, EmptyRequestBody.getInstance()).get().getExceptionHistory().getEntries();
+            List<JobExceptionsInfoWithHistory.RootExceptionInfo> failures = cluster.sendRequest(
+                            JobExceptionsHeaders.getInstance(), ofJob, EmptyRequestBody.getInstance())
+                    .get()
+                    .getExceptionHistory()
+                    .getEntries();
             last = failures.isEmpty() ? last : failures.get(0).getStacktrace();
             // A lane that fails at its first record may never be seen running.
-            if (AT_START.matcher(last).find() || failures.size() >= MOST_FAILURES || (hasFailed && (!failures.isEmpty() || details.getJobStatus() == JobStatus.CANCELED))) {
+            if (AT_START.matcher(last).find()
+                    || failures.size() >= MOST_FAILURES
+                    || (hasFailed && (!failures.isEmpty() || details.getJobStatus() == JobStatus.CANCELED))) {
                 break;
             }
-            if (!details.getJobVertexInfos().isEmpty() && details.getJobVertexInfos().stream().allMatch(Opening::hasOpened)) {
+            if (!details.getJobVertexInfos().isEmpty()
+                    && details.getJobVertexInfos().stream().allMatch(Opening::hasOpened)) {
                 return;
             }
         }
@@ -68,6 +77,8 @@ final class Opening {
 
     private static boolean hasOpened(JobDetailsInfo.JobVertexDetailsInfo tasks) {
         Map<ExecutionState, Integer> counts = tasks.getTasksPerState();
-        return tasks.getParallelism() > 0 && counts.getOrDefault(ExecutionState.RUNNING, 0) + counts.getOrDefault(ExecutionState.FINISHED, 0) == tasks.getParallelism();
+        return tasks.getParallelism() > 0
+                && counts.getOrDefault(ExecutionState.RUNNING, 0) + counts.getOrDefault(ExecutionState.FINISHED, 0)
+                        == tasks.getParallelism();
     }
 }

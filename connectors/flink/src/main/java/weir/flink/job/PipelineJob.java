@@ -31,7 +31,8 @@ public final class PipelineJob {
             run(job, description);
             return;
         }
-        try (Handover handover = new Handover(description, job.getConfiguration(), System.out::println); PluginJar plugins = new PluginJar()) {
+        try (Handover handover = new Handover(description, job.getConfiguration(), System.out::println);
+                PluginJar plugins = new PluginJar()) {
             if (arguments[0].equals("revert")) {
                 handover.revert();
             } else {
@@ -68,7 +69,9 @@ public final class PipelineJob {
         }
         for (String name : description.list("sinks")) {
             WeirSink<KafkaRecord> sink = WeirSink.<KafkaRecord>builder()
-.options(files).options(description.sink(name)).besideOthers(hasSeveral)
+                    .options(files)
+                    .options(description.sink(name))
+                    .besideOthers(hasSeveral)
                     .resources(plugins.resources())
                     .serializer(new KafkaRecord.Serializer())
                     .build();

@@ -11,7 +11,8 @@ import weir.flink.contract.WeirException;
 
 /** A partition's state: its offset, its topic's id, and its last version. In a rescale, they move together. */
 final class Place extends KafkaPartitionSplit {
-    static final String BY_A_HOST = "To change the source, take the pipeline back with `weir flink revert --savepoint`, and submit it anew";
+    static final String BY_A_HOST =
+            "To change the source, take the pipeline back with `weir flink revert --savepoint`, and submit it anew";
 
     /** Empty if it is not known. */
     final String topicId;
@@ -29,22 +30,39 @@ final class Place extends KafkaPartitionSplit {
         String name = split.getTopic() + "." + split.getPartition();
         long at = split.getStartingOffset();
         // After a restore, Flink would begin an added topic at its earliest offset.
-        long offset = description.optional(at == EARLIEST_OFFSET && !(split instanceof Place) ? "offset." + name : "jump." + name + "@" + at).map(Long::valueOf).orElse(at);
+        long offset = description
+                .optional(
+                        at == EARLIEST_OFFSET && !(split instanceof Place)
+                                ? "offset." + name
+                                : "jump." + name + "@" + at)
+                .map(Long::valueOf)
+                .orElse(at);
         if (split instanceof Place) {
             return new Place(split, offset, ((Place) split).topicId, ((Place) split).version);
         }
-        return new Place(split, offset, description.optional("topic-id." + split.getTopic()).orElse(""), Long.parseLong(description.optional("last-version." + name).orElse("0")));
+        return new Place(
+                split,
+                offset,
+                description.optional("topic-id." + split.getTopic()).orElse(""),
+                Long.parseLong(description.optional("last-version." + name).orElse("0")));
     }
 
     /** Whether the pipeline still reads this topic, and not another one of its name. */
     boolean isOf(Description description) throws WeirException {
-        return description.topics().matcher(getTopic()).matches() && (topicId.isEmpty() || description.optional("topic-id." + getTopic()).orElse(topicId).equals(topicId));
+        return description.topics().matcher(getTopic()).matches()
+                && (topicId.isEmpty()
+                        || description
+                                .optional("topic-id." + getTopic())
+                                .orElse(topicId)
+                                .equals(topicId));
     }
 
     Place checked(Description description) throws WeirException {
         if (!isOf(description)) {
-            throw new WeirException("flink-state", "the state reads a topic " + getTopic() + " that pipeline " + description.required("pipeline")
-                + " does not read. Restore the pipeline's own state. " + BY_A_HOST);
+            throw new WeirException(
+                    "flink-state",
+                    "the state reads a topic " + getTopic() + " that pipeline " + description.required("pipeline")
+                            + " does not read. Restore the pipeline's own state. " + BY_A_HOST);
         }
         return this;
     }
@@ -74,14 +92,17 @@ final class Place extends KafkaPartitionSplit {
         @Override
         public KafkaPartitionSplit deserialize(int version, byte[] bytes) throws IOException {
             if (version > VERSION) {
-                throw new WeirException("flink-state", "the source's state is from a newer Weir. Use the jar that wrote it");
+                throw new WeirException(
+                        "flink-state", "the source's state is from a newer Weir. Use the jar that wrote it");
             }
             if (version < VERSION) {
                 return plain.deserialize(version, bytes);
             }
             DataInputDeserializer in = new DataInputDeserializer(bytes);
             KafkaPartitionSplit split = SimpleVersionedSerialization.readVersionAndDeSerialize(plain, in);
-            return in.available() == 0 ? split : new Place(split, split.getStartingOffset(), in.readUTF(), in.readLong());
+            return in.available() == 0
+                    ? split
+                    : new Place(split, split.getStartingOffset(), in.readUTF(), in.readLong());
         }
     }
 }

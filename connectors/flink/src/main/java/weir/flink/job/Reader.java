@@ -47,23 +47,38 @@ final class Reader implements SourceReader<KafkaRecord, KafkaPartitionSplit> {
     @Override
     public List<KafkaPartitionSplit> snapshotState(long checkpoint) {
         return kafka.snapshotState(checkpoint).stream()
-            .map(split -> new Place(split, split.getStartingOffset(), topicIds.get(split.getTopic()), records.version(split.getTopicPartition()).get())).collect(toList());
+                .map(split -> new Place(
+                        split,
+                        split.getStartingOffset(),
+                        topicIds.get(split.getTopic()),
+                        records.version(split.getTopicPartition()).get()))
+                .collect(toList());
     }
 
     @Override
-    public void start() { kafka.start(); }
+    public void start() {
+        kafka.start();
+    }
 
     @Override
-    public InputStatus pollNext(ReaderOutput<KafkaRecord> output) throws Exception { return kafka.pollNext(output); }
+    public InputStatus pollNext(ReaderOutput<KafkaRecord> output) throws Exception {
+        return kafka.pollNext(output);
+    }
 
     @Override
-    public CompletableFuture<Void> isAvailable() { return kafka.isAvailable(); }
+    public CompletableFuture<Void> isAvailable() {
+        return kafka.isAvailable();
+    }
 
     @Override
-    public void notifyNoMoreSplits() { kafka.notifyNoMoreSplits(); }
+    public void notifyNoMoreSplits() {
+        kafka.notifyNoMoreSplits();
+    }
 
     @Override
-    public void notifyCheckpointComplete(long checkpoint) throws Exception { kafka.notifyCheckpointComplete(checkpoint); }
+    public void notifyCheckpointComplete(long checkpoint) throws Exception {
+        kafka.notifyCheckpointComplete(checkpoint);
+    }
 
     @Override
     public void close() throws IOException {

@@ -41,8 +41,10 @@ final class Savepoint {
 
     Savepoint(String path) throws IOException {
         CompletedCheckpointStorageLocation location = AbstractFsCheckpointStorageAccess.resolveCheckpointPointer(path);
-        try (DataInputStream in = new DataInputStream(location.getMetadataHandle().openInputStream())) {
-            CheckpointMetadata metadata = Checkpoints.loadCheckpointMetadata(in, Savepoint.class.getClassLoader(), location.getExternalPointer());
+        try (DataInputStream in =
+                new DataInputStream(location.getMetadataHandle().openInputStream())) {
+            CheckpointMetadata metadata = Checkpoints.loadCheckpointMetadata(
+                    in, Savepoint.class.getClassLoader(), location.getExternalPointer());
             id = metadata.getCheckpointId();
             for (OperatorState operator : metadata.getOperatorStates()) {
                 for (OperatorSubtaskState subtask : operator.getStates()) {
@@ -55,11 +57,25 @@ final class Savepoint {
     /** The names are those of Flink's operators, and must stay for its own old savepoints. */
     private void add(OperatorSubtaskState subtask) throws IOException {
         try (CloseableRegistry streams = new CloseableRegistry();
-            OperatorStateBackend state = new DefaultOperatorStateBackendBuilder(Savepoint.class.getClassLoader(), new ExecutionConfig(), false, subtask.getManagedOperatorState(), streams).build()) {
+                OperatorStateBackend state = new DefaultOperatorStateBackendBuilder(
+                                Savepoint.class.getClassLoader(),
+                                new ExecutionConfig(),
+                                false,
+                                subtask.getManagedOperatorState(),
+                                streams)
+                        .build()) {
             splits.addAll(read(state, "SourceReaderState", new Place.Serializer()));
-            read(state, "writer_raw_states", StateSerializer.WRITER).forEach(path -> families.put(Family.owner(path), path));
-            read(state, "streaming_committer_raw_states", new CommittableCollectorSerializer<>(StateSerializer.collecting(decided), 0, 1,
-                InternalSinkCommitterMetricGroup.wrap(UnregisteredMetricsGroup.createOperatorMetricGroup())));
+            read(state, "writer_raw_states", StateSerializer.WRITER)
+                    .forEach(path -> families.put(Family.owner(path), path));
+            read(
+                    state,
+                    "streaming_committer_raw_states",
+                    new CommittableCollectorSerializer<>(
+                            StateSerializer.collecting(decided),
+                            0,
+                            1,
+                            InternalSinkCommitterMetricGroup.wrap(
+                                    UnregisteredMetricsGroup.createOperatorMetricGroup())));
         } catch (IOException e) {
             throw e;
         } catch (Exception | LinkageError e) {
@@ -67,15 +83,19 @@ final class Savepoint {
         }
     }
 
-    private static <T> List<T> read(OperatorStateBackend state, String name, SimpleVersionedSerializer<T> serializer) throws Exception {
+    private static <T> List<T> read(OperatorStateBackend state, String name, SimpleVersionedSerializer<T> serializer)
+            throws Exception {
         List<T> all = new ArrayList<>();
-        for (byte[] bytes : state.getListState(new ListStateDescriptor<>(name, BytePrimitiveArraySerializer.INSTANCE)).get()) {
+        for (byte[] bytes : state.getListState(new ListStateDescriptor<>(name, BytePrimitiveArraySerializer.INSTANCE))
+                .get()) {
             all.add(SimpleVersionedSerialization.readVersionAndDeSerialize(serializer, bytes));
         }
         return all;
     }
 
     List<Committable> decidedBy(String owner) {
-        return decided.stream().filter(work -> Family.owner(work.family).equals(owner)).collect(toList());
+        return decided.stream()
+                .filter(work -> Family.owner(work.family).equals(owner))
+                .collect(toList());
     }
 }

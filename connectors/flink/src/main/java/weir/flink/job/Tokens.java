@@ -40,9 +40,13 @@ public final class Tokens implements AuthenticateCallbackHandler {
         Map<String, String> now = login.properties();
         for (Callback callback : callbacks) {
             if (callback instanceof OAuthBearerTokenCallback) {
-                ((OAuthBearerTokenCallback) callback).token(new BasicOAuthBearerToken(now.get("weir.secret"), Set.of(), Long.MAX_VALUE, "unused", null));
+                ((OAuthBearerTokenCallback) callback)
+                        .token(new BasicOAuthBearerToken(
+                                now.get("weir.secret"), Set.of(), Long.MAX_VALUE, "unused", null));
             } else if (callback instanceof SaslExtensionsCallback) {
-                Map<String, String> extensions = now.keySet().stream().filter(key -> key.startsWith(EXTENSION)).collect(toMap(key -> key.substring(EXTENSION.length()), now::get));
+                Map<String, String> extensions = now.keySet().stream()
+                        .filter(key -> key.startsWith(EXTENSION))
+                        .collect(toMap(key -> key.substring(EXTENSION.length()), now::get));
                 ((SaslExtensionsCallback) callback).extensions(new SaslExtensions(extensions));
             } else {
                 throw new UnsupportedCallbackException(callback);

@@ -56,12 +56,14 @@ final class Topics implements Source<KafkaRecord, KafkaPartitionSplit, KafkaSour
     }
 
     @Override
-    public SplitEnumerator<KafkaPartitionSplit, KafkaSourceEnumState> createEnumerator(SplitEnumeratorContext<KafkaPartitionSplit> context) throws IOException {
+    public SplitEnumerator<KafkaPartitionSplit, KafkaSourceEnumState> createEnumerator(
+            SplitEnumeratorContext<KafkaPartitionSplit> context) throws IOException {
         return kafka(new Records(description)).createEnumerator(context);
     }
 
     @Override
-    public SplitEnumerator<KafkaPartitionSplit, KafkaSourceEnumState> restoreEnumerator(SplitEnumeratorContext<KafkaPartitionSplit> context, KafkaSourceEnumState state) throws IOException {
+    public SplitEnumerator<KafkaPartitionSplit, KafkaSourceEnumState> restoreEnumerator(
+            SplitEnumeratorContext<KafkaPartitionSplit> context, KafkaSourceEnumState state) throws IOException {
         return kafka(new Records(description)).restoreEnumerator(context, state);
     }
 
@@ -77,7 +79,8 @@ final class Topics implements Source<KafkaRecord, KafkaPartitionSplit, KafkaSour
 
     private KafkaSource<KafkaRecord> kafka(Records records) throws IOException {
         KafkaSubscriber named = description.optional("pattern").isPresent() || description.says("awaits-topics")
-            ? KafkaSubscriber.getTopicPatternSubscriber(description.topics()) : KafkaSubscriber.getTopicListSubscriber(description.list("topics"));
+                ? KafkaSubscriber.getTopicPatternSubscriber(description.topics())
+                : KafkaSubscriber.getTopicListSubscriber(description.list("topics"));
         Map<String, String> ids = description.below("live-id.");
         KafkaSourceBuilder<KafkaRecord> source = KafkaSource.<KafkaRecord>builder()
                 .setKafkaSubscriber(admin -> refuseReplaced(admin, named.getSubscribedTopicPartitions(admin), ids))
@@ -91,13 +94,25 @@ final class Topics implements Source<KafkaRecord, KafkaPartitionSplit, KafkaSour
     }
 
     /** Runs at each discovery. In a topic that was made again, the offsets name other records. */
-    private static Set<TopicPartition> refuseReplaced(AdminClient admin, Set<TopicPartition> found, Map<String, String> ids) {
-        Set<String> names = found.stream().map(TopicPartition::topic).filter(ids::containsKey).collect(toSet());
-        admin.describeTopics(names).allTopicNames().toCompletionStage().toCompletableFuture().join().forEach((name, topic) -> {
-            if (!topic.topicId().equals(Uuid.ZERO_UUID) && !topic.topicId().toString().equals(ids.get(name))) {
-                throw new UncheckedIOException(new WeirException("kafka-topic-replaced", "topic " + name + " was deleted and made again. Cancel the job. " + Place.BY_A_HOST));
-            }
-        });
+    private static Set<TopicPartition> refuseReplaced(
+            AdminClient admin, Set<TopicPartition> found, Map<String, String> ids) {
+        Set<String> names = found.stream()
+                .map(TopicPartition::topic)
+                .filter(ids::containsKey)
+                .collect(toSet());
+        admin.describeTopics(names)
+                .allTopicNames()
+                .toCompletionStage()
+                .toCompletableFuture()
+                .join()
+                .forEach((name, topic) -> {
+                    if (!topic.topicId().equals(Uuid.ZERO_UUID)
+                            && !topic.topicId().toString().equals(ids.get(name))) {
+                        throw new UncheckedIOException(new WeirException(
+                                "kafka-topic-replaced",
+                                "topic " + name + " was deleted and made again. Cancel the job. " + Place.BY_A_HOST));
+                    }
+                });
         return found;
     }
 
@@ -131,5 +146,4 @@ final class Topics implements Source<KafkaRecord, KafkaPartitionSplit, KafkaSour
             return org.apache.flink.kafka.shaded.org.apache.kafka.clients.consumer.OffsetResetStrategy.NONE;
         }
     }
-
 }

@@ -108,7 +108,8 @@ public final class Committer {
             throw new WeirException(
                     code,
                     "cannot commit " + transaction + ": " + part.target + " " + problem
-                            + ". To go on without these records, set the option `skip` to `" + policy.skipAlso(register.family.id, label.epoch) + "`");
+                            + ". To go on without these records, set the option `skip` to `"
+                            + policy.skipAlso(register.family.id, label.epoch) + "`");
         }
         LOG.warn("Skipped {} at {} after {}, as the option `skip` allows", transaction, part.target, code);
     }

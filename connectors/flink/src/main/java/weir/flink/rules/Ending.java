@@ -58,7 +58,10 @@ public final class Ending {
     static void refuseRepeat(Policy policy, Family own, Attempt attempt, Store store) throws IOException {
         Ending ending = new Ending(policy, store, own, 0);
         if (policy.move != null && store.exists(ending.reverted())) {
-            throw new WeirException("flink-ended", "pipeline " + policy.pipeline + " has gone back to its hosts. Finish `weir flink revert`, and then submit it anew");
+            throw new WeirException(
+                    "flink-ended",
+                    "pipeline " + policy.pipeline
+                            + " has gone back to its hosts. Finish `weir flink revert`, and then submit it anew");
         }
         if (policy.repeatable && attempt.restored == 0) {
             ending.refuseOthers();
@@ -67,7 +70,9 @@ public final class Ending {
 
     /** Of two jobs that start at one move's offsets, at most one may write. Each notes its transaction before it looks. */
     static void refuseRival(Policy policy, Register own, Store store, Label open) throws IOException {
-        if (policy.move == null || policy.atLeastOnce || !Register.entries(own.names(), Kind.DONE).isEmpty()) {
+        if (policy.move == null
+                || policy.atLeastOnce
+                || !Register.entries(own.names(), Kind.DONE).isEmpty()) {
             return;
         }
         String mark = "move-" + policy.move;
@@ -75,10 +80,14 @@ public final class Ending {
         Ending ending = new Ending(policy, store, own.family, 0);
         for (Register other : ending.families()) {
             List<String> names = other.names();
-            boolean writes = !Register.entries(names, Kind.OPEN).isEmpty() || !Register.entries(names, Kind.DONE).isEmpty();
+            boolean writes = !Register.entries(names, Kind.OPEN).isEmpty()
+                    || !Register.entries(names, Kind.DONE).isEmpty();
             if (writes && names.contains(mark) && !other.family.id.equals(own.family.id) && !ending.isGivenUp(other)) {
                 own.remove(open, Kind.OPEN);
-                throw new WeirException("flink-committed", "another job has begun to write from the same offsets. Cancel this one, or restore that job's state. If it has ended without a commit, add `--option sweep=" + policy.sweepAlso(other.family.id) + "`");
+                throw new WeirException(
+                        "flink-committed",
+                        "another job has begun to write from the same offsets. Cancel this one, or restore that job's state. If it has ended without a commit, add `--option sweep="
+                                + policy.sweepAlso(other.family.id) + "`");
             }
         }
     }
@@ -118,9 +127,11 @@ public final class Ending {
         for (Register other : families()) {
             List<Entry> done = Register.entries(other.names(), Kind.DONE);
             if (!other.family.id.equals(own) && !isGivenUp(other) && !done.isEmpty()) {
-                throw new WeirException("flink-committed", "a job has committed " + done.get(0).label
-                    + ", so its records would be written twice. Go on from its last savepoint or checkpoint, with `--savepoint`. To accept the duplicates, add `--option sweep="
-                    + policy.sweepAlso(other.family.id) + "`");
+                throw new WeirException(
+                        "flink-committed",
+                        "a job has committed " + done.get(0).label
+                                + ", so its records would be written twice. Go on from its last savepoint or checkpoint, with `--savepoint`. To accept the duplicates, add `--option sweep="
+                                + policy.sweepAlso(other.family.id) + "`");
             }
         }
     }
@@ -138,7 +149,10 @@ public final class Ending {
     /** Commits the savepoint's transactions, oldest first, and lets the plugins finish their work. */
     public void commit(List<Committable> decided, Plugins plugins, Clock clock) throws IOException {
         Committer committer = new Committer(policy, new Attempt(0, 1, 0, own), plugins, store, clock);
-        for (Committable work : decided.stream().filter(Commit.class::isInstance).sorted(Comparator.comparingLong(one -> one.epoch)).collect(toList())) {
+        for (Committable work : decided.stream()
+                .filter(Commit.class::isInstance)
+                .sorted(Comparator.comparingLong(one -> one.epoch))
+                .collect(toList())) {
             committer.settle(work);
         }
         new Timer(plugins, clock).finish();
@@ -188,7 +202,11 @@ public final class Ending {
         ids.add(own);
         List<Register> families = new ArrayList<>();
         for (String id : ids) {
-            if (id.matches(Ids.FORM) && register(id).note(ENDED).filter(text -> text.endsWith("\n") && !text.startsWith(policy.move + " ")).isEmpty()) {
+            if (id.matches(Ids.FORM)
+                    && register(id)
+                            .note(ENDED)
+                            .filter(text -> text.endsWith("\n") && !text.startsWith(policy.move + " "))
+                            .isEmpty()) {
                 families.add(register(id));
             }
         }
@@ -196,8 +214,11 @@ public final class Ending {
     }
 
     private static List<Entry> leftOvers(Register register) throws IOException {
-        return register.names().stream().flatMap(name -> Entry.parse(name).stream()).filter(entry -> entry.kind != Kind.DONE)
-            .sorted(Comparator.comparingLong(entry -> entry.label.epoch)).collect(toList());
+        return register.names().stream()
+                .flatMap(name -> Entry.parse(name).stream())
+                .filter(entry -> entry.kind != Kind.DONE)
+                .sorted(Comparator.comparingLong(entry -> entry.label.epoch))
+                .collect(toList());
     }
 
     private boolean isGivenUp(Register register) {
@@ -217,7 +238,9 @@ public final class Ending {
     }
 
     private static WeirException ended(Register register) {
-        return new WeirException("flink-ended", "`weir flink revert` or `--again` has ended the family " + register.family.id
-            + ", so its state would write records twice. Repeat that command if it was cut off, or use the state of the job that came after it");
+        return new WeirException(
+                "flink-ended",
+                "`weir flink revert` or `--again` has ended the family " + register.family.id
+                        + ", so its state would write records twice. Repeat that command if it was cut off, or use the state of the job that came after it");
     }
 }

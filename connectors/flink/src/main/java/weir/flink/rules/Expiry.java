@@ -61,8 +61,10 @@ final class Expiry {
                     + " for a checkpoint, so Flink must replay it");
         }
         if (unsettled.size() > MOST_UNSETTLED) {
-            throw new WeirException("flink-expiry", "more than " + MOST_UNSETTLED
-                + " transactions of this lane wait for a checkpoint, so Flink must replay them. Look why its checkpoints fail");
+            throw new WeirException(
+                    "flink-expiry",
+                    "more than " + MOST_UNSETTLED
+                            + " transactions of this lane wait for a checkpoint, so Flink must replay them. Look why its checkpoints fail");
         }
     }
 

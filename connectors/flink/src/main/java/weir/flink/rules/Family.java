@@ -19,8 +19,10 @@ public final class Family {
         int last = path.lastIndexOf('/');
         String parent = path.substring(0, last);
         if (!owner(path).equals(owner(policy))) {
-            throw new WeirException("flink-state", "the state belongs to " + owner(path) + ", and this is " + owner(policy)
-                + ". Restore this sink's own state. If you have only renamed it, set the options `name` and `sink-name` to the old names");
+            throw new WeirException(
+                    "flink-state",
+                    "the state belongs to " + owner(path) + ", and this is " + owner(policy)
+                            + ". Restore this sink's own state. If you have only renamed it, set the options `name` and `sink-name` to the old names");
         }
         if (policy.register != null) {
             parent = join(policy.register, owner(path));

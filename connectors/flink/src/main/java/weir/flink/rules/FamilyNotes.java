@@ -35,8 +35,8 @@ final class FamilyNotes {
 
     /** Leaves this writer's note, and returns the family of its state. A forked family counts as none. */
     Optional<Family> announce(Optional<String> state) throws IOException {
-        Optional<Family> own =
-                Optional.ofNullable(state.isPresent() ? Family.stored(state.get(), policy) : null).filter(family -> !policy.forks(family.id));
+        Optional<Family> own = Optional.ofNullable(state.isPresent() ? Family.stored(state.get(), policy) : null)
+                .filter(family -> !policy.forks(family.id));
         String name = name(attempt.lane, own.map(family -> family.id).orElse(NONE));
         store.write(
                 Family.join(folder, name),

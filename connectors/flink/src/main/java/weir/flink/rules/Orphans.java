@@ -47,7 +47,7 @@ final class Orphans {
                         "Another job has {} open transactions in {}. If it has ended and you will never restore it, set the option `sweep` to `{}`",
                         open.size(),
                         register.family.path(),
-policy.sweepAlso(id));
+                        policy.sweepAlso(id));
             }
         }
     }

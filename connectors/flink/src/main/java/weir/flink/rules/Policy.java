@@ -9,7 +9,8 @@ import weir.flink.contract.WeirException;
 /** The options that the rules obey. */
 public final class Policy implements Serializable {
     /** The options that only the rules read. The worker reads {@code delivery}, too. */
-    public static final Set<String> KEYS = Set.of("name", "sink-name", "register", "fork", "sweep", "skip", "move", "repeatable");
+    public static final Set<String> KEYS =
+            Set.of("name", "sink-name", "register", "fork", "sweep", "skip", "move", "repeatable");
 
     private static final long serialVersionUID = 1;
     private static final String NAME = "[a-z0-9][a-z0-9_-]{0,62}";
@@ -65,7 +66,9 @@ public final class Policy implements Serializable {
 
     /** Whether the operator has given up this epoch's lost and unknown transactions. */
     boolean skips(String family, long epoch) {
-        return items(skip).stream().anyMatch(item -> item.startsWith(family + ":") && epoch <= Long.parseLong(item.substring(family.length() + 1)));
+        return items(skip).stream()
+                .anyMatch(item ->
+                        item.startsWith(family + ":") && epoch <= Long.parseLong(item.substring(family.length() + 1)));
     }
 
     boolean forks(String family) {

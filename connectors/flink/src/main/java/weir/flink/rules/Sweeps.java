@@ -37,7 +37,8 @@ final class Sweeps {
     private long dueAt;
 
     /** Lists the folder, and aborts nothing. */
-    Sweeps(Policy policy, Attempt attempt, String writer, Register register, Plugins plugins, Clock clock) throws IOException {
+    Sweeps(Policy policy, Attempt attempt, String writer, Register register, Plugins plugins, Clock clock)
+            throws IOException {
         this.policy = policy;
         this.attempt = attempt;
         this.writer = writer;

@@ -67,7 +67,7 @@ public final class Writer {
             Clock clock)
             throws IOException {
         this.policy = policy;
- this.store = store;
+        this.store = store;
         this.attempt = attempt;
         this.plugins = plugins;
         this.clock = clock;
@@ -86,7 +86,9 @@ public final class Writer {
         Ending.refuseRepeat(policy, family, attempt, store);
         Optional<String> stop = register.note(attempt.jobKey + STOPPED);
         if (stop.isPresent()) {
-            throw new WeirException(STOPPED_CODE, "the job stays stopped until you start it again from its last checkpoint, after " + stop.get());
+            throw new WeirException(
+                    STOPPED_CODE,
+                    "the job stays stopped until you start it again from its last checkpoint, after " + stop.get());
         }
         sweeps = new Sweeps(policy, attempt, id, register, plugins, clock);
         if (attempt.lane == 0) {
@@ -113,9 +115,9 @@ public final class Writer {
         expiry.began(open);
         register.add(open, Kind.OPEN, Aborts.targets(plugins));
         if (!hasBegun) {
- Ending.refuseRival(policy, register, store, open);
- hasBegun = true;
- }
+            Ending.refuseRival(policy, register, store, open);
+            hasBegun = true;
+        }
         awaited = register.note(attempt.jobKey + AWAITED).orElse("");
         plugins.begin(open, awaited);
     }

@@ -128,11 +128,15 @@ final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
         if (bytesOption != null && hasBytes(row)) {
             sink.option(bytesOption, "base64");
         }
-        if (values.hasPlainFields() && Collections.disjoint(all.keySet(), Set.of("steps", "yaml", "types", "columns"))) {
-            all.put("types", Columns.declare(written, keyNames, values.inContract().equals("json"), all));
+        if (values.hasPlainFields()
+                && Collections.disjoint(all.keySet(), Set.of("steps", "yaml", "types", "columns"))) {
+            all.put(
+                    "types",
+                    Columns.declare(written, keyNames, values.inContract().equals("json"), all));
         }
         return SinkV2Provider.of(
-                sink.options(all).preferring(hasUpdates ? Map.of() : upsert)
+                sink.options(all)
+                        .preferring(hasUpdates ? Map.of() : upsert)
                         .resources(table.getClassLoader())
                         .serializer(serializer)
                         .build(),
@@ -141,12 +145,19 @@ final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
 
     /** The options with which a plugin writes by the primary key. A written mode stays. */
     private Map<String, String> upsert(List<String> key) {
-        if (keys == null || !values.isInsertOnly() || !WITH_MODES.contains(options.getOrDefault("plugin", "")) || options.getOrDefault("yaml", "").contains("mode")) {
+        if (keys == null
+                || !values.isInsertOnly()
+                || !WITH_MODES.contains(options.getOrDefault("plugin", ""))
+                || options.getOrDefault("yaml", "").contains("mode")) {
             return Map.of();
         }
         if (options.containsKey("config.mode")) {
-            if (!changes.containsOnly(RowKind.INSERT) && !options.get("config.mode").equals("upsert")) {
-                LoggerFactory.getLogger(WeirTableSink.class).warn("The query updates rows of {}, but its `config.mode` only appends. Remove that option", table.getObjectIdentifier());
+            if (!changes.containsOnly(RowKind.INSERT)
+                    && !options.get("config.mode").equals("upsert")) {
+                LoggerFactory.getLogger(WeirTableSink.class)
+                        .warn(
+                                "The query updates rows of {}, but its `config.mode` only appends. Remove that option",
+                                table.getObjectIdentifier());
             }
             return Map.of();
         }

@@ -51,7 +51,8 @@ final class Answer {
 
     Answer orThrow() throws PluginException {
         if (kind == ERROR) {
-            throw new PluginException(text(), text(), bool(), u32(), text()).awaiting(fields.hasRemaining() ? text() : "");
+            throw new PluginException(text(), text(), bool(), u32(), text())
+                    .awaiting(fields.hasRemaining() ? text() : "");
         }
         return this;
     }

@@ -55,7 +55,7 @@ final class Batch {
             split = record.split();
             place = record.place();
             first = record.number();
- lastVersion = record.lastVersion();
+            lastVersion = record.lastVersion();
         }
         count++;
         bytes += size;
@@ -98,8 +98,8 @@ final class Batch {
             headerValues.appendTo(frame);
         }
         if (lastVersion != 0) {
- frame.add(new Buffer().u64(lastVersion));
- }
+            frame.add(new Buffer().u64(lastVersion));
+        }
         return frame;
     }
 

@@ -15,12 +15,18 @@ public final class Yaml {
     }
 
     public static String map(Map<String, String> entries) {
-        return entries.entrySet().stream().map(entry -> quoted(entry.getKey()) + ": " + quoted(entry.getValue())).collect(joining(", ", "{", "}"));
+        return entries.entrySet().stream()
+                .map(entry -> quoted(entry.getKey()) + ": " + quoted(entry.getValue()))
+                .collect(joining(", ", "{", "}"));
     }
 
     private static String quoted(String text) {
         StringBuilder out = new StringBuilder("\"");
-        text.chars().forEach(unit -> out.append(Character.isISOControl(unit) || unit == '"' || unit == '\\' ? String.format("\\x%02x", unit) : String.valueOf((char) unit)));
+        text.chars()
+                .forEach(unit -> out.append(
+                        Character.isISOControl(unit) || unit == '"' || unit == '\\'
+                                ? String.format("\\x%02x", unit)
+                                : String.valueOf((char) unit)));
         return out.append('"').toString();
     }
 }

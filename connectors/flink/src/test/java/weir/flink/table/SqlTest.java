@@ -38,7 +38,8 @@ import weir.flink.testing.Target;
 class SqlTest extends OnCluster {
     private static final String COUNTS = "id INT, n BIGINT, PRIMARY KEY (id) NOT ENFORCED";
     /** Updates both keys, and then deletes the second. */
-    private static final String COUNTING = " SELECT id, COUNT(*) FROM (VALUES 1, 2, 1, 2, 2) AS t(id) GROUP BY id HAVING COUNT(*) < 3";
+    private static final String COUNTING =
+            " SELECT id, COUNT(*) FROM (VALUES 1, 2, 1, 2, 2) AS t(id) GROUP BY id HAVING COUNT(*) < 3";
 
     private Job job;
     private StreamExecutionEnvironment graph;
@@ -174,9 +175,16 @@ class SqlTest extends OnCluster {
     void theTablesTypesCreateTheTarget() throws Exception {
         PostgresTarget server = new PostgresTarget("unused int");
         String table = server.options().get("config.table") + "_new";
-        create("db", "id INT, price DECIMAL(10, 2), born DATE, seen TIMESTAMP_LTZ(3), tags ARRAY<STRING>, PRIMARY KEY (id) NOT ENFORCED", server, Map.of("format", "json", "config.table", table, "config.create", "true"));
+        create(
+                "db",
+                "id INT, price DECIMAL(10, 2), born DATE, seen TIMESTAMP_LTZ(3), tags ARRAY<STRING>, PRIMARY KEY (id) NOT ENFORCED",
+                server,
+                Map.of("format", "json", "config.table", table, "config.create", "true"));
         run("INSERT INTO db VALUES (1, 0.10, DATE '1960-01-02', TO_TIMESTAMP_LTZ(1500, 3), ARRAY['a,b'])");
-        assertEquals(List.of("1|0.10|1960-01-03|t|a,b"), server.sql("SELECT id, price, born + 1, seen = to_timestamp(1.5), tags[1] FROM public." + table + " GROUP BY id"));
+        assertEquals(
+                List.of("1|0.10|1960-01-03|t|a,b"),
+                server.sql("SELECT id, price, born + 1, seen = to_timestamp(1.5), tags[1] FROM public." + table
+                        + " GROUP BY id"));
     }
 
     @Test
