@@ -62,7 +62,7 @@ impl Rig {
     }
 
     pub(super) fn read_from(&self, source: &str, more: &str) {
-        let sink = |name| format!("{name}: {{ {} }},", self.db.sink(&json!({ "table": name, "mode": self.mode })));
+        let sink = |name| format!("{name}: {{ {} }},", self.db.sink(&json!({ "table": name, "mode": self.mode, "trust_triggers": true })));
         let (sinks, times) = (
             String::from_iter(self.sinks.iter().map(sink)),
             "checkpoint: { interval: 500ms }, restart: { backoff: 500ms, max_backoff: 1s }",

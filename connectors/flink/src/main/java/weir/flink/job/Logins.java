@@ -65,8 +65,7 @@ final class Logins {
         String mechanism = all.get("weir.mechanism");
         all.put("sasl.mechanism", mechanism);
         if (mechanism.equals("OAUTHBEARER")) {
-            // The module needs a token of its own, which no broker sees.
-            worker.put("unsecuredLoginStringClaim_sub", "unused");
+            all.put("sasl.login.callback.handler.class", Tokens.Placeholder.class.getName());
             all.put("sasl.jaas.config", jaas(OAuthBearerLoginModule.class, worker));
             all.put("sasl.client.callback.handler.class", Tokens.class.getName());
         } else {

@@ -4,6 +4,7 @@ import static java.util.stream.Collectors.toMap;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -59,5 +60,28 @@ public final class Tokens implements AuthenticateCallbackHandler {
         if (login != null) {
             login.close();
         }
+    }
+
+    /** The login module needs a token of its own, which no broker sees. Kafka's maker needs Jackson, which Flink lacks. */
+    public static final class Placeholder implements AuthenticateCallbackHandler {
+        /** Kafka calls this. */
+        public Placeholder() {}
+
+        @Override
+        public void configure(Map<String, ?> settings, String mechanism, List<AppConfigurationEntry> modules) {}
+
+        @Override
+        public void handle(Callback[] callbacks) {
+            long end = System.currentTimeMillis() + Duration.ofDays(1).toMillis();
+            for (Callback callback : callbacks) {
+                if (callback instanceof OAuthBearerTokenCallback) {
+                    ((OAuthBearerTokenCallback) callback)
+                            .token(new BasicOAuthBearerToken("unused", Set.of(), end, "unused", null));
+                }
+            }
+        }
+
+        @Override
+        public void close() {}
     }
 }
