@@ -48,12 +48,13 @@ impl Reach {
     pub(crate) fn named(&self, config: &Value) -> Named {
         let at = |pointers: &[String]| pointers.iter().filter_map(|pointer| config.pointer(pointer)).flat_map(texts).collect::<Vec<_>>();
         let bucket = self.bucket.then(|| bucket_url(config)).flatten();
-        let http = bucket.as_deref().into_iter().chain(at(&self.http)).filter_map(|url| {
-            let url = Url::parse(url).ok()?;
-            format!("{}:{}", url.host_str()?, url.port_or_known_default()?).parse().ok()
-        });
+        let http = bucket.as_deref().into_iter().chain(at(&self.http)).filter_map(server_of);
         let database = self.database_port.and_then(|port| database_address(config, port));
-        let tcp = database.as_deref().into_iter().chain(at(&self.tcp)).filter_map(|address| address.trim().parse().ok());
+        let tcp = database
+            .as_deref()
+            .into_iter()
+            .chain(at(&self.tcp))
+            .filter_map(|address| server_of(address).or_else(|| address.trim().parse().ok()));
         let folder = self.folder.as_ref().and_then(|key| config.get(key)?.as_str()).map(|path| (guest_path(path), path.to_owned()));
         Named { http: http.collect(), tcp: tcp.collect(), files: at(&self.files).into_iter().map(str::to_owned).collect(), folder }
     }
@@ -97,6 +98,11 @@ impl Named {
 fn guest_path(written: &str) -> String {
     let names = Path::new(written).components().filter(|part| matches!(part, Component::Normal(_)));
     format!("/{}", names.collect::<PathBuf>().display())
+}
+
+fn server_of(url: &str) -> Option<HostPort> {
+    let url = Url::parse(url).ok()?;
+    format!("{}:{}", url.host_str()?, url.port_or_known_default()?).parse().ok()
 }
 
 fn texts(value: &Value) -> Vec<&str> {
