@@ -3,6 +3,7 @@
 
 mod changes;
 pub(crate) mod configs;
+mod interval;
 mod keys;
 mod labels;
 mod schemas;
@@ -121,6 +122,7 @@ pub async fn connect(config: &Config, plugins: &Plugins, plans: bool) -> Finding
         }
     };
     for (id, pipeline) in &config.pipelines {
+        found.notes.extend(interval::warnings(pipeline, plugins).iter().map(|warning| format!("pipeline {id}: {warning}")));
         probe_state_bucket(id, pipeline, &mut found).await;
         check_pipeline(&Configured::new(id, pipeline, config, plugins), facts.get(id), plans, &mut found).await;
     }

@@ -59,6 +59,10 @@ struct KafkaSource {
 }
 
 impl SourceKind for KafkaSourceConfig {
+    fn follows(&self) -> bool {
+        self.follow
+    }
+
     fn open(&self, folder: &Path, _lanes: u32, state: &crate::SourceState) -> Result<Box<dyn Source>, SourceError> {
         Ok(Box::new(KafkaSource::new(self, folder, state.schemas.clone())?))
     }

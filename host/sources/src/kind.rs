@@ -49,6 +49,11 @@ pub trait SourceKind: Debug + Send + Sync {
         false
     }
 
+    /// Whether it waits for new records at its end.
+    fn follows(&self) -> bool {
+        false
+    }
+
     /// Whether its records are changes, with the field `__deleted`.
     fn gives_changes(&self) -> bool {
         false

@@ -25,6 +25,7 @@ const LONGEST_NAME_BYTES: usize = 640;
     "url": "s3://your-bucket", "region": "eu-west-1", "prefix": "NAME",
     "credentials": { "file": "${HOME}/.aws/credentials" },
 }))]
+#[schemars(extend("x-weir-adds" = { "what": "files to each folder", "most_a_day": 1440 }))]
 #[schemars(title = "S3 sink", extend("x-weir-needs-fields" = { "format": "parquet" }))]
 #[schemars(extend("x-weir-dated-names" = { "template": "prefix", "time": "time_field", "zone": "zone" }))]
 #[schemars(example = serde_json::json!({

@@ -27,6 +27,17 @@ async fn a_check_changes_nothing_and_names_a_missing_bucket_and_wrong_keys() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_check_warns_of_many_files_only_if_the_source_has_no_end() {
+    let (project, sink) = (Project::default(), Lake::new(Store::MinIo.bucket(), &json!({})).sink());
+    project.write("in.jsonl", "{}\n");
+    for follows in [false, true] {
+        let config = project.quick_config(&format!("file: {{ path: in.jsonl, follow: {follows}, format: json }}"), &sink, "");
+        let end = weir_tests::host::weir(&config, &["check", "--connect"]).await;
+        assert_eq!((end.stdout + &end.stderr).contains("864_000 files to each folder"), follows);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_check_names_a_missing_grant_or_right() {
     let (lake, proxy) = Lake::behind_proxy(Store::MinIo.bucket(), &json!({}));
     let elsewhere = Lake { grant: json!({ "http": [lake.bucket.address()] }), ..lake.clone() };

@@ -351,6 +351,10 @@ impl FileSourceConfig {
 }
 
 impl SourceKind for FileSourceConfig {
+    fn follows(&self) -> bool {
+        self.follow
+    }
+
     fn rewrites_values(&self) -> bool {
         self.null.is_some() || self.separator.is_some() || matches!(self.format, FileFormat::Tsv)
     }
