@@ -18,6 +18,7 @@ public final class PipelineJob {
     private PipelineJob() {}
 
     /** Takes {@code run}, {@code check} or {@code revert}, and the description's file. Only the first submits a job. */
+    @SuppressWarnings("ClosingStandardOutputStreams") // The handover only prints there.
     public static void main(String[] arguments) throws Exception {
         if (arguments.length != 2 || !arguments[0].matches("run|check|revert")) {
             throw new WeirException(

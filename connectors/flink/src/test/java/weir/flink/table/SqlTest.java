@@ -1,5 +1,8 @@
 package weir.flink.table;
 
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static weir.flink.testing.Errors.assertContains;
+import org.apache.flink.util.ExceptionUtils;
 import static java.util.stream.Collectors.joining;
 import static java.util.stream.Collectors.toList;
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -50,6 +53,8 @@ class SqlTest extends OnCluster {
         job = job(1).restarts(0);
         graph = job.environment();
         sql = StreamTableEnvironment.create(graph);
+        // Flink 1.20 lacks the clause.
+        sql.getConfig().set("table.exec.sink.require-on-conflict", "false");
     }
 
     @Test
@@ -168,7 +173,8 @@ class SqlTest extends OnCluster {
     @Test
     void updatesNeedAKeyInTheTarget() throws Exception {
         create("plain", COUNTS, new PostgresTarget("id int, n bigint"), Map.of("format", "json"));
-        assertError("plugin-refused", () -> run("INSERT INTO plain" + COUNTING), "unique");
+        Throwable failure = assertThrows(AssertionError.class, () -> run("INSERT INTO plain" + COUNTING));
+assertContains(ExceptionUtils.stringifyException(failure), "error[plugin-refused]", "unique");
     }
 
     @Test
