@@ -1,11 +1,10 @@
 package weir.flink.table;
 
-import static org.junit.jupiter.api.Assertions.assertThrows;
-import static weir.flink.testing.Errors.assertContains;
-import org.apache.flink.util.ExceptionUtils;
 import static java.util.stream.Collectors.joining;
 import static java.util.stream.Collectors.toList;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static weir.flink.testing.Errors.assertContains;
 import static weir.flink.testing.Errors.assertError;
 
 import java.nio.charset.StandardCharsets;
@@ -24,6 +23,7 @@ import org.apache.flink.table.api.bridge.java.StreamStatementSet;
 import org.apache.flink.table.api.bridge.java.StreamTableEnvironment;
 import org.apache.flink.types.Row;
 import org.apache.flink.types.RowKind;
+import org.apache.flink.util.ExceptionUtils;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -174,7 +174,7 @@ class SqlTest extends OnCluster {
     void updatesNeedAKeyInTheTarget() throws Exception {
         create("plain", COUNTS, new PostgresTarget("id int, n bigint"), Map.of("format", "json"));
         Throwable failure = assertThrows(AssertionError.class, () -> run("INSERT INTO plain" + COUNTING));
-assertContains(ExceptionUtils.stringifyException(failure), "error[plugin-refused]", "unique");
+        assertContains(ExceptionUtils.stringifyException(failure), "error[plugin-refused]", "unique");
     }
 
     @Test
