@@ -45,6 +45,7 @@ final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
     private List<String> metadata = List.of();
     /** What the query sends. */
     private ChangelogMode changes = ChangelogMode.insertOnly();
+    private boolean knowsChanges;
 
     WeirTableSink(
             DynamicTableFactory.Context table,
@@ -66,7 +67,11 @@ final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
         if (keys == null || !values.isInsertOnly()) {
             return values.encoding.getChangelogMode();
         }
-        changes = requested;
+        // The first call has the changes of the query. Flink 2.3 later also asks about all kinds.
+        if (!knowsChanges) {
+            changes = requested;
+            knowsChanges = true;
+        }
         // A new value replaces the old one of its key, so UPDATE_BEFORE is not needed.
         return ChangelogMode.newBuilder()
                 .addContainedKind(RowKind.INSERT)
@@ -201,6 +206,7 @@ final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
         WeirTableSink copy = new WeirTableSink(table, options, values, keys, dropsDeletes, parallelism);
         copy.metadata = metadata;
         copy.changes = changes;
+        copy.knowsChanges = knowsChanges;
         return copy;
     }
 
