@@ -45,6 +45,7 @@ final class WeirTableSink implements DynamicTableSink, SupportsWritingMetadata {
     private List<String> metadata = List.of();
     /** What the query sends. */
     private ChangelogMode changes = ChangelogMode.insertOnly();
+
     private boolean knowsChanges;
 
     WeirTableSink(
