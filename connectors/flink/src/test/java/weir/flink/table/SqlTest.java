@@ -53,7 +53,7 @@ class SqlTest extends OnCluster {
         job = job(1).restarts(0);
         graph = job.environment();
         sql = StreamTableEnvironment.create(graph);
-        // Flink 1.20 lacks the clause.
+        // Flink 2.3 would demand ON CONFLICT, which Flink 1.20 lacks.
         sql.getConfig().set("table.exec.sink.require-on-conflict", "false");
     }
 
