@@ -226,6 +226,9 @@ impl Worker {
                 self.setup.replay.source.read().await.open(&split, from).await.map_err(|error| Stop::from_source(&split, error))?
             }
         };
+        if self.output.writers().is_some() && self.setup.context.sinks.values().all(|sink| sink.takes_gaps() || sink.takes_dead_letters()) {
+            reader.span_gaps();
+        }
         // A position is costly to make, so a turn takes one at each end. No barrier comes in
         // between, and after an error the epoch is never decided.
         let start = TurnStart { position: reader.position(), record: reader.next_record(), skipped: reader.skipped() };

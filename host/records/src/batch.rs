@@ -54,6 +54,9 @@ pub struct Batch {
     pub split: SplitId,
     /// The first record's number in the split.
     pub first: u64,
+    /// The index and the number of each record behind a gap. Only a reader that
+    /// [spans gaps](crate::source::SplitReader::span_gaps) gives some.
+    pub gaps: Option<Arc<[(u32, u64)]>>,
     /// How many records.
     pub count: u32,
     /// How they lie in `bytes`.
@@ -78,7 +81,38 @@ pub struct Batch {
 impl Batch {
     /// A batch of plain records, without keys, timestamps and headers.
     pub fn new(split: SplitId, first: u64, count: u32, framing: Framing, bytes: Bytes, ends: Option<Arc<[u32]>>) -> Self {
-        Self { split, first, count, framing, bytes, ends, absent: None, keys: None, timestamps: None, headers: None, schema: None }
+        Self {
+            split,
+            first,
+            gaps: None,
+            count,
+            framing,
+            bytes,
+            ends,
+            absent: None,
+            keys: None,
+            timestamps: None,
+            headers: None,
+            schema: None,
+        }
+    }
+
+    /// A record's number in the split.
+    pub fn number(&self, index: u32) -> u64 {
+        let gaps = self.gaps.as_deref().unwrap_or_default();
+        let (start, first) =
+            gaps.get(gaps.partition_point(|(start, _)| *start <= index).wrapping_sub(1)).copied().unwrap_or((0, self.first));
+        first + u64::from(index - start)
+    }
+
+    /// The first number, the count and the bytes of each run of consecutive records. A batch with gaps has `ends`.
+    pub fn runs(&self) -> impl Iterator<Item = (u64, u32, &[u8])> {
+        let gaps = self.gaps.as_deref().unwrap_or_default().iter().copied();
+        let ends = gaps.clone().map(|(next, _)| next).chain([self.count]);
+        [(0, self.first)].into_iter().chain(gaps).zip(ends).map(|((start, first), end)| {
+            let span = self.gaps.as_ref().and_then(|_| part::span(self.ends.as_ref()?, start..end, self.bytes.len()));
+            (first, end - start, span.and_then(|span| self.bytes.get(span)).unwrap_or(&self.bytes))
+        })
     }
 
     /// Equal numbers mean equal columns. It is 0 without a schema.

@@ -187,8 +187,11 @@ pub trait SplitReader: Send {
     fn position(&self) -> Position;
 
     /// The number of the next record in the split, unless a gap comes first. A read may pass over a
-    /// gap before its first record, but never holds one.
+    /// gap before its first record, but holds one only after [`SplitReader::span_gaps`].
     fn next_record(&self) -> u64;
+
+    /// Allows later batches to have [gaps](Batch::gaps). A replay never asks for that.
+    fn span_gaps(&mut self) {}
 
     /// How many numbers right before that one belong to no record.
     fn skipped(&self) -> u64 {

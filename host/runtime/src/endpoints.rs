@@ -270,6 +270,10 @@ impl Sink for PluginSink {
         self.plugin.exports_timer()
     }
 
+    fn takes_gaps(&self) -> bool {
+        self.plugin.description().config_schema.get("x-weir-takes-gaps") == Some(&true.into())
+    }
+
     fn epoch_lock(&self, lane: Lane) -> Option<Arc<tokio::sync::Mutex<()>>> {
         let mut locks = self.epoch_locks.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         self.plugin.needs_ordered_epochs().then(|| locks.entry(lane).or_default().clone())

@@ -102,6 +102,10 @@ impl SourceKind for GenerateSourceConfig {
         Ok(Box::new(GenerateSource::new(self.clone())))
     }
 
+    fn follows(&self) -> bool {
+        self.records.is_none()
+    }
+
     fn format(&self) -> Format {
         self.format.into()
     }

@@ -64,7 +64,7 @@ impl Chains {
             Some(chain) => chain,
             None => self.steps.open_before(&self.inputs.source).await?,
         };
-        let applied = chain.apply(&input.values().collect()).await?;
+        let applied = chain.apply(&input.column()).await?;
         input.schema = chain.schema(input.schema.as_deref());
         self.idle.lock().unwrap_or_else(PoisonError::into_inner).push(chain);
         Ok(applied)

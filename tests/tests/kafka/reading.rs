@@ -90,6 +90,38 @@ async fn a_lost_transaction_is_written_again_across_markers_and_the_gaps_of_comp
     assert_eq!(pipe.numbers(), [1, 4, 7, 9, 13, 19]);
 }
 
+/// The first read has batches with gaps, and the repair has none.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_repair_leaves_out_the_same_records_between_seeded_gaps() {
+    let (kafka, pipe, mut draw) = (Kafka::shared(), Pipe::new(Kafka::shared()), fastrand::Rng::with_seed(48));
+    let values: Vec<_> = (0..3000).map(|number| draw.bool().then(|| json_or_worse(number, draw.u16(..150)))).collect();
+    kafka.write(&pipe.input, values.iter().map(|value| Record { value: value.clone(), ..Record::of(0) }));
+    let (dead, letters) = (pipe.project.folder("dead"), weir_tests::pipeline::letters_into_files());
+    let (source, sink) = (pipe.source("follow: false, format: json, tombstones: skip"), pipe.sink("key_field: id"));
+    let keys = format!("checkpoint: {{ interval: 1m }}, dead_letter: {{ {letters} }}");
+    pipe.project
+        .config(&weir_tests::paths::plugins(), &format!("orders: {{ source: {{ {source} }}, sinks: {{ out: {{ {sink} }} }}, {keys} }}"));
+    pipe.crash_at("sink.commit.before").await;
+    kafka.init(&kafka.open_labels(&pipe.output)[0]);
+    pipe.run_as_configured(0).await;
+    let (good, bad): (Vec<_>, Vec<_>) =
+        (0..).zip(values).filter_map(|(number, value)| Some((number, value?))).partition(|(_, value)| value.ends_with('}'));
+    assert!(kafka.read(&pipe.output).into_iter().map(|record| record.value.unwrap()).eq(good.into_iter().map(|(_, value)| value)));
+    let mut found: Vec<_> =
+        weir_tests::letters::in_folder(&dead).iter().map(|letter| (letter.record(), String::from_utf8(letter.value()).unwrap())).collect();
+    found.sort();
+    assert!(found == bad && bad.len() > 9, "{found:?}");
+}
+
+/// The source refuses the first kind, and the sink the second.
+fn json_or_worse(number: u64, kind: u16) -> String {
+    match kind {
+        0 => format!("<{number}"),
+        1 => format!("[{number}]"),
+        _ => format!(r#"{{"id":{number}}}"#),
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn lag_and_the_open_transaction_show_and_the_group_gets_offsets_that_are_never_read() {
     let (kafka, mut pipe, group) = (Kafka::shared(), Pipe::new(Kafka::shared()), unique_name());

@@ -17,6 +17,9 @@ const PARTS_PER_EPOCH: u64 = 1_000;
 /// It also ends at this many bytes, which bounds the spools.
 const BYTES_PER_EPOCH: u64 = 256 * 1024 * 1024;
 
+/// About the square root of a large batch's records.
+const SEARCH_STEP: usize = 64;
+
 /// The most that a part holds. A longer record goes alone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartLimits {
@@ -106,7 +109,9 @@ impl Cutter {
         let before = bytes_before(batch, self.taken);
         let last = batch.count.min(self.taken + self.limits.records.saturating_sub(self.records));
         let is_too_much = |index: &u32| self.bytes + bytes_before(batch, index + 1).saturating_sub(before) > self.limits.bytes;
-        let end = (self.taken..last).find(is_too_much).unwrap_or(last);
+        // The bytes only rise, so the search can skip records.
+        let near = (self.taken..last).step_by(SEARCH_STEP).take_while(|index| !is_too_much(index)).last().unwrap_or(self.taken);
+        let end = (near..last).find(is_too_much).unwrap_or(last);
         if self.records == 0 { end.max(self.taken + 1).min(batch.count) } else { end }
     }
 }

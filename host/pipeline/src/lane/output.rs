@@ -48,10 +48,10 @@ impl Output {
                 rejections.into_iter().map(|rejection| (None, rejection)).collect()
             }
         };
-        part.note(
-            setup,
-            Reading { split: &batch.split, first: batch.first, records: batch.count.into(), bytes: &batch.bytes, from: start },
-        );
+        // Run by run, as a replay reads them.
+        for (first, records, bytes) in batch.runs() {
+            part.note(setup, Reading { split: &batch.split, first, records: records.into(), bytes, from: start });
+        }
         if rejections.is_empty() { Ok(()) } else { Box::pin(refuse(setup, part, batch, rejections)).await }
     }
 
@@ -89,7 +89,7 @@ impl Output {
 async fn refuse(setup: &LaneSetup, part: &mut EpochPart, batch: &Batch, rejections: Vec<(Option<SinkId>, Rejection)>) -> Result<(), Stop> {
     let (split, batch) = (&batch.split, with_ends(batch));
     for (sink, Rejection { index, reason }) in rejections {
-        let record = batch.first + u64::from(index);
+        let record = batch.number(index);
         if setup.context.settings.dead_letters.is_none() {
             let place = setup.replay.source.read().await.describe(split, None);
             let stop = match &sink {
@@ -100,7 +100,7 @@ async fn refuse(setup: &LaneSetup, part: &mut EpochPart, batch: &Batch, rejectio
         }
         let reason = if sink.is_some() { reason } else { format!("window: {reason} [{STEP_REJECTED}]") };
         let value = Value::of(&batch, index).ok_or_else(|| Stop::internal(format!("a batch of {split} cannot be cut")))?;
-        part.refuse(sink.as_ref(), split, record, value, &reason)?;
+        part.refuse(sink.as_ref(), split, (record, batch.count - index), value, &reason)?;
     }
     part.count_letters(setup)
 }

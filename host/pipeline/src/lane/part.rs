@@ -50,13 +50,20 @@ impl EpochPart {
         setup.counts.touch(self.epoch);
         let reason = format!("{} [{}]", error.message, error.code);
         self.note(setup, Reading { split: &split, first: record, records: 1, bytes: &bytes, from: start });
-        self.refuse(None, &split, record, value, &reason)?;
+        self.refuse(None, &split, (record, 1), value, &reason)?;
         self.count_letters(setup)
     }
 
-    /// Makes a record of the last read a dead letter.
-    pub(super) fn refuse(&mut self, by: Option<&SinkId>, split: &SplitId, record: u64, value: Value, reason: &str) -> Result<(), Stop> {
-        self.log.mark_refused(record);
+    /// Makes a record of the last read a dead letter. `from_end` is 1 for its last record.
+    pub(super) fn refuse(
+        &mut self,
+        by: Option<&SinkId>,
+        split: &SplitId,
+        (record, from_end): (u64, u32),
+        value: Value,
+        reason: &str,
+    ) -> Result<(), Stop> {
+        self.log.mark_refused(record, from_end);
         self.letters.refuse(by, split, record, value, reason)
     }
 

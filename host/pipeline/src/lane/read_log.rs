@@ -169,9 +169,9 @@ impl ReadLog {
 
     /// Remembers the number within the epoch of a record of the last read. Gaps are not kept, so it
     /// cannot be computed later.
-    pub(super) fn mark_refused(&mut self, record: u64) {
+    pub(super) fn mark_refused(&mut self, record: u64, from_end: u32) {
         if let Some((_, GrowingSlice { slice, .. })) = self.stretches.last() {
-            self.refused.insert((slice.split.clone(), record), self.records - (slice.end() - record));
+            self.refused.insert((slice.split.clone(), record), self.records - u64::from(from_end));
         }
     }
 
@@ -261,9 +261,9 @@ mod tests {
         assert!(add(&mut log, "a", 5..10));
         assert!(!add(&mut log, "a", 10..200));
         assert!(add(&mut log, "b", 0..3));
-        log.mark_refused(2);
+        log.mark_refused(2, 1);
         assert!(!add(&mut log, "a", 200..201));
-        log.mark_refused(200);
+        log.mark_refused(200, 1);
         assert_eq!((log.slices(), log.records()), (vec![decided("a", 5..201), decided("b", 0..3)], 199));
         let run = |start, slice| Run { start, slice };
         assert_eq!(log.runs(&(0..199)), [run(0, slice("a", 5..200)), run(195, slice("b", 0..3)), run(198, slice("a", 200..201))]);
@@ -286,7 +286,7 @@ mod tests {
             begins
         };
         assert_eq!((turn(&mut log, 10, 1, &[12, 14, 15]), turn(&mut log, 18, 2, &[20, 30])), (1, 0));
-        log.mark_refused(30);
+        log.mark_refused(30, 1);
         assert_eq!(log.number(&split("a"), 30), Some(4));
         log.end_slice_at_gap(&split("a"));
         assert_eq!((turn(&mut log, 40, 9, &[40]), turn(&mut log, 50, 0, &[50])), (1, 1));

@@ -113,7 +113,7 @@ impl Invoke<'_> {
         let WriterState::Open(transaction, writer, _) = std::mem::replace(writing, WriterState::Gone) else { return Err(no_writer(id)) };
         close(id, writer.close().await);
         let Some(words) = bad_data(setup, &error) else {
-            let records = (batch.first + u64::from(batch.count)).saturating_sub(start.record);
+            let records = batch.number(batch.count).saturating_sub(start.record);
             return Err(error.stop(id).about(&range(setup, &batch.split, &start.position, start.record, records).await));
         };
         *writing = WriterState::Refused(Refused { transaction, words, among: read + u64::from(batch.count) });

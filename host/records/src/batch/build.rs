@@ -118,6 +118,17 @@ impl Batch {
         (0..self.count).map(|index| self.value(index))
     }
 
+    /// The same as a column.
+    pub fn column(&self) -> Column {
+        let mut column = ColumnBuilder {
+            bytes: Vec::with_capacity(self.bytes.len()),
+            ends: Vec::with_capacity(self.count as usize),
+            absent: Vec::new(),
+        };
+        self.values().for_each(|value| column.push(value));
+        column.finish()
+    }
+
     /// One record's metadata; `None` if its source has none.
     pub fn metadata(&self, index: u32) -> Option<Metadata<'_>> {
         if self.keys.is_none() && self.timestamps.is_none() && self.headers.is_none() {

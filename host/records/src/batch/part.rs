@@ -27,7 +27,11 @@ impl Batch {
         let bytes = self.bytes.slice(span(self.ends.as_ref()?, range.clone(), self.bytes.len())?);
         Some(Self {
             split: self.split.clone(),
-            first: self.first.checked_add(u64::from(range.start))?,
+            first: self.number(range.start),
+            gaps: self.gaps.as_deref().map(|gaps| {
+                let inside = gaps.iter().filter(|(index, _)| (range.start + 1..range.end).contains(index));
+                inside.map(|(index, number)| (index - range.start, *number)).collect()
+            }),
             count: range.end - range.start,
             framing: self.framing,
             schema: self.schema.clone(),
@@ -56,7 +60,7 @@ impl Batch {
         let mut parts = Vec::new();
         let mut start = 0;
         for index in 0..self.count {
-            if drop(self.first.checked_add(u64::from(index))?) {
+            if drop(self.number(index)) {
                 if start < index {
                     parts.push(self.part(start..index)?);
                 }
@@ -165,6 +169,17 @@ mod tests {
         let none = batch().part(3..4).unwrap().headers.unwrap();
         assert_eq!((&none.ends[..], none.names.ends.len()), (&[0][..], 0));
         assert_eq!(batch().record(3).unwrap(), "dddd\n");
+    }
+
+    #[test]
+    fn each_part_of_a_batch_with_gaps_keeps_its_numbers() {
+        let (whole, numbers) = (Batch { gaps: Some([(1, 20), (3, 30)].into()), ..batch() }, [10, 20, 21, 30]);
+        assert!(whole.runs().eq([(10, 1, &b"a\n"[..]), (20, 2, b"bb\n\n"), (30, 1, b"dddd\n")]));
+        for range in (0..4).flat_map(|start| (start + 1..=4).map(move |end| start..end)) {
+            let (part, expected) = (whole.part(range.clone()).unwrap(), range.map(|index| numbers[index as usize]));
+            assert!((0..part.count).map(|index| part.number(index)).eq(expected.clone()));
+            assert!(part.runs().flat_map(|(first, count, _)| (first..).take(count as usize)).eq(expected));
+        }
     }
 
     #[test]

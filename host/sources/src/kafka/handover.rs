@@ -107,11 +107,6 @@ impl KafkaSourceConfig {
         self.pattern.as_deref().map_or(Subscription::Topics(&self.topics), Subscription::Pattern)
     }
 
-    /// Whether it waits for new records.
-    pub fn follows(&self) -> bool {
-        self.follow
-    }
-
     /// If it counts versions: whether a null value gets one, too.
     pub fn counts_tombstones(&self) -> Option<bool> {
         self.metadata.version.as_ref().map(|_| self.converts_tombstones())

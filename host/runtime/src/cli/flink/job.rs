@@ -10,6 +10,7 @@ use weir_pipeline::stop::Stop;
 use weir_protocol::past::Destination;
 use weir_protocol::{Delivery, Manifest, PipelineFacts, PipelineId, PipelineState, Positions, SinkId};
 use weir_records::Guarantee;
+use weir_sources::SourceKind as _;
 use weir_sources::kafka::{Handover, KafkaSourceConfig, Reached, Subscription};
 use weir_steps::position;
 

@@ -45,6 +45,7 @@ pub(super) struct Columns<'a> {
     bytes: usize,
     /// That of all its records.
     schema: Option<Arc<Schema>>,
+    gaps: Vec<(u32, u64)>,
     values: Growing,
     keys: Growing,
     timestamps: Vec<i64>,
@@ -109,6 +110,7 @@ impl<'a> Columns<'a> {
             scratch,
             bytes: 0,
             schema: None,
+            gaps: Vec::new(),
             values,
             keys,
             timestamps,
@@ -120,6 +122,11 @@ impl<'a> Columns<'a> {
 
     pub(super) fn reserve(&mut self, bytes: usize) {
         self.values.bytes.reserve(bytes.min(self.limits.bytes));
+    }
+
+    /// A gap lies before the next record, which has this number.
+    pub(super) fn go_on_at(&mut self, number: u64) {
+        self.gaps.push((self.timestamps.len() as u32, number));
     }
 
     /// Whether the record is left out, like one that compaction has removed.
@@ -278,10 +285,12 @@ impl<'a> Columns<'a> {
     /// The batch, if it has a record.
     pub(super) fn finish(mut self, first: u64) -> Option<Batch> {
         let count = Some(self.timestamps.len() as u32).filter(|count| *count > 0)?;
+        self.gaps.retain(|(index, _)| *index < count);
         self.keys.pad(count as usize);
         self.end_headers(count as usize);
         let Column { bytes, ends, absent } = self.values.finish();
         Some(Batch {
+            gaps: (!self.gaps.is_empty()).then(|| self.gaps.into()),
             absent: Some(absent),
             schema: self.schema,
             keys: Some(self.keys.finish()),

@@ -1,5 +1,5 @@
 //! Iterates over one fetch response. Markers, aborted transactions, compaction and skipped
-//! tombstones leave gaps between offsets, and each gap ends a batch for the sinks.
+//! tombstones leave gaps between offsets, and each gap ends a batch, unless the reader may span gaps.
 
 use bytes::{Buf as _, Bytes};
 use weir_kafka::Error;
@@ -42,15 +42,21 @@ impl Cursor {
 
     /// Passes over a gap, reads up to the next one or to `end` (exclusive), and advances `place`.
     /// `None`: the response has no more records.
-    pub(super) fn read(&mut self, place: &mut Place, end: i64, mut columns: Columns<'_>) -> Result<Option<Read>, Obstacle> {
+    pub(super) fn read(
+        &mut self,
+        place: &mut Place,
+        end: i64,
+        spans_gaps: bool,
+        mut columns: Columns<'_>,
+    ) -> Result<Option<Read>, Obstacle> {
         self.failure.take().map_or(Ok(()), Err)?;
-        if self.skip_gap(place, end, &columns)? {
+        if self.skip_gap(place, end, &columns)? && !spans_gaps {
             self.between_gaps.get_or_insert(0);
         }
         let first = place.number();
         let left = self.batches.len() + self.open.as_ref().map_or(0, |open| open.1.len());
         columns.reserve(self.between_gaps.map_or(left, |bytes| left.min(bytes + bytes / 4)));
-        match self.collect(place, end, &mut columns) {
+        match self.collect_runs(place, end, spans_gaps, &mut columns) {
             Ok(Some(bad)) => return Ok(Some(bad)),
             Ok(None) => {}
             Err(error) if place.number() == first => return Err(error),
@@ -59,6 +65,16 @@ impl Cursor {
         let batch = columns.finish(first);
         self.between_gaps = self.between_gaps.and(batch.as_ref().map(|batch| batch.bytes.len()));
         Ok(batch.map(Read::Batch))
+    }
+
+    fn collect_runs(&mut self, place: &mut Place, end: i64, spans_gaps: bool, columns: &mut Columns<'_>) -> Result<Option<Read>, Obstacle> {
+        loop {
+            let other = self.collect(place, end, columns)?;
+            if other.is_some() || !spans_gaps || !self.skip_gap(place, end, columns)? {
+                return Ok(other);
+            }
+            columns.go_on_at(place.number());
+        }
     }
 
     /// Adds consecutive records. Returns the first one instead, if it cannot be decoded or is

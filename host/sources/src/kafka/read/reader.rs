@@ -56,6 +56,7 @@ pub(crate) struct KafkaReader {
     split: SplitId,
     place: Place,
     purpose: Purpose,
+    spans_gaps: bool,
     cursor: Cursor,
     buffers: Option<Box<Buffers>>,
     /// Stored here, so that a cancelled read loses nothing.
@@ -67,7 +68,7 @@ pub(super) type Fetching = Pin<Box<dyn Future<Output = Result<Answer, SourceErro
 impl KafkaReader {
     pub(crate) fn new(shared: Arc<Shared>, readers: Arc<Readers>, split: SplitId, place: Place, purpose: Purpose) -> Self {
         let buffers = Buffers::new(&shared.config).map(Box::new);
-        Self { shared, readers, split, place, purpose, cursor: Cursor::default(), buffers, fetching: None }
+        Self { shared, readers, split, place, purpose, spans_gaps: false, cursor: Cursor::default(), buffers, fetching: None }
     }
 
     /// The offset at which it ends.
@@ -89,7 +90,7 @@ impl KafkaReader {
         let reading = if let Purpose::Replay { rules, .. } = self.purpose { Reading::Replay(rules) } else { Reading::First };
         let converter =
             self.buffers.as_deref_mut().map(|buffers| Converter { config, decoder, registry: registry.as_ref(), buffers, reading });
-        self.cursor.read(&mut self.place, end, Columns::new(decoder, converter, passes_all, &self.split, limits))
+        self.cursor.read(&mut self.place, end, self.spans_gaps, Columns::new(decoder, converter, passes_all, &self.split, limits))
     }
 
     /// Fetches once, and reads from that.
@@ -252,6 +253,10 @@ impl SplitReader for KafkaReader {
 
     fn next_record(&self) -> u64 {
         self.place.number()
+    }
+
+    fn span_gaps(&mut self) {
+        self.spans_gaps = true;
     }
 
     fn skipped(&self) -> u64 {
