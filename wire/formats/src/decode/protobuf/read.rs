@@ -8,6 +8,7 @@ use super::wire::{Input, SIZED, Step, Value, zigzag};
 use super::{Field, Kind, MAX_DEPTH, Message, Number, Plan, Schema, Shape, WellKnown};
 use crate::decode::{MAX_OUTPUT_BYTES, TOO_LARGE, scalar};
 use crate::json;
+use crate::short::append;
 
 /// Enough for most records, and small enough for a quick allocation.
 const USUAL_VALUES: usize = 32;
@@ -20,6 +21,8 @@ pub(super) struct Reader<'a> {
     schema: &'a Schema,
     /// Those of the current message, behind those of the messages around it.
     values: Vec<Value<'a>>,
+    /// Likewise for maps: where each written entry begins, where its value begins, and where it ends.
+    entries: Vec<[usize; 3]>,
     out: &'a mut Vec<u8>,
     depth: usize,
 }
@@ -31,7 +34,7 @@ impl<'a> Reader<'a> {
         out: &'a mut Vec<u8>,
         write: impl FnOnce(&mut Self, &'a Plan, Values) -> Step,
     ) -> Result<(), String> {
-        let mut reader = Self { schema, values: Vec::with_capacity(USUAL_VALUES), out, depth: 0 };
+        let mut reader = Self { schema, values: Vec::with_capacity(USUAL_VALUES), entries: Vec::new(), out, depth: 0 };
         reader.values.push(Value { bytes, ..Value::default() });
         reader.inside(index, 0..1, write).map_err(|why| format!("its Protobuf cannot be read: {why}"))
     }
@@ -57,6 +60,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Like every reader of Protobuf, it skips a number that the schema lacks.
+    #[inline(always)]
     fn list(&mut self, plan: &Plan, mut input: Input<'a>) -> Step {
         while !input.0.is_empty() {
             let tag = input.varint()?;
@@ -105,7 +109,7 @@ impl<'a> Reader<'a> {
     pub(super) fn fields(&mut self, plan: &'a Plan, mut values: Values, mut found: impl FnMut(&str, Range<usize>)) -> Step {
         self.out.push(b'{');
         for (index, field) in (0..).zip(&plan.fields) {
-            self.out.extend_from_slice(&field.label);
+            append(self.out, &field.label);
             let start = self.out.len();
             self.field(field, self.take(index, &mut values))?;
             found(&field.name, start..self.out.len());
@@ -141,7 +145,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The last value counts, but the parts of a message merge.
-    #[inline]
+    #[inline(always)]
     fn single(&mut self, kind: Kind, values: Values) -> Step {
         let last = values.clone().next_back().map(|at| self.value(at)).unwrap_or_default();
         match kind {
@@ -173,27 +177,43 @@ impl<'a> Reader<'a> {
 
     /// Its keys become strings, in sorted order. The last entry of a key counts.
     fn map(&mut self, entry: usize, values: Values) -> Step {
-        let (start, mut entries) = (self.out.len(), BTreeMap::new());
+        self.out.push(b'{');
+        let (start, outer) = (self.out.len(), self.entries.len());
         for at in values {
+            let begin = self.out.len() - start;
             self.inside(entry, at..at + 1, |reader, plan, mut own| {
                 let [key, value] = plan.fields.as_slice() else { return Err(MISFIT) };
+                let quote = (key.kind != Kind::String).then_some(b'"');
+                reader.out.extend(quote);
                 reader.single(key.kind, reader.take(0, &mut own))?;
-                let (text, quote) = (reader.out.split_off(start), if key.kind == Kind::String { &[][..] } else { b"\"" });
-                entries.insert([quote, &text, quote, b":"].concat(), (at, value.kind));
+                reader.out.extend(quote);
+                reader.out.push(b':');
+                let label = reader.out.len() - start;
+                reader.single(value.kind, own)?;
+                reader.out.push(b',');
+                reader.entries.push([begin, label, reader.out.len() - start]);
                 Ok(())
             })?;
         }
-        self.out.push(b'{');
-        for (label, (at, kind)) in entries {
-            self.out.extend_from_slice(&label);
-            self.inside(entry, at..at + 1, |reader, _, mut own| {
-                reader.take(0, &mut own);
-                reader.single(kind, own)
-            })?;
-            self.end_item()?;
-        }
+        self.sort_entries(start, outer);
         self.close(b'}');
         Ok(())
+    }
+
+    /// Takes the entries behind the `outer` ones, which lie in `out` from `start` on.
+    fn sort_entries(&mut self, start: usize, outer: usize) {
+        let (own, written) = (self.entries.split_at_mut(outer).1, self.out.split_at(start).1);
+        let label = |&[begin, label, _]: &[usize; 3]| written.get(begin..label);
+        if !own.is_sorted_by(|one, next| label(one) < label(next)) {
+            own.sort_by_key(label);
+            let mut sorted = Vec::with_capacity(written.len());
+            for &[begin, _, end] in own.chunk_by(|one, next| label(one) == label(next)).filter_map(<[_]>::last) {
+                sorted.extend_from_slice(written.get(begin..end).unwrap_or_default());
+            }
+            self.out.truncate(start);
+            self.out.append(&mut sorted);
+        }
+        self.entries.truncate(outer);
     }
 
     fn number(&mut self, number: Number, bits: u64) {

@@ -60,6 +60,13 @@ impl WellKnown {
             Self::Timestamp => time(Temporal::Instant, value(0).bits.cast_signed(), int(1), out),
             Self::Duration => time(Temporal::Duration, value(0).bits.cast_signed(), int(1), out),
             Self::TimeOfDay => time(Temporal::Time, (int(0) * 60 + int(1)) * 60 + int(2), int(3), out),
+            Self::Date
+                if let Some(date) =
+                    NaiveDate::from_ymd_opt(int(0) as i32, int(1) as u32, int(2) as u32).filter(|_| (0..=9999).contains(&int(0))) =>
+            {
+                Temporal::Date.write(date.to_epoch_days().into(), out);
+                Ok(())
+            }
             Self::Date => {
                 // A year, a month or a day may be 0, as in a birthday without its year.
                 let is_valid = NaiveDate::from_ymd_opt(int(0) as i32, int(1).max(1) as u32, int(2).max(1) as u32).is_some();
