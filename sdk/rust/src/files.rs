@@ -46,4 +46,6 @@ pub use name::{Extension, name};
 pub use router::Router;
 pub use settings::Settings;
 pub use template::{Template, escape};
+#[cfg(feature = "parquet")]
+pub use writer::table;
 pub use writer::{Piece, Writer};

@@ -24,6 +24,7 @@ mod rows;
 mod rules;
 pub mod search;
 mod server;
+mod shuffled;
 pub mod time;
 mod url;
 
@@ -34,7 +35,7 @@ use weir_formats::names;
 pub use connect::cut_off;
 pub use gaps::Gaps;
 pub use keys::{DateOrder, DecimalMark, Keys, Missing, Mode, TimeUnit, Unknown};
-pub use mapping::{Mapping, Written};
+pub use mapping::{Mapping, NO_COLUMN, Written};
 pub use names::respell;
 pub use rows::{Converter, decode};
 pub use server::Server;

@@ -2,6 +2,7 @@
 //! can be kept as written or searched for fields, but not both. A test compares the two parsers.
 
 mod layout;
+pub mod quick;
 
 use std::borrow::Cow;
 use std::ops::Range;

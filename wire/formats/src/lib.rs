@@ -31,6 +31,7 @@ pub mod json;
 pub mod names;
 mod number;
 mod picker;
+pub mod short;
 pub mod time;
 pub mod types;
 #[cfg(feature = "url")]

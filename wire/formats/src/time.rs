@@ -1,6 +1,7 @@
 //! Reads times. [`read`] gives an instant. [`Parts`] keeps exactly what was written, for a
 //! caller that must not drop an offset or a fraction. [`TimeZone`] has the rules of local time.
 
+mod iso;
 mod spellings;
 mod zones;
 
@@ -12,6 +13,7 @@ use chrono::{DateTime, NaiveDate, Timelike};
 
 use crate::Number;
 
+pub use iso::iso_micros;
 pub use zones::TimeZone;
 
 /// The years 1 to 9999, in milliseconds since 1970.

@@ -7,8 +7,17 @@ use crate::{Batch, Error, Format, Input, Rejection, Role};
 
 /// The bytes that a record adds to its buffer, in two parts.
 pub(super) type Parts<'a> = [&'a [u8]; 2];
+/// A record, and what its encoding has read of it.
+#[derive(Default)]
+pub(super) struct Seen<'a> {
+    pub(super) record: &'a [u8],
+    pub(super) inputs: Option<&'a super::router::Inputs>,
+    #[cfg(feature = "parquet")]
+    pub(super) row: Option<super::parquet::Row<'a>>,
+}
+
 /// Gets a record's index, the record and its parts. It may return a reason to reject the record.
-pub(super) type Take<'a> = dyn FnMut(u32, &[u8], Parts<'_>) -> Result<Option<String>, Error> + 'a;
+pub(super) type Take<'a> = dyn FnMut(u32, &Seen<'_>, Parts<'_>) -> Result<Option<String>, Error> + 'a;
 
 /// When a buffer becomes a chunk of its file.
 #[derive(Clone, Copy)]
@@ -46,6 +55,12 @@ pub(super) trait File: Send {
         Ok(Vec::new())
     }
 
+    /// After its end, if it belongs to a table.
+    #[cfg(feature = "parquet")]
+    fn summary(&mut self) -> Option<super::parquet::Summary> {
+        None
+    }
+
     /// The memory that it needs until its end.
     fn held_bytes(&self) -> usize {
         0
@@ -75,7 +90,9 @@ impl Encoding for Text {
     }
 
     fn each_record(&self, batch: Batch<'_>, take: &mut Take<'_>) -> Result<Vec<Rejection>, Error> {
-        lines::each_record(batch, self.format, self.separator, |index, record, ending| take(index, record, [record, ending]))
+        lines::each_record(batch, self.format, self.separator, |index, record, ending| {
+            take(index, &Seen { record, ..Seen::default() }, [record, ending])
+        })
     }
 
     fn all_records(&self, batch: Batch<'_>, out: &mut dyn FnMut(Parts<'_>) -> Result<(), Error>) -> Result<Vec<Rejection>, Error> {

@@ -18,7 +18,10 @@ use crate::table;
 #[derive(Deserialize, JsonSchema)]
 pub struct Keys {
     /// The format of the files. By default, it is that of the records. `parquet` needs `columns`, or records with types.
-    format: Option<FileFormat>,
+    pub(super) format: Option<FileFormat>,
+    #[cfg(feature = "parquet")]
+    #[serde(skip)]
+    pub(super) is_for_table: bool,
     /// The end of each file's name, without the first dot. The default is `jsonl` for JSON, `csv`
     /// for CSV, `parquet` for Parquet, `txt` for lines and `bin` for other input. Except for Parquet,
     /// compression adds `.gz` or `.zst`.

@@ -2,6 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use weir_formats::short::append;
 use weir_formats::{Value, csv, json};
 
 use crate::error::{bad_data, broken};
@@ -48,6 +49,12 @@ pub fn write<E: From<Error>>(
             return Err(bad_data("the batch has null values, which a text file cannot hold, and does not say where the values end").into());
         }
     }
+    if separator == Separator::LineFeed
+        && format != Format::Csv
+        && let Some(lines) = plain_lines(batch)
+    {
+        return out(&lines).map(|()| Vec::new());
+    }
     each_record(batch, format, separator, |_, record, ending| {
         out(record)?;
         if !ending.is_empty() {
@@ -55,6 +62,25 @@ pub fn write<E: From<Error>>(
         }
         Ok(None)
     })
+}
+
+/// The fast path, for several bare records without a null or a line feed.
+fn plain_lines(batch: Batch<'_>) -> Option<Vec<u8>> {
+    if batch.count == 1 || !batch.absent.is_empty() || has_line_feed(batch.bytes) || batch.check_ends().is_err() {
+        return None;
+    }
+    let (mut lines, mut start) = (Vec::with_capacity(batch.bytes.len() + batch.ends.len()), 0);
+    for end in batch.ends.iter().map(|end| *end as usize) {
+        append(&mut lines, batch.bytes.get(std::mem::replace(&mut start, end)..end)?);
+        lines.push(b'\n');
+    }
+    Some(lines)
+}
+
+/// It never stops early, so the compiler can use vector instructions.
+#[cfg_attr(target_family = "wasm", target_feature(enable = "simd128"))]
+fn has_line_feed(bytes: &[u8]) -> bool {
+    bytes.iter().fold(u8::MAX, |least, byte| least.min(byte ^ b'\n')) == 0
 }
 
 /// Calls `take` with the index, the bytes and the added ending of each record that a file can hold.

@@ -3,28 +3,39 @@
 //! In reading order: a [`Table`] is the checked keys, with the [`kind`] of each column. [`cells`] converts
 //! a record into a *row*, which waits in its file's buffer. So a file with few records needs little
 //! memory, however many columns it has. [`file`] turns a buffer into a row group, and [`chunk`] encodes
-//! each of its columns. [`floats`] adapts their statistics to what readers expect. [`nested`] takes lists, maps
+//! each of its columns. [`statistics`] bounds their values. [`nested`] takes lists, maps
 //! and structs apart, and [`follow`] changes the table with the records' schema.
 
 mod cells;
 mod chunk;
+mod field;
 mod file;
 mod floats;
 mod follow;
 mod kind;
 mod nested;
+#[cfg(test)]
+mod properties;
+mod row;
+mod runs;
+mod statistics;
 mod table;
 #[cfg(test)]
 mod tests;
 
+use std::cell::RefCell;
 use std::sync::Arc;
 
 use super::Template;
-use super::encoding::{ChunkSize, Encoding, File, Take};
+use super::encoding::{ChunkSize, Encoding, File, Seen, Take};
+use super::router::Inputs;
 use crate::table::{Converter, Mapping};
 use crate::{Batch, Error, Format, Input, Rejection, Role};
-use cells::Cells;
+use cells::{Cells, Target};
+pub use field::{Content, Field};
 pub(super) use follow::Follower;
+pub use row::Row;
+pub use statistics::{Statistics, Summary, integer};
 use table::Column;
 pub(super) use table::{ColumnUnit, Columns, Missing, Table};
 
@@ -36,7 +47,9 @@ const GROUP_BYTES: usize = 16 << 20;
 pub(super) struct Encoder {
     table: Arc<Table>,
     /// It has the order of a row's cells. A field that only fills the prefix has no column, and no cell.
-    mapping: Mapping<Option<Column>>,
+    mapping: Mapping<Target>,
+    /// The file's columns, in that order.
+    order: Vec<Column>,
     /// The columns that also fill a folder of their name.
     also_folders: Vec<String>,
 }
@@ -44,20 +57,28 @@ pub(super) struct Encoder {
 impl Encoder {
     /// Fails if the input has no fields, or a CSV header that does not fit.
     pub(super) fn new(table: &Arc<Table>, prefix: &Template, time_field: Option<&str>, input: &Input) -> Result<Self, Error> {
-        let mut fields: Vec<_> = table.columns.iter().map(|(name, column)| (name.clone(), Some(*column))).collect();
-        for name in prefix.fields().chain(time_field) {
+        let target = |column| Target { column, input: None };
+        let mut fields: Vec<_> = table.columns.iter().map(|(name, column)| (name.clone(), target(Some(*column)))).collect();
+        for (index, name) in prefix.fields().chain(time_field).enumerate() {
             // `a.b` may lie inside the object `a`, so a record need not have that key.
             let is_optional = name.contains('.') && input.format == Format::Json;
             if fields.iter().all(|(known, _)| known != name) && !(is_optional && table.missing == Missing::Reject) {
-                fields.push((name.to_owned(), None));
+                fields.push((name.to_owned(), target(None)));
+            }
+            if let Some((_, target)) = fields.iter_mut().find(|(known, _)| known == name && !is_optional && input.format == Format::Json) {
+                target.input = Some(index);
             }
         }
-        let mapping = Mapping::declared(fields, table.missing.into(), table.unknown, input)?;
+        let is_table = table.columns.iter().any(|(_, column)| column.id.is_some());
+        let mapping = Mapping::declared(fields, is_table, table.missing.into(), table.unknown, input)?;
+        let order =
+            mapping.written.iter().flat_map(|written| &written.kind.column).flat_map(|column| table.leaves(column)).copied().collect();
         let folders = prefix.folder_keys();
         let names = table.columns.iter().map(|(name, _)| name);
         Ok(Self {
             table: table.clone(),
             mapping,
+            order,
             also_folders: names.filter(|name| folders.iter().any(|folder| folder.to_lowercase() == name.to_lowercase())).cloned().collect(),
         })
     }
@@ -69,21 +90,25 @@ impl Encoding for Encoder {
     }
 
     fn each_record(&self, batch: Batch<'_>, take: &mut Take<'_>) -> Result<Vec<Rejection>, Error> {
-        let (mut converter, mut row, mut rejections) = (Converter::new(Cells(&self.table), &self.mapping), Vec::new(), Vec::new());
+        let inputs = RefCell::<Inputs>::default();
+        let (mut converter, mut row, mut rejections) = (Converter::new(Cells(&self.table, &inputs), &self.mapping), Vec::new(), Vec::new());
         for (index, record) in batch.values()? {
             let reason = match cells::write_row(&mut row, |row| converter.append(record, row)) {
-                Ok(()) => take(index, record.unwrap_or_default(), [&row, &[]])?,
+                Ok(()) => {
+                    let (record, cells) = (record.unwrap_or_default(), Some(Row { bytes: &row, order: &self.order }));
+                    take(index, &Seen { record, inputs: Some(&inputs.borrow()), row: cells }, [&row, &[]])?
+                }
                 Err(reason) => Some(reason),
             };
-            rejections.extend(reason.map(|reason| Rejection { index, reason }));
+            if let Some(reason) = reason {
+                rejections.push(Rejection { index, reason });
+            }
         }
         Ok(rejections)
     }
 
     fn begin_file(&self) -> Result<Box<dyn File>, Error> {
-        let order =
-            self.mapping.written.iter().flat_map(|written| &written.kind).flat_map(|column| self.table.leaves(column)).copied().collect();
-        Ok(Box::new(file::ParquetFile::new(self.table.clone(), order)?))
+        Ok(Box::new(file::ParquetFile::new(self.table.clone(), self.order.clone())?))
     }
 
     fn warn(&self, input: &Input, role: Role) {

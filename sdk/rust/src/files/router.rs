@@ -3,12 +3,37 @@
 use std::borrow::Cow;
 
 use chrono::{DateTime, Datelike, FixedOffset};
+use weir_formats::short::{Interner, append};
 use weir_formats::time::{self, Problem, TimeZone, Unit};
 use weir_formats::{Field, Picked, Picker, Rows, Slot};
 
 use super::Template;
+use super::encoding::Seen;
 use crate::error::refused;
 use crate::{Error, Format};
+
+const STEMS_KEPT: usize = 1024;
+
+/// A record's text for each field of the template, and then for the time. `None` if it is not known.
+#[derive(Default)]
+pub(super) struct Inputs(Vec<Option<Vec<u8>>>);
+
+impl Inputs {
+    pub(super) fn set(&mut self, index: usize, text: Option<&[u8]>) {
+        if self.0.len() <= index {
+            self.0.resize(index + 1, None);
+        }
+        let Some(own) = self.0.get_mut(index) else { return };
+        let Some(text) = text else { return *own = None };
+        let own = own.get_or_insert_default();
+        own.clear();
+        append(own, text);
+    }
+
+    fn get(&self, index: usize) -> &[u8] {
+        self.0.get(index).and_then(Option::as_deref).unwrap_or_default()
+    }
+}
 
 /// A template that is bound to the input's format and columns.
 pub struct Router {
@@ -23,8 +48,13 @@ pub struct Router {
     zone: TimeZone,
     /// The zone of text in the time field that has no offset.
     field_zone: TimeZone,
+    has_seconds: bool,
     /// Reused for every record.
-    stem: String,
+    inputs: Inputs,
+    key: Vec<u8>,
+    /// The latest stems, and the times and fields that gave them.
+    stems: Vec<String>,
+    keys: Interner,
     absent: Absent,
 }
 
@@ -67,7 +97,11 @@ impl Router {
             unit: None,
             zone,
             field_zone,
-            stem: String::new(),
+            has_seconds: template.has_seconds(),
+            inputs: Inputs::default(),
+            key: Vec::new(),
+            stems: Vec::new(),
+            keys: Interner::default(),
             absent: Absent::default(),
         })
     }
@@ -86,18 +120,60 @@ impl Router {
     /// Returns the record's stem, or the reason to reject the record. `time_ms` gives the date if
     /// there is no time field.
     pub fn stem(&mut self, record: &[u8], time_ms: i64) -> Result<&str, String> {
-        let record = self.picker.as_mut().map(|picker| picker.pick(record)).transpose()?;
-        let field = record.as_ref().zip(self.time.as_ref());
-        let time_ms = field.map_or(Ok(time_ms), |(record, slot)| read_time(record, slot, &self.field_zone, self.unit, time_ms))?;
-        let offset = FixedOffset::east_opt((self.zone.offset_ms(time_ms) / 1000) as i32);
+        let mut inputs = std::mem::take(&mut self.inputs);
+        let number = self.pick(record, &mut inputs).and_then(|()| self.route(&inputs, time_ms));
+        self.inputs = inputs;
+        Ok(self.stems.get(number?).map_or("", String::as_str))
+    }
+
+    /// The same, without a second look at a record whose encoding has found all fields.
+    pub(super) fn stem_of(&mut self, seen: &Seen<'_>, time_ms: i64) -> Result<&str, String> {
+        let count = self.slots.len() + usize::from(self.time.is_some());
+        match seen.inputs.filter(|inputs| inputs.0.len() == count && inputs.0.iter().all(Option::is_some)) {
+            Some(inputs) => self.route(inputs, time_ms).map(|number| self.stems.get(number).map_or("", String::as_str)),
+            None => self.stem(seen.record, time_ms),
+        }
+    }
+
+    fn pick(&mut self, record: &[u8], inputs: &mut Inputs) -> Result<(), String> {
+        let Some(record) = self.picker.as_mut().map(|picker| picker.pick(record)).transpose()? else { return Ok(()) };
+        self.slots
+            .iter()
+            .chain(&self.time)
+            .enumerate()
+            .try_for_each(|(index, slot)| text(&record, slot).map(|text| inputs.set(index, Some(&text))))
+    }
+
+    /// Returns an index into `stems`.
+    fn route(&mut self, inputs: &Inputs, time_ms: i64) -> Result<usize, String> {
+        let read = |slot| read_time(inputs.get(self.slots.len()), slot, &self.field_zone, self.unit, time_ms);
+        let time_ms = self.time.as_ref().map_or(Ok(time_ms), read)?;
+        let offset_ms = self.zone.offset_ms(time_ms);
+        let moment = if self.has_seconds { time_ms.div_euclid(1000) } else { time_ms.saturating_add(offset_ms).div_euclid(60_000) };
+        self.key.clear();
+        self.key.extend(moment.to_le_bytes());
+        for text in (0..self.slots.len()).map(|index| inputs.get(index)) {
+            self.key.extend((text.len() as u32).to_le_bytes());
+            append(&mut self.key, text);
+        }
+        self.keys.get(&self.key).map_or_else(|| self.render(inputs, time_ms, offset_ms), Ok)
+    }
+
+    #[inline(never)]
+    fn render(&mut self, inputs: &Inputs, time_ms: i64, offset_ms: i64) -> Result<usize, String> {
+        let offset = FixedOffset::east_opt((offset_ms / 1000) as i32);
         let time = DateTime::from_timestamp_millis(time_ms).zip(offset).map(|(time, offset)| time.with_timezone(&offset));
         let time = time.filter(|time| (0..=9999).contains(&time.year()));
         let time = time.ok_or_else(|| format!("the record's timestamp {time_ms} is outside the years 0 to 9999"))?;
-        let value = |index| record.as_ref().zip(self.slots.get(index)).map_or(Ok(Cow::default()), |(record, slot)| text(record, slot));
         let absent = self.absent.0.get_or_insert_with(|| self.template.fields().map(str::to_owned).enumerate().collect());
-        absent.retain(|(index, _)| value(*index).is_ok_and(|value| value.is_empty()));
-        self.template.render(time, value, &mut self.stem)?;
-        Ok(&self.stem)
+        absent.retain(|(index, _)| inputs.get(*index).is_empty());
+        let mut stem = String::new();
+        self.template.render(time, |index| Ok(inputs.get(index).into()), &mut stem)?;
+        if self.stems.len() >= STEMS_KEPT {
+            (self.keys, self.stems) = Default::default();
+        }
+        self.stems.push(stem);
+        Ok(self.keys.add(&self.key))
     }
 }
 
@@ -109,11 +185,11 @@ fn text<'a>(record: &Picked<'a>, slot: &Slot) -> Result<Cow<'a, [u8]>, String> {
         .ok_or_else(|| format!("the field `{}` is not a valid string, a number or a boolean", slot.field.name()))
 }
 
-fn read_time(record: &Picked<'_>, slot: &Slot, zone: &TimeZone, unit: Option<Unit>, now_ms: i64) -> Result<i64, String> {
+fn read_time(text: &[u8], slot: &Slot, zone: &TimeZone, unit: Option<Unit>, now_ms: i64) -> Result<i64, String> {
     /// From 2032 to 2036, some counts of seconds also spell a date. A current one is still a count.
     const CURRENT_MS: u64 = 30 * 86_400_000;
-    let text = text(record, slot)?;
-    time::read(&text, zone, unit).map(|time| time.ms).or_else(|problem| {
+
+    time::read(text, zone, unit).map(|time| time.ms).or_else(|problem| {
         let problem = match problem {
             Problem::Ambiguous(ms) if ms.abs_diff(now_ms) < CURRENT_MS => return Ok(ms),
             _ if text.is_empty() => "is missing, null or empty",

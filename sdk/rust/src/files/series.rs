@@ -1,10 +1,14 @@
 //! The files of one stem, which follow each other. Only the newest can be open.
 
+use std::collections::BTreeMap;
 use std::mem::take;
+
+use weir_formats::short::{Interner, append};
 
 use super::Piece;
 use super::encoding::{ChunkSize, Encoding, File, Parts};
 use crate::Error;
+use crate::error::broken;
 
 /// What all series of a writer share.
 pub(super) struct Shared<'a> {
@@ -23,6 +27,44 @@ pub(super) struct Totals {
     /// The stems whose buffers become chunks after this batch.
     pub(super) due: Vec<String>,
     pub(super) pieces: Vec<Piece>,
+    /// By the stem and the number of each ended file of a table.
+    #[cfg(feature = "parquet")]
+    pub(super) summaries: BTreeMap<(String, u32), super::parquet::Summary>,
+}
+
+/// All series of a writer, in the order of their stems.
+#[derive(Default)]
+pub(super) struct ByStem {
+    places: BTreeMap<String, usize>,
+    /// A faster way to the same places.
+    quick: Interner,
+    all: Vec<Series>,
+}
+
+impl ByStem {
+    #[inline]
+    pub(super) fn get_or_add(&mut self, stem: &str) -> Result<&mut Series, Error> {
+        let place = self.quick.get(stem.as_bytes()).unwrap_or_else(|| {
+            *self.places.entry(stem.to_owned()).or_insert_with(|| {
+                self.all.push(Series::default());
+                self.quick.add(stem.as_bytes())
+            })
+        });
+        self.all.get_mut(place).ok_or_else(|| broken("a stem has no files"))
+    }
+
+    pub(super) fn get_mut(&mut self, stem: &str) -> Option<&mut Series> {
+        self.all.get_mut(*self.places.get(stem)?)
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&String, &Series)> {
+        self.places.iter().filter_map(|(stem, place)| Some((stem, self.all.get(*place)?)))
+    }
+
+    pub(super) fn iter_mut(&mut self) -> impl Iterator<Item = (&String, &mut Series)> {
+        let mut all: Vec<_> = self.all.iter_mut().map(Some).collect();
+        self.places.iter().filter_map(move |(stem, place)| Some((stem, all.get_mut(*place)?.take()?)))
+    }
 }
 
 #[derive(Default)]
@@ -58,9 +100,9 @@ impl Series {
             self.buffer.reserve_exact(before.min(most_bytes.saturating_sub(before)).max(added));
             shared.totals.held_bytes += self.buffer.capacity() - capacity;
         }
-        self.buffer.extend_from_slice(first);
+        append(&mut self.buffer, first);
         if !second.is_empty() {
-            self.buffer.extend_from_slice(second);
+            append(&mut self.buffer, second);
         }
         self.records = self.records.saturating_add(1);
         if self.buffer.len() >= most_bytes || self.records >= most_records {
@@ -91,6 +133,8 @@ impl Series {
         let (number, is_last) = (self.number, must_end || shared.roll_bytes.is_some_and(|limit| self.file_bytes >= limit));
         if is_last {
             let end = file.end()?;
+            #[cfg(feature = "parquet")]
+            shared.totals.summaries.extend(file.summary().map(|summary| ((stem.to_owned(), number), summary)));
             bytes.reserve_exact(end.len());
             bytes.extend(end);
             *self = Self { number: number.saturating_add(1), ..Self::default() };

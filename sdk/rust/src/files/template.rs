@@ -69,6 +69,10 @@ impl Template {
         self.0.iter().any(|part| matches!(part, Part::Date { .. }))
     }
 
+    pub(super) fn has_seconds(&self) -> bool {
+        self.0.iter().any(|part| matches!(part, Part::Date { letter: 'S' | 's', .. }))
+    }
+
     /// A warning about date parts that are valid, but rarely meant.
     pub(super) fn hazard(&self) -> Option<&'static str> {
         let has = |wanted| self.0.iter().any(|part| matches!(part, Part::Date { letter, .. } if *letter == wanted));

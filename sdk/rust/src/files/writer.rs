@@ -1,10 +1,12 @@
 //! Turns the batches of one transaction into the bytes of its files.
 
+#[cfg(feature = "parquet")]
+pub mod table;
+
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
 use super::encoding::{ChunkSize, Encoding, Parts};
-use super::series::{Series, Shared, Totals};
+use super::series::{ByStem, Shared, Totals};
 use super::{Router, Settings};
 use crate::{Batch, Error, Input, Rejection};
 
@@ -31,7 +33,7 @@ pub struct Writer {
     #[cfg(feature = "parquet")]
     follower: Option<Box<super::parquet::Follower>>,
     roll_bytes: Option<u64>,
-    series: BTreeMap<String, Series>,
+    series: ByStem,
     totals: Totals,
     records: u64,
 }
@@ -39,6 +41,8 @@ pub struct Writer {
 enum Stems {
     Fixed(String),
     Routed(Box<Router>),
+    #[cfg(feature = "parquet")]
+    Partitioned(Box<dyn table::Partitioner>),
 }
 
 impl Writer {
@@ -55,7 +59,7 @@ impl Writer {
             #[cfg(feature = "parquet")]
             follower: super::parquet::Follower::new(settings, input).map(Box::new),
             roll_bytes,
-            series: BTreeMap::new(),
+            series: ByStem::default(),
             totals: Totals::default(),
             records: 0,
         })
@@ -86,14 +90,15 @@ impl Writer {
         let encoding = shared.encoding;
         let rejections = match stems {
             Stems::Fixed(stem) => {
-                let series = all.entry(stem.clone()).or_default();
+                let series = all.get_or_add(stem)?;
                 encoding.all_records(batch, &mut |parts| series.append(stem, parts, &mut shared))?
             }
-            Stems::Routed(router) => encoding.each_record(batch, &mut |index, record, parts| match router
-                .stem(record, batch.timestamp_ms(index).unwrap_or(now_ms))
-            {
-                Ok(stem) => append(all, stem, parts, &mut shared).map(|()| None),
-                Err(reason) => Ok(Some(reason)),
+            Stems::Routed(router) => encoding.each_record(batch, &mut |index, seen, parts| {
+                append(all, router.stem_of(seen, batch.timestamp_ms(index).unwrap_or(now_ms)), parts, &mut shared)
+            })?,
+            #[cfg(feature = "parquet")]
+            Stems::Partitioned(partitioner) => encoding.each_record(batch, &mut |_, seen, parts| {
+                append(all, partitioner.stem(seen.row.ok_or_else(|| crate::error::broken("a record has no row"))?), parts, &mut shared)
             })?,
         };
         for stem in std::mem::take(&mut shared.totals.due) {
@@ -166,7 +171,7 @@ impl Writer {
         self.totals.held_bytes
     }
 
-    fn parts(&mut self) -> (&mut Stems, &mut BTreeMap<String, Series>, Shared<'_>) {
+    fn parts(&mut self) -> (&mut Stems, &mut ByStem, Shared<'_>) {
         let size = self.encoding.chunk_size();
         let due_bytes = self.roll_bytes.map_or(size.due_bytes, |limit| limit.min(size.due_bytes as u64) as usize);
         let size = ChunkSize { due_bytes, ..size };
@@ -178,10 +183,10 @@ impl Writer {
     }
 }
 
-/// Allocates only for a new stem.
-fn append(all: &mut BTreeMap<String, Series>, stem: &str, parts: Parts<'_>, shared: &mut Shared<'_>) -> Result<(), Error> {
-    match all.get_mut(stem) {
-        Some(series) => series.append(stem, parts, shared),
-        None => all.entry(stem.to_owned()).or_default().append(stem, parts, shared),
+/// Returns the reason if the record has no stem.
+fn append(all: &mut ByStem, stem: Result<&str, String>, parts: Parts<'_>, shared: &mut Shared<'_>) -> Result<Option<String>, Error> {
+    match stem {
+        Ok(stem) => all.get_or_add(stem)?.append(stem, parts, shared).map(|()| None),
+        Err(reason) => Ok(Some(reason)),
     }
 }

@@ -9,7 +9,13 @@ use crate::{Error, Input};
 
 impl<T: Clone> Mapping<T> {
     /// Each column is nullable, and the field of its name fills it.
-    pub(crate) fn declared(columns: Vec<(String, T)>, missing: Missing, unknown: Unknown, input: &Input) -> Result<Self, Error> {
+    pub(crate) fn declared(
+        columns: Vec<(String, T)>,
+        is_table: bool,
+        missing: Missing,
+        unknown: Unknown,
+        input: &Input,
+    ) -> Result<Self, Error> {
         let keys = Keys {
             table: String::new(),
             mode: Mode::default(),
@@ -28,6 +34,13 @@ impl<T: Clone> Mapping<T> {
             labels_kept_s: 0,
         };
         let columns = columns.into_iter().map(|(name, kind)| Column { name, fill: Fill::Null, not_null: false, is_primary: false, kind });
-        Self::of(Origin::Config, columns.collect(), |column| Ok(column.kind.clone()), &keys, "the files", input)
+        Self::of(
+            if is_table { Origin::Format } else { Origin::Config },
+            columns.collect(),
+            |column| Ok(column.kind.clone()),
+            &keys,
+            "the files",
+            input,
+        )
     }
 }

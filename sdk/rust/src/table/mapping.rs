@@ -5,6 +5,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use weir_formats::json::Layout;
+use weir_formats::short::Interner;
 
 use super::changes::{Deletes, Part, no_mark};
 use super::names::{bare, has_indent, respell};
@@ -17,6 +18,8 @@ use crate::{Error, Format, Input};
 /// How many dropped fields an instance names, and how much of each name.
 const MAX_NAMED: usize = 20;
 const MAX_NAME_BYTES: usize = 100;
+/// Part of the reason for rejecting a record with an unknown field.
+pub const NO_COLUMN: &str = "has no written column";
 const OTHER_CASE: &str = "differs from its column only in case or spacing";
 
 thread_local! {
@@ -42,6 +45,8 @@ pub struct Mapping<T> {
     pub(super) places: BTreeMap<String, usize>,
     /// For the fast path of JSON.
     pub(super) flat: [Layout; 2],
+    /// The same as `places`, for the written fields.
+    pub(super) names: Interner,
     /// For CSV only.
     pub(super) header: Option<Vec<Use>>,
     /// For the field of each column that is not written: why, and how to write it.
@@ -62,6 +67,8 @@ pub(super) enum Origin {
     Catalogue,
     /// From the key `columns`.
     Config,
+    /// From a table format.
+    Format,
     /// From a database, into which the sink adds them.
     Schema,
 }
@@ -175,7 +182,10 @@ impl<T> Mapping<T> {
         });
         let (key, deletes, takes_changes) = (config.key.clone(), config.deletes.clone(), mark.is_some() || version.is_some());
         let (missing, unknown, flat) = (*missing, *unknown, flat::layouts(&written));
+        let mut names = Interner::default();
+        written.iter().for_each(|one| _ = names.add(one.field.as_bytes()));
         let mut mapping = Self {
+            names,
             written,
             defaulted,
             key,
@@ -254,10 +264,7 @@ impl<T> Mapping<T> {
             return Ok(());
         }
         if self.unknown == Unknown::Reject {
-            return Err(format!(
-                "the field {field:?} has no written column; {}, or set `unknown_fields: ignore` to drop it",
-                self.advice(field)
-            ));
+            return Err(format!("the field {field:?} {NO_COLUMN}; {}, or set `unknown_fields: ignore` to drop it", self.advice(field)));
         }
         let shown = field.split_at(field.floor_char_boundary(MAX_NAME_BYTES)).0;
         if NAMED.with_borrow_mut(|named| named.len() < MAX_NAMED && !named.contains(shown) && named.insert(shown.into())) {
@@ -274,8 +281,11 @@ impl<T> Mapping<T> {
     fn advice(&self, field: &str) -> String {
         match (self.unwritten.get(field), self.similar(field)) {
             (Some(why), _) => why.clone(),
-            (_, Some(Written { column, .. })) if self.origin == Origin::Config => {
+            (_, Some(Written { column, .. })) if matches!(self.origin, Origin::Config | Origin::Format) => {
                 format!("to write it, give the column {column:?} its name")
+            }
+            _ if self.origin == Origin::Format => {
+                "to write it, add its column to the table or to `columns`, or set `add_columns: true` for records with types".into()
             }
             _ if self.origin == Origin::Config => "to write it, add it to `columns`, or to `types` if the sink has none".into(),
             (_, Some(Written { column, .. })) => {
@@ -300,7 +310,7 @@ impl<T> Mapping<T> {
         match self.missing_in_schema.filter(is_due).unwrap_or(self.missing) {
             Missing::SetNull => Ok(Value::Null),
             Missing::Default => Ok(Value::Default),
-            Missing::Reject if self.origin == Origin::Config => {
+            Missing::Reject if matches!(self.origin, Origin::Config | Origin::Format) => {
                 Err(format!("the field {field:?} is missing; to write null instead, remove `missing_fields: reject`"))
             }
             Missing::Reject => {

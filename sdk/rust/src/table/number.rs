@@ -107,12 +107,12 @@ pub fn integer(number: &[u8], may_round: bool) -> Option<String> {
 /// The number in units of its last decimal, if it has `scale` of them: `1.5` is 150 with a scale of 2.
 #[inline]
 pub fn units(number: &[u8], scale: usize, may_round: bool) -> Result<i128, &'static str> {
-    plain_units(number, scale).map_or_else(|| other_units(number.trim_ascii(), scale, may_round), Ok)
+    plain_units(number, scale).map_or_else(|| other_units(number.trim_ascii(), scale, may_round), |units| Ok(units.into()))
 }
 
 /// The fast path, for a short number such as `-12` or `1.50` that needs no rounding.
-#[inline]
-fn plain_units(number: &[u8], scale: usize) -> Option<i128> {
+#[inline(always)]
+pub(crate) fn plain_units(number: &[u8], scale: usize) -> Option<i64> {
     let digits = number.strip_prefix(b"-").unwrap_or(number);
     let (mut units, mut point) = (0_u64, None);
     for (at, byte) in digits.iter().enumerate() {
@@ -126,7 +126,7 @@ fn plain_units(number: &[u8], scale: usize) -> Option<i128> {
     if whole == 0 || decimals > scale || whole + scale > U64_DIGITS {
         return None;
     }
-    let units = i128::from((decimals..scale).fold(units, |units, _| units * 10));
+    let units = i64::try_from((decimals..scale).fold(units, |units, _| units * 10)).ok()?;
     Some(if digits.len() < number.len() { -units } else { units })
 }
 

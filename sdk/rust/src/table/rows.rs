@@ -4,6 +4,7 @@ use weir_formats::{csv, json};
 
 use super::changes::{Part, is_delete};
 use super::mapping::{Mark, Use};
+use super::shuffled::Shuffled;
 use super::{Dialect, Mapping, Value, Written, flat};
 use crate::schema::Schema;
 
@@ -14,6 +15,7 @@ pub struct Converter<'a, D: Dialect> {
     dialect: D,
     mapping: &'a Mapping<D::Type>,
     fields: Vec<Option<&'a str>>,
+    shuffled: Shuffled<'a>,
     /// Whether the current record is a delete.
     is_delete: bool,
     schema: Option<&'a Schema>,
@@ -22,7 +24,7 @@ pub struct Converter<'a, D: Dialect> {
 impl<'a, D: Dialect> Converter<'a, D> {
     /// Make one for each batch.
     pub fn new(dialect: D, mapping: &'a Mapping<D::Type>) -> Self {
-        Self { dialect, mapping, fields: Vec::new(), is_delete: false, schema: None }
+        Self { dialect, mapping, fields: Vec::new(), shuffled: Shuffled::default(), is_delete: false, schema: None }
     }
 
     /// With the batch's schema, for `add_columns`.
@@ -36,6 +38,7 @@ impl<'a, D: Dialect> Converter<'a, D> {
         match &self.mapping.header {
             Some(header) => self.csv(header, record, out),
             None if !self.mapping.takes_changes && flat::append(&self.dialect, self.mapping, record, out) => Ok(()),
+            None if !self.mapping.takes_changes && self.shuffled.append(&self.dialect, self.mapping, self.schema, record, out) => Ok(()),
             None => self.json(record, out),
         }
         .inspect_err(|_| out.truncate(start))?;
@@ -46,6 +49,7 @@ impl<'a, D: Dialect> Converter<'a, D> {
         Ok(())
     }
 
+    #[inline(never)]
     fn csv(&mut self, header: &[Use], row: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
         if let Some(Mark { field, index }) = &self.mapping.mark {
             self.is_delete = is_delete(field, csv::fields(row).nth(*index).transpose()?.flatten().as_deref())?;
@@ -65,7 +69,8 @@ impl<'a, D: Dialect> Converter<'a, D> {
         fields.next().map_or(Ok(()), |_| Err(TOO_MANY.into()))
     }
 
-    fn json(&mut self, record: &'a [u8], out: &mut Vec<u8>) -> Result<(), String> {
+    #[inline(never)]
+    pub(crate) fn json(&mut self, record: &'a [u8], out: &mut Vec<u8>) -> Result<(), String> {
         let (mapping, mut next, mut unknown) = (self.mapping, 0, Vec::new());
         self.fields.clear();
         self.fields.resize(mapping.written.len() + 1, None);

@@ -4,13 +4,18 @@
 //! [`PRESENT`] and the value in Parquet's plain encoding. A boolean takes a whole byte. [`super::nested`] has the
 //! cells of lists, maps and structs.
 
+use std::cell::RefCell;
+
 use parquet::basic::Type as Physical;
 use weir_formats::json::{self, Depth};
+use weir_formats::short::append;
+use weir_formats::time::iso_micros;
 
-use super::kind::Kind;
+use super::kind::{Kind, WIDE_BYTES};
 use super::table::{Column, ColumnUnit, Table};
+use crate::files::router::Inputs;
 use crate::table::time::Shape;
-use crate::table::{Dialect, Value, bytes, number};
+use crate::table::{Dialect, Value, bytes, decode, number};
 
 pub(super) const NULL: u8 = 0;
 const PRESENT: u8 = 1;
@@ -23,6 +28,9 @@ const NO_DAYS: &str = "the number is no count of whole days within the years 1 t
 const DAYS: std::ops::RangeInclusive<i128> = -719_162..=2_932_896;
 const NO_JSON: &str = "the value is not valid JSON; give the column the type string";
 const NO_BYTES: &str = "the value is not base64, or not hexadecimal for `bytes(hex)`; give the column the type string";
+const OTHER_LENGTH: &str = "the value has another number of bytes than its column's fixed length";
+const REQUIRED: &str = "the column is required, but the field is missing or null; fill it in a `map` step, or make the column optional";
+const UNSUPPORTED: &str = "Weir cannot write the column's type; remove the field in a `map` step";
 const NO_UUID: &str = "the value is not a UUID; give the column the type string";
 const NO_UTF8: &str = "the text is not valid UTF-8; convert the input's encoding";
 const BEYOND_INT: &str = "the number does not fit 32 bits; give the column the type long";
@@ -35,7 +43,7 @@ type Checked = Result<(), &'static str>;
 #[inline]
 pub(super) fn write_row(row: &mut Vec<u8>, convert: impl FnOnce(&mut Vec<u8>) -> Result<(), String>) -> Result<(), String> {
     row.clear();
-    row.extend_from_slice(&[0; LENGTH_BYTES]);
+    row.extend([0; LENGTH_BYTES]);
     convert(row)?;
     if let Some((length, cells)) = row.split_first_chunk_mut::<LENGTH_BYTES>() {
         *length = (cells.len() as u32).to_le_bytes();
@@ -43,22 +51,33 @@ pub(super) fn write_row(row: &mut Vec<u8>, convert: impl FnOnce(&mut Vec<u8>) ->
     Ok(())
 }
 
-pub(super) struct Cells<'a>(pub(super) &'a Table);
+/// Where a field goes.
+#[derive(Clone, Copy)]
+pub(super) struct Target {
+    pub(super) column: Option<Column>,
+    /// Its index among the router's inputs.
+    pub(super) input: Option<usize>,
+}
+
+/// With the texts that the current record gives its router.
+pub(super) struct Cells<'a>(pub(super) &'a Table, pub(super) &'a RefCell<Inputs>);
 
 impl Dialect for Cells<'_> {
-    type Type = Option<Column>;
+    type Type = Target;
 
-    #[inline]
-    fn takes_json(&self, to: &Self::Type) -> bool {
-        matches!(to, Some(Column { kind: Kind::Json | Kind::Nested(_), .. }))
+    #[inline(always)]
+    fn takes_json(&self, to: &Target) -> bool {
+        matches!(to.column, Some(Column { kind: Kind::Json | Kind::Nested(_), .. }))
     }
 
-    #[inline]
-    fn value(&self, to: &Self::Type, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
-        match to {
-            Some(Column { kind: Kind::Nested(tree), .. }) => self.0.trees.get(*tree).ok_or(NESTED)?.write(self, value, out),
-            Some(column) => Ok(self.cell(column, value, out)?),
-            None => Ok(()),
+    #[inline(always)]
+    fn value(&self, to: &Target, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+        if let Some(index) = to.input {
+            self.keep_for_router(index, value);
+        }
+        match &to.column {
+            Some(column) if self.quick(column, value, out).is_none() => self.any(column, value, out),
+            _ => Ok(()),
         }
     }
 
@@ -68,13 +87,66 @@ impl Dialect for Cells<'_> {
 }
 
 impl Cells<'_> {
+    fn keep_for_router(&self, index: usize, value: Value<'_>) {
+        let text = match value {
+            Value::Text(text) | Value::Literal(text) => Some(text),
+            Value::PlainText(text) if text.is_ascii() || json::utf8(text).is_ok() => Some(text),
+            Value::Null | Value::Default => Some(&[][..]),
+            _ => None,
+        };
+        self.1.borrow_mut().set(index, text);
+    }
+
+    /// The fast path of [`Cells::cell`], for usual values. `None` appends nothing.
+    #[inline(always)]
+    pub(super) fn quick(&self, column: &Column, value: Value<'_>, out: &mut Vec<u8>) -> Option<()> {
+        let (Value::Cell(text) | Value::Text(text) | Value::PlainText(text) | Value::Literal(text)) = value else { return None };
+        let number = match column.kind {
+            Kind::String if text.is_ascii() || json::utf8(text).is_ok() => {
+                out.push(PRESENT);
+                out.extend((text.len() as u32).to_le_bytes());
+                append(out, text);
+                return Some(());
+            }
+            Kind::Timestamp => match iso_micros(text)? {
+                (micros, Some(zone)) => micros - zone.minutes * 60_000_000,
+                (micros, None) => self.0.zone.to_utc(micros.div_euclid(1000)) * 1000 + micros.rem_euclid(1000),
+            },
+            Kind::LocalTimestamp => iso_micros(text).filter(|(_, zone)| zone.is_none())?.0,
+            _ if self.0.decimal_mark.is_some() => return None,
+            Kind::Int | Kind::Long => number::plain_units(text, 0)?,
+            Kind::Decimal { scale, limit, .. } => {
+                number::plain_units(text, scale.into()).filter(|units| u128::from(units.unsigned_abs()) < limit)?
+            }
+            _ => return None,
+        };
+        let width = column.width.filter(|width| *width == 8 || *width == 4 && i32::try_from(number).is_ok())?;
+        out.push(PRESENT);
+        out.extend(number.to_le_bytes());
+        out.truncate(out.len() + width - 8);
+        Some(())
+    }
+
+    #[inline(never)]
+    fn any(&self, column: &Column, value: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+        match (column.kind, value) {
+            (Kind::Nested(tree), _) => self.0.trees.get(tree).ok_or(NESTED)?.write(self, value, out),
+            (Kind::Unsupported, Value::Null | Value::Default | Value::Cell([])) => Ok(()),
+            (Kind::Unsupported, _) => Err(UNSUPPORTED.into()),
+            (_, Value::Default) if let Some(default) = self.0.defaults.get(&column.place) => {
+                Ok(decode(default, |value| self.cell(column, value, out))?)
+            }
+            _ => Ok(self.cell(column, value, out)?),
+        }
+    }
+
     #[inline]
     pub(super) fn cell(&self, column: &Column, value: Value<'_>, out: &mut Vec<u8>) -> Checked {
         use Kind::{Decimal, Double, Float, Int, Json, Long};
         let is_empty = matches!(value, Value::Cell([])) && column.kind != Kind::String;
         if is_empty || matches!(value, Value::Null | Value::Default | Value::Unused) {
             out.push(NULL);
-            return Ok(());
+            return if column.required { Err(REQUIRED) } else { Ok(()) };
         }
         out.push(PRESENT);
         match (value, column.kind) {
@@ -108,11 +180,11 @@ impl Cells<'_> {
             Kind::Long => out.extend(i64::try_from(number::units(text, 0, may_round)?).map_err(|_| BEYOND_LONG)?.to_le_bytes()),
             Kind::Float => out.extend(number::float::<f32>(text, f32::DIGITS, may_round)?.to_le_bytes()),
             Kind::Double => out.extend(number::float::<f64>(text, f64::DIGITS, may_round)?.to_le_bytes()),
-            Kind::Decimal { scale, limit, .. } => match (number::units(text, scale.into(), may_round)?, kind.physical()) {
+            Kind::Decimal { scale, limit, wide_bytes, .. } => match (number::units(text, scale.into(), may_round)?, kind.physical()) {
                 (units, _) if units.unsigned_abs() >= limit => return Err(BEYOND_DECIMAL),
                 (units, Physical::INT32) => out.extend((units as i32).to_le_bytes()),
                 (units, Physical::INT64) => out.extend((units as i64).to_le_bytes()),
-                (units, _) => out.extend(units.to_be_bytes()),
+                (units, _) => out.extend(units.to_be_bytes().into_iter().skip(WIDE_BYTES - usize::from(wide_bytes))),
             },
             Kind::Date if unit == Some(ColumnUnit::Days) && weir_formats::Number::parse(text).is_some() => {
                 let days = number::units(text, 0, false).ok().filter(|days| DAYS.contains(days)).ok_or(NO_DAYS)?;
@@ -124,13 +196,18 @@ impl Cells<'_> {
             Kind::Time => out.extend(Shape { date: false, zone: false, ..shape(true) }.micros_of_day(text)?.to_le_bytes()),
             Kind::Uuid => {
                 let digits: Vec<_> = text.iter().copied().filter(|byte| *byte != b'-').collect();
-                out.extend(bytes::from_hex(&digits).filter(|bytes| bytes.len() == super::kind::WIDE_BYTES).ok_or(NO_UUID)?);
+                out.extend(bytes::from_hex(&digits).filter(|bytes| bytes.len() == WIDE_BYTES).ok_or(NO_UUID)?);
             }
-            Kind::Bytes { is_hex } => {
+            Kind::Bytes { is_hex, length } => {
                 let bytes = if is_hex { bytes::from_hex(text) } else { bytes::from_base64(text) }.ok_or(NO_BYTES)?;
-                out.extend((bytes.len() as u32).to_le_bytes().into_iter().chain(bytes));
+                match length {
+                    None => out.extend((bytes.len() as u32).to_le_bytes()),
+                    Some(length) if length != bytes.len() => return Err(OTHER_LENGTH),
+                    Some(_) => {}
+                }
+                out.extend(bytes);
             }
-            Kind::String | Kind::Json | Kind::Nested(_) => {
+            Kind::String | Kind::Json | Kind::Nested(_) | Kind::Unsupported => {
                 if !text.is_ascii() && json::utf8(text).is_err() {
                     return Err(NO_UTF8);
                 }

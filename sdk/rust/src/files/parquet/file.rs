@@ -4,11 +4,12 @@ use std::mem::take;
 use std::sync::Arc;
 
 use parquet::errors::{ParquetError, Result};
+use parquet::file::properties::{EnabledStatistics, WriterProperties};
 use parquet::file::writer::SerializedFileWriter;
 
-use super::chunk::Rows;
-use super::floats;
+use super::statistics::{Statistics, Summary};
 use super::table::{Column, Table};
+use super::{chunk, floats, row};
 use crate::Error;
 use crate::error::broken;
 use crate::files::encoding::File;
@@ -22,20 +23,31 @@ pub(super) struct ParquetFile {
     table: Arc<Table>,
     /// The columns in the order of a row's cells.
     order: Vec<Column>,
+    /// In the same order.
+    statistics: Vec<Statistics>,
+    rows: u64,
     /// It counts its bytes itself, so they can leave after each row group.
     writer: SerializedFileWriter<Vec<u8>>,
 }
 
 impl ParquetFile {
     pub(super) fn new(table: Arc<Table>, order: Vec<Column>) -> Result<Self, Error> {
-        let writer = SerializedFileWriter::new(Vec::new(), table.schema.root_schema_ptr(), table.plain.clone()).map_err(failed)?;
-        Ok(Self { table, order, writer })
+        let properties =
+            WriterProperties::builder().set_statistics_enabled(EnabledStatistics::Chunk).set_offset_index_disabled(true).build();
+        let writer = SerializedFileWriter::new(Vec::new(), table.schema.root_schema_ptr(), properties.into()).map_err(failed)?;
+        Ok(Self { table, statistics: order.iter().copied().map(Statistics::new).collect(), rows: 0, order, writer })
     }
 
     fn write_group(&mut self, buffer: Vec<u8>) -> Result<()> {
-        let mut rows = Rows::new(&self.table, buffer);
-        let mut chunks = self.order.iter().map(|column| Ok((column.place, rows.next_chunk(column)?))).collect::<Result<Vec<_>>>()?;
-        drop(rows);
+        let mut rows: Vec<_> = row::split(&buffer).collect();
+        self.rows += rows.len() as u64;
+        let mut chunks = self
+            .order
+            .iter()
+            .map(|column| Ok((column.place, chunk::encode(&self.table, column, &mut rows)?)))
+            .collect::<Result<Vec<_>>>()?;
+        drop(buffer);
+        self.statistics.iter_mut().zip(&chunks).for_each(|(all, (_, chunk))| all.merge(&chunk.statistics));
         chunks.sort_by_key(|(place, _)| *place);
         self.writer.inner_mut().reserve_exact(chunks.iter().map(|(_, chunk)| chunk.pages.len()).sum::<usize>() + b"PAR1".len());
         let mut group = self.writer.next_row_group()?;
@@ -58,6 +70,12 @@ impl File for ParquetFile {
         let mut end = take(self.writer.inner_mut());
         floats::declare_type_order(&mut end, self.order.len());
         Ok(end)
+    }
+
+    fn summary(&mut self) -> Option<Summary> {
+        let is_single = |column: &Column| self.table.schema.column(column.place).max_rep_level() == 0;
+        let columns = self.statistics.drain(..).zip(&self.order).filter(|(_, column)| is_single(column)).map(|(statistics, _)| statistics);
+        self.order.iter().any(|column| column.id.is_some()).then(|| Summary { rows: self.rows, columns: columns.collect() })
     }
 
     fn held_bytes(&self) -> usize {

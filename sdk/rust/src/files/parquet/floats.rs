@@ -1,22 +1,10 @@
 //! Keeps the statistics of floats safe for all readers.
 
-use parquet::column::writer::ColumnCloseResult;
-use parquet::errors::Result;
-
 /// In Thrift's compact encoding, the footer's last field has one of these for each column.
 const TYPE_ORDER: [u8; 3] = [0x1c, 0, 0];
 const TOTAL_ORDER: [u8; 3] = [0x2c, 0, 0];
 /// After that field come the footer's stop byte, its length, and `PAR1`.
 const TAIL_BYTES: usize = 9;
-
-/// Drops the statistics of a chunk with a NaN. The least and the greatest value leave it out, so a
-/// reader that trusts them would skip its row.
-pub(super) fn drop_bounds_if_nan(mut about: ColumnCloseResult) -> Result<ColumnCloseResult> {
-    if about.metadata.statistics().and_then(|statistics| statistics.nan_count_opt()).is_some_and(|count| count > 0) {
-        about.metadata = about.metadata.into_builder().clear_statistics().build()?;
-    }
-    Ok(about)
-}
 
 /// Declares the original order for floats in the end of a file. The `parquet` crate can only declare
 /// IEEE 754's total order, for which Polars 1.41 refuses the whole file. Without NaN, bounds in that

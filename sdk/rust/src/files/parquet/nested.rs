@@ -5,17 +5,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::Arc;
 
-use parquet::basic::{LogicalType, Repetition};
-use parquet::schema::types::{Type as Field, TypePtr};
 use weir_formats::json;
 
 use super::cells::{Cells, NULL};
+use super::field::{Content, Field};
 use super::kind::Kind;
 use super::table::Column;
-use crate::schema::Type;
-use crate::table::{Unknown, Value, decode};
+use crate::table::{NO_COLUMN, Unknown, Value, decode};
 
 pub(super) const END: u8 = u8::MAX;
 
@@ -31,6 +28,9 @@ struct Node {
     shape: Shape,
     /// Those inside it.
     leaves: Range<usize>,
+    /// Its name, if it takes no null.
+    required: Option<String>,
+    default: Option<String>,
 }
 
 #[derive(Debug)]
@@ -51,30 +51,11 @@ struct Levels {
     depth: u8,
 }
 
-/// A nullable field of the file's schema.
-pub(super) fn field(name: &str, kind: &Type) -> parquet::errors::Result<TypePtr> {
-    let group = |name, repetition, logical, fields| {
-        Field::group_type_builder(name).with_repetition(repetition).with_logical_type(logical).with_fields(fields).build().map(Arc::new)
-    };
-    let repeated =
-        |logical, inner, fields| group(name, Repetition::OPTIONAL, Some(logical), vec![group(inner, Repetition::REPEATED, None, fields)?]);
-    match kind {
-        Type::List(item) => repeated(LogicalType::List, "list", vec![field("element", item)?]),
-        Type::Map(value) => {
-            repeated(LogicalType::Map, "key_value", vec![Kind::String.field("key", Repetition::REQUIRED)?.into(), field("value", value)?])
-        }
-        Type::Struct(all) => {
-            group(name, Repetition::OPTIONAL, None, all.iter().map(|(name, kind)| field(name, kind)).collect::<Result<_, _>>()?)
-        }
-        single => Kind::of(single).field(name, Repetition::OPTIONAL).map(Arc::new),
-    }
-}
-
 impl Tree {
     /// `whole` has the place of its first leaf, and the rules of all.
-    pub(super) fn new(kind: &Type, whole: Column) -> Self {
+    pub(super) fn new(field: &Field, whole: Column) -> Self {
         let mut leaves = Vec::new();
-        Self { root: Node::new(kind, whole, &mut leaves), leaves }
+        Self { root: Node::new(field, whole, &mut leaves), leaves }
     }
 
     /// Appends a cell for each leaf.
@@ -96,36 +77,44 @@ impl Tree {
 }
 
 impl Node {
-    fn new(kind: &Type, whole: Column, leaves: &mut Vec<Column>) -> Self {
-        let (first, mut inner) = (leaves.len(), |kind: &Type| Self::new(kind, whole, leaves));
-        let shape = match kind {
-            Type::List(item) => Shape::List(inner(item).into()),
-            Type::Map(value) => Shape::Map([inner(&Type::String), inner(value)].into()),
-            Type::Struct(all) => Shape::Struct(
-                all.iter().map(|(_, kind)| inner(kind)).collect(),
-                all.iter().map(|(name, _)| name.clone()).zip(0..).collect(),
-            ),
-            single => {
-                let leaf = Column { place: whole.place + first, kind: Kind::of(single), ..whole };
+    fn new(field: &Field, whole: Column, leaves: &mut Vec<Column>) -> Self {
+        let (first, mut inner) = (leaves.len(), |field: &Field| Self::new(field, whole, leaves));
+        let shape = match &field.content {
+            Content::List(item) => Shape::List(inner(item).into()),
+            Content::Map(pair) => Shape::Map(pair.each_ref().map(inner).into()),
+            Content::Struct(all) => {
+                Shape::Struct(all.iter().map(inner).collect(), all.iter().map(|field| field.name.clone()).zip(0..).collect())
+            }
+            Content::Single(..) | Content::Unsupported => {
+                let kind = field.kind().unwrap_or(Kind::Unsupported);
+                let leaf = Column {
+                    place: whole.place + first,
+                    kind,
+                    width: kind.width(),
+                    id: field.id,
+                    required: field.required,
+                    is_nested: true,
+                    ..whole
+                };
                 leaves.push(leaf);
                 Shape::Leaf(leaf)
             }
         };
-        Self { shape, leaves: first..leaves.len() }
+        Self { shape, leaves: first..leaves.len(), required: field.required.then(|| field.name.clone()), default: field.default.clone() }
     }
 }
 
 impl Levels {
     /// Those inside a value that is not null.
-    fn present(self) -> Self {
-        Self { definition: self.definition + 1, ..self }
+    fn present(self, node: &Node) -> Self {
+        Self { definition: self.definition + u8::from(node.required.is_none()), ..self }
     }
 
-    /// Those of a list's or a map's item.
+    /// Those of an item, from those inside its list or map.
     fn item(self, index: usize) -> Self {
         Self {
             repetition: if index == 0 { self.repetition } else { self.depth + 1 },
-            definition: self.definition + 2,
+            definition: self.definition + 1,
             depth: self.depth + 1,
         }
     }
@@ -141,26 +130,32 @@ struct Shredder<'a> {
 impl Shredder<'_> {
     fn add(&mut self, node: &Node, written: &str, levels: Levels) -> Result<(), String> {
         let members = || json::members(written.as_bytes()).map_err(|_| "a map or a struct needs an object");
+        let inside = levels.present(node);
         match &node.shape {
+            _ if written == "null"
+                && let Some(name) = &node.required =>
+            {
+                return Err(format!("its part {name:?} is required, but is missing or null"));
+            }
             _ if written == "null" => self.stop(node, levels),
             Shape::Leaf(Column { kind: Kind::Json, .. }) => self.leaf(node, Value::Json(written), levels)?,
             Shape::Leaf(_) => decode(written, |value| self.leaf(node, value, levels))?,
             Shape::List(item) => {
                 let mut items = json::items(written.as_bytes()).map_err(|_| "the value is no list")?.peekable();
                 if items.peek().is_none() {
-                    self.stop(node, levels.present());
+                    self.stop(node, inside);
                 }
-                items.enumerate().try_for_each(|(index, written)| self.add(item, written, levels.item(index)))?;
+                items.enumerate().try_for_each(|(index, written)| self.add(item, written, inside.item(index)))?;
             }
             Shape::Map(pair) => {
                 let ([key, value], mut seen) = (&**pair, BTreeSet::new());
                 for (name, written) in members()? {
-                    self.leaf(key, Value::Text(name.as_bytes()), levels.item(seen.len()))?;
-                    self.add(value, written, levels.item(seen.len()))?;
+                    self.leaf(key, Value::Text(name.as_bytes()), inside.item(seen.len()))?;
+                    self.add(value, written, inside.item(seen.len()))?;
                     seen.replace(name).map_or(Ok(()), |name| Err(twice(&name)))?;
                 }
                 if seen.is_empty() {
-                    self.stop(node, levels.present());
+                    self.stop(node, inside);
                 }
             }
             Shape::Struct(fields, places) => {
@@ -169,12 +164,15 @@ impl Shredder<'_> {
                     match places.get(&*name).and_then(|place| values.get_mut(*place)).map(|value| value.replace(written)) {
                         Some(Some(_)) => return Err(twice(&name)),
                         None if self.cells.0.unknown == Unknown::Reject => {
-                            return Err(format!("its struct has no field {name:?}; add it to the type, or set `unknown_fields: ignore`"));
+                            return Err(format!("its field {name:?} {NO_COLUMN}; add it to the struct, or set `unknown_fields: ignore`"));
                         }
                         _ => {}
                     }
                 }
-                fields.iter().zip(values).try_for_each(|(field, written)| self.add(field, written.unwrap_or("null"), levels.present()))?;
+                fields
+                    .iter()
+                    .zip(values)
+                    .try_for_each(|(field, written)| self.add(field, written.or(field.default.as_deref()).unwrap_or("null"), inside))?;
             }
         }
         Ok(())

@@ -6,7 +6,6 @@ use std::fmt;
 use std::sync::{Arc, Mutex};
 
 use parquet::basic::{Compression, GzipLevel};
-use parquet::file::properties::{EnabledStatistics, WriterProperties, WriterPropertiesPtr};
 use parquet::schema::types::{SchemaDescriptor, Type};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{MapAccess, Visitor};
@@ -14,8 +13,9 @@ use serde::{Deserialize, Deserializer};
 use weir_formats::time::{Order, TimeZone, Unit};
 use weir_formats::types::{NAMES, WIDE_PRECISION};
 
+use super::field::Field;
 use super::kind::Kind;
-use super::nested::{self, Tree};
+use super::nested::Tree;
 use crate::Error;
 use crate::error::{broken, refused};
 use crate::files::Keys;
@@ -70,6 +70,12 @@ pub(super) struct Column {
     /// Its place in the file.
     pub(super) place: usize,
     pub(super) kind: Kind,
+    /// That of its kind.
+    pub(super) width: Option<usize>,
+    pub(super) id: Option<i32>,
+    pub(super) required: bool,
+    /// Whether it is a leaf of a list, a map or a struct.
+    pub(super) is_nested: bool,
     /// Whether `round` names it.
     pub(super) may_round: bool,
     pub(super) unit: Option<ColumnUnit>,
@@ -94,9 +100,9 @@ pub(in crate::files) struct Table {
     pub(super) order: Option<Order>,
     pub(super) decimal_mark: Option<DecimalMark>,
     pub(super) schema: Arc<SchemaDescriptor>,
-    /// The properties for a column without a dictionary, and with one.
-    pub(super) plain: WriterPropertiesPtr,
-    pub(super) with_dictionary: WriterPropertiesPtr,
+    pub(super) codec: Compression,
+    /// By the place of their column.
+    pub(super) defaults: BTreeMap<usize, String>,
 }
 
 impl Table {
@@ -106,6 +112,7 @@ impl Table {
             return given_key(keys).map_or(Ok(None), |key| Err(refused(format!("`{key}` needs `format: parquet`"))));
         }
         let types = match &keys.columns {
+            _ if keys.is_for_table => typed(keys.columns.as_ref().map_or(&[], |given| &given.0))?,
             None if keys.column_units.is_some() => {
                 return Err(refused("`column_units` needs `columns`; in `types`, write for example `timestamp(ms)`"));
             }
@@ -132,36 +139,51 @@ impl Table {
             order: keys.date_order.map(Into::into),
             decimal_mark: keys.decimal_mark,
             schema: descriptor(Vec::new())?,
-            plain: properties(codec, false),
-            with_dictionary: properties(codec, true),
+            codec,
+            defaults: BTreeMap::new(),
         };
         empty.with_types(types).map(Some)
     }
 
     /// The same rules for other columns.
     pub(super) fn with_types(&self, types: schema::Schema) -> Result<Self, Error> {
-        let (mut columns, mut trees, mut fields, mut place) = (Vec::new(), Vec::new(), Vec::new(), 0);
-        for schema::Column { name, kind, .. } in types.columns() {
-            let kind = kind.as_ref().ok_or_else(|| refused(schema::untyped(name)))?;
-            let single = Column { place, kind: Kind::of(kind), may_round: self.round.contains(name), unit: self.units.get(name).copied() };
-            let tree = kind.is_nested().then(|| Tree::new(kind, single));
+        let field = |schema::Column { name, kind, .. }: &schema::Column| {
+            Ok(Field::of(name, kind.as_ref().ok_or_else(|| refused(schema::untyped(name)))?))
+        };
+        let fields = types.columns().iter().map(field).collect::<Result<Vec<_>, Error>>()?;
+        Ok(Self { types, ..self.with_fields(&fields)? })
+    }
+
+    /// The same for the fields of a table format.
+    pub(in crate::files) fn with_fields(&self, fields: &[Field]) -> Result<Self, Error> {
+        let (mut columns, mut trees, mut stored, mut defaults, mut place) = (Vec::new(), Vec::new(), Vec::new(), BTreeMap::new(), 0);
+        for field @ Field { name, id, required, .. } in fields {
+            let (kind, may_round, unit) =
+                (field.kind().unwrap_or(Kind::Nested(trees.len())), self.round.contains(name), self.units.get(name).copied());
+            let column = Column { place, kind, width: kind.width(), id: *id, required: *required, is_nested: false, may_round, unit };
+            columns.push((name.clone(), column));
+            if kind == Kind::Unsupported {
+                continue;
+            }
+            defaults.extend(field.default.clone().map(|default| (place, default)));
+            let tree = field.kind().is_none().then(|| Tree::new(field, column));
             place += tree.as_ref().map_or(1, |tree| tree.leaves.len());
             if place > MAX_COLUMNS {
                 return Err(refused(format!(
                     "the files would have more than {MAX_COLUMNS} columns; put rare fields into one column of the type json"
                 )));
             }
-            columns.push((name.clone(), if tree.is_some() { Column { kind: Kind::Nested(trees.len()), ..single } } else { single }));
             trees.extend(tree);
-            fields.push(nested::field(name, kind).map_err(broken)?);
+            stored.push(field.stored().map_err(broken)?);
         }
-        Ok(Self { types, columns, trees: trees.into(), schema: descriptor(fields)?, ..self.clone() })
+        Ok(Self { columns, defaults, trees: trees.into(), schema: descriptor(stored)?, ..self.clone() })
     }
 
     /// The columns of the file that one of the table's has.
     pub(super) fn leaves<'a>(&'a self, column: &'a Column) -> &'a [Column] {
         match column.kind {
             Kind::Nested(tree) => self.trees.get(tree).map_or(&[], |tree| &tree.leaves),
+            Kind::Unsupported => &[],
             _ => std::slice::from_ref(column),
         }
     }
@@ -208,6 +230,10 @@ fn declared(keys: &Keys) -> Result<schema::Schema, Error> {
             return Err(refused(format!("{name:?} is the `time_field`; give its unit in `time_unit`, and not in `column_units`")));
         }
     }
+    typed(given)
+}
+
+fn typed(given: &[(String, String)]) -> Result<schema::Schema, Error> {
     let is_too_wide = |kind: &schema::Type| *kind != schema::Type::String && Kind::of(kind) == Kind::String;
     let column = |(name, text): &(String, String)| match text.parse::<schema::Type>() {
         _ if name.is_empty() => Err(refused("a column in `columns` has an empty name")),
@@ -222,17 +248,10 @@ fn declared(keys: &Keys) -> Result<schema::Schema, Error> {
     given.iter().map(column).collect()
 }
 
-/// Pages of version 1, plain or with a dictionary, are those that every engine reads. Only row groups have
-/// statistics, because an index of pages would stay in memory until the file ends.
-fn properties(codec: Compression, has_dictionary: bool) -> WriterPropertiesPtr {
-    let properties = WriterProperties::builder().set_compression(codec).set_dictionary_enabled(has_dictionary);
-    Arc::new(properties.set_statistics_enabled(EnabledStatistics::Chunk).set_offset_index_disabled(true).build())
-}
-
 impl From<Missing> for table::Missing {
     fn from(missing: Missing) -> Self {
         match missing {
-            Missing::SetNull => Self::SetNull,
+            Missing::SetNull => Self::Default,
             Missing::Reject => Self::Reject,
         }
     }

@@ -13,7 +13,7 @@ use crate::files::tests::{JSON, csv, files, settings, write};
 use crate::files::{Settings, Writer};
 use crate::{Input, Role};
 
-fn parquet(prefix: &str, keys: &str) -> Settings {
+pub(super) fn parquet(prefix: &str, keys: &str) -> Settings {
     settings(prefix, &format!(r#""format":"parquet",{keys}"#)).unwrap()
 }
 
@@ -33,14 +33,14 @@ fn show(field: &Field) -> String {
     }
 }
 
-fn read(file: Vec<u8>) -> (ParquetMetaData, Vec<String>) {
+pub(super) fn read(file: Vec<u8>) -> (ParquetMetaData, Vec<String>) {
     let reader = SerializedFileReader::new(Bytes::from(file)).unwrap();
     let row = |row: parquet::record::Row| row.get_column_iter().map(|(_, field)| show(field)).collect::<Vec<_>>().join("|");
     (reader.metadata().clone(), reader.get_row_iter(None).unwrap().map(Result::unwrap).map(row).collect())
 }
 
 /// The reasons of the rejections, and the file if there is one.
-fn convert(keys: &str, input: &Input, records: &[impl AsRef<[u8]>]) -> (Vec<String>, Option<Vec<u8>>) {
+pub(super) fn convert(keys: &str, input: &Input, records: &[impl AsRef<[u8]>]) -> (Vec<String>, Option<Vec<u8>>) {
     let mut writer = Writer::new(&parquet("o", keys), input).unwrap();
     let reasons = write(&mut writer, records).into_iter().map(|rejection| rejection.reason).collect();
     (reasons, files(&mut writer).pop().map(|(_, file)| file))

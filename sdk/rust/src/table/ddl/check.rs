@@ -84,7 +84,7 @@ impl Follower {
         let mut picker = if is_csv { Picker::csv(self.input.columns.clone(), Rows::Exact) } else { Picker::json() };
         let slots = narrow.iter().map(|column| picker.want(&Field::key(&column.field))).collect::<Result<Vec<_>, _>>().map_err(broken)?;
         let mark = self.rules.deleted.as_ref().and_then(|mark| picker.want(&Field::key(mark)).ok());
-        for (index, record) in batch.values()? {
+        for (_, record) in batch.values()? {
             let Some(Ok(fields)) = record.map(|record| picker.pick(record)) else { continue };
             let deletes = mark.as_ref().is_some_and(|mark| is_delete("", fields.bytes(mark).ok().flatten().as_deref()) == Ok(true));
             for (Narrow { old, new, rooms: [has, needs], .. }, slot) in
@@ -97,9 +97,9 @@ impl Follower {
                     Ok(Value::Number(text) | Value::Nested(text)) if overflows(text) => new.clone(),
                     _ => continue,
                 };
-                let (record, sql) = (batch.first + u64::from(index), self.syntax.change(old, &wider));
+                let sql = self.syntax.change(old, &wider);
                 return Err(refused(format!(
-                    "the column {:?} cannot hold the value of record {record}, and Weir changes no column; run: {sql}",
+                    "the column {:?} cannot hold the value of a record, and Weir changes no column; run: {sql}",
                     old.name
                 )));
             }

@@ -1,0 +1,62 @@
+//! Parquet's hybrid of run lengths and bit packing, for levels and for the indexes into a dictionary.
+
+/// Numbers are packed in groups of this many.
+const GROUP: usize = 8;
+/// The most groups behind one header that Java's writer makes, and so all readers take.
+const MAX_GROUPS: usize = 63;
+
+/// The bits that numbers up to this one need.
+pub(super) fn bits(most: u32) -> u32 {
+    u32::BITS - most.leading_zeros()
+}
+
+/// With their length before them. A column whose levels are all 0 has none.
+pub(super) fn write_levels(levels: &[u8], most: i16, out: &mut Vec<u8>) {
+    if most > 0 {
+        let mut runs = Vec::new();
+        write(levels, bits(most as u32), &mut runs);
+        out.extend((runs.len() as u32).to_le_bytes().into_iter().chain(runs));
+    }
+}
+
+pub(super) fn write<N: Copy + PartialEq + Into<u32>>(mut numbers: &[N], bits: u32, out: &mut Vec<u8>) {
+    let is_run = |group: &[N]| group.iter().all(|number| Some(number) == group.first());
+    while let Some(first) = numbers.first() {
+        let count = match numbers.chunks(GROUP).take(MAX_GROUPS).take_while(|group| !is_run(group)).count() {
+            0 => {
+                let count = numbers.iter().position(|number| number != first).unwrap_or(numbers.len());
+                write_header(count << 1, out);
+                out.extend((*first).into().to_le_bytes().into_iter().take(bits.div_ceil(8) as usize));
+                count
+            }
+            groups => {
+                write_header(groups << 1 | 1, out);
+                pack(numbers.get(..groups * GROUP).unwrap_or(numbers), bits, out);
+                groups * GROUP
+            }
+        };
+        numbers = numbers.get(count..).unwrap_or_default();
+    }
+}
+
+/// The lowest bits come first, and zeros fill the last group.
+pub(super) fn pack<N: Copy + Into<u32>>(numbers: &[N], bits: u32, out: &mut Vec<u8>) {
+    let (end, mut word, mut used) = (out.len() + numbers.len().div_ceil(GROUP) * bits as usize, 0_u64, 0);
+    for number in numbers {
+        (word, used) = (word | u64::from((*number).into()) << used, used + bits);
+        if used >= u32::BITS {
+            out.extend((word as u32).to_le_bytes());
+            (word, used) = (word >> u32::BITS, used - u32::BITS);
+        }
+    }
+    out.extend(word.to_le_bytes());
+    out.resize(end, 0);
+}
+
+fn write_header(mut number: usize, out: &mut Vec<u8>) {
+    while number >= 0x80 {
+        out.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    out.push(number as u8);
+}

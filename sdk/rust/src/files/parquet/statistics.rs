@@ -1,0 +1,149 @@
+//! Counts and bounds the values of a column. A wrong bound makes readers skip rows, so a doubtful one is left out.
+
+use parquet::basic::Type as Physical;
+use parquet::data_type::ByteArray;
+use parquet::file::statistics::{Statistics as Stored, ValueStatistics};
+
+use super::kind::Kind;
+use super::table::Column;
+
+/// A longer bound is cut.
+const BOUND_BYTES: usize = 64;
+
+/// What a file holds.
+#[derive(Debug, Clone)]
+pub struct Summary {
+    /// The number of its records.
+    pub rows: u64,
+    /// For each column outside of lists and maps.
+    pub columns: Vec<Statistics>,
+}
+
+/// The values of one column, in a row group or in a file.
+#[derive(Debug, Clone)]
+pub struct Statistics {
+    column: Column,
+    /// How many are null.
+    pub nulls: u64,
+    /// For floats: how many are NaN.
+    pub nans: Option<u64>,
+    /// The beginnings of the least and the greatest value.
+    extremes: Option<[Vec<u8>; 2]>,
+}
+
+impl Statistics {
+    pub(super) fn new(column: Column) -> Self {
+        Self { column, nulls: 0, nans: matches!(column.kind, Kind::Float | Kind::Double).then_some(0), extremes: None }
+    }
+
+    /// The id of its field.
+    pub fn id(&self) -> Option<i32> {
+        self.column.id
+    }
+
+    pub(super) fn count_nans(&mut self, values: &[&[u8]]) {
+        self.nans = self.nans.map(|nans| nans + values.iter().filter(|value| float(value).is_nan()).count() as u64);
+    }
+
+    pub(super) fn cover<'a>(&mut self, values: impl Iterator<Item = &'a [u8]>) {
+        let (kind, own) = (self.column.kind, self.extremes.iter().flatten().map(Vec::as_slice));
+        let found = extremes(kind, values);
+        let both = extremes(kind, own.chain(found.into_iter().flatten()));
+        self.extremes = both.map(|both| both.map(|value| value.get(..=BOUND_BYTES).unwrap_or(value).to_vec()));
+    }
+
+    pub(super) fn merge(&mut self, other: &Self) {
+        (self.nulls, self.nans) = (self.nulls + other.nulls, self.nans.zip(other.nans).map(|(own, more)| own + more));
+        self.cover(other.extremes.iter().flatten().map(Vec::as_slice));
+    }
+
+    /// A lower and an upper bound, in the plain encoding without a length.
+    pub fn bounds(&self) -> Option<[Vec<u8>; 2]> {
+        let ([mut least, mut most], Column { kind, id, width, .. }) = (self.extremes.clone()?, self.column);
+        match kind {
+            _ if self.nans > Some(0) || width > Some(BOUND_BYTES) => return None,
+            // The readers of tables disagree about their order.
+            Kind::Uuid if id.is_some() => return None,
+            // Readers disagree about the order of the two zeros.
+            Kind::Float | Kind::Double => {
+                for (bound, sign) in [(&mut least, 0x80), (&mut most, 0)].into_iter().filter(|(bound, _)| float(bound) == 0.0) {
+                    *bound.last_mut()? = sign;
+                }
+            }
+            Kind::String | Kind::Json => {
+                least = cut_text(&least).into();
+                if most.len() > BOUND_BYTES {
+                    let mut text = cut_text(&most).to_owned();
+                    let next = std::iter::from_fn(|| text.pop()).find_map(|last| char::from_u32(u32::from(last) + 1))?;
+                    most = format!("{text}{next}").into();
+                }
+            }
+            _ if most.len() > BOUND_BYTES => {
+                most.truncate(most.iter().take(BOUND_BYTES).rposition(|byte| *byte < u8::MAX)? + 1);
+                *most.last_mut()? += 1;
+            }
+            _ => {}
+        }
+        Some([least, most])
+    }
+
+    /// For the footer. A chunk with a NaN has none, because a reader that trusts them would skip that row.
+    pub(super) fn stored(&self) -> Option<Stored> {
+        let bytes = |value: &[u8]| ByteArray::from(value.to_vec());
+        Some(match self.column.kind.physical() {
+            _ if self.extremes.is_some() && self.bounds().is_none() => return None,
+            Physical::BOOLEAN => Stored::Boolean(self.typed(|value| value != [0])),
+            Physical::INT32 => Stored::Int32(self.typed(|value| integer(value) as i32)),
+            Physical::INT64 => Stored::Int64(self.typed(integer)),
+            Physical::FLOAT => Stored::Float(self.typed(|value| float(value) as f32)),
+            Physical::DOUBLE => Stored::Double(self.typed(float)),
+            Physical::BYTE_ARRAY => Stored::ByteArray(self.typed(bytes)),
+            _ => Stored::FixedLenByteArray(self.typed(|value| bytes(value).into())),
+        })
+    }
+
+    fn typed<T>(&self, read: impl Fn(&[u8]) -> T) -> ValueStatistics<T> {
+        let (least, most) = self.bounds().map(|[least, most]| (read(&least), read(&most))).unzip();
+        let is_exact = self.extremes.as_ref().is_some_and(|both| both.iter().all(|value| value.len() <= BOUND_BYTES));
+        let is_number = matches!(self.column.kind.physical(), Physical::INT32 | Physical::INT64);
+        let statistics = ValueStatistics::new(least, most, None, Some(self.nulls), false).with_backwards_compatible_min_max(is_number);
+        statistics.with_min_is_exact(is_exact).with_max_is_exact(is_exact)
+    }
+}
+
+fn extremes<'a>(kind: Kind, values: impl Iterator<Item = &'a [u8]>) -> Option<[&'a [u8]; 2]> {
+    match (kind.physical(), kind) {
+        (Physical::INT32 | Physical::INT64, _) => extremes_by(values, integer),
+        (Physical::FLOAT | Physical::DOUBLE, _) => extremes_by(values, float),
+        (_, Kind::Decimal { .. }) => extremes_by(values, |value| (value.first().map(|sign| sign.cast_signed()), value)),
+        _ => extremes_by(values, |value| value),
+    }
+}
+
+#[inline(always)]
+fn extremes_by<'a, K: Copy + PartialOrd>(mut values: impl Iterator<Item = &'a [u8]>, key: impl Fn(&'a [u8]) -> K) -> Option<[&'a [u8]; 2]> {
+    let [mut least, mut most] = [values.next().map(|first| (key(first), first))?; 2];
+    for value in values {
+        match key(value) {
+            key if key > most.0 => most = (key, value),
+            key if key < least.0 => least = (key, value),
+            _ => {}
+        }
+    }
+    Some([least.1, most.1])
+}
+
+/// Reads a plain value of 32 or 64 bits.
+#[inline(always)]
+pub fn integer(value: &[u8]) -> i64 {
+    value.try_into().map_or_else(|_| value.try_into().map_or(0, i32::from_le_bytes).into(), i64::from_le_bytes)
+}
+
+#[inline(always)]
+fn float(value: &[u8]) -> f64 {
+    value.try_into().map_or_else(|_| value.try_into().map_or(0.0, f32::from_le_bytes).into(), f64::from_le_bytes)
+}
+
+fn cut_text(text: &[u8]) -> &str {
+    text.get(..BOUND_BYTES).unwrap_or(text).utf8_chunks().next().map_or("", |chunk| chunk.valid())
+}

@@ -1,0 +1,64 @@
+//! The second fast path: JSON whose fields come in any order, have escapes, or are missing or ignored.
+
+use weir_formats::json::{self, quick};
+
+use super::{Dialect, Mapping, Value};
+use crate::schema::Schema;
+
+/// Buffers that all records of a batch use.
+#[derive(Default)]
+pub(super) struct Shuffled<'a> {
+    /// For each column: its field as written, and whether that has escapes.
+    fields: Vec<(&'a str, bool)>,
+    text: Vec<u8>,
+}
+
+impl<'a> Shuffled<'a> {
+    /// False leaves the record to the full parser, and appends nothing.
+    pub(super) fn append<D: Dialect>(
+        &mut self,
+        dialect: &D,
+        mapping: &Mapping<D::Type>,
+        schema: Option<&Schema>,
+        record: &'a [u8],
+        out: &mut Vec<u8>,
+    ) -> bool {
+        let start = out.len();
+        let is_done = self.find(mapping, record).and_then(|()| self.convert(dialect, mapping, schema, out)).is_some();
+        if !is_done {
+            self.fields.clear();
+            out.truncate(start);
+        }
+        is_done
+    }
+
+    #[inline(always)]
+    fn find<T>(&mut self, mapping: &Mapping<T>, record: &'a [u8]) -> Option<()> {
+        self.fields.resize(mapping.written.len(), ("", false));
+        quick::members(json::utf8(record).ok()?, |name, written, has_escapes| match mapping.names.get(name) {
+            Some(place) => std::mem::replace(self.fields.get_mut(place)?, (written, has_escapes)).0.is_empty().then_some(()),
+            None => mapping.allow_unknown(str::from_utf8(name).ok().filter(|name| !mapping.places.contains_key(*name))?).ok(),
+        })
+    }
+
+    #[inline(always)]
+    fn convert<D: Dialect>(&mut self, dialect: &D, mapping: &Mapping<D::Type>, schema: Option<&Schema>, out: &mut Vec<u8>) -> Option<()> {
+        for (to, field) in mapping.written.iter().zip(&mut self.fields) {
+            let (written, has_escapes) = std::mem::take(field);
+            let value = match written.as_bytes() {
+                [] => mapping.allow_missing(to, schema).ok()?,
+                [b'n', ..] => Value::Null,
+                [first, ..] if matches!(first, b'{' | b'[') || dialect.takes_json(&to.kind) => Value::Json(written),
+                [b'"', inside @ .., _] if has_escapes => {
+                    self.text.clear();
+                    quick::unescape(inside, &mut self.text)?;
+                    Value::Text(&self.text)
+                }
+                [b'"', inside @ .., _] => Value::Text(inside),
+                literal => Value::Literal(literal),
+            };
+            dialect.value(&to.kind, value, out).ok()?;
+        }
+        Some(())
+    }
+}
