@@ -2,11 +2,14 @@
 //! decode, sort and escape no name. `weir_formats::Picker` cannot do this, because it does not tell
 //! whether a record has other fields.
 
+use std::cell::OnceCell;
 use std::ops::Range;
 
 use serde::de::IgnoredAny;
+use vrl::compiler::Program;
 use weir_formats::json;
 
+use crate::splice::Template;
 use crate::uses::Uses;
 use crate::{input, numbers};
 
@@ -28,6 +31,7 @@ struct Layout {
     text: json::Layout,
     /// Sorted by name.
     members: Vec<Member>,
+    template: OnceCell<Option<Template>>,
 }
 
 pub(crate) struct Member {
@@ -36,14 +40,14 @@ pub(crate) struct Member {
     pub(crate) label: Vec<u8>,
     pub(crate) is_used: bool,
     /// The index of its value.
-    index: usize,
+    pub(crate) index: usize,
 }
 
 #[derive(Clone)]
-struct Place {
-    written: Range<usize>,
+pub(crate) struct Place {
+    pub(crate) written: Range<usize>,
     /// The end of the part that the output can copy, if the value needs no other change.
-    spelt_end: Option<usize>,
+    pub(crate) spelt_end: Option<usize>,
 }
 
 impl Layouts {
@@ -64,6 +68,12 @@ impl Layouts {
             let spelt = spelt_end.and_then(|end| record.get(written.start..end));
             (member, record.get(written).unwrap_or_default(), spelt)
         }))
+    }
+
+    /// For a program that only moves fields. See [`Template::fill`].
+    pub(crate) fn splice(&mut self, program: &Program, record: &str, out: &mut Vec<u8>) -> Option<()> {
+        let layout = self.known.iter().find(|layout| layout.cut(record, &mut self.values).is_some())?;
+        layout.template.get_or_init(|| Template::learn(program, &layout.members)).as_ref()?.fill(record, &self.values, out)
     }
 
     fn learn(&mut self, record: &str, uses: &Uses) {
@@ -90,14 +100,14 @@ impl Layout {
             let index = values.binary_search_by_key(&value.as_ptr(), |value| value.as_ptr()).ok()?;
             Some(Member { is_used: uses.field(&name).is_some(), name: name.into_owned(), label, index })
         });
-        Some(Self { text, members: members.collect::<Option<_>>()? })
+        Some(Self { text, template: OnceCell::new(), members: members.collect::<Option<_>>()? })
     }
 
     /// Fails unless the record has this layout, and valid values.
     fn cut(&self, record: &str, values: &mut Vec<Place>) -> Option<()> {
         values.clear();
         let end = self.text.walk(record.as_bytes(), 0, |start, ()| {
-            let (length, spelt) = first_value(record.get(start..)?)?;
+            let (length, spelt) = first_value(record.as_bytes().get(start..)?)?;
             values.push(Place { written: start..start + length, spelt_end: spelt.map(|length| start + length) });
             Some(start + length)
         })?;
@@ -106,22 +116,27 @@ impl Layout {
 }
 
 /// The length of the value that a text begins with, and of the part that the output can copy.
-fn first_value(text: &str) -> Option<(usize, Option<usize>)> {
-    let plain = match text.as_bytes() {
+#[inline(always)]
+fn first_value(text: &[u8]) -> Option<(usize, Option<usize>)> {
+    let plain = match text {
         [b'"', inside @ ..] => plain_text(inside).map(|length| (length + 2, Some(length + 2))),
         [b't', b'r', b'u', b'e', ..] | [b'n', b'u', b'l', b'l', ..] => Some((4, Some(4))),
         [b'f', b'a', b'l', b's', b'e', ..] => Some((5, Some(5))),
-        [b'-' | b'0'..=b'9', ..] => numbers::plain_decimal(text.as_bytes()),
+        [b'-' | b'0'..=b'9', ..] => numbers::plain_decimal(text),
         [b'{' | b'[', ..] => None,
         _ => return None,
     };
-    plain.or_else(|| {
-        let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
-        values.next()?.ok().map(|_| (values.byte_offset(), None))
-    })
+    plain.or_else(|| Some((other_value(text)?, None)))
+}
+
+#[inline(never)]
+fn other_value(text: &[u8]) -> Option<usize> {
+    let mut values = serde_json::Deserializer::from_slice(text).into_iter::<IgnoredAny>();
+    values.next()?.ok().map(|_| values.byte_offset())
 }
 
 /// The bytes before the closing quote, if none is a backslash or a control character.
+#[inline(always)]
 fn plain_text(bytes: &[u8]) -> Option<usize> {
     Some(json::plain_text(bytes, 0)).filter(|end| bytes.get(*end) == Some(&b'"'))
 }

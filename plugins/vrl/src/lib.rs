@@ -14,6 +14,7 @@ mod nginx;
 mod numbers;
 mod output;
 mod record;
+mod splice;
 mod step;
 mod syslog;
 mod touched;

@@ -105,13 +105,7 @@ fn write_unused(name: &str, unused: &Unused, level: usize, out: &mut Vec<u8>) ->
             out.extend_from_slice(value.as_bytes());
             Ok(())
         }
-        Unused::Json(written) if !written.starts_with('"') && numbers::check(written).is_err() => {
-            json::write_name(name, out);
-            // Pretty-printed input has line ends between its tokens.
-            out.extend(written.bytes().map(|byte| if matches!(byte, b'\n' | b'\r') { b' ' } else { byte }));
-            Ok(())
-        }
-        Unused::Json(written) => write_field(name, out, |out| respell(written, level, out)),
+        Unused::Json(written) => write_field(name, out, |out| write_kept(written, level, out)),
         Unused::Csv(written) => write_field(name, out, |out| {
             json::write(&csv::value(written).ok_or(NOT_UNICODE)?, out);
             Ok(())
@@ -119,6 +113,17 @@ fn write_unused(name: &str, unused: &Unused, level: usize, out: &mut Vec<u8>) ->
         // The program has emptied and removed this object.
         Unused::Inside(_) => Ok(()),
     }
+}
+
+/// Writes the value of an unused field. One with a number that VRL cannot hold stays as it is.
+#[inline(never)]
+pub(crate) fn write_kept(written: &str, level: usize, out: &mut Vec<u8>) -> Result<(), String> {
+    if written.starts_with('"') || numbers::check(written).is_ok() {
+        return respell(written, level, out);
+    }
+    // Pretty-printed input has line ends between its tokens.
+    out.extend(written.bytes().map(|byte| if matches!(byte, b'\n' | b'\r') { b' ' } else { byte }));
+    Ok(())
 }
 
 /// Takes valid JSON whose numbers VRL can hold.

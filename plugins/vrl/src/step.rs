@@ -11,7 +11,7 @@ use crate::each::{Column, Error, Format, Passed, Rejection, Setup, Shape};
 use crate::input::Reader;
 use crate::lookup::Lookup;
 use crate::uses::Uses;
-use crate::{columns, compile, error, output};
+use crate::{columns, compile, error, output, splice};
 
 /// Errors of `parse_timestamp` that hide their cause, and the missing explanations.
 const TIME_HINTS: [(&str, &str); 2] = [
@@ -36,6 +36,7 @@ enum Config {
 pub(crate) struct Step {
     program: Program,
     task: Task,
+    only_moves: bool,
 }
 
 enum Task {
@@ -57,24 +58,28 @@ impl Step {
             crate::touched::tell_host(source, program.info());
         }
         let reader = || Reader::new(&input, Uses::of(program.info()));
+        let only_moves = matches!(&config, Config::Map(source) if splice::only_moves(source));
         let task = match config {
             Config::Filter(_) if input.format == Format::Json => Task::FilterJson(Lookup::new(program.info()).map_err(error)?),
             Config::Filter(_) => Task::Filter(reader()),
             Config::Map(_) => Task::Map(reader()),
         };
-        Ok((Self { program, task }, output))
+        Ok((Self { program, task, only_moves }, output))
     }
 
     pub(crate) fn apply(&mut self, records: &Column) -> Result<Passed, Error> {
         let mut values = Column { bytes: Vec::with_capacity(records.bytes.len()), ends: Vec::new(), absent: Vec::new() };
         let (mut origins, mut rejected) = (Vec::new(), Vec::new());
-        let mut start = 0;
+        let (mut start, text) = (0, self.only_moves.then(|| str::from_utf8(&records.bytes).ok()).flatten());
         for (index, &end) in (0..).zip(&records.ends) {
             let record = records.bytes.get(start..end as usize).ok_or_else(|| error("a record ends outside its batch"))?;
+            let line = text.and_then(|all| all.get(start..end as usize));
             start = end as usize;
             let written = values.bytes.len();
             if records.absent.binary_search(&index).is_ok() {
                 values.absent.push(values.ends.len() as u32);
+                output::end_record(&mut values);
+            } else if line.is_some_and(|line| self.splice(line, &mut values.bytes)) {
                 output::end_record(&mut values);
             } else if let Err(reason) = self.process(record, &mut values) {
                 values.bytes.truncate(written);
@@ -84,6 +89,12 @@ impl Step {
             origins.resize(values.ends.len(), index);
         }
         Ok(Passed { values, origins, rejected })
+    }
+
+    /// False appends nothing.
+    fn splice(&mut self, record: &str, out: &mut Vec<u8>) -> bool {
+        let (Task::Map(Reader::Json(_, layouts)), start) = (&mut self.task, out.len()) else { return false };
+        layouts.splice(&self.program, record, out).ok_or_else(|| out.truncate(start)).is_ok()
     }
 
     fn process(&mut self, bytes: &[u8], values: &mut Column) -> Result<(), String> {

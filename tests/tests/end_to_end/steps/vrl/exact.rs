@@ -86,6 +86,31 @@ async fn reading_only_the_used_fields_changes_no_result() {
     }
 }
 
+/// A variable keeps a program from the path that only copies bytes.
+#[tokio::test(flavor = "multi_thread")]
+async fn splicing_changes_no_result() {
+    let mut draw = Rng::with_seed(48);
+    let names = [["a", "b", "c"], ["c", "é", "a"], ["b", "b", "x y"], ["\\u0061", "\\u00010", "a"]];
+    let mut record = |_| {
+        let members = draw.choice(names).unwrap().map(|name| format!("\"{name}\": {}", value(&mut draw, 1)));
+        format!("{{{}}}\n", members.join(","))
+    };
+    let input: String = (0..2000).map(&mut record).collect();
+    for program in [
+        ".z = del(.a)",
+        "del(.a); del(.b); del(.c)",
+        ".t = del(.a)\n# swap; both\n.a = del(.b)\n.b = del(.t)",
+        r#".a = "é = 0"; .n = -1.50; .@m = null; ."x y" = .c; .d = .c"#,
+        ".a = .b == .c",
+    ] {
+        assert_eq!(
+            output(JSON, "map", program, &input).await,
+            output(JSON, "map", &format!("x = 1\n{program}"), &input).await,
+            "{program}"
+        );
+    }
+}
+
 /// With a function call as its argument, every line goes to VRL's regular expression.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_shortcut_for_nginx_changes_no_result() {
