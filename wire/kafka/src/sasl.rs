@@ -1,6 +1,7 @@
 //! Logins: SASL PLAIN (RFC 4616), SCRAM (RFC 5802) and OAUTHBEARER. Like Kafka, it does not normalise
 //! passwords.
 
+mod aws;
 mod bearer;
 mod issuer;
 #[cfg(test)]
@@ -40,6 +41,7 @@ pub struct Login {
     client_secret: Option<String>,
     scope: Option<String>,
     audience: Option<String>,
+    aws: Option<aws::Aws>,
     #[serde(default)]
     extensions: BTreeMap<String, String>,
     #[serde(skip)]
@@ -112,6 +114,7 @@ impl Login {
                 "client_secret": secret("The client's secret at the issuer. Required with `token_url`. Prefer an environment variable."),
                 "scope": text("The scopes to ask the issuer for, with spaces between them."),
                 "audience": text("The audience to ask the issuer for, if it needs one."),
+                "aws": aws::Aws::schema(),
                 "extensions": {
                     "type": "object",
                     "additionalProperties": { "type": "string" },
@@ -127,11 +130,20 @@ impl Login {
         let has_client = [&self.client_id, &self.client_secret, &self.scope, &self.audience].iter().any(|key| key.is_some());
         if self.mechanism != Mechanism::Bearer {
             refuse(self.user.is_none() || self.password.is_none(), "PLAIN and SCRAM need `user` and `password`")?;
-            let has_token = has_client || self.token_file.is_some() || self.token_url.is_some() || !self.extensions.is_empty();
+            let has_token =
+                has_client || self.aws.is_some() || self.token_file.is_some() || self.token_url.is_some() || !self.extensions.is_empty();
             return refuse(has_token, "PLAIN and SCRAM take only `user` and `password`; for a token, write `mechanism: OAUTHBEARER`");
         }
         refuse(self.user.is_some() || self.password.is_some(), "OAUTHBEARER takes no `user` or `password`; remove them")?;
-        refuse(self.token_file.is_some() == self.token_url.is_some(), "OAUTHBEARER needs either `token_file` or `token_url`")?;
+        if let Some(aws) = &self.aws {
+            let has_other = has_client || self.token_file.is_some() || self.token_url.is_some() || !self.extensions.is_empty();
+            refuse(has_other, "beside `aws`, `sasl` takes only `mechanism`; remove its other keys")?;
+            return aws.signer().map(drop);
+        }
+        refuse(
+            self.token_file.is_some() == self.token_url.is_some(),
+            "OAUTHBEARER needs either `token_file` or `token_url`, or `aws` for MSK",
+        )?;
         let is_extension = |(name, value): (&String, &String)| {
             let is_name = !matches!(name.as_str(), "" | "auth") && name.bytes().all(|byte| byte.is_ascii_alphabetic());
             is_name && !value.is_empty() && value.bytes().all(|byte| (b' '..=b'~').contains(&byte))
@@ -164,7 +176,7 @@ impl Login {
 
     /// Whether tokens come over TLS.
     pub fn has_tls_issuer(&self) -> bool {
-        self.issuer().is_some_and(|issuer| issuer.0.tls)
+        self.issuer().is_some_and(|issuer| issuer.0.tls) || self.aws.as_ref().is_some_and(|aws| aws.credentials.uses_tls())
     }
 
     fn issuer(&self) -> Option<Issuer<'_>> {
@@ -173,7 +185,8 @@ impl Login {
 
     /// Lets a relative `token_file` start at a folder.
     pub fn in_folder(self, folder: &Path) -> Self {
-        Self { token_file: self.token_file.map(|file| folder.join(file)), ..self }
+        let aws = self.aws.map(|aws| aws::Aws { credentials: aws.credentials.in_folder(folder), ..aws });
+        Self { aws, token_file: self.token_file.map(|file| folder.join(file)), ..self }
     }
 
     /// The password or the current token, for another client.

@@ -98,6 +98,26 @@ pub(crate) struct Keys {
 }
 
 impl Credentials {
+    /// The JSON Schema, for a configuration that writes its own by hand.
+    pub fn schema() -> serde_json::Value {
+        let mut schema = Self::json_schema(&mut Default::default()).to_value();
+        let keys = schema.get_mut("properties").and_then(|keys| keys.as_object_mut()).into_iter().flatten();
+        keys.filter_map(|(_, key)| key.as_object_mut()).for_each(|key| drop(key.remove("default")));
+        schema
+    }
+
+    /// Lets a relative file start at a folder.
+    pub fn in_folder(self, folder: &Path) -> Self {
+        Self { file: self.file.map(|file| folder.join(file)), token_file: self.token_file.map(|file| folder.join(file)), ..self }
+    }
+
+    /// Whether keys may come over TLS.
+    pub fn uses_tls(&self) -> bool {
+        [&self.sts, &self.url, &self.instance_url]
+            .into_iter()
+            .any(|url| url.as_deref().and_then(Server::parse).is_some_and(|(server, _)| server.https))
+    }
+
     /// `region` is the bucket's.
     pub(crate) fn check(&self, region: &str) -> Result<Source, BadKey> {
         let (role_arn, sts) = match self {

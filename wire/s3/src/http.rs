@@ -79,7 +79,8 @@ impl Server {
         self.host.trim_matches(['[', ']'])
     }
 
-    pub(crate) fn is_loopback(&self) -> bool {
+    /// Whether requests stay on this machine.
+    pub fn is_loopback(&self) -> bool {
         self.host == "localhost" || self.name().parse().is_ok_and(|address: IpAddr| address.is_loopback())
     }
 }
@@ -135,12 +136,14 @@ pub struct Request {
 }
 
 impl Request {
-    pub(crate) fn new(method: Method, server: &Server, path: String, body: Bytes) -> Self {
+    /// Its only header is the length.
+    pub fn new(method: Method, server: &Server, path: String, body: Bytes) -> Self {
         let headers = method.has_body().then(|| ("content-length".to_owned(), body.len().to_string())).into_iter().collect();
         Self { method, server: server.clone(), path, headers, body, is_login: false }
     }
 
-    pub(crate) fn add(&mut self, name: &str, value: impl Display) {
+    /// Adds a header.
+    pub fn add(&mut self, name: &str, value: impl Display) {
         self.headers.push((name.to_owned(), value.to_string()));
     }
 }
@@ -170,6 +173,11 @@ impl Response {
 /// Whether a text has only letters, digits and the `marks`, and is not empty.
 pub(crate) fn is_word(text: &str, marks: &str) -> bool {
     !text.is_empty() && text.chars().all(|letter| letter.is_ascii_alphanumeric() || marks.contains(letter))
+}
+
+/// Percent-encodes one level of a path, or a value of a query, as a signature needs it.
+pub fn encode(text: &str) -> String {
+    utf8_percent_encode(text, RESERVED).to_string()
 }
 
 pub(crate) fn encode_path(text: &str) -> String {

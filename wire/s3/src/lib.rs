@@ -5,7 +5,7 @@
 //! waits for one call. To have several in flight, use [`Client::sign`] and [`Client::judge`].
 //!
 //! Modules in reading order: `config`, `http`, `client` (retries), `call`, `objects` and `uploads`
-//! (the requests), `sign`, `refusal` (error answers), `credentials`, and `stores`.
+//! (the requests), `sign`, `refusal` (error answers), `credentials`, and `stores`. A [`Signer`] serves other services.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
@@ -18,6 +18,7 @@ mod http;
 mod objects;
 mod refusal;
 mod sign;
+mod signer;
 mod stores;
 #[cfg(test)]
 mod tests;
@@ -30,6 +31,7 @@ pub use client::{Client, Verdict};
 pub use config::{BadKey, Bucket, Config, Encryption};
 pub use credentials::Credentials;
 pub use error::{Error, ErrorKind};
-pub use http::{Method, Request, Response, Server, Transport};
+pub use http::{Method, Request, Response, Server, Transport, encode};
 pub use objects::{Condition, Object, Page, Stored};
+pub use signer::Signer;
 pub use uploads::{Part, Upload};

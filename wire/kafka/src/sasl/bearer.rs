@@ -1,4 +1,4 @@
-//! OAUTHBEARER (RFC 7628), with a token from a file or from an issuer.
+//! OAUTHBEARER (RFC 7628), with a token from a file, from an issuer, or signed for AWS.
 
 use std::io::Read as _;
 use std::path::Path;
@@ -23,6 +23,7 @@ const GRACE: Duration = Duration::from_secs(300);
 #[derive(Default)]
 pub(super) struct Shared {
     token: Option<Token>,
+    signer: Option<weir_s3::Signer>,
     has_worked: bool,
     refused_since: Option<Instant>,
 }
@@ -38,6 +39,9 @@ impl Login {
     pub(super) fn token(&self, network: &impl Network, limit: Duration) -> Result<String, Error> {
         match &self.token_file {
             Some(path) => read(path),
+            None if let Some(aws) = &self.aws => {
+                aws.token(&mut self.shared.lock().unwrap_or_else(PoisonError::into_inner).signer, network, limit)
+            }
             None => self.issued(network, limit),
         }
     }
@@ -80,9 +84,13 @@ impl Login {
             if error.kind != ErrorKind::Refused {
                 return error;
             }
-            self.shared.lock().unwrap_or_else(PoisonError::into_inner).token = None;
+            let mut shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
+            (shared.token, shared.signer) = (None, None);
             let words =
                 token.split('.').filter(|part| part.len() > 7).chain([token]).fold(error.message, |words, part| words.replace(part, "..."));
+            if self.aws.is_some() {
+                return Error::refused(format!("{words}. Check `sasl.aws`, and that its policy allows `kafka-cluster:Connect`"));
+            }
             let keys = if self.token_file.is_some() { "that the token in `token_file` has not expired" } else { "`scope`, `audience`" };
             Error::refused(format!("{words}. Check {keys}, and `extensions` under `sasl`"))
         })

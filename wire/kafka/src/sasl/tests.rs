@@ -219,3 +219,21 @@ fn keys_that_do_not_fit_the_mechanism_are_named() {
     plain.check().unwrap();
     assert_eq!([plain.warnings(false).len(), plain.warnings(true).len(), client().warnings(true).len()], [2, 1, 0]);
 }
+
+#[test]
+fn the_login_of_msk_keeps_its_keys_until_a_broker_refuses_them() {
+    let aws = json!({ "region": "eu-west-1", "credentials": { "url": "https://issuer.test/keys" } });
+    let login: Login = serde_json::from_value(json!({ "mechanism": "OAUTHBEARER", "aws": aws })).unwrap();
+    let answer = |key| {
+        format!(
+            "HTTP/1.1 200 OK\r\n\r\n{}",
+            json!({ "AccessKeyId": key, "SecretAccessKey": "s", "Token": "t", "Expiration": "2999-01-01T00:00:00Z" })
+        )
+    };
+    let script = Script { answers: RefCell::new(["FIRST", "SECOND"].map(answer).into()), ..Script::default() };
+    let url =
+        || String::from_utf8(data_encoding::BASE64URL_NOPAD.decode(login.secret(&script, LIMIT).unwrap().as_bytes()).unwrap()).unwrap();
+    assert!(login.check().is_ok() && login.has_tls_issuer() && url().contains("Credential=FIRST") && url().contains("Credential=FIRST"));
+    assert!(login.bear("token", |_| Err(Error::refused("denied"))).unwrap_err().message.contains("`kafka-cluster:Connect`"));
+    assert!(url().contains("Credential=SECOND") && script.requests.borrow()[0].starts_with("GET /keys HTTP/1.1\r\nhost: issuer.test\r\n"));
+}
