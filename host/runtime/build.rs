@@ -16,7 +16,7 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 const TARGET: &str = "wasm32-wasip2";
 
 /// The folders of `plugins/` that are built in.
-const SINKS: &str = "clickhouse doris file http kafka mysql postgres s3";
+const SINKS: &str = "clickhouse doris file http iceberg kafka mysql postgres s3";
 /// Replaces that list, for a shorter build.
 const SINKS_VARIABLE: &str = "WEIR_BUILT_IN_SINKS";
 

@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use weir_s3::{Bytes, Call, Condition, Object, Part, Stored, Transport as _, Upload};
+use weir_s3_link::{Link, Platform, Requests};
 use weir_sdk::error::broken;
 use weir_sdk::{Error, warn};
 
-use crate::link::{Link, Platform};
 use crate::note::File;
-use crate::requests::Requests;
 
 /// Keys are below the sink's path.
 pub(crate) struct Bucket<P> {
@@ -41,10 +40,8 @@ impl<P: Platform> Parts<P> {
         Self(Requests::default())
     }
 
-    /// `index` tells the parts of one file from those of others.
-    pub(crate) fn add(&mut self, index: usize, file: &File, number: u32, mut bytes: Vec<u8>) {
-        bytes.shrink_to_fit();
-        self.0.add(index, Call::upload_part(upload(file), number, bytes.into()));
+    pub(crate) fn add(&mut self, file: &File, part: weir_s3_link::Part) {
+        self.0.add(part.file, Call::upload_part(upload(file), part.number, part.bytes));
     }
 }
 
@@ -147,27 +144,12 @@ impl<P: Platform> Bucket<P> {
         self.all([call].into_iter(), |answer| answer)?.pop().ok_or_else(|| broken("a request has no answer"))
     }
 
-    /// The answers are in the order of the calls.
     fn all<T, U>(
         &self,
         calls: impl Iterator<Item = Call<T>>,
         read: impl Fn(Result<T, Error>) -> Result<U, Error>,
     ) -> Result<Vec<U>, Error> {
-        let (mut requests, mut answers) = (Requests::default(), Vec::new());
-        calls.enumerate().for_each(|(index, call)| requests.add(index, call));
-        while let Some((index, answer)) = requests.next(&self.client, &self.link, 0)? {
-            match read(answer) {
-                Ok(answer) => answers.push((index, answer)),
-                Err(error) => {
-                    // Those in flight may finish: MinIO can destroy an upload whose completion is broken off.
-                    requests.drop_waiting();
-                    while let Ok(Some(_)) = requests.next(&self.client, &self.link, 0) {}
-                    return Err(error);
-                }
-            }
-        }
-        answers.sort_unstable_by_key(|(index, _)| *index);
-        Ok(answers.into_iter().map(|(_, answer)| answer).collect())
+        Requests::all(&self.client, &self.link, calls, read)
     }
 }
 

@@ -2,12 +2,12 @@
 
 use schemars::JsonSchema;
 use serde::Deserialize;
+use weir_s3_link::Limits;
 use weir_sdk::Error;
 use weir_sdk::config::Duration;
 use weir_sdk::error::refused;
 use weir_sdk::files::{Keys, Settings, Template};
 
-use crate::limits::Limits;
 use crate::note;
 
 const SETTLE_MS: u32 = 10_000;
@@ -21,6 +21,7 @@ const LONGEST_NAME_BYTES: usize = 640;
     "bucket": true, "http": ["/credentials/sts", "/credentials/url", "/credentials/instance_url"],
     "files": ["/credentials/file", "/credentials/token_file"],
 }))]
+#[schemars(extend("x-weir-takes-gaps" = true))]
 #[schemars(extend("x-weir-first-config" = {
     "url": "s3://your-bucket", "region": "eu-west-1", "prefix": "NAME",
     "credentials": { "file": "${HOME}/.aws/credentials" },

@@ -2,22 +2,18 @@
 //! it. A note in the bucket lists a transaction's uploads, and says how it ended.
 //!
 //! Modules in reading order: `sink` has the calls of the contract. A `transaction` gets the bytes of its
-//! files from the SDK, and `uploads` sends them. `settle` commits and aborts. Both follow the `note`.
-//! `bucket` has their requests, `requests` runs these in parallel, and `link` hands them to the host.
+//! files from the SDK, and sends them. `settle` commits and aborts. Both follow the `note`.
+//! `bucket` has their requests, which the crate in `link/` runs in parallel.
 
 mod bucket;
 mod config;
-mod limits;
-mod link;
 mod note;
 mod probe;
-mod requests;
 mod settle;
 mod sink;
 #[cfg(test)]
 mod tests;
 mod transaction;
-mod uploads;
 
 use weir_sdk::http::WasiClient;
 use weir_sdk::{About, Error, Guarantee, Plugin, Profile, Setup};
@@ -36,6 +32,6 @@ impl Plugin for sink::Sink<WasiClient> {
     type Config = config::Raw;
 
     fn open(config: Self::Config, setup: &Setup) -> Result<(Self, Profile), Error> {
-        Self::new(config, setup, WasiClient, limits::Limits::DEFAULT)
+        Self::new(config, setup, WasiClient, weir_s3_link::Limits::DEFAULT)
     }
 }

@@ -4,11 +4,11 @@
 
 use serde::{Deserialize, Serialize};
 use weir_s3::Object;
+use weir_s3_link::Platform;
 use weir_sdk::Error;
 use weir_sdk::error::{broken, conflict, refused, unavailable};
 
 use crate::bucket::Bucket;
-use crate::link::Platform;
 
 /// Where the notes are, below the sink's path.
 pub(crate) const FOLDER: &str = "_weir/";

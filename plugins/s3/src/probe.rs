@@ -2,11 +2,11 @@
 //! they change nothing.
 
 use weir_s3::{Bytes, Call, Upload};
+use weir_s3_link::Platform;
 use weir_sdk::error::refused;
 use weir_sdk::{Error, warn};
 
 use crate::bucket::Bucket;
-use crate::link::Platform;
 use crate::note;
 
 /// No label has a dot.

@@ -4,11 +4,11 @@
 //! upload is aborted before it says `aborted`.
 
 use weir_s3::Part;
+use weir_s3_link::Platform;
 use weir_sdk::error::{conflict, refused};
 use weir_sdk::{Error, Verdict, warn};
 
 use crate::bucket::{Bucket, Completion};
-use crate::link::Platform;
 use crate::note::{self, File, Note, State, Stored, Write};
 
 /// Between two looks for a file whose upload is gone.

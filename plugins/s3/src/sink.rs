@@ -1,17 +1,18 @@
 //! An opened sink, and the calls of the contract.
 
+use weir_s3_link::{Files, Limits, Link, Platform};
 use weir_sdk::files::{Settings, Writer};
 use weir_sdk::{Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, warn};
 
 use crate::bucket::Bucket;
 use crate::config::{Config, Raw};
-use crate::limits::{Limits, PREPARED_LIFETIME_S};
-use crate::link::{Link, Platform};
 use crate::note::{self, Handle};
 use crate::probe;
 use crate::settle::Settling;
 use crate::transaction::Open;
-use crate::uploads::Uploads;
+
+/// MinIO drops an upload after a day, and R2 after a week.
+const PREPARED_LIFETIME_S: u32 = 24 * 60 * 60;
 
 pub(crate) struct Sink<P> {
     bucket: Bucket<P>,
@@ -74,7 +75,7 @@ impl<P: Platform> weir_sdk::Sink for Sink<P> {
             }
             self.has_checked_store = true;
         }
-        Ok(Open::new(writer, Uploads::new(label, stored, limits.part_bytes), files.extension(self.input.format), *limits))
+        Ok(Open::new(label, stored, Files::new(writer, *limits), files.extension(self.input.format)))
     }
 
     fn invoke(&mut self, mut open: Open<P>, batch: Batch<'_>) -> Result<(Open<P>, Vec<Rejection>), Error> {

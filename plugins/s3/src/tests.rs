@@ -11,11 +11,11 @@ mod stores;
 mod verdicts;
 
 use serde_json::{Value, json};
+use weir_s3_link::Limits;
 use weir_sdk::{Error, Instance, Profile, Role, Setup, Verdict, config, testing};
 
 use self::line::{Fate, Line, World};
 use self::store::Request;
-use crate::limits::Limits;
 use crate::sink::Sink;
 
 const LABEL: &str = "l-1";

@@ -1,95 +1,105 @@
-//! An open transaction. It passes the SDK's pieces of files on to their uploads, within `buffer_bytes`.
+//! An open transaction. It sends the parts of each file to its upload.
+//!
+//! An upload enters the note before its first part. So an abort finds every part, and a crash can
+//! leak only empty uploads.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::UNIX_EPOCH;
 
-use weir_sdk::error::{Sign, broken, refused};
-use weir_sdk::files::{self, Writer};
-use weir_sdk::{Batch, Error, Prepared, Rejection};
+use weir_s3_link::{Files, Platform};
+use weir_sdk::error::broken;
+use weir_sdk::{Batch, Error, Prepared, Rejection, files};
 
-use crate::bucket::Bucket;
-use crate::limits::Limits;
-use crate::link::Platform;
-use crate::uploads::Uploads;
+use crate::bucket::{Bucket, Parts, Sent};
+use crate::note::{self, File, Handle, Stored, Write};
 
 pub(crate) struct Open<P: Platform> {
-    writer: Writer,
-    uploads: Uploads<P>,
-    /// The upload of each stem whose open file has given bytes.
-    current: BTreeMap<String, usize>,
+    label: String,
     extension: String,
-    limits: Limits,
+    files: Files,
+    stored: Stored,
+    /// The place in the note of each file that has an upload.
+    noted: BTreeMap<usize, usize>,
+    parts: Parts<P>,
 }
 
 impl<P: Platform> Open<P> {
-    pub(crate) fn new(writer: Writer, uploads: Uploads<P>, extension: String, limits: Limits) -> Self {
-        Self { writer, uploads, current: BTreeMap::new(), extension, limits }
+    /// `stored` is the new note.
+    pub(crate) fn new(label: &str, stored: Stored, files: Files, extension: String) -> Self {
+        Self { label: label.to_owned(), extension, files, stored, noted: BTreeMap::new(), parts: Parts::new() }
     }
 
     pub(crate) fn invoke(&mut self, bucket: &Bucket<P>, batch: Batch<'_>) -> Result<Vec<Rejection>, Error> {
         let now_ms = bucket.link.platform.wall_clock().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64);
-        let rejections = self.writer.write(batch, now_ms)?;
-        if self.writer.files() > self.limits.files {
-            return Err(refused(format!(
-                "a transaction would have more than {} files; make epochs shorter with `checkpoint.records`, use fewer folders in \
-                 `prefix`, or raise `buffer_bytes` and `roll_bytes`",
-                self.limits.files
-            ))
-            .with_sign(Sign::EpochTooLarge));
-        }
-        self.take_pieces()?;
-        if self.held_bytes() > self.limits.buffer_bytes {
-            self.free_half()?;
-        }
-        self.uploads.send(bucket, self.limits.buffer_bytes.saturating_sub(self.held_bytes()))?;
+        let rejections = self.files.writer.write(batch, now_ms)?;
+        self.files.collect("use fewer folders in `prefix`")?;
+        self.send(bucket, self.files.room_bytes())?;
         Ok(rejections)
     }
 
     pub(crate) fn precommit(mut self, bucket: &Bucket<P>) -> Result<Prepared, Error> {
-        self.writer.end_all()?;
-        self.take_pieces()?;
-        let handle = serde_json::to_vec(&self.uploads.precommit(bucket)?).map_err(broken)?;
-        Ok(Prepared { handle, records: self.writer.records().try_into().ok() })
+        self.files.end_all()?;
+        self.update_note(bucket)?;
+        self.send(bucket, 0)?;
+        let handle = serde_json::to_vec(&Handle { label: self.label, id: self.stored.note.id.unwrap_or_default() }).map_err(broken)?;
+        Ok(Prepared { handle, records: self.files.writer.records().try_into().ok() })
     }
 
-    /// The memory that only the end of a file can free.
-    fn held_bytes(&self) -> usize {
-        self.writer.held_bytes() + self.uploads.tails_bytes()
+    /// Sends the ready parts. Returns when the host has all their bytes, and those without an answer
+    /// take at most `room_bytes`.
+    fn send(&mut self, bucket: &Bucket<P>, room_bytes: usize) -> Result<(), Error> {
+        if self.files.ready.iter().any(|part| !self.noted.contains_key(&part.file)) {
+            self.update_note(bucket)?;
+        }
+        for part in self.files.ready.drain(..) {
+            self.parts.add(self.noted.get(&part.file).and_then(|noted| self.stored.note.files.get(*noted)).ok_or_else(unknown_file)?, part);
+        }
+        self.await_parts(bucket, room_bytes)
     }
 
-    /// A store takes no short part before the last. So if packing the largest buffers is not enough,
-    /// the largest files end.
-    fn free_half(&mut self) -> Result<(), Error> {
-        let half = self.limits.buffer_bytes / 2;
-        self.writer.shrink(half)?;
-        self.take_pieces()?;
-        let tail_bytes = |stem: &str| self.current.get(stem).map_or(0, |index| self.uploads.tail_bytes(*index));
-        let mut largest: Vec<_> = self.writer.open_files().map(|(stem, bytes)| (bytes + tail_bytes(stem), stem.to_owned())).collect();
-        largest.sort_by_key(|(bytes, _)| Reverse(*bytes));
-        for (_, stem) in largest {
-            if self.held_bytes() <= half {
-                break;
+    fn await_parts(&mut self, bucket: &Bucket<P>, room_bytes: usize) -> Result<(), Error> {
+        match bucket.send_parts(&mut self.parts, room_bytes)? {
+            Sent::Taken => Ok(()),
+            Sent::UploadGone => {
+                self.parts = Parts::new();
+                bucket.abort_uploads(&self.stored.note.files)?;
+                Err(note::ended(&self.label))
             }
-            self.writer.end(&stem)?;
-            self.take_pieces()?;
+        }
+    }
+
+    /// Creates the uploads that the ready parts lack. One write notes them, and the sizes of the ended files.
+    fn update_note(&mut self, bucket: &Bucket<P>) -> Result<(), Error> {
+        // The limit on requests in flight holds for both kinds together.
+        self.await_parts(bucket, 0)?;
+        let all = self.files.all.iter().enumerate();
+        let new = all.clone().filter(|(index, file)| !self.noted.contains_key(index) && (file.has_ended || file.parts > 0));
+        let new: Vec<_> =
+            new.map(|(index, file)| (index, files::name(&file.stem, &self.label, Some(file.number), &self.extension))).collect();
+        let uploads = bucket.create_uploads(new.iter().map(|(_, key)| key.as_str()))?;
+        let mut note = self.stored.note.clone();
+        for ((index, key), upload) in new.into_iter().zip(uploads) {
+            self.noted.insert(index, note.files.len());
+            note.files.push(File { key, upload, bytes: None, parts: None });
+        }
+        for (index, file) in all.filter(|(_, file)| file.has_ended) {
+            let noted = self.noted.get(&index).and_then(|noted| note.files.get_mut(*noted)).ok_or_else(unknown_file)?;
+            (noted.bytes, noted.parts) = (Some(file.bytes), Some(file.parts.max(1).into()));
+        }
+        if note == self.stored.note {
+            return Ok(());
+        }
+        match note::write(bucket, &self.label, Some(&self.stored), note.clone())? {
+            Write::Done(stored) => self.stored = stored,
+            Write::Lost(_) => {
+                bucket.abort_uploads(&note.files)?;
+                return Err(note::ended(&self.label));
+            }
         }
         Ok(())
     }
+}
 
-    fn take_pieces(&mut self) -> Result<(), Error> {
-        for piece in self.writer.take_pieces() {
-            let index = match self.current.remove(&piece.stem) {
-                Some(index) => index,
-                None => self.uploads.add(files::name(&piece.stem, self.uploads.label(), Some(piece.number), &self.extension)),
-            };
-            self.uploads.append(index, &piece.bytes)?;
-            if piece.is_last {
-                self.uploads.end(index)?;
-            } else {
-                self.current.insert(piece.stem, index);
-            }
-        }
-        Ok(())
-    }
+fn unknown_file() -> Error {
+    broken("a file of the transaction has no upload")
 }

@@ -191,6 +191,9 @@ impl Log {
             match text.strip_prefix("warning: ") {
                 Some(text) if self.origin.is_echo(text) => {}
                 Some(text) => tracing::warn!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}"),
+                None if text.starts_with("data loss: ") => {
+                    tracing::error!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}")
+                }
                 None => tracing::info!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}"),
             }
         } else {

@@ -11,7 +11,7 @@ mod clickhouse;
 mod config;
 mod head;
 mod items;
-mod oauth;
+pub mod oauth;
 mod secrets;
 mod sink;
 #[cfg(test)]

@@ -21,9 +21,10 @@ use crate::url::Url;
 /// For a server that names none. A 401 renews the token in any case.
 const USUAL_LIFE_S: u64 = 3600;
 
+/// The keys of a login.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct RawLogin {
+pub struct RawLogin {
     /// Where tokens come from. Grant its host, too.
     token_url: String,
     /// The client's name.
@@ -39,18 +40,21 @@ pub(crate) struct RawLogin {
     in_body: bool,
 }
 
-pub(crate) struct Login {
+/// The checked keys, and the current token.
+pub struct Login {
+    key: &'static str,
     url: Url,
     headers: Vec<(String, String)>,
     form: Rc<Vec<u8>>,
     secrets: Secrets,
     /// With the time of its renewal.
-    pub(crate) token: Option<(String, Instant)>,
+    pub token: Option<(String, Instant)>,
 }
 
 impl Login {
-    pub(crate) fn new(raw: &RawLogin) -> Result<Self, Error> {
-        let url = Url::parse(&raw.token_url).map_err(|problem| refused(format!("`oauth.token_url` {problem}")))?;
+    /// `key` names the login in messages.
+    pub fn new(raw: &RawLogin, key: &'static str) -> Result<Self, Error> {
+        let url = Url::parse(&raw.token_url).map_err(|problem| refused(format!("`{key}.token_url` {problem}")))?;
         let encode = |text: &str| utf8_percent_encode(text, ENCODED).to_string();
         let (id, secret) = (encode(&raw.client_id), encode(&raw.client_secret));
         let (basic, mut form) = (BASE64.encode(format!("{id}:{secret}").as_bytes()), "grant_type=client_credentials".to_owned());
@@ -60,11 +64,11 @@ impl Login {
             vec![("content-type".into(), "application/x-www-form-urlencoded".into()), ("accept".into(), "application/json".into())];
         headers.extend((!raw.in_body).then(|| ("authorization".into(), format!("Basic {basic}"))));
         let secrets = Secrets::new(&url, &BTreeMap::new()).with(&raw.client_secret).with(&secret).with(&basic);
-        Ok(Self { url, headers, form: Rc::new(form.into()), secrets, token: None })
+        Ok(Self { key, url, headers, form: Rc::new(form.into()), secrets, token: None })
     }
 
     /// Asks for a new one if the last is near its end.
-    pub(crate) fn token(&mut self, limits: Limits) -> Result<String, Error> {
+    pub fn token(&mut self, limits: Limits) -> Result<String, Error> {
         if let Some((token, _)) = self.token.as_ref().filter(|(_, due)| Instant::now() < *due) {
             return Ok(token.clone());
         }
@@ -72,11 +76,14 @@ impl Login {
         let answer = self.url.exchange(&Call { headers: self.headers.clone(), body: Body::Sized(self.form.clone()), ..call })?;
         if answer.status != 200 {
             let kind = if matches!(answer.status, 408 | 429 | 500..) { ErrorKind::Unavailable } else { ErrorKind::Refused };
-            return Err(Error::new(kind, excerpt(&self.url, &self.secrets, &answer)).with_advice("check the keys under `oauth`"));
+            return Err(
+                Error::new(kind, excerpt(&self.url, &self.secrets, &answer)).with_advice(&format!("check the keys under `{}`", self.key))
+            );
         }
         let fields: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
         let token = fields.get("access_token").and_then(Value::as_str).filter(|token| token.bytes().all(|byte| byte.is_ascii_graphic()));
-        let token = token.ok_or_else(|| refused(format!("{} answered without a token; check `oauth.token_url`", self.url.origin())))?;
+        let token =
+            token.ok_or_else(|| refused(format!("{} answered without a token; check `{}.token_url`", self.url.origin(), self.key)))?;
         // Some servers send the number as a string.
         let life_s =
             fields.get("expires_in").and_then(|life| life.as_u64().or_else(|| life.as_str()?.parse().ok())).unwrap_or(USUAL_LIFE_S);

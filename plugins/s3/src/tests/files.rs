@@ -5,13 +5,13 @@ use std::io::Read as _;
 use std::rc::Rc;
 
 use serde_json::json;
+use weir_s3_link::Limits;
 use weir_sdk::ErrorKind::Refused;
 use weir_sdk::{Format, Input, Setup, testing};
 
 use super::line::{Fate, World};
 use super::store::{Action, Request};
 use super::{LABEL, SMALL, deliver, fails, prepare, records, setup};
-use crate::limits::Limits;
 
 fn keys(world: &World) -> Vec<String> {
     world.store().objects.keys().filter(|key| !key.contains("/_weir/")).cloned().collect()

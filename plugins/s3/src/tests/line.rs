@@ -6,12 +6,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, SystemTime};
 
+use weir_s3_link::{PARTS_OF_A_FILE, Platform, REQUESTS};
 use weir_sdk::Error;
 use weir_sdk::http::{Answer, Call, Client, Flight, TransportError};
 
 use super::store::{Action, Request, Store};
-use crate::limits::{PARTS_OF_A_FILE, REQUESTS};
-use crate::link::Platform;
 
 /// The store, and the requests that are still on their way to it.
 #[derive(Clone, Default)]

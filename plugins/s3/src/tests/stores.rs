@@ -1,6 +1,7 @@
 //! Stores that answer differently, and credentials that change.
 
 use serde_json::json;
+use weir_s3_link::Limits;
 use weir_sdk::ErrorKind::{Refused, Unavailable};
 use weir_sdk::Verdict::Committed;
 use weir_sdk::http::Answer;
@@ -9,7 +10,6 @@ use weir_sdk::testing;
 use super::line::{Fate, World};
 use super::store::{Action, Request, failure};
 use super::{LABEL, NOTE, SMALL, deliver, fails, once, prepare, records, setup};
-use crate::limits::Limits;
 
 /// Gives this answer to every request of one kind.
 fn always(action: Action, answer: Answer) -> impl FnMut(&Request) -> Fate {

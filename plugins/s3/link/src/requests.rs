@@ -10,10 +10,10 @@ use crate::limits::{PARTS_OF_A_FILE, REQUESTS};
 use crate::link::{Link, Platform, from_s3, response};
 
 /// The index of a request's file, and its answer.
-pub(crate) type Answered<T> = (usize, Result<T, Error>);
+type Answered<T> = (usize, Result<T, Error>);
 
 /// Dropping it gives up the requests in flight.
-pub(crate) struct Requests<T, P: Platform> {
+pub struct Requests<T, P: Platform> {
     waiting: VecDeque<Job<T, P>>,
     /// A request keeps its place while it pauses, so a busy store gets fewer.
     active: Vec<Job<T, P>>,
@@ -33,18 +33,37 @@ impl<T, P: Platform> Default for Requests<T, P> {
 }
 
 impl<T, P: Platform> Requests<T, P> {
-    pub(crate) fn add(&mut self, file: usize, call: Call<T>) {
+    pub fn add(&mut self, file: usize, call: Call<T>) {
         self.waiting.push_back(Job { file, call, flight: None, due_ms: 0 });
     }
 
-    /// Forgets the requests that have not started.
-    pub(crate) fn drop_waiting(&mut self) {
-        self.waiting.clear();
+    /// Ends at the first failure. The answers are in the order of the calls.
+    pub fn all<U>(
+        client: &weir_s3::Client,
+        link: &Link<P>,
+        calls: impl Iterator<Item = Call<T>>,
+        read: impl Fn(Result<T, Error>) -> Result<U, Error>,
+    ) -> Result<Vec<U>, Error> {
+        let (mut requests, mut answers) = (Self::default(), Vec::new());
+        calls.enumerate().for_each(|(index, call)| requests.add(index, call));
+        while let Some((index, answer)) = requests.next(client, link, 0)? {
+            match read(answer) {
+                Ok(answer) => answers.push((index, answer)),
+                Err(error) => {
+                    // Those in flight may finish: MinIO can destroy an upload whose completion is broken off.
+                    requests.waiting.clear();
+                    while let Ok(Some(_)) = requests.next(client, link, 0) {}
+                    return Err(error);
+                }
+            }
+        }
+        answers.sort_unstable_by_key(|(index, _)| *index);
+        Ok(answers.into_iter().map(|(_, answer)| answer).collect())
     }
 
     /// Works until the next answer. Returns `None` once the host has every request whole, and the
     /// bodies of those without an answer take at most `room_bytes`. With 0, it awaits every answer.
-    pub(crate) fn next(&mut self, client: &weir_s3::Client, link: &Link<P>, room_bytes: usize) -> Result<Option<Answered<T>>, Error> {
+    pub fn next(&mut self, client: &weir_s3::Client, link: &Link<P>, room_bytes: usize) -> Result<Option<Answered<T>>, Error> {
         loop {
             self.activate();
             let answered = self.active.iter_mut().enumerate().find_map(|(place, job)| Some((place, job.advance(client, link)?)));

@@ -8,8 +8,8 @@ use weir_sdk::Error;
 use weir_sdk::error::{broken, refused, unavailable};
 use weir_sdk::http::{Answer, Body, Call, Client, Endpoint, Limits, TransportError, WasiClient};
 
-/// Above a note with the most files and the longest keys.
-const ANSWER_BYTES: usize = 16 << 20;
+/// Above a note with the most files and the longest keys, and a list of 100,000 manifests.
+const ANSWER_BYTES: usize = 32 << 20;
 /// A request with a longer body may take the whole call.
 const SMALL_BODY_BYTES: usize = 256 << 10;
 /// Other requests get this part of the call, so that there is time for a retry.
@@ -17,7 +17,7 @@ const TRIES_PER_CALL: u64 = 6;
 const LOGIN_MS: u64 = 5_000;
 
 /// All that the sink takes from its host. Tests substitute a store in memory.
-pub(crate) trait Platform: Client {
+pub trait Platform: Client {
     fn wall_clock(&self) -> SystemTime;
     fn random(&self) -> Result<u128, Error>;
 }
@@ -34,30 +34,42 @@ impl Platform for WasiClient {
     }
 }
 
-pub(crate) struct Link<P> {
-    pub(crate) platform: P,
+pub struct Link<P> {
+    pub platform: P,
     call_limit_ms: u64,
     /// When the current call must return.
     until_ms: u64,
 }
 
 impl<P: Platform> Link<P> {
-    pub(crate) fn new(platform: P, call_limit_ms: u32) -> Self {
+    pub fn new(platform: P, call_limit_ms: u32) -> Self {
         let mut link = Self { platform, call_limit_ms: call_limit_ms.into(), until_ms: 0 };
         link.start_call();
         link
     }
 
-    pub(crate) fn start_call(&mut self) {
+    pub fn start_call(&mut self) {
         self.until_ms = self.platform.now_ms() + self.call_limit_ms * 9 / 10;
     }
 
-    pub(crate) fn start(&self, request: &Request) -> Result<P::Flight, weir_s3::Error> {
+    /// The time that the current call has left.
+    pub fn left_ms(&self) -> u64 {
+        self.until_ms.saturating_sub(self.platform.now_ms())
+    }
+
+    /// Sends a request to another service, once. A longer answer is cut.
+    pub fn send(&self, request: &Request, answer_limit: usize) -> Result<Answer, Error> {
+        let call = self.call(request);
+        let limits = Limits { total_ms: self.left_ms().min(self.call_limit_ms / 2).max(1), ..call.limits };
+        self.platform.send(&Call { answer_limit, limits, ..call }).map_err(|error| from_s3(from_transport(error, &request.server)))
+    }
+
+    pub fn start(&self, request: &Request) -> Result<P::Flight, weir_s3::Error> {
         self.platform.start(&self.call(request)).map_err(|error| from_transport(error, &request.server))
     }
 
     /// Waits for the flights, at most until `due_ms`. Fails if the call's time is over.
-    pub(crate) fn wait(&self, flights: &mut [&mut P::Flight], due_ms: u64) -> Result<(), Error> {
+    pub fn wait(&self, flights: &mut [&mut P::Flight], due_ms: u64) -> Result<(), Error> {
         if self.platform.now_ms() >= self.until_ms {
             let limit_s = self.call_limit_ms as f64 / 1000.0;
             return Err(unavailable(format!(
@@ -73,7 +85,7 @@ impl<P: Platform> Link<P> {
         // A store may join the parts of an upload for minutes.
         let is_completion = request.method == Method::Post && !request.body.is_empty();
         let total_ms = match request {
-            Request { is_login: true, .. } => LOGIN_MS.min(small_ms).min(self.until_ms.saturating_sub(self.platform.now_ms())),
+            Request { is_login: true, .. } => LOGIN_MS.min(small_ms).min(self.left_ms()),
             _ if is_completion || request.body.len() > SMALL_BODY_BYTES => self.call_limit_ms,
             _ => small_ms,
         };
@@ -123,7 +135,7 @@ fn from_transport(error: TransportError, server: &Server) -> weir_s3::Error {
     }
 }
 
-pub(crate) fn from_s3(error: weir_s3::Error) -> Error {
+pub fn from_s3(error: weir_s3::Error) -> Error {
     let converted = match error.kind {
         weir_s3::ErrorKind::Unavailable => unavailable(error.message),
         weir_s3::ErrorKind::Refused => refused(error.message),

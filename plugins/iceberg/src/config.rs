@@ -1,0 +1,166 @@
+//! The sink's keys. Users read their doc comments in the schema.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+use weir_s3::{Credentials, Encryption};
+use weir_s3_link::Limits;
+use weir_sdk::config::Duration;
+use weir_sdk::error::refused;
+use weir_sdk::files::{Keys, Settings};
+use weir_sdk::schema::Schema;
+use weir_sdk::{Error, Input, Profile, Setup};
+
+use crate::catalog::Catalog;
+use crate::login::{Login, RawLogin};
+use crate::store::Store;
+use crate::transform::Transform;
+
+/// Iceberg's own default.
+const FILE_BYTES: u64 = 512 << 20;
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "Apache Iceberg sink", transform = only_keys_of_tables)]
+#[schemars(extend("x-weir-checks-config" = true, "x-weir-takes-gaps" = true, "x-weir-needs-fields" = true, "x-weir-reach" = {
+    "http": ["/catalog", "/endpoint", "/login/token_url", "/credentials/sts", "/credentials/url", "/credentials/instance_url"],
+    "files": ["/login/token_file", "/credentials/file", "/credentials/token_file"],
+}))]
+#[schemars(extend("x-weir-first-config" = { "catalog": "http://localhost:8181", "table": "shop.NAME", "endpoint": "http://localhost:9000" }))]
+#[schemars(extend("x-weir-adds" = { "what": "snapshots", "most_a_day": 1000 }))]
+pub(crate) struct Raw {
+    /// The URL of the REST catalog, without `/v1`.
+    #[schemars(extend("examples" = ["https://catalog.example:8181/api/catalog"]))]
+    catalog: String,
+    /// The warehouse, if the catalog has several. For Glue it is the account's id, and for S3 Tables the bucket's ARN.
+    warehouse: Option<String>,
+    /// The login at the catalog: a token, OAuth2's client credentials, or a signature of AWS.
+    login: Option<RawLogin>,
+    /// `namespace.table`, or a list of these names if one has a dot.
+    #[schemars(extend("examples" = ["sales.orders"]))]
+    table: Name,
+    /// Create the table and its namespace if they are missing. It is on by default if `columns` is set.
+    create: Option<bool>,
+    /// Add an optional column for each new field in the records' types. It is on by default if `columns` is set.
+    add_columns: Option<bool>,
+    /// For a new table: columns, or `year`, `month`, `day`, `hour`, `bucket` and `truncate` of them.
+    #[schemars(extend("examples" = [["day(created)", "bucket(16, id)"]]))]
+    partition_by: Option<Vec<String>>,
+    /// For a new table: its properties.
+    #[schemars(extend("examples" = [{ "format-version": "3" }]))]
+    properties: Option<BTreeMap<String, String>>,
+    /// For a new table: its folder, such as `s3://lake/orders`. By default, the catalog chooses it.
+    location: Option<String>,
+    /// The store's region. By default, the catalog names it.
+    region: Option<String>,
+    /// The URL of a store other than AWS. By default, the catalog names it.
+    endpoint: Option<String>,
+    /// With `endpoint`: whether the store takes the bucket's name in the host, and not in the path.
+    bucket_in_host: Option<bool>,
+    /// The keys for the store and for `login.aws`. Without them, the sink asks the catalog for keys.
+    credentials: Option<Credentials>,
+    /// The server-side encryption to ask for. Without this key, the bucket's default applies.
+    encryption: Option<Encryption>,
+    /// The id or ARN of a KMS key, for `encryption: aws:kms` or `aws:kms:dsse`.
+    kms_key: Option<String>,
+    #[serde(flatten)]
+    files: Keys,
+    /// The memory of a writer for open files. Above it, the largest end early. Keep the sink's `limits.memory` at twice this
+    /// size and 64 MiB more.
+    #[schemars(range(min = 1 << 20, max = 1 << 30), extend("default" = Limits::DEFAULT.buffer_bytes))]
+    buffer_bytes: Option<usize>,
+    /// The age from which the table's maintenance removes orphan files.
+    #[schemars(extend("default" = "3d"))]
+    orphans_after: Option<Duration>,
+    /// The age from which it expires snapshots.
+    #[schemars(extend("default" = "5d"))]
+    labels_kept: Option<Duration>,
+}
+
+#[derive(Deserialize, JsonSchema)]
+#[serde(untagged)]
+enum Name {
+    Dotted(String),
+    Levels(Vec<String>),
+}
+
+fn only_keys_of_tables(schema: &mut schemars::Schema) {
+    if let Some(keys) = schema.get_mut("properties").and_then(|keys| keys.as_object_mut()) {
+        keys.retain(|key, _| !Keys::NOT_FOR_TABLES.contains(&key.as_str()));
+    }
+    for (key, text) in [
+        ("columns", "The name and the type of columns to create or add. By default, the records' types serve."),
+        ("roll_bytes", "Start a new file when a file has reached this many bytes. The default is 512 MiB."),
+        ("time_unit", "The unit of a number in a column for times, counted from 1970. Without it, such a column takes no number."),
+        ("time_zone", "The time zone of text that has no offset, in a `timestamptz` column. The default is UTC."),
+    ] {
+        schema.pointer_mut(&format!("/properties/{key}/description")).into_iter().for_each(|old| *old = text.into());
+    }
+}
+
+/// The checked keys that writers use.
+pub(crate) struct Config {
+    pub(crate) input: Input,
+    pub(crate) files: Settings,
+    pub(crate) limits: Limits,
+    /// The key `columns`.
+    pub(crate) declared: Option<Schema>,
+    pub(crate) create: bool,
+    pub(crate) add_columns: bool,
+    /// Each with the name of its column.
+    pub(crate) partition_by: Vec<(Transform, String)>,
+    pub(crate) properties: BTreeMap<String, String>,
+    pub(crate) location: Option<String>,
+}
+
+impl Raw {
+    pub(crate) fn check(self, setup: &Setup) -> Result<(Config, Catalog, Store, Profile), Error> {
+        let levels = match self.table {
+            Name::Dotted(name) => name.split('.').map(str::to_owned).collect(),
+            Name::Levels(levels) => levels,
+        };
+        let url = self.catalog.trim_end_matches('/');
+        let login = Login::new(self.login.unwrap_or_default(), url, self.credentials.as_ref().zip(self.region.as_deref()))?;
+        let catalog = Catalog::new(url, self.warehouse, levels, login)?;
+        let Self { region, endpoint, bucket_in_host, encryption, kms_key, .. } = self;
+        let (url, credentials) = Default::default();
+        let keys =
+            weir_s3::Config { url, credentials, region, endpoint, bucket_in_host, encryption, kms_key, acl: None, expected_owner: None };
+        let (mut files, declared) = self.files.check_for_table()?;
+        files.roll_bytes = Some(files.roll_bytes.unwrap_or(FILE_BYTES).min(Limits::DEFAULT.file_bytes));
+        let declared = Some(declared).filter(|declared| declared.id() != 0);
+        let config = Config {
+            input: setup.input.clone(),
+            files,
+            limits: Limits { buffer_bytes: self.buffer_bytes.unwrap_or(Limits::DEFAULT.buffer_bytes), ..Limits::DEFAULT },
+            create: self.create.unwrap_or(declared.is_some()),
+            add_columns: self.add_columns.unwrap_or(declared.is_some()),
+            declared,
+            partition_by: self.partition_by.iter().flatten().map(|text| Transform::parse_term(text)).collect::<Result<_, _>>()?,
+            properties: self.properties.unwrap_or_default(),
+            location: self.location,
+        };
+        // It needs no time to settle: an abort stops each late commit, and any other late request leaves an orphan.
+        let profile = Profile {
+            ends: true,
+            max_batch_bytes: Settings::LARGE_BATCH_BYTES,
+            prepared_lifetime_s: Some(seconds("orphans_after", self.orphans_after, "3d")?),
+            labels_kept_s: Some(seconds("labels_kept", self.labels_kept, "5d")?),
+            ..Profile::new(catalog.target())
+        };
+        Ok((config, catalog, Store::new(keys, self.credentials)?, profile))
+    }
+}
+
+impl Config {
+    /// The types of the records that come next.
+    pub(crate) fn expected(&self) -> Schema {
+        self.declared.clone().unwrap_or_else(weir_sdk::schema::expected)
+    }
+}
+
+fn seconds(key: &str, time: Option<Duration>, default: &str) -> Result<u32, Error> {
+    let time = time.unwrap_or_else(|| Duration(default.into()));
+    time.seconds(1..).ok_or_else(|| refused(format!("{key} cannot be {:?}; write a time such as {default}", time.0)))
+}

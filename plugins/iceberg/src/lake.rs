@@ -1,0 +1,99 @@
+//! The catalog and the store together. Loading the table also renews the store's keys.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use serde_json::Value;
+use weir_s3::{Call, Transport as _};
+use weir_s3_link::{Link, Platform, Requests};
+use weir_sdk::error::{broken, unavailable};
+use weir_sdk::{Error, ErrorKind};
+
+use crate::catalog::Catalog;
+use crate::store::{Store, Vended, split};
+use crate::table::{Loaded, Table};
+
+const FIRST_PAUSE_MS: u64 = 50;
+const LONGEST_PAUSE_MS: u64 = 1600;
+
+pub(crate) struct Lake<P> {
+    pub(crate) link: Link<P>,
+    pub(crate) catalog: Catalog,
+    pub(crate) store: Store,
+    /// The property with this sink's marks.
+    pub(crate) marks_key: String,
+}
+
+impl<P: Platform> Lake<P> {
+    /// The table knows the outcomes of these labels.
+    pub(crate) fn find(&mut self, labels: &[&str]) -> Result<Option<Table>, Error> {
+        let Some(body) = self.catalog.load(&self.link)? else { return Ok(None) };
+        // The parser's words could quote a key.
+        let loaded: Loaded<'_> =
+            str::from_utf8(&body).ok().and_then(|text| serde_json::from_str(text).ok()).ok_or_else(|| self.catalog.strange())?;
+        let general = self.catalog.settings.clone().into_iter().chain(loaded.config).map(|config| Vended { prefix: String::new(), config });
+        self.store.take(general.chain(loaded.storage_credentials.into_iter().flatten()).collect(), self.wall_ms());
+        Table::new(loaded.metadata, &self.marks_key, labels)
+            .map(Some)
+            .map_err(|error| error.while_doing(&format!("cannot use {}", self.catalog)))
+    }
+
+    pub(crate) fn load(&mut self, labels: &[&str]) -> Result<Table, Error> {
+        self.find(labels)?.ok_or_else(|| unavailable(format!("{} is gone; if it was renamed, rename it back", self.catalog)))
+    }
+
+    /// See [`Catalog::commit`].
+    pub(crate) fn commit(&mut self, table: &Table, mut requirements: Vec<Value>, updates: Value) -> Result<bool, Error> {
+        requirements.insert(0, serde_json::json!({ "type": "assert-table-uuid", "uuid": table.uuid }));
+        self.catalog.commit(&self.link, requirements.into(), updates)
+    }
+
+    /// Repeats a step with random pauses, while it gives `None` because another writer came first.
+    pub(crate) fn contend<T>(&mut self, mut step: impl FnMut(&mut Self) -> Result<Option<T>, Error>) -> Result<T, Error> {
+        let (mut longest_ms, reserve_ms) = (FIRST_PAUSE_MS, self.link.left_ms() / 3);
+        loop {
+            match step(self)? {
+                Some(done) => return Ok(done),
+                None if self.link.left_ms() > reserve_ms => self.link.pause(Duration::from_millis(1 + self.random()? % longest_ms)),
+                None => return Err(unavailable(format!("other writers keep changing {}; use fewer lanes or longer epochs", self.catalog))),
+            }
+            longest_ms = LONGEST_PAUSE_MS.min(2 * longest_ms);
+        }
+    }
+
+    /// Sends a call for each item in parallel. Their locations lie in one folder. Each call must be safe to repeat.
+    pub(crate) fn each<I, T>(&mut self, items: &[(&str, I)], call: impl Fn(&str, &I) -> Call<T>) -> Result<Vec<T>, Error> {
+        let Some((first, _)) = items.first() else { return Ok(Vec::new()) };
+        let send = |lake: &mut Self| {
+            let calls = items.iter().map(|(location, item)| Ok(call(split(location)?.1, item))).collect::<Result<Vec<_>, Error>>()?;
+            Requests::all(lake.store.client(first)?, &lake.link, calls.into_iter(), |answer| answer)
+        };
+        if self.store.is_due(self.wall_ms()) {
+            // If that fails, the old keys may still serve.
+            drop(self.load(&[]));
+        }
+        let may_have_ended = |error: &Error| error.kind == ErrorKind::Refused && !error.code.is_empty();
+        match send(self) {
+            Err(error) if self.store.wants_keys() && may_have_ended(&error) => {
+                self.load(&[])?;
+                send(self).map_err(|error| error.while_doing("with the keys that the catalog gives out"))
+            }
+            answers => answers,
+        }
+    }
+
+    pub(crate) fn one<T>(&mut self, location: &str, call: impl Fn(&str) -> Call<T>) -> Result<T, Error> {
+        self.each(&[(location, ())], |key, ()| call(key))?.pop().ok_or_else(|| broken("a request has no answer"))
+    }
+
+    pub(crate) fn get(&mut self, location: &str) -> Result<Option<Vec<u8>>, Error> {
+        Ok(self.one(location, Call::get)?.map(|object| object.body))
+    }
+
+    pub(crate) fn wall_ms(&self) -> i64 {
+        self.link.now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
+    }
+
+    pub(crate) fn random(&self) -> Result<u64, Error> {
+        Ok(self.link.platform.random()? as u64)
+    }
+}

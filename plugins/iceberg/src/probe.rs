@@ -1,0 +1,80 @@
+//! The checks of `open`. A writer reaches the catalog and the store, so that a mistake shows before the ledger owes an abort.
+//! A probe also tries the rights, with requests that cannot take effect.
+
+use serde_json::json;
+use weir_s3::{Bytes, Call, Upload};
+use weir_s3_link::Platform;
+use weir_sdk::{Error, Format, Role, warn};
+
+use crate::config::Config;
+use crate::evolve::Plan;
+use crate::lake::Lake;
+use crate::partition::Partitioning;
+use crate::table::Table;
+use crate::{manifest, schema, snapshot};
+
+/// No label has a dot.
+const NO_LABEL: &str = "probe.absent";
+
+pub(crate) fn run(lake: &mut Lake<impl Platform>, config: &Config, role: Role, has_types: bool) -> Result<(), Error> {
+    if lake.catalog.is_exposed() {
+        warn!("the catalog's login or the store's keys travel unencrypted; use `https` in `catalog`");
+    }
+    let (table, types) = (lake.find(&[])?, config.expected());
+    match &table {
+        Some(table) => reach(lake, table, role)?,
+        None if role == Role::Probe && config.create => {
+            warn!("{} does not exist yet, so its store and the rights were not tried", lake.catalog)
+        }
+        None => {}
+    }
+    // The types may come only with the first records.
+    if has_types && types.id() == 0 && (config.create || config.add_columns && table.is_some()) {
+        return Ok(());
+    }
+    if !has_types && config.add_columns {
+        warn!("`add_columns` has no effect, because the records have no types; set `columns`");
+    }
+    let Plan { schema, growth } = Plan::new(config, &lake.catalog, table.as_ref(), &types)?;
+    if role == Role::Probe && !growth.added.is_empty() {
+        let verb = if table.is_some() { "add columns to" } else { "create" };
+        weir_sdk::schema::plan(&format!("{verb} {} ({})", lake.catalog, growth.added.join(", ")));
+    }
+    let fields = schema::fields(&schema, &types)?;
+    let declared = Partitioning::declare(&config.partition_by, &fields);
+    match table.map(|table| Partitioning::of(&table, table.spec_id)).transpose()? {
+        None => drop(declared?),
+        Some(own) if config.partition_by.is_empty() || declared.is_ok_and(|declared| declared.is_like(&own)) => {}
+        Some(_) => warn!("{} has other partitions than `partition_by`, and keeps them; change the table, or remove the key", lake.catalog),
+    }
+    // An empty source has no CSV header yet.
+    if config.input.format == Format::Csv && config.input.columns.is_empty() {
+        Ok(())
+    } else {
+        config.files.check_fields(&config.input, &fields, role)
+    }
+}
+
+fn reach(lake: &mut Lake<impl Platform>, table: &Table, role: Role) -> Result<(), Error> {
+    let absent = [manifest::location(table, NO_LABEL), format!("{}/{NO_LABEL}.parquet", table.data_folder)];
+    for location in &absent {
+        lake.one(location, Call::exists)?;
+        let client = lake.store.client(location)?;
+        client.bucket().warnings().iter().map(String::as_str).chain(client.store_warning()).for_each(|warning| warn!("{warning}"));
+    }
+    if role != Role::Probe {
+        return Ok(());
+    }
+    snapshot::warn_of_size(lake, table, 0);
+    // Servers differ in their answers to these, so only a denial counts.
+    let [_, file] = &absent;
+    let upload = lake.one(file, |name| Call::upload_part(Upload { name, id: "absent" }, 1, Bytes::new()).once());
+    upload
+        .err()
+        .iter()
+        .filter(|error| error.code == "AccessDenied")
+        .for_each(|error| warn!("the sink may be unable to write: {}", error.message));
+    let never = json!({ "type": "assert-current-schema-id", "current-schema-id": i32::MAX });
+    let commit = lake.commit(table, vec![never], json!([{ "action": "set-properties", "updates": {} }]));
+    commit.err().filter(|error| matches!(&*error.code, "401" | "403" | "405" | "406")).map_or(Ok(()), Err)
+}

@@ -1,0 +1,64 @@
+//! An opened sink, and the calls of the contract.
+
+use weir_s3_link::{Link, Platform};
+use weir_sdk::error::broken;
+use weir_sdk::{Batch, Error, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict};
+
+use crate::config::{Config, Raw};
+use crate::handle::Handle;
+use crate::lake::Lake;
+use crate::probe;
+use crate::settle::{self, Confirmed};
+use crate::transaction::Open;
+
+pub(crate) struct Sink<P> {
+    pub(crate) lake: Lake<P>,
+    config: Config,
+    confirmed: Confirmed,
+}
+
+impl<P: Platform> Sink<P> {
+    /// A committer sends no request here.
+    pub(crate) fn new(raw: Raw, setup: &Setup, platform: P) -> Result<(Self, Profile), Error> {
+        let (config, mut catalog, store, profile) = raw.check(setup)?;
+        catalog.wants_keys = store.wants_keys();
+        let marks_key = format!("weir.marks.{}.{}", setup.pipeline, setup.sink);
+        let mut lake = Lake { link: Link::new(platform, setup.call_limit_ms), catalog, store, marks_key };
+        let has_types = config.declared.is_some() || weir_sdk::schema::ask(false);
+        if setup.role != Role::Committer {
+            probe::run(&mut lake, &config, setup.role, has_types)?;
+        }
+        Ok((Self { lake, config, confirmed: Confirmed::default() }, profile))
+    }
+}
+
+impl<P: Platform> weir_sdk::Sink for Sink<P> {
+    type Open = Open;
+    type Error = Error;
+
+    fn begin(&mut self, transaction: &Transaction) -> Result<Open, Error> {
+        self.lake.link.start_call();
+        Open::begin(&mut self.lake, &self.config, &transaction.label)
+    }
+
+    fn invoke(&mut self, mut open: Open, batch: Batch<'_>) -> Result<(Open, Vec<Rejection>), Error> {
+        self.lake.link.start_call();
+        open.invoke(&mut self.lake, &self.config, batch).map(|rejections| (open, rejections))
+    }
+
+    fn precommit(&mut self, open: Open) -> Result<Prepared, Error> {
+        self.lake.link.start_call();
+        open.precommit(&mut self.lake)
+    }
+
+    fn commit(&mut self, transaction: &Transaction, handle: &[u8]) -> Result<Verdict, Error> {
+        self.lake.link.start_call();
+        let all = [(transaction, Handle::read(handle, &transaction.label)?)];
+        settle::commit(&mut self.lake, &all, &mut self.confirmed)?.pop().ok_or_else(|| broken("a commit has no verdict"))
+    }
+
+    fn abort(&mut self, transaction: &Transaction) -> Result<(), Error> {
+        self.lake.link.start_call();
+        settle::abort(&mut self.lake, transaction)
+    }
+}

@@ -1,0 +1,22 @@
+//! The sizes that bound a transaction. Tests make them small.
+
+/// Requests in flight, of the host's 64.
+pub const REQUESTS: usize = 32;
+/// Parts of one file in flight.
+pub const PARTS_OF_A_FILE: usize = 2;
+
+#[derive(Debug, Clone, Copy)]
+pub struct Limits {
+    /// Of each part but the last. R2 demands parts of one size.
+    pub part_bytes: usize,
+    /// A file ends at this size. So its parts fit on one page of a listing, which has 1,000.
+    pub file_bytes: u64,
+    /// Files of a transaction.
+    pub files: usize,
+    /// All buffers, and the parts in flight.
+    pub buffer_bytes: usize,
+}
+
+impl Limits {
+    pub const DEFAULT: Self = Self { part_bytes: 8 << 20, file_bytes: 4 << 30, files: 5_000, buffer_bytes: 96 << 20 };
+}
