@@ -112,7 +112,7 @@ faults: objects
 	@$(WORK_CARGO) build $(WORK) --features weir/faults --bin weir-faults
 
 # tests/suites.txt says which tests each of these commands runs. A test fails if that leaves one out.
-SUITES := disks postgres mysql s3 clickhouse kafka languages steps flink
+SUITES := disks postgres mysql s3 iceberg clickhouse kafka languages steps flink
 PARTS := 1 2 3 4 5 6
 CARGO_TEST := $(WORK_CARGO) test $(WORK)
 RUN_TESTS = scripts/suites.py run $(1) $(CARGO_TEST)
@@ -143,6 +143,7 @@ test-disks: ## Test full and read-only disks; needs root
 test-postgres: ## Test the PostgreSQL ledger and sink
 test-mysql: ## Test the MySQL sink, on MySQL and MariaDB
 test-s3: ## Test the S3 client and sink, and Parquet
+test-iceberg: ## Test the Iceberg sink, on Iceberg's own catalog
 test-clickhouse: ## Test the ClickHouse and HTTP sinks on ClickHouse's engine
 test-kafka: ## Test the Kafka source and sink, and change streams
 test-languages: ## Test the SDKs, libraries, new sinks, the examples, registries, and the page in a browser
@@ -163,16 +164,17 @@ for-disks:
 for-postgres: install-postgres
 for-mysql: install-mysql
 for-s3: install-s3 install-parquet install-kafka
+for-iceberg: install-s3 install-iceberg install-kafka
 for-clickhouse: install-clickhouse
 for-kafka: install-kafka install-debezium install-confluent install-postgres install-mysql compiled-steps
 for-languages: guests steps $(addprefix install-,postgres mysql s3 clickhouse registry)
 	@scripts/tools.sh chromium valkey && $(call COMPILE,guests)
 for-steps: install-postgres install-s3 compiled-steps
-for-flink: install-kafka install-postgres install-mysql install-s3 install-flink compiled-steps flink-dev
+for-flink: install-kafka install-postgres install-mysql install-s3 install-iceberg install-flink compiled-steps flink-dev
 	@scripts/tools.sh valkey python && scripts/build-on-sdk.sh build/guests guest-examples/valkey-c
 
 .PHONY: servers compiled-steps
-servers: $(addprefix install-,postgres mysql s3 parquet clickhouse kafka debezium confluent registry)
+servers: $(addprefix install-,postgres mysql s3 parquet iceberg clickhouse kafka debezium confluent registry)
 install-%:
 	@scripts/$*.sh install >/dev/null
 compiled-steps: dev steps
@@ -187,7 +189,7 @@ $(filter-out long-6,$(addprefix long-,$(PARTS))): for-tests
 	@$(call RUN_TESTS,$@)
 long-2: servers
 long-3: install-kafka install-postgres install-flink flink-dev
-long-4: install-parquet
+long-4: install-parquet install-s3 install-iceberg
 long-5: servers sdk-tools compiled-steps install-flink flink-dev
 long-6: for-tests for-flink build instructions flink
 	@WEIR_TEST_BINARIES="$(CURDIR)/build" $(call RUN_TESTS,$@) && scripts/flink-connector.sh test
@@ -220,7 +222,7 @@ bless: dev plugins steps ## Regenerate the expected outputs of the golden tests
 	@BLESS=1 cargo test $(WORK) --test system golden::
 
 # Builds and lints use the processors while tests wait. The first suites need none of those builds.
-FIRST_SUITES := disks postgres mysql s3 clickhouse
+FIRST_SUITES := disks postgres mysql s3 iceberg clickhouse
 .PHONY: ci
 ci: setup objects ## Run `make test`, every suite and all lints
 	@scripts/side-by-side.sh '$(MAKE) -k test $(addprefix test-,$(FIRST_SUITES))' 'nice -n 19 $(MAKE) servers steps sdk-guests'

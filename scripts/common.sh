@@ -127,6 +127,30 @@ pip_packages() ( # FOLDER PACKAGE...
     mv "$1.partial" "$1"
 )
 
+# Gets the jars of tests/NAME/pom.xml, whose property NAME is the version, and compiles the programs beside it. Prints
+# their class path. It runs in a subshell, so that no program inherits the lock.
+java_programs() ( # NAME VERSION SIZE [JAVAC_FLAG...]
+  sources=$root/tests/$1
+  jars=$cache/$1-$2-$(cksum <"$sources/pom.xml" | tr ' ' -)
+  # Checkouts with other programs can share the cache.
+  classes=$cache/$1-classes/$(cat "$sources"/*.java | cksum | tr ' ' -)
+  lock "$1"
+  tools java || exit
+  if [ ! -d "$jars" ]; then
+    tools maven || exit
+    say "getting version $2 ($3)"
+    rm -rf "$jars.partial"
+    mvn -q -B -f "$sources/pom.xml" "-D$1=$2" dependency:copy-dependencies -DincludeScope=runtime "-DoutputDirectory=$jars.partial" >&2 || exit
+    mv "$jars.partial" "$jars"
+  fi
+  if [ ! -d "$classes" ]; then
+    rm -rf "$classes.partial"
+    javac -J-XX:TieredStopAtLevel=1 -proc:none -encoding UTF-8 "${@:4}" -d "$classes.partial" -cp "$jars/*" "$sources"/*.java >&2 || exit
+    mv "$classes.partial" "$classes"
+  fi
+  echo "$classes:$jars/*"
+)
+
 # Installs packages of conda-forge, and all that they need, into a new folder.
 conda_packages() { # FOLDER PACKAGE...
   local rattler=$cache/py-rattler-0.30.0

@@ -6,30 +6,7 @@
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
-version=3.7.1.Final
-sources=$root/tests/debezium
-jars=$cache/debezium-$version-$(cksum <"$sources/pom.xml" | tr ' ' -)
-# Checkouts with other programs can share the cache.
-classes=$cache/debezium-classes/$(cat "$sources"/*.java | cksum | tr ' ' -)
-
-# Runs in a subshell, so that no program inherits the lock.
-install() (
-  lock debezium
-  tools java
-  if [ ! -d "$jars" ]; then
-    tools maven
-    say "getting Debezium $version (51 MB)"
-    rm -rf "$jars.partial"
-    mvn -q -B -f "$sources/pom.xml" "-Ddebezium=$version" dependency:copy-dependencies -DincludeScope=runtime "-DoutputDirectory=$jars.partial" >&2
-    mv "$jars.partial" "$jars"
-  fi
-  if [ ! -d "$classes" ]; then
-    rm -rf "$classes.partial"
-    javac -J-XX:TieredStopAtLevel=1 -proc:none -encoding UTF-8 -d "$classes.partial" -cp "$jars/*" "$sources"/*.java >&2
-    mv "$classes.partial" "$classes"
-  fi
-  echo "$classes:$jars/*"
-)
+install() { java_programs debezium 3.7.1.Final "51 MB"; }
 
 run() {
   local path

@@ -2,7 +2,8 @@
 
   parquet.py table duckdb|pyarrow PLACE   prints the columns and the rows of all files, as JSON
   parquet.py json PLACE                   prints each row as a line of JSON, quickly, with DuckDB
-  parquet.py convert JSONL PARQUET NAME=TYPE...   converts a file with DuckDB, in one thread
+  parquet.py digest PLACE                 prints the number of rows, and a hash of them
+  parquet.py convert JSONL FILE COLUMNS NAME=TYPE...   converts a file with DuckDB, in one thread
 
 PLACE is a folder, or `ENDPOINT BUCKET/PATH ACCESS_KEY SECRET_KEY`. The readers find the files
 themselves, and take columns from folders such as `day=1`.
@@ -98,14 +99,17 @@ def json_lines(*place):
         sys.stdout.write("".join(f"{line}\n" for (line,) in some))
 
 
-def convert(source, target, *columns):
-    types = dict(column.split("=") for column in columns)
-    connect(threads=1).read_json(source, format="newline_delimited", columns=types).write_parquet(
-        target, compression="snappy"
-    )
+def digest(*place):
+    print(*in_duckdb(place).execute("select count(*), sum(hash(*columns(*))) from found").fetchone())
 
 
-COMMANDS = {"table": table, "json": json_lines, "convert": convert}
+def convert(source, target, selection, *columns):
+    types, database = dict(column.split("=") for column in columns), connect(threads=1)
+    database.read_json(source, format="newline_delimited", columns=types).create_view("given")
+    database.execute(f"copy (select {selection} from given) to " + quoted(target, "'"))
+
+
+COMMANDS = {"table": table, "json": json_lines, "digest": digest, "convert": convert}
 if len(sys.argv) < 3 or sys.argv[1] not in COMMANDS:
     sys.exit(__doc__)
 COMMANDS[sys.argv[1]](*sys.argv[2:])

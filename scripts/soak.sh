@@ -6,7 +6,7 @@ set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
 release=$objects/release
-all=(host deferred postgres mysql s3 kafka languages flink install)
+all=(host deferred postgres mysql s3 iceberg kafka languages flink install)
 
 full_size() { # FILTER_OR_FLAG...
   WEIR_SOAK=1 WEIR_TEST_BINARIES=$root/build cargo test --workspace --test system -- --nocapture "$@"
@@ -21,9 +21,9 @@ for suite; do
     postgres) "$release/postgres_soak" ;;
     # These jobs take turns, because each has deadlines.
     mysql) full_size --test-threads 1 mysql ;;
-    s3)
-      (cd plugins && WEIR_SOAK=1 CARGO_TARGET_DIR=$plugin_objects cargo test --release -p weir-plugin-s3)
-      full_size --test-threads 1 s3_plugin s3_sink
+    s3 | iceberg)
+      (cd plugins && WEIR_SOAK=1 CARGO_TARGET_DIR=$plugin_objects cargo test --release -p "weir-plugin-$suite")
+      full_size --test-threads 1 "${suite}_plugin" "${suite}_sink"
       ;;
     kafka)
       "$release/kafka" soak

@@ -12,6 +12,7 @@ pub mod disk;
 pub mod emulator;
 pub mod flink;
 pub mod host;
+pub mod iceberg;
 pub mod kafka;
 pub mod lake;
 pub mod languages;

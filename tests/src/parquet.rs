@@ -110,6 +110,11 @@ impl Place {
         self.run(&["json"])
     }
 
+    /// The number of rows, and a hash of them that ignores their order.
+    pub fn digest(&self) -> String {
+        String::from_utf8(self.run(&["digest"])).unwrap()
+    }
+
     /// The `read` command of `weir verify`, which prints the same.
     pub fn read_command(&self) -> Vec<String> {
         [&[script("parquet.sh").get_program().display().to_string(), "json".to_owned()], self.0.as_slice()].concat()

@@ -11,6 +11,7 @@ mod end_to_end;
 mod file_plugin;
 mod flink;
 mod golden;
+mod iceberg_plugin;
 mod kafka;
 mod languages;
 mod mysql_plugin;

@@ -23,7 +23,7 @@ use crate::conformance::verification::{AWKWARD, REPLAYS, components, sender_case
 use crate::s3_plugin::stores;
 
 /// What this file, `steps.rs` and `languages/examples.rs` test. A component that is missing here fails a test below.
-const PLUGINS: &[&str] = &["clickhouse", "doris", "file", "http", "kafka", "mysql", "postgres", "s3"];
+const PLUGINS: &[&str] = &["clickhouse", "doris", "file", "http", "iceberg", "kafka", "mysql", "postgres", "s3"];
 const EXAMPLES: &[&str] = &[
     "boto3-python",
     "count-rust",
@@ -298,6 +298,22 @@ mod on_s3 {
     #[tokio::test(flavor = "multi_thread")]
     async fn the_s3_sink_with_parquet() {
         s3(&format!("prefix: orders, format: parquet, columns: {}", weir_tests::parquet::ORDERS), |lake| lake.place().read_command()).await;
+    }
+}
+
+mod on_iceberg {
+    use weir_tests::iceberg::Catalog;
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_iceberg_sink() {
+        let table = Catalog::shared().table(&serde_json::json!({ "partition_by": ["bucket(2, id)"] }));
+        let servers = table.servers();
+        let (keys, rows) =
+            (table.sink_without_grant(weir_tests::parquet::ORDERS).replace("plugin: iceberg, ", ""), table.engine_url("rows"));
+        let config = format!("{keys}\ngrant: {{ http: {servers:?} }}\nread: [curl, -sf, --noproxy, '*', '{rows}']\n");
+        passes(&paths::plugins().join("iceberg.wasm"), &Project::default(), &config, &[]).await;
     }
 }
 

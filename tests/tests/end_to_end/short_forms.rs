@@ -110,6 +110,7 @@ mod with_all_plugins {
         for (sink, grant) in [
             ("clickhouse", r#"http: ["localhost:8123"]"#),
             ("doris", r#"http: ["localhost:8030"]"#),
+            ("iceberg", r#"http: ["localhost:8181", "localhost:9000"]"#),
             ("kafka", r#"tcp: ["localhost:9092"]"#),
             ("mysql", r#"tcp: ["localhost:3306"]"#),
             ("postgres", r#"tcp: ["localhost:5432"]"#),

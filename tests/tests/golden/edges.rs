@@ -9,7 +9,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("weir-records", &["weir-protocol", "weir-formats"]),
     ("weir-tls", &[]),
     ("weir-formats", &[]),
-    ("weir-kafka", &["weir-formats"]),
+    ("weir-kafka", &["weir-formats", "weir-s3"]),
     ("weir-s3", &["weir-formats"]),
     ("weir-http", &["weir-s3", "weir-tls"]),
     ("weir-sources", &["weir-protocol", "weir-records", "weir-tls", "weir-formats", "weir-kafka"]),

@@ -16,6 +16,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 import weir.flink.testing.DorisTarget;
 import weir.flink.testing.FaultyFiles;
 import weir.flink.testing.FileTarget;
+import weir.flink.testing.IcebergTarget;
 import weir.flink.testing.Job;
 import weir.flink.testing.KafkaTarget;
 import weir.flink.testing.MysqlTarget;
@@ -39,6 +40,7 @@ class SinksTest extends OnCluster {
         return List.of(
                 named("doris", DorisTarget::new),
                 named("file", FileTarget::new),
+                named("iceberg", folder -> new IcebergTarget()),
                 named("kafka", folder -> new KafkaTarget()),
                 named("mysql", folder -> new MysqlTarget("id BIGINT")),
                 named("postgres", folder -> new PostgresTarget("id bigint")),

@@ -10,9 +10,9 @@ import weir.flink.rules.Ids;
 /** A new bucket of MinIO. */
 public final class S3Target implements Target {
     /** As in scripts/s3.sh. */
-    private static final String ACCESS_KEY = "KEYOFTHETESTS";
+    static final String ACCESS_KEY = "KEYOFTHETESTS";
 
-    private static final String SECRET_KEY = "SecretOfTheTests";
+    static final String SECRET_KEY = "SecretOfTheTests";
 
     private final String address =
             "127.0.0.1:" + Server.shared("scripts/s3.sh", "serve", "minio").split(" ", -1)[0];
