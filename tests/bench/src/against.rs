@@ -66,6 +66,13 @@ pub(crate) fn run(contestant: &mut Contestant<'_>) -> anyhow::Result<Usage> {
     Ok(ours)
 }
 
+/// The same, and neither run counts.
+pub(crate) fn rehearse(contestant: &mut Contestant<'_>) -> anyhow::Result<()> {
+    run(contestant)?;
+    STATE.with_borrow_mut(|state| state.pairs.remove(&contestant.what));
+    Ok(())
+}
+
 /// The comparisons since the last call.
 pub(crate) fn take_rows() -> Vec<Row> {
     let (pairs, failures) = STATE.with_borrow_mut(|state| (std::mem::take(&mut state.pairs), std::mem::take(&mut state.failures)));

@@ -56,10 +56,13 @@ pub(crate) fn upload(upload: &Upload) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Sends each block in a request of its own.
+/// Writes each block to a file in the current folder, syncs it, and sends it in a request of its own.
 pub(crate) fn post(server: SocketAddr, folder: &Path) -> anyhow::Result<()> {
     let (mut lines, mut connection) = (Lines::open(folder)?, Connection::open(server)?);
+    let mut spool = File::create("spool")?;
     while lines.fill()? {
+        spool.write_all(lines.block())?;
+        spool.sync_data()?;
         let length = lines.block().len();
         let head =
             format!("POST /orders HTTP/1.1\r\nHost: {server}\r\nContent-Type: application/x-ndjson\r\nContent-Length: {length}\r\n\r\n");
@@ -68,7 +71,7 @@ pub(crate) fn post(server: SocketAddr, folder: &Path) -> anyhow::Result<()> {
         connection.body()?;
         lines.take();
     }
-    Ok(())
+    Ok(std::fs::remove_file("spool")?)
 }
 
 /// Files in blocks that end with a line.

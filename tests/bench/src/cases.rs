@@ -10,9 +10,11 @@ mod formats;
 mod generated;
 mod growth;
 mod http;
+mod iceberg;
 mod kafka;
 mod lanes;
 mod languages;
+mod map;
 mod mysql;
 mod null;
 mod parquet;
@@ -35,10 +37,13 @@ use clap::ValueEnum;
 use crate::arguments::Arguments;
 use crate::data::{Input, empty};
 use crate::host::Runner;
-use crate::report::Row;
+use crate::report::{Goal, Row};
 
 /// Files that the records of the large cases lie in.
 const INPUT_FILES: u64 = 4;
+
+/// The memory for ten times the records, as a multiple.
+const FLAT: Goal = Goal::AtMost(1.25);
 
 /// A case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -49,6 +54,8 @@ pub(crate) enum Case {
     Formats,
     /// `filter` and `map` beside a native program that runs the same VRL
     Vrl,
+    /// A `map` that renames, sets and drops a field, beside DuckDB with one thread
+    Map,
     /// Files to files, exactly once: beside a plain copy
     File,
     /// JSON orders into Parquet files, beside DuckDB with one thread
@@ -75,13 +82,15 @@ pub(crate) enum Case {
     Mysql,
     /// JSON lines into S3, beside rclone; the memory for ten times the records or folders
     S3,
+    /// JSON orders into Iceberg, beside the S3 sink and Kafka Connect's writer
+    Iceberg,
     /// The Valkey sink in five languages, and its memory over ten times the records
     Languages,
     /// A target that takes half a second for every answer, beside one that answers at once
     Distance,
     /// What the end of an epoch takes, beside a sync of the disk
     Checkpoint,
-    /// Two lanes beside one
+    /// Two lanes beside one, for Parquet, a `map` and a window
     Lanes,
     /// From the start of a process to its first record, and to what a killed host owed
     Start,
@@ -106,6 +115,8 @@ impl Case {
             Self::Null => null::measure(bench),
             Self::Formats => formats::measure(bench),
             Self::Vrl => vrl::measure(bench),
+            Self::Map => map::measure(bench),
+            Self::Iceberg => iceberg::measure(bench),
             Self::File => file::measure(bench),
             Self::Parquet => parquet::measure(bench),
             Self::Generated => generated::measure(bench),

@@ -65,6 +65,22 @@ impl Runner {
         Ok(())
     }
 
+    /// Runs JSON lines into files in `out`. `keys` are indented lines of the pipeline, and `config` goes to the sink.
+    pub(crate) fn copy_to_files(&self, input: &Path, keys: &str, config: &str) -> anyhow::Result<Usage> {
+        let pipeline = format!(
+            "orders:\n  source: {{ file: {{ path: '{}', format: json }} }}\n{keys}  sinks:\n    \
+             files: {{ plugin: file, config: {{ directory: /out, {config} }}, grant: {{ folders: {{ /out: ./out }} }} }}\n",
+            input.display()
+        );
+        self.write(
+            "ledger: sqlite://weir.db",
+            &if keys.contains("map:") { paths::steps() } else { paths::plugins() },
+            &pipeline,
+            &["out"],
+        )?;
+        self.run(Host::Weir)
+    }
+
     /// The command that runs it, with an empty environment but for the log's level.
     pub(crate) fn command(&self, host: Host) -> anyhow::Result<Command> {
         let mut command = Command::new(host.binary());

@@ -23,6 +23,7 @@ mod epochs;
 mod flink;
 mod floor;
 mod host;
+mod orders;
 
 mod cases;
 

@@ -107,7 +107,7 @@ impl<'a> Contestant<'a> {
 /// Runs each once, and does not count it: memory is touched, and a virtual machine's code is
 /// compiled.
 pub(crate) fn rehearse(contestants: &mut [Contestant<'_>]) -> anyhow::Result<()> {
-    contestants.iter_mut().try_for_each(|contestant| (contestant.run)().map(drop))
+    contestants.iter_mut().try_for_each(|contestant| crate::against::rehearse(contestant))
 }
 
 /// Runs the contestants in turn. The first runs twice in each round, and its repeats form the

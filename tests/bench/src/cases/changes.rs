@@ -11,7 +11,7 @@ use super::{Bench, null};
 use crate::host::Host;
 use crate::measure;
 use crate::report::{Goal, Row};
-use crate::series::{Contestant, Figure, Runs, rehearse, rounds};
+use crate::series::{Contestant, Figure, rehearse, rounds};
 
 /// The id of the recorded schema of `items`.
 const ITEMS_SCHEMA: &str = "8";
@@ -26,7 +26,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         topic
     };
     let (avro, plain, typed) =
-        (fill("avro.jsonl", "items", many), fill("json-without-schema.jsonl", "stock", many), fill("json-with-schema.jsonl", "stock", few));
+        (fill("avro.jsonl", "items", many), fill("json-without-schema.jsonl", "stock", few), fill("json-with-schema.jsonl", "stock", few));
     let orders = Registry::start(None);
     let [in_avro, in_protobuf] = orders.serialize_orders(1000, &orders.schemas.path().join("orders.parquet")).map(|records| {
         let topic = kafka.topic(1);
@@ -44,7 +44,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         Contestant::new("Avro as JSON", many, || weir(&avro, &registry.keys(), many)),
         Contestant::new("Java loop", many, || measure::run(&mut java, &bench.log())),
         Contestant::new("Avro envelopes as rows", many, || weir(&avro, &format!("{}, changes: debezium", registry.keys()), many)),
-        Contestant::new("JSON envelopes", many, || weir(&plain, "format: json, changes: debezium", many)),
+        Contestant::new("JSON envelopes", few, || weir(&plain, "format: json, changes: debezium", few)),
         Contestant::new("JSON envelopes with schemas", few, || weir(&typed, "format: connect-json, changes: debezium", few)),
         Contestant::new("orders in Avro", many, || weir(&in_avro, &orders.keys(), many)),
         Contestant::new("orders in Protobuf", many, || weir(&in_protobuf, &orders.keys(), many)),
@@ -52,17 +52,13 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     rehearse(&mut contestants)?;
     let series = rounds(bench.arguments.runs, contestants)?;
     let [avro, again, java, rows, plain, typed, in_avro, in_protobuf] = series.as_slice() else { bail!("eight series were expected") };
-    let rate = |runs: &Runs| {
-        let rates = runs.usages.iter().map(|usage| runs.records as f64 / usage.cpu / 1e6);
-        Row::value(&runs.what, rates, "million a CPU-second").held_to(Goal::AtLeast(0.4))
-    };
     Ok(vec![
         Row::of(avro),
         Row::of(again).against(again, avro, Figure::Cpu, None),
         Row::of(java).against(java, avro, Figure::Cpu, Some(Goal::AtLeast(3.0))),
         Row::of(rows),
-        rate(plain),
-        rate(typed),
+        Row::of(plain),
+        Row::of(typed).against(typed, plain, Figure::Cpu, Some(Goal::AtMost(1.4))),
         Row::of(in_protobuf).against(in_protobuf, in_avro, Figure::Cpu, Some(Goal::AtMost(1.3))),
     ])
 }

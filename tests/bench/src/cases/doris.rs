@@ -18,7 +18,7 @@ use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rounds};
 
 /// The plugin may take this many times the client's CPU time.
-const TARGET: Goal = Goal::AtMost(2.8);
+const TARGET: Goal = Goal::AtMost(2.5);
 /// Records, as a part of those of the large cases: Doris gets orders, which are made first.
 const PART: u64 = 4;
 /// Where the loads go.

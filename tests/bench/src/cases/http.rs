@@ -1,4 +1,4 @@
-//! The HTTP sink beside a bare HTTP client that sends the same JSON lines in requests of 1 MiB, and the
+//! The HTTP sink beside a bare HTTP client that writes, syncs and sends the same JSON lines in parts of 1 MiB, and the
 //! host's memory while the target is down.
 
 use std::process::Command;
@@ -18,7 +18,7 @@ use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rounds};
 
 /// Weir may take this many times the client's CPU time.
-const TARGET: Goal = Goal::AtMost(3.5);
+const TARGET: Goal = Goal::AtMost(1.5);
 /// Records, as a part of those of the large cases.
 const PART: u64 = 4;
 /// So many orders have more than 1 MiB, so the bytes end each part.
@@ -38,6 +38,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let contestants = vec![
         Contestant::new("bare HTTP client", records, || {
             let mut command = Command::new(paths::binary("bench"));
+            command.current_dir(bench.empty("spool")?);
             command.arg("post").arg(&webhook.address).arg(&folder);
             checked(&webhook, &expected, || measure::run(&mut command, &bench.log()))
         }),

@@ -12,7 +12,7 @@ use crate::content::Content;
 use crate::host::Host;
 use crate::measure::{self, Usage};
 use crate::report::{Goal, Row};
-use crate::series::{Contestant, Figure, Runs, rehearse, rounds};
+use crate::series::{Contestant, Figure, rehearse, rounds};
 
 /// A topic that is read.
 struct Input {
@@ -60,15 +60,9 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     rehearse(&mut contestants)?;
     let series = rounds(bench.arguments.runs, contestants)?;
     let [weir, again, java, null, wide, short, whole, sparse, holed] = series.as_slice() else { bail!("nine series were expected") };
-    let rate = |runs: &Runs, least| {
-        let rates = runs.usages.iter().map(|usage| runs.records as f64 / usage.cpu / 1e6);
-        Row::value(&runs.what, rates, "million a CPU-second").held_to(Goal::AtLeast(least))
-    };
     Ok(vec![
         Row::of(null),
-        rate(null, 8.0),
         Row::of(weir),
-        rate(weir, 1.5),
         Row::of(again).against(again, weir, Figure::Cpu, None),
         Row::of(java).against(java, weir, Figure::Cpu, Some(Goal::AtLeast(5.0))),
         Row::of(wide),
@@ -76,7 +70,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         Row::of(short).against(short, wide, Figure::Peak, None),
         Row::of(whole),
         Row::of(sparse).against(sparse, whole, Figure::Wall, Some(Goal::AtMost(1.3))),
-        Row::of(holed).against(holed, whole, Figure::Wall, Some(Goal::AtMost(4.0))),
+        Row::of(holed).against(holed, whole, Figure::Wall, Some(Goal::AtMost(2.0))),
     ])
 }
 

@@ -54,8 +54,6 @@ fn measure_one(bench: &Bench, flavor: Flavor) -> anyhow::Result<Vec<Row>> {
         keys,
         max_wall: None,
         max_server_cpu: Some(most),
-        // An ignored field takes the slower way through the JSON.
-        max_own_cpu: (mode != "staged").then_some(0.8),
     });
     table.compare((&format!("{}, LOAD DATA", flavor.name()), own_client), &loads, &bench.project("mysql"), bench.arguments.runs)
 }

@@ -44,7 +44,6 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         // At least 0.8 times the rows a second.
         max_wall: (mode == "prepared").then_some(1.0 / 0.8),
         max_server_cpu: (mode == "prepared").then_some(1.1),
-        max_own_cpu: None,
     });
     let rows = table.compare((PSQL, own_client), &loads, &bench.project("postgres"), bench.arguments.runs)?;
     std::fs::remove_dir_all(folder)?;

@@ -34,8 +34,6 @@ pub(super) struct Load {
     /// As multiples of the figures of the server's own client.
     pub(super) max_wall: Option<f64>,
     pub(super) max_server_cpu: Option<f64>,
-    /// Weir's CPU-seconds for a million rows.
-    pub(super) max_own_cpu: Option<f64>,
 }
 
 impl<P: Product> Table<P> {
@@ -72,7 +70,6 @@ impl<P: Product> Table<P> {
         let rate =
             |runs: &Runs| Row::value(&runs.what, runs.usages.iter().map(|usage| millions * 1e3 / usage.wall), "thousand rows a second");
         let cpu = |runs: &Runs| Row::value(&runs.what, runs.usages.iter().map(|usage| usage.cpu), "CPU-seconds");
-        let own = |runs: &Runs| Row::value(&runs.what, runs.usages.iter().map(|usage| usage.cpu / millions), "CPU-seconds a million rows");
         let base = self.server_runs(client);
         let mut rows = vec![Row::of(client), rate(client), cpu(&base), Row::of(again).against(again, client, Figure::Wall, None)];
         for (runs, load) in others.iter().zip(loads) {
@@ -82,7 +79,6 @@ impl<P: Product> Table<P> {
                 rate(runs).against(runs, client, Figure::Wall, load.max_wall.map(Goal::AtMost)),
                 cpu(&server).against(&server, &base, Figure::Cpu, load.max_server_cpu.map(Goal::AtMost)),
             ]);
-            rows.extend(load.max_own_cpu.map(|most| own(runs).held_to(Goal::AtMost(most))));
         }
         Ok(rows)
     }

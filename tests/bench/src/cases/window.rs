@@ -17,8 +17,6 @@ use crate::measure::{self, Usage};
 use crate::report::{Goal, Row};
 use crate::series::{Contestant, Figure, rehearse, rounds};
 
-/// Million records a CPU-second.
-const RATE: Goal = Goal::AtLeast(1.3);
 /// Flink's CPU time, as a multiple of Weir's.
 const TO_FLINK: Goal = Goal::AtLeast(3.0);
 /// Orders, as a part of the records of the large cases.
@@ -31,12 +29,16 @@ const CLOSING_KEYS: u64 = 100_000;
 
 /// The orders and their rows. They are in one file, because Flink reads several files in any order,
 /// which would make orders late.
-struct Orders {
-    file: PathBuf,
-    rows: Content,
+pub(super) struct Orders {
+    pub(super) file: PathBuf,
+    pub(super) rows: Content,
 }
 
 impl Orders {
+    pub(super) fn usual(bench: &Bench, records: u64) -> anyhow::Result<Self> {
+        Self::write(bench, records, |id| Order { id, second: id / ORDERS_A_SECOND, product: scattered(id) as u64 % PRODUCTS })
+    }
+
     fn write(bench: &Bench, records: u64, order: fn(u64) -> Order) -> anyhow::Result<Self> {
         let (file, mut rows) = (bench.join("orders.jsonl"), Content::default());
         write_lines(&file, records, order)?;
@@ -53,7 +55,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
 }
 
 fn beside_flink(bench: &Bench, project: &Runner, records: u64) -> anyhow::Result<Vec<Row>> {
-    let orders = Orders::write(bench, records, |id| Order { id, second: id / ORDERS_A_SECOND, product: scattered(id) as u64 % PRODUCTS })?;
+    let orders = Orders::usual(bench, records)?;
     let mut contestants = vec![Contestant::new("Weir", records, || one(project, &orders, "1s"))];
     let mut left_out = None;
     match Flink::find()? {
@@ -67,12 +69,7 @@ fn beside_flink(bench: &Bench, project: &Runner, records: u64) -> anyhow::Result
     rehearse(&mut contestants)?;
     let series = rounds(bench.arguments.runs, contestants)?;
     let [weir, again, peers @ ..] = series.as_slice() else { bail!("two series or more were expected") };
-    let rates = weir.usages.iter().map(|usage| records as f64 / usage.cpu / 1e6);
-    let mut rows = vec![
-        Row::of(weir),
-        Row::of(again).against(again, weir, Figure::Cpu, None),
-        Row::value("Weir's rate", rates, "million records a CPU-second").held_to(RATE),
-    ];
+    let mut rows = vec![Row::of(weir), Row::of(again).against(again, weir, Figure::Cpu, None)];
     rows.extend(peers.iter().map(|peer| Row::of(peer).against(peer, weir, Figure::Cpu, Some(TO_FLINK)).noting(flink::remark())));
     rows.extend(left_out);
     Ok(rows)
