@@ -15,6 +15,7 @@ mod csv;
 mod ddl;
 mod endpoint;
 mod error;
+mod flat;
 mod headers;
 mod load;
 mod objects;

@@ -7,10 +7,13 @@ use serde::de::IgnoredAny;
 use weir_sdk::formats::json;
 
 use crate::config::UnknownFields;
+use crate::flat;
 use crate::skip::skip_lines;
 
 /// How many unknown keys a writer names. Some records have a new key each.
 const MAX_UNKNOWN_KEYS: usize = 100;
+/// For a smaller batch, learning from its first line costs more than it saves.
+const MIN_FLAT_BYTES: usize = 16 * 1024;
 
 const BEHIND_OBJECT: &str = "the record has text after its first JSON object, which Doris would drop; give each object a record of its own";
 
@@ -42,6 +45,12 @@ impl Objects {
     /// The number of each line to reject, from 0, with the reason.
     pub(crate) fn check(&mut self, mut lines: &[u8]) -> Vec<(usize, String)> {
         let (mut number, mut rejected) = (0, Vec::new());
+        if lines.len() >= MIN_FLAT_BYTES
+            && let Some(first) = lines.split_inclusive(|byte| *byte == b'\n').next()
+            && self.check_line(first).is_ok()
+        {
+            (number, lines) = flat::skip_lines(first, lines);
+        }
         loop {
             let (skipped, rest) = skip_lines(&self.layout, lines);
             let Some(line) = rest.split_inclusive(|byte| *byte == b'\n').next() else { return rejected };

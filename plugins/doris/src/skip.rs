@@ -160,15 +160,34 @@ mod tests {
 
     #[test]
     fn a_skipped_line_has_the_keys_that_the_shared_reader_finds_and_nothing_behind_them() {
+        compare_changed_lines(LINE, is_skipped);
+    }
+
+    #[test]
+    fn so_has_a_flat_line_at_each_place_in_a_block() {
+        for shift in (0..64).step_by(7) {
+            let first = format!(r#"{{"id":-17.5, "a key of sixteen bytes":"ü {{\"x\\","n":["{}"],"t":true}}"#, "x".repeat(shift));
+            compare_changed_lines(&first, |line| {
+                let first = format!("{first}\n").into_bytes();
+                let lines = [&first, line, b"\n", &first.repeat(3)].concat();
+                let (count, rest) = crate::flat::skip_lines(&first, &lines);
+                assert_eq!(count, lines.strip_suffix(rest).unwrap().iter().filter(|byte| **byte == b'\n').count());
+                count > 1
+            });
+        }
+    }
+
+    fn compare_changed_lines(learnt: &str, is_skipped: impl Fn(&[u8]) -> bool) {
+        assert!(is_skipped(learnt.as_bytes()));
         let keys = |line: &[u8]| json::members(line).map(|all| all.map(|(key, _)| key.into_owned()).collect::<Vec<_>>());
         let pieces = ["", "\"", "\\", ",", "{", "}", "[", "]", "\n", " ", "x", "}{", r#","z":1"#, r#"","z":""#, r#"}{"z":1"#, "\\\n"];
-        for (at, gone, piece) in (0..=LINE.len()).flat_map(|at| (0..3).flat_map(move |gone| pieces.map(|piece| (at, gone, piece)))) {
-            let (before, after) = LINE.as_bytes().split_at(at);
+        for (at, gone, piece) in (0..=learnt.len()).flat_map(|at| (0..3).flat_map(move |gone| pieces.map(|piece| (at, gone, piece)))) {
+            let (before, after) = learnt.as_bytes().split_at(at);
             let line = [before, piece.as_bytes(), after.get(gone..).unwrap_or_default()].concat();
             // A line that does not begin with valid JSON is left to Doris.
             let begins_well = serde_json::Deserializer::from_slice(&line).into_iter::<IgnoredAny>().next().unwrap().is_ok();
             if is_skipped(&line) && begins_well && json::utf8(&line).is_ok() {
-                assert_eq!(keys(&line), keys(LINE.as_bytes()), "{}", String::from_utf8_lossy(&line));
+                assert_eq!(keys(&line), keys(learnt.as_bytes()), "{}", String::from_utf8_lossy(&line));
             }
         }
     }

@@ -30,6 +30,21 @@ async fn an_epoch_is_invisible_until_it_is_committed() {
     rig.assert_clean();
 }
 
+/// Only a large batch takes the path with vector instructions.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unknown_key_and_a_second_object_are_found_among_flat_lines() {
+    let mut rig = Rig::new(Doris::new()).await;
+    rig.config["unknown_fields"] = json!("reject");
+    let mut open = rig.begin().await.unwrap();
+    let wrong = [r#"{"id":1,"nota":"a"}"#, r#"{"it":1,"note":"a"}"#, r#"{"id":1,"note":"a","b":2}"#, r#"{"id":1,"note":"a"}{}"#];
+    for (index, line) in (0..64).zip(wrong.iter().cycle()) {
+        let mut records = vec![r#"{"id":17,"note":"a"}"#.to_owned(); 1000];
+        records[index] = line.to_string();
+        let rejections = open.invoke(&lines(&records)).await.unwrap();
+        assert_eq!(Vec::from_iter(rejections.iter().map(|rejection| rejection.index as usize)), [index], "{line}");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_body_goes_out_while_records_arrive() {
     let mut rig = Rig::new(Doris::new()).await;
