@@ -114,7 +114,7 @@ impl Interner {
     fn find(&self, key: &[u8]) -> Result<usize, Option<usize>> {
         let mix = |hash: u64, word: u64| (hash ^ word ^ word >> 32).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(24);
         let (ends, is_short) = (ends(key), key.len() <= SHORT_BYTES);
-        let seed = if is_short { key.len() as u64 } else { words(key).fold(0, mix) };
+        let seed = if is_short { key.len() as u64 } else { words(key).fold(key.len() as u64, mix) };
         let hash = mix(mix(seed, ends.0), ends.1) as usize;
         for probe in 0..MAX_PROBES {
             let slot = hash.wrapping_add(probe) & self.slots.len().wrapping_sub(1);
