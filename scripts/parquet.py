@@ -100,7 +100,9 @@ def json_lines(*place):
 
 
 def digest(*place):
-    print(*in_duckdb(place).execute("select count(*), sum(hash(*columns(*))) from found").fetchone())
+    print(
+        *in_duckdb(place).execute("select count(*), sum(hash(*columns(*))) from found").fetchone()
+    )
 
 
 def convert(source, target, selection, *columns):

@@ -28,7 +28,9 @@ def open_duckdb(store: str) -> Any:
     # DuckDB checks their signatures.
     for name in ["httpfs", "avro", "iceberg"]:
         folder = importlib.resources.files(f"duckdb_extension_{name}")
-        database.load_extension(f"{folder}/extensions/v{duckdb.__version__}/{name}.duckdb_extension")
+        database.load_extension(
+            f"{folder}/extensions/v{duckdb.__version__}/{name}.duckdb_extension"
+        )
     database.execute("set enable_progress_bar = false; set TimeZone = 'UTC'")
     database.execute(
         f"create secret (type s3, key_id '{ACCESS_KEY}', secret '{SECRET_KEY}', url_style 'path', "
@@ -74,7 +76,9 @@ def problems(table: Any, rows: Any, database: Any, values: int) -> Iterator[str]
 
 def main(url: str, store: str) -> None:
     keys = {"s3.access-key-id": ACCESS_KEY, "s3.secret-access-key": SECRET_KEY}
-    catalog = RestCatalog("tests", uri=url, **keys, **{"s3.endpoint": store, "s3.region": "us-east-1"})
+    catalog = RestCatalog(
+        "tests", uri=url, **keys, **{"s3.endpoint": store, "s3.region": "us-east-1"}
+    )
     database = open_duckdb(store)
     print("ready", flush=True)
     for name, values in map(str.split, sys.stdin):
