@@ -27,14 +27,22 @@ public final class IcebergTarget implements Target {
     @Override
     public Map<String, String> options() {
         return Map.of(
-                "plugin", "iceberg",
-                "config.catalog", catalog,
-                "config.table", table,
-                "config.endpoint", store,
-                "config.credentials.access_key", S3Target.ACCESS_KEY,
-                "config.credentials.secret_key", S3Target.SECRET_KEY,
-                "config.columns.id", "long",
-                "grant.http", (catalog + "," + store).replace("http://", ""));
+                "plugin",
+                "iceberg",
+                "config.catalog",
+                catalog,
+                "config.table",
+                table,
+                "config.endpoint",
+                store,
+                "config.credentials.access_key",
+                S3Target.ACCESS_KEY,
+                "config.credentials.secret_key",
+                S3Target.SECRET_KEY,
+                "config.columns.id",
+                "long",
+                "grant.http",
+                (catalog + "," + store).replace("http://", ""));
     }
 
     @Override
