@@ -34,7 +34,8 @@ pub(crate) fn skip_lines<'a>(first: &[u8], lines: &'a [u8]) -> (usize, &'a [u8])
     let Some(all) = learn(first) else { return (0, lines) };
     let (mut count, mut done, mut start, mut due) = (0, 0, 0, all.as_slice());
     'blocks: while let Some(block) = lines.get(start..).and_then(<[u8]>::first_chunk::<{ BLOCK_BYTES + TEXT_BYTES }>) {
-        let mut marks = block.first_chunk().map_or(0, |block| vector::marks(block));
+        let Some(searched) = block.first_chunk() else { break };
+        let mut marks = vector::marks(searched);
         while marks != 0 {
             let at = marks.trailing_zeros() as usize;
             marks &= marks - 1;

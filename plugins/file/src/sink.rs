@@ -56,7 +56,7 @@ pub struct Open<F: Folder>(Layout<F>);
 
 enum Layout<F: Folder> {
     Plain(Plain<F>),
-    Staged(Staged<F>),
+    Staged(Box<Staged<F>>),
 }
 
 impl<F: Folder> Sink<F> {
@@ -129,7 +129,7 @@ impl<F: Folder> weir_sdk::Sink for Sink<F> {
                 let header = self.config.files.header_line(&self.input);
                 Layout::Plain(Plain::begin(&self.folder, label, folder_id, published, header, self.config.files.roll_bytes)?)
             }
-            None => Layout::Staged(Staged::begin(&self.folder, label, folder_id, &self.config, &self.input)?),
+            None => Layout::Staged(Box::new(Staged::begin(&self.folder, label, folder_id, &self.config, &self.input)?)),
         }))
     }
 
