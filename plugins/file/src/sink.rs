@@ -55,7 +55,7 @@ pub struct Sink<F: Folder> {
 pub struct Open<F: Folder>(Layout<F>);
 
 enum Layout<F: Folder> {
-    Plain(Plain<F>),
+    Plain(Box<Plain<F>>),
     Staged(Box<Staged<F>>),
 }
 
@@ -127,7 +127,7 @@ impl<F: Folder> weir_sdk::Sink for Sink<F> {
             Some(published) => {
                 record::ensure(&self.folder)?;
                 let header = self.config.files.header_line(&self.input);
-                Layout::Plain(Plain::begin(&self.folder, label, folder_id, published, header, self.config.files.roll_bytes)?)
+                Layout::Plain(Box::new(Plain::begin(&self.folder, label, folder_id, published, header, self.config.files.roll_bytes)?))
             }
             None => Layout::Staged(Box::new(Staged::begin(&self.folder, label, folder_id, &self.config, &self.input)?)),
         }))
