@@ -12,6 +12,7 @@ themselves, and take columns from folders such as `day=1`.
 import decimal
 import json
 import sys
+import tempfile
 
 
 def connect(**settings):
@@ -100,9 +101,15 @@ def json_lines(*place):
 
 
 def digest(*place):
-    print(
-        *in_duckdb(place).execute("select count(*), sum(hash(*columns(*))) from found").fetchone()
-    )
+    with tempfile.TemporaryDirectory() as folder:
+        if len(place) > 1:
+            from pyarrow.fs import copy_files
+
+            # Through fsspec, DuckDB sometimes gets wrong bytes of a large file, whoever wrote it.
+            copy_files(place[1], folder, source_filesystem=bucket(place[0], *place[2:]))
+            place = (folder,)
+        query = "select count(*), sum(hash(*columns(*))) from found"
+        print(*in_duckdb(place).execute(query).fetchone())
 
 
 def convert(source, target, selection, *columns):
