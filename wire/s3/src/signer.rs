@@ -35,7 +35,7 @@ impl Signer {
         Ok(())
     }
 
-    /// The bearer token for MSK's IAM login. It holds a signed URL, which nobody requests.
+    /// The bearer token for MSK's IAM login. It is a signed URL, which Weir hands to the broker.
     pub fn msk_token(&mut self, transport: &impl Transport) -> Result<String, Error> {
         let (keys, server) =
             (self.keys(transport)?, Server { https: true, host: format!("kafka.{}.amazonaws.com", self.region), port: 443 });
