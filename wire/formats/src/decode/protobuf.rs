@@ -60,6 +60,8 @@ struct Field {
     /// The JSON before its value: the comma, the name and the colon.
     label: Vec<u8>,
     number: u64,
+    /// The number and the wire type, as before a value that is not packed.
+    tag: u64,
     kind: Kind,
     shape: Shape,
     oneof: Option<usize>,
@@ -140,11 +142,11 @@ impl<'a> Message<'a> {
     }
 
     pub(super) fn write(self, bytes: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
-        Reader::read(self, bytes, out, Reader::object)
+        Reader::new(self.schema, out).read_object(self.index, bytes)
     }
 
     /// Appends the values of its fields, and reports the name and the place of each.
     pub(super) fn write_fields(self, bytes: &[u8], out: &mut Vec<u8>, found: impl FnMut(&str, Range<usize>)) -> Result<(), String> {
-        Reader::read(self, bytes, out, |reader, plan, values| reader.fields(plan, values, found))
+        Reader::new(self.schema, out).read(self.index, bytes, |reader, plan, values| reader.fields(plan, values, found))
     }
 }

@@ -68,6 +68,15 @@ proptest! {
     }
 
     #[test]
+    fn the_fast_path_gives_the_same_bytes_and_errors(bytes in any_tree(), damage: Option<(prop::sample::Index, u8)>) {
+        let mut bytes = DynamicMessage::decode(DESCRIPTOR.clone(), bytes.as_slice()).unwrap().encode_to_vec();
+        damage.into_iter().for_each(|(at, byte)| bytes.insert(at.index(bytes.len() + 1), byte));
+        // It gives up at a field that the schema lacks.
+        let plain = [&number(99, 1), bytes.as_slice()].concat();
+        prop_assert_eq!(text(first(&SCHEMA, &bytes)), text(first(&SCHEMA, &plain)));
+    }
+
+    #[test]
     fn damaged_bytes_give_an_error_or_json(mut bytes in any_tree(), at: prop::sample::Index, byte: u8) {
         bytes.insert(at.index(bytes.len() + 1), byte);
         prop_assert!(text(first(&SCHEMA, &bytes)).iter().all(|json| json.parse::<serde_json::Value>().is_ok()));

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use protox::prost_reflect::{self as reflect, EnumDescriptor, FieldDescriptor, MapKey, MessageDescriptor};
 
 use super::compile::Compiled;
-use super::wire::{FIXED_32, FIXED_64, VARINT};
+use super::wire::{FIXED_32, FIXED_64, SIZED, VARINT};
 use super::{Field, Kind, Number, Plan, Schema, Shape, WellKnown};
 use crate::decode::{Bytes, describe};
 use crate::types::Type;
@@ -50,7 +50,7 @@ impl Indexes {
     }
 
     fn field(&self, field: &FieldDescriptor) -> Field {
-        let written = field.field_descriptor_proto();
+        let (written, number, kind) = (field.field_descriptor_proto(), field.number().into(), self.kind(field));
         let shape = match () {
             () if field.is_map() => Shape::Map,
             () if field.is_list() => Shape::List,
@@ -60,8 +60,9 @@ impl Indexes {
         Field {
             name: field.name().to_owned(),
             label: format!("{}:", serde_json::json!(field.name())).into(),
-            number: field.number().into(),
-            kind: self.kind(field),
+            number,
+            tag: number << 3 | u64::from(if let Kind::Number(_, wire_type) = kind { wire_type } else { SIZED }),
+            kind,
             shape,
             oneof: written.oneof_index.filter(|_| !written.proto3_optional()).and_then(|index| index.try_into().ok()),
             decimal: decimal(field),

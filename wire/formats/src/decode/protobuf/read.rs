@@ -1,11 +1,13 @@
 //! Walks one record along its schema. Fields come in any order and any number of times, so it first lists the values
 //! of a message, and then writes each field. Each listed value has taken two bytes of the record.
 
+mod ordered;
+
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::wire::{Input, SIZED, Step, Value, zigzag};
-use super::{Field, Kind, MAX_DEPTH, Message, Number, Plan, Schema, Shape, WellKnown};
+use super::{Field, Kind, MAX_DEPTH, Number, Plan, Schema, Shape, WellKnown};
 use crate::decode::{MAX_OUTPUT_BYTES, TOO_LARGE, scalar};
 use crate::json;
 use crate::short::append;
@@ -25,18 +27,28 @@ pub(super) struct Reader<'a> {
     entries: Vec<[usize; 3]>,
     out: &'a mut Vec<u8>,
     depth: usize,
+    /// False once the fast path has given up.
+    is_ordered: bool,
 }
 
 impl<'a> Reader<'a> {
+    pub(super) fn new(schema: &'a Schema, out: &'a mut Vec<u8>) -> Self {
+        Self { schema, values: Vec::new(), entries: Vec::new(), out, depth: 0, is_ordered: true }
+    }
+
+    pub(super) fn read_object(mut self, message: usize, bytes: &'a [u8]) -> Result<(), String> {
+        if self.try_ordered(message, bytes) { Ok(()) } else { self.read(message, bytes, Self::object) }
+    }
+
     pub(super) fn read(
-        Message { schema, index }: Message<'a>,
+        mut self,
+        message: usize,
         bytes: &'a [u8],
-        out: &'a mut Vec<u8>,
         write: impl FnOnce(&mut Self, &'a Plan, Values) -> Step,
     ) -> Result<(), String> {
-        let mut reader = Self { schema, values: Vec::with_capacity(USUAL_VALUES), entries: Vec::new(), out, depth: 0 };
-        reader.values.push(Value { bytes, ..Value::default() });
-        reader.inside(index, 0..1, write).map_err(|why| format!("its Protobuf cannot be read: {why}"))
+        self.values.reserve(USUAL_VALUES);
+        self.values.push(Value { bytes, ..Value::default() });
+        self.inside(message, 0..1, write).map_err(|why| format!("its Protobuf cannot be read: {why}"))
     }
 
     /// Lists the values of a message by field. Several parts make one message.
@@ -71,8 +83,7 @@ impl<'a> Reader<'a> {
                 _ => plan.fields.binary_search_by_key(&number, |field| field.number).unwrap_or(usize::MAX),
             };
             let Some(field) = plan.fields.get(index) else { continue };
-            let due = if let Kind::Number(_, wire_type) = field.kind { wire_type } else { SIZED };
-            if value.wire_type != due && (value.wire_type, field.shape) != (SIZED, Shape::List) {
+            if tag != field.tag && (value.wire_type, field.shape) != (SIZED, Shape::List) {
                 return Err(MISFIT);
             }
             self.values.push(Value { field: index as u32, ..value });
@@ -95,12 +106,15 @@ impl<'a> Reader<'a> {
         }
     }
 
-    pub(super) fn object(&mut self, plan: &'a Plan, mut values: Values) -> Step {
+    fn object(&mut self, plan: &'a Plan, mut values: Values) -> Step {
         let only = match plan.known {
             None => return self.fields(plan, values, |_, _| ()),
             Some(WellKnown::Wrapper | WellKnown::Document) => 0,
             Some(WellKnown::Value) => values.clone().next().map_or(0, |first| self.value(first).field),
-            Some(known) => return known.write(self.values.get(values).unwrap_or_default(), self.out),
+            Some(known) => {
+                let own = self.values.get(values).unwrap_or_default();
+                return known.write(|field| own.iter().rfind(|value| value.field == field).copied().unwrap_or_default(), self.out);
+            }
         };
         self.field(plan.fields.get(only as usize).ok_or(MISFIT)?, self.take(only, &mut values))
     }
@@ -147,12 +161,26 @@ impl<'a> Reader<'a> {
     /// The last value counts, but the parts of a message merge.
     #[inline(always)]
     fn single(&mut self, kind: Kind, values: Values) -> Step {
-        let last = values.clone().next_back().map(|at| self.value(at)).unwrap_or_default();
+        let last = self.last(values.clone());
         match kind {
-            Kind::Number(number, _) => self.number(number, last.bits),
-            Kind::String => json::write_text(json::utf8(last.bytes).map_err(|_| "a string is not UTF-8")?, self.out),
-            Kind::Bytes => self.schema.bytes.write(last.bytes, self.out),
-            Kind::Message(message) => self.inside(message, values, Self::object)?,
+            Kind::Message(message) if values.len() == 1 && self.try_ordered(message, last.bytes) => Ok(()),
+            Kind::Message(message) => self.inside(message, values, Self::object),
+            _ => self.scalar(kind, last),
+        }
+    }
+
+    #[inline(always)]
+    fn last(&self, mut values: Values) -> Value<'a> {
+        values.next_back().map(|at| self.value(at)).unwrap_or_default()
+    }
+
+    #[inline(always)]
+    fn scalar(&mut self, kind: Kind, value: Value<'_>) -> Step {
+        match kind {
+            Kind::Number(number, _) => self.number(number, value.bits),
+            Kind::String => json::write_text(json::utf8(value.bytes).map_err(|_| "a string is not UTF-8")?, self.out),
+            Kind::Bytes => self.schema.bytes.write(value.bytes, self.out),
+            Kind::Message(_) => return Err(MISFIT),
         }
         Ok(())
     }
@@ -161,17 +189,22 @@ impl<'a> Reader<'a> {
         self.out.push(b'[');
         for at in values {
             if let (Kind::Number(number, wire_type), Value { wire_type: SIZED, bytes, .. }) = (kind, self.value(at)) {
-                let mut packed = Input(bytes);
-                while !packed.0.is_empty() {
-                    self.number(number, packed.value(wire_type)?.bits);
-                    self.end_item()?;
-                }
+                self.packed(number, wire_type, bytes)?;
             } else {
                 self.single(kind, at..at + 1)?;
                 self.end_item()?;
             }
         }
         self.close(b']');
+        Ok(())
+    }
+
+    fn packed(&mut self, number: Number, wire_type: u8, bytes: &[u8]) -> Step {
+        let mut items = Input(bytes);
+        while !items.0.is_empty() {
+            self.number(number, items.value(wire_type)?.bits);
+            self.end_item()?;
+        }
         Ok(())
     }
 
@@ -183,11 +216,7 @@ impl<'a> Reader<'a> {
             let begin = self.out.len() - start;
             self.inside(entry, at..at + 1, |reader, plan, mut own| {
                 let [key, value] = plan.fields.as_slice() else { return Err(MISFIT) };
-                let quote = (key.kind != Kind::String).then_some(b'"');
-                reader.out.extend(quote);
-                reader.single(key.kind, reader.take(0, &mut own))?;
-                reader.out.extend(quote);
-                reader.out.push(b':');
+                reader.key(key.kind, reader.last(reader.take(0, &mut own)))?;
                 let label = reader.out.len() - start;
                 reader.single(value.kind, own)?;
                 reader.out.push(b',');
@@ -197,6 +226,16 @@ impl<'a> Reader<'a> {
         }
         self.sort_entries(start, outer);
         self.close(b'}');
+        Ok(())
+    }
+
+    #[inline]
+    fn key(&mut self, kind: Kind, value: Value<'_>) -> Step {
+        let quote = (kind != Kind::String).then_some(b'"');
+        self.out.extend(quote);
+        self.scalar(kind, value)?;
+        self.out.extend(quote);
+        self.out.push(b':');
         Ok(())
     }
 

@@ -49,8 +49,7 @@ impl WellKnown {
     }
 
     /// Appends a time or a decimal, from the values of its fields.
-    pub(super) fn write(self, values: &[Value<'_>], out: &mut Vec<u8>) -> Step {
-        let value = |field| values.iter().rfind(|value| value.field == field).copied().unwrap_or_default();
+    pub(super) fn write<'a>(self, value: impl Fn(u32) -> Value<'a>, out: &mut Vec<u8>) -> Step {
         let int = |field| i64::from(value(field).bits as i32);
         let mut decimal =
             |bytes, scale| scalar::write_decimal(Some(value(bytes).bytes).filter(|all| !all.is_empty()).unwrap_or(&[0]), int(scale), out);
