@@ -78,7 +78,12 @@ pub(crate) fn take_rows() -> Vec<Row> {
     let (pairs, failures) = STATE.with_borrow_mut(|state| (std::mem::take(&mut state.pairs), std::mem::take(&mut state.failures)));
     let compare = |(what, usages): (String, [Vec<Usage>; 2])| {
         let [ours, its] = usages.map(|usages| Runs { what: "the other binary".to_owned(), records: 1, usages });
-        Row::value(what, ours.usages.iter().map(|usage| usage.wall), "seconds").against(&ours, &its, Figure::Wall, Some(MOST))
+        Row::value(what, ours.usages.iter().map(|usage| usage.wall), "seconds").against(&ours, &its, Figure::Wall, Some(MOST)).against(
+            &ours,
+            &its,
+            Figure::Cpu,
+            None,
+        )
     };
     pairs.into_iter().map(compare).chain(failures.into_iter().map(|(what, why)| Row::left_out(what, why))).collect()
 }
