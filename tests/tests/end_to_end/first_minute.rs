@@ -16,6 +16,8 @@ use crate::end_to_end::fixture::generated_orders;
 fn weir(project: &Project, arguments: &str) -> Command {
     let mut command = Command::new(paths::binary("weir"));
     command.args(arguments.split(' ')).current_dir(project.path()).env_clear().stdin(Stdio::null()).kill_on_drop(true);
+    // Without a cache, each command would compile the sinks.
+    command.envs(std::env::vars_os().filter(|(name, _)| name == "HOME" || name == "XDG_CACHE_HOME"));
     command
 }
 
