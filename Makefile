@@ -113,11 +113,12 @@ faults: objects
 
 # tests/suites.txt says which tests each of these commands runs. A test fails if that leaves one out.
 SUITES := disks postgres mysql s3 iceberg clickhouse kafka languages steps flink
-PARTS := 1 2 3 4 5 6
+PARTS := 1 2 3 4 5 6 7 8
 CARGO_TEST := $(WORK_CARGO) test $(WORK)
 RUN_TESTS = scripts/suites.py run $(1) $(CARGO_TEST)
 # Fills the host's cache of compiled plugins. Otherwise parallel tests would each compile the same plugin.
 COMPILE = "$(DEBUG)/weir" plugins --folder build/$(1) >/dev/null
+COMPILE_TEST_GUESTS = for file in build/test-guests/$(1)-*.wasm; do "$(DEBUG)/weir" plugins inspect $$file >/dev/null || exit; done
 
 .PHONY: for-tests test-programs
 for-tests: setup objects
@@ -146,7 +147,7 @@ test-s3: ## Test the S3 client and sink, and Parquet
 test-iceberg: ## Test the Iceberg sink, on Iceberg's own catalog
 test-clickhouse: ## Test the ClickHouse and HTTP sinks on ClickHouse's engine
 test-kafka: ## Test the Kafka source and sink, and change streams
-test-languages: ## Test the SDKs, libraries, new sinks, the examples, registries, and the page in a browser
+test-languages: ## Test the SDKs, new sinks, the examples, registries, and the page in a browser
 test-steps: ## Test filter, map and window
 test-flink: ## Test the worker, and the connector on a MiniCluster
 .PHONY: $(foreach prefix,test- suite- for-,$(addprefix $(prefix),$(SUITES)))
@@ -167,21 +168,23 @@ for-s3: install-s3 install-parquet install-kafka
 for-iceberg: install-s3 install-iceberg install-kafka
 for-clickhouse: install-clickhouse
 for-kafka: install-kafka install-debezium install-confluent install-postgres install-mysql compiled-steps
-for-languages: guests steps $(addprefix install-,postgres mysql s3 clickhouse registry)
-	@scripts/tools.sh chromium valkey && $(call COMPILE,guests)
+for-languages: dev sdk-guests valkey-rust steps $(addprefix install-,postgres mysql s3 clickhouse registry)
+	@scripts/tools.sh chromium valkey && $(call COMPILE,guests) && $(call COMPILE_TEST_GUESTS,network)
 for-steps: install-postgres install-s3 compiled-steps
 for-flink: install-kafka install-postgres install-mysql install-s3 install-iceberg install-flink compiled-steps flink-dev
 	@scripts/tools.sh valkey python && scripts/build-on-sdk.sh build/guests guest-examples/valkey-c
 
-.PHONY: servers compiled-steps
+.PHONY: servers compiled-steps compiled-libraries
 servers: $(addprefix install-,postgres mysql s3 parquet iceberg clickhouse kafka debezium confluent registry)
 install-%:
 	@scripts/$*.sh install >/dev/null
 compiled-steps: dev steps
 	@$(call COMPILE,steps)
+compiled-libraries: guests for-languages
+	@$(call COMPILE_TEST_GUESTS,libraries)
 
 .PHONY: test-long test-all $(addprefix long-,$(PARTS))
-test-long: ## Run a part of the long tests, from PART=1 to 6
+test-long: ## Run a part of the long tests, from PART=1 to 8
 	@$(if $(filter $(PART),$(PARTS)),,$(error say PART=1, or another of $(PARTS)))scripts/timed.sh 'make $@ PART=$(PART)' $(MAKE) long-$(PART)
 test-all: test $(addprefix test-,$(SUITES)) ## Run `make test`, every suite, and all parts of the long tests
 	@for part in $(PARTS); do $(MAKE) test-long PART=$$part || exit; done
@@ -194,6 +197,8 @@ long-5: servers sdk-tools compiled-steps install-flink flink-dev
 long-6: for-tests for-flink build instructions flink
 	@WEIR_TEST_BINARIES="$(CURDIR)/build" $(call RUN_TESTS,$@) && scripts/flink-connector.sh test
 	@if [ "$$(id -u)" = 0 ]; then $(MAKE) test-install; else echo "test-long: only root can test the packages"; fi
+long-7: compiled-libraries
+long-8: servers compiled-steps
 
 .PHONY: crash
 crash: servers dev faults plugins ## Crash and restart the host at every fault point, verify the output's content, and print a table
@@ -243,15 +248,18 @@ plugins: setup objects ## Build the shipped sinks: build/plugins/*.wasm
 steps: setup objects ## Build the plugin for `filter` and `map`: build/steps/vrl.wasm
 	@CARGO_TARGET_DIR=$(STEP_TARGET_DIR) scripts/build-rust.sh build/steps plugins/vrl
 
-.PHONY: guests rust-guests sdk-guests sdk-tools
-guests: rust-guests sdk-guests ## Build the example plugins and the misbehaving test plugins: build/guests, build/test-guests
-	@scripts/build-rust.sh build/guests guest-examples/valkey-rust
+.PHONY: guests valkey-rust rust-guests sdk-guests sdk-tools
+guests: rust-guests sdk-guests valkey-rust ## Build the example plugins and the misbehaving test plugins: build/guests, build/test-guests
+	@scripts/build-on-sdk.sh build/guests guest-examples/{boto3-python,pg8000-python,fetch-typescript}
+	@scripts/build-on-sdk.sh build/test-guests tests/sdk-guests/libraries-*
+valkey-rust: setup objects
+	@scripts/build-rust.sh build/guests guest-examples/$@
 rust-guests: setup objects
 	@scripts/build-rust.sh build/guests guest-examples/{count,words}-rust
 	@scripts/build-rust.sh build/test-guests $(TEST_GUESTS)
 sdk-guests: sdk-tools
-	@scripts/build-on-sdk.sh build/guests $(addprefix guest-examples/valkey-,$(SDKS)) guest-examples/{boto3-python,pg8000-python,fetch-typescript}
-	@scripts/build-on-sdk.sh build/test-guests $(addprefix tests/sdk-guests/network-,$(SDKS)) tests/sdk-guests/libraries-*
+	@scripts/build-on-sdk.sh build/guests $(addprefix guest-examples/valkey-,$(SDKS))
+	@scripts/build-on-sdk.sh build/test-guests $(addprefix tests/sdk-guests/network-,$(SDKS))
 	@scripts/build-python.sh guest-examples/words-python wit/step/since-v0.1.0 step build/guests/words-python.wasm
 sdk-tools:
 	@scripts/tools.sh go node python
