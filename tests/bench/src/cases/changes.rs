@@ -44,14 +44,19 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         Contestant::new("Avro as JSON", many, || weir(&avro, &registry.keys(), many)),
         Contestant::new("Java loop", many, || measure::run(&mut java, &bench.log())),
         Contestant::new("Avro envelopes as rows", many, || weir(&avro, &format!("{}, changes: debezium", registry.keys()), many)),
+    ];
+    let mut short = vec![
         Contestant::new("JSON envelopes", few, || weir(&plain, "format: json, changes: debezium", few)),
         Contestant::new("JSON envelopes with schemas", few, || weir(&typed, "format: connect-json, changes: debezium", few)),
         Contestant::new("orders in Avro", many, || weir(&in_avro, &orders.keys(), many)),
         Contestant::new("orders in Protobuf", many, || weir(&in_protobuf, &orders.keys(), many)),
     ];
     rehearse(&mut contestants)?;
-    let series = rounds(bench.arguments.runs, contestants)?;
-    let [avro, again, java, rows, plain, typed, in_avro, in_protobuf] = series.as_slice() else { bail!("eight series were expected") };
+    rehearse(&mut short)?;
+    let (series, short) = (rounds(bench.arguments.runs, contestants)?, rounds(bench.arguments.short_runs(), short)?);
+    let ([avro, again, java, rows], [plain, _, typed, in_avro, in_protobuf]) = (series.as_slice(), short.as_slice()) else {
+        bail!("nine series were expected")
+    };
     Ok(vec![
         Row::of(avro),
         Row::of(again).against(again, avro, Figure::Cpu, None),
