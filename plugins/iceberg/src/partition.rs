@@ -1,6 +1,8 @@
 //! A partition spec that is bound to the table's fields. It spells a row's partition values as the stem of its file, and
 //! reads them back for the manifest.
 
+use std::iter::successors;
+
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use weir_sdk::Error;
@@ -99,35 +101,52 @@ impl Partitioning {
 /// Each value is a sign, letters for its half-bytes from the lowest on, and a comma. A null is only the comma.
 impl Partitioner for Partitioning {
     fn stem(&mut self, row: Row<'_>) -> Result<&str, String> {
-        let letter = |bits: u8| char::from(b'a' + (bits & 15));
         self.stem.clear();
-        for Part { field: SpecField { name, source_id, .. }, transform, source, .. } in &self.parts {
-            let plain = row.value(*source_id).filter(|_| *transform != Transform::Void);
-            match plain.map(|plain| transform.apply(source, Scalar::read(source, plain))) {
-                None => {}
-                Some(Some(Scalar::Number(number))) => {
-                    let mut rest = number.unsigned_abs();
-                    self.stem.push(if number < 0 { '-' } else { '+' });
-                    while rest > 0 {
-                        self.stem.push(letter(rest as u8));
-                        rest >>= 4;
-                    }
-                }
-                Some(Some(Scalar::Bytes(bytes))) if bytes.len() <= MAX_VALUE_BYTES => {
-                    self.stem.push('=');
-                    self.stem.extend(bytes.iter().flat_map(|byte| [letter(*byte), letter(byte >> 4)]));
-                }
-                Some(Some(_)) => {
-                    return Err(format!("partition {name}: the value has more than {MAX_VALUE_BYTES} bytes; partition by its bucket"));
-                }
-                Some(None) => {
-                    return Err(format!("partition {name}: the truncated value is below the range of its column; widen the column"));
+        for part in &self.parts {
+            if let Some(plain) = row.value(part.field.source_id).filter(|_| part.transform != Transform::Void) {
+                match part.transform.quick(&part.source, plain) {
+                    Some(number) => spell_number(number.into(), &mut self.stem),
+                    None => part.spell(plain, &mut self.stem)?,
                 }
             }
             self.stem.push(',');
         }
         Ok(&self.stem)
     }
+}
+
+impl Part {
+    #[inline(never)]
+    fn spell(&self, plain: &[u8], stem: &mut String) -> Result<(), String> {
+        let name = &self.field.name;
+        match self.transform.apply(&self.source, Scalar::read(&self.source, plain)) {
+            Some(Scalar::Number(number)) => spell_number(number, stem),
+            Some(Scalar::Bytes(bytes)) if bytes.len() <= MAX_VALUE_BYTES => {
+                stem.push('=');
+                stem.extend(bytes.iter().flat_map(|byte| [letter(*byte), letter(byte >> 4)]));
+            }
+            Some(_) => return Err(format!("partition {name}: the value has more than {MAX_VALUE_BYTES} bytes; partition by its bucket")),
+            None => return Err(format!("partition {name}: the truncated value is below the range of its column; widen the column")),
+        }
+        Ok(())
+    }
+}
+
+#[inline(always)]
+fn spell_number(number: i128, stem: &mut String) {
+    stem.push(if number < 0 { '-' } else { '+' });
+    match u16::try_from(number.unsigned_abs()) {
+        Ok(small @ ..16) => stem.push(letter(small as u8)),
+        Ok(small) => [0, 4, 8, 12].into_iter().for_each(|shift| stem.push(letter((small >> shift) as u8))),
+        Err(_) => {
+            stem.extend(successors(Some(number.unsigned_abs()), |rest| (*rest > 15).then_some(rest >> 4)).map(|rest| letter(rest as u8)))
+        }
+    }
+}
+
+#[inline(always)]
+fn letter(bits: u8) -> char {
+    char::from(b'a' + (bits & 15))
 }
 
 /// The values that a stem spells.

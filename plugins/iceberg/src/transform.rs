@@ -9,6 +9,7 @@ use weir_sdk::files::table::integer;
 use weir_sdk::schema::{Clock, Type};
 
 const HOUR_MICROS: i64 = 3_600_000_000;
+const DAY_MICROS: i64 = 24 * HOUR_MICROS;
 /// Parquet stores a wider decimal with its highest byte first.
 const LONG_DIGITS: u16 = 18;
 
@@ -105,14 +106,24 @@ impl Transform {
         }
     }
 
+    /// The fast path of [`Transform::apply`], for the usual partitions. It takes Parquet's plain encoding.
+    #[inline(always)]
+    pub(crate) fn quick(self, source: &Type, plain: &[u8]) -> Option<u32> {
+        match (self, source) {
+            (Self::Day, Type::Time(Clock::Utc | Clock::Local, _)) => Some((u64::try_from(integer(plain)).ok()? / DAY_MICROS as u64) as u32),
+            (Self::Bucket(count), Type::Int | Type::Long) => Some(bucket(&integer(plain).to_le_bytes(), count)),
+            _ => None,
+        }
+    }
+
     /// `None` if the result does not fit its type. Not for `void`.
     #[inline]
     pub(crate) fn apply<'a>(self, source: &Type, value: Scalar<&'a [u8]>) -> Option<Scalar<&'a [u8]>> {
         let days = |time: i128| {
-            if matches!(source, Type::Time(Clock::Date, _)) { time as i64 } else { (time as i64).div_euclid(24 * HOUR_MICROS) }
+            if matches!(source, Type::Time(Clock::Date, _)) { time as i64 } else { (time as i64).div_euclid(DAY_MICROS) }
         };
         let months = |time| NaiveDate::from_epoch_days(days(time) as i32).map(|date| (date.year() - 1970) * 12 + date.month0() as i32);
-        let bucket = |bytes: &[u8], count: u32| ((murmur3(bytes) & i32::MAX as u32) % count).into();
+        let bucket = |bytes: &[u8], count: u32| bucket(bytes, count).into();
         Some(Scalar::Number(match (self, &value) {
             (Self::Day, &Scalar::Number(time)) => days(time).into(),
             (Self::Hour, &Scalar::Number(micros)) => (micros as i64).div_euclid(HOUR_MICROS).into(),
@@ -154,6 +165,11 @@ impl fmt::Display for Transform {
             Self::Void => "void",
         })
     }
+}
+
+#[inline(always)]
+fn bucket(bytes: &[u8], count: u32) -> u32 {
+    (murmur3(bytes) & i32::MAX as u32) % count
 }
 
 /// MurmurHash3 for x86, with 32 bits and the seed 0.

@@ -15,7 +15,7 @@ use parquet::schema::types::ColumnDescPtr;
 use weir_formats::short::{Interner, append};
 
 use super::kind::Kind;
-use super::statistics::Statistics;
+use super::statistics::{Statistics, integer};
 use super::table::{Column, Table};
 use super::{row, runs};
 
@@ -44,7 +44,7 @@ pub(super) fn encode(table: &Table, column: &Column, rows: &mut [&[u8]]) -> Resu
         statistics.nulls +=
             page.read(column, about.max_def_level() as u8, step, &mut values).ok_or_else(|| general("a row is cut short"))?;
         statistics.count_nans(&values);
-        is_numbered |= number == 0 && column.kind != Kind::Boolean && has_repeats(&values);
+        is_numbered |= number == 0 && column.kind != Kind::Boolean && has_repeats(column, &values);
         if is_numbered {
             page.indexes.extend(values.iter().map(|value| dictionary.get(value).unwrap_or_else(|| dictionary.add(value)) as u32));
         } else {
@@ -119,16 +119,20 @@ impl OpenPage {
 }
 
 /// A dictionary of ids or times would only cost time and space.
-fn has_repeats(values: &[&[u8]]) -> bool {
+fn has_repeats(column: &Column, values: &[&[u8]]) -> bool {
+    if matches!(column.width, Some(4 | 8)) && values.iter().map(|value| integer(value)).is_sorted_by(|one, next| one < next) {
+        return false;
+    }
     let (mut seen, mut repeats) = (Interner::default(), 0);
     for value in values {
         match seen.get(value) {
+            Some(_) if (repeats + 1) * REPEAT_SHARE >= values.len() => return true,
             Some(_) => repeats += 1,
-            None if seen.bytes() + value.len() > PAGE_BYTES => return false,
+            None if seen.bytes() + value.len() > PAGE_BYTES => break,
             None => _ = seen.add(value),
         }
     }
-    repeats * REPEAT_SHARE >= values.len().max(1)
+    false
 }
 
 fn write_plain<'a>(column: &Column, values: impl Iterator<Item = &'a [u8]>, out: &mut Vec<u8>) {

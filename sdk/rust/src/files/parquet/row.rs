@@ -13,17 +13,32 @@ pub struct Row<'a> {
 
 impl<'a> Row<'a> {
     /// The value of a field outside of lists and maps, in Parquet's plain encoding without a length. `None` is null.
-    #[inline]
+    #[inline(never)]
     pub fn value(&self, id: i32) -> Option<&'a [u8]> {
-        let (mut rest, mut last) = (self.bytes.get(LENGTH_BYTES..)?, None);
+        let mut rest = self.bytes.get(LENGTH_BYTES..)?;
         for column in self.order {
-            entries(&mut rest, column, |_, value| last = value)?;
+            let own = if column.is_nested {
+                last_entry(rest, column).map(|(own, behind)| {
+                    rest = behind;
+                    own
+                })?
+            } else {
+                cell(&mut rest, column)?
+            };
             if column.id == Some(id) {
-                return last;
+                return own;
             }
         }
         None
     }
+}
+
+/// Its value, and the rest of the row.
+#[cold]
+#[inline(never)]
+fn last_entry<'a>(mut row: &'a [u8], column: &Column) -> Option<(Option<&'a [u8]>, &'a [u8])> {
+    let mut last = None;
+    entries(&mut row, column, |_, value| last = value).map(|()| (last, row))
 }
 
 /// The cells of each row in a buffer.
@@ -42,11 +57,16 @@ pub(super) fn entries<'a>(row: &mut &'a [u8], column: &Column, mut take: impl Fn
                 repetition => [repetition, *row.split_off_first()?],
             },
         };
-        take(levels, if *row.split_off_first()? == NULL { None } else { Some(value(row, column.width)?) });
+        take(levels, cell(row, column)?);
         if !column.is_nested {
             return Some(());
         }
     }
+}
+
+#[inline(always)]
+fn cell<'a>(row: &mut &'a [u8], column: &Column) -> Option<Option<&'a [u8]>> {
+    Some(if *row.split_off_first()? == NULL { None } else { Some(value(row, column.width)?) })
 }
 
 #[inline(always)]
