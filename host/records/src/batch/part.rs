@@ -58,14 +58,15 @@ impl Batch {
     /// its records end.
     pub fn without(&self, drop: impl Fn(u64) -> bool) -> Option<Vec<Self>> {
         let mut parts = Vec::new();
-        let mut start = 0;
-        for index in 0..self.count {
-            if drop(self.number(index)) {
+        let (mut start, mut before) = (0, 0);
+        for (first, count, _) in self.runs() {
+            for index in (0..count).filter(|offset| drop(first + u64::from(*offset))).map(|offset| before + offset) {
                 if start < index {
                     parts.push(self.part(start..index)?);
                 }
                 start = index + 1;
             }
+            before += count;
         }
         if start < self.count {
             parts.push(self.part(start..self.count)?);
@@ -175,6 +176,8 @@ mod tests {
     fn each_part_of_a_batch_with_gaps_keeps_its_numbers() {
         let (whole, numbers) = (Batch { gaps: Some([(1, 20), (3, 30)].into()), ..batch() }, [10, 20, 21, 30]);
         assert!(whole.runs().eq([(10, 1, &b"a\n"[..]), (20, 2, b"bb\n\n"), (30, 1, b"dddd\n")]));
+        let left = whole.without(|number| number == 21).unwrap();
+        assert!(left.iter().flat_map(Batch::runs).eq([(10, 1, &b"a\n"[..]), (20, 1, b"bb\n"), (30, 1, b"dddd\n")]));
         for range in (0..4).flat_map(|start| (start + 1..=4).map(move |end| start..end)) {
             let (part, expected) = (whole.part(range.clone()).unwrap(), range.map(|index| numbers[index as usize]));
             assert!((0..part.count).map(|index| part.number(index)).eq(expected.clone()));
