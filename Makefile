@@ -192,7 +192,7 @@ $(filter-out long-6,$(addprefix long-,$(PARTS))): for-tests
 	@$(call RUN_TESTS,$@)
 long-2: servers
 long-3: install-kafka install-postgres install-flink flink-dev
-long-4: install-parquet install-s3 install-iceberg
+long-4: install-parquet
 long-5: servers sdk-tools compiled-steps install-flink flink-dev
 long-6: for-tests for-flink build instructions flink
 	@WEIR_TEST_BINARIES="$(CURDIR)/build" $(call RUN_TESTS,$@) && scripts/flink-connector.sh test
