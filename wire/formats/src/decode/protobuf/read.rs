@@ -19,6 +19,13 @@ const MISFIT: &str = "a field has another type than its schema says";
 /// Some of [`Reader::values`].
 type Values = Range<usize>;
 
+/// Where a map's entries begin in the output, and how many entries the maps around it have.
+#[derive(Clone, Copy)]
+struct OpenMap {
+    start: usize,
+    outer: usize,
+}
+
 pub(super) struct Reader<'a> {
     schema: &'a Schema,
     /// Those of the current message, behind those of the messages around it.
@@ -208,44 +215,46 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Its keys become strings, in sorted order. The last entry of a key counts.
     fn map(&mut self, entry: usize, values: Values) -> Step {
-        self.out.push(b'{');
-        let (start, outer) = (self.out.len(), self.entries.len());
+        let map = self.open_map();
         for at in values {
-            let begin = self.out.len() - start;
             self.inside(entry, at..at + 1, |reader, plan, mut own| {
                 let [key, value] = plan.fields.as_slice() else { return Err(MISFIT) };
-                reader.key(key.kind, reader.last(reader.take(0, &mut own)))?;
-                let label = reader.out.len() - start;
-                reader.single(value.kind, own)?;
-                reader.out.push(b',');
-                reader.entries.push([begin, label, reader.out.len() - start]);
-                Ok(())
+                reader.entry(key.kind, reader.last(reader.take(0, &mut own)), |reader| reader.single(value.kind, own))
             })?;
         }
-        self.sort_entries(start, outer);
-        self.close(b'}');
+        self.close_map(map);
         Ok(())
     }
 
-    #[inline]
-    fn key(&mut self, kind: Kind, value: Value<'_>) -> Step {
-        let quote = (kind != Kind::String).then_some(b'"');
+    #[inline(always)]
+    fn open_map(&mut self) -> OpenMap {
+        self.out.push(b'{');
+        OpenMap { start: self.out.len(), outer: self.entries.len() }
+    }
+
+    /// The key becomes a string.
+    #[inline(always)]
+    fn entry(&mut self, kind: Kind, key: Value<'_>, value: impl FnOnce(&mut Self) -> Step) -> Step {
+        let (begin, quote) = (self.out.len(), (kind != Kind::String).then_some(b'"'));
         self.out.extend(quote);
-        self.scalar(kind, value)?;
+        self.scalar(kind, key)?;
         self.out.extend(quote);
         self.out.push(b':');
+        let label = self.out.len();
+        value(self)?;
+        self.end_item()?;
+        self.entries.push([begin, label, self.out.len()]);
         Ok(())
     }
 
-    /// Takes the entries behind the `outer` ones, which lie in `out` from `start` on.
-    fn sort_entries(&mut self, start: usize, outer: usize) {
-        let (own, written) = (self.entries.split_at_mut(outer).1, self.out.split_at(start).1);
+    /// Sorts its entries by key. The last entry of a key counts.
+    fn close_map(&mut self, OpenMap { start, outer }: OpenMap) {
+        let (own, written) = (self.entries.split_at_mut(outer).1, self.out.as_slice());
         let label = |&[begin, label, _]: &[usize; 3]| written.get(begin..label);
         if !own.is_sorted_by(|one, next| label(one) < label(next)) {
             own.sort_by_key(label);
-            let mut sorted = Vec::with_capacity(written.len());
+            let mut sorted = Vec::with_capacity(written.len() - start);
             for &[begin, _, end] in own.chunk_by(|one, next| label(one) == label(next)).filter_map(<[_]>::last) {
                 sorted.extend_from_slice(written.get(begin..end).unwrap_or_default());
             }
@@ -253,6 +262,7 @@ impl<'a> Reader<'a> {
             self.out.append(&mut sorted);
         }
         self.entries.truncate(outer);
+        self.close(b'}');
     }
 
     fn number(&mut self, number: Number, bits: u64) {

@@ -3,7 +3,7 @@
 
 use super::super::wire::{Input, SIZED, Value};
 use super::super::{Field, Kind, MAX_DEPTH, Plan, Shape, WellKnown};
-use super::Reader;
+use super::{MISFIT, Reader};
 use crate::short::append;
 
 /// No field has this tag.
@@ -114,18 +114,35 @@ impl<'a> Reader<'a> {
     fn ordered_map(&mut self, tag: u64, entry: usize, cursor: &mut Cursor<'a>, depth: usize) -> Option<()> {
         let plan = self.schema.messages.get(entry).filter(|plan| depth <= MAX_DEPTH && !plan.has_oneof)?;
         let [key, value] = plan.fields.as_slice() else { return None };
-        self.out.push(b'{');
-        let (start, outer) = (self.out.len(), self.entries.len());
+        let map = self.open_map();
         while cursor.tag == tag {
-            let (begin, mut own) = (self.out.len() - start, Cursor::new(cursor.value()?.bytes)?);
-            self.key(key.kind, own.value_or_zero(key)?).ok()?;
-            let label = self.out.len() - start;
-            self.ordered_value(value.kind, own.value_or_zero(value)?, depth)?;
-            self.end_item().ok().filter(|()| own.tag == END)?;
-            self.entries.push([begin, label, self.out.len() - start]);
+            let mut own = Cursor::new(cursor.value()?.bytes)?;
+            let (name, content) = (own.value_or_zero(key)?, own.value_or_zero(value).filter(|_| own.tag == END)?);
+            self.entry(key.kind, name, |reader| reader.ordered_value(value.kind, content, depth).ok_or(MISFIT)).ok()?;
         }
-        self.sort_entries(start, outer);
-        self.close(b'}');
+        self.close_map(map);
         Some(())
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use super::Reader;
+    use crate::decode::Bytes;
+    use crate::decode::protobuf::Schema;
+
+    #[test]
+    fn it_takes_fields_in_their_order_and_leaves_others() {
+        let text = "syntax = 'proto3'; message M { int32 id = 1; repeated int32 sizes = 2; map<string, int32> stock = 3; M next = 4; }";
+        let schema = Schema::parse(text, &[], Bytes::Base64).unwrap();
+        let read = |bytes: &[u8]| {
+            let mut out = Vec::new();
+            let is_taken = Reader::new(&schema, &mut out).try_ordered(*schema.top.first().unwrap(), bytes);
+            (is_taken, String::from_utf8(out).unwrap())
+        };
+        let json = r#"{"id":7,"sizes":[1,2],"stock":{"a":3},"next":{"id":0,"sizes":[],"stock":{},"next":null}}"#;
+        assert_eq!(read(b"\x08\x07\x12\x02\x01\x02\x1a\x05\x0a\x01a\x10\x03\x22\x00"), (true, json.to_owned()));
+        assert_eq!(read(b"\x12\x02\x01\x02\x08\x07"), (false, String::new()));
     }
 }
