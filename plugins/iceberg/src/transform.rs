@@ -123,15 +123,15 @@ impl Transform {
             if matches!(source, Type::Time(Clock::Date, _)) { time as i64 } else { (time as i64).div_euclid(DAY_MICROS) }
         };
         let months = |time| NaiveDate::from_epoch_days(days(time) as i32).map(|date| (date.year() - 1970) * 12 + date.month0() as i32);
-        let bucket = |bytes: &[u8], count: u32| bucket(bytes, count).into();
+
         Some(Scalar::Number(match (self, &value) {
             (Self::Day, &Scalar::Number(time)) => days(time).into(),
             (Self::Hour, &Scalar::Number(micros)) => (micros as i64).div_euclid(HOUR_MICROS).into(),
             (Self::Month, &Scalar::Number(time)) => months(time)?.into(),
             (Self::Year, &Scalar::Number(time)) => months(time)?.div_euclid(12).into(),
-            (Self::Bucket(count), _) if matches!(source, Type::Decimal(..)) => bucket(&value.serialized(source), count),
-            (Self::Bucket(count), &Scalar::Number(long)) => bucket(&(long as i64).to_le_bytes(), count),
-            (Self::Bucket(count), Scalar::Bytes(bytes)) => bucket(bytes, count),
+            (Self::Bucket(count), _) if matches!(source, Type::Decimal(..)) => bucket(&value.serialized(source), count).into(),
+            (Self::Bucket(count), &Scalar::Number(long)) => bucket(&(long as i64).to_le_bytes(), count).into(),
+            (Self::Bucket(count), Scalar::Bytes(bytes)) => bucket(bytes, count).into(),
             (Self::Truncate(width), Scalar::Number(number)) => {
                 Some(number - number.rem_euclid(width.into())).filter(|cut| *cut >= least(source))?
             }

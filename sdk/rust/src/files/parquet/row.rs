@@ -13,32 +13,17 @@ pub struct Row<'a> {
 
 impl<'a> Row<'a> {
     /// The value of a field outside of lists and maps, in Parquet's plain encoding without a length. `None` is null.
-    #[inline(never)]
+    #[inline]
     pub fn value(&self, id: i32) -> Option<&'a [u8]> {
-        let mut rest = self.bytes.get(LENGTH_BYTES..)?;
+        let (mut rest, mut last) = (self.bytes.get(LENGTH_BYTES..)?, None);
         for column in self.order {
-            let own = if column.is_nested {
-                last_entry(rest, column).map(|(own, behind)| {
-                    rest = behind;
-                    own
-                })?
-            } else {
-                cell(&mut rest, column)?
-            };
+            entries(&mut rest, column, |_, value| last = value)?;
             if column.id == Some(id) {
-                return own;
+                return last;
             }
         }
         None
     }
-}
-
-/// Its value, and the rest of the row.
-#[cold]
-#[inline(never)]
-fn last_entry<'a>(mut row: &'a [u8], column: &Column) -> Option<(Option<&'a [u8]>, &'a [u8])> {
-    let mut last = None;
-    entries(&mut row, column, |_, value| last = value).map(|()| (last, row))
 }
 
 /// The cells of each row in a buffer.
@@ -57,16 +42,11 @@ pub(super) fn entries<'a>(row: &mut &'a [u8], column: &Column, mut take: impl Fn
                 repetition => [repetition, *row.split_off_first()?],
             },
         };
-        take(levels, cell(row, column)?);
+        take(levels, if *row.split_off_first()? == NULL { None } else { Some(value(row, column.width)?) });
         if !column.is_nested {
             return Some(());
         }
     }
-}
-
-#[inline(always)]
-fn cell<'a>(row: &mut &'a [u8], column: &Column) -> Option<Option<&'a [u8]>> {
-    Some(if *row.split_off_first()? == NULL { None } else { Some(value(row, column.width)?) })
 }
 
 #[inline(always)]
