@@ -37,14 +37,14 @@ install() {
 
 # In a job's jar, the connector would be loaded and compiled again for each job, unlike Flink's own sinks.
 add_connector() { # CONNECTOR
-  rm -rf "$home-with-weir"
-  cp -Rl "$home" "$home-with-weir"
-  home=$home-with-weir
+  rm -rf "$home$variant"
+  cp -Rl "$home" "$home$variant"
+  home=$home$variant
   cp "$1" "$home/lib"
 }
 
 jobs() { # [CONNECTOR]
-  local folder=$root/tests/bench/flink jar=$cache/flink-jobs${1:+-with-weir}.jar
+  local folder=$root/tests/bench/flink jar=$cache/flink-jobs$variant.jar
   local sources=("$folder"/*.java ${1:+"$folder/weir/SinkJob.java"})
   if stale "$jar" "$0" "${sources[@]}" "$@"; then
     rm -rf "$jar.classes"
@@ -59,6 +59,8 @@ case ${1:-} in
   install | jobs) ;;
   *) die "say install or jobs" ;;
 esac
+# The benchmark runs two connectors at once.
+variant=${2:+-with-weir-$(echo "$2" | cksum | tr ' ' -)}
 lock flink
 install
 [ -z "${2:-}" ] || add_connector "$2"

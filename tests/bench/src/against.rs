@@ -1,4 +1,4 @@
-//! `--against`: repeats each run of `weir` in a series with another binary, and compares the two.
+//! `--against`: repeats each run of `weir` with another binary, and compares the two.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -33,6 +33,11 @@ pub(crate) fn other() -> Option<PathBuf> {
     STATE.with_borrow(|state| state.other.clone().filter(|_| state.is_its_turn))
 }
 
+/// A name for something that the two binaries must not share.
+pub(crate) fn own_name(name: &str) -> String {
+    format!("{name}{}", if other().is_some() { "_other" } else { "" })
+}
+
 /// The binary whose turn it is.
 pub(crate) fn weir() -> PathBuf {
     STATE.with_borrow_mut(|state| state.has_run_weir = true);
@@ -41,11 +46,12 @@ pub(crate) fn weir() -> PathBuf {
 
 /// The other binary gets the folder of the same name beside it, if there is one.
 pub(crate) fn plugins(own: &Path) -> PathBuf {
-    other()
-        .zip(own.file_name())
-        .map(|(other, name)| other.with_file_name(name))
-        .filter(|its| its.is_dir())
-        .unwrap_or_else(|| own.to_owned())
+    other().and(beside(own)).unwrap_or_else(|| own.to_owned())
+}
+
+/// The file or folder of the same name beside the other binary.
+pub(crate) fn beside(own: &Path) -> Option<PathBuf> {
+    STATE.with_borrow(|state| Some(state.other.as_ref()?.with_file_name(own.file_name()?))).filter(|its| its.exists())
 }
 
 /// Returns the figures of our own run.
@@ -66,7 +72,13 @@ pub(crate) fn run(contestant: &mut Contestant<'_>) -> anyhow::Result<Usage> {
     Ok(ours)
 }
 
-/// The same, and neither run counts.
+/// The same for a latency, in milliseconds.
+pub(crate) fn latency(what: &str, mut measure: impl FnMut() -> anyhow::Result<f64>) -> anyhow::Result<f64> {
+    let usage = run(&mut Contestant::new(what, 1, || Ok(Usage { wall: measure()? / 1e3, ..Usage::default() })))?;
+    Ok(usage.wall * 1e3)
+}
+
+/// Runs both, and neither run counts.
 pub(crate) fn rehearse(contestant: &mut Contestant<'_>) -> anyhow::Result<()> {
     run(contestant)?;
     STATE.with_borrow_mut(|state| state.pairs.remove(&contestant.what));
@@ -78,12 +90,8 @@ pub(crate) fn take_rows() -> Vec<Row> {
     let (pairs, failures) = STATE.with_borrow_mut(|state| (std::mem::take(&mut state.pairs), std::mem::take(&mut state.failures)));
     let compare = |(what, usages): (String, [Vec<Usage>; 2])| {
         let [ours, its] = usages.map(|usages| Runs { what: "the other binary".to_owned(), records: 1, usages });
-        Row::value(what, ours.usages.iter().map(|usage| usage.wall), "seconds").against(&ours, &its, Figure::Wall, Some(MOST)).against(
-            &ours,
-            &its,
-            Figure::Cpu,
-            None,
-        )
+        let row = Row::value(what, ours.usages.iter().map(|usage| usage.wall * 1e3), "ms").against(&ours, &its, Figure::Wall, Some(MOST));
+        if its.spread(Figure::Cpu).min > 0.0 { row.against(&ours, &its, Figure::Cpu, None) } else { row }
     };
     pairs.into_iter().map(compare).chain(failures.into_iter().map(|(what, why)| Row::left_out(what, why))).collect()
 }

@@ -1,5 +1,6 @@
 //! A configuration, and the host that runs it.
 
+use std::cell::Cell;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -33,20 +34,26 @@ impl Host {
 pub(crate) struct Runner {
     project: Project,
     cache: PathBuf,
+    /// Whether the binary of `--against` has compiled its plugins. A case sees only to ours.
+    is_other_warm: Cell<bool>,
 }
 
 impl Runner {
     /// In a folder, which is emptied before each run. Compiled plugins are kept beside it.
     pub(crate) fn new(folder: PathBuf, cache: PathBuf) -> Self {
-        Self { project: Project::at(folder), cache }
+        Self { project: Project::at(folder), cache, is_other_warm: Cell::new(false) }
     }
 
     /// Removes the compiled plugins, so that the next start compiles them.
     pub(crate) fn forget_compiled(&self) -> anyhow::Result<()> {
-        if self.cache.exists() {
-            std::fs::remove_dir_all(&self.cache)?;
+        if self.cache().exists() {
+            std::fs::remove_dir_all(self.cache())?;
         }
         Ok(())
+    }
+
+    fn cache(&self) -> PathBuf {
+        self.cache.join(against::own_name("weir"))
     }
 
     /// A path in it.
@@ -84,7 +91,7 @@ impl Runner {
     /// The command that runs it, with an empty environment but for the log's level.
     pub(crate) fn command(&self, host: Host) -> anyhow::Result<Command> {
         let mut command = Command::new(host.binary());
-        command.arg("run").arg("--config").arg(self.join("weir.yaml")).arg("--cache").arg(&self.cache).arg("--no-progress");
+        command.arg("run").arg("--config").arg(self.join("weir.yaml")).arg("--cache").arg(self.cache()).arg("--no-progress");
         command.env_clear().env("NO_COLOR", "1").env("WEIR_LOG", "info");
         Ok(command)
     }
@@ -92,13 +99,16 @@ impl Runner {
     /// Compiles its plugins into the cache, which is not to be measured.
     pub(crate) fn warm(&self) -> anyhow::Result<()> {
         let mut command = Command::new(against::weir());
-        command.arg("check").arg("--config").arg(self.join("weir.yaml")).arg("--cache").arg(&self.cache).env_clear();
+        command.arg("check").arg("--config").arg(self.join("weir.yaml")).arg("--cache").arg(self.cache()).env_clear();
         measure::run(&mut command, &self.join("log")).map(|_| ())
     }
 
     /// Runs it to its end, right after its configuration was written. The figures are of the
     /// process.
     pub(crate) fn run(&self, host: Host) -> anyhow::Result<Usage> {
+        if against::other().is_some() && !self.is_other_warm.replace(true) {
+            self.warm()?;
+        }
         measure::run(&mut self.command(host)?, &self.join("log"))
     }
 

@@ -13,6 +13,7 @@ use weir_tests::paths;
 
 use super::Bench;
 use super::null::committed;
+use crate::against;
 use crate::epochs::{Times, log_epochs};
 use crate::host::{Host, Runner};
 use crate::measure::{self, Process};
@@ -34,18 +35,17 @@ const SYNCED_BYTES: usize = 8192;
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let epochs = if bench.arguments.quick { QUICK_EPOCHS } else { EPOCHS };
     let project = bench.project("checkpoint");
-    configure(&project, "sqlite://weir.db", 1)?;
-    project.warm()?;
+
     let mut rows = Vec::new();
     for &sinks in SINKS {
-        rows.extend(of(&project, "sqlite://weir.db", "SQLite", sinks, epochs)?);
+        rows.extend(of(&project, || "sqlite://weir.db".to_owned(), "SQLite", sinks, epochs)?);
     }
     match Postgres::start()? {
         Some(server) => {
             for &sinks in SINKS {
                 // Each run has a schema, which the host makes, so that none meets another's ledger.
-                let url = format!("{}&schema=bench_{sinks}", server.url);
-                rows.extend(of(&project, &url, "PostgreSQL", sinks, epochs)?);
+                let url = || format!("{}&schema={}_{sinks}", server.url, against::own_name("bench"));
+                rows.extend(of(&project, url, "PostgreSQL", sinks, epochs)?);
             }
         }
         None => rows.push(Row::left_out("PostgreSQL", "scripts/postgres.sh found none")),
@@ -53,10 +53,28 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     Ok(rows)
 }
 
-/// Times the epochs of one run. Disk syncs are timed during the run, because the speed of a shared
+/// The rows of our own run. `--against` compares the median time from barrier to decision.
+fn of(project: &Runner, url: impl Fn() -> String, name: &str, sinks: usize, epochs: u64) -> anyhow::Result<[Row; 3]> {
+    let with = format!("{name}, {sinks} {}", if sinks == 1 { "sink" } else { "sinks" });
+    let (what, mut ours) = (format!("barrier to decision, {with}"), None);
+    against::latency(&what, || {
+        let all @ [decided, ..] = run(project, &url(), sinks, epochs)?;
+        ours.get_or_insert(all);
+        Ok(decided.p50)
+    })?;
+    let [decided, visible, syncs] = ours.context("no run was timed")?;
+    Ok([
+        Row::percentiles(what, decided).held_to(Goal::AtMost(SYNCS * syncs.p99)),
+        Row::percentiles(format!("decision to visible, {with}"), visible),
+        Row::percentiles("meanwhile, a write of 8 KiB and its sync", syncs),
+    ])
+}
+
+/// Times the decisions and commits of one run. Disk syncs are timed during the run, because the speed of a shared
 /// disk varies.
-fn of(project: &Runner, url: &str, name: &str, sinks: usize, epochs: u64) -> anyhow::Result<[Row; 3]> {
+fn run(project: &Runner, url: &str, sinks: usize, epochs: u64) -> anyhow::Result<[Percentiles; 3]> {
     configure(project, url, sinks)?;
+    project.warm()?;
     let mut host = Process::start(log_epochs(&mut project.command(Host::Weir)?), &project.join("log"))?;
     let syncs = Percentiles::of(sync_times(&project.join("synced"), epochs)?);
     if host.has_ended() {
@@ -70,11 +88,7 @@ fn of(project: &Runner, url: &str, name: &str, sinks: usize, epochs: u64) -> any
         bail!("the host ended with {status}; {read} records were read, and {sinks} sinks show {shown}:\n{}", measure::tail(&log));
     }
     let times = Times::of(&log)?;
-    let with = format!("{name}, {sinks} {}", if sinks == 1 { "sink" } else { "sinks" });
-    let decided = Row::percentiles(format!("barrier to decision, {with}"), times.between(&times.barriers, &times.decided)?);
-    let visible = Row::percentiles(format!("decision to visible, {with}"), times.between(&times.decided, &times.visible)?);
-    let synced = Row::percentiles("meanwhile, a write of 8 KiB and its sync", syncs);
-    Ok([decided.held_to(Goal::AtMost(SYNCS * syncs.p99)), visible, synced])
+    Ok([times.between(&times.barriers, &times.decided)?, times.between(&times.decided, &times.visible)?, syncs])
 }
 
 /// How many records the host says that it has read.

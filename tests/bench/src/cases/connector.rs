@@ -1,12 +1,15 @@
 //! Weir's sinks on Apache Flink, beside Flink's own. CPU time is that of the TaskManager and its workers
 //! together.
 
+use std::path::{Path, PathBuf};
+
 use anyhow::{Context as _, anyhow, bail, ensure};
 use weir_tests::paths;
 use weir_tests::worker::Worker;
 
 use super::Bench;
 use super::null::committed;
+use crate::against;
 use crate::content::Content;
 use crate::data::expected;
 use crate::flink::{self, Cluster, Flink, Found, SLOTS};
@@ -37,24 +40,30 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
 fn on_cluster(bench: &Bench, cluster: &Cluster) -> anyhow::Result<Vec<Row>> {
     let records = bench.arguments.records();
     let (content, nothing) = (expected(records), Content::default());
-    let [binary, cache, null, file] =
-        [paths::binary("weir"), paths::compiled(), paths::test_guests().join("null.wasm"), paths::plugins().join("file.wasm")]
-            .map(|path| path.display().to_string());
-    let job = |sink: &str, parallelism: usize, output: &Content| {
-        cluster.run("SinkJob", &[sink, &records.to_string(), &parallelism.to_string(), &binary, &cache], output)
+    // A worker fits only the connector of its own version.
+    let second = match against::beside(&paths::connector()).map(|jar| Flink::find_with(&jar)).transpose()? {
+        Some(Found::Here(flink)) => Some(Cluster::start(flink, bench.empty("other-flink")?)?),
+        _ => None,
     };
+    let in_turn = || against::other().and(second.as_ref()).unwrap_or(cluster);
+    let job = |sink: &Path, binary: &Path, parallelism: usize, output: &Content| {
+        let [sink, binary, cache] = [sink, binary, &paths::compiled()].map(|path| path.display().to_string());
+        in_turn().run("SinkJob", &[&sink, &records.to_string(), &parallelism.to_string(), &binary, &cache], output)
+    };
+    let plugin =
+        |folder: PathBuf, file, parallelism, output| job(&against::plugins(&folder).join(file), &against::weir(), parallelism, output);
     let dropping = |parallelism| -> anyhow::Result<Usage> {
-        let before = committed(&cluster.log())?;
-        let usage = job(&null, parallelism, &nothing)?;
-        let counted = committed(&cluster.log())? - before;
+        let before = committed(&in_turn().log())?;
+        let usage = plugin(paths::test_guests(), "null.wasm", parallelism, &nothing)?;
+        let counted = committed(&in_turn().log())? - before;
         ensure!(counted == records, "{counted} records were committed, and {records} made");
         Ok(usage)
     };
     let mut contestants = vec![
-        Contestant::new("Flink's empty sink", records, || job("empty", 1, &nothing)),
+        Contestant::new("Flink's empty sink", records, || job(Path::new("empty"), &paths::binary("weir"), 1, &nothing)),
         Contestant::new("Weir's null sink", records, || dropping(1)),
         Contestant::new("Flink's FileSink, bulk", records, || cluster.run("FileJob", &["bulk", &records.to_string()], &content)),
-        Contestant::new("Weir's file sink", records, || job(&file, 1, &content)),
+        Contestant::new("Weir's file sink", records, || plugin(paths::plugins(), "file.wasm", 1, &content)),
         Contestant::new("Weir's null sink, parallelism 2", records, || dropping(2)),
         Contestant::new("Weir's null sink, parallelism 8", records, || dropping(SLOTS)),
     ];

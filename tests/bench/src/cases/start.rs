@@ -10,6 +10,7 @@ use rustix::process::Signal;
 use weir_tests::paths;
 
 use super::Bench;
+use crate::against;
 use crate::host::{Host, Runner};
 use crate::report::{Goal, Row};
 
@@ -24,29 +25,15 @@ const LOOK: Duration = Duration::from_millis(1);
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     let project = bench.project("start");
-    let starts = bench.arguments.short_runs();
-    let (mut cold, mut warm, mut recovery) = (Vec::new(), Vec::new(), Vec::new());
-    for _ in 0..bench.arguments.runs {
-        project.forget_compiled()?;
-        cold.push(first_record(&project)?);
-    }
-    for _ in 0..starts {
-        warm.push(first_record(&project)?);
-    }
-    for _ in 0..starts {
-        recovery.push(owed_commit(&project)?);
-    }
-    let row = |what: &str, figures: &[f64], target| {
-        let row = Row::value(what, figures.iter().copied(), "ms");
-        match target {
-            Some(target) => row.held_to(target),
-            None => row,
-        }
+    let row = |what: &str, starts: usize, start: fn(&Runner) -> anyhow::Result<f64>| -> anyhow::Result<Row> {
+        let figures = (0..starts).map(|_| against::latency(what, || start(&project)));
+        Ok(Row::value(what, figures.collect::<anyhow::Result<Vec<_>>>()?, "ms"))
     };
+    let (cold, warm) = (bench.arguments.runs, bench.arguments.short_runs());
     Ok(vec![
-        row("to the first record, plugin compiled first", &cold, None),
-        row("to the first record, plugin in the cache", &warm, Some(WARM)),
-        row("to the commit that a killed host owed", &recovery, Some(RECOVERY)),
+        row("to the first record, plugin compiled first", cold, |project| project.forget_compiled().and_then(|()| first_record(project)))?,
+        row("to the first record, plugin in the cache", warm, first_record)?.held_to(WARM),
+        row("to the commit that a killed host owed", warm, owed_commit)?.held_to(RECOVERY),
     ])
 }
 

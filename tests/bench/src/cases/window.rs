@@ -8,6 +8,7 @@ use weir_tests::paths;
 use weir_tests::window::{self, Order};
 
 use super::Bench;
+use crate::against;
 use crate::content::Content;
 use crate::data::{scattered, write_lines};
 use crate::epochs::{Times, log_epochs};
@@ -79,14 +80,15 @@ fn beside_flink(bench: &Bench, project: &Runner, records: u64) -> anyhow::Result
 /// the merge, the files of rows and state, the sink's writes, the decision and the commit.
 fn closing(bench: &Bench, project: &Runner, keys: u64) -> anyhow::Result<Row> {
     let orders = Orders::write(bench, keys, |id| Order { id, second: id % 60, product: id })?;
-    let mut milliseconds = Vec::new();
-    for _ in 0..bench.arguments.short_runs() {
+    let what = format!("barrier to visible, {keys} rows at once");
+    let close = || {
         one(project, &orders, "1h")?;
         let times = Times::of(&project.log()?)?;
         // Only that epoch has anything to make visible.
-        milliseconds.push(times.between(&times.barriers, &times.visible)?.p50);
-    }
-    Ok(Row::value(format!("barrier to visible, {keys} rows at once"), milliseconds, "ms"))
+        Ok(times.between(&times.barriers, &times.visible)?.p50)
+    };
+    let milliseconds = (0..bench.arguments.short_runs()).map(|_| against::latency(&what, close)).collect::<anyhow::Result<Vec<_>>>()?;
+    Ok(Row::value(what, milliseconds, "ms"))
 }
 
 fn one(project: &Runner, orders: &Orders, interval: &str) -> anyhow::Result<Usage> {
