@@ -66,7 +66,7 @@ pub fn write<E: From<Error>>(
 
 /// The fast path, for several bare records without a null or a line feed.
 fn plain_lines(batch: Batch<'_>) -> Option<Vec<u8>> {
-    if batch.count == 1 || !batch.absent.is_empty() || has_line_feed(batch.bytes) || batch.check_ends().is_err() {
+    if batch.count == 1 || !batch.absent.is_empty() || batch.bytes.contains(&b'\n') || batch.check_ends().is_err() {
         return None;
     }
     let (mut lines, mut start) = (Vec::with_capacity(batch.bytes.len() + batch.ends.len()), 0);
@@ -75,12 +75,6 @@ fn plain_lines(batch: Batch<'_>) -> Option<Vec<u8>> {
         lines.push(b'\n');
     }
     Some(lines)
-}
-
-/// It never stops early, so the compiler can use vector instructions.
-#[cfg_attr(target_family = "wasm", target_feature(enable = "simd128"))]
-fn has_line_feed(bytes: &[u8]) -> bool {
-    bytes.iter().fold(u8::MAX, |least, byte| least.min(byte ^ b'\n')) == 0
 }
 
 /// Calls `take` with the index, the bytes and the added ending of each record that a file can hold.
