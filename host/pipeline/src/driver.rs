@@ -224,7 +224,7 @@ impl Driver<'_> {
                     self.assign(&splits, splits.clone()).await;
                 }
                 Event::NotOpened(stop) => self.phase.fail(stop),
-                Event::Prepared => {}
+                Event::Touched | Event::Prepared => {}
                 Event::Drained => self.end_if_drained().await,
             },
             step = self.commits.next() => match self.commits.take(step?, &mut self.decisions, &mut self.ages)? {

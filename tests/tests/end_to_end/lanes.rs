@@ -78,16 +78,36 @@ async fn one_large_file_is_read_by_two_lanes_and_by_another_number_after_a_kill_
     assert!(below.is_sorted() && above.is_sorted(), "the records of a range are not in its order");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_next_epoch_is_written_while_a_target_takes_its_time_to_prepare_the_one_before() {
-    let orders = Orders::new(40_000, ", rate: 20_000", "interval: 200ms").await;
+/// Starts a host, and waits until it writes a second epoch while Doris holds back the first.
+async fn start_two_epochs(orders: &Orders) -> Host {
     orders.emulator.arm(Fault::new(FaultName::LoadHoldPrecommit).times(1)).await;
     let host = Host::start(&orders.config, &[]);
     eventually("the first epoch waits to be prepared", async || orders.emulator.held_loads().await == 1).await;
     eventually("the second one is being written", async || orders.emulator.loads_begun().await == 2).await;
     assert!(orders.project.epochs("orders").is_empty(), "the first one is not decided before it is prepared");
+    host
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_next_epoch_is_written_while_a_target_takes_its_time_to_prepare_the_one_before() {
+    let orders = Orders::new(40_000, ", rate: 20_000", "interval: 200ms").await;
+    let host = start_two_epochs(&orders).await;
     orders.emulator.release_held_loads().await;
     let end = host.wait().await;
+    assert_eq!(end.code, Some(0), "{}", end.log);
+    orders.assert_exactly_once().await;
+}
+
+/// If both epochs had one number, or one were missing, the sweep could miss a transaction.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_next_epoch_also_begins_if_the_first_record_comes_after_the_barrier_and_a_kill_then_leaves_nothing() {
+    let orders = Orders::new(3, ", rate: 1", "interval: 200ms").await;
+    let mut host = start_two_epochs(&orders).await;
+    let labels = orders.emulator.open_labels().await;
+    assert!(["-g1-e1-", "-g1-e2-"].iter().all(|epoch| labels.iter().any(|label| label.contains(epoch))), "{labels:?}");
+    assert!(host.kill().await);
+    orders.emulator.release_held_loads().await;
+    let end = Host::start(&orders.config, &[]).wait().await;
     assert_eq!(end.code, Some(0), "{}", end.log);
     orders.assert_exactly_once().await;
 }

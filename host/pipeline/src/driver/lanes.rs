@@ -57,6 +57,8 @@ pub(super) enum Event {
     /// The lanes run, and wait for these splits.
     Opened(Option<Window>, Vec<SplitId>),
     NotOpened(Stop),
+    /// An epoch got its first record after its barrier, from a read that was under way.
+    Touched,
     /// A lane's sinks have prepared its part of an epoch.
     Prepared,
     /// A lane has read all that it was given.
@@ -88,7 +90,19 @@ impl Lanes {
                 Err(stop) => Event::NotOpened(stop),
             });
         }
-        match self.reports.recv().await.ok_or_else(|| Stop::internal("every lane has ended".to_owned()))? {
+        // No epoch begins behind an untouched one, so a touch can only be its own.
+        let report = match self.preparing.back_mut().filter(|newest| !newest.touched) {
+            None => self.reports.recv().await,
+            Some(newest) => tokio::select! {
+                biased;
+                report = self.reports.recv() => report,
+                () = self.counts.until_touched(newest.epoch) => {
+                    newest.touched = true;
+                    return Ok(Event::Touched);
+                }
+            },
+        };
+        match report.ok_or_else(|| Stop::internal("every lane has ended".to_owned()))? {
             Report::AtBarrier(lane, epoch, part) => {
                 if let Some(preparing) = self.preparing.iter_mut().find(|preparing| preparing.epoch == epoch) {
                     preparing.parts.insert(lane, part);

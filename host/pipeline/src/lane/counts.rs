@@ -20,6 +20,7 @@ pub(crate) struct EpochCounters {
     limits: [u64; 3],
     /// The newest epoch in which a split has moved past a record.
     touched: AtomicU64,
+    first_touch: Notify,
     /// Whether a lane's dead letters or its output have filled the epoch.
     ends_early: AtomicBool,
     /// Records, bytes and dead letters since the generation began.
@@ -68,7 +69,16 @@ impl EpochCounters {
 
     /// A split has moved past a record, so the epoch will have a decision.
     pub(super) fn touch(&self, epoch: Epoch) {
-        self.touched.fetch_max(epoch.0, Relaxed);
+        if self.touched.fetch_max(epoch.0, Relaxed) < epoch.0 {
+            self.first_touch.notify_one();
+        }
+    }
+
+    /// Waits until [`Self::touched`] holds. Cancel-safe.
+    pub(crate) async fn until_touched(&self, epoch: Epoch) {
+        while !self.touched(epoch) {
+            self.first_touch.notified().await;
+        }
     }
 
     /// Whether a split is known to have moved past a record in `epoch`, which must be the newest.
