@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Gets Apache Flink for the demo, the soak and the benchmark, into the cache folder. It starts nothing.
 #
-#   scripts/flink.sh install            installs Java, Flink and its Kafka connector if missing, and prints Flink's folder
-#   scripts/flink.sh jobs [CONNECTOR]   also compiles the jobs in tests/bench/flink, and prints their jar on a second line.
-#                                       With CONNECTOR, it copies Flink, puts the connector into lib/, and also compiles SinkJob
+#   scripts/flink.sh install                 installs Java, Flink and its Kafka connector if missing, and prints Flink's folder
+#   scripts/flink.sh jobs [CONNECTOR COPY]   also compiles the jobs in tests/bench/flink, and prints their jar on a second line.
+#                                            With CONNECTOR, it puts that into lib/ of a copy of Flink named COPY, and also compiles SinkJob
 #
 # If Java or Flink is unavailable, it prints the reason and exits with 3.
 set -euo pipefail
@@ -60,9 +60,9 @@ case ${1:-} in
   *) die "say install or jobs" ;;
 esac
 # The benchmark runs two connectors at once.
-variant=${2:+-with-weir-$(echo "$2" | cksum | tr ' ' -)}
+variant=${2:+-with-${3:-weir}}
 lock flink
 install
 [ -z "${2:-}" ] || add_connector "$2"
 echo "$home"
-if [ "$1" = jobs ]; then jobs "${@:2}"; fi
+if [ "$1" = jobs ]; then jobs "${@:2:1}"; fi

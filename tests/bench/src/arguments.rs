@@ -40,7 +40,7 @@ pub(crate) struct Arguments {
     /// the end
     #[arg(long, value_name = "DIR", default_value = "build/bench")]
     pub(crate) folder: PathBuf,
-    /// Also runs this other `weir`, with the `plugins`, `steps` and `weir-flink.jar` beside it, and compares the two
+    /// Also runs this other `weir`, with the `plugins`, `steps`, `guests` and `weir-flink.jar` beside it, and compares the two
     #[arg(long, value_name = "PATH")]
     pub(crate) against: Option<PathBuf>,
     /// Where to write the report as JSON. Default: report.json in that folder

@@ -33,9 +33,9 @@ impl Flink {
         Self::by_script(&["jobs"])
     }
 
-    /// The same, with the job that needs Weir's connector.
-    pub(crate) fn find_with(connector: &Path) -> anyhow::Result<Found> {
-        Self::by_script(&["jobs", &connector.to_string_lossy()])
+    /// The same, with the job that needs Weir's connector. `copy` names the copy of Flink that gets it.
+    pub(crate) fn find_with(connector: &Path, copy: &str) -> anyhow::Result<Found> {
+        Self::by_script(&["jobs", &connector.to_string_lossy(), copy])
     }
 
     fn by_script(arguments: &[&str]) -> anyhow::Result<Found> {

@@ -34,7 +34,7 @@ impl Host {
 pub(crate) struct Runner {
     project: Project,
     cache: PathBuf,
-    /// Whether the binary of `--against` has compiled its plugins. A case sees only to ours.
+    /// Whether the binary of `--against` has compiled its plugins. Each case warms only our binary.
     is_other_warm: Cell<bool>,
 }
 

@@ -30,7 +30,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
     // The first worker may have to compile the plugin.
     let idle = (0..=bench.arguments.runs).map(|_| idle_memory(bench)).collect::<anyhow::Result<Vec<_>>>()?;
     let mut rows = vec![Row::value("private memory of an idle worker", idle.into_iter().skip(1), "MB").held_to(IDLE_MEMORY)];
-    match Flink::find_with(&paths::connector())? {
+    match Flink::find_with(&paths::connector(), "weir")? {
         Found::Here(flink) => rows.extend(on_cluster(bench, &Cluster::start(flink, bench.empty("flink")?)?)?),
         Found::Lacking(why) => rows.push(Row::left_out("Weir's sinks on Flink", why)),
     }
@@ -41,9 +41,10 @@ fn on_cluster(bench: &Bench, cluster: &Cluster) -> anyhow::Result<Vec<Row>> {
     let records = bench.arguments.records();
     let (content, nothing) = (expected(records), Content::default());
     // A worker fits only the connector of its own version.
-    let second = match against::beside(&paths::connector()).map(|jar| Flink::find_with(&jar)).transpose()? {
+    let second = match against::beside(&paths::connector()).map(|jar| Flink::find_with(&jar, "other")).transpose()? {
         Some(Found::Here(flink)) => Some(Cluster::start(flink, bench.empty("other-flink")?)?),
-        _ => None,
+        Some(Found::Lacking(why)) => bail!("cannot set up Flink for the other binary's connector: {why}"),
+        None => None,
     };
     let in_turn = || against::other().and(second.as_ref()).unwrap_or(cluster);
     let job = |sink: &Path, binary: &Path, parallelism: usize, output: &Content| {

@@ -7,6 +7,7 @@ use serde_json::Value;
 use weir_tests::paths;
 use weir_tests::sql::{Database, Product};
 
+use crate::against;
 use crate::host::{Host, Runner};
 use crate::measure::{self, Usage};
 use crate::report::{Goal, Row};
@@ -88,7 +89,9 @@ impl<P: Product> Table<P> {
         self.db.admin(self.reset);
         let before = measure::family_cpu_seconds(self.server_pid)?;
         let usage = client()?;
-        self.server_cpu.borrow_mut().push((name.into(), measure::family_cpu_seconds(self.server_pid)? - before));
+        if against::other().is_none() {
+            self.server_cpu.borrow_mut().push((name.into(), measure::family_cpu_seconds(self.server_pid)? - before));
+        }
         let (found, expected) = (self.db.sql(self.content.0), &self.content.1);
         ensure!(found == *expected, "after {name}, the table's count and checksum are {found:?} instead of {expected:?}");
         Ok(usage)
