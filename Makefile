@@ -8,11 +8,14 @@ MAKEFLAGS += --no-print-directory
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z][a-z0-9-]*:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-.PHONY: setup setup-host
+.PHONY: setup setup-host setup-container
 setup: ## Check for the required tools, and install the plugin toolchain
 	@scripts/setup.sh
 setup-host:
 	@scripts/setup.sh host
+# For the workflows. Their image has no linters, and another user owns the checkout.
+setup-container:
+	@rustup component add clippy rustfmt && git config --global --add safe.directory "$(CURDIR)"
 
 # Toolchains, builders and servers: slow to get, but safe to delete.
 CACHE := $(or $(WEIR_CACHE),$(or $(XDG_CACHE_HOME),$(HOME)/.cache)/weir)
@@ -22,6 +25,10 @@ export CARGO_TARGET_DIR ?= $(or $(WEIR_CACHE),$(CURDIR))/target
 # The host's build script uses the same target folder and fallback compiler as `make plugins`.
 export WEIR_PLUGIN_TARGET_DIR := $(CARGO_TARGET_DIR)/plugins
 export WEIR_PLUGIN_RUSTC := $(CACHE)/wasm-toolchain/bin/rustc
+# Tests use plugins without link-time optimisation. These goals use them as they ship.
+WITH_SHIPPED_PLUGINS := plugins guests bench soak real-doris
+export PLUGIN_PROFILE ?= $(if $(filter $(WITH_SHIPPED_PLUGINS),$(MAKECMDGOALS)),release,quick)
+export WEIR_STAMPS := $(CACHE)/stamps
 # VRL takes minutes to build, and cargo locks a folder meanwhile.
 STEP_TARGET_DIR := $(CARGO_TARGET_DIR)/steps
 DEBUG := $(CARGO_TARGET_DIR)/debug
@@ -36,28 +43,25 @@ SHIP := --release -p weir -p doris-emulator $(LOCKED)
 # would also reach the tests that compare the compiler's messages.
 WORK_CARGO := cargo $(if $(CI),--config 'build.rustc-workspace-wrapper="clippy-driver"')
 
-ALL_SINKS := $(filter-out vrl,$(patsubst plugins/%/Cargo.toml,%,$(wildcard plugins/*/Cargo.toml)))
+ALL_SINKS := $(filter-out features vrl,$(patsubst plugins/%/Cargo.toml,%,$(wildcard plugins/*/Cargo.toml)))
 # A first `make demo` or `make test` builds only the sinks that it runs. Once all are built, both share that host.
-NEEDS_ALL_SINKS := $(CI)$(filter-out demo test,$(MAKECMDGOALS))$(wildcard $(WEIR_PLUGIN_TARGET_DIR)/wasm32-wasip2/release/kafka.wasm)
+NEEDS_ALL_SINKS := $(CI)$(filter-out demo test,$(MAKECMDGOALS))$(wildcard $(WEIR_PLUGIN_TARGET_DIR)/wasm32-wasip2/quick/kafka.wasm)
 ifeq ($(NEEDS_ALL_SINKS),)
 export WEIR_BUILT_IN_SINKS := doris file http
 endif
 SINKS := $(addprefix plugins/,$(or $(WEIR_BUILT_IN_SINKS),$(ALL_SINKS)))
 TEST_GUESTS := $(dir $(wildcard tests/guests/*/Cargo.toml))
-TEST_GUEST_NAMES := $(notdir $(TEST_GUESTS:/=))
+# Selecting this package gives each build the same features, so that the SDK is compiled once.
+BUILD_PLUGINS = scripts/build-rust.sh build/$(1) plugins/features
 # The SDKs for other languages. They, their examples and their test plugins each have a Makefile.
 SDKS := c go python typescript
-IN_EACH_SDK = for sdk in $(SDKS); do $(MAKE) -C sdk/$$sdk TOOLS="$(CACHE)/tools" $(1) || exit; done
-# The test plugins misbehave on purpose.
-MAY_PANIC := -A clippy::panic -A clippy::indexing_slicing -A clippy::string_slice
-IN_PLUGINS := cd plugins && CARGO_TARGET_DIR=$(WEIR_PLUGIN_TARGET_DIR)
 
 # Many tests wait for processes, leases and timeouts, so more of them run than there are processors.
 export RUST_TEST_THREADS ?= $(shell echo $$((3 * $$(nproc))))
 
 .PHONY: objects
 objects: setup-host
-	@scripts/claim-objects.sh
+	@[ "$(CARGO_TARGET_DIR)" = "$(CURDIR)/target" ] || scripts/claim-objects.py "$(CARGO_TARGET_DIR)"
 
 # weir.d lists the sources, so that the crash suite can refuse an outdated binary.
 .PHONY: build
@@ -73,9 +77,10 @@ dev: objects ## Build the host and the Doris emulator without optimisation, into
 package: build steps flink ## Make a tarball and a Debian package: build/package
 	@scripts/package.sh
 
-.PHONY: test-install
-test-install: package ## Install Weir by each method on a fresh Debian system, and run it there; needs root
-	@tests/install/run.sh
+# The tarball's name has the version, so this fails on a tag that names another.
+.PHONY: draft-release
+draft-release:
+	@gh release create "$$TAG" --draft --verify-tag --notes 'See CHANGELOG.md.' build/package/{"weir-$${TAG#v}"-*.tar.gz,*.deb,SHA256SUMS}
 
 .PHONY: demo
 demo: setup objects ## Run the main job end to end, kill the host during the run, and verify the output's content
@@ -112,8 +117,13 @@ faults: objects
 	@$(WORK_CARGO) build $(WORK) --features weir/faults --bin weir-faults
 
 # tests/suites.txt says which tests each of these commands runs. A test fails if that leaves one out.
-SUITES := disks postgres mysql s3 iceberg clickhouse kafka languages steps flink
-PARTS := 1 2 3 4 5 6 7 8
+SECTIONS := $(shell sed -n 's/^\[\(.*\)\]$$/\1/p' tests/suites.txt)
+LINTS := $(filter lint-%,$(SECTIONS))
+SUITES := $(filter-out test $(LINTS),$(SECTIONS))
+LONG_SUITES := $(filter %-long,$(SUITES)) release install
+CARGO_SUITES := $(filter-out install,$(SUITES))
+# Makes the target that follows, and notes the result for CI, `make test-all` and `make release-check`.
+STAMPED = scripts/stamps.py run $(1) scripts/timed.sh 'make $@' $(MAKE)
 CARGO_TEST := $(WORK_CARGO) test $(WORK)
 RUN_TESTS = scripts/suites.py run $(1) $(CARGO_TEST)
 # Fills the host's cache of compiled plugins. Otherwise parallel tests would each compile the same plugin.
@@ -129,16 +139,16 @@ test-programs: dev faults
 
 # The sinks' own tests use the processors while the host's tests wait.
 .PHONY: test quick-tests host-tests all-tests-run
-test: ## Run the tests that need no server; ONLY=text runs those with that text in their names, here and in each suite
-	@scripts/timed.sh 'make test' $(MAKE) quick-tests
-	@echo "Left out: $(addprefix test-,$(SUITES)) test-long"
+test: setup ## Run the tests that need no server; ONLY=text runs those with that text in their names, here and in each suite
+	@$(call STAMPED,test) quick-tests
+	@echo "Left out: $(addprefix test-,$(SUITES))"
 quick-tests: for-tests
 	@scripts/side-by-side.sh '$(MAKE) host-tests' '$(if $(ONLY),true,nice -n 19 $(MAKE) -k all-tests-run test-plugins)'
 host-tests:
 	@scripts/tools.sh curl openssl
 	@WEIR_TEST_WITHOUT_SERVERS=1 $(call RUN_TESTS,test)
 all-tests-run:
-	@WEIR_TEST_COMMANDS='$(SUITES) $(addprefix long-,$(PARTS))' scripts/suites.py check $(CARGO_TEST)
+	@WEIR_TEST_COMMANDS='$(CARGO_SUITES)' scripts/suites.py check $(CARGO_TEST)
 
 test-disks: ## Test full and read-only disks; needs root
 test-postgres: ## Test the PostgreSQL ledger and sink
@@ -146,33 +156,48 @@ test-mysql: ## Test the MySQL sink, on MySQL and MariaDB
 test-s3: ## Test the S3 client and sink, and Parquet
 test-iceberg: ## Test the Iceberg sink, on Iceberg's own catalog
 test-clickhouse: ## Test the ClickHouse and HTTP sinks on ClickHouse's engine
-test-kafka: ## Test the Kafka source and sink, and change streams
+test-kafka: ## Test the Kafka source and sink
+test-changes: ## Test change streams and their types, behind a real Debezium
 test-languages: ## Test the SDKs, new sinks, the examples, registries, and the page in a browser
 test-steps: ## Test filter, map and window
 test-flink: ## Test the worker, and the connector on a MiniCluster
+test-release: ## Test the release build: large inputs, instruction counts and Flink
+test-install: ## Install Weir by each method on a fresh Debian system, and run it there; needs root
 .PHONY: $(foreach prefix,test- suite- for-,$(addprefix $(prefix),$(SUITES)))
-$(addprefix test-,$(SUITES)): test-%:
-	@scripts/timed.sh 'make $@' $(MAKE) suite-$*
-$(addprefix suite-,$(SUITES)): suite-%: for-tests for-%
+$(addprefix test-,$(SUITES)): test-%: setup
+	@$(call STAMPED,$*) suite-$* $(if $(filter release,$*),PLUGIN_PROFILE=release)
+$(addprefix suite-,$(filter-out release,$(CARGO_SUITES))): suite-%: for-tests for-%
 	@scripts/side-by-side.sh '$(MAKE) tests-of-$*' '$(or $(if $(ONLY),,$(BESIDE_$*)),true)'
+suite-release: for-tests for-flink build instructions flink
+	@WEIR_TEST_BINARIES="$(CURDIR)/build" $(call RUN_TESTS,release) && scripts/flink-connector.sh test
+suite-install: package
+	@tests/install/run.sh
 tests-of-%:
 	@$(call RUN_TESTS,$*)
 BESIDE_languages := nice -n 19 $(MAKE) test-sdks
 BESIDE_flink := scripts/flink-connector.sh test
 
 # What each suite needs beyond `make test`.
-for-disks:
 for-postgres: install-postgres
 for-mysql: install-mysql
 for-s3: install-s3 install-parquet install-kafka
 for-iceberg: install-s3 install-iceberg install-kafka
 for-clickhouse: install-clickhouse
-for-kafka: install-kafka install-debezium install-confluent install-postgres install-mysql compiled-steps
+for-kafka: install-kafka install-postgres
+for-changes: install-kafka install-parquet install-debezium install-confluent install-postgres install-mysql compiled-steps
 for-languages: dev sdk-guests valkey-rust steps $(addprefix install-,postgres mysql s3 clickhouse registry)
 	@scripts/tools.sh chromium valkey && $(call COMPILE,guests) && $(call COMPILE_TEST_GUESTS,network)
 for-steps: install-postgres install-s3 compiled-steps
 for-flink: install-kafka install-postgres install-mysql install-s3 install-iceberg install-flink compiled-steps flink-dev
 	@scripts/tools.sh valkey python && scripts/build-on-sdk.sh build/guests guest-examples/valkey-c
+for-crashes-long for-kills-long: install-postgres
+for-sink-crashes-long for-verify-long: servers
+for-flink-long: install-kafka install-postgres install-flink flink-dev
+for-faults-long: install-parquet install-postgres
+for-servers-long: servers sdk-tools compiled-steps install-flink flink-dev
+for-libraries-long: compiled-libraries
+for-new-sinks-long for-released-sinks-long: sdk-tools
+for-outages-long: servers compiled-steps
 
 .PHONY: servers compiled-steps compiled-libraries
 servers: $(addprefix install-,postgres mysql s3 parquet iceberg clickhouse kafka debezium confluent registry)
@@ -183,22 +208,28 @@ compiled-steps: dev steps
 compiled-libraries: guests for-languages
 	@$(call COMPILE_TEST_GUESTS,libraries)
 
-.PHONY: test-long test-all $(addprefix long-,$(PARTS))
-test-long: ## Run a part of the long tests, from PART=1 to 8
-	@$(if $(filter $(PART),$(PARTS)),,$(error say PART=1, or another of $(PARTS)))scripts/timed.sh 'make $@ PART=$(PART)' $(MAKE) long-$(PART)
-test-all: test $(addprefix test-,$(SUITES)) ## Run `make test`, every suite, and all parts of the long tests
-	@for part in $(PARTS); do $(MAKE) test-long PART=$$part || exit; done
-$(filter-out long-6,$(addprefix long-,$(PARTS))): for-tests
-	@$(call RUN_TESTS,$@)
-long-2: servers
-long-3: install-kafka install-postgres install-flink flink-dev
-long-4: install-parquet
-long-5: servers sdk-tools compiled-steps install-flink flink-dev
-long-6: for-tests for-flink build instructions flink
-	@WEIR_TEST_BINARIES="$(CURDIR)/build" $(call RUN_TESTS,$@) && scripts/flink-connector.sh test
-	@if [ "$$(id -u)" = 0 ]; then $(MAKE) test-install; else echo "test-long: only root can test the packages"; fi
-long-7: compiled-libraries
-long-8: servers compiled-steps
+.PHONY: test-long test-all release-check list-suites list-long-suites
+# `make test-long PART=N` is another name for these suites.
+PART_1 := crashes-long
+PART_2 := sink-crashes-long verify-long
+PART_3 := flink-long kills-long
+PART_4 := faults-long
+PART_5 := servers-long
+PART_6 = release $(if $(filter 0,$(shell id -u)),install)
+PART_7 := libraries-long new-sinks-long released-sinks-long
+PART_8 := outages-long
+test-long:
+	@$(MAKE) $(addprefix test-,$(or $(PART_$(PART)),$(error make one of these: $(addprefix test-,$(LONG_SUITES)))))
+test-all: setup ## Run each suite and lint that has not passed on this tree, the long ones too; it goes on where it stopped
+	@scripts/stamps.py all
+release-check: ## Fail unless every suite and lint has passed on this tree
+	@scripts/stamps.py check
+
+AS_JSON = python3 -c 'import json, sys; print(json.dumps(sys.argv[1:]))'
+list-suites: ## Print the targets of the short suites and the lints, as JSON
+	@$(AS_JSON) test $(LINTS) $(addprefix test-,$(filter-out $(LONG_SUITES),$(SUITES)))
+list-long-suites: ## Print the targets of the long suites, as JSON
+	@$(AS_JSON) $(addprefix test-,$(LONG_SUITES))
 
 .PHONY: crash
 crash: servers dev faults plugins ## Crash and restart the host at every fault point, verify the output's content, and print a table
@@ -215,23 +246,28 @@ FUZZ_SECONDS ?= 600
 fuzz: setup-host ## Fuzz the decoders of Avro and of change events, for FUZZ_SECONDS=600
 	@scripts/fuzz.sh $(FUZZ_SECONDS)
 
-.PHONY: lint lint-host
-lint: lint-host lint-plugins lint-sdks lint-steps lint-scripts lint-flink ## Check formatting and lint all code
+.PHONY: lint lint-host $(LINTS) $(addprefix run-,$(LINTS))
+lint: $(LINTS) ## Check formatting and lint all code
+$(LINTS):
+	@$(call STAMPED,$@) run-$@
+run-lint-rust: lint-host lint-plugins lint-steps
 lint-host: objects
 	@cargo fmt --check
-	@scripts/lint-host.sh $(WORK)
+	@scripts/lint-rust.sh $(WORK)
 
 .PHONY: bless
 bless: dev plugins steps ## Regenerate the expected outputs of the golden tests
 	@BLESS=1 TRYCMD=overwrite cargo test $(WORK) --test golden
 	@BLESS=1 cargo test $(WORK) --test system golden::
 
-# Builds and lints use the processors while tests wait. The first suites need none of those builds.
-FIRST_SUITES := disks postgres mysql s3 iceberg clickhouse
-.PHONY: ci
-ci: setup objects ## Run `make test`, every suite and all lints
-	@scripts/side-by-side.sh '$(MAKE) -k test $(addprefix test-,$(FIRST_SUITES))' 'nice -n 19 $(MAKE) servers steps sdk-guests'
-	@scripts/side-by-side.sh '$(MAKE) -k $(addprefix test-,$(filter-out $(FIRST_SUITES),$(SUITES))) lint-host lint-flink' 'nice -n 19 $(MAKE) -k lint-sdks lint-plugins lint-scripts' && $(MAKE) lint-steps
+CI_MINUTES ?= $(if $(wildcard $(DEBUG)/weir),40,60)
+# The lint of the VRL step needs its build. That and the other lints use the processors while tests wait.
+.PHONY: ci always
+ci: ## Run `make test` and the lints, and then the suites with changed inputs that fit into CI_MINUTES=40
+	@deadline=$$(($$(date +%s) + 60 * $(CI_MINUTES))) && $(MAKE) always && scripts/stamps.py until $$deadline
+always: setup objects
+	@scripts/side-by-side.sh '$(MAKE) test' "nice -n 19 scripts/side-by-side.sh '$(MAKE) steps' 'scripts/stamps.py lints'"
+	@$(MAKE) -k lint-rust
 
 .PHONY: instructions bless-instructions
 instructions bless-instructions: objects
@@ -242,21 +278,21 @@ bless-instructions: ## Regenerate the committed instruction counts
 
 .PHONY: plugins
 plugins: setup objects ## Build the shipped sinks: build/plugins/*.wasm
-	@scripts/build-rust.sh build/plugins $(SINKS)
+	@$(call BUILD_PLUGINS,plugins) $(SINKS)
 
 .PHONY: steps
 steps: setup objects ## Build the plugin for `filter` and `map`: build/steps/vrl.wasm
-	@CARGO_TARGET_DIR=$(STEP_TARGET_DIR) scripts/build-rust.sh build/steps plugins/vrl
+	@CARGO_TARGET_DIR=$(STEP_TARGET_DIR) PLUGIN_PROFILE=release scripts/build-rust.sh build/steps plugins/vrl
 
 .PHONY: guests valkey-rust rust-guests sdk-guests sdk-tools
 guests: rust-guests sdk-guests valkey-rust ## Build the example plugins and the misbehaving test plugins: build/guests, build/test-guests
 	@scripts/build-on-sdk.sh build/guests guest-examples/{boto3-python,pg8000-python,fetch-typescript}
 	@scripts/build-on-sdk.sh build/test-guests tests/sdk-guests/libraries-*
 valkey-rust: setup objects
-	@scripts/build-rust.sh build/guests guest-examples/$@
+	@$(call BUILD_PLUGINS,guests) guest-examples/$@
 rust-guests: setup objects
-	@scripts/build-rust.sh build/guests guest-examples/{count,words}-rust
-	@scripts/build-rust.sh build/test-guests $(TEST_GUESTS)
+	@$(call BUILD_PLUGINS,guests) guest-examples/{count,words}-rust
+	@$(call BUILD_PLUGINS,test-guests) $(TEST_GUESTS)
 sdk-guests: sdk-tools
 	@scripts/build-on-sdk.sh build/guests $(addprefix guest-examples/valkey-,$(SDKS))
 	@scripts/build-on-sdk.sh build/test-guests $(addprefix tests/sdk-guests/network-,$(SDKS))
@@ -266,26 +302,28 @@ sdk-tools:
 
 .PHONY: test-sdks lint-sdks
 test-sdks: sdk-tools ## Run the native tests of the SDKs for C, Go, Python and TypeScript
-	@$(call IN_EACH_SDK,test)
-lint-sdks: sdk-tools ## Check formatting and types, and lint these SDKs
-	@$(call IN_EACH_SDK,lint)
+	@for sdk in $(SDKS); do $(MAKE) -C sdk/$$sdk TOOLS="$(CACHE)/tools" test || exit; done
+lint-sdks: $(addprefix lint-,$(SDKS)) ## Check formatting and types, and lint these SDKs
+$(addprefix run-lint-,$(SDKS)): run-lint-%: sdk-tools
+	@$(MAKE) -C sdk/$* TOOLS="$(CACHE)/tools" lint
 
 .PHONY: test-plugins
 test-plugins: objects ## Run the tests of the SDK, the plugins and the examples, natively and without a host
-	@$(IN_PLUGINS) cargo test $(WORK) $(addprefix --exclude ,$(TEST_GUEST_NAMES))
+	@cd plugins && CARGO_TARGET_DIR=$(WEIR_PLUGIN_TARGET_DIR) $(CARGO_TEST) $(addprefix --exclude ,$(notdir $(TEST_GUESTS:/=)))
 
 .PHONY: lint-plugins
-lint-plugins: objects ## Check formatting and lint the SDK and all plugins
-	@cd plugins && cargo fmt --all --check
-	@$(IN_PLUGINS) cargo clippy $(WORK) $(addprefix --exclude ,$(TEST_GUEST_NAMES)) --all-targets -- -D warnings
-	@$(IN_PLUGINS) cargo clippy $(LOCKED) $(addprefix -p ,$(TEST_GUEST_NAMES)) --all-targets -- -D warnings $(MAY_PANIC)
+# A build of the tests hides code that only tests use. The compiler finds that in the build for WebAssembly.
+lint-plugins: setup objects ## Check formatting and lint the SDK and all plugins
+	@cd plugins && cargo fmt --all --check && CARGO_TARGET_DIR=$(WEIR_PLUGIN_TARGET_DIR) ../scripts/lint-rust.sh $(WORK)
+	@messages=$$(CARGO_TERM_COLOR=never $(MAKE) plugins rust-guests 2>&1) && ! grep -q '^warning' <<< "$$messages" || { echo "$$messages"; exit 1; }
 
-.PHONY: flink flink-dev lint-flink format-flink
+.PHONY: flink flink-dev format-flink
 flink: build ## Build the Flink connector, with build/weir inside: build/weir-flink.jar
 	@scripts/flink-connector.sh build build/weir
 flink-dev: dev
 	@scripts/flink-connector.sh build "$(DEBUG)/weir"
 lint-flink: ## Check formatting and lint the connector
+run-lint-flink:
 	@scripts/flink-connector.sh lint
 format-flink: ## Format the connector
 	@scripts/flink-connector.sh format
@@ -294,10 +332,18 @@ format-flink: ## Format the connector
 lint-steps: setup objects
 	@CARGO_TARGET_DIR=$(STEP_TARGET_DIR) scripts/lint-steps.sh
 
-.PHONY: lint-scripts
 lint-scripts: ## Check the scripts with shellcheck, and the alert rules with promtool
+run-lint-scripts:
 	@scripts/lint.sh
 	@scripts/tools.sh promtool && promtool check rules --lint-fatal docs/alerts.yml
+
+run-lint-workflows:
+	@scripts/tools.sh actionlint shellcheck && actionlint
+
+.PHONY: deny
+deny: setup-host ## Check the dependencies' advisories, licences and sources; CHECKS="licenses sources" needs no advisory database
+	@scripts/tools.sh cargo-deny
+	@for folder in . plugins plugins/vrl; do cargo-deny --locked --manifest-path $$folder/Cargo.toml check --config packaging/deny.toml $(CHECKS) || exit; done
 
 .PHONY: clean
 clean: ## Remove build/, and keep the compiled crates

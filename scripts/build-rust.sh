@@ -3,7 +3,7 @@
 #
 #   build-rust.sh FOLDER CRATE_FOLDER...
 #
-# The crates must belong to one workspace.
+# The crates must belong to one workspace. PLUGIN_PROFILE names another profile than `release`.
 set -euo pipefail
 . "$(dirname "$0")/common.sh"
 
@@ -18,5 +18,5 @@ toolchain=$("$root/scripts/setup-wasm.sh")
 cd "$root/$1"
 # In CI, an outdated lock file is an error. Elsewhere, a developer may be adding a dependency.
 RUSTUP_TOOLCHAIN=$toolchain CARGO_TARGET_DIR=$plugin_objects \
-  cargo build --release --target wasm32-wasip2 "${packages[@]}" ${CI:+--locked} --message-format json-render-diagnostics |
+  cargo build --profile "${PLUGIN_PROFILE:-release}" --target wasm32-wasip2 "${packages[@]}" ${CI:+--locked} --message-format json-render-diagnostics |
   python3 "$root/scripts/collect-components.py" "$folder"

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 """Runs the host's tests by the table tests/suites.txt.
 
-    suites.py run COMMAND CARGO...   runs the tests of `test`, of a suite or of a long part
+    suites.py run COMMAND CARGO...   runs the tests of `test` or of a suite
     suites.py check CARGO...         fails unless each test runs in exactly one command
 
 CARGO is `cargo test` with its flags. With ONLY=TEXT, `run` takes only the tests whose names have
-that text. WEIR_TEST_SUITES names another table.
+that text.
 """
 
 import os
@@ -13,9 +13,9 @@ import subprocess
 import sys
 from collections import Counter
 from itertools import accumulate
-from pathlib import Path
 
-TABLE = Path(os.environ.get("WEIR_TEST_SUITES") or Path(__file__).parents[1] / "tests/suites.txt")
+from suite_table import TABLE, read_table
+
 QUICK = "test"
 # Unit tests need no server, and their modules may have the name of a suite.
 CLAIMABLE = ["--test", "*"]
@@ -40,15 +40,13 @@ def fits(line: str, name: str) -> bool:
 def claim(names: list[str]) -> dict[str, list[str]]:
     """The tests of each command in the table. Exits if a line claims too few or too many."""
     claimed: dict[str, list[str]] = {}
-    command, mistakes = "", []
-    for line in TABLE.read_text(encoding="utf-8").splitlines():
-        if line.startswith("["):
-            command = line.strip("[]")
-        elif line and not line.startswith("#"):
+    mistakes = []
+    for suite in read_table():
+        for line in suite.tests:
             own = [name for name in names if fits(line, name)]
             if not own or (len(own) > 1 and not line.endswith("::")):
                 mistakes.append(f"{TABLE}: `{line}` claims {len(own)} tests: {' '.join(own)}")
-            claimed.setdefault(command, []).extend(own)
+            claimed.setdefault(suite.name, []).extend(own)
             names = [name for name in names if not fits(line, name)]
     if mistakes:
         sys.exit("\n".join(mistakes))

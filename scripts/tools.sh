@@ -67,7 +67,7 @@ for tool; do
     node) { has_version $node_wanted node --version && has npm; } || from_conda_forge 'node npm' "nodejs=$node_wanted" ;;
     python) { has_version $python_wanted python3 --version && python3 -c 'import ensurepip, pip, venv' 2>/dev/null; } ||
       from_conda_forge python3 "python=$python_wanted" pip ;;
-    curl | openssl | oras | shellcheck | valgrind) has "$tool" || from_conda_forge "$tool" "$tool" ;;
+    actionlint | cargo-deny | curl | openssl | oras | shellcheck | valgrind) has "$tool" || from_conda_forge "$tool" "$tool" ;;
     chromium) has chromium || unpack_chromium ;;
     docker-registry) has docker-registry || from_debian usr/bin/docker-registry docker-registry ;;
     patchelf) has patchelf || from_debian usr/bin/patchelf patchelf ;;

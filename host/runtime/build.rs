@@ -33,20 +33,21 @@ fn build() -> Result<()> {
     let names = env::var(SINKS_VARIABLE).unwrap_or_else(|_| SINKS.to_owned());
     let names: Vec<_> = names.split_whitespace().collect();
     names.iter().for_each(|name| watch(&root.join("plugins").join(name)));
-    let others = ["plugins/Cargo.toml", "plugins/Cargo.lock", "sdk/rust", "wire", "wit", "docs/errors"];
+    let others = ["plugins/Cargo.toml", "plugins/Cargo.lock", "plugins/features", "sdk/rust", "wire", "wit", "docs/errors"];
     others.iter().for_each(|input| watch(&root.join(input)));
     let out = PathBuf::from(env::var_os("OUT_DIR").ok_or("cargo did not set OUT_DIR")?);
     // The outer cargo holds the lock of its own target folder. `.cargo/config.toml` and the Makefile
     // name one folder for all builds of plugins.
     let target_folder = env::var_os("WEIR_PLUGIN_TARGET_DIR").map_or_else(|| out.join("target"), PathBuf::from);
+    let profile = if env::var("PROFILE")? == "release" { "release" } else { "quick" };
     if !names.is_empty() {
-        compile(&root.join("plugins"), &names, &target_folder)?;
+        compile(&root.join("plugins"), &names, profile, &target_folder)?;
     }
 
     let mut sinks = String::new();
     for name in names {
         let component = out.join(format!("{name}.wasm"));
-        fs::copy(target_folder.join(format!("{TARGET}/release/{name}.wasm")), &component)?;
+        fs::copy(target_folder.join(format!("{TARGET}/{profile}/{name}.wasm")), &component)?;
         sinks += &format!("({name:?}, include_bytes!({component:?})),");
     }
     fs::write(out.join("sinks.rs"), format!("&[{sinks}]"))?;
@@ -104,10 +105,10 @@ fn add_files(sdk: &Path, path: &str, files: &mut Vec<String>) -> Result<()> {
     Ok(())
 }
 
-fn compile(workspace: &Path, names: &[&str], target_folder: &Path) -> Result<()> {
+fn compile(workspace: &Path, names: &[&str], profile: &str, target_folder: &Path) -> Result<()> {
     let mut cargo = Command::new(env::var_os("CARGO").ok_or("cargo did not set CARGO")?);
-    cargo.current_dir(workspace).args(["build", "--release", "--locked", "--target", TARGET, "--target-dir"]).arg(target_folder);
-    cargo.args(names.iter().map(|name| format!("--package=weir-plugin-{name}")));
+    cargo.current_dir(workspace).args(["build", "--profile", profile, "--locked", "--target", TARGET, "--target-dir"]).arg(target_folder);
+    cargo.arg("--package=weir-features").args(names.iter().map(|name| format!("--package=weir-plugin-{name}")));
     cargo.env("RUSTC", compiler()?).env("CARGO_BUILD_BUILD_DIR", target_folder);
     // These are meant for the host.
     for variable in ["CARGO_ENCODED_RUSTFLAGS", "RUSTFLAGS", "RUSTC_WORKSPACE_WRAPPER", "CLIPPY_ARGS"] {

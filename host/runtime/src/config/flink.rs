@@ -224,7 +224,7 @@ mod tests {
             names.retain(|name| !known.contains(name));
             table.extend((!names.is_empty()).then(|| format!("| `{path}` | `{}` |\n", Vec::from_iter(names).join("`, `"))));
         }
-        let manual = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/flink.md")).unwrap();
+        let manual = std::fs::read_to_string("../../docs/flink.md").unwrap();
         assert!(manual.contains(&format!("{table}\n")), "{table}");
     }
 }

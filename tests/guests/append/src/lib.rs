@@ -2,6 +2,8 @@
 //! `<label>.lines`, and each batch is appended to it. What is written cannot be taken back, so it
 //! gives at-least-once and nothing better.
 
+#![allow(clippy::indexing_slicing, clippy::string_slice, reason = "a test plugin may panic")]
+
 use std::cell::RefCell;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write as _};

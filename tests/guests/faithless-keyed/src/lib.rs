@@ -1,6 +1,8 @@
 //! An idempotent sink that breaks the one promise that its configuration names. Each record is a
 //! synced file, named by a hash of its id. With no breach configured, the sink is correct.
 
+#![allow(clippy::indexing_slicing, clippy::string_slice, reason = "a test plugin may panic")]
+
 use std::cell::OnceCell;
 use std::fs::{self, File};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};

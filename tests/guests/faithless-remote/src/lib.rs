@@ -3,6 +3,8 @@
 //!
 //! `tests/tests/conformance/server.rs` is the server, and describes the requests.
 
+#![allow(clippy::indexing_slicing, clippy::string_slice, reason = "a test plugin may panic")]
+
 use std::cell::OnceCell;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpStream};

@@ -4,6 +4,8 @@
 //! handles a transaction before its decision, and `folder.rs` after it. Each deliberate bug is
 //! marked with the name of its breach. With no breach configured, the sink is correct.
 
+#![allow(clippy::panic, reason = "a test plugin may panic")]
+
 mod config;
 mod folder;
 mod writer;

@@ -1,5 +1,7 @@
 //! A step that passes records unchanged, unless its config names a breach or dictates an answer.
 
+#![allow(clippy::panic, clippy::indexing_slicing, clippy::string_slice, reason = "a test plugin may panic")]
+
 use std::hash::{BuildHasher, RandomState};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};

@@ -4,6 +4,8 @@
 //! and `answer.rs` do them, `mirror.rs` is the sink that is left when there is none, `events.rs`
 //! the log of calls.
 
+#![allow(clippy::panic, clippy::indexing_slicing, clippy::string_slice, reason = "a test plugin may panic")]
+
 mod abuse;
 mod answer;
 mod config;
