@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use weir_ledger::Times;
-use weir_pipeline::changes::{Changes, manifest};
+use weir_pipeline::reconfigured::{Changes, manifest};
 use weir_pipeline::stop::Stop;
 use weir_pipeline::window::check_store;
 use weir_pipeline::{Endpoints as _, Settings, Sink as _, budget, codes, deferred, missing};

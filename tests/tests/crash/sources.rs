@@ -56,10 +56,10 @@ const HARMLESS_CALLS: &[(&str, &str)] = &[
 
 /// The only functions that pass a point whose name is not written out in the call: each gets it
 /// from a step.
-const PASSES: &[&str] = &["host/pipeline/src/faults.rs::point", "host/ledger/src/step.rs::pass"];
+const PASSES: &[&str] = &["host/pipeline/src/base/faults.rs::point", "host/ledger/src/step.rs::pass"];
 
 /// The only file that calls `faults::point`.
-const CALLS_POINT: &str = "host/pipeline/src/effect.rs";
+const CALLS_POINT: &str = "host/pipeline/src/effects/effect.rs";
 
 /// The checks as tests.
 pub(crate) fn trials() -> Vec<Trial> {

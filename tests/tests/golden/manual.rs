@@ -51,7 +51,7 @@ fn the_sink_of_the_readme_is_the_one_that_the_sdk_tests() {
 
 #[test]
 fn a_broken_link_and_a_file_of_another_crate_are_found() {
-    let text = "[a](src/lib.rs#L1), [b](gone.md), `lib.rs`, `driver.rs` and `pipeline/src/driver.rs`";
+    let text = "[a](src/lib.rs#L1), [b](gone.md), `lib.rs`, `driver.rs` and `pipeline/src/running/driver.rs`";
     let found = missing(&root().join("plugins/doris/README.md"), text, &files());
     assert_eq!(found.iter().map(|line| line.rsplit(' ').next().unwrap()).collect::<Vec<_>>(), ["gone.md", "driver.rs"]);
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde_json::json;
-use weir_pipeline::changes;
+use weir_pipeline::reconfigured;
 use weir_pipeline::stop::Stop;
 use weir_protocol::past::Destination;
 use weir_protocol::{Delivery, Manifest, PipelineFacts, PipelineId, PipelineState, Positions, SinkId};
@@ -82,7 +82,7 @@ impl Job {
 
     /// The manifest of a pipeline that no host has run. No host owes its sinks anything.
     pub(super) fn first_manifest(&self) -> Manifest {
-        changes::manifest(&self.pipeline.config.settings, self.pipeline.config.source.name().to_owned(), Vec::new())
+        reconfigured::manifest(&self.pipeline.config.settings, self.pipeline.config.source.name().to_owned(), Vec::new())
     }
 
     /// Where the job starts. `needs_records` is false if a savepoint has newer offsets.

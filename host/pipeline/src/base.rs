@@ -1,0 +1,15 @@
+//! The lowest floor: errors, time, settings, and the lease.
+
+pub(crate) mod ask;
+pub mod checkpoint;
+pub mod clock;
+pub mod codes;
+pub mod faults;
+pub mod lease;
+pub(crate) mod observed;
+pub mod settings;
+pub mod shutdown;
+pub(crate) mod signs;
+pub(crate) mod slice;
+pub mod stop;
+pub mod target_names;

@@ -1,0 +1,63 @@
+//! Retries ledger calls until they are answered. The writes are idempotent, so a call with an
+//! unknown outcome is safe to repeat.
+
+use std::pin::Pin;
+use std::time::Duration;
+
+use weir_ledger::LedgerError;
+
+use crate::base::clock::{self, Backoff};
+use crate::base::lease::Lease;
+use crate::base::stop::Stop;
+
+/// Pauses between tries.
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+/// Their cap.
+const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+
+/// A call of the ledger.
+type Call<'a, T> = Pin<Box<dyn Future<Output = Result<T, LedgerError>> + Send + 'a>>;
+
+/// Retries a call while it returns [`LedgerError::Unavailable`]. Each attempt waits for the lease,
+/// and losing the lease ends the retries.
+pub(crate) async fn until_answered<'a, T>(
+    lease: &Lease,
+    what: &str,
+    call: impl FnMut() -> Call<'a, T>,
+) -> Result<Result<T, LedgerError>, Stop> {
+    let answer = until_answered_or(lease, what, std::future::pending(), call).await?;
+    answer.ok_or_else(|| Stop::internal("a wait without a deadline timed out".to_owned()))
+}
+
+/// Like [`until_answered`], but returns `None` (outcome unknown) after `out_of_time`. A running
+/// call is always awaited.
+pub(crate) async fn until_answered_or<'a, T>(
+    lease: &Lease,
+    what: &str,
+    out_of_time: impl Future<Output = ()>,
+    mut call: impl FnMut() -> Call<'a, T>,
+) -> Result<Option<Result<T, LedgerError>>, Stop> {
+    let mut out_of_time = std::pin::pin!(out_of_time);
+    let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+    loop {
+        // With a valid lease, ask once even if the time is up.
+        tokio::select! {
+            biased;
+            ready = lease.ready() => ready.map_err(Stop::from_lease)?,
+            () = &mut out_of_time => return Ok(None),
+        }
+        match call().await {
+            Err(LedgerError::Unavailable { message }) => {
+                tracing::warn!(%message, "it is unknown whether {what}; asking again");
+                // A lost lease ends the host, so it comes first.
+                tokio::select! {
+                    biased;
+                    lost = lease.lost() => return Err(Stop::from_lease(lost)),
+                    () = &mut out_of_time => return Ok(None),
+                    () = clock::sleep(backoff.pause()) => {}
+                }
+            }
+            answer => return Ok(Some(answer)),
+        }
+    }
+}

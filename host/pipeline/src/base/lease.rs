@@ -1,0 +1,160 @@
+//! Holding the ledger's lease: one host at a time runs the pipelines of a ledger.
+//!
+//! Safety comes from the generation in the ledger. The lease only keeps two hosts out of each
+//! other's way, and stops a replaced host from starting calls.
+//!
+//! The holder measures its lease on a clock that runs during suspend, because standby hosts keep
+//! counting. A standby host uses a clock that stops during suspend, because it may only count time
+//! in which it polled. Neither is the wall clock. Only the generation protects a paused virtual
+//! machine, where both clocks stop, and the gap between a clock check and the following call.
+
+mod standby;
+mod trouble;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use weir_ledger::{Holder, Ledger, LedgerError};
+use weir_protocol::Code;
+
+pub use standby::{Claim, Predecessor, Taken, Wait, take};
+use trouble::{HeartbeatErrors, LogAction};
+
+use crate::base::clock::{self, BootClock};
+use crate::base::observed::Observed;
+
+/// How long a holder may be silent before another host takes its place, where the config does not
+/// say.
+pub const LEASE_PERIOD: Duration = Duration::from_secs(10);
+/// The shortest period that a config may ask for: a host that is merely busy must not seem dead.
+pub const SHORTEST_LEASE_PERIOD: Duration = Duration::from_secs(1);
+/// Heartbeats in a period, so that some may fail before the lease does.
+const HEARTBEATS_IN_A_PERIOD: u32 = 5;
+
+/// A lease that is held and kept alive by a task.
+#[derive(Clone, Debug)]
+pub struct Lease(Arc<Held>);
+
+#[derive(Debug)]
+struct Held {
+    state: Arc<Observed<State>>,
+    clock: Arc<dyn BootClock>,
+    /// Ends with the last [`Lease`].
+    _renewing: JoinSet<()>,
+}
+
+#[derive(Clone, Debug)]
+enum State {
+    /// No call may be started after this time since the machine was started.
+    Until(Duration),
+    /// For good.
+    Lost(LeaseLost),
+}
+
+/// Why no call may be started any more.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum LeaseLost {
+    /// Another host took it, or it was given back.
+    #[error("this host no longer holds the ledger's lease: {0} does")]
+    Taken(String),
+    /// The ledger has changed, and would no longer record this host's work.
+    #[error("{message}")]
+    Ledger {
+        /// The ledger error's code.
+        code: Code,
+        /// The ledger error's message.
+        message: String,
+    },
+    /// The task that renews it is gone: the host is ending.
+    #[error("this host's lease on the ledger is no longer renewed")]
+    NotRenewed,
+}
+
+impl Lease {
+    /// Renews a lease that was requested at `sent`, until it is lost or the last [`Lease`] is
+    /// dropped.
+    fn keep(Claim { ledger, holder, clock, .. }: Claim, sent: Duration) -> Self {
+        let state = Arc::new(Observed::new(State::Until(sent.saturating_add(period(&holder)))));
+        let mut renewing = JoinSet::new();
+        renewing.spawn(renew(ledger, holder, clock.clone(), Renewal(state.clone())));
+        Self(Arc::new(Held { state, clock, _renewing: renewing }))
+    }
+
+    /// Returns when a call may start, which is at once while heartbeats succeed. Await it
+    /// immediately before every plugin call and decision, so that they begin in the same poll. A
+    /// ledger outage only stalls the host; afterwards the generation shows whether another host
+    /// took over.
+    pub async fn ready(&self) -> Result<(), LeaseLost> {
+        let Held { state, clock, .. } = &*self.0;
+        let ready = state.wait_for(|state| match state {
+            State::Until(deadline) if clock.now() < *deadline => Some(Ok(())),
+            State::Until(_) => None,
+            State::Lost(lost) => Some(Err(lost.clone())),
+        });
+        ready.await
+    }
+
+    /// Returns when the lease is lost for good.
+    pub async fn lost(&self) -> LeaseLost {
+        let lost = self.0.state.wait_for(|state| match state {
+            State::Until(_) => None,
+            State::Lost(lost) => Some(lost.clone()),
+        });
+        lost.await
+    }
+}
+
+/// Publishes the lease's state, and marks the lease as lost when dropped.
+struct Renewal(Arc<Observed<State>>);
+
+impl Renewal {
+    fn tell(&self, state: State) {
+        self.0.change(|current| *current = state);
+    }
+}
+
+impl Drop for Renewal {
+    fn drop(&mut self) {
+        if self.0.see(|state| matches!(state, State::Until(_))) {
+            self.tell(State::Lost(LeaseLost::NotRenewed));
+        }
+    }
+}
+
+/// Beats until the lease is lost.
+async fn renew(ledger: Arc<dyn Ledger>, holder: Holder, boot_clock: Arc<dyn BootClock>, renewal: Renewal) {
+    let period = period(&holder);
+    let mut trouble = HeartbeatErrors::default();
+    loop {
+        clock::sleep(period / HEARTBEATS_IN_A_PERIOD).await;
+        // Counted from before it was sent: the ledger may have written it at any time after.
+        let (sent, began) = (boot_clock.now(), clock::now());
+        match ledger.heartbeat(&holder).await {
+            Ok(()) => {
+                renewal.tell(State::Until(sent.saturating_add(period)));
+                if let Some(lasted) = trouble.over(clock::now()) {
+                    tracing::info!(?lasted, "the ledger's lease is renewed again");
+                }
+            }
+            Err(LedgerError::LeaseLost { holder }) => {
+                renewal.tell(State::Lost(LeaseLost::Taken(holder)));
+                return;
+            }
+            Err(error @ LedgerError::Unavailable { .. }) => match trouble.failed(began, clock::now()) {
+                LogAction::Begins => tracing::warn!(%error, "cannot renew the ledger's lease; trying again"),
+                LogAction::Lasts(lasted) => tracing::warn!(%error, ?lasted, "still cannot renew the ledger's lease; trying again"),
+                LogAction::Nothing => {}
+            },
+            Err(error) => {
+                renewal.tell(State::Lost(LeaseLost::Ledger { code: error.code(), message: error.to_string() }));
+                return;
+            }
+        }
+    }
+}
+
+/// How long a holder may be silent before another host takes its place.
+fn period(holder: &Holder) -> Duration {
+    Duration::from_millis(holder.lease_ms)
+}

@@ -1,0 +1,103 @@
+//! Graceful shutdown: signal the pipelines, drain them, and wait.
+
+use std::sync::Arc;
+
+use tokio::time::Instant;
+
+use crate::base::clock;
+use crate::base::observed::Observed;
+
+/// How far stopping has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    Running,
+    /// Finish the epoch under way, commit it, and end.
+    Finishing,
+    /// End now; the next start settles the rest.
+    Now,
+}
+
+/// The requested stage, and the time of the first request.
+#[derive(Clone, Copy, Debug)]
+struct Asked {
+    stage: Stage,
+    since: Option<Instant>,
+    has_successor: bool,
+}
+
+/// Asks a host, or one of its pipelines, to stop.
+#[derive(Debug)]
+pub struct Stopper {
+    asked: Arc<Observed<Asked>>,
+}
+
+/// Receives stop requests. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Shutdown {
+    asked: Arc<Observed<Asked>>,
+}
+
+/// Creates a stopper and its receiver.
+pub fn channel() -> (Stopper, Shutdown) {
+    let asked = Arc::new(Observed::new(Asked { stage: Stage::Running, since: None, has_successor: false }));
+    (Stopper { asked: asked.clone() }, Shutdown { asked })
+}
+
+impl Stopper {
+    /// Asks every pipeline to finish its epoch. A second time: to end without waiting.
+    pub fn ask(&self) {
+        self.reach(|stage| match stage {
+            Stage::Running => Stage::Finishing,
+            Stage::Finishing | Stage::Now => Stage::Now,
+        });
+    }
+
+    /// Asks every pipeline to finish its epoch. A second call changes nothing.
+    pub fn finish(&self) {
+        self.reach(|stage| stage.max(Stage::Finishing));
+    }
+
+    /// Says that a changed pipeline will take over the work.
+    pub(crate) fn announce_successor(&self) {
+        self.asked.change(|asked| asked.has_successor = true);
+    }
+
+    /// Asks every pipeline to end without waiting for anything.
+    pub fn now(&self) {
+        self.reach(|_| Stage::Now);
+    }
+
+    fn reach(&self, next: impl Fn(Stage) -> Stage) {
+        self.asked.change(|asked| *asked = Asked { stage: next(asked.stage), since: asked.since.or_else(|| Some(clock::now())), ..*asked });
+    }
+}
+
+impl Shutdown {
+    /// Has a stop been asked for?
+    pub fn asked(&self) -> bool {
+        self.asked.see(|asked| asked.stage >= Stage::Finishing)
+    }
+
+    pub(crate) fn has_successor(&self) -> bool {
+        self.asked.see(|asked| asked.has_successor)
+    }
+
+    /// The time of the first stop request.
+    pub(crate) fn asked_since(&self) -> Option<Instant> {
+        self.asked.see(|asked| asked.since)
+    }
+
+    /// Returns when a stop is asked for.
+    pub async fn wait(&self) {
+        self.reached(Stage::Finishing).await;
+    }
+
+    /// Returns when an immediate stop is requested.
+    pub async fn wait_now(&self) {
+        self.reached(Stage::Now).await;
+    }
+
+    async fn reached(&self, wanted: Stage) {
+        self.asked.wait_for(|asked| (asked.stage >= wanted).then_some(())).await;
+    }
+}

@@ -1,0 +1,385 @@
+//! Errors that stop a pipeline. Each leads to a restart, the end of the pipeline, or the end of the
+//! host.
+
+mod unsettled;
+
+use std::fmt;
+
+use weir_ledger::{Holder, LedgerError, codes as ledger_codes};
+use weir_protocol::invariants::Violation;
+use weir_protocol::{Code, Epoch, Generation, Label, PreparedHandle, ProtocolError, Retry, SinkId, Slice, SplitId, Transaction};
+use weir_records::source::SourceError;
+use weir_records::{Call, PluginError, codes as plugin_codes};
+
+use crate::base::codes;
+use crate::base::lease::LeaseLost;
+use crate::writing::deferred::is_spooled;
+
+pub(crate) use unsettled::{Missing, Owing};
+
+/// The consequence of a [`Stop`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Then {
+    /// Rewind to the last decision and go on, under the pipeline's restart policy.
+    Restart,
+    /// This pipeline ends and needs an operator. Other pipelines continue.
+    EndPipeline,
+    /// The host ends, because it must make no more decisions.
+    EndHost,
+}
+
+/// Why a pipeline does not go on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Stop {
+    /// `weir explain <code>` describes it.
+    pub code: Code,
+    /// What happened, where, and what to do.
+    pub message: String,
+    /// The consequence.
+    pub then: Then,
+}
+
+impl fmt::Display for Stop {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} [{}]", self.message, self.code)
+    }
+}
+
+impl std::error::Error for Stop {}
+
+impl Stop {
+    pub(crate) fn new(code: Code, then: Then, message: String) -> Self {
+        Self { code, message, then }
+    }
+
+    /// Ending the host outranks ending the pipeline, which outranks a restart.
+    pub(crate) fn more_severe(self, other: Option<Self>) -> Self {
+        let severity = |stop: &Self| match stop.then {
+            Then::Restart => 0,
+            Then::EndPipeline => 1,
+            Then::EndHost => 2,
+        };
+        match other {
+            Some(other) if severity(&other) > severity(&self) => other,
+            _ => self,
+        }
+    }
+
+    /// Whether all commits and aborts must wait for an operator.
+    pub(crate) fn leaves_targets_alone(&self) -> bool {
+        const LOOK_FIRST: [Code; 9] = [
+            ledger_codes::LEDGER_IS_OLDER,
+            codes::TRANSACTION_LOST,
+            codes::RANGE_GONE,
+            codes::RANGE_CHANGED,
+            codes::TRANSACTION_UNKNOWN,
+            codes::UNSETTLED_OBLIGATIONS,
+            codes::PIPELINE_MOVED,
+            ledger_codes::LEDGER_CORRUPT,
+            ledger_codes::INVARIANT_VIOLATED,
+        ];
+        LOOK_FIRST.contains(&self.code)
+    }
+
+    /// Whether an instance reached its memory or table limit. A plugin that leaks memory can
+    /// continue in a new instance.
+    pub(crate) fn is_used_up_instance(&self) -> bool {
+        [plugin_codes::PLUGIN_MEMORY, plugin_codes::PLUGIN_TABLE].contains(&self.code)
+    }
+
+    /// Whether a writer's error begins with one of the [`signs`](crate::base::signs).
+    pub(crate) fn has_sign(&self, sign: &str) -> bool {
+        [Call::Begin, Call::Invoke, Call::Precommit].iter().any(|call| self.message.contains(&format!(", {call}: {sign}")))
+    }
+
+    /// Whether a repair failed because the source or the sink treats a record differently now.
+    pub(crate) fn is_change_of_records(&self) -> bool {
+        [codes::RANGE_GONE, codes::RANGE_CHANGED, codes::RECORD_REJECTED, plugin_codes::PLUGIN_BAD_DATA].contains(&self.code)
+    }
+
+    /// The pipeline waits out a ledger outage, whatever the restart policy says.
+    pub(crate) fn is_ledger_outage(&self) -> bool {
+        self.code == ledger_codes::LEDGER_UNAVAILABLE && self.then == Then::Restart
+    }
+
+    /// The restart policy's tries are used up.
+    pub(crate) fn gave_up(mut self, tries: u32) -> Self {
+        self.message = format!("{}; given up after {tries} tries", self.message);
+        self
+    }
+
+    /// A bug of the host.
+    pub fn internal(message: String) -> Self {
+        Self::new(codes::INTERNAL, Then::EndPipeline, format!("{message}; this is a bug in the host, please report it"))
+    }
+
+    /// A plugin call failed before the decision. `conflict` on `begin` means that a host with a
+    /// newer ledger used the label.
+    pub fn from_plugin(sink: &SinkId, error: PluginError) -> Self {
+        let then = match error.retry() {
+            Retry::Later => Then::Restart,
+            Retry::Never => Then::EndPipeline,
+        };
+        if error.call() == Call::Begin && error.code() == plugin_codes::PLUGIN_CONFLICT {
+            return Self::new(
+                ledger_codes::LEDGER_IS_OLDER,
+                Then::EndPipeline,
+                format!(
+                    "sink {sink}: the target already knows a label that this ledger never used: {error}. \
+                     The ledger is older than the target: it is a restored copy, or it lost its last writes. Restore the newest ledger, or start over under another pipeline name"
+                ),
+            );
+        }
+        Self::new(error.code(), then, format!("sink {sink}: {error}{}", last_lines(&error)))
+    }
+
+    /// Names the affected records in a `bad-data` error.
+    pub(crate) fn about(mut self, records: &str) -> Self {
+        if self.code == plugin_codes::PLUGIN_BAD_DATA {
+            self.message = format!("{}\n    the transaction held {records}; nothing of it is visible", self.message);
+            return self.without_dead_letters();
+        }
+        self
+    }
+
+    /// A record stopped the pipeline that a sink of dead letters could have taken.
+    pub(crate) fn without_dead_letters(mut self) -> Self {
+        self.message.push_str("\n    To set such records aside and continue, give the pipeline a `dead_letter` sink");
+        self
+    }
+
+    /// Reading failed.
+    pub(crate) fn from_source(split: &SplitId, error: SourceError) -> Self {
+        let then = if error.retry { Then::Restart } else { Then::EndPipeline };
+        Self::new(error.code, then, format!("{} (split {split})", error.message))
+    }
+
+    /// The source as a whole failed.
+    pub fn from_discovery(error: SourceError) -> Self {
+        let then = if error.retry { Then::Restart } else { Then::EndPipeline };
+        Self::new(error.code, then, error.message)
+    }
+
+    /// A sink rejected a record, and there is nowhere else to put it.
+    pub(crate) fn rejected(sink: &SinkId, place: &str, record: u64, reason: &str) -> Self {
+        Self::new(
+            codes::RECORD_REJECTED,
+            Then::EndPipeline,
+            format!(
+                "sink {sink} can never take record {record} of {place}: {reason}. Nothing of its epoch was written; fix the record or the sink's config, and start again"
+            ),
+        )
+    }
+
+    /// A target keeps losing a transaction after repeated repairs.
+    pub(crate) fn lost_again(lost: &PreparedHandle, repairs: u32) -> Self {
+        let transaction = &lost.transaction;
+        let cause = match is_spooled(lost) {
+            true => "something removes or damages the files in the spool folder before they are sent",
+            false => "something at the target drops prepared transactions before they can be committed",
+        };
+        Self::new(
+            codes::TRANSACTION_LOST,
+            Then::EndPipeline,
+            format!(
+                "sink {} lost the records of epoch {} again, last as transaction {}, after they were rewritten {repairs} times: {cause}",
+                transaction.sink, transaction.epoch, transaction.label
+            ),
+        )
+    }
+
+    /// Records that have to be read again are no longer there.
+    pub(crate) fn range_gone(slice: &Slice, place: &str, error: &SourceError) -> Self {
+        Self::new(
+            codes::RANGE_GONE,
+            Then::EndPipeline,
+            format!(
+                "{} have to be read again, and the source no longer has them: {} [{}]. Restore the original contents of {}, or write those records to the target by hand \
+                 and record the result with `weir resolve`",
+                range(slice, place),
+                error.message,
+                error.code,
+                slice.split
+            ),
+        )
+    }
+
+    /// Records that must be replayed have changed.
+    pub(crate) fn range_changed(slice: &Slice, found: &Slice, place: &str) -> Self {
+        let differ = if (found.first, found.records, found.gaps) != (slice.first, slice.records, slice.gaps) {
+            format!("{} records from record {} on are there now", found.records, found.first)
+        } else if found.bytes != slice.bytes {
+            format!("they had {} bytes and have {} now", slice.bytes, found.bytes)
+        } else {
+            "their bytes differ".to_owned()
+        };
+        Self::new(
+            codes::RANGE_CHANGED,
+            Then::EndPipeline,
+            format!(
+                "{} have to be read again, but they have changed: {differ} (EO-8). Restore the original contents of {}",
+                range(slice, place),
+                slice.split
+            ),
+        )
+    }
+
+    /// A sink rejects a record that it took before.
+    pub(crate) fn rejected_again(sink: &SinkId, split: &SplitId, record: u64, reason: &str) -> Self {
+        Self::new(
+            codes::RECORD_REJECTED,
+            Then::EndPipeline,
+            format!(
+                "sink {sink} now rejects record {record} of split {split}, which it took before its transaction was lost: {reason}. \
+                 The record was decided for this sink, so it is not left out; make the target take it, and start again"
+            ),
+        )
+    }
+
+    /// Adds that the error happened during a repair.
+    pub(crate) fn in_repair_of(mut self, lost: &PreparedHandle) -> Self {
+        let Transaction { label, epoch, .. } = &lost.transaction;
+        let which = if is_spooled(lost) { "which needs a new spool" } else { "which its target lost" };
+        self.message = format!("{}\n    while repairing transaction {label} of epoch {epoch}, {which}", self.message);
+        self
+    }
+
+    /// An operator resolved a transaction as committed during its repair. The next generation
+    /// aborts the replacement.
+    pub(crate) fn answered_meanwhile(label: &Label) -> Self {
+        Self::new(
+            codes::TRANSACTION_NOT_OPEN,
+            Then::Restart,
+            format!("an operator resolved transaction {label} as committed while it was being repaired"),
+        )
+    }
+
+    /// A target cannot say whether a decided transaction is visible.
+    pub(crate) fn unknown(transaction: &Transaction) -> Self {
+        Self::new(
+            codes::TRANSACTION_UNKNOWN,
+            Then::EndPipeline,
+            format!(
+                "sink {} no longer remembers transaction {} of epoch {}, which was decided: check at the target whether its records are visible, and record the result with `weir resolve`",
+                transaction.sink, transaction.label, transaction.epoch
+            ),
+        )
+    }
+
+    /// Under at-least-once, a target has lost or forgotten an undecided transaction.
+    pub(crate) fn read_again(transaction: &Transaction, has: &str) -> Self {
+        Self::new(
+            codes::TRANSACTION_READ_AGAIN,
+            Then::Restart,
+            format!(
+                "sink {} {has} transaction {} of epoch {}, which is not decided: its records are read again",
+                transaction.sink, transaction.label, transaction.epoch
+            ),
+        )
+    }
+
+    /// A target shows a transaction that this ledger never decided.
+    pub(crate) fn ledger_is_older(transaction: &Transaction) -> Self {
+        Self::new(
+            ledger_codes::LEDGER_IS_OLDER,
+            Then::EndPipeline,
+            format!(
+                "sink {} shows transaction {} of epoch {}, which this ledger never decided. \
+                 The ledger is older than the target: it is a restored copy, or it lost its last writes. Restore the newest ledger, or start over under another pipeline name",
+                transaction.sink, transaction.label, transaction.epoch
+            ),
+        )
+    }
+
+    /// A sink that opened late writes to a different target than its obligations name. The next
+    /// start compares all targets.
+    pub(crate) fn writes_elsewhere(sink: &SinkId, owed: &str, found: &str) -> Self {
+        Self::new(codes::UNSETTLED_OBLIGATIONS, Then::Restart, format!("sink {sink} writes to {found}, and owes something at {owed}"))
+    }
+
+    /// The generation is already raised. This host holds the lease, so most likely the answer to
+    /// its own last attempt was lost.
+    pub(crate) fn raised_unheard(generation: Generation) -> Self {
+        let message = format!("generation {generation} is raised already: the ledger's answer was lost");
+        Self::new(ledger_codes::LEDGER_UNAVAILABLE, Then::Restart, message)
+    }
+
+    /// Another generation was raised.
+    pub(crate) fn fenced(epoch: Epoch, found: weir_protocol::Generation) -> Self {
+        Self::new(
+            ledger_codes::FENCED,
+            Then::EndHost,
+            format!("the decision of epoch {epoch} was refused: generation {found} runs this pipeline now"),
+        )
+    }
+
+    /// Whether a decision was written is not known, and there is no time to find out.
+    pub(crate) fn outcome_unknown(epoch: Epoch) -> Self {
+        Self::new(
+            ledger_codes::LEDGER_UNAVAILABLE,
+            Then::EndHost,
+            format!("the ledger has not answered whether epoch {epoch} is decided; the next start finds out"),
+        )
+    }
+
+    /// Another host holds the lease, and this one does not wait for it.
+    pub fn lease_held(ledger: &str, other: &Holder) -> Self {
+        Self::new(
+            codes::LEASE_HELD,
+            Then::EndHost,
+            format!(
+                "another host holds {ledger}: {other}. One host runs a ledger's pipelines; stop that one first, or let `weir run` stand by, without --no-wait"
+            ),
+        )
+    }
+
+    /// The lease is gone.
+    pub(crate) fn from_lease(lost: LeaseLost) -> Self {
+        let code = match lost {
+            LeaseLost::Taken(_) | LeaseLost::NotRenewed => ledger_codes::LEASE_LOST,
+            LeaseLost::Ledger { code, .. } => code,
+        };
+        Self::new(code, Then::EndHost, lost.to_string())
+    }
+
+    /// A ledger call failed.
+    pub fn from_ledger(error: LedgerError) -> Self {
+        let then = match error {
+            LedgerError::Unavailable { .. } => Then::Restart,
+            LedgerError::Corrupt { .. } | LedgerError::Older { .. } => Then::EndPipeline,
+            LedgerError::Fenced { .. }
+            | LedgerError::LeaseLost { .. }
+            | LedgerError::CannotOpen { .. }
+            | LedgerError::MustRestart { .. } => Then::EndHost,
+            LedgerError::Protocol(error) => return error.into(),
+        };
+        Self::new(error.code(), then, error.to_string())
+    }
+}
+
+impl From<ProtocolError> for Stop {
+    fn from(error: ProtocolError) -> Self {
+        let code = match &error {
+            ProtocolError::WrongContents { .. } => codes::PREPARED_WRONG,
+            ProtocolError::DecisionTooLarge { .. } => codes::DECISION_TOO_LARGE,
+            _ => ledger_codes::INVARIANT_VIOLATED,
+        };
+        Self::new(code, Then::EndPipeline, error.to_string())
+    }
+}
+
+impl From<Violation> for Stop {
+    fn from(violation: Violation) -> Self {
+        Self::new(ledger_codes::INVARIANT_VIOLATED, Then::EndPipeline, violation.to_string())
+    }
+}
+
+/// A slice, for people.
+fn range(slice: &Slice, place: &str) -> String {
+    format!("{} records of {place}, from record {} on", slice.records, slice.first)
+}
+
+/// The plugin's last log lines, indented.
+fn last_lines(error: &PluginError) -> String {
+    error.log().iter().map(|line| format!("\n    {line}")).collect()
+}

@@ -1,0 +1,8 @@
+//! The calls that change a target or a store, and the context in which a generation makes them.
+
+pub(crate) mod commit;
+pub(crate) mod context;
+pub mod effect;
+pub(crate) mod monitor;
+pub(crate) mod reread;
+pub mod schemas;

@@ -1,0 +1,67 @@
+//! Commits of the deliveries that promise less than exactly once.
+
+use weir_protocol::{OncePermit, RightToCommit as _, Transaction, UndecidedPermit, Verdict};
+use weir_records::{CommitProblem, Committer, PluginError};
+
+use super::{Aborted, Committers, FIRST_PAUSE, LONGEST_PAUSE, Outcome, SinkCommitters};
+use crate::base::clock::{self, Backoff};
+use crate::base::stop::Stop;
+
+/// The outcome of an at-most-once commit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum OnceOutcome {
+    /// It is visible.
+    Visible,
+    /// It is not, and never will be.
+    Lost {
+        /// The message of the plugin or the host.
+        reason: String,
+    },
+}
+
+impl Committers {
+    /// Commits an undecided transaction, retrying without limit. Its epoch is decided only when
+    /// fully visible.
+    pub(crate) async fn commit_undecided(&self, permit: UndecidedPermit) -> Result<Outcome, Stop> {
+        let Transaction { sink, label, .. } = permit.transaction().clone();
+        let warn = |error: PluginError| tracing::warn!(%sink, %label, %error, "commit failed; the epoch is decided when it is visible, so the commit is retried");
+        self.retry_commit(permit, 0, |answer| answer.map_err(warn).ok()).await
+    }
+
+    /// Calls `commit` once. If that fails, an abort finds the outcome and cleans up the target.
+    /// Only opening the committer and the abort are retried.
+    pub(crate) async fn commit_once(&self, permit: OncePermit) -> Result<OnceOutcome, Stop> {
+        let transaction = permit.transaction().clone();
+        let committers = self.sink(&transaction.sink)?;
+        let mut committer = self.take_at_last(committers).await?;
+        let answer = self.effects.commit(&mut committer, permit).await?;
+        committers.put_back(committer, answer.is_ok()).await;
+        let (abort, reason) = match answer {
+            Ok(Verdict::Committed | Verdict::AlreadyCommitted) => return Ok(OnceOutcome::Visible),
+            Ok(Verdict::Lost) => return Ok(OnceOutcome::Lost { reason: "its target has lost it".to_owned() }),
+            Ok(Verdict::Unknown) => return Err(Stop::internal(format!("no right is left to abort {}", transaction.label))),
+            Err(failure) => match failure.problem {
+                CommitProblem::Unknown => (failure.permit, "its target no longer remembers it".to_owned()),
+                CommitProblem::Failed(error) => (failure.permit, error.to_string()),
+            },
+        };
+        tracing::warn!(sink = %transaction.sink, label = %transaction.label, reason, "an at-most-once commit failed; aborting the transaction");
+        match self.abort(&abort).await? {
+            Aborted::WasCommitted => Ok(OnceOutcome::Visible),
+            Aborted::Gone => Ok(OnceOutcome::Lost { reason }),
+        }
+    }
+
+    /// Retries until a committer opens. This is safe, because the commit has not been sent yet.
+    async fn take_at_last(&self, committers: &SinkCommitters) -> Result<Committer, Stop> {
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+        loop {
+            self.may_call().await?;
+            match committers.take().await? {
+                Ok(committer) => return Ok(committer),
+                Err(error) => tracing::warn!(sink = %committers.sink.id(), %error, "cannot open a committer; retrying"),
+            }
+            clock::sleep(backoff.pause()).await;
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! Calls the timers of the sinks that have one, as `wit/timer` describes.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use weir_protocol::SinkId;
+use weir_records::Committer;
+
+use super::{Committers, FIRST_PAUSE, LONGEST_PAUSE};
+use crate::base::clock::{self, Backoff};
+use crate::base::observed::Observed;
+use crate::base::stop::{Stop, Then};
+use crate::effects::context::Context;
+use crate::status::progress::Publisher;
+
+/// Keeps a sink that always asks for no delay from using a whole core.
+const SHORTEST_DELAY: Duration = Duration::from_millis(10);
+
+/// The timers of one generation. Dropping them cuts their calls off, which the contract allows.
+pub(crate) struct Timers {
+    tasks: JoinSet<Result<(), Stop>>,
+    /// The sinks that may need another call, including those that failed to open.
+    unfinished: Arc<Observed<BTreeSet<SinkId>>>,
+    ending: Arc<Observed<bool>>,
+}
+
+impl Timers {
+    pub(crate) fn start(Context { committers, progress, .. }: &Context) -> Self {
+        let ending = Arc::new(Observed::new(false));
+        let ids: BTreeSet<SinkId> =
+            committers.sinks.iter().filter(|(_, pool)| pool.sink.exports_timer()).map(|(id, _)| id.clone()).collect();
+        progress.update(|progress| progress.failing_timers.retain(|id, _| ids.contains(id)));
+        let unfinished = Arc::new(Observed::new(ids));
+        let sinks = committers.sinks.iter().filter(|(_, sink)| sink.has_timer);
+        let tasks =
+            sinks.map(|(id, _)| run(committers.clone(), id.clone(), progress.clone(), ending.clone(), unfinished.clone())).collect();
+        Self { tasks, unfinished, ending }
+    }
+
+    /// Whether every sink has answered that it needs no further call.
+    pub(crate) fn are_done(&self) -> bool {
+        self.unfinished.see(|sinks| sinks.is_empty())
+    }
+
+    /// Makes the last calls. A sink that fails does not cut the others off.
+    pub(crate) async fn finish(&mut self) -> Result<(), Stop> {
+        self.ending.change(|ending| *ending = true);
+        let mut result = Ok(());
+        while let Some(ended) = self.tasks.join_next().await {
+            result = result.and(ended.map_err(|error| Stop::internal(format!("a timer failed: {error}"))).flatten());
+        }
+        result
+    }
+}
+
+async fn run(
+    committers: Committers,
+    sink: SinkId,
+    progress: Publisher,
+    ending: Arc<Observed<bool>>,
+    unfinished: Arc<Observed<BTreeSet<SinkId>>>,
+) -> Result<(), Stop> {
+    let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+    // The timer keeps its instance, so that the sink can continue long work from call to call.
+    let mut instance = None;
+    loop {
+        let last = ending.see(|ending| *ending);
+        let answer = tick(&committers, &sink, &mut instance, last).await;
+        match &answer {
+            // The sink is in the middle of its work, which may fail again.
+            Ok(Some(delay)) if delay.is_zero() => {}
+            Ok(_) => progress.update(|progress| drop(progress.failing_timers.remove(&sink))),
+            Err(stop) => progress.update(|progress| progress.timer_failed(&sink, stop)),
+        }
+        let delay = match answer {
+            Ok(None) => {
+                unfinished.change(|sinks| {
+                    sinks.remove(&sink);
+                });
+                return Ok(());
+            }
+            Ok(Some(delay)) => {
+                backoff.reset();
+                delay.max(SHORTEST_DELAY)
+            }
+            Err(stop) if last || stop.then == Then::EndHost => return Err(stop),
+            Err(stop) => {
+                tracing::warn!(pipeline = %progress.pipeline(), code = stop.code.text, "{}; retrying", stop.message);
+                progress.update(|progress| progress.failed(&stop));
+                backoff.pause()
+            }
+        };
+        // Either order would do: both lead to the next call.
+        tokio::select! {
+            biased;
+            () = ending.wait_for(|ending| ending.then_some(())), if !last => {}
+            () = clock::sleep(delay) => {}
+        }
+    }
+}
+
+async fn tick(committers: &Committers, sink: &SinkId, instance: &mut Option<Committer>, last: bool) -> Result<Option<Duration>, Stop> {
+    let instances = committers.sink(sink)?;
+    committers.may_call().await?;
+    let mut committer = match instance.take() {
+        Some(committer) => committer,
+        None => instances.take().await?.map_err(|error| Stop::from_plugin(sink, error))?,
+    };
+    let answer = committers.effects.tick(&mut committer, last).await;
+    match answer {
+        Ok(Some(_)) => *instance = Some(committer),
+        _ => instances.put_back(committer, answer.is_ok()).await,
+    }
+    answer.map_err(|error| error.stop(sink))
+}

@@ -1,0 +1,64 @@
+//! What the driver, the lanes, the repairs and the sweep of one generation share.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use weir_ledger::Ledger;
+use weir_protocol::invariants::Event;
+use weir_protocol::{AbortPermit, Labels, Lane, Manifest, PipelineId, SinkId};
+use weir_records::Writer;
+use weir_records::source::SplitOrder;
+use weir_steps::Inputs;
+
+use crate::base::settings::Settings;
+use crate::base::shutdown::Shutdown;
+use crate::base::stop::Stop;
+use crate::effects::commit::{Aborted, Committers};
+use crate::effects::effect::Effects;
+use crate::effects::reread::{Attempts, Replay};
+use crate::ports::endpoints::{Endpoints, Sink};
+use crate::status::progress::Publisher;
+use crate::writing::deferred::Spools;
+
+/// The parts of a generation that stay the same for its lifetime.
+pub(crate) struct Context {
+    pub(crate) pipeline: PipelineId,
+    pub(crate) settings: Settings,
+    pub(crate) manifest: Manifest,
+    pub(crate) labels: Labels,
+    pub(crate) endpoints: Arc<dyn Endpoints>,
+    pub(crate) inputs: Inputs,
+    /// The source, and the limits of its batches.
+    pub(crate) replay: Replay,
+    pub(crate) order: SplitOrder,
+    pub(crate) sinks: BTreeMap<SinkId, Arc<dyn Sink>>,
+    pub(crate) committers: Committers,
+    pub(crate) spools: Option<Arc<Spools>>,
+    pub(crate) effects: Effects,
+    pub(crate) attempts: Attempts,
+    pub(crate) ledger: Arc<dyn Ledger>,
+    pub(crate) shutdown: Shutdown,
+    pub(crate) progress: Publisher,
+}
+
+impl Context {
+    /// Whether a lane's records must reach the sinks in the order of their splits.
+    pub(crate) fn keeps_order(&self) -> bool {
+        self.settings.keeps_order(self.order)
+    }
+
+    pub(crate) fn sink(&self, id: &SinkId) -> Result<&dyn Sink, Stop> {
+        self.sinks.get(id).map(Arc::as_ref).ok_or_else(|| Stop::internal(format!("sink {id} is unknown")))
+    }
+
+    /// Aborts a transaction, and tells the monitor.
+    pub(crate) async fn abort(&self, permit: &AbortPermit) -> Result<Aborted, Stop> {
+        let found = self.committers.abort(permit).await?;
+        self.effects.monitor.observe(&Event::Aborted(&permit.transaction().label))?;
+        Ok(found)
+    }
+
+    pub(crate) async fn open_writer(&self, id: &SinkId, lane: Lane) -> Result<Writer, Stop> {
+        self.sink(id)?.open_writer(lane).await.map_err(|error| Stop::from_plugin(id, error))
+    }
+}

@@ -1,0 +1,294 @@
+//! Makes every call that changes a target, the state store or a spool folder. The crate's clippy
+//! settings forbid these calls in other files, so each passes the lease check, the invariants'
+//! monitor and two fault points. Marks and the removal of spools need only the points.
+
+use std::io;
+use std::time::Duration;
+
+use bytes::Bytes;
+use weir_protocol::invariants::Event;
+use weir_protocol::{AbortPermit, Attempt, Generation, RightToCommit, SinkId, Transaction, Verdict};
+use weir_records::{AbortAnswer, Batch, CommitFailure, Committer, Input, OpenWriter, PluginError, Prepared, Rejection, Sender, Writer};
+
+use crate::base::faults;
+use crate::base::lease::Lease;
+use crate::base::stop::Stop;
+use crate::effects::monitor::SharedMonitor;
+use crate::writing::deferred::Folder;
+use crate::writing::window::{FileKind, FileName, StateStore, patiently};
+
+/// A call that changes something at a target, in the state store or in a spool folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Effect {
+    /// An epoch's transaction begins.
+    Begin,
+    /// A batch is written to it.
+    Invoke,
+    /// It is prepared.
+    Precommit,
+    /// A transaction of replayed records begins, for a repair or a search for refused records.
+    RefillBegin,
+    /// A batch is written to a replay transaction.
+    RefillInvoke,
+    /// A replay transaction is prepared.
+    RefillPrecommit,
+    /// A prepared transaction is made visible.
+    Commit,
+    /// An undecided transaction is aborted.
+    Abort,
+    /// A sink works on records that it has committed.
+    Tick,
+    /// A window's rows or late records are written to a file.
+    WriteOutput,
+    /// A window's state is written to a file.
+    WriteState,
+    /// A file that is no longer needed is removed.
+    RemoveFile,
+    /// A deferred sink sends one part, within a commit.
+    Send,
+    /// The number of accepted parts is noted.
+    WriteMark,
+    /// A refused part is written to a file.
+    SetAside,
+    /// A spool and its mark are removed.
+    RemoveSpool,
+}
+
+impl Effect {
+    /// Every effect.
+    pub const ALL: [Effect; 16] = [
+        Effect::Begin,
+        Effect::Invoke,
+        Effect::Precommit,
+        Effect::RefillBegin,
+        Effect::RefillInvoke,
+        Effect::RefillPrecommit,
+        Effect::Commit,
+        Effect::Abort,
+        Effect::Tick,
+        Effect::WriteOutput,
+        Effect::WriteState,
+        Effect::RemoveFile,
+        Effect::Send,
+        Effect::WriteMark,
+        Effect::SetAside,
+        Effect::RemoveSpool,
+    ];
+
+    /// Its two fault points: immediately before the call, and before its answer is handled.
+    pub fn points(self) -> [&'static str; 2] {
+        match self {
+            Effect::Begin => ["sink.begin.before", "sink.begin.after"],
+            Effect::Invoke => ["sink.invoke.before", "sink.invoke.after"],
+            Effect::Precommit => ["sink.precommit.before", "sink.precommit.after"],
+            Effect::RefillBegin => ["sink.refill-begin.before", "sink.refill-begin.after"],
+            Effect::RefillInvoke => ["sink.refill-invoke.before", "sink.refill-invoke.after"],
+            Effect::RefillPrecommit => ["sink.refill-precommit.before", "sink.refill-precommit.after"],
+            Effect::Commit => ["sink.commit.before", "sink.commit.after"],
+            Effect::Abort => ["sink.abort.before", "sink.abort.after"],
+            Effect::Tick => ["sink.tick.before", "sink.tick.after"],
+            Effect::WriteOutput => ["state.write-output.before", "state.write-output.after"],
+            Effect::WriteState => ["state.write-state.before", "state.write-state.after"],
+            Effect::RemoveFile => ["state.remove.before", "state.remove.after"],
+            Effect::Send => ["sink.send.before", "sink.send.after"],
+            Effect::WriteMark => ["spool.write-mark.before", "spool.write-mark.after"],
+            Effect::SetAside => ["spool.set-aside.before", "spool.set-aside.after"],
+            Effect::RemoveSpool => ["spool.remove.before", "spool.remove.after"],
+        }
+    }
+}
+
+/// The origin of a transaction's records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Fill {
+    /// New records from the source.
+    Epoch,
+    /// Records that were read before.
+    Again,
+}
+
+impl Fill {
+    fn begin(self) -> Effect {
+        match self {
+            Fill::Epoch => Effect::Begin,
+            Fill::Again => Effect::RefillBegin,
+        }
+    }
+
+    fn invoke(self) -> Effect {
+        match self {
+            Fill::Epoch => Effect::Invoke,
+            Fill::Again => Effect::RefillInvoke,
+        }
+    }
+
+    fn precommit(self) -> Effect {
+        match self {
+            Fill::Epoch => Effect::Precommit,
+            Fill::Again => Effect::RefillPrecommit,
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) enum EffectError {
+    /// It was not started: this host may not, or an invariant forbids it.
+    Forbidden(Stop),
+    /// The plugin was called and failed.
+    Plugin(PluginError),
+}
+
+impl EffectError {
+    /// Converts an error that happened before the decision.
+    pub(crate) fn stop(self, sink: &SinkId) -> Stop {
+        match self {
+            EffectError::Forbidden(stop) => stop,
+            EffectError::Plugin(error) => Stop::from_plugin(sink, error),
+        }
+    }
+}
+
+/// The lease and the invariants' monitor of the acting generation.
+#[derive(Clone, Debug)]
+pub(crate) struct Effects {
+    pub(crate) lease: Lease,
+    pub(crate) monitor: SharedMonitor,
+    pub(crate) generation: Generation,
+    pub(crate) schemas: std::sync::Arc<crate::effects::schemas::Schemas>,
+}
+
+#[expect(clippy::disallowed_methods, reason = "this is the place where the calls are made")]
+impl Effects {
+    pub(crate) async fn begin(
+        &self,
+        fill: Fill,
+        mut writer: Writer,
+        transaction: &Transaction,
+        attempt: Attempt,
+    ) -> Result<OpenWriter, EffectError> {
+        let event = Event::Begin { transaction, generation: self.generation, attempt };
+        let after = self.before(fill.begin(), Some(event)).await?;
+        writer.announce(self.schemas.awaited_by(&transaction.sink));
+        let answer = writer.begin(transaction).await;
+        faults::point(after);
+        answer.map_err(EffectError::Plugin)
+    }
+
+    pub(crate) async fn invoke(&self, fill: Fill, writer: &mut OpenWriter, batch: &Batch) -> Result<Vec<Rejection>, EffectError> {
+        let after = self.before(fill.invoke(), None).await?;
+        let declared = self.schemas.declare(&writer.transaction().sink, batch);
+        let batch = declared.as_deref().unwrap_or(batch);
+        let answer = writer.invoke(batch).await;
+        faults::point(after);
+        answer
+            .inspect_err(|error| self.schemas.failed(&writer.transaction().sink, batch.schema.clone(), error))
+            .map_err(EffectError::Plugin)
+    }
+
+    pub(crate) async fn precommit(&self, fill: Fill, writer: OpenWriter) -> Result<(Writer, Prepared), EffectError> {
+        let after = self.before(fill.precommit(), None).await?;
+        self.schemas.prepared(&writer.transaction().sink);
+        let answer = writer.precommit().await;
+        faults::point(after);
+        answer.map_err(EffectError::Plugin)
+    }
+
+    /// The outer error means that the call was not made. It drops the permit, because no retry
+    /// follows.
+    pub(crate) async fn commit<P: RightToCommit>(
+        &self,
+        committer: &mut Committer,
+        permit: P,
+    ) -> Result<Result<Verdict, Box<CommitFailure<P>>>, Stop> {
+        let label = permit.transaction().label.clone();
+        let after = self.allow(Effect::Commit, Some(Event::Commit(&label))).await?;
+        let answer = committer.commit(permit).await;
+        faults::point(after);
+        Ok(answer)
+    }
+
+    pub(crate) async fn abort(&self, committer: &mut Committer, permit: &AbortPermit) -> Result<AbortAnswer, EffectError> {
+        let after = self.before(Effect::Abort, Some(Event::Abort(&permit.transaction().label))).await?;
+        let answer = committer.abort(permit).await;
+        faults::point(after);
+        answer.map_err(EffectError::Plugin)
+    }
+
+    pub(crate) async fn tick(&self, committer: &mut Committer, last: bool) -> Result<Option<Duration>, EffectError> {
+        let after = self.before(Effect::Tick, None).await?;
+        let answer = committer.tick(last).await;
+        faults::point(after);
+        answer.map_err(EffectError::Plugin)
+    }
+
+    pub(crate) async fn write_file(&self, store: &dyn StateStore, file: &FileName, contents: Bytes) -> Result<(), Stop> {
+        let after = self.allow(if file.kind == FileKind::State { Effect::WriteState } else { Effect::WriteOutput }, None).await?;
+        let name = file.to_string();
+        let answer = patiently(&self.lease, store, &format!("write {name}"), || store.create(&name, contents.clone())).await;
+        faults::point(after);
+        answer
+    }
+
+    pub(crate) async fn remove_file(&self, store: &dyn StateStore, file: &FileName) -> Result<(), Stop> {
+        let name = file.to_string();
+        let after = self.allow(Effect::RemoveFile, Some(Event::RemoveFile { name: &name, epoch: file.epoch })).await?;
+        let answer = patiently(&self.lease, store, &format!("remove {name}"), || store.remove(&name)).await;
+        faults::point(after);
+        answer
+    }
+
+    async fn before(&self, effect: Effect, event: Option<Event<'_>>) -> Result<&'static str, EffectError> {
+        self.allow(effect, event).await.map_err(EffectError::Forbidden)
+    }
+
+    /// Waits for the lease, checks with the monitor, passes the first fault point, and returns the
+    /// second. The caller must make the call without another await, so that the lease check is
+    /// fresh.
+    async fn allow(&self, effect: Effect, event: Option<Event<'_>>) -> Result<&'static str, Stop> {
+        let [before, after] = effect.points();
+        self.lease.ready().await.map_err(Stop::from_lease)?;
+        if let Some(event) = event {
+            self.monitor.observe(&event)?;
+        }
+        faults::point(before);
+        Ok(after)
+    }
+}
+
+/// Sends one part. The monitor has seen the commit that it belongs to.
+#[expect(clippy::disallowed_methods, reason = "this is the place where the calls are made")]
+pub(crate) async fn send(lease: &Lease, sender: &mut Sender, key: &str, input: &Input, part: &[Batch]) -> Result<(), EffectError> {
+    lease.ready().await.map_err(|lost| EffectError::Forbidden(Stop::from_lease(lost)))?;
+    between_points(Effect::Send, sender.send(key, input, part)).await.map_err(EffectError::Plugin)
+}
+
+/// The outer error means that the call was not made.
+#[expect(clippy::disallowed_methods, reason = "this is the place where the calls are made")]
+pub(crate) async fn set_aside(lease: &Lease, folder: &dyn Folder, name: &str, lines: Bytes) -> Result<io::Result<()>, Stop> {
+    lease.ready().await.map_err(Stop::from_lease)?;
+    Ok(between_points(Effect::SetAside, folder.publish(name, lines)).await)
+}
+
+/// A mark is true whichever host writes it.
+#[expect(clippy::disallowed_methods, reason = "this is the place where the calls are made")]
+pub(crate) async fn write_mark(folder: &dyn Folder, name: &str, mark: Bytes) -> io::Result<()> {
+    between_points(Effect::WriteMark, folder.overwrite(name, mark)).await
+}
+
+/// No later generation needs these files, so a replaced host may remove them, too.
+#[expect(clippy::disallowed_methods, reason = "this is the place where the calls are made")]
+pub(crate) async fn remove_spool(folder: &dyn Folder, [spool, mark]: [String; 2]) -> io::Result<()> {
+    let both = async {
+        folder.remove(&spool).await?;
+        folder.remove(&mark).await
+    };
+    between_points(Effect::RemoveSpool, both).await
+}
+
+async fn between_points<T>(effect: Effect, call: impl Future<Output = T>) -> T {
+    let [before, after] = effect.points();
+    faults::point(before);
+    let answer = call.await;
+    faults::point(after);
+    answer
+}

@@ -1,0 +1,224 @@
+//! Re-reads records into a new transaction, to repair a lost handle or to find records that a
+//! target refuses.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use tokio::sync::RwLock;
+use weir_protocol::invariants::Event;
+use weir_protocol::{Attempt, AttemptRecord, Epoch, Label, Lane, RejectedRecord, SinkId, Slice, SplitId, Transaction};
+use weir_records::{Batch, OpenWriter, Prepared, Writer};
+
+use crate::base::ask;
+use crate::base::slice::GrowingSlice;
+use crate::base::stop::Stop;
+use crate::effects::context::Context;
+use crate::effects::effect::{EffectError, Effects, Fill};
+use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader, Undecodable};
+
+/// Transactions of one generation other than the first of their sink, lane and epoch. Each is
+/// durable in the ledger before it begins, so that a sweep knows of it.
+#[derive(Default)]
+pub(crate) struct Attempts {
+    /// The newest attempt of each sink, lane and epoch that has one beside the first.
+    newest: Mutex<BTreeMap<(SinkId, Lane, Epoch), Attempt>>,
+    /// Attempts aborted since the last one was recorded. The next record removes them from the
+    /// ledger. Otherwise frequent searches would leave thousands a day to abort again after a
+    /// crash.
+    aborted: Mutex<Vec<Label>>,
+}
+
+impl Context {
+    /// Records the next attempt. Waits for an unreachable ledger until the lease is lost.
+    pub(crate) async fn next_attempt(&self, sink: &SinkId, lane: Lane, epoch: Epoch) -> Result<(Transaction, Attempt), Stop> {
+        let attempt = self.attempts.count(sink, lane, epoch);
+        let transaction = self.labels.transaction(sink, self.effects.generation, epoch, lane, attempt)?;
+        let record = AttemptRecord { sink: sink.clone(), lane, epoch, attempt };
+        let aborted = std::mem::take(&mut *self.attempts.aborted.lock().unwrap_or_else(PoisonError::into_inner));
+        let what = format!("the attempt {} is recorded", transaction.label);
+        let send = || self.ledger.record_attempt(&self.pipeline, self.effects.generation, &record, &aborted);
+        ask::until_answered(&self.effects.lease, &what, send).await?.map_err(Stop::from_ledger)?;
+        self.effects.monitor.observe(&Event::AttemptRecorded(&transaction))?;
+        Ok((transaction, attempt))
+    }
+}
+
+impl Attempts {
+    /// Notes an aborted attempt of this generation. It was prepared or refused with `bad-data`, so
+    /// it has no request in flight.
+    pub(crate) fn aborted(&self, label: &Label) {
+        self.aborted.lock().unwrap_or_else(PoisonError::into_inner).push(label.clone());
+    }
+
+    fn count(&self, sink: &SinkId, lane: Lane, epoch: Epoch) -> Attempt {
+        let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+        let attempt = newest.entry((sink.clone(), lane, epoch)).or_insert(Attempt::FIRST);
+        *attempt = Attempt(attempt.0.saturating_add(1));
+        *attempt
+    }
+}
+
+/// Reads slices of decided or filled epochs again.
+#[derive(Clone)]
+pub(crate) struct Replay {
+    pub(crate) source: Arc<RwLock<Box<dyn Source>>>,
+    pub(crate) limits: BatchLimits,
+    pub(crate) effects: Effects,
+}
+
+/// A cursor over slices to re-read.
+pub(crate) struct ReplayCursor<'a> {
+    replay: &'a Replay,
+    left: std::slice::Iter<'a, Slice>,
+    under_way: Option<SliceReplay<'a>>,
+}
+
+pub(crate) enum Reread {
+    Batch(Batch),
+    Undecodable(Undecodable),
+}
+
+/// A slice whose records are being read.
+struct SliceReplay<'a> {
+    slice: &'a Slice,
+    reader: Box<dyn SplitReader>,
+    /// The slice as re-read so far.
+    found: GrowingSlice,
+}
+
+impl ReplayCursor<'_> {
+    /// The next batch in slice order, or `None` at the end. Each slice is compared with its first
+    /// read (EO-8), and fails with [`Stop::range_gone`] or [`Stop::range_changed`]. Skips
+    /// undecodable records, which no sink received.
+    pub(crate) async fn next(&mut self) -> Result<Option<Batch>, Stop> {
+        loop {
+            match self.next_of_any().await? {
+                Some(Reread::Batch(batch)) => return Ok(Some(batch)),
+                Some(Reread::Undecodable(_)) => {}
+                None => return Ok(None),
+            }
+        }
+    }
+
+    /// The same, with the records that cannot be decoded.
+    pub(crate) async fn next_of_any(&mut self) -> Result<Option<Reread>, Stop> {
+        loop {
+            let mut current = match self.under_way.take() {
+                Some(current) => current,
+                None => match self.left.next() {
+                    Some(slice) => self.replay.open(slice).await?,
+                    None => return Ok(None),
+                },
+            };
+            if let Some(read) = self.replay.read(&mut current).await? {
+                self.under_way = Some(current);
+                return Ok(Some(read));
+            }
+            self.replay.compare(current).await?;
+        }
+    }
+}
+
+impl Replay {
+    /// Everything that the slices hold.
+    pub(crate) fn again<'a>(&'a self, slices: &'a [Slice]) -> ReplayCursor<'a> {
+        ReplayCursor { replay: self, left: slices.iter(), under_way: None }
+    }
+
+    async fn open<'a>(&self, slice: &'a Slice) -> Result<SliceReplay<'a>, Stop> {
+        let opened = self.source.read().await.replay(slice).await;
+        let reader = match opened {
+            Ok(reader) => reader,
+            Err(error) => return Err(self.gone(slice, error).await),
+        };
+        let found = GrowingSlice::new(Slice { first: reader.next_record(), ..slice.clone() });
+        Ok(SliceReplay { slice, reader, found })
+    }
+
+    async fn read(&self, SliceReplay { slice, reader, found }: &mut SliceReplay<'_>) -> Result<Option<Reread>, Stop> {
+        while let left @ 1.. = slice.records.saturating_sub(found.slice.records) {
+            // Records may have to be taken out, so a batch has to say where each ends.
+            let records = self.limits.records.min(u32::try_from(left).unwrap_or(u32::MAX));
+            match reader.read(&BatchLimits { records, ends: true, ..self.limits }).await {
+                Ok(Read::Batch(batch)) => {
+                    found.add(batch.first, batch.count.into(), &batch.bytes);
+                    return Ok(Some(Reread::Batch(batch)));
+                }
+                Ok(Read::Undecodable(bad)) => {
+                    found.add(bad.record, 1, &bad.bytes);
+                    return Ok(Some(Reread::Undecodable(bad)));
+                }
+                // The comparison shows whether this gap was there the first time.
+                Ok(Read::Skipped) => {}
+                Ok(Read::Idle | Read::End) => break,
+                Err(error) => return Err(self.gone(slice, error).await),
+            }
+        }
+        Ok(None)
+    }
+
+    /// Checks that the re-read slice equals the original.
+    async fn compare(&self, current: SliceReplay<'_>) -> Result<(), Stop> {
+        let (slice, found) = (current.slice, current.found.done());
+        if found != *slice {
+            let place = self.source.read().await.describe(&slice.split, slice.from.as_ref());
+            return Err(Stop::range_changed(slice, &found, &place));
+        }
+        Ok(self.effects.monitor.observe(&Event::Replay { decided: slice, found: &found })?)
+    }
+
+    async fn gone(&self, slice: &Slice, error: SourceError) -> Stop {
+        if error.retry {
+            return Stop::from_source(&slice.split, error);
+        }
+        let place = self.source.read().await.describe(&slice.split, slice.from.as_ref());
+        Stop::range_gone(slice, &place, &error)
+    }
+
+    /// Begins a transaction, fills it with the records that `keep` selects, and prepares it.
+    pub(crate) async fn fill(
+        &self,
+        writer: Writer,
+        (transaction, attempt): (&Transaction, Attempt),
+        slices: &[Slice],
+        keep: Keep<'_>,
+    ) -> Result<(Writer, Prepared), EffectError> {
+        let mut open = self.effects.begin(Fill::Again, writer, transaction, attempt).await?;
+        if let Err(error) = self.write(&mut open, slices, keep).await {
+            // Close the writer, so that none of its requests takes effect after the abort.
+            if let Err(error) = open.close().await {
+                tracing::debug!(sink = %transaction.sink, %error, "a writer did not close in time");
+            }
+            return Err(error);
+        }
+        self.effects.precommit(Fill::Again, open).await
+    }
+
+    async fn write(&self, open: &mut OpenWriter, slices: &[Slice], keep: Keep<'_>) -> Result<(), EffectError> {
+        let mut again = self.again(slices);
+        while let Some(batch) = again.next().await.map_err(EffectError::Forbidden)? {
+            let parts = batch.without(|record| !keep(&batch.split, record));
+            let parts = parts.ok_or_else(|| EffectError::Forbidden(Stop::internal(format!("a batch of {} cannot be cut", batch.split))))?;
+            for part in parts {
+                let rejected = self.effects.invoke(Fill::Again, open, &part).await?;
+                if let Some(rejection) = rejected.first() {
+                    let (sink, record) = (&open.transaction().sink, part.first + u64::from(rejection.index));
+                    return Err(EffectError::Forbidden(Stop::rejected_again(sink, &part.split, record, &rejection.reason)));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Which records of the slices a transaction gets.
+pub(crate) type Keep<'a> = &'a (dyn Fn(&SplitId, u64) -> bool + Send + Sync);
+
+/// Indexes rejected records by split.
+pub(crate) fn by_split(rejected: &[RejectedRecord]) -> BTreeMap<SplitId, BTreeSet<u64>> {
+    let mut found: BTreeMap<SplitId, BTreeSet<u64>> = BTreeMap::new();
+    for record in rejected {
+        found.entry(record.split.clone()).or_default().insert(record.record);
+    }
+    found
+}

@@ -1,0 +1,102 @@
+//! The schemas that sinks see, and those that wait for DDL. Design note 35 has the protocol.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use weir_protocol::{Generation, SinkId};
+use weir_records::schema::{self, Memo, Schema};
+use weir_records::{Batch, Format, Input, PluginError};
+use weir_steps::{Inputs, Steps};
+
+use crate::base::signs;
+
+/// The pipeline's `types`, as they apply to one sink.
+#[derive(Debug)]
+pub struct Declared {
+    types: Schema,
+    input: Input,
+    memo: Mutex<Memo>,
+}
+
+impl Declared {
+    /// `None` if the sink has none.
+    pub fn new(steps: &Steps, inputs: &Inputs, sink: &SinkId) -> Option<Self> {
+        let is_late = steps.window.as_ref().is_some_and(|window| window.late.as_ref() == Some(sink));
+        let (types, input) = (steps.declared_for(sink), if is_late { &inputs.window } else { &inputs.sinks });
+        (types.id() != 0).then(|| Self { types, input: input.clone(), memo: Mutex::default() })
+    }
+
+    /// Adds them to the records' own schema.
+    pub fn over(&self, own: Option<&Schema>) -> Option<Arc<Schema>> {
+        lock(&self.memo).get(own.unwrap_or(&Schema::default()), |own| {
+            let all = own.with_declared(&self.types);
+            Some(if self.input.format == Format::Csv { schema::of_header(&all, &self.input.columns) } else { all })
+        })
+    }
+}
+
+/// The schemas at which sinks have asked for a new beginning. It outlasts generations.
+#[derive(Debug, Default)]
+pub(crate) struct Awaited(Mutex<BTreeMap<(SinkId, u64), Entry>>);
+
+#[derive(Debug)]
+struct Entry {
+    schema: Arc<Schema>,
+    since: Generation,
+    is_new: bool,
+}
+
+impl Awaited {
+    /// Whether one was added since the last call.
+    pub(crate) fn take_news(&self) -> bool {
+        lock(&self.0).values_mut().map(|entry| std::mem::take(&mut entry.is_new)).max() == Some(true)
+    }
+}
+
+/// The schemas of one generation.
+#[derive(Debug)]
+pub(crate) struct Schemas {
+    pub(crate) declared: BTreeMap<SinkId, Declared>,
+    pub(crate) awaited: Arc<Awaited>,
+    pub(crate) generation: Generation,
+    /// Whether a sink has asked for those of the records.
+    pub(crate) are_wanted: bool,
+}
+
+impl Schemas {
+    pub(crate) fn of(&self, sink: &SinkId, batch: &Batch) -> Option<Arc<Schema>> {
+        self.declared.get(sink).map_or_else(|| batch.schema.clone(), |declared| declared.over(batch.schema.as_deref()))
+    }
+
+    /// The batch with the declared types, if the sink has some.
+    #[inline]
+    pub(crate) fn declare(&self, sink: &SinkId, batch: &Batch) -> Option<Box<Batch>> {
+        self.declared.contains_key(sink).then(|| Box::new(Batch { schema: self.of(sink, batch), ..batch.clone() }))
+    }
+
+    pub(crate) fn awaited_by(&self, sink: &SinkId) -> Vec<Arc<Schema>> {
+        lock(&self.awaited.0).iter().filter(|((id, _), _)| id == sink).map(|(_, entry)| entry.schema.clone()).collect()
+    }
+
+    /// Awaits the schema of a failed call, if the sink says so.
+    pub(crate) fn failed(&self, sink: &SinkId, schema: Option<Arc<Schema>>, error: &PluginError) {
+        if let Some(schema) = schema.filter(|_| needs_columns(error)) {
+            let (since, mut all) = (self.generation, lock(&self.awaited.0));
+            all.entry((sink.clone(), schema.id())).or_insert(Entry { schema, since, is_new: true }).since = since;
+        }
+    }
+
+    /// That transaction's `begin` has seen the schemas of earlier generations.
+    pub(crate) fn prepared(&self, sink: &SinkId) {
+        lock(&self.awaited.0).retain(|(id, _), entry| id != sink || entry.since == self.generation);
+    }
+}
+
+/// Whether the sink must see the call's schema in its next `begin`.
+pub fn needs_columns(error: &PluginError) -> bool {
+    error.message().starts_with(signs::NEW_COLUMNS)
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,115 @@
+//! A queue as a source with one split. A position is the number of the next record.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use weir_ledger::codes::LEDGER_UNAVAILABLE;
+use weir_ledger::queues::{Queue, Queues};
+use weir_protocol::{Position, Positions, SplitId};
+use weir_records::batch::Metadata;
+use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader};
+use weir_records::{Format, Input};
+use weir_steps::output::{self, Entry};
+
+use crate::base::codes;
+
+const RECORDS_PER_READ: u64 = 250;
+
+/// A record as the ledger keeps it.
+pub fn encode(value: Option<&[u8]>, metadata: Option<Metadata<'_>>) -> Vec<u8> {
+    // Bytes and numbers cannot fail to serialize.
+    postcard::to_extend(&Entry { value, metadata, rejected: None }, Vec::new()).unwrap_or_default()
+}
+
+/// It ends where its queue ended at first.
+#[derive(Clone)]
+pub struct QueueSource {
+    /// The queue.
+    pub queue: Queue,
+    /// Its ledger.
+    pub store: Arc<dyn Queues>,
+}
+
+impl std::fmt::Debug for QueueSource {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.queue.fmt(f)
+    }
+}
+
+impl QueueSource {
+    /// The format of its records.
+    pub fn input(&self) -> Input {
+        serde_json::from_str(&self.queue.format).unwrap_or(Input { format: Format::Opaque, columns: Vec::new() })
+    }
+
+    fn damaged(&self) -> SourceError {
+        SourceError::stop(codes::RANGE_GONE, format!("the ledger no longer has the records of {}", self.queue.id))
+    }
+}
+
+#[async_trait]
+impl Source for QueueSource {
+    fn identity(&self) -> String {
+        format!("dead letters of {}", self.queue.pipeline)
+    }
+
+    fn bounded(&self) -> bool {
+        true
+    }
+
+    async fn prepare(&mut self) -> Result<Input, SourceError> {
+        serde_json::from_str(&self.queue.format).map_err(|_| self.damaged())
+    }
+
+    async fn discover(&mut self, _: &Positions) -> Result<Vec<SplitId>, SourceError> {
+        Ok(vec![format!("replay:{}", self.queue.id).try_into().map_err(|_| self.damaged())?])
+    }
+
+    async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
+        let next = from.map_or(Ok(0), |from| from.0[..].try_into().map(u64::from_le_bytes)).map_err(|_| self.damaged())?;
+        Ok(Box::new(Reader { source: self.clone(), split: split.clone(), next, fetched: VecDeque::new() }))
+    }
+
+    async fn changed(&self) -> Result<(), SourceError> {
+        std::future::pending().await
+    }
+
+    fn describe(&self, _: &SplitId, _: Option<&Position>) -> String {
+        format!("the replayed {}", self.identity())
+    }
+}
+
+struct Reader {
+    source: QueueSource,
+    split: SplitId,
+    next: u64,
+    fetched: VecDeque<Vec<u8>>,
+}
+
+#[async_trait]
+impl SplitReader for Reader {
+    async fn read(&mut self, limits: &BatchLimits) -> Result<Read, SourceError> {
+        let QueueSource { queue, store } = &self.source;
+        if self.fetched.is_empty() && self.next < queue.waiting.end {
+            let count = RECORDS_PER_READ.min(queue.waiting.end - self.next);
+            let read = store.read(&queue.id, self.next..self.next + count).await;
+            let bodies = read.map_err(|error| SourceError { code: LEDGER_UNAVAILABLE, message: error.to_string(), retry: true })?;
+            self.fetched = Some(bodies).filter(|bodies| bodies.len() as u64 == count).ok_or_else(|| self.source.damaged())?.into();
+        }
+        let entries: Result<Vec<Entry<'_>>, _> = self.fetched.iter().map(|body| postcard::from_bytes(body)).collect();
+        let entries = entries.map_err(|_| self.source.damaged())?;
+        let (read, count) = output::cut(entries.into_iter(), (&self.split, self.next), limits, || self.source.identity());
+        self.fetched.drain(..count);
+        self.next += count as u64;
+        Ok(read)
+    }
+
+    fn position(&self) -> Position {
+        Position(self.next.to_le_bytes().to_vec().into())
+    }
+
+    fn next_record(&self) -> u64 {
+        self.next
+    }
+}

@@ -1,0 +1,110 @@
+//! Pipelines that are in the ledger but missing from the configuration. Their decided transactions
+//! stay uncommitted, so every start and `weir check --connect` look for them.
+
+use std::collections::BTreeMap;
+
+use weir_ledger::{LedgerError, PipelineSummary, Times};
+use weir_protocol::{PipelineFacts, PipelineId};
+
+use crate::base::stop::{self, Stop};
+use crate::running::host::Pipeline;
+use crate::status::owed::Owed;
+use crate::status::progress::{PipelineState, Publisher};
+
+/// The ledger's record of a pipeline.
+pub type Known = Option<(PipelineFacts, Times)>;
+
+/// A pipeline that is missing from the configuration.
+#[derive(Debug)]
+pub struct Missing {
+    /// Its name.
+    pub pipeline: PipelineId,
+    /// The configuration file that it ran with last, where the ledger knows it.
+    ran_with: Option<String>,
+    owed: Owed,
+    decided: u64,
+    /// New pipelines with the same source.
+    begun_anew: Vec<PipelineId>,
+    /// It was taken out of this very file, so no other configuration will run it.
+    taken_out: bool,
+}
+
+/// The pipelines of the ledger that the configuration does not have.
+pub fn names<'a>(configured: &'a BTreeMap<PipelineId, Pipeline>, known: &'a [PipelineSummary]) -> impl Iterator<Item = &'a PipelineId> {
+    known.iter().map(|summary| &summary.pipeline).filter(|pipeline| {
+        !configured.contains_key(pipeline) && !configured.keys().any(|id| crate::ports::queue::is_of(pipeline.as_str(), id.as_str()))
+    })
+}
+
+/// Assesses a missing pipeline. Returns a message if its facts cannot be read, and `None` if the
+/// ledger no longer has it.
+pub fn judge(
+    pipeline: &PipelineId,
+    found: Result<Known, LedgerError>,
+    configured: &BTreeMap<PipelineId, Pipeline>,
+    known: &[PipelineSummary],
+) -> Option<Result<Missing, String>> {
+    let owed = |(facts, times): (PipelineFacts, Times)| Ok((Owed::of(&facts, &times)?, facts));
+    let (owed, facts) = match found.and_then(|known| known.map(owed).transpose()) {
+        Ok(known) => known?,
+        Err(error) => {
+            return Some(Err(format!(
+                "cannot read the obligations of pipeline {pipeline}, which this configuration does not have: {error}"
+            )));
+        }
+    };
+    let is_new = |id: &PipelineId| !known.iter().any(|summary| summary.pipeline == *id);
+    let new = configured.iter().filter(|(id, _)| is_new(id));
+    let same = new.filter(|(_, new)| reads(new).is_some_and(|source| source == facts.manifest.source));
+    let ran_with = facts.manifest.past.config.clone();
+    Some(Ok(Missing {
+        pipeline: pipeline.clone(),
+        owed,
+        decided: facts.head.epoch.0,
+        begun_anew: same.map(|(id, _)| id.clone()).collect(),
+        taken_out: ran_with.as_ref().is_some_and(|file| configured.values().any(|pipeline| pipeline.settings.file == *file)),
+        ran_with,
+    }))
+}
+
+/// The identity of a pipeline's source. Opens nothing.
+fn reads(pipeline: &Pipeline) -> Option<String> {
+    pipeline.endpoints.source().ok().map(|source| source.identity())
+}
+
+impl Missing {
+    /// The error for a pipeline that was removed from this file while it owed commits. One that
+    /// another file may run only gets [`Missing::warnings`].
+    pub fn refusal(&self) -> Option<Stop> {
+        (self.taken_out && !self.owed.transactions.is_empty()).then(|| Stop::missing(&self.shown()))
+    }
+
+    /// Warnings for the operator.
+    pub fn warnings(&self) -> Vec<String> {
+        let owes = !self.owed.is_nothing();
+        let owing = (owes && self.refusal().is_none()).then(|| self.shown().to_string());
+        let (old, decided) = (&self.pipeline, self.decided);
+        let again = self.begun_anew.iter().filter(|_| decided > 0).map(|new| {
+            format!(
+                "pipeline {new} is new and reads its source from the beginning. Pipeline {old}, which this configuration does not have any more, has read the same source \
+                 up to epoch {decided}. If {new} is {old} under another name, every record is written again: give it its old name back"
+            )
+        });
+        owing.into_iter().chain(again).collect()
+    }
+
+    /// Shows the pipeline as stopped in `/health`, the metrics and the final report.
+    pub fn publish(&self, publisher: &Publisher, stop: &Stop) {
+        publisher.update(|progress| {
+            progress.state = PipelineState::Stopped;
+            progress.decided = self.decided;
+            progress.unconfirmed = u32::try_from(self.owed.transactions.len()).unwrap_or(u32::MAX);
+            progress.sweeps = u32::try_from(self.owed.sweeps.len()).unwrap_or(u32::MAX);
+            progress.failed(stop);
+        });
+    }
+
+    fn shown(&self) -> stop::Missing<'_> {
+        stop::Missing { pipeline: &self.pipeline, ran_with: self.ran_with.as_deref(), owed: &self.owed }
+    }
+}

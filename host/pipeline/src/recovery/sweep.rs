@@ -1,0 +1,219 @@
+//! Aborts transactions that earlier generations may have left, while the current generation runs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+use weir_protocol::decide::still_writes_there;
+use weir_protocol::invariants::Event;
+use weir_protocol::{AbortPermit, Durable, Generation, PipelineFacts, PreparedHandle, SweepDebt};
+
+use crate::base::lease::Predecessor;
+use crate::base::stop::Stop;
+use crate::base::{ask, clock};
+use crate::effects::commit::Aborted;
+use crate::effects::context::Context;
+
+/// A message to the driver.
+#[derive(Debug)]
+pub(crate) enum Report {
+    /// Every label of every debt has been aborted once. This removes the prepared transactions of
+    /// earlier hosts, and detects visible transactions that were never decided. The driver may now
+    /// decide epochs.
+    FirstPass,
+    /// An at-most-once transaction that was prepared when its host ended is lost, or its outcome
+    /// can no longer be determined.
+    Lost { once: Box<PreparedHandle>, reason: &'static str },
+    /// A debt is paid and removed from the ledger.
+    Paid(Generation),
+}
+
+/// The reason reported for a lost transaction that a sweep aborts.
+const LEFT_BY_A_HOST: &str = "its host ended before it was known to be committed, and its target does not show it";
+/// The same where `abandon` names the target.
+const GIVEN_UP: &str = "its host ended before it was known to be committed, and its target is given up";
+
+/// How long after a lane was cut off a blocking call of its instances may still take effect on this
+/// machine.
+const CUT_OFF_SETTLE: Duration = Duration::from_secs(5);
+
+/// Concurrent aborts per debt. After repeated crashes, a host has many to make before it can
+/// continue.
+const ABORTS_AT_ONCE: usize = 8;
+
+/// The times at which earlier generations stopped sending requests.
+#[derive(Clone, Debug)]
+pub(crate) struct QuietTimes {
+    /// When this process took the lease.
+    earlier_processes: Instant,
+    /// The state of the previous process at that time.
+    predecessor: Predecessor,
+    /// When each generation of this process closed, and whether it cut off a call.
+    ours: BTreeMap<Generation, (Instant, bool)>,
+}
+
+impl QuietTimes {
+    /// This process has run none yet.
+    pub(crate) fn since(lease_taken: Instant, predecessor: Predecessor) -> Self {
+        Self { earlier_processes: lease_taken, predecessor, ours: BTreeMap::new() }
+    }
+
+    /// A generation of this process has been closed now.
+    pub(crate) fn add(&mut self, generation: Generation, cut_off: bool) {
+        self.ours.insert(generation, (clock::now(), cut_off));
+    }
+
+    /// Whether a generation that needs a sweep may belong to a silent host that is still alive. The
+    /// manifest passes the answer on to later processes until the earlier debts are paid.
+    pub(crate) fn may_be_alive(&self, facts: &PipelineFacts) -> bool {
+        let newest = facts.undecided_may_exist.then_some(facts.generation);
+        let owing = facts.debts.iter().map(|debt| debt.generation).chain(newest);
+        let others_owe = owing.into_iter().any(|generation| !self.ours.contains_key(&generation));
+        others_owe && (self.predecessor == Predecessor::Silent || facts.manifest.after_silence)
+    }
+
+    /// The time after which no request of a generation can take effect. A silent host starts no
+    /// call after it loses the lease, but a running call can last up to its time limit.
+    fn quiet_at(&self, debt: &SweepDebt, after_silence: bool) -> Instant {
+        let settle = Duration::from_millis(u64::from(debt.settle_ms()));
+        match self.ours.get(&debt.generation) {
+            Some((closed, true)) => *closed + settle.max(CUT_OFF_SETTLE),
+            Some((closed, false)) => *closed + settle,
+            None if after_silence => self.earlier_processes + Duration::from_millis(debt.call_ms()) + settle.max(CUT_OFF_SETTLE),
+            None => self.earlier_processes + settle,
+        }
+    }
+}
+
+/// The driver's side of a running sweep.
+pub(crate) struct Sweeper {
+    /// Generations whose debt is unpaid.
+    debts: BTreeSet<Generation>,
+    has_passed_once: bool,
+    task: JoinHandle<()>,
+    reports: mpsc::UnboundedReceiver<Result<Report, Stop>>,
+}
+
+impl Sweeper {
+    pub(crate) fn start(context: Arc<Context>, facts: Durable<PipelineFacts>, gone: QuietTimes) -> Self {
+        let debts = facts.get().debts.iter().map(|debt| debt.generation).collect();
+        let (sender, reports) = mpsc::unbounded_channel();
+        let sweep = Sweep { context, facts, gone, reports: sender };
+        let task = tokio::spawn(async move { sweep.run().await.unwrap_or_else(|stop| sweep.report(Err(stop))) });
+        Self { debts, has_passed_once: false, task, reports }
+    }
+
+    pub(crate) fn debts(&self) -> usize {
+        self.debts.len()
+    }
+
+    /// Whether every leftover was aborted once.
+    pub(crate) fn has_passed_once(&self) -> bool {
+        self.has_passed_once
+    }
+
+    /// The next report. Pending for ever once the sweep is done. Cancel-safe.
+    pub(crate) async fn next(&mut self) -> Result<Report, Stop> {
+        if self.has_passed_once && self.debts.is_empty() {
+            return std::future::pending().await;
+        }
+        let report = self.reports.recv().await.ok_or_else(|| Stop::internal("the sweep has ended".to_owned()))??;
+        match &report {
+            Report::FirstPass => self.has_passed_once = true,
+            Report::Paid(generation) => drop(self.debts.remove(generation)),
+            Report::Lost { .. } => {}
+        }
+        Ok(report)
+    }
+
+    /// Ends the sweep, and returns the reports that are left.
+    pub(crate) fn close(&mut self) -> Vec<Report> {
+        self.task.abort();
+        std::iter::from_fn(|| self.reports.try_recv().ok()).flatten().collect()
+    }
+}
+
+struct Sweep {
+    context: Arc<Context>,
+    facts: Durable<PipelineFacts>,
+    gone: QuietTimes,
+    /// There is at most one report for each transaction of a debt.
+    reports: mpsc::UnboundedSender<Result<Report, Stop>>,
+}
+
+impl Sweep {
+    /// The driver may be gone, and then the debt simply stays.
+    fn report(&self, report: Result<Report, Stop>) {
+        let _ = self.reports.send(report);
+    }
+
+    /// Makes the first pass, and another one when everything must have settled.
+    async fn run(&self) -> Result<(), Stop> {
+        let mut settling = Vec::new();
+        for debt in &self.facts.get().debts {
+            let began = clock::now();
+            self.pass(debt).await?;
+            if began >= self.quiet_at(debt) {
+                self.pay(debt).await?;
+            } else {
+                settling.push(debt);
+            }
+        }
+        for permit in self.facts.in_other_lanes()? {
+            self.context.abort(&permit).await?;
+        }
+        self.report(Ok(Report::FirstPass));
+        if self.reports.is_closed() {
+            return Ok(());
+        }
+        settling.sort_by_key(|debt| self.quiet_at(debt));
+        for debt in settling {
+            clock::sleep(self.quiet_at(debt).saturating_duration_since(clock::now())).await;
+            self.pass(debt).await?;
+            self.pay(debt).await?;
+        }
+        Ok(())
+    }
+
+    fn quiet_at(&self, debt: &SweepDebt) -> Instant {
+        self.gone.quiet_at(debt, self.facts.get().manifest.after_silence)
+    }
+
+    /// Aborts every transaction that the generation may have left.
+    async fn pass(&self, debt: &SweepDebt) -> Result<(), Stop> {
+        let aborts = stream::iter(self.facts.sweep(debt)?).map(|permit| self.abort(debt, permit));
+        aborts.buffer_unordered(ABORTS_AT_ONCE).try_collect().await
+    }
+
+    async fn abort(&self, debt: &SweepDebt, permit: AbortPermit) -> Result<(), Stop> {
+        let label = &permit.transaction().label;
+        let facts = self.facts.get();
+        let (found, reason) = match still_writes_there(&debt.manifest, &facts.manifest, &permit.transaction().sink) {
+            true => (self.context.committers.abort(&permit).await?, LEFT_BY_A_HOST),
+            // The start would have been refused if this was not given up.
+            false => (Aborted::Gone, GIVEN_UP),
+        };
+        self.context.effects.monitor.observe(&Event::Aborted(label))?;
+        let mut perhaps_lost = facts.perhaps_lost(debt);
+        if found == Aborted::Gone
+            && let Some(once) = perhaps_lost.find(|once| once.transaction.label == *label)
+        {
+            self.report(Ok(Report::Lost { once: Box::new(once.clone()), reason }));
+        }
+        Ok(())
+    }
+
+    async fn pay(&self, debt: &SweepDebt) -> Result<(), Stop> {
+        let facts = self.facts.get();
+        let what = format!("the debt of generation {} is cleared", debt.generation);
+        let send = || self.context.ledger.discharge(&facts.pipeline, facts.generation, debt.generation);
+        ask::until_answered(&self.context.effects.lease, &what, send).await?.map_err(Stop::from_ledger)?;
+        self.context.effects.monitor.observe(&Event::DebtPaid(debt.generation))?;
+        self.report(Ok(Report::Paid(debt.generation)));
+        Ok(())
+    }
+}

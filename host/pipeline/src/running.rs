@@ -1,0 +1,7 @@
+//! The highest floor: runs hosts, pipelines and generations, and carries out the operator's requests.
+
+pub(crate) mod driver;
+pub mod host;
+pub mod moving;
+pub mod rewind;
+pub(crate) mod supervisor;

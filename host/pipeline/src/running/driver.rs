@@ -1,0 +1,434 @@
+//! Runs one generation of a pipeline: reads the facts, settles open obligations, then fills,
+//! decides and commits epochs. Recovery after a crash takes the same path as any start.
+//!
+//! This file has the loop, and `phase` its state. `start` raises the generation, `open` opens the
+//! source and writers, `lanes` begins and ends epochs, `decide` writes decisions, and `settle`
+//! commits, repairs and confirms. `delivery` handles the two weaker deliveries, `sighting` saves
+//! the source's scans, and `show` publishes progress.
+
+mod decide;
+mod delivery;
+mod lanes;
+mod open;
+mod phase;
+mod settle;
+mod show;
+mod sighting;
+mod start;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+use weir_ledger::{Ledger, LedgerError};
+use weir_protocol::{Epoch, Generation, PipelineId, SinkId, SplitId};
+use weir_records::source::Source;
+use weir_steps::Inputs;
+
+use crate::base::checkpoint::CheckpointRequests;
+use crate::base::clock;
+use crate::base::lease::Lease;
+use crate::base::settings::Settings;
+use crate::base::shutdown::Shutdown;
+use crate::base::stop::{Stop, Then};
+use crate::effects::commit::Timers;
+use crate::effects::context::Context;
+use crate::ports::endpoints::{Endpoints, Sink};
+use crate::recovery::sweep::{self, QuietTimes, Sweeper};
+use crate::status::budget::Ages;
+use crate::status::progress::Publisher;
+use crate::writing::window::Window;
+
+use decide::Decisions;
+use delivery::Deliveries;
+use lanes::{Event, Lanes};
+use phase::{Closing, Phase};
+use settle::Commits;
+use show::SourceFigures;
+use sighting::SightingSaver;
+
+/// How long decided handles may take to commit once the pipeline is asked to stop.
+pub(crate) const COMMIT_GRACE: Duration = Duration::from_secs(30);
+/// The longest interval between progress updates of a busy pipeline.
+const SHOW_EVERY: Duration = Duration::from_millis(200);
+/// How long a lane may take to close before it is cut off.
+const CLOSE_WAIT: Duration = Duration::from_secs(15);
+
+/// How a generation ended without a problem.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Ending {
+    /// The source has ended, and everything read is visible.
+    EndOfInput,
+    /// A stop was asked for; everything decided is visible.
+    ShutDown,
+    /// A stop was asked for, and there was no time to finish the epoch or to see it visible. The
+    /// next start goes on with it.
+    Outstanding,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// To read and write.
+    Run,
+    /// Only to settle earlier generations, because the pipeline has failed or its source has not
+    /// answered yet.
+    SettleOnly,
+}
+
+/// The inputs of one generation.
+pub(crate) struct GenerationSetup<'a> {
+    pub(crate) pipeline: &'a PipelineId,
+    pub(crate) settings: &'a Settings,
+    pub(crate) endpoints: Arc<dyn Endpoints>,
+    pub(crate) source: Box<dyn Source>,
+    pub(crate) inputs: Inputs,
+    pub(crate) sinks: BTreeMap<SinkId, Arc<dyn Sink>>,
+    pub(crate) ledger: Arc<dyn Ledger>,
+    pub(crate) lease: Lease,
+    pub(crate) shutdown: Shutdown,
+    pub(crate) progress: Publisher,
+    /// When earlier generations stopped sending requests.
+    pub(crate) gone: QuietTimes,
+    /// How long nothing had been written to the ledger when this process took it over, if that is
+    /// unusual and nothing vouches for the ledger.
+    pub(crate) unused_for: Option<Duration>,
+    pub(crate) purpose: Purpose,
+    pub(crate) awaited: Arc<crate::effects::schemas::Awaited>,
+}
+
+/// A generation's end.
+pub(crate) struct GenerationResult {
+    pub(crate) result: Result<Ending, Stop>,
+    /// The generation, if one was raised and has worked.
+    pub(crate) generation: Option<Generation>,
+    /// Whether a lane had to be cut off in the middle of a call.
+    pub(crate) cut_off: bool,
+    /// Whether every timer has answered that it needs no further call.
+    pub(crate) timers_done: bool,
+}
+
+/// Runs one generation to its end.
+pub(crate) async fn run(setup: GenerationSetup<'_>, requests: &mut CheckpointRequests) -> GenerationResult {
+    let shutdown = setup.shutdown.clone();
+    // A generation that was raised must be closed, even if the time is up.
+    let started = tokio::select! {
+        biased;
+        started = Driver::start(setup, requests) => started,
+        // Nothing has begun, so there is nothing to finish.
+        () = out_of_time(&shutdown) => return GenerationResult { result: Ok(Ending::Outstanding), generation: None, cut_off: false, timers_done: false },
+    };
+    let mut driver = match started {
+        Ok(driver) => driver,
+        Err(stop) => return GenerationResult { result: Err(stop), generation: None, cut_off: false, timers_done: false },
+    };
+    let result = driver.drive().await;
+    driver.publish();
+    let cut_off = driver.close().await;
+    driver.decisions.remove_spools().await;
+    driver.sighting.save_last().await;
+    driver.context.replay.source.read().await.close().await;
+    let result = match result {
+        Ok(ending) => driver.step_down().await.map(|()| ending),
+        // A pipeline that cannot read is started again and again, and each of its generations would
+        // owe a sweep.
+        Err(stop) if !driver.lanes.have_filled() && stop.then != Then::EndHost => driver.step_down().await.and(Err(stop)),
+        Err(stop) => Err(stop),
+    };
+    let result = driver.finish_timers(result).await;
+    let timers_done = driver.timers.as_ref().is_some_and(Timers::are_done);
+    GenerationResult { result, generation: Some(driver.context.effects.generation), cut_off, timers_done }
+}
+
+/// A generation at work.
+struct Driver<'a> {
+    context: Arc<Context>,
+    purpose: Purpose,
+    /// Whether reading comes to an end.
+    bounded: bool,
+    phase: Phase,
+    requests: &'a mut CheckpointRequests,
+    lanes: Lanes,
+    window: Option<Window>,
+    decisions: Decisions,
+    commits: Commits,
+    deliveries: Deliveries,
+    sweeper: Sweeper,
+    ages: Ages,
+    sighting: SightingSaver,
+    figures: SourceFigures,
+    /// They start once the decisions of earlier runs are committed.
+    timers: Option<Timers>,
+}
+
+impl Driver<'_> {
+    /// Goes on until the source ends, a stop is asked for, or something fails.
+    async fn drive(&mut self) -> Result<Ending, Stop> {
+        loop {
+            self.commits.start_due(self.decisions.state());
+            self.decisions.remove_spools().await;
+            if self.sweeper.has_passed_once() && self.decisions.state().oldest_unconfirmed().is_none() {
+                self.timers.get_or_insert_with(|| Timers::start(&self.context));
+                if matches!(self.phase, Phase::Recovering) && self.lanes.are_open() {
+                    self.phase = Phase::Waiting;
+                }
+            }
+            self.publish();
+            if let Some(ending) = self.finished().await? {
+                return Ok(ending);
+            }
+            if self.may_fill() && self.undecided() == 0 {
+                self.decide_beginnings().await?;
+            }
+            if self.may_fill() {
+                self.fill().await;
+            }
+            self.next_event().await?;
+            while !self.deliveries.busy()
+                && let Some(prepared) = self.lanes.take_prepared()
+            {
+                self.decide(prepared).await?;
+            }
+        }
+    }
+
+    /// Waits for the next event and handles it.
+    async fn next_event(&mut self) -> Result<(), Stop> {
+        let (context, counts) = (self.context.clone(), self.lanes.counts().clone());
+        let is_filling = matches!(self.phase, Phase::Filling { .. });
+        // Lanes take splits only while they fill an epoch.
+        let follow = !self.bounded && is_filling && self.lanes.listen();
+        let scans = !follow && !self.bounded && self.phase.closing().is_none() && self.lanes.are_open();
+        let barrier_due = self.phase.filling().map(|(_, since)| since + context.settings.checkpoint.interval);
+        let shows = self.commits.are_running() || is_filling && !self.lanes.are_drained();
+        // The order is: ends of the generation, operator requests, finished work, timers. The
+        // earlier branches fire rarely, so they cannot starve the later ones.
+        tokio::select! {
+            biased;
+            lost = context.effects.lease.lost() => return Err(Stop::from_lease(lost)),
+            () = context.shutdown.wait(), if self.phase.deadline().is_none() => {
+                let deadline = clock::now() + COMMIT_GRACE;
+                self.barrier().await;
+                self.phase.close(Ending::ShutDown, Some(deadline));
+            }
+            () = context.shutdown.wait_now(), if !self.phase.is_overdue() => self.phase.close(Ending::ShutDown, Some(clock::now())),
+            () = self.requests.asked() => self.barrier().await,
+            event = self.lanes.next() => match event? {
+                Event::Opened(window, splits) => {
+                    self.window = window;
+                    // Without it, the next start would take logs that were rotated meanwhile for old ones.
+                    if !self.bounded {
+                        self.sighting.scanned().await;
+                    }
+                    self.assign(&splits, splits.clone()).await;
+                }
+                Event::NotOpened(stop) => self.phase.fail(stop),
+                Event::Touched | Event::Prepared => {}
+                Event::Drained => self.end_if_drained().await,
+            },
+            step = self.commits.next() => match self.commits.take(step?, &mut self.decisions, &mut self.ages)? {
+                // The other commits may still finish.
+                Some(stop) if stop.then == Then::EndPipeline => self.phase.fail(stop),
+                failure => failure.map_or(Ok(()), Err)?,
+            },
+            delivered = self.deliveries.next() => self.deliveries.take(delivered?, &mut self.decisions).await?,
+            report = self.sweeper.next() => match report? {
+                sweep::Report::FirstPass => self.commits.allow_repairs(self.decisions.state()),
+                sweep::Report::Lost { once, reason } => self.deliveries.tell_lost(&once, reason),
+                sweep::Report::Paid(_) => {}
+            },
+            () = counts.filled.notified(), if is_filling => {
+                if counts.is_full() {
+                    self.barrier().await;
+                }
+            }
+            () = until(barrier_due) => self.barrier().await,
+            () = until(self.decisions.confirmations_due()) => self.decisions.write_confirmations().await?,
+            changed = async { context.replay.source.read().await.changed().await }, if follow => {
+                changed.map_err(Stop::from_discovery)?;
+                self.discover().await?;
+                self.sighting.scanned().await;
+            }
+            () = tokio::time::sleep_until(self.sighting.scan_due()), if scans => self.sighting.scan(self.decisions.state().positions()).await,
+            () = until(self.phase.deadline()) => {}
+            // Wake up, so that the loop publishes new counts and commit errors.
+            () = clock::sleep(SHOW_EVERY), if shows => {}
+        }
+        Ok(())
+    }
+
+    /// Whether the next epoch may begin. Repairs must be finished, and any preparing epoch must be
+    /// known to be non-empty.
+    fn may_fill(&self) -> bool {
+        let is_free = matches!(self.phase, Phase::Waiting) && self.lanes.are_numbered() && !self.commits.owe_repairs();
+        is_free && self.decisions.state().may_begin(self.undecided())
+    }
+
+    /// How many epochs have begun and are not decided.
+    fn undecided(&self) -> usize {
+        usize::from(self.phase.has_open_epoch()) + self.lanes.preparing() + usize::from(self.deliveries.busy())
+    }
+
+    /// The epoch to fill next.
+    fn next_epoch(&self) -> Epoch {
+        self.lanes.newest_preparing().or(self.deliveries.undecided_epoch()).unwrap_or(self.decisions.state().head().epoch).next()
+    }
+
+    async fn fill(&mut self) {
+        let epoch = self.next_epoch();
+        self.ages.begun(epoch);
+        self.phase = Phase::Filling { epoch, since: clock::now() };
+        self.lanes.fill(epoch).await;
+        // A drained lane reports that only once.
+        self.end_if_drained().await;
+    }
+
+    /// Ends the epoch that is being filled, if one is. The lanes go on with the next one as soon as
+    /// it may begin, while their sinks prepare this one.
+    async fn barrier(&mut self) {
+        let Some((epoch, since)) = self.phase.filling() else { return };
+        self.phase = Phase::Waiting;
+        self.ages.prepared(epoch);
+        if let Some(window) = &self.window {
+            window.barrier(epoch, since, self.bounded && self.lanes.are_drained());
+        }
+        self.lanes.barrier(epoch).await;
+    }
+
+    /// Ends a bounded source once every lane is drained. A window needs a last barrier, so it waits
+    /// for the next epoch if none is being filled.
+    async fn end_if_drained(&mut self) {
+        if self.bounded && self.lanes.are_drained() && (self.window.is_none() || self.phase.filling().is_some()) {
+            self.barrier().await;
+            self.phase.close(Ending::EndOfInput, None);
+        }
+    }
+
+    /// Discovers and assigns splits. A split whose beginning is undecided waits for the next
+    /// decision, and the source lists it again. So do the splits behind it, if their order matters.
+    async fn discover(&mut self) -> Result<(), Stop> {
+        let decided = self.decisions.state().positions();
+        let (listed, beginnings) = open::discover(&self.context, decided).await?;
+        let is_ready = |split: &&SplitId| !beginnings.contains_key(split);
+        let ready = listed.iter().take_while(|split| is_ready(split) || !self.context.keeps_order()).filter(is_ready).cloned().collect();
+        self.assign(&listed, ready).await;
+        if !beginnings.is_empty() {
+            self.lanes.set_beginnings(beginnings);
+            self.barrier().await;
+        }
+        Ok(())
+    }
+
+    async fn assign(&mut self, listed: &[SplitId], ready: Vec<SplitId>) {
+        if let Some(window) = &self.window {
+            window.listed(listed, self.decisions.state().positions());
+        }
+        self.lanes.assign(ready).await;
+    }
+
+    /// Returns the ending once all work is done or the grace period is over.
+    async fn finished(&mut self) -> Result<Option<Ending>, Stop> {
+        let Some(Closing { outcome, deadline, .. }) = self.phase.closing() else { return Ok(None) };
+        // A refused commit may need the new configuration, such as its token.
+        let is_refused =
+            || self.context.committers.trouble.first().is_some_and(|(code, _)| code != weir_records::codes::PLUGIN_UNAVAILABLE);
+        let gives_way = self.context.shutdown.has_successor() && self.undecided() == 0 && is_refused();
+        let (is_overdue, settles_only) = (self.phase.is_overdue() || gives_way, self.purpose == Purpose::SettleOnly);
+        let is_done = self.decisions.state().oldest_unconfirmed().is_none() && self.undecided() == 0;
+        // A generation that only settles has no source to repair from.
+        let is_stuck = settles_only && !self.commits.are_running() && self.commits.owe_repairs() && self.sweeper.debts() == 0;
+        // Pay the debts before reporting success. A requested stop skips that wait, unless this
+        // generation only settles.
+        let owes_sweeps = self.sweeper.debts() > 0 && (deadline.is_none() || settles_only);
+        let result = match outcome {
+            Err(_) if self.commits.are_running() && !is_overdue => return Ok(None),
+            Ok(_) if is_overdue || is_stuck => Ok(if is_done { Ending::ShutDown } else { Ending::Outstanding }),
+            Ok(_) if !is_done || owes_sweeps => return Ok(None),
+            outcome => outcome.clone(),
+        };
+        self.decisions.write_confirmations().await?;
+        result.map(Some)
+    }
+
+    /// Ends the lanes and waits for them. Returns true if it cut off a lane's call, a repair, or a
+    /// commit of a weaker delivery.
+    async fn close(&mut self) -> bool {
+        let last_reports = self.sweeper.close();
+        let repair_cut_off = self.commits.close().await;
+        self.window = None;
+        let lane_cut_off = self.lanes.close().await;
+        let commit_cut_off = self.deliveries.close(&mut self.decisions).await;
+        for report in last_reports {
+            if let sweep::Report::Lost { once, reason } = report {
+                self.deliveries.tell_lost(&once, reason);
+            }
+        }
+        lane_cut_off || commit_cut_off || repair_cut_off
+    }
+
+    /// Lets the sinks publish the committed records that they hold back, if the pipeline ends with
+    /// this generation.
+    async fn finish_timers(&mut self, result: Result<Ending, Stop>) -> Result<Ending, Stop> {
+        if result.as_ref().is_err_and(|stop| stop.then != Then::EndPipeline || stop.leaves_targets_alone()) {
+            return result;
+        }
+        let timers = self.timers.get_or_insert_with(|| Timers::start(&self.context));
+        // Finished work counts, also when the time is up.
+        tokio::select! {
+            biased;
+            finished = timers.finish() => {
+                if let (Err(_), Err(also)) = (&result, &finished) {
+                    tracing::warn!(pipeline = %self.context.pipeline, code = also.code.text, "{}", also.message);
+                }
+                result.and_then(|ending| finished.map(|()| ending))
+            }
+            () = out_of_time(&self.context.shutdown) => result.and(Ok(Ending::Outstanding)),
+        }
+    }
+
+    /// Records in the ledger that this generation needs no sweep, if that is true.
+    async fn step_down(&mut self) -> Result<(), Stop> {
+        // An interrupted repair leaves an undecided transaction. A generation that only settles
+        // starts no repairs.
+        if self.undecided() > 0 || self.commits.owe_repairs() && self.purpose == Purpose::Run {
+            return Ok(());
+        }
+        let Context { pipeline, ledger, effects, .. } = &*self.context;
+        effects.monitor.finish()?;
+        match ledger.step_down(pipeline, effects.generation).await {
+            // It only spares the next start a sweep.
+            Err(LedgerError::Unavailable { message }) => {
+                tracing::warn!(%pipeline, %message, "cannot record that nothing is left to sweep");
+                Ok(())
+            }
+            done => done.map_err(Stop::from_ledger),
+        }
+    }
+}
+
+/// Returns on an immediate stop, or after the grace period of a normal stop.
+async fn out_of_time(shutdown: &Shutdown) {
+    // Either order would do.
+    tokio::select! {
+        biased;
+        () = shutdown.wait_now() => {}
+        () = async { shutdown.wait().await; clock::sleep(COMMIT_GRACE).await } => {}
+    }
+}
+
+/// Returns at that time; never, if there is none.
+async fn until(time: Option<Instant>) {
+    match time {
+        Some(time) => tokio::time::sleep_until(time).await,
+        None => std::future::pending().await,
+    }
+}
+
+/// The result of the next task that ends. Pending for ever while there is none.
+async fn next_ended<T: 'static>(tasks: &mut JoinSet<T>) -> Result<T, Stop> {
+    match tasks.join_next().await {
+        Some(ended) => ended.map_err(|error| Stop::internal(format!("a committer failed: {error}"))),
+        None => std::future::pending().await,
+    }
+}

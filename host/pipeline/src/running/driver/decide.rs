@@ -1,0 +1,179 @@
+//! Decides an epoch whose lanes all stand at the barrier, and writes confirmations.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use weir_ledger::{Decided, LedgerError};
+use weir_protocol::decide::{EpochDraft, LaneEpoch};
+use weir_protocol::invariants::Event;
+use weir_protocol::{Confirmation, Decision, Durable, Label, PipelineState, Replacement};
+
+use crate::base::stop::Stop;
+use crate::base::{ask, clock};
+use crate::effects::context::Context;
+use crate::writing::dead_letters;
+use crate::writing::dead_letters::limits::LetterCount;
+use crate::writing::window::Window;
+
+use super::lanes::Preparing;
+use super::{Driver, out_of_time};
+
+/// How long a confirmation waits for a decision to carry it.
+const CONFIRMATION_WAIT: Duration = Duration::from_secs(1);
+
+impl Driver<'_> {
+    /// Decides and commits the epoch, in the order that the delivery says, or finds that there is
+    /// nothing to decide.
+    pub(super) async fn decide(&mut self, Preparing { epoch, touched, mut parts }: Preparing) -> Result<(), Stop> {
+        let (context, state) = (self.context.clone(), self.decisions.state());
+        let Context { pipeline, manifest, settings, .. } = &*context;
+        for (split, position) in self.lanes.take_beginnings(state.positions()) {
+            parts.entry(manifest.first_reading_lane()).or_default().positions.entry(split).or_insert(position);
+        }
+        let forgettable = match state.is_snapshot_due() {
+            true => context.replay.source.read().await.forgettable(state.positions()),
+            false => BTreeSet::new(),
+        };
+        let draft = EpochDraft { pipeline, generation: context.effects.generation, manifest, state, lanes: parts };
+        let Some(sealed) = draft.seal_with(&forgettable, self.window.as_mut().and_then(Window::report))? else {
+            // The next one has begun under the number after it.
+            return if touched { Err(Stop::internal(format!("nothing has moved in epoch {epoch}"))) } else { Ok(()) };
+        };
+        let counted = LetterCount::of(&sealed);
+        let shown = || dead_letters::shown(sealed.prepared().flat_map(|handle| &handle.dead_letters).cloned());
+        if let Some(limits) = &settings.dead_letters {
+            limits.allows(counted, clock::now()).map_err(|many| Stop::too_many_letters(&many.told(limits), &shown()))?;
+        }
+        let told = context.progress.letters(counted.letters).map(|count| (count, shown()));
+        if let Some(decided) = self.deliveries.deliver(sealed, &mut self.decisions).await? {
+            if let Some(window) = &self.window {
+                window.decided(decided.get(), self.decisions.state());
+            }
+            tracing::debug!(%pipeline, %epoch, handles = decided.get().handles.len(), "decided");
+            self.commits.add(decided.permits());
+        }
+        if let Some((count, first)) = told {
+            tracing::warn!(%pipeline, %epoch, "{count} records became dead letters, such as{first}");
+        }
+        if let Some(limits) = &settings.dead_letters {
+            limits.decided(counted, clock::now());
+        }
+        Ok(())
+    }
+
+    /// Decides where splits begin before they are read. Record ids must be stable from the first
+    /// `begin`, because a sink may write them before the first epoch is decided.
+    pub(super) async fn decide_beginnings(&mut self) -> Result<(), Stop> {
+        let positions = self.lanes.take_beginnings(self.decisions.state().positions());
+        if positions.is_empty() {
+            return Ok(());
+        }
+        let parts = BTreeMap::from([(self.context.manifest.first_reading_lane(), LaneEpoch { positions, ..LaneEpoch::default() })]);
+        self.decide(Preparing { epoch: self.next_epoch(), touched: true, parts }).await
+    }
+}
+
+/// The state that the durable facts give, and the ledger writes that change it.
+pub(super) struct Decisions {
+    context: Arc<Context>,
+    state: PipelineState,
+    /// Confirmations that are not yet in the ledger.
+    unwritten: Vec<Confirmation>,
+    unwritten_since: Instant,
+    /// Transactions whose confirmation or replacement is in the ledger, and that may have a spool.
+    settled: Vec<Label>,
+}
+
+impl Decisions {
+    pub(super) fn new(context: Arc<Context>, state: PipelineState) -> Self {
+        Self { context, state, unwritten: Vec::new(), unwritten_since: clock::now(), settled: Vec::new() }
+    }
+
+    pub(super) fn state(&self) -> &PipelineState {
+        &self.state
+    }
+
+    /// Sends the decision until its outcome is known. Nothing that it names is aborted meanwhile.
+    /// `visible` confirms its transactions that were committed first.
+    pub(super) async fn write(&mut self, decision: &Decision, visible: &[Confirmation]) -> Result<Durable<Decision>, Stop> {
+        let Context { pipeline, ledger, effects, shutdown, progress, .. } = &*self.context;
+        effects.monitor.observe(&Event::DecisionSent(decision))?;
+        self.unwritten.extend_from_slice(visible);
+        let what = format!("epoch {} of pipeline {pipeline} is decided", decision.epoch);
+        let answer =
+            ask::until_answered_or(&effects.lease, &what, out_of_time(shutdown), || ledger.decide(decision, &self.unwritten)).await?;
+        let decided = match answer.ok_or_else(|| Stop::outcome_unknown(decision.epoch))?.map_err(Stop::from_ledger)? {
+            Decided::Made(decided) => decided,
+            Decided::Refused { generation, .. } => {
+                effects.monitor.observe(&Event::DecisionRefused(decision))?;
+                return Err(Stop::fenced(decision.epoch, generation));
+            }
+        };
+        effects.monitor.observe(&Event::DecisionMade(decision))?;
+        let refusals = decision.prepared().flat_map(|handle| &handle.dead_letters).flat_map(|letter| &letter.refusals);
+        progress.update(|progress| refusals.for_each(|refusal| progress.refused(refusal)));
+        self.state.apply_decision(&decided)?;
+        visible.iter().try_for_each(|confirmation| self.state.apply_confirmation(confirmation))?;
+        self.note_written();
+        Ok(decided)
+    }
+
+    pub(super) fn replaced(&mut self, replacement: &Durable<Replacement>) -> Result<(), Stop> {
+        self.settled.push(replacement.get().lost.clone());
+        Ok(self.state.apply_replacement(replacement)?)
+    }
+
+    /// The ledger has every confirmation now.
+    fn note_written(&mut self) {
+        self.settled.extend(self.unwritten.drain(..).map(|confirmation| confirmation.label));
+    }
+
+    /// Removes the spools that the ledger no longer needs.
+    pub(super) async fn remove_spools(&mut self) {
+        let settled = std::mem::take(&mut self.settled);
+        if let Some(spools) = &self.context.spools {
+            spools.remove_settled(settled).await;
+        }
+    }
+
+    /// Takes the confirmation of a decided handle.
+    pub(super) fn confirm(&mut self, confirmation: Confirmation) -> Result<(), Stop> {
+        self.state.apply_confirmation(&confirmation)?;
+        self.queue(confirmation);
+        Ok(())
+    }
+
+    /// The next decision carries a confirmation to the ledger, or a separate write does if none
+    /// comes in time.
+    pub(super) fn queue(&mut self, confirmation: Confirmation) {
+        if self.unwritten.is_empty() {
+            self.unwritten_since = clock::now();
+        }
+        self.unwritten.push(confirmation);
+    }
+
+    /// When that separate write is due; `None` if the ledger has every confirmation.
+    pub(super) fn confirmations_due(&self) -> Option<Instant> {
+        (!self.unwritten.is_empty()).then_some(self.unwritten_since + CONFIRMATION_WAIT)
+    }
+
+    pub(super) async fn write_confirmations(&mut self) -> Result<(), Stop> {
+        if self.unwritten.is_empty() {
+            return Ok(());
+        }
+        let Context { pipeline, ledger, effects, .. } = &*self.context;
+        match ledger.confirm(pipeline, effects.generation, &self.unwritten).await {
+            Ok(()) => self.note_written(),
+            // They are only a note that spares the next start some work; a decision or a later try
+            // carries them.
+            Err(LedgerError::Unavailable { message }) => {
+                tracing::warn!(target: "weir_pipeline::driver::settle", %pipeline, %message, "cannot write confirmations yet");
+                self.unwritten_since = clock::now();
+            }
+            Err(error) => return Err(Stop::from_ledger(error)),
+        }
+        Ok(())
+    }
+}

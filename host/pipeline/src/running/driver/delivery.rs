@@ -1,0 +1,240 @@
+//! Orders the decision and the commits of a prepared epoch, according to the delivery.
+//!
+//! Under exactly-once, the driver decides first and then commits until the target confirms. This
+//! module implements the other two deliveries. In both, one epoch commits while the next one fills,
+//! and the next is decided only afterwards. So at most two epochs are in flight, they are decided
+//! in order, and a sweep looks back one epoch.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use weir_protocol::invariants::Event;
+use weir_protocol::{
+    CommittedFirst, Confirmation, Decision, Durable, Epoch, Label, Manifest, PipelineFacts, PipelineId, PipelineState, PreparedHandle,
+    Replacement, RightToCommit as _, Rights, Transaction, UndecidedPermit, Verdict, Withheld,
+};
+use weir_records::source;
+
+use super::decide::Decisions;
+use super::{CLOSE_WAIT, next_ended};
+use crate::base::stop::Stop;
+use crate::effects::commit::{OnceOutcome, Outcome};
+use crate::effects::context::Context;
+use crate::recovery::repair::{self, Cause, RepairCounts};
+use crate::status::progress::records_in;
+
+/// The result of a task of [`Deliveries`].
+pub(super) enum Delivered {
+    /// Under at-least-once: its commit was answered.
+    Answered(Outcome),
+    /// Under at-least-once: it was lost, and its replacement is prepared.
+    Replaced(Box<Replacement>),
+    /// Under at-most-once: its commit was made, or has failed.
+    Once(Label, OnceOutcome),
+}
+
+/// An epoch that is committed by a delivery other than exactly-once.
+pub(super) struct Deliveries {
+    context: Arc<Context>,
+    rights: Rights,
+    tasks: JoinSet<Result<Delivered, Stop>>,
+    /// Under at-least-once: the epoch to decide once it is fully visible.
+    undecided: Option<CommittedFirst>,
+    repairs: RepairCounts,
+    /// Under at-most-once: decided transactions that await their commit or abort.
+    once: BTreeMap<Label, PreparedHandle>,
+}
+
+impl Deliveries {
+    pub(super) fn new(context: Arc<Context>, rights: Rights) -> Self {
+        Self { context, rights, tasks: JoinSet::new(), undecided: None, repairs: RepairCounts::default(), once: BTreeMap::new() }
+    }
+
+    /// Is an epoch being committed? The next one is not decided meanwhile.
+    pub(super) fn busy(&self) -> bool {
+        self.undecided.is_some() || !self.once.is_empty()
+    }
+
+    /// How many of its transactions are not known to be visible.
+    pub(super) fn outstanding(&self) -> usize {
+        self.undecided.as_ref().map_or(0, CommittedFirst::outstanding) + self.once.len()
+    }
+
+    /// The epoch that is about to be decided.
+    pub(super) fn undecided_epoch(&self) -> Option<Epoch> {
+        self.undecided.as_ref().map(CommittedFirst::epoch)
+    }
+
+    /// Decides and commits a sealed epoch, in the order that the delivery says. Under exactly-once
+    /// it only decides, and returns the decision for the caller to commit.
+    pub(super) async fn deliver(&mut self, sealed: Decision, decisions: &mut Decisions) -> Result<Option<Durable<Decision>>, Stop> {
+        match &self.rights {
+            Rights::ExactlyOnce => return decisions.write(&sealed, &[]).await.map(Some),
+            Rights::AtLeastOnce(right) => {
+                let (permits, undecided) = right.commit_first(sealed)?;
+                permits.into_iter().for_each(|permit| self.commit_undecided(permit));
+                self.undecided = Some(undecided);
+                self.decide_if_visible(decisions).await?;
+            }
+            Rights::AtMostOnce(right) => {
+                let (decision, withheld) = right.withhold(sealed)?;
+                self.commit_once(decision, withheld, decisions).await?;
+            }
+        }
+        Ok(None)
+    }
+
+    fn commit_undecided(&mut self, permit: UndecidedPermit) {
+        let context = self.context.clone();
+        self.tasks.spawn(async move { Ok(Delivered::Answered(context.committers.commit_undecided(permit).await?)) });
+    }
+
+    fn committed_first(&mut self) -> Result<&mut CommittedFirst, Stop> {
+        self.undecided.as_mut().ok_or_else(|| Stop::internal("a commit has ended, and no epoch waits for it".to_owned()))
+    }
+
+    /// Aborts an undecided transaction that its target lost or forgot, and prepares its records
+    /// again. A restart would repeat the epoch at every sink, and a slow epoch would lose the
+    /// transaction each time. So the pipeline restarts only where a repair cannot help.
+    fn repair_undecided(&mut self, transaction: &Transaction, has: &str) -> Result<(), Stop> {
+        let (context, restart) = (self.context.clone(), Stop::read_again(transaction, has));
+        if !self.repairs.admit(transaction) {
+            return Err(restart);
+        }
+        tracing::warn!(pipeline = %context.pipeline, code = restart.code.text, "{}", restart.message);
+        let (lost, abort) = self.committed_first()?.give_up(&transaction.label)?;
+        self.tasks.spawn(async move {
+            context.abort(&abort).await?;
+            context.attempts.aborted(&lost.transaction.label);
+            match repair::prepare(&context, &lost, Cause::Lost).await {
+                Ok(replacement) => Ok(Delivered::Replaced(Box::new(replacement))),
+                // No decision binds the next generation to these records.
+                Err(stop) if stop.is_change_of_records() => {
+                    Err(Stop { message: format!("{}; its repair failed with {}", restart.message, stop.code), ..restart })
+                }
+                Err(stop) => Err(stop),
+            }
+        });
+        Ok(())
+    }
+
+    async fn decide_if_visible(&mut self, decisions: &mut Decisions) -> Result<(), Stop> {
+        match self.undecided.take().map(CommittedFirst::into_decision) {
+            Some(Ok((decision, confirmations))) => {
+                let Context { pipeline, progress, .. } = &*self.context;
+                self.repairs.keep_from(None);
+                progress.update(|progress| decision.prepared().for_each(|handle| progress.committed(handle)));
+                decisions.write(&decision, &confirmations).await?;
+                tracing::debug!(%pipeline, epoch = %decision.epoch, handles = confirmations.len(), "committed and decided");
+            }
+            Some(Err(undecided)) => self.undecided = Some(*undecided),
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// At most once: decides the positions, and commits everything then, once.
+    async fn commit_once(&mut self, decision: Decision, withheld: Withheld, decisions: &mut Decisions) -> Result<(), Stop> {
+        for permit in withheld.permits(&decisions.write(&decision, &[]).await?)? {
+            let (context, label) = (self.context.clone(), permit.transaction().label.clone());
+            self.tasks.spawn(async move { Ok(Delivered::Once(label, context.committers.commit_once(permit).await?)) });
+        }
+        let (pipeline, transactions) = (&self.context.pipeline, decision.once.len());
+        tracing::debug!(%pipeline, epoch = %decision.epoch, transactions, "decided, to be committed once");
+        self.once.extend(decision.once.into_iter().map(|once| (once.transaction.label.clone(), once)));
+        Ok(())
+    }
+
+    /// The end of the next commit or repair. Cancel-safe.
+    pub(super) async fn next(&mut self) -> Result<Delivered, Stop> {
+        next_ended(&mut self.tasks).await?
+    }
+
+    pub(super) async fn take(&mut self, delivered: Delivered, decisions: &mut Decisions) -> Result<(), Stop> {
+        match delivered {
+            Delivered::Answered(Outcome::Visible(confirmation)) => {
+                self.context.effects.monitor.observe(&Event::Confirmed(&confirmation.label))?;
+                self.committed_first()?.confirm(confirmation)?;
+                self.decide_if_visible(decisions).await?;
+            }
+            Delivered::Answered(Outcome::Lost(transaction)) => self.repair_undecided(&transaction, "has lost")?,
+            Delivered::Answered(Outcome::Unknown(transaction)) => self.repair_undecided(&transaction, "no longer remembers")?,
+            Delivered::Replaced(replacement) => {
+                let permit = self.committed_first()?.replace(*replacement)?;
+                self.commit_undecided(permit);
+            }
+            Delivered::Once(label, OnceOutcome::Visible) => {
+                self.context.effects.monitor.observe(&Event::Confirmed(&label))?;
+                if let Some(once) = self.once.remove(&label) {
+                    self.context.progress.update(|progress| progress.committed(&once));
+                    // Saves the next start from asking the target, which may have forgotten the
+                    // transaction. A consumer may also have removed its records.
+                    decisions.queue(Confirmation { epoch: once.transaction.epoch, label, verdict: Verdict::Committed });
+                }
+            }
+            Delivered::Once(label, OnceOutcome::Lost { reason }) => {
+                self.context.effects.monitor.observe(&Event::Aborted(&label))?;
+                if let Some(lost) = self.once.remove(&label) {
+                    self.tell_lost(&lost, &reason);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Reports decided records that a sink lost under at-most-once.
+    pub(super) fn tell_lost(&self, lost: &PreparedHandle, reason: &str) {
+        let (Transaction { sink, epoch, label, .. }, slices, records) = (&lost.transaction, &lost.slices, records_in(lost));
+        if !self.context.progress.lost(label, records) {
+            return;
+        }
+        // Do not wait for the lock, which an unresponsive source may hold while it lists splits.
+        let ranges = match self.context.replay.source.try_read() {
+            Ok(source) => source::describe_slices(source.as_ref(), slices),
+            Err(_) => {
+                slices.iter().map(|slice| format!("split {} from record {} on", slice.split, slice.first)).collect::<Vec<_>>().join(", ")
+            }
+        };
+        tracing::warn!(pipeline = %self.context.pipeline, %sink, %epoch, %label, records, reason, "lost, as at-most-once allows: {ranges}");
+    }
+
+    /// Ends the running commits. At-most-once commits get time to finish, so that another
+    /// transaction's failure does not lose their records. Returns true if one was cut off; the next
+    /// generation sweeps it.
+    pub(super) async fn close(&mut self, decisions: &mut Decisions) -> bool {
+        let wait = if matches!(self.rights, Rights::AtMostOnce(_)) { CLOSE_WAIT } else { Duration::ZERO };
+        let all = async {
+            while !self.tasks.is_empty() {
+                let taken = match self.next().await {
+                    Ok(delivered) => self.take(delivered, decisions).await,
+                    Err(stop) => Err(stop),
+                };
+                if let Err(Stop { code, message, .. }) = taken {
+                    tracing::warn!(pipeline = %self.context.pipeline, code = code.text, "{message}; the next generation finds out what is visible");
+                }
+            }
+        };
+        let cut_off = tokio::time::timeout(wait, all).await.is_err();
+        self.tasks.shutdown().await;
+        cut_off
+    }
+}
+
+/// Logs a change of delivery, and the transactions that are first settled under the old one.
+pub(super) fn tell_change(pipeline: &PipelineId, facts: &PipelineFacts, manifest: &Manifest) {
+    let (from, to) = (facts.manifest.delivery, manifest.delivery);
+    if from == to {
+        return;
+    }
+    let labels: Vec<String> = PipelineState::from_facts(facts)
+        .map(|state| state.unconfirmed().map(|handle| handle.transaction.label.to_string()).collect())
+        .unwrap_or_default();
+    if labels.is_empty() {
+        tracing::info!(%pipeline, %from, %to, "the delivery changes; undecided transactions are swept first");
+    } else {
+        let labels = labels.join(", ");
+        tracing::warn!(%pipeline, %from, %to, labels, "the delivery changes; every decided, unconfirmed transaction is committed first");
+    }
+}

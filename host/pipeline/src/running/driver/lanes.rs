@@ -1,0 +1,221 @@
+//! The driver's side of the lanes: assigns splits, and begins and ends epochs.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use weir_protocol::decide::LaneEpoch;
+use weir_protocol::{Epoch, Lane, PipelineState, Positions, SplitId};
+use weir_records::source::SplitOrder;
+
+use crate::base::stop::Stop;
+use crate::effects::context::Context;
+use crate::writing::lane::{Command, EpochCounters, LaneSetup, QUEUED_MESSAGES, Report};
+use crate::writing::window::Window;
+
+use super::CLOSE_WAIT;
+use super::open::{self, Opened};
+
+/// The lanes and their undecided epochs.
+pub(super) struct Lanes {
+    context: Arc<Context>,
+    /// Opens the source and the writers. Empty in a generation that only settles.
+    opening: JoinSet<Result<Opened, Stop>>,
+    tasks: JoinSet<()>,
+    /// The lanes that read the source. Empty until the source and the writers are open.
+    readers: Vec<Reader>,
+    reports: mpsc::Receiver<Report>,
+    counts: Arc<EpochCounters>,
+    have_filled: bool,
+    /// The epochs that they have been told to end and that are not decided, oldest first.
+    preparing: VecDeque<Preparing>,
+    /// The index in `readers` of the lane that reads each split.
+    assigned: BTreeMap<SplitId, usize>,
+    /// Where splits begin, until a decision lists them.
+    beginnings: Positions,
+}
+
+struct Reader {
+    lane: Lane,
+    /// A lane that has failed takes no commands any more; its report says why.
+    commands: mpsc::Sender<Command>,
+    drained: bool,
+}
+
+/// An epoch that the lanes have been told to end.
+pub(super) struct Preparing {
+    pub(super) epoch: Epoch,
+    /// Whether the epoch is certain to be non-empty. Its number is then used, so the next epoch can
+    /// begin.
+    pub(super) touched: bool,
+    /// The parts of the lanes that have reached the barrier.
+    pub(super) parts: BTreeMap<Lane, LaneEpoch>,
+}
+
+pub(super) enum Event {
+    /// The lanes run, and wait for these splits.
+    Opened(Option<Window>, Vec<SplitId>),
+    NotOpened(Stop),
+    /// An epoch got its first record after its barrier, from a read that was under way.
+    Touched,
+    /// A lane's sinks have prepared its part of an epoch.
+    Prepared,
+    /// A lane has read all that it was given.
+    Drained,
+}
+
+impl Lanes {
+    /// Opens the lanes in the background, to go on from `decided`. With `None`, they never open.
+    pub(super) fn new(context: Arc<Context>, decided: Option<PipelineState>) -> Self {
+        let (sender, reports) = mpsc::channel(QUEUED_MESSAGES);
+        let counts = Arc::new(EpochCounters::new(&context));
+        let (lane, replay) = (context.manifest.first_reading_lane(), context.replay.clone());
+        let setup = LaneSetup { context: context.clone(), lane, replay, counts: counts.clone(), fills_epoch: true, reports: sender };
+        let opening = decided.map(|decided| open::open(setup, decided)).into_iter().collect();
+        let (tasks, readers, preparing, assigned, beginnings) = Default::default();
+        Self { context, opening, tasks, readers, reports, counts, have_filled: false, preparing, assigned, beginnings }
+    }
+
+    /// The next event. Pending for ever if the lanes do not open. Cancel-safe.
+    pub(super) async fn next(&mut self) -> Result<Event, Stop> {
+        if !self.are_open() {
+            let Some(opened) = self.opening.join_next().await else { return std::future::pending().await };
+            return Ok(match opened.map_err(|error| Stop::internal(format!("opening failed: {error}"))).flatten() {
+                Ok(Opened { tasks, commands, window, splits, beginnings }) => {
+                    self.readers = commands.into_iter().map(|(lane, commands)| Reader { lane, commands, drained: false }).collect();
+                    (self.tasks, self.beginnings) = (tasks, beginnings);
+                    Event::Opened(window, splits)
+                }
+                Err(stop) => Event::NotOpened(stop),
+            });
+        }
+        // No epoch begins behind an untouched one, so a touch can only be its own.
+        let report = match self.preparing.back_mut().filter(|newest| !newest.touched) {
+            None => self.reports.recv().await,
+            Some(newest) => tokio::select! {
+                biased;
+                report = self.reports.recv() => report,
+                () = self.counts.until_touched(newest.epoch) => {
+                    newest.touched = true;
+                    return Ok(Event::Touched);
+                }
+            },
+        };
+        match report.ok_or_else(|| Stop::internal("every lane has ended".to_owned()))? {
+            Report::AtBarrier(lane, epoch, part) => {
+                if let Some(preparing) = self.preparing.iter_mut().find(|preparing| preparing.epoch == epoch) {
+                    preparing.parts.insert(lane, part);
+                }
+                Ok(Event::Prepared)
+            }
+            Report::Drained(lane) => {
+                self.readers.iter_mut().filter(|reader| reader.lane == lane).for_each(|reader| reader.drained = true);
+                Ok(Event::Drained)
+            }
+            Report::Failed(stop) => Err(stop),
+        }
+    }
+
+    pub(super) fn are_open(&self) -> bool {
+        !self.readers.is_empty()
+    }
+
+    /// Has every lane read all that it was given?
+    pub(super) fn are_drained(&self) -> bool {
+        self.readers.iter().all(|reader| reader.drained)
+    }
+
+    /// Whether any epoch has begun.
+    pub(super) fn have_filled(&self) -> bool {
+        self.have_filled
+    }
+
+    /// Whether the lanes are taking commands. A lane that waits for the ledger is not, and the
+    /// driver must not block on it, because it has to handle signals.
+    pub(super) fn listen(&self) -> bool {
+        self.readers.iter().all(|reader| reader.commands.capacity() > QUEUED_MESSAGES / 2)
+    }
+
+    pub(super) fn counts(&self) -> &Arc<EpochCounters> {
+        &self.counts
+    }
+
+    /// How many epochs have had their barrier and wait for their decision.
+    pub(super) fn preparing(&self) -> usize {
+        self.preparing.len()
+    }
+
+    pub(super) fn newest_preparing(&self) -> Option<Epoch> {
+        self.preparing.back().map(|newest| newest.epoch)
+    }
+
+    /// Whether each of those epochs is certain to use its number.
+    pub(super) fn are_numbered(&self) -> bool {
+        self.preparing.iter().all(|preparing| preparing.touched)
+    }
+
+    /// Has every lane prepared its part of the oldest epoch?
+    pub(super) fn has_prepared(&self) -> bool {
+        self.preparing.front().is_some_and(|oldest| oldest.parts.len() == self.context.manifest.lanes as usize)
+    }
+
+    pub(super) fn take_prepared(&mut self) -> Option<Preparing> {
+        if self.has_prepared() { self.preparing.pop_front() } else { None }
+    }
+
+    pub(super) fn set_beginnings(&mut self, beginnings: Positions) {
+        self.beginnings = beginnings;
+    }
+
+    /// The beginnings that the next decision must list.
+    pub(super) fn take_beginnings(&mut self, decided: &Positions) -> Positions {
+        self.beginnings.retain(|split, _| !decided.contains_key(split));
+        std::mem::take(&mut self.beginnings)
+    }
+
+    /// Gives each split to a lane, and tells the lane about it, also if it has it already.
+    pub(super) async fn assign(&mut self, splits: Vec<SplitId>) {
+        let mut told: BTreeMap<usize, Vec<SplitId>> = BTreeMap::new();
+        let lanes = if self.context.order == SplitOrder::Total { 1 } else { self.readers.len().max(1) };
+        for split in splits {
+            let next = self.assigned.len() % lanes;
+            let index = *self.assigned.entry(split.clone()).or_insert(next);
+            told.entry(index).or_default().push(split);
+        }
+        for (index, splits) in told {
+            if let Some(reader) = self.readers.get_mut(index) {
+                reader.drained = false;
+                let _ = reader.commands.send(Command::Splits(splits)).await;
+            }
+        }
+    }
+
+    pub(super) async fn fill(&mut self, epoch: Epoch) {
+        self.have_filled = true;
+        self.counts.start_anew();
+        self.tell(Command::Fill(epoch)).await;
+    }
+
+    pub(super) async fn barrier(&mut self, epoch: Epoch) {
+        tracing::debug!(pipeline = %self.context.pipeline, %epoch, "barrier");
+        self.preparing.push_back(Preparing { epoch, touched: self.counts.touched(epoch), parts: BTreeMap::new() });
+        self.tell(Command::Barrier).await;
+    }
+
+    async fn tell(&self, command: Command) {
+        for reader in &self.readers {
+            let _ = reader.commands.send(command.clone()).await;
+        }
+    }
+
+    /// Ends the lanes and waits for them. Returns true if one had to be cut off.
+    pub(super) async fn close(&mut self) -> bool {
+        self.opening.shutdown().await;
+        self.reports.close();
+        self.readers.clear();
+        let cut_off = tokio::time::timeout(CLOSE_WAIT, async { while self.tasks.join_next().await.is_some() {} }).await.is_err();
+        self.tasks.shutdown().await;
+        cut_off
+    }
+}

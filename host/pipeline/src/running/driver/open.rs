@@ -1,0 +1,46 @@
+//! Opens the source, the state and the writers while owed commits run, so that a slow source or a
+//! failing sink does not delay decided records.
+
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use weir_protocol::{Lane, PipelineState, Positions, SplitId};
+
+use crate::base::stop::Stop;
+use crate::effects::context::Context;
+use crate::writing::lane::{Command, LaneSetup, Worker};
+use crate::writing::window::Window;
+
+/// Lanes that run, and have no command yet. Dropping them ends their tasks.
+pub(super) struct Opened {
+    pub(super) tasks: JoinSet<()>,
+    /// For each lane that reads the source.
+    pub(super) commands: Vec<(Lane, mpsc::Sender<Command>)>,
+    pub(super) window: Option<Window>,
+    pub(super) splits: Vec<SplitId>,
+    pub(super) beginnings: Positions,
+}
+
+/// Discovers the splits, opens every lane's writers and starts the lanes. `setup` is that of the
+/// first lane that reads the source.
+pub(super) async fn open(setup: LaneSetup, decided: PipelineState) -> Result<Opened, Stop> {
+    let (context, mut tasks) = (&setup.context, JoinSet::new());
+    let (mut workers, commands): (Vec<_>, Vec<_>) =
+        (setup.lane.0..context.manifest.lanes).map(|lane| Worker::new(LaneSetup { lane: Lane(lane), ..setup.clone() })).unzip();
+    let window = Window::open(&setup, &decided, &mut workers, &mut tasks).await?;
+    let (splits, beginnings) =
+        if context.settings.reads_source() { discover(context, decided.positions()).await? } else { Default::default() };
+    for worker in &mut workers {
+        worker.open_writers().await?;
+    }
+    for worker in workers {
+        tasks.spawn(worker.run(decided.positions().clone().into_iter().chain(beginnings.clone()).collect()));
+    }
+    Ok(Opened { tasks, commands: (setup.lane.0..).map(Lane).zip(commands).collect(), window, splits, beginnings })
+}
+
+/// The splits that may have records, and the beginnings that no decision lists yet.
+pub(super) async fn discover(context: &Context, decided: &Positions) -> Result<(Vec<SplitId>, Positions), Stop> {
+    let mut source = context.replay.source.write().await;
+    let splits = source.discover(decided).await.map_err(Stop::from_discovery)?;
+    Ok((splits, source.beginnings().into_iter().filter(|(split, _)| !decided.contains_key(split)).collect()))
+}

@@ -1,0 +1,78 @@
+//! The phase of a generation. `show` translates it for `weir status`, the metrics and the log.
+
+use tokio::time::Instant;
+use weir_protocol::Epoch;
+
+use crate::base::clock;
+use crate::base::stop::Stop;
+
+use super::{COMMIT_GRACE, Ending};
+
+#[derive(Debug)]
+pub(super) enum Phase {
+    /// Until the lanes are open, and earlier generations are committed and swept once. Nothing is
+    /// decided meanwhile, so every unconfirmed transaction is theirs.
+    Recovering,
+    /// Between two epochs. The next one may have to wait for a prepare, a commit or a repair.
+    Waiting,
+    /// The lanes fill an epoch.
+    Filling { epoch: Epoch, since: Instant },
+    /// No epoch begins any more.
+    Closing(Closing),
+}
+
+/// How a generation comes to its end.
+#[derive(Debug)]
+pub(super) struct Closing {
+    /// The result once the running commits have ended. An error means that a decided handle needs
+    /// an operator, or that reading or writing is impossible.
+    pub(super) outcome: Result<Ending, Stop>,
+    /// The end of the grace period, if there is one.
+    pub(super) deadline: Option<Instant>,
+    /// An epoch was being filled and will get no barrier.
+    leaves_an_epoch: bool,
+}
+
+impl Phase {
+    /// The epoch that the lanes fill, and since when.
+    pub(super) fn filling(&self) -> Option<(Epoch, Instant)> {
+        if let Phase::Filling { epoch, since } = self { Some((*epoch, *since)) } else { None }
+    }
+
+    pub(super) fn closing(&self) -> Option<&Closing> {
+        if let Phase::Closing(closing) = self { Some(closing) } else { None }
+    }
+
+    /// Whether an epoch has begun and has had no barrier.
+    pub(super) fn has_open_epoch(&self) -> bool {
+        matches!(self, Phase::Filling { .. } | Phase::Closing(Closing { leaves_an_epoch: true, .. }))
+    }
+
+    /// Stops beginning epochs. The first reason and the earliest deadline are kept.
+    pub(super) fn close(&mut self, ending: Ending, deadline: Option<Instant>) {
+        match self {
+            Phase::Closing(closing) => closing.deadline = closing.deadline.into_iter().chain(deadline).min(),
+            _ => *self = Phase::Closing(Closing { outcome: Ok(ending), deadline, leaves_an_epoch: self.has_open_epoch() }),
+        }
+    }
+
+    /// It cannot go on. Of several reasons the most severe one counts.
+    pub(super) fn fail(&mut self, stop: Stop) {
+        self.close(Ending::ShutDown, Some(clock::now() + COMMIT_GRACE));
+        if let Phase::Closing(closing) = self {
+            closing.outcome = Err(match &closing.outcome {
+                Err(first) => first.clone().more_severe(Some(stop)),
+                Ok(_) => stop,
+            });
+        }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.closing()?.deadline
+    }
+
+    /// Whether the grace period is over.
+    pub(super) fn is_overdue(&self) -> bool {
+        self.deadline().is_some_and(|deadline| clock::now() >= deadline)
+    }
+}

@@ -1,0 +1,82 @@
+//! Saves the source's sighting (the result of its scans) in the ledger for later starts, and keeps
+//! scanning while the lanes wait.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use weir_protocol::Positions;
+
+use crate::base::clock;
+use crate::effects::context::Context;
+
+/// The shortest interval between writes, and the scan interval while the lanes wait for a sink.
+const EVERY: Duration = Duration::from_secs(5);
+/// Each multiple of this size delays the next write by another interval.
+const BYTES_AT_A_TIME: usize = 256 * 1024;
+/// How long a generation that ends waits for the ledger to take it.
+const LAST_WAIT: Duration = Duration::from_secs(5);
+
+pub(super) struct SightingSaver {
+    context: Arc<Context>,
+    /// The sighting last written to the ledger.
+    written: Option<Vec<u8>>,
+    write_due: Instant,
+    scan_due: Instant,
+}
+
+impl SightingSaver {
+    pub(super) fn new(context: Arc<Context>, written: Option<Vec<u8>>) -> Self {
+        let now = clock::now();
+        Self { context, written, write_due: now, scan_due: now + EVERY }
+    }
+
+    /// When to call [`Self::scan`], if the lanes still wait.
+    pub(super) fn scan_due(&self) -> Instant {
+        self.scan_due
+    }
+
+    /// Saves the sighting after a scan, if a write is due. Only the write at the end of the
+    /// generation is synced.
+    pub(super) async fn scanned(&mut self) {
+        let now = clock::now();
+        self.scan_due = now + EVERY;
+        if now < self.write_due {
+            return;
+        }
+        self.write_due = now + EVERY;
+        let Some(seen) = self.context.replay.source.read().await.sighting() else { return };
+        if self.written.as_ref() != Some(&seen) {
+            self.write_due += EVERY * u32::try_from(seen.len() / BYTES_AT_A_TIME).unwrap_or(u32::MAX);
+            self.save(seen, false).await;
+        }
+    }
+
+    /// Scans while the lanes wait for a sink, because files can be rotated and removed meanwhile.
+    /// The first scan after reading resumes reports new and missing splits again.
+    pub(super) async fn scan(&mut self, decided: &Positions) {
+        if let Err(error) = self.context.replay.source.write().await.discover(decided).await {
+            tracing::debug!(pipeline = %self.context.pipeline, %error, "scanning the source failed while the lanes wait");
+        }
+        self.scanned().await;
+    }
+
+    /// Saves the sighting durably. Called whenever a generation ends.
+    pub(super) async fn save_last(&mut self) {
+        let seen = self.context.replay.source.read().await.sighting();
+        if let Some(seen) = seen
+            && tokio::time::timeout(LAST_WAIT, self.save(seen, true)).await.is_err()
+        {
+            tracing::warn!(pipeline = %self.context.pipeline, "saving the source's last scan to the ledger timed out");
+        }
+    }
+
+    async fn save(&mut self, seen: Vec<u8>, durable: bool) {
+        match self.context.ledger.save_sighting(&self.context.pipeline, self.context.effects.generation, &seen, durable).await {
+            Ok(()) => self.written = Some(seen),
+            // The sighting only supplements the positions. A host that has taken over saves its
+            // own.
+            Err(error) => tracing::warn!(pipeline = %self.context.pipeline, %error, "cannot save the source's last scan"),
+        }
+    }
+}

@@ -1,0 +1,260 @@
+//! Builds a driver from the ledger's facts.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::RwLock;
+use weir_ledger::LedgerError;
+use weir_protocol::decide::Owed;
+use weir_protocol::{Answer, Durable, Generation, Labels, Manifest, PipelineFacts, Resolution, SinkId};
+use weir_records::Profile;
+use weir_records::schema::Wanted;
+use weir_records::source::{BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_LARGE_BATCH_BYTES, MAX_RECORD_BYTES};
+use weir_steps::Stepped;
+
+use crate::base::checkpoint::CheckpointRequests;
+use crate::base::settings::{CheckpointConfig, Settings};
+use crate::base::stop::Stop;
+use crate::base::{clock, codes, target_names};
+use crate::effects::commit::{Committers, Opened};
+use crate::effects::context::Context;
+use crate::effects::effect::Effects;
+use crate::effects::monitor::SharedMonitor;
+use crate::effects::reread::{Attempts, Replay};
+use crate::effects::schemas::{Declared, Schemas};
+use crate::recovery::reconfigured::{self, Changes};
+use crate::recovery::restored;
+use crate::recovery::sweep::Sweeper;
+use crate::status::budget::{self, Ages};
+use crate::writing::deferred::{self, Notes, Spools, Surroundings};
+
+use super::delivery::{self, Deliveries};
+use super::{COMMIT_GRACE, Commits, Decisions, Driver, Ending, GenerationSetup, Lanes, Phase, Purpose, SightingSaver, SourceFigures};
+
+impl<'a> Driver<'a> {
+    /// Returns a driver that can commit. The source and the writers open in the background.
+    pub(super) async fn start(mut setup: GenerationSetup<'a>, requests: &'a mut CheckpointRequests) -> Result<Self, Stop> {
+        setup.lease.ready().await.map_err(Stop::from_lease)?;
+        let known = setup.ledger.peek(setup.pipeline).await.map_err(Stop::from_ledger)?;
+        let notes = Arc::new(Notes::new(setup.ledger.clone(), setup.pipeline.clone()));
+        let spools = adapt_sinks(&mut setup, notes.clone())?;
+        let mut opened = Committers::open(&setup.sinks, known.as_ref()).await?;
+        let manifest = reconfigured::manifest(setup.settings, setup.source.identity(), std::mem::take(&mut opened.manifests));
+        try_new_addresses(&setup, known.as_ref(), &manifest).await?;
+        let facts = raise(&setup, known, manifest).await?;
+        setup.progress.update(|progress| progress.set_manifest(&facts.get().manifest));
+        let times = setup.ledger.times(setup.pipeline).await.unwrap_or_else(|error| {
+            tracing::warn!(pipeline = %setup.pipeline, %error, "ages of earlier decisions are not known");
+            weir_ledger::Times::default()
+        });
+        let (state, permits) = facts.recover()?;
+        let sighting = setup.ledger.sighting(setup.pipeline).await.map_err(Stop::from_ledger)?;
+        setup.source.describe_records(wanted_schemas(&opened));
+        let intake;
+        (setup.source, intake) = Stepped::around(setup.source, &setup.settings.steps, &setup.inputs, state.positions());
+        setup.source.recall(state.positions(), sighting.as_deref());
+        let (generation, decided) = (facts.get().generation, state.head().epoch);
+        tracing::info!(pipeline = %setup.pipeline, %generation, %decided, unconfirmed = state.unconfirmed().count(), "generation raised");
+        warn_of_short_lifetimes(&setup, &facts.get().manifest, &opened.profiles);
+        if facts.get().manifest.sinks.iter().any(deferred::is_deferred) {
+            notes.load(generation, decided).await.map_err(Stop::from_ledger)?;
+        }
+        if let Some(spools) = &spools {
+            spools.clean(&state, generation).await;
+        }
+
+        let (purpose, gone, mut phase) = (setup.purpose, setup.gone.clone(), Phase::Recovering);
+        if purpose == Purpose::SettleOnly || opened.failed.is_some() {
+            // The grace period counts from an earlier stop request, if there was one.
+            phase.close(Ending::ShutDown, Some(setup.shutdown.asked_since().unwrap_or_else(clock::now) + COMMIT_GRACE));
+        }
+        opened.failed.take().into_iter().for_each(|stop| phase.fail(stop));
+        let bounded = setup.source.bounded() || !setup.settings.reads_source();
+        let context = Arc::new(context(setup, facts.get(), opened, spools));
+        let mut commits = Commits::new(context.clone(), purpose, facts.unheard_of_repairs()?);
+        commits.add(permits.into_values().flatten());
+        Ok(Self {
+            lanes: Lanes::new(context.clone(), phase.closing().is_none().then(|| state.clone())),
+            window: None,
+            decisions: Decisions::new(context.clone(), state),
+            deliveries: Deliveries::new(context.clone(), facts.rights()),
+            sweeper: Sweeper::start(context.clone(), facts, gone),
+            ages: Ages::new(times),
+            sighting: SightingSaver::new(context.clone(), sighting),
+            figures: SourceFigures::new(intake, decided),
+            timers: None,
+            context,
+            purpose,
+            bounded,
+            phase,
+            requests,
+            commits,
+        })
+    }
+}
+
+/// A generation owes its targets a sweep, so a wrong address must show before it. Older debts come first.
+async fn try_new_addresses(setup: &GenerationSetup<'_>, known: Option<&PipelineFacts>, manifest: &Manifest) -> Result<(), Stop> {
+    let owes = |facts| !crate::status::owed::Owed::of(facts, &weir_ledger::Times::default()).is_ok_and(|owed| owed.is_nothing());
+    for (id, sink) in setup.sinks.iter().filter(|_| setup.purpose == Purpose::Run) {
+        let [before, now] = [known.map(|facts| &facts.manifest), Some(manifest)].map(|manifest| Some(&manifest?.sink(id)?.target));
+        let is_new = before != now || known.is_some_and(|facts| facts.head.epoch == weir_protocol::Epoch::GENESIS);
+        if is_new && !known.is_some_and(owes) {
+            sink.try_address(now.map_or("", String::as_str)).await.map_err(|error| Stop::from_plugin(id, error))?;
+        }
+    }
+    Ok(())
+}
+
+/// Puts adapters in the place of the deferred sinks, and returns the folder of their spools.
+fn adapt_sinks(setup: &mut GenerationSetup<'_>, notes: Arc<Notes>) -> Result<Option<Arc<Spools>>, Stop> {
+    let (ledger, progress) = (setup.ledger.id(), setup.progress.clone());
+    let spools = setup.endpoints.spool_folder(ledger).map(|folder| Arc::new(Spools::new(folder, progress.clone())));
+    let keeps_order = setup.settings.keeps_order(setup.source.order());
+    let around = Surroundings { ledger, lease: setup.lease.clone(), progress, spools, notes, keeps_order };
+    deferred::adapt(&mut setup.sinks, &around)?;
+    Ok(around.spools)
+}
+
+/// The limits of an epoch, with those that deferred sinks add. A window's input says nothing about
+/// the size of its output, and dead letters have limits of their own.
+fn checkpoint(setup: &GenerationSetup<'_>) -> CheckpointConfig {
+    let sinks = setup.sinks.values().filter(|sink| setup.settings.passes_records_on() && !sink.takes_dead_letters());
+    sinks.filter_map(|sink| sink.part_limits()).fold(setup.settings.checkpoint, |checkpoint, limits| limits.shorten(checkpoint))
+}
+
+fn wanted_schemas(opened: &Opened) -> Wanted {
+    opened.profiles.values().map(|profile| profile.schemas).max().unwrap_or_default()
+}
+
+fn context(setup: GenerationSetup<'_>, facts: &PipelineFacts, opened: Opened, spools: Option<Arc<Spools>>) -> Context {
+    let settings = Settings { checkpoint: checkpoint(&setup), ..setup.settings.clone() };
+    let limits = batch_limits(&setup, settings.checkpoint, &opened.profiles);
+    let labels = Labels::new(setup.ledger.id(), setup.pipeline.clone());
+    let of_records = setup.sinks.iter().filter(|(_, sink)| !sink.takes_dead_letters());
+    let schemas = Arc::new(Schemas {
+        declared: of_records.filter_map(|(id, _)| Some((id.clone(), Declared::new(&settings.steps, &setup.inputs, id)?))).collect(),
+        awaited: setup.awaited,
+        generation: facts.generation,
+        are_wanted: wanted_schemas(&opened) != Wanted::Nothing,
+    });
+    let effects = Effects { schemas, lease: setup.lease, monitor: SharedMonitor::new(facts), generation: facts.generation };
+    let GenerationSetup { endpoints, inputs, sinks, ledger, shutdown, progress, .. } = setup;
+    Context {
+        pipeline: setup.pipeline.clone(),
+        manifest: facts.manifest.clone(),
+        order: setup.source.order(),
+        replay: Replay { source: Arc::new(RwLock::new(setup.source)), limits, effects: effects.clone() },
+        committers: Committers::acting(opened, effects.clone()),
+        attempts: Attempts::default(),
+        settings,
+        spools,
+        labels,
+        endpoints,
+        inputs,
+        sinks,
+        effects,
+        ledger,
+        shutdown,
+        progress,
+    }
+}
+
+/// `weir check` refuses these. A run only warns, because owed transactions are more likely to expire
+/// if the host does not start.
+fn warn_of_short_lifetimes(setup: &GenerationSetup<'_>, manifest: &Manifest, profiles: &BTreeMap<SinkId, Profile>) {
+    for (id, lifetime) in profiles.iter().filter_map(|(id, profile)| Some((id, profile.prepared_lifetime?))) {
+        let call = Duration::from_millis(manifest.sink(id).map_or(0, |sink| sink.call_ms));
+        if let Some(message) = budget::too_short(setup.settings, id, lifetime, call) {
+            tracing::warn!(pipeline = %setup.pipeline, code = codes::CONFIG_EXPIRY_BUDGET.text, "{message}");
+        }
+    }
+}
+
+/// The largest batches that every sink of records takes.
+fn batch_limits(setup: &GenerationSetup<'_>, checkpoint: CheckpointConfig, profiles: &BTreeMap<SinkId, Profile>) -> BatchLimits {
+    // An epoch ends at a batch boundary, so a batch is no larger than an epoch may become.
+    let records = checkpoint.records.map_or(MAX_BATCH_RECORDS, |most| most.min(MAX_BATCH_RECORDS.into()) as u32);
+    let ends = setup.settings.needs_record_ends();
+    let mut limits = BatchLimits { bytes: MAX_LARGE_BATCH_BYTES, record_bytes: MAX_RECORD_BYTES, records, ends };
+    for profile in setup.sinks.iter().filter(|(_, sink)| !sink.takes_dead_letters()).map(|(id, _)| profiles.get(id)) {
+        let bytes = profile.map_or(MAX_BATCH_BYTES, Profile::batch_bytes);
+        limits.bytes = limits.bytes.min(bytes);
+        let Some(profile) = profile else { continue };
+        limits.ends |= profile.ends;
+        limits.record_bytes = limits.record_bytes.min(if profile.long_records { MAX_RECORD_BYTES } else { bytes });
+        limits.records = limits.records.min(profile.max_batch_records.unwrap_or(MAX_BATCH_RECORDS));
+    }
+    limits
+}
+
+/// Records abandoned commits as resolved. The sweep skips abandoned aborts itself.
+async fn abandon(setup: &GenerationSetup<'_>, changes: &Changes) -> Result<(), Stop> {
+    for sacrifice in changes.sacrifices() {
+        tracing::warn!(pipeline = %setup.pipeline, "given up, {sacrifice}");
+    }
+    for obligation in &changes.given_up {
+        if let Owed::Commit { label, .. } = &obligation.owed {
+            setup.lease.ready().await.map_err(Stop::from_lease)?;
+            let resolution = Resolution { label: label.clone(), answer: Answer::Committed };
+            setup.ledger.resolve(setup.pipeline, &resolution).await.map_err(Stop::from_ledger)?;
+        }
+    }
+    Ok(())
+}
+
+/// Logs each warning once per process. Runs before the generation is raised, because later
+/// generations no longer see the change.
+async fn tell(setup: &GenerationSetup<'_>, changes: &Changes) {
+    let times = setup.ledger.times(setup.pipeline).await.unwrap_or_default();
+    for warning in changes.warnings(&times, setup.source.as_ref()) {
+        if let (true, Some(text)) = (setup.progress.is_news(&warning.about), warning.text) {
+            tracing::warn!(pipeline = %setup.pipeline, "{text}");
+        }
+    }
+}
+
+async fn remove_passwords(setup: &GenerationSetup<'_>, facts: &mut PipelineFacts, manifest: &Manifest) -> Result<(), Stop> {
+    let names = target_names::clean_facts(facts, &manifest.sinks);
+    let Some(name) = names.values().next() else { return Ok(()) };
+    setup.lease.ready().await.map_err(Stop::from_lease)?;
+    setup.ledger.replace_names(setup.pipeline, facts.generation, &names).await.map_err(Stop::from_ledger)?;
+    tracing::warn!(
+        pipeline = %setup.pipeline,
+        "removed a password from the ledger, where it stood in the target's name {name}. Earlier backups still hold it, so change it"
+    );
+    Ok(())
+}
+
+/// Checks that the manifest can settle what is owed, and raises the generation.
+async fn raise(
+    setup: &GenerationSetup<'_>,
+    mut known: Option<PipelineFacts>,
+    mut manifest: Manifest,
+) -> Result<Durable<PipelineFacts>, Stop> {
+    if let Some(facts) = &mut known {
+        remove_passwords(setup, facts, &manifest).await?;
+    }
+    let changes = Changes::find(known.as_ref(), &mut manifest, setup.settings)?;
+    if let Some(stop) = changes.refusal(&manifest) {
+        return Err(stop);
+    }
+    tell(setup, &changes).await;
+    abandon(setup, &changes).await?;
+    if let Some(facts) = &known {
+        let unnoticed = setup.unused_for.map(|unused| restored::unnoticed(facts.head.epoch, &facts.manifest, &manifest.sinks, unused));
+        for text in unnoticed.into_iter().flatten().filter(|text| setup.progress.is_news(text)) {
+            tracing::warn!(pipeline = %setup.pipeline, "{text}");
+        }
+        delivery::tell_change(setup.pipeline, facts, &manifest);
+        manifest.after_silence = setup.gone.may_be_alive(facts);
+    }
+    let seen = known.map_or(Generation(0), |facts| facts.generation);
+    setup.lease.ready().await.map_err(Stop::from_lease)?;
+    setup.ledger.raise_generation(setup.pipeline, seen, &manifest).await.map_err(|error| match error {
+        // The lease detects whether another host runs the pipeline.
+        LedgerError::Fenced { found, .. } => Stop::raised_unheard(found),
+        error => Stop::from_ledger(error),
+    })
+}

@@ -1,0 +1,176 @@
+//! One process: takes the ledger's lease, runs its pipelines beside each other, and ends when all
+//! have ended or when it is asked to.
+
+mod queues;
+mod running;
+mod standby;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use weir_ledger::{Holder, Ledger, LedgerError};
+use weir_protocol::PipelineId;
+
+use crate::base::checkpoint::Checkpoints;
+use crate::base::clock::{self, BootClock};
+use crate::base::lease::{self, Claim, Taken, Wait};
+use crate::base::settings::Settings;
+use crate::base::shutdown::Shutdown;
+use crate::base::stop::Stop;
+use crate::ports::endpoints::Endpoints;
+use crate::recovery::missing;
+use crate::recovery::restored;
+use crate::recovery::sweep::QuietTimes;
+use crate::status::progress::{Progress, Publisher};
+use crate::status::standing;
+
+use running::Running;
+
+/// The pipelines of a configuration.
+pub type Pipelines = BTreeMap<PipelineId, Pipeline>;
+
+/// One source, its sinks, and its settings.
+#[derive(Clone)]
+pub struct Pipeline {
+    /// The checked settings.
+    pub settings: Settings,
+    /// The source and the sinks.
+    pub endpoints: Arc<dyn Endpoints>,
+}
+
+impl fmt::Debug for Pipeline {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Pipeline").field("settings", &self.settings).finish_non_exhaustive()
+    }
+}
+
+/// The pipelines of a process, and the resources that they share.
+#[derive(Debug)]
+pub struct Host {
+    /// Where the durable facts are.
+    pub ledger: Arc<dyn Ledger>,
+    /// The ledger's name in messages.
+    pub ledger_name: String,
+    /// This process, with its [`Holder::lease_ms`].
+    pub holder: Holder,
+    /// The clock that measures the lease's expiry.
+    pub boot_clock: Arc<dyn BootClock>,
+    /// Every pipeline that the configuration has. A reload sends them again: one whose `endpoints`
+    /// are the same allocation is unchanged.
+    pub pipelines: watch::Receiver<Pipelines>,
+    /// The pipelines to run; empty means all.
+    pub only: Vec<PipelineId>,
+    /// Receives progress updates.
+    pub progress: watch::Sender<Progress>,
+    /// Whether to wait while another host holds the lease.
+    pub wait: Wait,
+    /// Checkpoint requests.
+    pub checkpoints: Checkpoints,
+}
+
+/// How a host ended, other than by a fatal error.
+#[derive(Debug)]
+pub enum Outcome {
+    /// Every pipeline has ended its source or finished its epoch, and everything decided is
+    /// visible.
+    Done,
+    /// Stopped as asked, before these pipelines could finish their epoch or see it visible. The
+    /// next start goes on with it.
+    Outstanding {
+        /// Those pipelines.
+        pipelines: Vec<PipelineId>,
+    },
+    /// These pipelines stopped with a coded error; the others have ended.
+    Stopped {
+        /// Each pipeline with its error.
+        pipelines: Vec<(PipelineId, Stop)>,
+    },
+    /// Stopped as asked while another host held the ledger's lease: this one has done nothing.
+    StoodBy,
+}
+
+impl Host {
+    /// Runs the pipelines until they end or a stop is requested. After an error, this host must
+    /// make no more decisions.
+    pub async fn run(self, shutdown: Shutdown) -> Result<Outcome, Stop> {
+        let claim = Claim { ledger: self.ledger.clone(), holder: self.holder.clone(), clock: self.boot_clock.clone(), wait: self.wait };
+        let mut has_stood_by = false;
+        let taken = tokio::select! {
+            biased;
+            taken = lease::take(claim, &shutdown, &self.progress) => taken.map_err(Stop::from_ledger)?,
+            never = self.watch_state(&mut has_stood_by) => match never {},
+        };
+        let (lease, predecessor) = match taken {
+            Taken::Lease { lease, predecessor } => (lease, predecessor),
+            Taken::Held(other) => return Err(Stop::lease_held(&self.ledger_name, &other)),
+            Taken::Stopped => return Ok(Outcome::StoodBy),
+        };
+        let gone = QuietTimes::since(clock::now(), predecessor);
+        let forgotten = self.tell_missing(|_| true).await;
+        let unused_for = restored::unused_for(&self.ledger).await.unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot determine the age of this ledger");
+            None
+        });
+        let mut telling = JoinSet::new();
+        telling.spawn(standing::keep_writing(self.ledger.clone(), self.holder.clone(), self.progress.subscribe()));
+        let outcome = Running::new(&self, lease.clone(), gone, unused_for, forgotten).run(&shutdown, has_stood_by).await;
+        drop(telling);
+        if outcome.is_ok()
+            && let Err(error) = self.ledger.release_lease(&self.holder).await
+        {
+            tracing::warn!(%error, "cannot release the lease; the next start sees that this process is gone");
+        }
+        outcome
+    }
+
+    fn runs(&self, pipeline: &PipelineId) -> bool {
+        self.only.is_empty() || self.only.contains(pipeline)
+    }
+
+    /// Reports the obligations of pipelines that are missing from the configuration. Those removed
+    /// while they owed commits count as stopped. A host that runs only selected pipelines just
+    /// warns.
+    async fn tell_missing(&self, among: impl Fn(&PipelineId) -> bool) -> Vec<(PipelineId, Stop)> {
+        let pipelines = self.pipelines.borrow().clone();
+        let known = self.ledger.pipelines().await.unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot read the obligations of pipelines outside this configuration");
+            Vec::new()
+        });
+        let mut forgotten = Vec::new();
+        for id in missing::names(&pipelines, &known) {
+            if !among(id) {
+                continue;
+            }
+            let missing = match missing::judge(id, self.look_at(id).await, &pipelines, &known) {
+                Some(Ok(missing)) => missing,
+                Some(Err(unknown)) => {
+                    tracing::warn!("{unknown}");
+                    continue;
+                }
+                None => continue,
+            };
+            for warning in missing.warnings() {
+                tracing::warn!(pipeline = %missing.pipeline, "{warning}");
+            }
+            let Some(stop) = missing.refusal() else { continue };
+            if self.only.is_empty() {
+                tracing::error!(pipeline = %missing.pipeline, code = stop.code.text, "{}", stop.message);
+                missing.publish(&Publisher::new(self.progress.clone(), missing.pipeline.clone()), &stop);
+                forgotten.push((missing.pipeline, stop));
+            } else {
+                tracing::warn!(pipeline = %missing.pipeline, code = stop.code.text, "{}", stop.message);
+            }
+        }
+        forgotten
+    }
+
+    async fn look_at(&self, id: &PipelineId) -> Result<missing::Known, LedgerError> {
+        Ok(match self.ledger.peek(id).await? {
+            Some(facts) => Some((facts, self.ledger.times(id).await?)),
+            None => None,
+        })
+    }
+}

@@ -1,0 +1,269 @@
+//! Keeps the running pipelines equal to the configured ones.
+//!
+//! A changed pipeline finishes its epoch, ends, and starts again from the ledger, as it does in a
+//! restart of the host. Two rules keep that safe. The new supervisor starts only after the old one
+//! has ended. And it inherits the old one's [`QuietTimes`], so that its sweep still waits for late
+//! requests.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use weir_protocol::PipelineId;
+
+use super::queues::Watcher;
+use super::{Host, Outcome, Pipeline, Pipelines};
+use crate::base::codes;
+use crate::base::lease::Lease;
+use crate::base::shutdown::{self, Shutdown, Stopper};
+use crate::base::stop::{Stop, Then};
+use crate::ports::queue::{self, QueueSource};
+use crate::recovery::sweep::QuietTimes;
+use crate::running::driver::Ending;
+use crate::running::supervisor::Supervisor;
+use crate::status::progress::{PipelineState, Publisher};
+
+pub(super) struct Running<'a> {
+    host: &'a Host,
+    lease: Lease,
+    /// For a pipeline that has not run in this process.
+    first_gone: QuietTimes,
+    /// For one that has.
+    gone: BTreeMap<PipelineId, QuietTimes>,
+    unused_for: Option<Duration>,
+    configured: Pipelines,
+    states: BTreeMap<PipelineId, State>,
+    tasks: JoinSet<(PipelineId, QuietTimes, Result<Ending, Stop>)>,
+}
+
+enum State {
+    Running(Stopper),
+    /// A reload has changed or removed the pipeline, and it finishes its epoch.
+    Draining(Stopper),
+    Ended(Result<Ending, Stop>),
+}
+
+impl<'a> Running<'a> {
+    pub(super) fn new(
+        host: &'a Host,
+        lease: Lease,
+        first_gone: QuietTimes,
+        unused_for: Option<Duration>,
+        stopped: Vec<(PipelineId, Stop)>,
+    ) -> Self {
+        let states = stopped.into_iter().map(|(id, stop)| (id, State::Ended(Err(stop)))).collect();
+        Self { host, lease, first_gone, gone: BTreeMap::new(), unused_for, configured: Pipelines::new(), states, tasks: JoinSet::new() }
+    }
+
+    /// Returns when every pipeline has ended. If one loses the right to decide, all have lost it,
+    /// so the host ends at once.
+    pub(super) async fn run(mut self, shutdown: &Shutdown, has_stood_by: bool) -> Result<Outcome, Stop> {
+        if let Err(stop) = self.supervise(shutdown, has_stood_by).await {
+            self.tasks.shutdown().await;
+            return Err(stop);
+        }
+        let (mut stopped, mut outstanding) = (Vec::new(), Vec::new());
+        for (id, state) in self.states {
+            match state {
+                State::Ended(Err(stop)) => stopped.push((id, stop)),
+                State::Ended(Ok(Ending::Outstanding)) => outstanding.push(id),
+                _ => {}
+            }
+        }
+        Ok(match (stopped.is_empty(), outstanding.is_empty()) {
+            (false, _) => Outcome::Stopped { pipelines: stopped },
+            (true, false) => Outcome::Outstanding { pipelines: outstanding },
+            (true, true) => Outcome::Done,
+        })
+    }
+
+    async fn supervise(&mut self, shutdown: &Shutdown, has_stood_by: bool) -> Result<(), Stop> {
+        let (mut pipelines, mut queues) = (self.host.pipelines.clone(), Watcher::start(self.host.ledger.clone().queues()).await);
+        self.configure(pipelines.borrow_and_update().clone());
+        // A reload during standby may have removed pipelines.
+        for id in self.host.checkpoints.pipelines().iter().filter(|id| !self.configured.contains_key(*id)) {
+            self.host.checkpoints.remove(id);
+        }
+        let (mut finishing, mut ending_now, mut has_reloaded) = (false, false, false);
+        loop {
+            // A stop comes first, so that no pipeline starts after it. A reload comes before the
+            // last pipeline's end, which ends the host.
+            tokio::select! {
+                biased;
+                () = shutdown.wait(), if !finishing => {
+                    finishing = true;
+                    self.stoppers().for_each(Stopper::finish);
+                }
+                () = shutdown.wait_now(), if !ending_now => {
+                    ending_now = true;
+                    self.stoppers().for_each(Stopper::now);
+                }
+                Ok(()) = pipelines.changed(), if !finishing => {
+                    has_reloaded = true;
+                    self.interrupt_replays(&mut queues);
+                    let removed = self.configure(pipelines.borrow_and_update().clone());
+                    for id in removed {
+                        self.forget(&id).await;
+                    }
+                }
+                due = queues.due(), if !finishing => due.into_iter().for_each(|source| self.replay(source, &mut queues)),
+                ended = self.tasks.join_next() => {
+                    let Some(ended) = ended else { return Ok(()) };
+                    let (id, gone, result) = ended.map_err(|error| Stop::internal(format!("a pipeline's task failed: {error}")))?;
+                    self.gone.insert(id.clone(), gone);
+                    // A mistake in a reload must not end the other pipelines.
+                    if !finishing && !has_reloaded && self.must_give_way(&id, &result, has_stood_by) {
+                        tracing::warn!(
+                            pipeline = %id,
+                            "this host ends and gives the lease back, so that one with the window's state can run. To run only the others, use `--pipeline`"
+                        );
+                        finishing = true;
+                        self.stoppers().for_each(Stopper::finish);
+                    }
+                    self.ended(id, result, finishing).await?;
+                }
+            }
+        }
+    }
+
+    /// Whether a pipeline lacks state that another host may have. This one would keep that host from
+    /// running it.
+    fn must_give_way(&self, id: &PipelineId, result: &Result<Ending, Stop>, has_stood_by: bool) -> bool {
+        let may_be_elsewhere = has_stood_by || self.configured.get(id).is_some_and(|pipeline| pipeline.endpoints.state_may_be_elsewhere());
+        may_be_elsewhere && !self.tasks.is_empty() && result.as_ref().is_err_and(|stop| stop.code == codes::STATE_GONE)
+    }
+
+    fn stoppers(&self) -> impl Iterator<Item = &Stopper> {
+        self.states.values().filter_map(|state| match state {
+            State::Running(stopper) | State::Draining(stopper) => Some(stopper),
+            State::Ended(_) => None,
+        })
+    }
+
+    /// Starts new and stopped pipelines, and drains changed and removed ones. Returns the removed
+    /// ones that have ended already.
+    fn configure(&mut self, mut pipelines: Pipelines) -> Vec<PipelineId> {
+        pipelines.retain(|id, _| self.host.runs(id));
+        let mut removed = Vec::new();
+        for (id, old) in std::mem::replace(&mut self.configured, pipelines.clone()) {
+            if pipelines.get(&id).is_some_and(|new| Arc::ptr_eq(&old.endpoints, &new.endpoints)) {
+                continue;
+            }
+            match self.states.remove(&id) {
+                Some(State::Running(stopper) | State::Draining(stopper)) => {
+                    if pipelines.contains_key(&id) {
+                        stopper.announce_successor();
+                    }
+                    stopper.finish();
+                    self.states.insert(id, State::Draining(stopper));
+                }
+                _ if pipelines.contains_key(&id) => {}
+                Some(State::Ended(Err(stop))) => {
+                    tracing::warn!(pipeline = %id, code = stop.code.text, "the removed pipeline had failed, and its sinks may hold hidden records: {}", stop.message);
+                    removed.push(id);
+                }
+                _ => removed.push(id),
+            }
+        }
+        for (id, pipeline) in pipelines {
+            if matches!(self.states.get(&id), None | Some(State::Ended(Err(_) | Ok(Ending::Outstanding)))) {
+                self.start(id, pipeline);
+            }
+        }
+        removed
+    }
+
+    /// They start again under the new configuration.
+    fn interrupt_replays(&self, queues: &mut Watcher) {
+        for id in std::mem::take(&mut queues.started).keys() {
+            if let Some(State::Running(stopper)) = self.states.get(id) {
+                stopper.announce_successor();
+                stopper.finish();
+            }
+        }
+    }
+
+    fn replay(&mut self, source: QueueSource, queues: &mut Watcher) {
+        let QueueSource { queue, store } = source.clone();
+        let of = self.host.pipelines.borrow().get(&queue.pipeline).cloned();
+        let may_start = (self.host.runs(&queue.pipeline) || self.host.runs(&queue.id))
+            && matches!(self.states.get(&queue.id), None | Some(State::Ended(_)));
+        let Some(of) = of.filter(|_| may_start) else { return };
+        queues.started.insert(queue.id.clone(), queue.clone());
+        let Some(pipeline) = queue::pipeline(&of, source) else {
+            tracing::warn!(pipeline = %queue.pipeline, "replayed records wait for sink {}; put it back into the configuration", queue.sink);
+            return;
+        };
+        let supervisor = self.supervisor(queue.id, pipeline);
+        let (lease, checkpoints) = (self.lease.clone(), self.host.checkpoints.clone());
+        self.tasks.spawn(async move {
+            let (id, gone, mut result) = supervisor.run().await;
+            checkpoints.remove(&id);
+            if matches!(result, Ok(Ending::EndOfInput)) {
+                let removed = crate::base::ask::until_answered(&lease, "the replay is noted as done", || {
+                    store.remove_delivered(&id, queue.waiting.end)
+                })
+                .await;
+                result = removed.and_then(|removed| removed.map_err(Stop::from_ledger)).and(result);
+            }
+            (id, gone, result)
+        });
+    }
+
+    fn start(&mut self, id: PipelineId, pipeline: Pipeline) {
+        let supervisor = self.supervisor(id, pipeline);
+        self.tasks.spawn(supervisor.run());
+    }
+
+    fn supervisor(&mut self, id: PipelineId, pipeline: Pipeline) -> Supervisor {
+        let (stopper, shutdown) = shutdown::channel();
+        self.states.insert(id.clone(), State::Running(stopper));
+        let publisher = Publisher::new(self.host.progress.clone(), id.clone());
+        publisher.update(|progress| progress.state = PipelineState::Starting);
+        let gone = self.gone.remove(&id);
+        Supervisor {
+            awaited: Default::default(),
+            publisher,
+            requests: self.host.checkpoints.receiver(&id),
+            unused_for: self.unused_for.filter(|_| gone.is_none() && !self.host.ledger.is_vouched_for(&id)),
+            gone: gone.unwrap_or_else(|| self.first_gone.clone()),
+            id,
+            pipeline,
+            ledger: self.host.ledger.clone(),
+            lease: self.lease.clone(),
+            shutdown,
+            timers_done: false,
+        }
+    }
+
+    async fn ended(&mut self, id: PipelineId, result: Result<Ending, Stop>, finishing: bool) -> Result<(), Stop> {
+        let drained = matches!(self.states.remove(&id), Some(State::Draining(_))) && !finishing;
+        match (result, self.configured.get(&id)) {
+            (Err(stop), _) if stop.then == Then::EndHost => return Err(stop),
+            (result, Some(pipeline)) if drained => {
+                if matches!(result, Err(_) | Ok(Ending::Outstanding)) {
+                    tracing::warn!(pipeline = %id, "the changed pipeline could not finish its work; a removed or moved sink may hold hidden records until you put it back");
+                }
+                self.start(id, pipeline.clone());
+            }
+            (result @ (Err(_) | Ok(Ending::Outstanding)), None) if drained => {
+                tracing::warn!(pipeline = %id, "the removed pipeline could not finish its work; put it back to let it finish");
+                self.states.insert(id.clone(), State::Ended(result));
+                self.forget(&id).await;
+            }
+            (_, None) if drained => self.forget(&id).await,
+            (result, _) => drop(self.states.insert(id, State::Ended(result))),
+        }
+        Ok(())
+    }
+
+    /// Hides a removed pipeline. If it still owes commits, it shows as stopped.
+    async fn forget(&mut self, removed: &PipelineId) {
+        self.host.checkpoints.remove(removed);
+        self.host.progress.send_modify(|progress| drop(progress.pipelines.remove(removed)));
+        for (id, stop) in self.host.tell_missing(|id| id == removed).await {
+            self.states.insert(id, State::Ended(Err(stop)));
+        }
+    }
+}

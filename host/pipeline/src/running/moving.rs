@@ -1,0 +1,81 @@
+//! Records that a pipeline has moved to a Flink cluster, or is back. Hosts refuse a moved pipeline.
+//!
+//! Each change is a generation that begins no transaction. docs/design/0021-worker-protocol.md lists
+//! what a crash leaves.
+
+use std::sync::Arc;
+
+use weir_ledger::Ledger;
+use weir_protocol::decide::{EpochDraft, LaneEpoch};
+use weir_protocol::{Generation, Lane, Manifest, PipelineFacts, PipelineId, PipelineState, Positions};
+
+use crate::base::codes;
+use crate::base::lease::Lease;
+use crate::base::stop::{Stop, Then};
+use crate::running::rewind::decide;
+
+/// Refuses a pipeline whose ledger holds work that only a host can finish.
+pub fn require_settled(facts: &PipelineFacts) -> Result<(), Stop> {
+    let (state, pipeline) = (PipelineState::from_facts(facts)?, &facts.pipeline);
+    let run = format!(
+        "Run `weir run --pipeline {pipeline}` until `weir status` shows nothing unconfirmed and no sweeps, and stop it with SIGTERM"
+    );
+    let message = if state.window().is_some_and(|window| window.windows > 0) {
+        format!("pipeline {pipeline} has open windows. Put the window back, and run `weir close {pipeline}`")
+    } else if let Some(handle) = state.unconfirmed().next() {
+        format!("pipeline {pipeline} has decided transactions that are not confirmed, such as {}. {run}", handle.transaction.label)
+    } else if !facts.debts.is_empty() || facts.undecided_may_exist && !facts.manifest.past.moved {
+        format!("a host of pipeline {pipeline} has crashed or failed, and may have left transactions at the targets. {run}")
+    } else {
+        return Ok(());
+    };
+    Err(Stop::new(codes::MOVE_NOT_POSSIBLE, Then::EndPipeline, message))
+}
+
+/// The pipeline, as the holder of the lease has read it.
+#[derive(Debug)]
+pub struct Moving<'a> {
+    /// Its ledger.
+    pub ledger: &'a Arc<dyn Ledger>,
+    /// The ledger's lease.
+    pub lease: &'a Lease,
+    /// Its name.
+    pub pipeline: &'a PipelineId,
+    /// `None` if it has never run.
+    pub known: Option<&'a PipelineFacts>,
+}
+
+impl Moving<'_> {
+    /// Raises a generation with `manifest`, decides where these splits begin, and steps down. So every
+    /// later job or host starts at the same records.
+    pub async fn record(self, manifest: &Manifest, beginnings: Positions) -> Result<(), Stop> {
+        let Self { ledger, lease, pipeline, known } = self;
+        lease.ready().await.map_err(Stop::from_lease)?;
+        if let Some(facts) = known {
+            require_settled(facts)?;
+            if facts.undecided_may_exist {
+                // An earlier move was cut off. It must not become a debt.
+                ledger.step_down(pipeline, facts.generation).await.map_err(Stop::from_ledger)?;
+            }
+        }
+        let seen = known.map_or(Generation(0), |facts| facts.generation);
+        let raised = ledger.raise_generation(pipeline, seen, manifest).await.map_err(Stop::from_ledger)?;
+        let (generation, state) = (raised.get().generation, PipelineState::from_facts(raised.get())?);
+        let lanes = [(Lane(0), LaneEpoch { positions: beginnings, ..LaneEpoch::default() })].into();
+        if let Some(decision) = (EpochDraft { pipeline, generation, manifest, state: &state, lanes }).seal()? {
+            decide(ledger, lease, "the pipeline is moved", &decision).await?;
+        }
+        ledger.step_down(pipeline, generation).await.map_err(Stop::from_ledger)
+    }
+}
+
+impl Stop {
+    /// The ledger says that the pipeline runs on a cluster.
+    pub fn moved(pipeline: &PipelineId) -> Self {
+        let message = format!(
+            "pipeline {pipeline} has moved to Flink, so a host would write its records a second time. Remove it from this host's \
+             configuration. After `flink stop`, `weir flink revert {pipeline} --savepoint PATH` gives the pipeline back"
+        );
+        Self::new(codes::PIPELINE_MOVED, Then::EndPipeline, message)
+    }
+}

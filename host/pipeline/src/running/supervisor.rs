@@ -1,0 +1,294 @@
+//! Runs one pipeline until it ends or is stopped, and raises a new generation after each failure.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use weir_ledger::{Ledger, Times};
+use weir_protocol::PipelineId;
+use weir_records::Input;
+use weir_records::source::Source;
+use weir_steps::Inputs;
+
+use crate::base::checkpoint::CheckpointRequests;
+use crate::base::clock::{self, Backoff};
+use crate::base::lease::Lease;
+use crate::base::shutdown::Shutdown;
+use crate::base::signs;
+use crate::base::stop::{Stop, Then};
+use crate::recovery::sweep::QuietTimes;
+use crate::running::driver::{self, Ending, GenerationResult, GenerationSetup, Purpose};
+use crate::running::host::Pipeline;
+use crate::status::owed::Owed;
+use crate::status::progress::{PipelineState, Publisher};
+
+/// How long to wait for the source's format before committing decided transactions without it.
+const SOURCE_PATIENCE: Duration = Duration::from_secs(1);
+/// The longest wait between two such attempts.
+const LONGEST_SOURCE_PATIENCE: Duration = Duration::from_secs(60);
+
+/// Weir itself does not end an epoch before so many records.
+const SHORTEST_EPOCH: u64 = 500;
+
+/// Runs one pipeline, generation after generation.
+pub(crate) struct Supervisor {
+    pub(crate) id: PipelineId,
+    pub(crate) pipeline: Pipeline,
+    pub(crate) ledger: Arc<dyn Ledger>,
+    pub(crate) lease: Lease,
+    pub(crate) shutdown: Shutdown,
+    pub(crate) publisher: Publisher,
+    pub(crate) requests: CheckpointRequests,
+    pub(crate) gone: QuietTimes,
+    /// How long nothing had been written to the ledger when this process took it over, if that is
+    /// unusual and nothing vouches for the ledger.
+    pub(crate) unused_for: Option<Duration>,
+    /// Whether the timers of the last generation finished. False at first: it may have crashed.
+    pub(crate) timers_done: bool,
+    pub(crate) awaited: Arc<crate::effects::schemas::Awaited>,
+}
+
+impl Supervisor {
+    /// Runs the pipeline to its end. A later supervisor of the same pipeline needs the returned
+    /// [`QuietTimes`].
+    pub(crate) async fn run(mut self) -> (PipelineId, QuietTimes, Result<Ending, Stop>) {
+        let result = self.restart_until_it_ends().await;
+        self.publisher.warn(self.pipeline.settings.steps.take_warnings(1));
+        match &result {
+            Ok(ending) => {
+                if *ending == Ending::EndOfInput {
+                    self.publisher.warn_of_unread();
+                }
+                tracing::info!(pipeline = %self.id, ?ending, "pipeline ended");
+                let shown = if *ending == Ending::Outstanding { PipelineState::Stopping } else { PipelineState::Done };
+                self.publisher.update(|progress| progress.state = shown);
+            }
+            Err(stop) => {
+                tracing::error!(pipeline = %self.id, code = stop.code.text, "{}", stop.message);
+                self.publisher.update(|progress| {
+                    progress.state = PipelineState::Stopped;
+                    progress.failed(stop);
+                });
+            }
+        }
+        (self.id, self.gone, result)
+    }
+
+    async fn restart_until_it_ends(&mut self) -> Result<Ending, Stop> {
+        let restart = self.pipeline.settings.restart;
+        let mut backoff = Backoff::new(restart.backoff, restart.max_backoff);
+        let mut failures = 0;
+        loop {
+            let (decided, records) = (self.publisher.decided(), self.publisher.records());
+            let mut stop = match self.generation(Purpose::Run).await {
+                Ok(ending) => return Ok(ending),
+                Err(stop) => stop,
+            };
+            if self.publisher.decided() > decided {
+                failures = 0;
+                backoff.reset();
+                if stop.is_used_up_instance() {
+                    stop.then = Then::Restart;
+                }
+            }
+            if self.awaited.take_news() && stop.then == Then::Restart && !self.shutdown.asked() {
+                tracing::info!(pipeline = %self.id, "{}; reading again from the last decision", stop.message);
+                continue;
+            }
+            if stop.has_sign(signs::EPOCH_TOO_LARGE)
+                && !self.shutdown.asked()
+                && let Some(most) = self.halve_epochs(self.publisher.records() - records)
+            {
+                tracing::warn!(pipeline = %self.id, "{}. Until the next start, an epoch ends at {most} records", stop.message);
+                continue;
+            }
+            // A ledger outage does not count as a failure. The pipeline waits for the ledger.
+            failures += u32::from(!stop.is_ledger_outage());
+            let given_up = restart.attempts.is_some_and(|attempts| failures > attempts);
+            match stop.then {
+                Then::EndHost => return Err(stop),
+                Then::EndPipeline => return Err(self.settle_after(stop).await),
+                Then::Restart if given_up => return Err(self.settle_after(stop.gave_up(failures)).await),
+                Then::Restart if self.shutdown.asked() => return self.settle_and_stop().await,
+                Then::Restart => {}
+            }
+            if failures > 1 && stop.has_sign(signs::LOCK_CONFLICT) {
+                self.keep_to_one_lane();
+            }
+            let pause = backoff.pause();
+            tracing::warn!(pipeline = %self.id, code = stop.code.text, ?pause, "{}; reading again from the last decision", stop.message);
+            self.publisher.update(|progress| {
+                progress.state = PipelineState::BackingOff;
+                progress.restarts += 1;
+                progress.failed(&stop);
+            });
+            // A stop comes before another restart.
+            tokio::select! {
+                biased;
+                () = self.shutdown.wait() => return self.settle_and_stop().await,
+                () = clock::sleep(pause) => {}
+            }
+        }
+    }
+
+    /// Returns the new limit, unless epochs are short already. The failed one had at most `read` records.
+    fn halve_epochs(&mut self, read: u64) -> Option<u64> {
+        let settings = &mut self.pipeline.settings;
+        // The batch that failed may not count as read.
+        let most = settings.checkpoint.records.unwrap_or(u64::MAX).min(read.max(16 * SHORTEST_EPOCH)) / 2;
+        (most >= SHORTEST_EPOCH && settings.passes_records_on()).then(|| *settings.checkpoint.records.insert(most))
+    }
+
+    /// Lanes that wait for each other's locks would do so in each attempt. A window has its own lanes for sinks.
+    fn keep_to_one_lane(&mut self) {
+        let settings = &mut self.pipeline.settings;
+        if settings.lanes > 1 && settings.steps.window.is_none() {
+            settings.lanes = 1;
+            tracing::warn!(pipeline = %self.id, "the lanes may block each other in the target, so the pipeline has one lane until its next start");
+        }
+    }
+
+    /// Settles open transactions when a stop is requested after a failure.
+    async fn settle_and_stop(&mut self) -> Result<Ending, Stop> {
+        match self.generation(Purpose::SettleOnly).await {
+            Err(stop) if stop.then == Then::Restart => {
+                tracing::warn!(pipeline = %self.id, code = stop.code.text, "not everything could be settled: {}", stop.message);
+                Ok(Ending::Outstanding)
+            }
+            settled => settled,
+        }
+    }
+
+    /// Waits for the source to report its format. If it is slow or fails, commits decided
+    /// transactions without it, because they can expire, and lets the sinks publish the records
+    /// that they hold back. Returns `None` if a stop is requested.
+    async fn ask_source(&mut self, source: &mut dyn Source) -> Result<Option<Input>, Stop> {
+        let (shutdown, lease) = (self.shutdown.clone(), self.lease.clone());
+        let mut asking = source.prepare();
+        let mut patience = Backoff::new(SOURCE_PATIENCE, LONGEST_SOURCE_PATIENCE);
+        loop {
+            // A lost lease ends the host. The source's answer comes next, so that no error is hidden.
+            let answer = tokio::select! {
+                biased;
+                lost = lease.lost() => return Err(Stop::from_lease(lost)),
+                answer = &mut asking => match answer {
+                    Ok(input) => return Ok(Some(input)),
+                    Err(error) => Some(Err(Stop::from_discovery(error))),
+                },
+                () = shutdown.wait() => Some(Ok(None)),
+                () = clock::sleep(patience.pause()) => None,
+            };
+            // A ledger that does not answer is asked again with the next round.
+            if self.owes_commits_or_tick().await.unwrap_or(false) {
+                self.settle().await?;
+                self.publisher.update(|progress| progress.state = PipelineState::Starting);
+            }
+            if let Some(answer) = answer {
+                return answer;
+            }
+        }
+    }
+
+    /// Commits decided transactions and aborts the others, without the source. Returns only errors
+    /// that end the pipeline or the host.
+    async fn settle(&mut self) -> Result<(), Stop> {
+        match Box::pin(self.generation(Purpose::SettleOnly)).await {
+            Ok(Ending::ShutDown | Ending::EndOfInput) => {
+                tracing::info!(pipeline = %self.id, "the transactions of earlier runs are settled")
+            }
+            Ok(Ending::Outstanding) => {
+                tracing::warn!(pipeline = %self.id, "not everything could be settled; the next start settles the rest")
+            }
+            Err(stop) if stop.then == Then::Restart => {
+                tracing::warn!(pipeline = %self.id, code = stop.code.text, "not everything could be settled: {}", stop.message)
+            }
+            Err(stop) => return Err(stop),
+        }
+        Ok(())
+    }
+
+    async fn owes_commits_or_tick(&self) -> Result<bool, Stop> {
+        Ok(self.owed().await?.is_some_and(|owed| !owed.transactions.is_empty() || self.owes_tick()))
+    }
+
+    /// Whether a sink may hold back committed records until the last call of its timer.
+    fn owes_tick(&self) -> bool {
+        let endpoints = &self.pipeline.endpoints;
+        !self.timers_done && endpoints.sinks(&without_steps(endpoints.input())).values().any(|sink| sink.exports_timer())
+    }
+
+    /// `None`: the ledger does not know the pipeline.
+    async fn owed(&self) -> Result<Option<Owed>, Stop> {
+        let facts = self.ledger.peek(&self.id).await.map_err(Stop::from_ledger)?;
+        Ok(facts.map(|facts| Owed::of(&facts, &Times::default())).transpose()?)
+    }
+
+    /// Settles a failed pipeline, so that its transactions do not stay prepared until an operator
+    /// acts. Any that cannot be aborted now remain a debt in the ledger.
+    async fn settle_after(&mut self, stop: Stop) -> Stop {
+        // A generation that expects a restart makes no last call.
+        let owes_tick = stop.then == Then::Restart && self.owes_tick();
+        if stop.leaves_targets_alone() || self.owed().await.is_ok_and(|owed| owed.is_none_or(|owed| owed.is_nothing() && !owes_tick)) {
+            return stop;
+        }
+        // Report the error first, because settling can take long.
+        tracing::warn!(pipeline = %self.id, code = stop.code.text, "{}; settling open transactions before the pipeline ends", stop.message);
+        self.publisher.update(|progress| progress.failed(&stop));
+        if let Err(error) = self.settle().await {
+            tracing::warn!(pipeline = %self.id, code = error.code.text, "not everything could be settled: {}", error.message);
+        }
+        stop
+    }
+
+    /// Raises one generation and runs it.
+    async fn generation(&mut self, purpose: Purpose) -> Result<Ending, Stop> {
+        let endpoints = self.pipeline.endpoints.clone();
+        let mut source = endpoints.source().map_err(Stop::from_discovery)?;
+        let input = match purpose {
+            Purpose::SettleOnly => endpoints.input(),
+            Purpose::Run => match self.ask_source(&mut *source).await? {
+                Some(input) => input,
+                None if self.owes_commits_or_tick().await? => return Ok(Ending::Outstanding),
+                None => return Ok(Ending::ShutDown),
+            },
+        };
+        let inputs = match self.pipeline.settings.steps.inputs(&input).await {
+            Ok(inputs) => inputs,
+            // A broken step must not keep decided transactions from their commit.
+            Err(error) if purpose == Purpose::SettleOnly => {
+                tracing::debug!(pipeline = %self.id, code = error.code.text, "settling without the steps: {}", error.message);
+                without_steps(input)
+            }
+            Err(error) => return Err(Stop::from_discovery(error)),
+        };
+        let setup = GenerationSetup {
+            pipeline: &self.id,
+            settings: &self.pipeline.settings,
+            source,
+            sinks: endpoints.sinks(&inputs),
+            inputs,
+            endpoints,
+            ledger: self.ledger.clone(),
+            lease: self.lease.clone(),
+            shutdown: self.shutdown.clone(),
+            progress: self.publisher.clone(),
+            gone: self.gone.clone(),
+            unused_for: self.unused_for,
+            purpose,
+            awaited: self.awaited.clone(),
+        };
+        let GenerationResult { result, generation, cut_off, timers_done } = driver::run(setup, &mut self.requests).await;
+        if let Some(generation) = generation {
+            self.gone.add(generation, cut_off);
+            self.timers_done = timers_done;
+        }
+        if let Err(stop) = &result {
+            self.requests.failed(stop);
+        }
+        result
+    }
+}
+
+/// The formats for sinks that get no records.
+fn without_steps(input: Input) -> Inputs {
+    Inputs { source: input.clone(), window: input.clone(), sinks: input }
+}

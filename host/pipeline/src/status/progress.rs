@@ -1,0 +1,283 @@
+//! The progress of each pipeline. The driver and the supervisor publish it on a `watch` channel,
+//! and the command line shows it.
+
+mod blocked;
+mod sinks;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fmt;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+use tokio::time::Instant;
+use weir_protocol::{Code, Label, Lane, PipelineId, SinkId};
+
+use crate::base::clock;
+use crate::base::stop::Stop;
+use crate::status::budget::Prepared;
+use crate::writing::window::WindowProgress;
+
+pub use blocked::Blocked;
+pub use sinks::{PartCounts, SinkProgress, Waiting, records_in};
+
+/// How far the pipelines of a host are.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Progress {
+    /// The host that holds the ledger's lease, while this one waits for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub standing_by: Option<String>,
+    /// Each pipeline that runs or ran.
+    pub pipelines: BTreeMap<PipelineId, PipelineProgress>,
+}
+
+/// How far one pipeline is.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct PipelineProgress {
+    /// Its current activity.
+    pub state: PipelineState,
+    /// Records read since this process began, decided or not.
+    pub records: u64,
+    /// Their bytes.
+    pub bytes: u64,
+    /// Dead letters among them.
+    pub dead_letters: u64,
+    /// The epoch being filled; 0: none yet.
+    pub epoch: u64,
+    /// The newest epoch that is decided; 0: none.
+    pub decided: u64,
+    /// Handles that are decided and not known to be visible.
+    pub unconfirmed: u32,
+    /// Records lost under at-most-once since this process began, summed over the sinks.
+    pub lost: u64,
+    /// Generations that ended and whose leftovers are not swept yet.
+    pub sweeps: u32,
+    /// The oldest unconfirmed handle. Its age is computed on request.
+    #[serde(skip)]
+    pub prepared: Option<Prepared>,
+    /// When the oldest epoch began that has records and is not visible.
+    #[serde(skip)]
+    pub open_since: Option<Instant>,
+    /// About how many records the source holds behind the decided positions, if it knows.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lag: Option<u64>,
+    /// About how many bytes of its files the source has not read yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unread_bytes: Option<u64>,
+    /// The splits that cannot be read to their end now.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub blocked: Vec<Blocked>,
+    /// Its window, if it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub window: Option<WindowProgress>,
+    /// The late records that its window has dropped since this process began, if there were any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub late_dropped: Option<u64>,
+    /// Restarts since this process began.
+    pub restarts: u32,
+    /// The last error, in one line.
+    pub note: Option<String>,
+    /// The code of that error, and when it last happened.
+    #[serde(skip)]
+    pub last_error: Option<(Code, Instant)>,
+    /// The sinks whose timer fails: since when, and the newest error.
+    #[serde(skip)]
+    pub failing_timers: BTreeMap<SinkId, (Instant, String)>,
+    /// The newest error of each deferred sink and lane whose parts wait.
+    #[serde(skip)]
+    pub failing_sends: BTreeMap<(SinkId, Lane), String>,
+    /// The sinks whose target refuses decided records: since when, and the newest error.
+    #[serde(skip)]
+    pub refusals: BTreeMap<SinkId, (Instant, String)>,
+    /// The name of its source.
+    #[serde(skip)]
+    pub source: String,
+    /// The name of each sink's target.
+    #[serde(skip)]
+    pub targets: BTreeMap<SinkId, String>,
+    /// The counters of each sink.
+    pub sinks: BTreeMap<SinkId, SinkProgress>,
+    /// The transactions that wait for their commit, oldest first.
+    #[serde(skip)]
+    pub waiting: Vec<Waiting>,
+}
+
+impl PipelineProgress {
+    pub(crate) fn failed(&mut self, stop: &Stop) {
+        self.note_error(stop.code, stop.to_string());
+    }
+
+    pub(crate) fn timer_failed(&mut self, sink: &SinkId, stop: &Stop) {
+        let since = self.failing_timers.get(sink).map_or_else(clock::now, |(since, _)| *since);
+        self.failing_timers.insert(sink.clone(), (since, stop.to_string()));
+    }
+
+    pub(crate) fn note_error(&mut self, code: Code, note: String) {
+        (self.note, self.last_error) = (Some(note), Some((code, clock::now())));
+    }
+
+    /// The age of the oldest transaction that is open at a target, decided or not. In Kafka it
+    /// holds back every reader of committed records.
+    pub fn oldest_open(&self, now: Instant) -> Option<Duration> {
+        self.open_since.map(|since| now.saturating_duration_since(since)).max(self.prepared.map(|prepared| prepared.age(now)))
+    }
+}
+
+/// The current activity of a pipeline.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum PipelineState {
+    /// Opening its source and sinks.
+    #[default]
+    Starting,
+    /// Committing the decisions of an earlier run.
+    Recovering,
+    /// Reading and writing.
+    Running,
+    /// Waiting for something to read.
+    Idle,
+    /// Reading is paused until a target commits.
+    Stalled,
+    /// Waiting before a restart.
+    BackingOff,
+    /// Finishing its epoch because it was asked to stop.
+    Stopping,
+    /// Ended as it should.
+    Done,
+    /// Ended with an error.
+    Stopped,
+}
+
+impl PipelineState {
+    /// All of them.
+    pub const ALL: &'static [PipelineState] = &[
+        Self::Starting,
+        Self::Recovering,
+        Self::Running,
+        Self::Idle,
+        Self::Stalled,
+        Self::BackingOff,
+        Self::Stopping,
+        Self::Done,
+        Self::Stopped,
+    ];
+
+    /// Its name for programs, as it is serialized.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Starting => "starting",
+            Self::Recovering => "recovering",
+            Self::Running => "running",
+            Self::Idle => "idle",
+            Self::Stalled => "stalled",
+            Self::BackingOff => "backing-off",
+            Self::Stopping => "stopping",
+            Self::Done => "done",
+            Self::Stopped => "stopped",
+        }
+    }
+}
+
+impl fmt::Display for PipelineState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Starting => "starting",
+            Self::Recovering => "recovering",
+            Self::Running => "running",
+            Self::Idle => "idle",
+            Self::Stalled => "waiting for a target",
+            Self::BackingOff => "waiting to restart",
+            Self::Stopping => "stopping",
+            Self::Done => "done",
+            Self::Stopped => "stopped",
+        })
+    }
+}
+
+/// Publishes one pipeline's progress. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Publisher {
+    all: watch::Sender<Progress>,
+    id: PipelineId,
+    /// Transactions already reported as lost, newest last. A restarted sweep finds them again.
+    lost: Arc<Mutex<VecDeque<Label>>>,
+    /// Warnings that were already logged.
+    said: Arc<Mutex<BTreeSet<String>>>,
+    letters: Arc<Mutex<UnloggedLetters>>,
+}
+
+/// The number of dead letters not logged yet, and the time of the last log line.
+#[derive(Debug, Default)]
+struct UnloggedLetters {
+    letters: u64,
+    told: Option<Instant>,
+}
+
+/// The shortest interval between log lines about dead letters.
+const TELL_LETTERS_EVERY: Duration = Duration::from_secs(60);
+
+/// Lost transactions that are remembered. Those of one debt are one for each sink and lane.
+const LOST_REMEMBERED: usize = 4096;
+
+impl Publisher {
+    /// For the pipeline of that name.
+    pub fn new(all: watch::Sender<Progress>, id: PipelineId) -> Self {
+        Self { all, id, lost: Arc::default(), said: Arc::default(), letters: Arc::default() }
+    }
+
+    pub(crate) fn pipeline(&self) -> &PipelineId {
+        &self.id
+    }
+
+    /// Counts a transaction's records as lost. Returns false if they were counted before.
+    pub(crate) fn lost(&self, label: &Label, records: u64) -> bool {
+        let mut told = self.lost.lock().unwrap_or_else(PoisonError::into_inner);
+        if told.contains(label) {
+            return false;
+        }
+        if told.len() >= LOST_REMEMBERED {
+            told.pop_front();
+        }
+        told.push_back(label.clone());
+        self.update(|progress| progress.lost = progress.lost.saturating_add(records));
+        true
+    }
+
+    /// Logs warnings with the pipeline's name.
+    pub(crate) fn warn(&self, warnings: impl Iterator<Item = String>) {
+        warnings.for_each(|warning| tracing::warn!(pipeline = %self.pipeline(), "{warning}"));
+    }
+
+    /// Whether the warning is new. Successive generations often find the same ones.
+    pub(crate) fn is_news(&self, text: &str) -> bool {
+        self.said.lock().unwrap_or_else(PoisonError::into_inner).insert(text.to_owned())
+    }
+
+    /// Counts new dead letters. If a log line is due, returns their number since the last one.
+    pub(crate) fn letters(&self, more: u64) -> Option<u64> {
+        let mut untold = self.letters.lock().unwrap_or_else(PoisonError::into_inner);
+        untold.letters += more;
+        let now = clock::now();
+        if untold.letters == 0 || untold.told.is_some_and(|told| now.duration_since(told) < TELL_LETTERS_EVERY) {
+            return None;
+        }
+        untold.told = Some(now);
+        Some(std::mem::take(&mut untold.letters))
+    }
+
+    /// Changes the progress and notifies its receivers.
+    pub fn update(&self, change: impl FnOnce(&mut PipelineProgress)) {
+        self.all.send_modify(|progress| change(progress.pipelines.entry(self.id.clone()).or_default()));
+    }
+
+    /// The newest epoch that is decided; 0: none.
+    pub fn decided(&self) -> u64 {
+        self.all.borrow().pipelines.get(&self.id).map_or(0, |progress| progress.decided)
+    }
+
+    /// The records that this process has read.
+    pub(crate) fn records(&self) -> u64 {
+        self.all.borrow().pipelines.get(&self.id).map_or(0, |progress| progress.records)
+    }
+}

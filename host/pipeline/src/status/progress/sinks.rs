@@ -1,0 +1,127 @@
+//! The figures of each sink of a pipeline.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use weir_protocol::{Manifest, PreparedHandle, Refusal, SinkId, SinkManifest, Transaction};
+use weir_records::PluginError;
+
+use super::PipelineProgress;
+use crate::status::budget::Prepared;
+use crate::writing::deferred::is_deferred;
+
+/// The counters of one sink, since this process began.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct SinkProgress {
+    /// Records whose commit the target has confirmed.
+    pub committed: u64,
+    /// Records that became dead letters because this sink refused them.
+    pub dead_letters: u64,
+    /// Present for a deferred sink.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub parts: Option<PartCounts>,
+}
+
+/// The counters of a deferred sink, since this process began.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct PartCounts {
+    /// Parts that the target has accepted, including repeats.
+    pub sent: u64,
+    /// Parts that it has refused, and that are in files.
+    pub set_aside: u64,
+    /// The records in those. They also count as committed, once their transaction is.
+    pub records_set_aside: u64,
+}
+
+/// A decided transaction whose commit the target has not confirmed yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Waiting {
+    /// Its sink, epoch and label.
+    pub transaction: Transaction,
+    /// The records that it holds.
+    pub records: u64,
+    /// Its age and its time left, if the ledger knows them.
+    pub prepared: Option<Prepared>,
+}
+
+impl PipelineProgress {
+    /// The transactions that wait at one sink.
+    pub fn waiting_at(&self, sink: &SinkId) -> impl Iterator<Item = &Waiting> {
+        self.waiting.iter().filter(move |waiting| waiting.transaction.sink == *sink)
+    }
+
+    /// The decided records that a sink has not committed yet.
+    pub fn lag_of(&self, sink: &SinkId) -> u64 {
+        self.waiting_at(sink).map(|waiting| waiting.records).sum()
+    }
+
+    /// Lists the parts of a new generation. A sink that stays keeps its counters.
+    pub(crate) fn set_manifest(&mut self, manifest: &Manifest) {
+        self.window.take_if(|_| manifest.window.is_none());
+        self.failing_sends.clear();
+        self.source.clone_from(&manifest.source);
+        self.targets = manifest.sinks.iter().map(|sink| (sink.sink.clone(), sink.target.clone())).collect();
+        let counters = |sink: &SinkManifest| {
+            let known = self.sinks.get(&sink.sink).copied().unwrap_or_default();
+            (sink.sink.clone(), SinkProgress { parts: is_deferred(sink).then(|| known.parts.unwrap_or_default()), ..known })
+        };
+        self.sinks = manifest.sinks.iter().map(counters).collect();
+    }
+
+    pub(crate) fn part_sent(&mut self, transaction: &Transaction) {
+        self.part_done(transaction, |parts| parts.sent += 1);
+    }
+
+    pub(crate) fn part_set_aside(&mut self, transaction: &Transaction, records: u64) {
+        self.part_done(transaction, |parts| {
+            parts.set_aside += 1;
+            parts.records_set_aside += records;
+        });
+    }
+
+    fn part_done(&mut self, transaction: &Transaction, count: impl FnOnce(&mut PartCounts)) {
+        self.sending_ended(transaction, None);
+        if let Some(parts) = self.sinks.get_mut(&transaction.sink).and_then(|sink| sink.parts.as_mut()) {
+            count(parts);
+        }
+    }
+
+    /// Notes why a transaction's parts wait, or that they no longer do.
+    pub(crate) fn sending_ended(&mut self, Transaction { sink, lane, epoch, .. }: &Transaction, error: Option<&PluginError>) {
+        let Some(error) = error else {
+            self.failing_sends.remove(&(sink.clone(), *lane));
+            return;
+        };
+        let note = format!("sink {sink} cannot send a part of epoch {epoch}: {error} [{}]", error.code());
+        self.failing_sends.insert((sink.clone(), *lane), note.clone());
+        self.note_error(error.code(), note);
+    }
+
+    pub(crate) fn set_refusals(&mut self, mut errors: BTreeMap<SinkId, String>) {
+        // The commit of a spool can take long after its refused part has gone through.
+        let is_deferred = |id: &SinkId| self.sinks.get(id).is_some_and(|sink| sink.parts.is_some());
+        errors.retain(|id, _| !is_deferred(id) || self.failing_sends.keys().any(|(failing, _)| failing == id));
+        let since = |id: &SinkId| self.refusals.get(id).map_or_else(crate::base::clock::now, |(since, _)| *since);
+        self.refusals = errors.into_iter().map(|(id, error)| (id.clone(), (since(&id), error))).collect();
+    }
+
+    pub(crate) fn committed(&mut self, handle: &PreparedHandle) {
+        if let Some(sink) = self.sinks.get_mut(&handle.transaction.sink) {
+            sink.committed += records_in(handle);
+        }
+    }
+
+    pub(crate) fn refused(&mut self, refusal: &Refusal) {
+        if let Some(sink) = refusal.sink.as_ref().and_then(|id| self.sinks.get_mut(id)) {
+            sink.dead_letters += 1;
+        }
+    }
+}
+
+/// The number of records that a transaction adds to its target.
+pub fn records_in(handle: &PreparedHandle) -> u64 {
+    match handle.dead_letters.len() {
+        0 => handle.records_read().saturating_sub(handle.rejected.len() as u64),
+        letters => letters as u64,
+    }
+}

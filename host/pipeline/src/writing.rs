@@ -1,0 +1,6 @@
+//! The way of records from a source into prepared transactions.
+
+pub mod dead_letters;
+pub mod deferred;
+pub(crate) mod lane;
+pub mod window;

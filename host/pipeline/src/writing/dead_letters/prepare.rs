@@ -1,0 +1,131 @@
+//! Prepares a lane's dead letters at the barrier. They are all known only after every other sink
+//! has answered.
+
+use std::collections::BTreeMap;
+
+use weir_protocol::{PreparedHandle, SinkId, Slice};
+use weir_records::{Batch, OpenWriter, Prepared, Profile, Writer};
+
+use super::lines::LetterBatches;
+use super::{Details, Letters};
+use crate::base::stop::Stop;
+use crate::effects::effect::{EffectError, Fill};
+use crate::writing::lane::{EpochPart, LaneSetup, narrow, write};
+
+/// Why a transaction of dead letters is not prepared.
+enum Failure {
+    /// The target refuses a letter, in these words. The transaction has no request in flight.
+    Refused(String),
+    Stop(Stop),
+}
+
+/// Prepares a part's dead letters, if any. A target that was made for letters without details, keys or
+/// headers gets them like that, in another transaction. If it rejects one of those, the pipeline
+/// stops. Puts the writer back on success; after an error it is closed.
+pub(crate) async fn prepare(
+    setup: &LaneSetup,
+    EpochPart { epoch, letters, .. }: &mut EpochPart,
+    read: &[Slice],
+    letter_writer: &mut Option<(SinkId, Writer)>,
+) -> Result<Option<(SinkId, PreparedHandle)>, Stop> {
+    if letters.is_empty() {
+        return Ok(None);
+    }
+    let (id, writer) = letter_writer.take().ok_or_else(|| Stop::internal("there are dead letters, and no sink for them".to_owned()))?;
+    let (context, profile) = (&setup.context, writer.profile().clone());
+    // A deferred sink would refuse them only after the decision.
+    letters.have_details = context.sink(&id)?.written_format() != weir_records::sink::PARTS_FORMAT
+        && letters.all.values().any(|(_, refusals)| Details::of(context, refusals) != Details::default());
+    let mut batches = loop {
+        match letter_batches(setup, &id, letters, &profile).await {
+            Err(too_large) if letters.have_extras() => {
+                drop_extras(setup, letters, &format!("a letter is too large for it [{}]", too_large.code))
+            }
+            batches => break batches?,
+        }
+    };
+    let (mut transaction, mut open) = write::begin(setup, &id, *epoch, writer, None).await?;
+    let mut fill = Fill::Epoch;
+    let (writer, prepared) = loop {
+        match send(setup, fill, open, &batches, letters.have_extras()).await {
+            Ok(prepared) => break prepared,
+            Err(Failure::Stop(stop)) => return Err(stop),
+            Err(Failure::Refused(words)) => drop_extras(setup, letters, &words),
+        }
+        narrow::give_up(setup, &transaction).await?;
+        batches = letter_batches(setup, &id, letters, &profile).await?;
+        let (next, attempt) = context.next_attempt(&id, setup.lane, *epoch).await?;
+        let writer = context.open_writer(&id, setup.lane).await?;
+        (fill, transaction) = (Fill::Again, next);
+        open = context.effects.begin(fill, writer, &transaction, attempt).await.map_err(|error| error.stop(&id))?;
+    };
+    let dead_letters = letters.facts();
+    let holds = |slice: &&Slice| dead_letters.iter().any(|letter| slice.covers(&letter.split, letter.record));
+    let slices = read.iter().filter(holds).cloned().collect();
+    let handle = PreparedHandle { dead_letters, ..write::handle(context.sink(&id)?, transaction, prepared, slices) };
+    *letter_writer = Some((id.clone(), writer));
+    Ok(Some((id, handle)))
+}
+
+/// Writes the batches and prepares them. Only with `may_retry` is a refusal no reason to stop.
+async fn send(
+    setup: &LaneSetup,
+    fill: Fill,
+    mut open: OpenWriter,
+    batches: &[Batch],
+    may_retry: bool,
+) -> Result<(Writer, Prepared), Failure> {
+    let (effects, id) = (&setup.context.effects, &open.transaction().sink.clone());
+    let failure = |error: EffectError| match write::bad_data(setup, &error).filter(|_| may_retry) {
+        Some(words) => Failure::Refused(words),
+        None => Failure::Stop(error.stop(id)),
+    };
+    for batch in batches {
+        let failure = match effects.invoke(fill, &mut open, batch).await.map(|rejected| rejected.into_iter().next()) {
+            Ok(None) => continue,
+            Ok(Some(rejection)) if may_retry => {
+                // Only then has every request of the transaction arrived, so that an abort is final.
+                let (writer, _) = effects.precommit(fill, open).await.map_err(failure)?;
+                write::close(id, writer.close().await);
+                return Err(Failure::Refused(rejection.reason));
+            }
+            Ok(Some(rejection)) => {
+                let place = setup.replay.source.read().await.describe(&batch.split, None);
+                Failure::Stop(Stop::letter_rejected(id, &place, batch.first + u64::from(rejection.index), &rejection.reason))
+            }
+            Err(error) => failure(error),
+        };
+        write::close(id, open.close().await);
+        return Err(failure);
+    }
+    effects.precommit(fill, open).await.map_err(failure)
+}
+
+fn drop_extras(setup: &LaneSetup, letters: &mut Letters, words: &str) {
+    let (what, columns) = if std::mem::take(&mut letters.have_details) {
+        ("the stage and the columns of a value", "`stage` and `columns`")
+    } else {
+        letters.drop_envelopes();
+        ("a record's key and headers", "`key`, `key_base64` and `headers`")
+    };
+    if setup.context.progress.is_news(what) {
+        tracing::warn!(
+            pipeline = %setup.context.pipeline,
+            "the dead-letter sink refuses letters with {what}, so Weir writes them without: {words}. To keep them, give its table the columns {columns}"
+        );
+    }
+}
+
+/// The lines that their sink gets, in batches.
+async fn letter_batches(setup: &LaneSetup, sink: &SinkId, letters: &Letters, profile: &Profile) -> Result<Vec<Batch>, Stop> {
+    let source = setup.replay.source.read().await;
+    let mut places = BTreeMap::new();
+    let mut making = LetterBatches::within(&setup.context, sink, profile);
+    let mut batches = Vec::new();
+    for (letter, value) in letters.iter() {
+        let place: &String = places.entry(letter.split.clone()).or_insert_with(|| source.describe(&letter.split, None));
+        batches.extend(making.add(place, &letter, value)?);
+    }
+    batches.extend(making.finish());
+    Ok(batches)
+}

@@ -1,0 +1,193 @@
+//! The sink that the pipeline sees in the place of a deferred one.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::{Arc, Mutex, OnceLock};
+
+use async_trait::async_trait;
+use weir_protocol::{Code, Label, Lane, LedgerId, PreparedHandle, SinkId, SinkManifest};
+use weir_records::sink::PARTS_FORMAT;
+use weir_records::{Call, Committer, PluginError, Profile, Sender, Writer};
+
+use super::instance::Instance;
+use super::notes::FOR_EVER;
+use super::sending::Sending;
+use super::spool::{Cut, Handle};
+use super::{DeferredSink, Keys, Note, Notes, PartLimits, Spools, is_spooled};
+use crate::base::lease::Lease;
+use crate::base::stop::Stop;
+use crate::base::{codes, signs};
+use crate::ports::endpoints::Sink;
+use crate::status::progress::Publisher;
+
+/// What the adapters of one generation need from it.
+pub(crate) struct Surroundings {
+    pub(crate) ledger: LedgerId,
+    pub(crate) lease: Lease,
+    pub(crate) progress: Publisher,
+    pub(crate) notes: Arc<Notes>,
+    pub(crate) spools: Option<Arc<Spools>>,
+    /// Whether a lane's records reach the sinks in the order of their splits.
+    pub(crate) keeps_order: bool,
+}
+
+/// Puts an adapter in the place of each deferred sink.
+pub(crate) fn adapt(sinks: &mut BTreeMap<SinkId, Arc<dyn Sink>>, around: &Surroundings) -> Result<(), Stop> {
+    for (id, place) in sinks {
+        let Some(sink) = Arc::clone(place).deferred() else { continue };
+        let spools = around.spools.clone().ok_or_else(|| Stop::internal(format!("sink {id} has no spool folder")))?;
+        *place = Arc::new(Adapter(Arc::new(Adapted {
+            keys: Keys::new(&around.ledger.to_string(), around.progress.pipeline(), id),
+            lease: around.lease.clone(),
+            progress: around.progress.clone(),
+            // Dead letters are written by split and number, but a repair follows the slices.
+            keeps_order: around.keeps_order && !sink.takes_dead_letters(),
+            profile: OnceLock::new(),
+            notes: around.notes.clone(),
+            begun: Mutex::default(),
+            interrupted: Mutex::default(),
+            setting_aside: tokio::sync::Mutex::default(),
+            spools,
+            sink,
+        })));
+    }
+    Ok(())
+}
+
+/// What the instances of one deferred sink share.
+pub(super) struct Adapted {
+    pub(super) sink: Arc<dyn DeferredSink>,
+    pub(super) spools: Arc<Spools>,
+    pub(super) keys: Keys,
+    pub(super) lease: Lease,
+    pub(super) progress: Publisher,
+    keeps_order: bool,
+    /// The profile of the first sender. Writers take the limits from it.
+    profile: OnceLock<Profile>,
+    pub(super) notes: Arc<Notes>,
+    /// The last epochs and lanes that this generation has begun to send.
+    pub(super) begun: Mutex<BTreeSet<(u64, Lane)>>,
+    /// Commits whose last `send` failed. Their retry goes on with that part.
+    pub(super) interrupted: Mutex<BTreeMap<Label, Sending>>,
+    /// Held while a part is set aside, so that the lanes together keep the limit.
+    pub(super) setting_aside: tokio::sync::Mutex<()>,
+}
+
+impl Adapted {
+    pub(super) fn error(&self, call: Call, code: Code, message: String) -> PluginError {
+        PluginError::new(self.sink.plugin_name(), call, code, message)
+    }
+
+    /// `what` continues "cannot ".
+    pub(super) fn spool_error(&self, call: Call, what: &str, error: &io::Error) -> PluginError {
+        let folder = self.spools.folder.describe();
+        let sign =
+            if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) { signs::EPOCH_TOO_LARGE } else { "" };
+        self.error(call, codes::SPOOL_FOLDER, format!("{sign}cannot {what} a spool in {folder}: {error}"))
+    }
+
+    pub(super) async fn sync_notes(&self, call: Call) -> Result<(), PluginError> {
+        self.notes
+            .sync()
+            .await
+            .map_err(|error| self.error(call, weir_ledger::codes::LEDGER_UNAVAILABLE, format!("cannot write a note: {error}")))
+    }
+
+    /// Records are owed to their target once they are decided, so a wrong address must show before.
+    async fn reach_once(&self) -> Result<(), PluginError> {
+        let target = self.keys.of_text(&self.sink.manifest(&self.sender_profile().await?).target);
+        if !self.notes.has(Note::Reached, &target) {
+            self.sink.reach().await?;
+            self.notes.add(Note::Reached, &target, FOR_EVER);
+        }
+        self.sync_notes(Call::Open).await
+    }
+
+    async fn open_sender(&self) -> Result<Sender, PluginError> {
+        let sender = self.sink.open_sender().await?;
+        self.profile.get_or_init(|| sender.profile().clone());
+        Ok(sender)
+    }
+
+    async fn sender_profile(&self) -> Result<Profile, PluginError> {
+        if let Some(known) = self.profile.get() {
+            return Ok(known.clone());
+        }
+        let sender = self.open_sender().await?;
+        let profile = sender.profile().clone();
+        sender.close().await.map(|()| profile)
+    }
+}
+
+struct Adapter(Arc<Adapted>);
+
+impl Adapter {
+    /// Without `cut`, the writer takes the current limits.
+    async fn writer(&self, lane: Lane, cut: Option<Cut>) -> Result<Writer, PluginError> {
+        let profile = self.0.sender_profile().await?;
+        let cut = cut.unwrap_or(Cut { limits: PartLimits::of(&profile), keeps_order: self.0.keeps_order });
+        let request = self.0.sink.open_request(lane);
+        let instance = Instance::writer(self.0.clone(), request.input.clone(), cut);
+        Ok(Writer::new(Box::new(instance), presented(&profile), &request))
+    }
+}
+
+#[async_trait]
+impl Sink for Adapter {
+    fn id(&self) -> &SinkId {
+        self.0.sink.id()
+    }
+
+    fn takes_dead_letters(&self) -> bool {
+        self.0.sink.takes_dead_letters()
+    }
+
+    fn written_format(&self) -> &str {
+        PARTS_FORMAT
+    }
+
+    fn shows_at_once(&self) -> bool {
+        false
+    }
+
+    fn part_limits(&self) -> Option<PartLimits> {
+        self.0.profile.get().map(PartLimits::of)
+    }
+
+    fn manifest(&self, profile: &Profile) -> SinkManifest {
+        SinkManifest { handle_formats: vec![PARTS_FORMAT.to_owned()], ..self.0.sink.manifest(profile) }
+    }
+
+    async fn open_writer(&self, lane: Lane) -> Result<Writer, PluginError> {
+        self.0.reach_once().await?;
+        self.writer(lane, None).await
+    }
+
+    /// Parts of other limits would have other keys, and so double the records that were sent.
+    async fn open_writer_like(&self, lost: &PreparedHandle) -> Result<Writer, PluginError> {
+        let cut = Handle::read(&lost.handle).filter(|_| is_spooled(lost)).map(|handle| handle.cut);
+        self.writer(lost.transaction.lane, cut).await
+    }
+
+    async fn open_committer(&self) -> Result<Committer, PluginError> {
+        let sender = self.0.open_sender().await?;
+        let (profile, request) = (presented(sender.profile()), self.0.sink.open_request(Lane(0)));
+        Ok(Committer::new(Box::new(Instance::committer(self.0.clone(), sender)), profile, &request, vec![PARTS_FORMAT.to_owned()]))
+    }
+}
+
+/// A spool takes batches of any size with the columns that they have, and keeps them for ever.
+fn presented(sender: &Profile) -> Profile {
+    Profile {
+        ends: true,
+        keys: false,
+        timestamps: false,
+        headers: false,
+        max_batch_bytes: None,
+        max_batch_records: None,
+        long_records: true,
+        prepared_lifetime: None,
+        settle_ms: 0,
+        ..sender.clone()
+    }
+}

@@ -1,0 +1,189 @@
+//! Cuts records into parts. A part depends only on the records, their order and the limits, and
+//! never on the batches in which they came. These rules must not change: a repair by a later version
+//! has to cut the same parts.
+
+use std::collections::VecDeque;
+
+use serde::{Deserialize, Serialize};
+use weir_protocol::SplitId;
+use weir_records::batch::{Metadata, UNKNOWN_TIMESTAMP};
+use weir_records::source::MAX_BATCH_RECORDS;
+use weir_records::{Batch, BatchBuilder, Framing, Profile};
+
+use crate::base::settings::CheckpointConfig;
+
+/// An epoch ends at this many times either limit of a part. That bounds what a repair repeats.
+const PARTS_PER_EPOCH: u64 = 1_000;
+/// It also ends at this many bytes, which bounds the spools.
+const BYTES_PER_EPOCH: u64 = 256 * 1024 * 1024;
+
+/// About the square root of a large batch's records.
+const SEARCH_STEP: usize = 64;
+
+/// The most that a part holds. A longer record goes alone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartLimits {
+    /// At least 1.
+    pub records: u32,
+    /// The bytes of values, keys and headers, without line feeds.
+    pub bytes: usize,
+}
+
+impl PartLimits {
+    /// The plugin's wishes, within the host's limits for a batch.
+    pub fn of(profile: &Profile) -> Self {
+        let records = profile.max_batch_records.map_or(MAX_BATCH_RECORDS, |wish| wish.min(MAX_BATCH_RECORDS));
+        Self { records, bytes: profile.batch_bytes() }
+    }
+
+    /// Adds the limits that such parts put on an epoch.
+    pub(crate) fn shorten(self, checkpoint: CheckpointConfig) -> CheckpointConfig {
+        let at_most = |limit: Option<u64>, most: u64| Some(limit.map_or(most, |limit| limit.min(most)));
+        CheckpointConfig {
+            records: at_most(checkpoint.records, PARTS_PER_EPOCH * u64::from(self.records)),
+            bytes: at_most(checkpoint.bytes, BYTES_PER_EPOCH.min(PARTS_PER_EPOCH * self.bytes as u64)),
+            ..checkpoint
+        }
+    }
+}
+
+/// A batch does not say where its records end.
+#[derive(Debug, thiserror::Error)]
+#[error("a batch of {0} cannot be cut")]
+pub struct Uncuttable(SplitId);
+
+/// Fills each part until the next record would exceed a limit. A part has one batch for each run of
+/// consecutive records with one schema.
+#[derive(Debug)]
+pub struct Cutter {
+    limits: PartLimits,
+    waiting: VecDeque<Batch>,
+    /// How many records of the first waiting batch are in parts.
+    taken: u32,
+    /// The part that is being filled.
+    pieces: Vec<Batch>,
+    records: u32,
+    bytes: usize,
+}
+
+impl Cutter {
+    /// One without records.
+    pub fn new(limits: PartLimits) -> Self {
+        Self { limits, waiting: VecDeque::new(), taken: 0, pieces: Vec::new(), records: 0, bytes: 0 }
+    }
+
+    /// Adds the next records. The batch has `ends`.
+    pub fn push(&mut self, batch: Batch) {
+        self.waiting.push_back(batch);
+    }
+
+    /// The next part, if a record waits that does not fit into it.
+    pub fn take_full(&mut self) -> Result<Option<Vec<Batch>>, Uncuttable> {
+        while let Some(batch) = self.waiting.front() {
+            let (from, to) = (self.taken, self.end_of_piece(batch));
+            if to > from {
+                self.pieces.push(batch.part(from..to).ok_or_else(|| Uncuttable(batch.split.clone()))?);
+                self.records += to - from;
+                self.bytes += bytes_before(batch, to).saturating_sub(bytes_before(batch, from));
+            }
+            if to < batch.count {
+                self.taken = to;
+                return Ok(self.take_rest());
+            }
+            self.taken = 0;
+            self.waiting.pop_front();
+        }
+        Ok(None)
+    }
+
+    /// The last part, once [`Cutter::take_full`] has no more.
+    pub fn take_rest(&mut self) -> Option<Vec<Batch>> {
+        (self.records, self.bytes) = (0, 0);
+        let pieces = std::mem::take(&mut self.pieces);
+        let runs = pieces.chunk_by(|one, next| goes_on(one, next) && one.schema_id() == next.schema_id());
+        (!pieces.is_empty()).then(|| runs.filter_map(join).collect())
+    }
+
+    /// The index of the batch's first record that does not fit into the part.
+    fn end_of_piece(&self, batch: &Batch) -> u32 {
+        let before = bytes_before(batch, self.taken);
+        let last = batch.count.min(self.taken + self.limits.records.saturating_sub(self.records));
+        let is_too_much = |index: &u32| self.bytes + bytes_before(batch, index + 1).saturating_sub(before) > self.limits.bytes;
+        // The bytes only rise, so the search can skip records.
+        let near = (self.taken..last).step_by(SEARCH_STEP).take_while(|index| !is_too_much(index)).last().unwrap_or(self.taken);
+        let end = (near..last).find(is_too_much).unwrap_or(last);
+        if self.records == 0 { end.max(self.taken + 1).min(batch.count) } else { end }
+    }
+}
+
+/// The halves of a part, of which the first is not the smaller. `None` for a single record.
+pub(super) fn halves(part: &[Batch]) -> Option<[Vec<Batch>; 2]> {
+    let mut cutter = Cutter::new(PartLimits { records: part.iter().map(|run| run.count).sum::<u32>().div_ceil(2), bytes: usize::MAX });
+    part.iter().for_each(|run| cutter.push(run.clone()));
+    let first = cutter.take_full().ok()??;
+    Some([first, cutter.take_full().ok()?.or_else(|| cutter.take_rest())?])
+}
+
+/// The bytes that count towards a part's limit, of the records before an index.
+#[inline]
+fn bytes_before(batch: &Batch, index: u32) -> usize {
+    let end = |ends: &[u32], index: usize| index.checked_sub(1).and_then(|last| ends.get(last)).map_or(0, |end| *end as usize);
+    let index = index as usize;
+    let line_feeds = if batch.framing == Framing::LineFeed { index } else { 0 };
+    let values = end(batch.ends.as_deref().unwrap_or_default(), index).saturating_sub(line_feeds);
+    let keys = batch.keys.as_ref().map_or(0, |keys| end(&keys.ends, index));
+    let headers = batch.headers.as_ref().map_or(0, |headers| {
+        let entries = end(&headers.ends, index);
+        end(&headers.names.ends, entries) + end(&headers.values.ends, entries)
+    });
+    values + keys + headers
+}
+
+/// Whether its bytes are each value with a line feed, and it has no other column.
+pub(super) fn is_text(batch: &Batch) -> bool {
+    batch.framing == Framing::LineFeed && batch.absent.as_deref().is_none_or(<[u32]>::is_empty) && batch.metadata(0).is_none()
+}
+
+fn goes_on(one: &Batch, next: &Batch) -> bool {
+    one.first + u64::from(one.count) == next.first && one.split == next.split
+}
+
+/// One batch for each run of a part, whatever its schemas are.
+pub(super) fn runs(part: &[Batch]) -> impl Iterator<Item = Batch> {
+    part.chunk_by(goes_on).filter_map(join)
+}
+
+/// One batch with the records of a run. Only text keeps its line feeds. `None` for an empty run.
+fn join(run: &[Batch]) -> Option<Batch> {
+    let first = run.first()?;
+    let joined = match run {
+        [only] if is_text(only) || only.framing == Framing::Bare => only.clone(),
+        _ if run.iter().all(is_text) => join_text(first, run),
+        _ => join_records(first, run),
+    };
+    Some(Batch { schema: first.schema.clone(), ..joined })
+}
+
+fn join_text(first: &Batch, run: &[Batch]) -> Batch {
+    let mut bytes = Vec::with_capacity(run.iter().map(|piece| piece.bytes.len()).sum());
+    let mut ends: Vec<u32> = Vec::new();
+    for piece in run {
+        let before = bytes.len() as u32;
+        ends.extend(piece.ends.as_deref().unwrap_or_default().iter().map(|end| before + end));
+        bytes.extend_from_slice(&piece.bytes);
+    }
+    Batch::new(first.split.clone(), first.first, ends.len() as u32, Framing::LineFeed, bytes.into(), Some(ends.into()))
+}
+
+fn join_records(first: &Batch, run: &[Batch]) -> Batch {
+    let has_metadata = run.iter().any(|piece| piece.metadata(0).is_some());
+    let nothing = Metadata { key: None, timestamp: UNKNOWN_TIMESTAMP, headers: Vec::new() };
+    let mut joined = BatchBuilder::default();
+    for piece in run {
+        for index in 0..piece.count {
+            let metadata = piece.metadata(index);
+            joined.push(piece.value(index), metadata.as_ref().or(has_metadata.then_some(&nothing)));
+        }
+    }
+    joined.finish(first.split.clone(), first.first)
+}

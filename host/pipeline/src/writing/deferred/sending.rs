@@ -1,0 +1,189 @@
+//! The commit of a spool: sends its parts after the mark, one at a time.
+//!
+//! Halves have new keys. So a refused part is split only if no request with its key can have stored a
+//! record, and the ledger notes the split before a half is sent.
+
+use std::collections::BTreeMap;
+use std::sync::{MutexGuard, PoisonError};
+
+use weir_protocol::{Label, Transaction, Verdict};
+use weir_records::{Batch, Call, PluginError, Sender, codes};
+
+use super::adapter::Adapted;
+use super::notes::EPOCHS_KEPT;
+use super::parts::halves;
+use super::spool::{self, Handle, Spool, Unreadable};
+use super::{Note, mark};
+use crate::base::signs::{PARTLY_STORED, STORED_NOTHING};
+use crate::effects::effect::{self, EffectError};
+
+/// A commit that is under way.
+pub(super) struct Sending {
+    spool: Spool,
+    checksum: u64,
+    /// How many parts the target has accepted, or Weir has set aside.
+    done: u64,
+    /// What is left of the part that comes next. The last piece goes first.
+    pieces: Vec<Vec<Batch>>,
+    /// Whether a request may have stored records of that piece.
+    is_doubtful: bool,
+    /// Whether no host has sent anything behind that piece.
+    rest_is_unsent: bool,
+    /// The answer that the piece is partly stored. A repeat could double those records.
+    last_word: Option<PluginError>,
+}
+
+impl Adapted {
+    /// Answers `lost` if the spool is missing or damaged. Some parts may be at the target then, but
+    /// the repair repeats their keys.
+    pub(super) async fn commit(&self, sender: &mut Sender, transaction: &Transaction, handle: &[u8]) -> Result<Verdict, PluginError> {
+        let unknown = || self.error(Call::Commit, codes::HANDLE_FORMAT, "the handle does not describe a spool".to_owned());
+        let answer = match self.send_all(sender, transaction, &Handle::read(handle).ok_or_else(unknown)?).await {
+            Ok(sent) => sent.map(|()| Verdict::Committed),
+            Err(Unreadable::Missing) => Ok(self.lost(transaction, "missing")),
+            Err(Unreadable::Damaged) => Ok(self.lost(transaction, "damaged")),
+            Err(Unreadable::Failed(error)) => Err(self.spool_error(Call::Commit, "read", &error)),
+        };
+        self.progress.update(|progress| progress.sending_ended(transaction, answer.as_ref().err()));
+        answer
+    }
+
+    pub(super) async fn abort(&self, transaction: &Transaction) {
+        self.interrupted().remove(&transaction.label);
+        self.spools.remove(&transaction.label).await;
+    }
+
+    async fn send_all(
+        &self,
+        sender: &mut Sender,
+        transaction: &Transaction,
+        handle: &Handle,
+    ) -> Result<Result<(), PluginError>, Unreadable> {
+        let label = &transaction.label;
+        let interrupted = self.interrupted().remove(label);
+        let mut sending = match interrupted {
+            Some(sending) => sending,
+            None => self.resume(transaction, handle).await?,
+        };
+        let mut has_progress = false;
+        while let Some(piece) = sending.next_piece().await? {
+            if let Err(error) = self.settle_piece(sender, transaction, &mut sending, &piece).await {
+                sending.pieces.push(piece);
+                self.interrupted().insert(label.clone(), sending);
+                return Ok(Err(if has_progress { error.after_progress() } else { error }));
+            }
+            has_progress = true;
+            if !sending.pieces.is_empty() {
+                continue;
+            }
+            sending.done += 1;
+            let written =
+                effect::write_mark(self.spools.folder.as_ref(), &mark::name(label), mark::encode(sending.done, sending.checksum)).await;
+            written.unwrap_or_else(|error| self.spools.warn("write a mark in", &error));
+        }
+        Ok(Ok(()))
+    }
+
+    /// Opens the spool, and passes over the parts before the mark.
+    async fn resume(&self, Transaction { label, epoch, lane, .. }: &Transaction, handle: &Handle) -> Result<Sending, Unreadable> {
+        let (folder, checksum) = (self.spools.folder.as_ref(), handle.checksum());
+        let mut spool = Spool::open(folder, label, handle).await?;
+        let done = mark::read(folder, label, checksum).await;
+        for _ in 0..done {
+            spool.next_part().await?;
+        }
+        let mut begun = self.begun.lock().unwrap_or_else(PoisonError::into_inner);
+        begun.retain(|(earlier, _)| earlier + EPOCHS_KEPT > epoch.0);
+        let is_unsent = begun.insert((epoch.0, *lane)) && self.notes.is_own(*epoch);
+        Ok(Sending { spool, checksum, done, pieces: Vec::new(), is_doubtful: !is_unsent, rest_is_unsent: is_unsent, last_word: None })
+    }
+
+    /// Succeeds if the piece is at the target, set aside, or replaced by its halves.
+    async fn settle_piece(
+        &self,
+        sender: &mut Sender,
+        transaction: &Transaction,
+        sending: &mut Sending,
+        piece: &[Batch],
+    ) -> Result<(), PluginError> {
+        let (notes, key) = (&self.notes, self.keys.of(transaction.epoch.0, piece));
+        if !notes.has(Note::Split, &key) {
+            self.send(sender, transaction, sending, &key, piece).await?;
+        }
+        if notes.has(Note::Waits, &key) && !notes.has(Note::WentOn, &key) {
+            notes.add(Note::WentOn, &key, transaction.epoch);
+            sending.rest_is_unsent = true;
+        }
+        self.sync_notes(Call::Commit).await?;
+        if notes.has(Note::Split, &key) {
+            let whole = || self.error(Call::Commit, crate::base::codes::INTERNAL, format!("part {key} cannot be split again"));
+            sending.pieces.extend(halves(piece).ok_or_else(whole)?.into_iter().rev());
+        }
+        (sending.is_doubtful, sending.last_word) = (!sending.rest_is_unsent, None);
+        Ok(())
+    }
+
+    /// The same for one request. It only notes a split.
+    async fn send(
+        &self,
+        sender: &mut Sender,
+        transaction: &Transaction,
+        sending: &mut Sending,
+        key: &str,
+        piece: &[Batch],
+    ) -> Result<(), PluginError> {
+        let mut sent_key = key.to_owned();
+        while self.notes.has(Note::Rekeyed, &sent_key) {
+            sent_key = self.keys.of_text(&sent_key);
+        }
+        if self.notes.has(Note::SetAside, &sent_key) {
+            let answer = self.error(Call::Send, codes::PLUGIN_BAD_DATA, "it was refused before; see the log".to_owned());
+            return self.refused(transaction, &sent_key, (piece, &sending.spool.input), &answer, false).await;
+        }
+        let answer = match sending.last_word.take() {
+            Some(error) => Err(EffectError::Plugin(error)),
+            None => effect::send(&self.lease, sender, &sent_key, &sending.spool.input, piece).await,
+        };
+        sending.is_doubtful |= !matches!(&answer, Err(EffectError::Plugin(error)) if error.message().starts_with(STORED_NOTHING));
+        match answer {
+            Ok(()) => self.progress.update(|progress| progress.part_sent(transaction)),
+            Err(EffectError::Plugin(error)) if error.code() != codes::PLUGIN_BAD_DATA => return Err(error),
+            Err(EffectError::Plugin(_)) if !sending.is_doubtful && halves(piece).is_some() => {
+                self.notes.add(Note::Split, key, transaction.epoch)
+            }
+            Err(EffectError::Plugin(error)) => {
+                let outcome = self.refused(transaction, &sent_key, (piece, &sending.spool.input), &error, sending.is_doubtful).await;
+                // An operator may now restart the host, and later parts can still be split then.
+                if outcome.is_err() && sending.rest_is_unsent && error.message().starts_with(STORED_NOTHING) {
+                    self.notes.add(Note::Waits, key, transaction.epoch);
+                    self.sync_notes(Call::Commit).await?;
+                }
+                sending.last_word = error.message().starts_with(PARTLY_STORED).then_some(error);
+                return outcome;
+            }
+            // The lease is lost, which ends the retries.
+            Err(EffectError::Forbidden(stop)) => return Err(self.error(Call::Send, stop.code, stop.message)),
+        }
+        Ok(())
+    }
+
+    /// `state` continues "the spool is ".
+    fn lost(&self, Transaction { sink, label, .. }: &Transaction, state: &str) -> Verdict {
+        let (pipeline, folder, file) = (self.progress.pipeline(), self.spools.folder.describe(), spool::name(label));
+        tracing::warn!(%pipeline, %sink, "the spool {folder}/{file} is {state}; Weir reads its records again, and repeats their keys");
+        Verdict::Lost
+    }
+
+    fn interrupted(&self) -> MutexGuard<'_, BTreeMap<Label, Sending>> {
+        self.interrupted.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Sending {
+    async fn next_piece(&mut self) -> Result<Option<Vec<Batch>>, Unreadable> {
+        match self.pieces.pop() {
+            Some(part) => Ok(Some(part)),
+            None => self.spool.next_part().await,
+        }
+    }
+}

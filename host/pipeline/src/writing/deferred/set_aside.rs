@@ -1,0 +1,78 @@
+//! A part that its target refuses waits, or goes into a file where the user allows that.
+
+use std::sync::Arc;
+
+use weir_protocol::{Epoch, Transaction};
+use weir_records::{Batch, Call, Input, PluginError};
+
+use super::adapter::Adapted;
+use super::{Folder, Note};
+use crate::base::codes;
+use crate::base::signs::STORED_NOTHING;
+use crate::effects::effect;
+use crate::writing::dead_letters::{Details, lines_of};
+
+const SUFFIX: &str = ".jsonl";
+
+/// Where a sink's refused parts go.
+#[derive(Clone)]
+pub struct SetAside {
+    /// It gets one file for each part, named after its key.
+    pub folder: Arc<dyn Folder>,
+    /// With so many files in the folder, a refused part waits.
+    pub at_most: u64,
+}
+
+impl Adapted {
+    /// Sets a part aside. The error says why it has to wait instead.
+    pub(super) async fn refused(
+        &self,
+        transaction: &Transaction,
+        key: &str,
+        (part, input): (&[Batch], &Input),
+        answer: &PluginError,
+        is_doubtful: bool,
+    ) -> Result<(), PluginError> {
+        let records: u64 = part.iter().map(|run| u64::from(run.count)).sum();
+        let reason = match answer.message().strip_prefix(STORED_NOTHING) {
+            Some(reason) if is_doubtful => format!("an earlier answer was lost, so the target may hold these records. Now {reason}"),
+            reason => reason.unwrap_or(answer.message()).to_owned(),
+        };
+        let refusal = format!("the target refuses part {key}, which has {records} records: {reason}");
+        let waits = |why: String| {
+            let code = answer.target_code().unwrap_or_default().to_owned();
+            self.error(Call::Send, codes::PART_REFUSED, format!("{refusal}; {why}")).with_target(code, answer.retry_after())
+        };
+        let aside = self.sink.set_aside().ok_or_else(|| waits("the part waits, because the sink has no `set_aside`".to_owned()))?;
+        let details = Details { stage: None, columns: &input.columns, stored_nothing: !is_doubtful };
+        let lines = lines_of(self.progress.pipeline(), self.sink.id(), part, &reason, details).map_err(|stop| waits(stop.message))?;
+        let file = self.write_aside(&aside, key, lines, (!is_doubtful).then_some(transaction.epoch)).await.map_err(waits)?;
+        let (pipeline, sink) = (self.progress.pipeline(), &transaction.sink);
+        tracing::warn!(%pipeline, %sink, code = codes::PART_REFUSED.text, "{refusal}; it is set aside in {file}");
+        self.progress.update(|progress| progress.part_set_aside(transaction, records));
+        Ok(())
+    }
+
+    /// Returns the file's path, or the reason why there is no file. `final_in` is the epoch of a part that has stored nothing.
+    async fn write_aside(&self, aside: &SetAside, key: &str, lines: Vec<u8>, final_in: Option<Epoch>) -> Result<String, String> {
+        let _turn = self.setting_aside.lock().await;
+        let (name, folder) = (format!("{key}{SUFFIX}"), aside.folder.describe());
+        let failed = |error: &dyn std::fmt::Display| format!("it cannot be set aside in {folder}: {error}");
+        let names = aside.folder.list().await.map_err(|error| failed(&error))?;
+        let files = names.iter().filter(|name| name.ends_with(SUFFIX)).count() as u64;
+        // A repeat after a crash finds its own file.
+        if files >= aside.at_most && !names.contains(&name) {
+            return Err(format!("the part waits, because {folder} has {files} files, and `at_most` is {}", aside.at_most));
+        }
+        if self.notes.has(Note::SetAside, key) && names.contains(&name) {
+            return Ok(format!("{folder}/{name}"));
+        }
+        if let Some(epoch) = final_in {
+            self.notes.add(Note::SetAside, key, epoch);
+            self.sync_notes(Call::Commit).await.map_err(|error| failed(&error))?;
+        }
+        let written = effect::set_aside(&self.lease, aside.folder.as_ref(), &name, lines.into()).await;
+        written.map_err(|stop| failed(&stop))?.map_err(|error| failed(&error))?;
+        Ok(format!("{folder}/{name}"))
+    }
+}

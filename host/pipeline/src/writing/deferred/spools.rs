@@ -1,0 +1,87 @@
+//! Removes the spools and marks that no commit needs any more.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use weir_protocol::{Generation, Label, PipelineState};
+
+use super::{Folder, is_spooled, mark, spool};
+use crate::base::codes;
+use crate::effects::effect;
+use crate::status::progress::Publisher;
+
+/// The spool folder of one generation.
+pub(crate) struct Spools {
+    pub(super) folder: Arc<dyn Folder>,
+    progress: Publisher,
+    /// The transactions that may have files.
+    labels: Mutex<BTreeSet<Label>>,
+}
+
+impl Spools {
+    pub(crate) fn new(folder: Arc<dyn Folder>, progress: Publisher) -> Self {
+        Self { folder, progress, labels: Mutex::default() }
+    }
+
+    /// Removes the files of earlier generations, except those of unconfirmed transactions. Call it
+    /// once `raised` is durable. Files of a later generation belong to a host that has taken over.
+    pub(crate) async fn clean(&self, state: &PipelineState, raised: Generation) {
+        let owed: BTreeSet<Label> =
+            state.unconfirmed().filter(|handle| is_spooled(handle)).map(|handle| handle.transaction.label.clone()).collect();
+        self.lock().extend(owed.iter().cloned());
+        let names = self.folder.list().await.inspect_err(|error| self.warn("list", error)).unwrap_or_default();
+        let found: BTreeSet<Label> = names.iter().filter_map(|name| label_of(name)).collect();
+        for label in &found {
+            if !owed.contains(label) && generation_of(label).is_some_and(|generation| generation < raised) {
+                self.remove(label).await;
+            }
+        }
+    }
+
+    /// A transaction is about to get a spool.
+    pub(super) fn add(&self, label: &Label) {
+        self.lock().insert(label.clone());
+    }
+
+    /// Removes the files of transactions whose confirmation or replacement is in the ledger. They
+    /// may be those of any sink.
+    pub(crate) async fn remove_settled(&self, labels: Vec<Label>) {
+        for label in labels {
+            let has_files = self.lock().contains(&label);
+            if has_files {
+                self.remove(&label).await;
+            }
+        }
+    }
+
+    /// A file that cannot be removed costs only space, and the next start tries again.
+    pub(super) async fn remove(&self, label: &Label) {
+        self.lock().remove(label);
+        if let Err(error) = effect::remove_spool(self.folder.as_ref(), [spool::name(label), mark::name(label)]).await {
+            self.warn("remove a file from", &error);
+        }
+    }
+
+    /// Reports a failure that stops nothing, once. `what` continues "cannot ".
+    pub(super) fn warn(&self, what: &str, error: &io::Error) {
+        let text = format!("cannot {what} the spool folder {}: {error}", self.folder.describe());
+        if self.progress.is_news(&text) {
+            tracing::warn!(pipeline = %self.progress.pipeline(), code = codes::SPOOL_FOLDER.text, "{text}");
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeSet<Label>> {
+        self.labels.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn label_of(file: &str) -> Option<Label> {
+    let label = file.strip_suffix(spool::SUFFIX).or_else(|| file.strip_suffix(mark::SUFFIX))?;
+    Label::try_from(label.to_owned()).ok()
+}
+
+/// A label ends in `-g<generation>-e<epoch>-l<lane>-a<attempt>`.
+pub(super) fn generation_of(label: &Label) -> Option<Generation> {
+    label.as_str().rsplit('-').nth(3)?.strip_prefix('g')?.parse().ok().map(Generation)
+}

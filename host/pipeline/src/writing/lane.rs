@@ -1,0 +1,353 @@
+//! One of a pipeline's workers: reads its splits, batch by batch, and hands each batch to its
+//! writer of every sink. It does what the driver tells it, and ends an epoch only at a batch
+//! boundary.
+//!
+//! In reading order: `queue` chooses the next split, and `counts` shows when an epoch is full.
+//! `output` takes each batch, `part` holds the lane's share of an epoch, `write` calls the sinks,
+//! `ending` prepares at the barrier, and `read_log` tracks the records read. `narrow` and `search`
+//! find records that a target refuses without naming them.
+
+mod counts;
+mod ending;
+pub(crate) mod narrow;
+mod output;
+mod part;
+mod queue;
+mod read_log;
+mod search;
+pub(crate) mod write;
+
+use std::collections::BTreeMap;
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+use weir_protocol::decide::LaneEpoch;
+use weir_protocol::{Epoch, Lane, Position, Positions, SinkId, SplitId};
+use weir_records::Writer;
+use weir_records::source::{Read, SplitReader};
+
+use crate::base::clock;
+use crate::base::stop::Stop;
+use crate::effects::context::Context;
+use crate::effects::reread::Replay;
+
+pub(crate) use counts::EpochCounters;
+use ending::{PrepareResult, Preparer};
+pub(crate) use output::Output;
+pub(crate) use part::EpochPart;
+use queue::SplitQueue;
+use read_log::TurnStart;
+use write::WriterState;
+
+/// The capacity of the command and report channels.
+pub(crate) const QUEUED_MESSAGES: usize = 64;
+/// Batches read from one split before the next one has its turn.
+const BATCHES_PER_TURN: usize = 16;
+/// A batch behind a gap that is smaller than this is a fragment of what the source has fetched.
+const FRAGMENT_BYTES: usize = 16 * 1024;
+/// So many fragments count as one batch of a turn.
+const FRAGMENTS_PER_BATCH: usize = 256;
+/// How often a lane yields to other tasks, between calls.
+const LEAVES_THREAD_EVERY: Duration = Duration::from_millis(5);
+/// How often it yields to other threads. Yielding after each batch would cost 4 % more CPU time.
+const LEAVES_CORE_EVERY: Duration = Duration::from_micros(250);
+
+/// A message to a lane.
+#[derive(Clone, Debug)]
+pub(crate) enum Command {
+    /// These splits are yours, too. One that is known already may have something new.
+    Splits(Vec<SplitId>),
+    /// Fill this epoch until the barrier.
+    Fill(Epoch),
+    /// Fill this epoch with all of one split, if there is one, and end it.
+    Write(Epoch, Option<SplitId>),
+    /// End the epoch: prepare at every sink, and answer with [`Report::AtBarrier`] when that is
+    /// done. The next epoch may be filled meanwhile.
+    Barrier,
+}
+
+/// A message to the driver. It is not needed if the driver has ended.
+#[derive(Debug)]
+pub(crate) enum Report {
+    /// The lane has ended an epoch: its sinks have prepared its part of it.
+    AtBarrier(Lane, Epoch, LaneEpoch),
+    /// It has read everything that it was given, up to the splits' ends.
+    Drained(Lane),
+    /// It has failed. It has closed its writers, so their transactions may be aborted.
+    Failed(Stop),
+}
+
+/// Everything a lane works with.
+#[derive(Clone)]
+pub(crate) struct LaneSetup {
+    pub(crate) context: Arc<Context>,
+    pub(crate) lane: Lane,
+    /// The source that this lane reads.
+    pub(crate) replay: Replay,
+    pub(crate) counts: Arc<EpochCounters>,
+    /// Whether its records count towards the limits of the epoch that is being filled.
+    pub(crate) fills_epoch: bool,
+    pub(crate) reports: mpsc::Sender<Report>,
+}
+
+/// The state of a split after its turn.
+enum TurnEnd {
+    More,
+    Idle,
+    SplitEnded,
+}
+
+pub(crate) struct Worker {
+    setup: Arc<LaneSetup>,
+    commands: mpsc::Receiver<Command>,
+    pub(crate) output: Output,
+    /// The epoch that is being ended, beside the one that is being filled.
+    preparer: Preparer,
+    /// The epoch being filled; none while the lane waits.
+    part: Option<EpochPart>,
+    /// Where each split goes on, as far as it is known from earlier epochs.
+    positions: Positions,
+    queue: SplitQueue,
+    told_drained: bool,
+    /// When to yield to other tasks next.
+    leaves_thread: Instant,
+    /// When to yield to other threads next.
+    leaves_core: Instant,
+}
+
+impl Worker {
+    /// A lane that writes to the sinks, and the sender of its commands.
+    pub(crate) fn new(setup: LaneSetup) -> (Self, mpsc::Sender<Command>) {
+        let (sender, commands) = mpsc::channel(QUEUED_MESSAGES);
+        let (queue, output) = (SplitQueue::new(setup.context.keeps_order()), Output::Sinks(BTreeMap::new()));
+        let (setup, (preparer, part, positions, told_drained), now) = (Arc::new(setup), Default::default(), clock::now());
+        (Self { setup, commands, output, preparer, part, positions, queue, told_drained, leaves_thread: now, leaves_core: now }, sender)
+    }
+
+    /// Opens a writer of each sink that gets records or dead letters from this lane.
+    pub(crate) async fn open_writers(&mut self) -> Result<(), Stop> {
+        let LaneSetup { context, lane, .. } = &*self.setup;
+        for sink in context.manifest.sinks.iter().filter(|sink| sink.dead_letters || context.manifest.feeds(*lane, sink)) {
+            let writer = context.open_writer(&sink.sink, *lane).await?;
+            match self.output.writers().filter(|_| !sink.dead_letters) {
+                Some(writers) => drop(writers.insert(sink.sink.clone(), WriterState::Idle(writer))),
+                None => self.preparer.letter_writer = Some((sink.sink.clone(), writer)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs the lane until its commands end. Its writers are closed when it returns.
+    pub(crate) async fn run(mut self, positions: Positions) {
+        self.positions = positions;
+        // The driver waits for every lane, so one that panics has to say so, too.
+        let end = AssertUnwindSafe(self.work()).catch_unwind().await;
+        let end = end.unwrap_or_else(|_| Err(Stop::internal(format!("lane {} panicked", self.setup.lane))));
+        for (sink, writing) in self.output.writers().map(std::mem::take).unwrap_or_default() {
+            writing.close(&sink).await;
+        }
+        self.preparer.close(&self.setup).await;
+        if let Err(stop) = end {
+            let _ = self.setup.reports.send(Report::Failed(stop)).await;
+        }
+    }
+
+    async fn work(&mut self) -> Result<(), Stop> {
+        loop {
+            let busy = !self.queue.is_empty() && self.part.is_some() && !self.is_full();
+            if busy && self.preparer.is_finished() {
+                self.finish_ending().await?;
+            }
+            let command = if busy {
+                match self.commands.try_recv() {
+                    Ok(command) => Some(command),
+                    Err(mpsc::error::TryRecvError::Empty) => None,
+                    Err(mpsc::error::TryRecvError::Disconnected) => return Ok(()),
+                }
+            } else {
+                if self.part.is_some() && self.queue.is_empty() && !std::mem::replace(&mut self.told_drained, true) {
+                    let _ = self.setup.reports.send(Report::Drained(self.setup.lane)).await;
+                }
+                // Finish the previous epoch before taking the next command.
+                tokio::select! {
+                    biased;
+                    ended = self.preparer.next() => {
+                        self.ended(ended).await?;
+                        continue;
+                    }
+                    command = self.commands.recv() => match command {
+                        Some(command) => Some(command),
+                        None => return Ok(()),
+                    }
+                }
+            };
+            match command {
+                Some(Command::Splits(splits)) => {
+                    self.queue.add(splits);
+                    self.told_drained = false;
+                }
+                Some(Command::Fill(epoch)) => self.part = Some(EpochPart::new(epoch, &self.setup)),
+                Some(Command::Write(epoch, split)) => Box::pin(self.write_split(epoch, split)).await?,
+                Some(Command::Barrier) => self.end_epoch().await?,
+                None => self.turn().await?,
+            }
+            self.give_way().await;
+        }
+    }
+
+    /// Writes a whole split as one epoch, whatever the limits of an epoch are.
+    async fn write_split(&mut self, epoch: Epoch, split: Option<SplitId>) -> Result<(), Stop> {
+        self.finish_ending().await?;
+        self.positions.clear();
+        self.part = Some(EpochPart::new(epoch, &self.setup));
+        self.queue.add(split.into_iter().collect());
+        while !self.queue.is_empty() {
+            if self.commands.is_closed() {
+                return Ok(());
+            }
+            self.turn().await?;
+            self.give_way().await;
+        }
+        self.end_epoch().await
+    }
+
+    /// Reads some batches of the split whose turn it is. Ends early when the driver has something
+    /// to say.
+    async fn turn(&mut self) -> Result<(), Stop> {
+        let Some((split, reader)) = self.queue.pop() else { return Ok(()) };
+        let mut reader = match reader {
+            Some(reader) => reader,
+            None => {
+                let from = self.position(&split);
+                self.setup.replay.source.read().await.open(&split, from).await.map_err(|error| Stop::from_source(&split, error))?
+            }
+        };
+        if self.output.writers().is_some() && self.setup.context.sinks.values().all(|sink| sink.takes_gaps() || sink.takes_dead_letters()) {
+            reader.span_gaps();
+        }
+        // A position is costly to make, so a turn takes one at each end. No barrier comes in
+        // between, and after an error the epoch is never decided.
+        let start = TurnStart { position: reader.position(), record: reader.next_record(), skipped: reader.skipped() };
+        let end = self.read_batches(&split, reader.as_mut(), &start).await?;
+        let to = reader.position();
+        if to != start.position {
+            let part = self.part.as_mut().ok_or_else(outside_an_epoch)?;
+            part.moved(&split, &to);
+            // Without records, a position can return within the epoch, as when a file is briefly gone.
+            if reader.next_record() > start.record {
+                self.setup.counts.touch(part.epoch);
+            }
+        }
+        self.output.turn_ended(&split, &end);
+        match end {
+            TurnEnd::More => self.queue.put_back(split, reader, &self.output),
+            TurnEnd::Idle => self.queue.rest(split, reader),
+            TurnEnd::SplitEnded => {}
+        }
+        Ok(())
+    }
+
+    async fn read_batches(&mut self, split: &SplitId, reader: &mut dyn SplitReader, start: &TurnStart) -> Result<TurnEnd, Stop> {
+        let mut shares = 0;
+        loop {
+            let due = reader.next_record();
+            let read = reader.read(&self.setup.replay.limits).await.map_err(|error| Stop::from_source(split, error))?;
+            let (part, times) = (self.part.as_mut().ok_or_else(outside_an_epoch)?, reader.event_times());
+            self.output.saw(split, times.filter(|_| !matches!(read, Read::Batch(_))));
+            let is_fragment = matches!(&read, Read::Batch(batch) if batch.first > due && batch.bytes.len() < FRAGMENT_BYTES);
+            shares += if is_fragment { 1 } else { FRAGMENTS_PER_BATCH };
+            match read {
+                Read::Batch(batch) => self.output.take(&self.setup, part, &batch, start, times).await?,
+                Read::Undecodable(bad) => part.take_undecodable(&self.setup, bad, start)?,
+                // The next record may begin a slice, which needs the position.
+                Read::Skipped => {
+                    part.log.end_slice_at_gap(split);
+                    return Ok(TurnEnd::More);
+                }
+                Read::Idle => return Ok(TurnEnd::Idle),
+                Read::End => return Ok(TurnEnd::SplitEnded),
+            }
+            let is_used_up = shares >= BATCHES_PER_TURN * FRAGMENTS_PER_BATCH;
+            if (is_used_up || !self.commands.is_empty() || self.is_full() || self.preparer.is_finished()) && !reader.has_pending() {
+                return Ok(TurnEnd::More);
+            }
+            self.give_way().await;
+        }
+    }
+
+    /// Yields regularly, so that a busy lane does not starve other work. The driver and the
+    /// previous epoch's prepare may share its thread. The ledger's thread may share its core, where
+    /// Linux can delay it by a 3 ms time slice several times in one decision.
+    async fn give_way(&mut self) {
+        let now = clock::now();
+        if now >= self.leaves_core {
+            std::thread::yield_now();
+            self.leaves_core = now + LEAVES_CORE_EVERY;
+        }
+        if now >= self.leaves_thread {
+            tokio::task::yield_now().await;
+            self.leaves_thread = clock::now() + LEAVES_THREAD_EVERY;
+        }
+    }
+
+    /// Is the epoch full, or does it have as many dead letters from this lane as one can hold?
+    fn is_full(&self) -> bool {
+        self.setup.counts.is_full() || self.part.as_ref().is_some_and(|part| part.letters.fill_an_epoch())
+    }
+
+    fn position(&self, split: &SplitId) -> Option<&Position> {
+        let now = self.part.as_ref().and_then(|part| part.positions.get(split));
+        now.or_else(|| self.positions.get(split))
+    }
+
+    /// Starts preparing the epoch. Other writers fill the next epoch until these return.
+    async fn end_epoch(&mut self) -> Result<(), Stop> {
+        let part = self.part.take().ok_or_else(outside_an_epoch)?;
+        self.output.barrier(part.log.records() > 0);
+        // Epochs are decided one after the other, so a lane prepares one at a time.
+        self.finish_ending().await?;
+        self.positions.extend(part.positions.clone());
+        let writers = self.output.writers().into_iter().flatten();
+        let written = writers.map(|(id, writing)| (id.clone(), std::mem::replace(writing, WriterState::Unopened))).collect();
+        let spare = self.preparer.take_spare();
+        self.use_spare(spare);
+        self.preparer.begin(self.setup.clone(), part, written);
+        // Let the new task start. It is queued on this thread.
+        tokio::task::yield_now().await;
+        Ok(())
+    }
+
+    async fn finish_ending(&mut self) -> Result<(), Stop> {
+        if self.preparer.is_under_way() {
+            let ended = self.preparer.next().await;
+            self.ended(ended).await?;
+        }
+        Ok(())
+    }
+
+    /// An epoch has been ended, or could not be.
+    async fn ended(&mut self, ended: PrepareResult) -> Result<(), Stop> {
+        let writers = self.preparer.take_back(ended).await?;
+        self.use_spare(writers);
+        Ok(())
+    }
+
+    /// Gives writers to the sinks that have none for the epoch being filled, and keeps the others
+    /// for the next one.
+    fn use_spare(&mut self, writers: BTreeMap<SinkId, Writer>) {
+        for (id, writer) in writers {
+            match self.output.writers().and_then(|writers| writers.get_mut(&id)) {
+                Some(writing @ WriterState::Unopened) => *writing = WriterState::Idle(writer),
+                Some(_) | None => self.preparer.keep(id, writer),
+            }
+        }
+    }
+}
+
+fn outside_an_epoch() -> Stop {
+    Stop::internal("a lane tried to read outside an epoch".to_owned())
+}

@@ -1,0 +1,95 @@
+//! The counters that all lanes of a generation share.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+
+use tokio::sync::Notify;
+use weir_protocol::Epoch;
+
+use crate::effects::context::Context;
+
+/// Slices in the handles of one decision after which the epoch ends, so that an epoch of many small
+/// files stays far below [`weir_protocol::MAX_DECISION_BYTES`]; a slice takes about 700 bytes.
+const MAX_SLICES_PER_DECISION: u64 = 4_000;
+
+/// Shows when an epoch is full, at the end of the batch that reaches a limit. The lanes then stop
+/// reading, and the driver ends the epoch.
+#[derive(Debug, Default)]
+pub(crate) struct EpochCounters {
+    /// The epoch's records, bytes and slices.
+    counts: [AtomicU64; 3],
+    limits: [u64; 3],
+    /// The newest epoch in which a split has moved past a record.
+    touched: AtomicU64,
+    first_touch: Notify,
+    /// Whether a lane's dead letters or its output have filled the epoch.
+    ends_early: AtomicBool,
+    /// Records, bytes and dead letters since the generation began.
+    all_records: AtomicU64,
+    all_bytes: AtomicU64,
+    all_letters: AtomicU64,
+    /// Notified only when the epoch is full, because waking the driver after each batch is costly.
+    pub(crate) filled: Notify,
+}
+
+impl EpochCounters {
+    pub(crate) fn new(context: &Context) -> Self {
+        let (epoch, slices) = (context.settings.checkpoint, MAX_SLICES_PER_DECISION / (context.sinks.len() as u64).max(1));
+        Self { limits: [epoch.records.unwrap_or(u64::MAX), epoch.bytes.unwrap_or(u64::MAX), slices], ..Self::default() }
+    }
+
+    /// Is the epoch as large as it may become?
+    pub(crate) fn is_full(&self) -> bool {
+        self.ends_early.load(Relaxed) || self.counts.iter().zip(self.limits).any(|(count, limit)| count.load(Relaxed) >= limit)
+    }
+
+    pub(super) fn add(&self, records: u64, bytes: u64, begins_a_slice: bool) {
+        for (count, more) in self.counts.iter().zip([records, bytes, u64::from(begins_a_slice)]) {
+            count.fetch_add(more, Relaxed);
+        }
+        self.all_records.fetch_add(records, Relaxed);
+        self.all_bytes.fetch_add(bytes, Relaxed);
+        if self.is_full() {
+            self.filled.notify_one();
+        }
+    }
+
+    pub(super) fn add_letters(&self, letters: u64) {
+        self.all_letters.fetch_add(letters, Relaxed);
+    }
+
+    /// Records, bytes and dead letters since the generation began.
+    pub(crate) fn totals(&self) -> (u64, u64, u64) {
+        (self.all_records.load(Relaxed), self.all_bytes.load(Relaxed), self.all_letters.load(Relaxed))
+    }
+
+    pub(super) fn end_early(&self) {
+        self.ends_early.store(true, Relaxed);
+        self.filled.notify_one();
+    }
+
+    /// A split has moved past a record, so the epoch will have a decision.
+    pub(super) fn touch(&self, epoch: Epoch) {
+        if self.touched.fetch_max(epoch.0, Relaxed) < epoch.0 {
+            self.first_touch.notify_one();
+        }
+    }
+
+    /// Waits until [`Self::touched`] holds. Cancel-safe.
+    pub(crate) async fn until_touched(&self, epoch: Epoch) {
+        while !self.touched(epoch) {
+            self.first_touch.notified().await;
+        }
+    }
+
+    /// Whether a split is known to have moved past a record in `epoch`, which must be the newest.
+    pub(crate) fn touched(&self, epoch: Epoch) -> bool {
+        self.touched.load(Relaxed) >= epoch.0
+    }
+
+    /// Resets the counters for the next epoch. A lane still in the previous one may add to them,
+    /// which only ends the new epoch earlier.
+    pub(crate) fn start_anew(&self) {
+        self.counts.iter().for_each(|count| count.store(0, Relaxed));
+        self.ends_early.store(false, Relaxed);
+    }
+}

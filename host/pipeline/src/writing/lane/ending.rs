@@ -1,0 +1,153 @@
+//! At a barrier, a lane prepares the epoch at every sink while other writers fill the next one. A
+//! slow prepare costs no throughput if it takes less than an epoch.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use tokio::task::{AbortHandle, JoinError, JoinSet};
+use weir_protocol::SinkId;
+use weir_protocol::decide::LaneEpoch;
+use weir_records::Writer;
+
+use super::narrow::RefusalSearch;
+use super::part::EpochPart;
+use super::write::{self, Prepared, WriterState};
+use super::{LaneSetup, Report};
+use crate::base::stop::Stop;
+use crate::writing::dead_letters;
+
+/// The epoch that is being ended, if one is, and the writers that are not in use.
+#[derive(Default)]
+pub(super) struct Preparer {
+    /// At most one task. Cancelling the lane cancels it too.
+    task: JoinSet<(Writers, Result<(), Stop>)>,
+    handle: Option<AbortHandle>,
+    /// Set when the epoch is cancelled.
+    given_up: Arc<AtomicBool>,
+    /// Idle writers of sinks that are using another writer.
+    spare: BTreeMap<SinkId, Writer>,
+    /// The one that gets the dead letters; absent while an epoch is being ended, or without dead
+    /// letters.
+    pub(super) letter_writer: Option<(SinkId, Writer)>,
+}
+
+/// The writers of an epoch that is being ended.
+struct Writers {
+    writing: BTreeMap<SinkId, WriterState>,
+    letter_writer: Option<(SinkId, Writer)>,
+}
+
+/// How it ended, as [`Preparer::take_back`] takes it.
+pub(super) struct PrepareResult(Result<(Writers, Result<(), Stop>), JoinError>);
+
+impl Preparer {
+    /// Begins to end an epoch. The driver is told when every sink has prepared its part.
+    pub(super) fn begin(&mut self, setup: Arc<LaneSetup>, part: EpochPart, writing: BTreeMap<SinkId, WriterState>) {
+        let mut writers = Writers { writing, letter_writer: self.letter_writer.take() };
+        let given_up = self.given_up.clone();
+        self.handle = Some(self.task.spawn(async move {
+            let ended = end(&setup, part, &mut writers, &given_up).await;
+            (writers, ended)
+        }));
+    }
+
+    /// Is one being ended, or has ended and its writers were not taken back?
+    pub(super) fn is_under_way(&self) -> bool {
+        self.handle.is_some()
+    }
+
+    /// Has it ended, and its writers were not taken back?
+    pub(super) fn is_finished(&self) -> bool {
+        self.handle.as_ref().is_some_and(AbortHandle::is_finished)
+    }
+
+    /// Its end. Pending for ever while there is none. May be dropped and called again.
+    pub(super) async fn next(&mut self) -> PrepareResult {
+        match self.task.join_next().await {
+            Some(ended) => PrepareResult(ended),
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Takes the writers back; closes them if it failed.
+    pub(super) async fn take_back(&mut self, PrepareResult(ended): PrepareResult) -> Result<BTreeMap<SinkId, Writer>, Stop> {
+        self.handle = None;
+        let (writers, ended) = ended.map_err(|error| Stop::internal(format!("the end of an epoch failed: {error}")))?;
+        self.letter_writer = writers.letter_writer;
+        let mut idle = BTreeMap::new();
+        for (id, writing) in writers.writing {
+            match writing {
+                WriterState::Idle(writer) if ended.is_ok() => {
+                    idle.insert(id, writer);
+                }
+                other => other.close(&id).await,
+            }
+        }
+        ended.map(|()| idle)
+    }
+
+    pub(super) fn keep(&mut self, sink: SinkId, writer: Writer) {
+        self.spare.insert(sink, writer);
+    }
+
+    pub(super) fn take_spare(&mut self) -> BTreeMap<SinkId, Writer> {
+        std::mem::take(&mut self.spare)
+    }
+
+    /// Waits until nothing is under way any more, and closes every writer.
+    pub(super) async fn close(&mut self, setup: &LaneSetup) {
+        self.given_up.store(true, Ordering::Relaxed);
+        if self.is_under_way() {
+            let ended = self.next().await;
+            match self.take_back(ended).await {
+                Ok(writers) => self.spare.extend(writers),
+                Err(stop) => tracing::debug!(lane = %setup.lane, code = stop.code.text, "the epoch before failed, too: {}", stop.message),
+            }
+        }
+        for (sink, writer) in self.take_spare().into_iter().chain(self.letter_writer.take()) {
+            write::close(&sink, writer.close().await);
+        }
+    }
+}
+
+/// Prepares what was written at every sink, all at the same time; then looks for the records that a
+/// target refuses without saying which, and prepares the dead letters.
+async fn end(setup: &LaneSetup, mut part: EpochPart, writers: &mut Writers, given_up: &AtomicBool) -> Result<(), Stop> {
+    let read = part.log.slices();
+    let mut prepared = BTreeMap::new();
+    let mut calls = Vec::new();
+    for (id, writing) in &mut writers.writing {
+        let taken = std::mem::replace(writing, WriterState::Gone);
+        calls.push(write::precommit(setup, id.clone(), taken, &read));
+    }
+    let answers = futures_util::future::join_all(calls).await;
+    let mut failed = None;
+    let mut refused = Vec::new();
+    for (id, answer) in answers {
+        match answer {
+            Ok(Prepared::All(writing, handle)) => {
+                writers.writing.insert(id.clone(), *writing);
+                prepared.extend(handle.map(|handle| (id, *handle)));
+            }
+            Ok(Prepared::Refused(one)) => refused.push((id, one)),
+            Err(stop) => failed = Some(stop.more_severe(failed)),
+        }
+    }
+    if let Some(stop) = failed {
+        return Err(stop);
+    }
+    for (id, refused) in refused {
+        let (writer, handle) = RefusalSearch::new(setup, &id, &mut part, given_up, &refused).run(refused).await?;
+        part.tell_letters(setup);
+        writers.writing.insert(id.clone(), WriterState::Idle(writer));
+        prepared.extend(handle.map(|handle| (id, handle)));
+    }
+    for (id, handle) in &mut prepared {
+        handle.rejected = part.letters.rejected_by(id);
+    }
+    prepared.extend(dead_letters::prepare(setup, &mut part, &read, &mut writers.letter_writer).await?);
+    let EpochPart { epoch, positions, .. } = part;
+    let _ = setup.reports.send(Report::AtBarrier(setup.lane, epoch, LaneEpoch { positions, read, prepared })).await;
+    Ok(())
+}

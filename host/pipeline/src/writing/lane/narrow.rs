@@ -1,0 +1,253 @@
+//! Finds the records behind a `bad-data` error, where a target refuses a whole transaction without
+//! naming them. Replays the epoch in ever smaller transactions to isolate them, then writes the
+//! rest in one.
+//!
+//! `search` chooses the attempts, and this module runs them.
+
+use std::ops::Range;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use weir_protocol::{Attempt, Epoch, PreparedHandle, SinkId, Slice, Transaction};
+use weir_records::{Batch, OpenWriter, Prepared, Writer, codes};
+
+use super::LaneSetup;
+use super::part::EpochPart;
+use super::read_log::{ReadLog, within};
+use super::search::{Next, Search};
+use super::write::close;
+use crate::base::stop::Stop;
+use crate::effects::effect::{EffectError, Fill};
+use crate::effects::reread::{ReplayCursor, Reread};
+use crate::writing::dead_letters::{Letters, Value};
+
+/// Most transactions that one search tries.
+const MAX_TRIES: u32 = 20_000;
+
+/// One sink's search in one epoch.
+pub(super) struct RefusalSearch<'a> {
+    setup: &'a LaneSetup,
+    sink: &'a SinkId,
+    epoch: Epoch,
+    log: &'a ReadLog,
+    letters: &'a mut Letters,
+    /// Set when the epoch is cancelled.
+    given_up: &'a AtomicBool,
+    search: Search,
+    /// How many records were condemned.
+    found: u64,
+    tries: u32,
+    writer: Option<Writer>,
+}
+
+/// A transaction that the target refuses because of some of its records.
+#[derive(Debug)]
+pub(crate) struct Refused {
+    /// Must never be decided.
+    pub(super) transaction: Transaction,
+    /// The target's words.
+    pub(super) words: String,
+    /// The number of records read before the refusal. The refused ones are among them.
+    pub(super) among: u64,
+}
+
+enum TrialOutcome {
+    Taken(Transaction, Prepared),
+    Refused(String),
+}
+
+impl<'a> RefusalSearch<'a> {
+    /// A search that has found nothing yet.
+    pub(super) fn new(
+        setup: &'a LaneSetup,
+        sink: &'a SinkId,
+        part: &'a mut EpochPart,
+        given_up: &'a AtomicBool,
+        refused: &Refused,
+    ) -> Self {
+        let EpochPart { epoch, log, letters, .. } = part;
+        let rejected = letters.rejected_by(sink);
+        let out = rejected.iter().filter_map(|record| log.number(&record.split, record.record)).collect();
+        let search = Search::new(log.records(), out, refused.among, refused.words.clone());
+        Self { setup, sink, epoch: *epoch, log, letters, given_up, search, found: 0, tries: 0, writer: None }
+    }
+
+    /// Finds the refused records, adds them to the dead letters, and prepares the rest, if any.
+    /// Also returns a writer for the next epoch.
+    pub(super) async fn run(mut self, refused: Refused) -> Result<(Writer, Option<PreparedHandle>), Stop> {
+        let all = 0..self.log.records();
+        tracing::warn!(
+            sink = %self.sink, epoch = %self.epoch, records = all.end, words = refused.words,
+            "the target refuses some of the epoch's records; searching for them with smaller transactions"
+        );
+        give_up(self.setup, &refused.transaction).await?;
+        let handle = loop {
+            match self.search.next() {
+                Next::Probe(range) => match self.attempt(&range).await? {
+                    TrialOutcome::Taken(transaction, _) => {
+                        give_up(self.setup, &transaction).await?;
+                        self.search.taken();
+                    }
+                    TrialOutcome::Refused(words) => self.refused(words).await?,
+                },
+                Next::All => match self.attempt(&all).await? {
+                    TrialOutcome::Taken(transaction, prepared) => {
+                        break Some(super::write::handle(self.setup.context.sink(self.sink)?, transaction, prepared, self.log.slices()));
+                    }
+                    TrialOutcome::Refused(words) => self.refused(words).await?,
+                },
+                Next::Condemn(range, words) => self.condemn(&range, &words).await?,
+                Next::Nothing => break None,
+            }
+        };
+        tracing::warn!(
+            sink = %self.sink, epoch = %self.epoch, found = self.found, transactions = self.tries,
+            "the records that the target refuses are found; they are dead letters"
+        );
+        Ok((self.take_writer().await?, handle))
+    }
+
+    async fn refused(&mut self, words: String) -> Result<(), Stop> {
+        let Some(words) = self.search.refused(words) else { return Ok(()) };
+        let records = super::write::ranges(self.setup, &self.log.slices()).await;
+        Err(Stop::refused_together(self.sink, &records, &words))
+    }
+
+    /// Sends a range in a transaction of its own. One that is refused is aborted.
+    async fn attempt(&mut self, range: &Range<u64>) -> Result<TrialOutcome, Stop> {
+        if self.given_up.load(Ordering::Relaxed) {
+            return Err(Stop::internal("the epoch was cancelled".to_owned()));
+        }
+        self.tries += 1;
+        if self.tries > MAX_TRIES {
+            return Err(Stop::narrow_limit(self.sink, &format!("{MAX_TRIES} transactions"), &self.found_so_far()));
+        }
+        let writer = self.take_writer().await?;
+        let (transaction, attempt) = self.setup.context.next_attempt(self.sink, self.setup.lane, self.epoch).await?;
+        match self.fill(writer, &transaction, attempt, range).await {
+            Ok((writer, prepared)) => {
+                self.writer = Some(writer);
+                Ok(TrialOutcome::Taken(transaction, prepared))
+            }
+            Err(EffectError::Plugin(error)) if error.code() == codes::PLUGIN_BAD_DATA => {
+                give_up(self.setup, &transaction).await?;
+                Ok(TrialOutcome::Refused(error.message().to_owned()))
+            }
+            Err(error) => Err(error.stop(self.sink)),
+        }
+    }
+
+    async fn fill(
+        &mut self,
+        writer: Writer,
+        transaction: &Transaction,
+        attempt: Attempt,
+        range: &Range<u64>,
+    ) -> Result<(Writer, Prepared), EffectError> {
+        let mut open = self.setup.context.effects.begin(Fill::Again, writer, transaction, attempt).await?;
+        if let Err(error) = self.write(&mut open, range).await {
+            // Nothing that it has sent may take effect after it is aborted.
+            close(self.sink, open.close().await);
+            return Err(error);
+        }
+        self.setup.context.effects.precommit(Fill::Again, open).await
+    }
+
+    async fn write(&mut self, open: &mut OpenWriter, range: &Range<u64>) -> Result<(), EffectError> {
+        let mut slices = Vec::new();
+        let mut reader = RangeReader::new(self.setup, self.log, range, &mut slices);
+        while let Some(parts) = reader.next(&self.search).await.map_err(EffectError::Forbidden)? {
+            for (number, part) in parts {
+                for rejection in self.setup.context.effects.invoke(Fill::Again, open, &part).await? {
+                    let (index, record) = (rejection.index, part.first + u64::from(rejection.index));
+                    let value = Value::of(&part, index).ok_or_else(|| EffectError::Forbidden(uncut(&part)))?;
+                    self.letters.refuse(Some(self.sink), &part.split, record, value, &rejection.reason).map_err(EffectError::Forbidden)?;
+                    self.search.rejected(number + u64::from(index));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The one record that is left of a range is refused.
+    async fn condemn(&mut self, range: &Range<u64>, words: &str) -> Result<(), Stop> {
+        let most = self.setup.context.settings.dead_letters.as_ref().map_or(0, |limits| limits.narrow_at_most);
+        if self.found >= most {
+            return Err(Stop::narrow_limit(self.sink, &format!("`narrow_at_most: {most}`"), &self.found_so_far()));
+        }
+        let mut slices = Vec::new();
+        let mut reader = RangeReader::new(self.setup, self.log, range, &mut slices);
+        let mut condemned = None;
+        while let Some(parts) = reader.next(&self.search).await? {
+            condemned = condemned.or(parts.into_iter().next());
+        }
+        let Some((number, one)) = condemned else {
+            return Err(Stop::internal("a record that was refused cannot be read again".to_owned()));
+        };
+        let value = Value::of(&one, 0).ok_or_else(|| uncut(&one))?;
+        self.letters.refuse(Some(self.sink), &one.split, one.first, value, words)?;
+        self.search.condemned(number);
+        self.found += 1;
+        Ok(())
+    }
+
+    async fn take_writer(&mut self) -> Result<Writer, Stop> {
+        match self.writer.take() {
+            Some(writer) => Ok(writer),
+            None => self.setup.context.open_writer(self.sink, self.setup.lane).await,
+        }
+    }
+
+    /// The first of the records found, for a message.
+    fn found_so_far(&self) -> String {
+        self.letters.shown(Some(self.sink))
+    }
+}
+
+/// Reads a range of the epoch's records again.
+struct RangeReader<'a> {
+    again: ReplayCursor<'a>,
+    range: &'a Range<u64>,
+    /// The number of the next record within the lane's epoch.
+    next: u64,
+}
+
+impl<'a> RangeReader<'a> {
+    /// `slices` is room for the slices that cover the range.
+    fn new(setup: &'a LaneSetup, log: &ReadLog, range: &'a Range<u64>, slices: &'a mut Vec<Slice>) -> Self {
+        let runs = log.runs(range);
+        let next = runs.first().map_or(0, |run| run.start);
+        slices.extend(runs.into_iter().map(|run| run.slice));
+        Self { again: setup.replay.again(slices), range, next }
+    }
+
+    /// The parts of the next read that are in the range and not refused, each with the number of
+    /// its first record within the epoch.
+    async fn next(&mut self, search: &Search) -> Result<Option<Vec<(u64, Batch)>>, Stop> {
+        let batch = match self.again.next_of_any().await? {
+            Some(Reread::Batch(batch)) => batch,
+            Some(Reread::Undecodable(_)) => {
+                self.next += 1;
+                return Ok(Some(Vec::new()));
+            }
+            None => return Ok(None),
+        };
+        let start = self.next;
+        self.next += u64::from(batch.count);
+        let Some(within) = within(start, batch.count, self.range) else { return Ok(Some(Vec::new())) };
+        let number = |record: u64| start + (record - batch.first);
+        let parts =
+            batch.part(within).and_then(|part| part.without(|record| search.is_out(number(record)))).ok_or_else(|| uncut(&batch))?;
+        Ok(Some(parts.into_iter().map(|part| (number(part.first), part)).collect()))
+    }
+}
+
+fn uncut(batch: &Batch) -> Stop {
+    Stop::internal(format!("a batch of {} that is read again cannot be cut", batch.split))
+}
+
+/// Aborts a transaction that can no longer be decided.
+pub(crate) async fn give_up(setup: &LaneSetup, transaction: &Transaction) -> Result<(), Stop> {
+    setup.context.abort(&setup.context.effects.monitor.give_up(transaction)?).await?;
+    setup.context.attempts.aborted(&transaction.label);
+    Ok(())
+}

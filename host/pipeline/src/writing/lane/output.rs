@@ -1,0 +1,106 @@
+//! Where a lane's batches go.
+
+use std::collections::BTreeMap;
+
+use weir_protocol::{SinkId, SplitId};
+use weir_records::source::{EventTimes, SourceError};
+use weir_records::{Batch, Rejection};
+use weir_steps::codes::STEP_REJECTED;
+
+use super::read_log::{Reading, TurnStart};
+use super::write::{Invoke, WriterState};
+use super::{EpochPart, LaneSetup, TurnEnd};
+use crate::base::stop::Stop;
+use crate::writing::dead_letters::{Value, with_ends};
+use crate::writing::window::Aggregator;
+
+pub(crate) enum Output {
+    /// The writers of all sinks except the dead-letter sink.
+    Sinks(BTreeMap<SinkId, WriterState>),
+    Window(Box<Aggregator>),
+}
+
+impl Output {
+    pub(super) fn writers(&mut self) -> Option<&mut BTreeMap<SinkId, WriterState>> {
+        if let Self::Sinks(writers) = self { Some(writers) } else { None }
+    }
+
+    /// Takes one batch, and records its slice and its rejected records in `part`.
+    pub(super) async fn take(
+        &mut self,
+        setup: &LaneSetup,
+        part: &mut EpochPart,
+        batch: &Batch,
+        start: &TurnStart,
+        times: Option<&EventTimes>,
+    ) -> Result<(), Stop> {
+        setup.counts.touch(part.epoch);
+        let rejections: Vec<_> = match self {
+            Self::Sinks(writers) => {
+                let rejections = Invoke { setup, epoch: part.epoch, batch, start, read: part.log.records() }.all(writers).await?;
+                rejections.into_iter().map(|(sink, rejection)| (Some(sink), rejection)).collect()
+            }
+            Self::Window(adding) => {
+                let rejections = adding.add(batch, times)?;
+                if adding.fills_an_epoch() {
+                    setup.counts.end_early();
+                }
+                rejections.into_iter().map(|rejection| (None, rejection)).collect()
+            }
+        };
+        // Run by run, as a replay reads them.
+        for (first, records, bytes) in batch.runs() {
+            part.note(setup, Reading { split: &batch.split, first, records: records.into(), bytes, from: start });
+        }
+        if rejections.is_empty() { Ok(()) } else { Box::pin(refuse(setup, part, batch, rejections)).await }
+    }
+
+    /// Notes the event times of a read without a batch: those of records that a filter dropped.
+    pub(super) fn saw(&mut self, split: &SplitId, times: Option<&EventTimes>) {
+        if let (Self::Window(adding), Some(times)) = (self, times) {
+            adding.passed_over(split, times);
+        }
+    }
+
+    pub(super) fn turn_ended(&mut self, split: &SplitId, end: &TurnEnd) {
+        match (self, end) {
+            (Self::Window(adding), TurnEnd::Idle) => adding.caught_up(split),
+            (Self::Window(adding), TurnEnd::SplitEnded) => adding.ended(split),
+            (Self::Sinks(_), _) | (_, TurnEnd::More) => {}
+        }
+    }
+
+    /// The index of the split that should be read next, if it matters here, and whether nothing of
+    /// it was read yet. A window wants the one that holds its time back, so that reading old files
+    /// keeps few windows open.
+    pub(super) fn most_urgent<'a>(&self, splits: impl Iterator<Item = &'a SplitId>) -> Option<(usize, bool)> {
+        if let Self::Window(adding) = self { adding.slowest(splits).map(|(index, newest)| (index, newest.is_none())) } else { None }
+    }
+
+    /// The epoch gets no more batches.
+    pub(super) fn barrier(&mut self, has_read: bool) {
+        if let Self::Window(adding) = self {
+            adding.barrier(has_read);
+        }
+    }
+}
+
+/// Makes dead letters of the records that a sink rejects, or the window (`None`).
+async fn refuse(setup: &LaneSetup, part: &mut EpochPart, batch: &Batch, rejections: Vec<(Option<SinkId>, Rejection)>) -> Result<(), Stop> {
+    let (split, batch) = (&batch.split, with_ends(batch));
+    for (sink, Rejection { index, reason }) in rejections {
+        let record = batch.number(index);
+        if setup.context.settings.dead_letters.is_none() {
+            let place = setup.replay.source.read().await.describe(split, None);
+            let stop = match &sink {
+                Some(sink) => Stop::rejected(sink, &place, record, &reason),
+                None => Stop::from_source(split, SourceError::stop(STEP_REJECTED, format!("record {record} of {place}: window: {reason}"))),
+            };
+            return Err(stop.without_dead_letters());
+        }
+        let reason = if sink.is_some() { reason } else { format!("window: {reason} [{STEP_REJECTED}]") };
+        let value = Value::of(&batch, index).ok_or_else(|| Stop::internal(format!("a batch of {split} cannot be cut")))?;
+        part.refuse(sink.as_ref(), split, (record, batch.count - index), value, &reason)?;
+    }
+    part.count_letters(setup)
+}

@@ -1,0 +1,91 @@
+//! A lane's part of one epoch: its positions, slices and dead letters.
+
+use weir_protocol::{Epoch, Position, Positions, SinkId, SplitId};
+
+use super::LaneSetup;
+use super::read_log::{ReadLog, Reading, TurnStart};
+use crate::base::stop::Stop;
+use crate::writing::dead_letters::{Letters, Value};
+use weir_records::source::Undecodable;
+
+/// One lane's part of an epoch.
+pub(crate) struct EpochPart {
+    pub(crate) epoch: Epoch,
+    /// The new position of each split that moved.
+    pub(super) positions: Positions,
+    pub(super) log: ReadLog,
+    pub(crate) letters: Letters,
+    /// The number of dead letters already reported to the driver.
+    counted_letters: usize,
+}
+
+impl EpochPart {
+    /// Nothing has been read yet.
+    pub(super) fn new(epoch: Epoch, setup: &LaneSetup) -> Self {
+        let log = ReadLog::new(setup.context.keeps_order());
+        Self { epoch, positions: Positions::new(), log, letters: Letters::default(), counted_letters: 0 }
+    }
+
+    /// Notes where a split goes on.
+    pub(super) fn moved(&mut self, split: &SplitId, to: &Position) {
+        self.positions.insert(split.clone(), to.clone());
+        self.log.moved(split, to);
+    }
+
+    pub(super) fn note(&mut self, setup: &LaneSetup, reading: Reading<'_>) {
+        let (records, bytes) = (reading.records, reading.bytes.len() as u64);
+        let begins_a_slice = self.log.add(reading);
+        if setup.fills_epoch {
+            setup.counts.add(records, bytes, begins_a_slice);
+        }
+    }
+
+    /// Takes a record that the source cannot decode.
+    pub(super) fn take_undecodable(&mut self, setup: &LaneSetup, bad: Undecodable, start: &TurnStart) -> Result<(), Stop> {
+        let value = Value::of_undecodable(&bad);
+        let Undecodable { split, record, bytes, error, .. } = bad;
+        if setup.context.settings.dead_letters.is_none() {
+            return Err(Stop::from_source(&split, error).without_dead_letters());
+        }
+        setup.counts.touch(self.epoch);
+        let reason = format!("{} [{}]", error.message, error.code);
+        self.note(setup, Reading { split: &split, first: record, records: 1, bytes: &bytes, from: start });
+        self.refuse(None, &split, (record, 1), value, &reason)?;
+        self.count_letters(setup)
+    }
+
+    /// Makes a record of the last read a dead letter. `from_end` is 1 for its last record.
+    pub(super) fn refuse(
+        &mut self,
+        by: Option<&SinkId>,
+        split: &SplitId,
+        (record, from_end): (u64, u32),
+        value: Value,
+        reason: &str,
+    ) -> Result<(), Stop> {
+        self.log.mark_refused(record, from_end);
+        self.letters.refuse(by, split, record, value, reason)
+    }
+
+    /// Notifies the driver when dead letters fill the epoch. Fails if they alone exceed
+    /// `stop_after`.
+    pub(super) fn count_letters(&mut self, setup: &LaneSetup) -> Result<(), Stop> {
+        let Some(config) = &setup.context.settings.dead_letters else { return Ok(()) };
+        if self.letters.len() as u64 > config.stop_after {
+            let what = format!("{} dead letters in one epoch, and `stop_after: {}`", self.letters.len(), config.stop_after);
+            return Err(Stop::too_many_letters(&what, &self.letters.shown(None)));
+        }
+        self.tell_letters(setup);
+        if self.letters.fill_an_epoch() {
+            setup.counts.end_early();
+        }
+        Ok(())
+    }
+
+    /// Adds the new dead letters to the shared counter.
+    pub(super) fn tell_letters(&mut self, setup: &LaneSetup) {
+        let more = self.letters.len().saturating_sub(self.counted_letters) as u64;
+        setup.counts.add_letters(more);
+        self.counted_letters = self.letters.len();
+    }
+}

@@ -1,0 +1,132 @@
+//! Adds up one lane's records during an epoch.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
+use weir_protocol::SplitId;
+use weir_records::source::EventTimes;
+use weir_records::{Batch, Rejection};
+use weir_steps::output::Entry;
+use weir_steps::window::{Adder, Groups, Retiming};
+
+use super::{WindowSetup, files};
+use crate::base::stop::Stop;
+
+/// An epoch ends when one lane's sums and late records take this much memory.
+const SUMS_BYTES_PER_EPOCH: u64 = 64 * 1024 * 1024;
+
+/// One lane's result of an epoch.
+#[derive(Debug, Default)]
+pub(super) struct Sums {
+    pub(super) groups: Groups,
+    /// Whether any record reached the window, or became a dead letter before it.
+    pub(super) has_read: bool,
+    /// The newest time of each split.
+    pub(super) newest: BTreeMap<SplitId, i64>,
+    /// The schemas of its batches, by their ids.
+    pub(super) schemas: BTreeMap<u64, Arc<weir_records::schema::Schema>>,
+    pub(super) late: u64,
+    /// The time of one late record.
+    pub(super) late_time: Option<i64>,
+    /// The late records as their file holds them, unless they are dropped.
+    pub(super) late_entries: Vec<u8>,
+    /// The fields that all of the lane's records have lacked, also in earlier epochs. `None` before
+    /// its first batch.
+    pub(super) missing_fields: Option<BTreeSet<String>>,
+}
+
+/// A reading lane's part of the window.
+pub(crate) struct Aggregator {
+    setup: Arc<WindowSetup>,
+    /// Records of windows that start before this time are late.
+    closed: Option<i64>,
+    /// The next such time, which is there before each barrier.
+    next_closed: UnboundedReceiver<Option<i64>>,
+    merger: UnboundedSender<Sums>,
+    /// Made for the first batch, which shows whether the steps read the times.
+    adder: Option<Adder>,
+    sums: Sums,
+    /// The splits whose last read had only times in the future.
+    ahead: BTreeSet<SplitId>,
+}
+
+impl Aggregator {
+    pub(super) fn new(setup: Arc<WindowSetup>, next_closed: UnboundedReceiver<Option<i64>>, merger: UnboundedSender<Sums>) -> Self {
+        Self { closed: setup.watermark.closed(), setup, next_closed, merger, adder: None, sums: Sums::default(), ahead: BTreeSet::new() }
+    }
+
+    /// Adds a batch, and returns the records that the window cannot read.
+    pub(crate) fn add(&mut self, batch: &Batch, times: Option<&EventTimes>) -> Result<Vec<Rejection>, Stop> {
+        let WindowSetup { step, input, .. } = self.setup.as_ref();
+        let adder = match &mut self.adder {
+            Some(adder) => adder,
+            none => none.insert(Adder::new(step.window.clone(), input, times.is_some()).map_err(Stop::from_discovery)?),
+        };
+        let added = adder.add(&mut self.sums.groups, batch, times.map(|times| times.of_batch.as_slice()), self.closed);
+        self.sums.schemas.extend(batch.schema.iter().map(|schema| (schema.id(), schema.clone())));
+        self.sums.late += added.late.len() as u64;
+        self.sums.late_time = added.late_time.or(self.sums.late_time);
+        for index in added.late.into_iter().filter(|_| step.late.is_some()) {
+            let entry = Entry { value: batch.value(index), metadata: batch.metadata(index), rejected: None };
+            files::append(&mut self.sums.late_entries, &entry)?;
+        }
+        self.saw(&batch.split, &added.times, times, added.retiming);
+        Ok(added.rejected)
+    }
+
+    /// Notes the times of a read that gave the window no record.
+    pub(crate) fn passed_over(&mut self, split: &SplitId, earlier: &EventTimes) {
+        self.saw(split, &[], Some(earlier), Retiming::Unknown);
+    }
+
+    /// Notes the newest time of one read. Times in the future are left out, so that one device's
+    /// wrong clock does not make the other records late. So are those from before a filter, unless the
+    /// later steps are known to keep them.
+    fn saw(&mut self, split: &SplitId, own: &[i64], earlier: Option<&EventTimes>, retiming: Retiming) {
+        let earlier = earlier.filter(|_| self.setup.retiming(retiming) == Retiming::Kept).map_or(&[][..], |times| &times.of_read);
+        let now = self.setup.wall_clock.now_ms();
+        if let Some(time) = own.iter().chain(earlier).copied().filter(|time| *time <= now).max() {
+            self.ahead.remove(split);
+            self.move_time(split, time);
+        } else if own.len() + earlier.len() > 0 {
+            self.ahead.insert(split.clone());
+        }
+    }
+
+    /// A split has no more records for now. If its last ones were in the future, the host's clock may
+    /// be slow, so they count as now. No backlog of this split can become late by that.
+    pub(crate) fn caught_up(&mut self, split: &SplitId) {
+        if self.ahead.remove(split) {
+            self.move_time(split, self.setup.wall_clock.now_ms());
+        }
+        self.setup.watermark.idle(split);
+    }
+
+    /// The records of a rotated log go on in another file, which may not be listed yet. So only a
+    /// bounded source's split stops holding the time back.
+    pub(crate) fn ended(&self, split: &SplitId) {
+        if self.setup.bounded { self.setup.watermark.ended(split) } else { self.setup.watermark.idle(split) }
+    }
+
+    /// The index and the newest time of the split that is furthest behind.
+    pub(crate) fn slowest<'a>(&self, splits: impl Iterator<Item = &'a SplitId>) -> Option<(usize, Option<i64>)> {
+        self.setup.watermark.slowest(splits)
+    }
+
+    fn move_time(&mut self, split: &SplitId, time: i64) {
+        self.setup.watermark.saw(split, time);
+        self.sums.newest.entry(split.clone()).and_modify(|newest| *newest = time.max(*newest)).or_insert(time);
+    }
+
+    pub(crate) fn fills_an_epoch(&self) -> bool {
+        self.sums.groups.memory() + self.sums.late_entries.len() as u64 >= SUMS_BYTES_PER_EPOCH.min(self.setup.step.memory)
+    }
+
+    /// Ends the epoch, and hands its sums to the merging task.
+    pub(crate) fn barrier(&mut self, has_read: bool) {
+        let missing_fields = self.adder.as_ref().map(Adder::missing_fields);
+        let _ = self.merger.send(Sums { has_read, missing_fields, ..std::mem::take(&mut self.sums) });
+        self.closed = self.next_closed.try_recv().unwrap_or(self.closed);
+    }
+}

@@ -1,0 +1,182 @@
+//! The files of the state: a base, and changes on top of it. docs/design/0022-state-as-changes.md has
+//! the reasons.
+
+use weir_protocol::Epoch;
+use weir_protocol::window::{StateFile, WindowState};
+use weir_records::schema::Schema;
+use weir_steps::window::Groups;
+
+use super::merge::compute;
+use super::watermark::SavedTimes;
+use super::{FileKind, FileName, WindowSetup, files};
+use crate::base::codes;
+use crate::base::stop::Stop;
+
+/// The most files in a chain. Each decision lists them, and a start reads them.
+const MAX_FILES: usize = 16;
+
+/// The files whose contents add up to the open windows, oldest first.
+#[derive(Default)]
+pub(super) struct StateChain(Vec<Link>);
+
+struct Link {
+    file: StateFile,
+    /// The memory that the file's groups take. Unlike bytes, it can be compared with the open windows.
+    weight: u64,
+}
+
+/// A state file without its header. The order of its values is durable.
+pub(super) struct Contents {
+    bytes: Vec<u8>,
+    weight: u64,
+}
+
+impl Contents {
+    pub(super) fn of(times: &SavedTimes, groups: &Groups) -> Result<Self, Stop> {
+        let mut bytes = Vec::new();
+        compute(|| files::append(&mut bytes, &(&times.seen, groups, &times.arrivals)))?;
+        Ok(Self { bytes, weight: groups.memory() })
+    }
+}
+
+fn decode(bytes: &[u8]) -> postcard::Result<(SavedTimes, Groups, Schema)> {
+    let ((seen, groups), rest) = compute(|| postcard::take_from_bytes(bytes))?;
+    // Version 0.2.0 ended the file here.
+    let (arrivals, rest) = if rest.is_empty() { Default::default() } else { postcard::take_from_bytes(rest)? };
+    let schema = if rest.is_empty() { Schema::default() } else { postcard::from_bytes(rest)? };
+    Ok((SavedTimes { seen, arrivals }, groups, schema))
+}
+
+/// What some files of a chain hold together.
+#[derive(Default)]
+pub(super) struct Sum {
+    pub(super) chain: StateChain,
+    /// Those of the newest file.
+    pub(super) times: SavedTimes,
+    pub(super) schema: Schema,
+    pub(super) groups: Groups,
+}
+
+impl Sum {
+    /// Reads a decided state, and checks that it has every record.
+    pub(super) async fn load(setup: &WindowSetup, state: &WindowState) -> Result<Self, Stop> {
+        let sum = Self::read(setup, state.files.clone(), state.closed_ms).await?;
+        match (sum.groups.records(), state.files.last()) {
+            (found, Some(newest)) if found != state.held => {
+                Err(setup.files.gone(&newest.name, &format!("adds up to {found} records, where {} are due", state.held)))
+            }
+            _ => Ok(sum),
+        }
+    }
+
+    /// Leaves out the windows that start before `closed`.
+    async fn read(setup: &WindowSetup, files: Vec<StateFile>, closed: Option<i64>) -> Result<Self, Stop> {
+        let mut sum = Self::default();
+        for file in files {
+            let bytes = setup.files.read(&file.name, Some(file.hash)).await?;
+            let (times, mut more, schema) = decode(&bytes).map_err(|error| setup.files.undecodable(&file.name, &error))?;
+            sum.chain.0.push(Link { file, weight: more.memory() });
+            (sum.times, sum.schema) = (times, schema);
+            compute(|| {
+                more.take_before(closed.unwrap_or(i64::MIN));
+                sum.groups.merge(&setup.step.window, more);
+            });
+        }
+        Ok(sum)
+    }
+}
+
+/// The state after an epoch.
+pub(super) struct Latest<'a> {
+    pub(super) times: &'a SavedTimes,
+    pub(super) groups: &'a Groups,
+    pub(super) closed: Option<i64>,
+    pub(super) schema: &'a Schema,
+}
+
+impl StateChain {
+    pub(super) fn files(&self) -> Vec<StateFile> {
+        self.0.iter().map(|link| link.file.clone()).collect()
+    }
+
+    /// Writes an epoch's one state file. `change` holds the epoch's records in open windows.
+    pub(super) async fn extend(&mut self, setup: &WindowSetup, epoch: Epoch, change: Contents, latest: Latest<'_>) -> Result<(), Stop> {
+        let weights: Vec<_> = self.0.iter().map(|link| link.weight).collect();
+        let replaced = self.0.split_off(files_kept(&weights, change.weight, latest.groups.memory()));
+        let change = match (self.0.is_empty(), replaced.is_empty()) {
+            (true, _) => None,
+            (false, true) => Some(change),
+            (false, false) => fold(setup, replaced, change, &latest).await?,
+        };
+        let Contents { mut bytes, weight } = match change {
+            Some(change) => change,
+            None => {
+                self.0.clear();
+                Contents::of(latest.times, latest.groups)?
+            }
+        };
+        if latest.schema.id() != 0 {
+            files::append(&mut bytes, latest.schema)?;
+        }
+        let builds_on = self.0.last().and_then(|link| FileName::parse(&link.file.name)).map(|file| file.epoch);
+        self.0.push(Link { file: setup.files.write(FileKind::State, epoch, builds_on, bytes).await?, weight });
+        Ok(())
+    }
+
+    /// If the store lacks a file of the chain, this returns its name, and the next file is a base.
+    pub(super) fn take_missing(&mut self, listed: &[FileName]) -> Option<String> {
+        let is_listed = |link: &&Link| FileName::parse(&link.file.name).is_some_and(|file| listed.contains(&file));
+        let missing = self.0.iter().find(|link| !is_listed(link))?.file.name.clone();
+        self.0.clear();
+        Some(missing)
+    }
+}
+
+/// One change in the place of several. `None` if a file is lost; memory still has the whole state.
+async fn fold(setup: &WindowSetup, replaced: Vec<Link>, change: Contents, latest: &Latest<'_>) -> Result<Option<Contents>, Stop> {
+    let mut groups = match Sum::read(setup, replaced.into_iter().map(|link| link.file).collect(), latest.closed).await {
+        Ok(sum) => sum.groups,
+        Err(stop) if stop.code == codes::STATE_GONE => return Ok(None),
+        Err(stop) => return Err(stop),
+    };
+    let (_, newest, _) = decode(&change.bytes).map_err(|error| Stop::internal(format!("cannot decode a window's change: {error}")))?;
+    compute(|| groups.merge(&setup.step.window, newest));
+    Contents::of(latest.times, &groups).map(Some)
+}
+
+/// How many files of a chain stay. The new file replaces the others; with 0, it is a base.
+fn files_kept(weights: &[u64], change: u64, open: u64) -> usize {
+    if weights.iter().sum::<u64>() + change >= 2 * open {
+        return 0;
+    }
+    let (mut kept, mut folded) = (weights.len(), change);
+    while weights.len() >= MAX_FILES
+        && let Some(next) = kept.checked_sub(1).and_then(|last| weights.get(last))
+        && (kept >= MAX_FILES || *next <= 2 * folded)
+    {
+        (kept, folded) = (kept - 1, folded + next);
+    }
+    kept
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The worst case for folds: no two changes share a key.
+    #[test]
+    fn a_chain_stays_short_and_small_changes_cost_little() {
+        const EPOCHS: u64 = 50_000;
+        for (open, change) in [(1_000_000, 100), (1_000_000, 1), (1_000, 0)] {
+            let (mut weights, mut written) = (vec![open], 0);
+            for _ in 0..EPOCHS {
+                let replaced: u64 = weights.split_off(files_kept(&weights, change, open)).iter().sum();
+                let file = if weights.is_empty() { open } else { replaced + change };
+                weights.push(file);
+                written += file;
+                assert!(weights.len() <= MAX_FILES && weights.iter().sum::<u64>() < 2 * open, "{weights:?}");
+            }
+            assert!(written / EPOCHS <= 12 * change, "{written}");
+        }
+    }
+}

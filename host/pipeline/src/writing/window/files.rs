@@ -1,0 +1,193 @@
+//! The names and the format of a window's files.
+//!
+//! A file is a line that names the format, the ledger, the pipeline and the file itself; then values
+//! in the postcard format; then the XXH3 checksum of all that, in 8 little-endian bytes.
+
+use std::fmt;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::Serialize;
+use twox_hash::XxHash3_64;
+use weir_protocol::window::StateFile;
+use weir_protocol::{Epoch, Generation, LedgerId, PipelineId, SplitId};
+
+use super::{StateStore, patiently};
+use crate::base::stop::Stop;
+use crate::effects::context::Context;
+use crate::effects::effect::Effects;
+
+const FORMAT: &str = "weir-window 1";
+/// The format of a change. Version 0.2.0 must refuse it, because it would not skip closed windows.
+const CHANGE_FORMAT: &str = "weir-window 2";
+/// Begins the id of a split that is an output file.
+const SPLIT_PREFIX: &str = "window:";
+
+/// What a file holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FileKind {
+    /// The open windows, or a change to them.
+    State,
+    /// The rows of the windows that closed in one epoch.
+    Rows,
+    /// The late records of one epoch.
+    Late,
+}
+
+impl FileKind {
+    fn extension(self) -> &'static str {
+        match self {
+            Self::State => "state",
+            Self::Rows => "rows",
+            Self::Late => "late",
+        }
+    }
+}
+
+/// A name such as `e12-g3-5f0c9a1be2d47788.state`, or for a change `e12-g3-5f0c9a1be2d47788-on7.state`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FileName {
+    /// The epoch that wrote the file.
+    pub epoch: Epoch,
+    /// The generation that wrote it.
+    pub generation: Generation,
+    /// What it holds.
+    pub kind: FileKind,
+    /// For a change: the epoch of the file before it in its chain.
+    pub builds_on: Option<Epoch>,
+    /// A restored ledger repeats epochs and generations, and must not repeat names.
+    random: u64,
+}
+
+impl FileName {
+    /// `None` for a name that Weir did not make.
+    pub fn parse(name: &str) -> Option<Self> {
+        let (stem, extension) = name.strip_prefix('e')?.split_once('.')?;
+        let (epoch, rest) = stem.split_once("-g")?;
+        let (generation, random) = rest.split_once('-')?;
+        let (random, builds_on) = match random.split_once("-on") {
+            Some((random, epoch)) => (random, Some(Epoch(epoch.parse().ok()?))),
+            None => (random, None),
+        };
+        Some(Self {
+            epoch: Epoch(epoch.parse().ok()?),
+            generation: Generation(generation.parse().ok()?),
+            kind: [FileKind::State, FileKind::Rows, FileKind::Late].into_iter().find(|kind| kind.extension() == extension)?,
+            builds_on,
+            random: u64::from_str_radix(random, 16).ok()?,
+        })
+    }
+
+    /// The file behind a split, if the split is a window's output.
+    pub fn of_split(split: &SplitId) -> Option<Self> {
+        Self::parse(split.as_str().strip_prefix(SPLIT_PREFIX)?)
+    }
+}
+
+impl fmt::Display for FileName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "e{}-g{}-{:016x}", self.epoch, self.generation, self.random)?;
+        self.builds_on.iter().try_for_each(|epoch| write!(f, "-on{epoch}"))?;
+        write!(f, ".{}", self.kind.extension())
+    }
+}
+
+/// One pipeline's files.
+#[derive(Clone)]
+pub(super) struct Files {
+    pub(super) store: Arc<dyn StateStore>,
+    pub(super) ledger: LedgerId,
+    pub(super) pipeline: PipelineId,
+    pub(super) effects: Effects,
+}
+
+impl Files {
+    pub(super) fn new(context: &Context) -> Self {
+        let (ledger, pipeline, effects) = (context.ledger.id(), context.pipeline.clone(), context.effects.clone());
+        Self { store: context.endpoints.state_store(ledger), ledger, pipeline, effects }
+    }
+
+    fn header(&self, name: &str) -> String {
+        let format = if FileName::parse(name).is_some_and(|file| file.builds_on.is_some()) { CHANGE_FORMAT } else { FORMAT };
+        format!("{format} {} {} {name}\n", self.ledger, self.pipeline)
+    }
+
+    /// Writes a new file durably.
+    pub(super) async fn write(
+        &self,
+        kind: FileKind,
+        epoch: Epoch,
+        builds_on: Option<Epoch>,
+        mut contents: Vec<u8>,
+    ) -> Result<StateFile, Stop> {
+        let file = FileName { epoch, generation: self.effects.generation, kind, builds_on, random: fastrand::u64(..) };
+        let name = file.to_string();
+        contents.splice(..0, self.header(&name).into_bytes());
+        let hash = XxHash3_64::oneshot(&contents);
+        contents.extend(hash.to_le_bytes());
+        let bytes = contents.len() as u64;
+        self.effects.write_file(self.store.as_ref(), &file, contents.into()).await?;
+        Ok(StateFile { name, bytes, hash })
+    }
+
+    /// Writes an output file, unless it is empty, and returns it as a split.
+    pub(super) async fn write_output(&self, kind: FileKind, epoch: Epoch, entries: Vec<u8>) -> Result<Option<SplitId>, Stop> {
+        if entries.is_empty() {
+            return Ok(None);
+        }
+        Ok(Some(format!("{SPLIT_PREFIX}{}", self.write(kind, epoch, None, entries).await?.name).try_into()?))
+    }
+
+    /// Returns a file's values. `hash` is the checksum that a decision names.
+    pub(super) async fn read(&self, name: &str, hash: Option<u64>) -> Result<Bytes, Stop> {
+        let store = self.store.as_ref();
+        let found = patiently(&self.effects.lease, store, &format!("read {name}"), || store.read(name)).await?;
+        self.check_lease().await?;
+        let all = Bytes::from(found.ok_or_else(|| self.gone(name, "is missing"))?);
+        let whole = checked(&all).filter(|(_, found)| hash.is_none_or(|named| named == *found));
+        let (contents, _) = whole.ok_or_else(|| self.gone(name, "is damaged"))?;
+        match contents.strip_prefix(self.header(name).as_bytes()) {
+            Some(values) => Ok(all.slice_ref(values)),
+            None => Err(self.gone(name, "belongs to another pipeline or to a newer version of Weir")),
+        }
+    }
+
+    pub(super) async fn list(&self) -> Result<Vec<FileName>, Stop> {
+        let store = self.store.as_ref();
+        let names = patiently(&self.effects.lease, store, "list the files", || store.list()).await?;
+        self.check_lease().await?;
+        Ok(names.iter().filter_map(|name| FileName::parse(name)).collect())
+    }
+
+    /// Call this after each look at the store. A host that has taken over adds and removes files,
+    /// which would look like a restored ledger or a lost state.
+    async fn check_lease(&self) -> Result<(), Stop> {
+        self.effects.lease.ready().await.map_err(Stop::from_lease)
+    }
+
+    pub(super) fn undecodable(&self, name: &str, error: &postcard::Error) -> Stop {
+        self.gone(name, &format!("cannot be decoded ({error})"))
+    }
+
+    pub(super) fn gone(&self, name: &str, problem: &str) -> Stop {
+        Stop::state_gone(self.store.as_ref(), &self.pipeline, name, problem)
+    }
+}
+
+/// Whether a file ends with the checksum of the rest.
+pub fn is_whole(file: &[u8]) -> bool {
+    checked(file).is_some()
+}
+
+/// A whole file's contents and its checksum.
+fn checked(file: &[u8]) -> Option<(&[u8], u64)> {
+    let (contents, end) = file.split_last_chunk()?;
+    Some((contents, u64::from_le_bytes(*end))).filter(|(contents, hash)| XxHash3_64::oneshot(contents) == *hash)
+}
+
+/// Appends a value to a file's contents.
+pub(super) fn append(contents: &mut Vec<u8>, value: &impl Serialize) -> Result<(), Stop> {
+    let appended = postcard::to_extend(value, std::mem::take(contents));
+    *contents = appended.map_err(|error| Stop::internal(format!("cannot encode a window's file: {error}")))?;
+    Ok(())
+}

@@ -1,0 +1,96 @@
+//! Where a window's files are kept.
+
+use std::io;
+use std::pin::Pin;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use weir_ledger::LedgerError;
+use weir_protocol::window::WindowState;
+use weir_protocol::{PipelineFacts, PipelineState};
+use weir_steps::WindowStep;
+
+use super::FileName;
+use super::load::is_abandoned;
+use crate::base::ask;
+use crate::base::lease::Lease;
+use crate::base::stop::Stop;
+
+/// One pipeline's immutable files. Every use of them goes through this trait.
+///
+/// An error that wraps a [`LedgerError`] counts as the ledger's, so a host waits out an outage.
+#[async_trait]
+pub trait StateStore: Send + Sync {
+    /// The place, for messages: `the state folder /var/lib/weir/…`.
+    fn describe(&self) -> String;
+
+    /// Creates a new file. On success, its contents and its name survive a power cut. A crash can leave
+    /// a part of it.
+    async fn create(&self, name: &str, contents: Bytes) -> io::Result<()>;
+
+    /// A file's contents; `None` only if it does not exist.
+    async fn read(&self, name: &str) -> io::Result<Option<Vec<u8>>>;
+
+    /// The names of all files. A store that has never had one has none.
+    async fn list(&self) -> io::Result<Vec<String>>;
+
+    /// Removes a file, if it exists.
+    async fn remove(&self, name: &str) -> io::Result<()>;
+}
+
+/// Makes a call of a store, and repeats it while the ledger is unavailable. `what` continues "cannot ".
+pub(crate) async fn patiently<'a, T: Send + 'a>(
+    lease: &Lease,
+    store: &dyn StateStore,
+    what: &str,
+    call: impl Fn() -> Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>,
+) -> Result<T, Stop> {
+    let outcome = format!("the window could {what}");
+    let answer = ask::until_answered(lease, &outcome, move || {
+        let call = call();
+        Box::pin(async move {
+            match call.await {
+                Ok(done) => Ok(Ok(done)),
+                Err(error) => error.downcast::<LedgerError>().map_or_else(|other| Ok(Err(other)), Err),
+            }
+        })
+    });
+    answer.await?.map_err(Stop::from_ledger)?.map_err(|error| Stop::state_folder(store, what, &error))
+}
+
+/// The files that a start or a repair may read. The output comes first, because it is removed soonest.
+pub fn needed_files(decided: &PipelineState) -> Vec<String> {
+    let splits = decided
+        .unconfirmed()
+        .flat_map(|handle| handle.slices.iter().map(|slice| &slice.split).chain(handle.dead_letters.iter().map(|letter| &letter.split)));
+    let mut names: Vec<_> = splits.filter_map(FileName::of_split).map(|file| file.to_string()).collect();
+    names.sort();
+    names.dedup();
+    names.extend(decided.window().into_iter().flat_map(|state| &state.files).map(|file| file.name.clone()));
+    names
+}
+
+/// Fails as a start would, if a store lacks the decided state. `peek` reads the pipeline's facts.
+/// Another host may be running.
+pub async fn check_store<F>(store: &dyn StateStore, step: &WindowStep, peek: impl Fn() -> F) -> Result<(), Stop>
+where
+    F: Future<Output = Result<Option<PipelineFacts>, LedgerError>>,
+{
+    let state_in = |facts: &PipelineFacts| -> WindowState {
+        facts.decisions.last().and_then(|decision| decision.state.as_deref().cloned()).unwrap_or_default()
+    };
+    let Some(facts) = peek().await.map_err(Stop::from_ledger)? else { return Ok(()) };
+    let state = state_in(&facts);
+    if state.files.is_empty() || is_abandoned(&state, step) {
+        return Ok(());
+    }
+    let listed = store.list().await.map_err(|error| Stop::state_folder(store, "list the files", &error))?;
+    let Some(missing) = state.files.iter().find(|file| !listed.contains(&file.name)) else { return Ok(()) };
+    // The running host may have removed it since. That host's store then has a newer file.
+    let now = peek().await.map_err(Stop::from_ledger)?.as_ref().map(state_in).unwrap_or_default();
+    let is_behind = listed.iter().filter_map(|name| FileName::parse(name)).all(|file| file.epoch <= facts.head.epoch);
+    match is_behind || now.files.contains(missing) {
+        true => Err(Stop::state_gone(store, &facts.pipeline, &missing.name, "is missing").or_abandon(&now)),
+        false => Ok(()),
+    }
+}
