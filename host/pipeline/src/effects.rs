@@ -1,8 +1,10 @@
 //! The calls that change a target or a store, and the context in which a generation makes them.
 
+pub(crate) mod attempts;
 pub(crate) mod commit;
 pub(crate) mod context;
 pub mod effect;
 pub(crate) mod monitor;
 pub(crate) mod reread;
 pub mod schemas;
+pub(crate) mod spools;

@@ -25,7 +25,7 @@ mod status;
 pub use status::{budget, owed, progress, standing};
 
 mod base;
-pub use base::{checkpoint, clock, codes, faults, lease, settings, shutdown, stop, target_names};
+pub use base::{checkpoint, clock, codes, faults, lease, letter_limits, settings, shutdown, stop, target_names};
 
 pub use endpoints::{Endpoints, Sink};
 pub use settings::Settings;

@@ -1,4 +1,8 @@
 //! How a pipeline reaches its source, its sinks and its stores.
 
 pub mod endpoints;
+pub(crate) mod folder;
+pub(crate) mod part_limits;
 pub mod queue;
+pub(crate) mod state_name;
+pub(crate) mod state_store;

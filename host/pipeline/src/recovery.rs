@@ -5,3 +5,4 @@ pub mod reconfigured;
 pub(crate) mod repair;
 pub(crate) mod restored;
 pub(crate) mod sweep;
+mod unsettled;

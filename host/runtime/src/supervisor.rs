@@ -112,9 +112,9 @@ async fn open_ledger(config: &LedgerConfig, wait: Wait, shutdown: &Shutdown) -> 
 /// holder's name if another host has it.
 pub(crate) async fn take_lease_alone(ledger: &Arc<dyn Ledger>, config: &LedgerConfig) -> Result<(Lease, Holder), RunError> {
     let holder = this_host(LEASE_PERIOD)?;
-    let ((_stopper, shutdown), (progress, _)) = (shutdown::channel(), watch::channel(Progress::default()));
+    let (_stopper, shutdown) = shutdown::channel();
     let claim = Claim { ledger: ledger.clone(), holder: holder.clone(), clock: Arc::new(MachineClock), wait: Wait::No };
-    match lease::take(claim, &shutdown, &progress).await.map_err(Stop::from_ledger)? {
+    match lease::take(claim, &shutdown, drop).await.map_err(Stop::from_ledger)? {
         Taken::Lease { lease, .. } => Ok((lease, holder)),
         Taken::Held(other) => Err(Stop::lease_held(&config.to_string(), &other).into()),
         Taken::Stopped => Err(Stop::internal("taking the lease stopped without a stop request".to_owned()).into()),

@@ -64,6 +64,12 @@ fn in_every_crate(filter: &str) -> String {
         ("weir::supervisor", "weir_pipeline::host"),
         ("weir_pipeline::driver::fill", "weir_pipeline::driver::lanes"),
         ("weir::replay::letters", "weir_pipeline::dead_letters::again"),
+        ("weir_pipeline::replay", "weir_pipeline::reread"),
+        ("weir_pipeline::changes", "weir_pipeline::reconfigured"),
+        ("weir_pipeline::deferred=", "weir_pipeline::spools="),
+        ("weir_pipeline::deferred::spools", "weir_pipeline::spools"),
+        ("weir_pipeline::dead_letters=", "weir_pipeline::lane::letters="),
+        ("weir_pipeline::dead_letters::prepare", "weir_pipeline::lane::letters"),
         ("weir_sources::file::discover", "weir_sources::file::scan::discover"),
         ("weir_sources::file::forget", "weir_sources::file::scan::forget"),
         ("weir_sources::file::judge", "weir_sources::file::scan::known_files"),
@@ -73,12 +79,16 @@ fn in_every_crate(filter: &str) -> String {
         ("weir_sources::file::reader", "weir_sources::file::read::reader"),
         ("weir_sources::kafka::survey", "weir_sources::kafka::look"),
     ];
+    const FLOORS: [&str; 7] = ["running", "recovery", "writing", "effects", "ports", "status", "base"];
     let mut all: Vec<String> = filter.split(',').map(str::to_owned).collect();
     for (old, new) in MOVED {
         let added = all.iter().filter_map(|directive| Some([new, directive.strip_prefix(old)?].concat()));
         all = added.chain(all.iter().cloned()).collect();
     }
-    all.join(",")
+    // A module of the pipelines needs no floor in its name.
+    let modules = all.iter().filter_map(|directive| directive.strip_prefix("weir_pipeline::"));
+    let on_floors = modules.flat_map(|module| FLOORS.map(|floor| format!("weir_pipeline::{floor}::{module}")));
+    on_floors.chain(all.iter().cloned()).collect::<Vec<_>>().join(",")
 }
 
 /// Writes to stderr with the progress display suspended. It ignores errors, because the subscriber
@@ -119,13 +129,16 @@ mod tests {
     #[test]
     fn a_directive_finds_a_part_of_weir_in_the_crate_that_holds_it() {
         let filter = in_every_crate(
-            "info,weir::driver=debug,weir::source::file=off,weir::plugin=error,weir::shutdown=off,weir::source::file::judge=trace",
+            "info,weir::driver=debug,weir::source::file=off,weir::plugin=error,weir::shutdown=off,weir::source::file::judge=trace,\
+             weir_pipeline::deferred=off",
         );
         tracing::subscriber::with_default(tracing_subscriber::fmt().with_env_filter(filter).finish(), || {
-            assert!(enabled!(target: "weir_pipeline::driver::decide", Level::DEBUG));
-            assert!(!enabled!(target: "weir_pipeline::lease", Level::DEBUG));
+            assert!(enabled!(target: "weir_pipeline::running::driver::decide", Level::DEBUG));
+            assert!(!enabled!(target: "weir_pipeline::base::lease", Level::DEBUG));
             assert!(!enabled!(target: "weir_sources::file::read::reader", Level::WARN));
             assert!(enabled!(target: "weir_sources::kafka", Level::WARN));
+            assert!(!enabled!(target: "weir_pipeline::writing::deferred::sending", Level::WARN));
+            assert!(!enabled!(target: "weir_pipeline::effects::spools", Level::WARN));
             assert!(!enabled!(target: "weir::signals", Level::WARN));
             assert!(!enabled!(target: "weir::plugin", Level::WARN));
             assert!(enabled!(target: "weir_sources::file::scan::known_files", Level::TRACE));

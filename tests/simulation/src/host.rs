@@ -252,8 +252,7 @@ impl Host {
         world.note(&self.name, || "wants to set the pipeline back".to_owned());
         let ledger = self.ledger();
         let claim = Claim { ledger: ledger.clone(), holder: self.holder.clone(), clock: Arc::new(world.clock), wait: Wait::No };
-        let progress = watch::channel(Progress::default()).0;
-        let Ok(Taken::Lease { lease, .. }) = lease::take(claim, &self.shutdown, &progress).await else { return };
+        let Ok(Taken::Lease { lease, .. }) = lease::take(claim, &self.shutdown, drop).await else { return };
         if let Ok(Some(history)) = ledger.peek(&world.pipeline).await {
             // `weir rewind` refuses an epoch whose state is no longer kept.
             let has_state = |epoch: &Epoch| {

@@ -2,6 +2,7 @@
 
 mod edges;
 mod features;
+mod floors;
 mod manual;
 mod suites;
 mod wit;

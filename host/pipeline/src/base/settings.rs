@@ -7,10 +7,12 @@ use weir_protocol::{Abandoned, Delivery};
 use weir_records::source::SplitOrder;
 use weir_steps::Steps;
 
-use crate::writing::dead_letters::limits::Limits;
+use crate::base::letter_limits::Limits;
 
 /// The name reserved for the dead-letter sink.
 pub const DEAD_LETTER_SINK: &str = "dead_letter";
+/// The longest pause between tries of one commit or abort.
+pub(crate) const LONGEST_COMMIT_PAUSE: Duration = Duration::from_secs(30);
 
 /// The settings of one pipeline.
 #[derive(Clone, Debug)]

@@ -1,8 +1,6 @@
 //! Errors that stop a pipeline. Each leads to a restart, the end of the pipeline, or the end of the
 //! host.
 
-mod unsettled;
-
 use std::fmt;
 
 use weir_ledger::{Holder, LedgerError, codes as ledger_codes};
@@ -13,9 +11,7 @@ use weir_records::{Call, PluginError, codes as plugin_codes};
 
 use crate::base::codes;
 use crate::base::lease::LeaseLost;
-use crate::writing::deferred::is_spooled;
-
-pub(crate) use unsettled::{Missing, Owing};
+use crate::base::spooled::is_spooled;
 
 /// The consequence of a [`Stop`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -22,6 +22,7 @@ use weir_records::sink::PARTS_FORMAT;
 use weir_records::{AbortAnswer as Answer, CommitProblem, Committer, PluginError, Profile};
 
 use crate::base::clock::{self, Backoff};
+use crate::base::settings::LONGEST_COMMIT_PAUSE;
 use crate::base::stop::{Stop, Then};
 use crate::effects::effect::{EffectError, Effects};
 use crate::ports::endpoints::Sink;
@@ -30,10 +31,8 @@ pub(crate) use delivery::OnceOutcome;
 pub(crate) use timer::Timers;
 use trouble::CommitErrors;
 
-/// Pauses between tries of one commit or abort.
+/// The first pause between tries of one commit or abort.
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
-/// Their cap.
-pub(crate) const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 /// The longest pause that a plugin can ask for between tries of a commit.
 const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(600);
 
@@ -190,7 +189,7 @@ impl Committers {
         if let Some(refused) = &committers.refused {
             return Err(refused.clone());
         }
-        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
         loop {
             self.may_call().await?;
             let (answer, unused) = committers.try_commit(&self.effects, permit).await?;
@@ -215,7 +214,7 @@ impl Committers {
     pub(crate) async fn abort(&self, permit: &AbortPermit) -> Result<Aborted, Stop> {
         let transaction = permit.transaction();
         let committers = self.sink(&transaction.sink)?;
-        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
         loop {
             self.may_call().await?;
             match after_abort(committers.abort_once(&self.effects, permit).await?) {

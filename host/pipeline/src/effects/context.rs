@@ -5,20 +5,22 @@ use std::sync::Arc;
 
 use weir_ledger::Ledger;
 use weir_protocol::invariants::Event;
-use weir_protocol::{AbortPermit, Labels, Lane, Manifest, PipelineId, SinkId};
+use weir_protocol::{AbortPermit, Attempt, AttemptRecord, Epoch, Labels, Lane, Manifest, PipelineId, SinkId, Transaction};
 use weir_records::Writer;
 use weir_records::source::SplitOrder;
 use weir_steps::Inputs;
 
+use crate::base::ask;
 use crate::base::settings::Settings;
 use crate::base::shutdown::Shutdown;
 use crate::base::stop::Stop;
+use crate::effects::attempts::Attempts;
 use crate::effects::commit::{Aborted, Committers};
 use crate::effects::effect::Effects;
-use crate::effects::reread::{Attempts, Replay};
+use crate::effects::reread::Replay;
+use crate::effects::spools::Spools;
 use crate::ports::endpoints::{Endpoints, Sink};
 use crate::status::progress::Publisher;
-use crate::writing::deferred::Spools;
 
 /// The parts of a generation that stay the same for its lifetime.
 pub(crate) struct Context {
@@ -49,6 +51,19 @@ impl Context {
 
     pub(crate) fn sink(&self, id: &SinkId) -> Result<&dyn Sink, Stop> {
         self.sinks.get(id).map(Arc::as_ref).ok_or_else(|| Stop::internal(format!("sink {id} is unknown")))
+    }
+
+    /// Records the next attempt. Waits for an unreachable ledger until the lease is lost.
+    pub(crate) async fn next_attempt(&self, sink: &SinkId, lane: Lane, epoch: Epoch) -> Result<(Transaction, Attempt), Stop> {
+        let attempt = self.attempts.count(sink, lane, epoch);
+        let transaction = self.labels.transaction(sink, self.effects.generation, epoch, lane, attempt)?;
+        let record = AttemptRecord { sink: sink.clone(), lane, epoch, attempt };
+        let aborted = self.attempts.take_aborted();
+        let what = format!("the attempt {} is recorded", transaction.label);
+        let send = || self.ledger.record_attempt(&self.pipeline, self.effects.generation, &record, &aborted);
+        ask::until_answered(&self.effects.lease, &what, send).await?.map_err(Stop::from_ledger)?;
+        self.effects.monitor.observe(&Event::AttemptRecorded(&transaction))?;
+        Ok((transaction, attempt))
     }
 
     /// Aborts a transaction, and tells the monitor.

@@ -14,8 +14,9 @@ use crate::base::faults;
 use crate::base::lease::Lease;
 use crate::base::stop::Stop;
 use crate::effects::monitor::SharedMonitor;
-use crate::writing::deferred::Folder;
-use crate::writing::window::{FileKind, FileName, StateStore, patiently};
+use crate::ports::folder::Folder;
+use crate::ports::state_name::{FileKind, FileName};
+use crate::ports::state_store::{StateStore, patiently};
 
 /// A call that changes something at a target, in the state store or in a spool folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -2,61 +2,17 @@
 //! target refuses.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use tokio::sync::RwLock;
 use weir_protocol::invariants::Event;
-use weir_protocol::{Attempt, AttemptRecord, Epoch, Label, Lane, RejectedRecord, SinkId, Slice, SplitId, Transaction};
+use weir_protocol::{Attempt, RejectedRecord, SinkId, Slice, SplitId, Transaction};
 use weir_records::{Batch, OpenWriter, Prepared, Writer};
 
-use crate::base::ask;
 use crate::base::slice::GrowingSlice;
 use crate::base::stop::Stop;
-use crate::effects::context::Context;
 use crate::effects::effect::{EffectError, Effects, Fill};
 use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader, Undecodable};
-
-/// Transactions of one generation other than the first of their sink, lane and epoch. Each is
-/// durable in the ledger before it begins, so that a sweep knows of it.
-#[derive(Default)]
-pub(crate) struct Attempts {
-    /// The newest attempt of each sink, lane and epoch that has one beside the first.
-    newest: Mutex<BTreeMap<(SinkId, Lane, Epoch), Attempt>>,
-    /// Attempts aborted since the last one was recorded. The next record removes them from the
-    /// ledger. Otherwise frequent searches would leave thousands a day to abort again after a
-    /// crash.
-    aborted: Mutex<Vec<Label>>,
-}
-
-impl Context {
-    /// Records the next attempt. Waits for an unreachable ledger until the lease is lost.
-    pub(crate) async fn next_attempt(&self, sink: &SinkId, lane: Lane, epoch: Epoch) -> Result<(Transaction, Attempt), Stop> {
-        let attempt = self.attempts.count(sink, lane, epoch);
-        let transaction = self.labels.transaction(sink, self.effects.generation, epoch, lane, attempt)?;
-        let record = AttemptRecord { sink: sink.clone(), lane, epoch, attempt };
-        let aborted = std::mem::take(&mut *self.attempts.aborted.lock().unwrap_or_else(PoisonError::into_inner));
-        let what = format!("the attempt {} is recorded", transaction.label);
-        let send = || self.ledger.record_attempt(&self.pipeline, self.effects.generation, &record, &aborted);
-        ask::until_answered(&self.effects.lease, &what, send).await?.map_err(Stop::from_ledger)?;
-        self.effects.monitor.observe(&Event::AttemptRecorded(&transaction))?;
-        Ok((transaction, attempt))
-    }
-}
-
-impl Attempts {
-    /// Notes an aborted attempt of this generation. It was prepared or refused with `bad-data`, so
-    /// it has no request in flight.
-    pub(crate) fn aborted(&self, label: &Label) {
-        self.aborted.lock().unwrap_or_else(PoisonError::into_inner).push(label.clone());
-    }
-
-    fn count(&self, sink: &SinkId, lane: Lane, epoch: Epoch) -> Attempt {
-        let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
-        let attempt = newest.entry((sink.clone(), lane, epoch)).or_insert(Attempt::FIRST);
-        *attempt = Attempt(attempt.0.saturating_add(1));
-        *attempt
-    }
-}
 
 /// Reads slices of decided or filled epochs again.
 #[derive(Clone)]

@@ -1,17 +1,36 @@
 //! A pipeline's view of its source and sinks. The code that builds a host implements these traits.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use weir_protocol::{Lane, LedgerId, PreparedHandle, SinkId, SinkManifest};
 use weir_records::source::{Source, SourceError};
-use weir_records::{Committer, Input, PluginError, Profile, Writer};
+use weir_records::{Committer, Input, OpenRequest, PluginError, Profile, Sender, Writer};
 use weir_steps::Inputs;
 
 use crate::base::clock::WallClock;
-use crate::writing::deferred::{DeferredSink, Folder, PartLimits};
-use crate::writing::window::StateStore;
+use crate::base::settings::Settings;
+use crate::ports::folder::Folder;
+use crate::ports::part_limits::PartLimits;
+use crate::ports::queue::QueueSource;
+use crate::ports::state_store::StateStore;
+
+/// One source, its sinks, and its settings.
+#[derive(Clone)]
+pub struct Pipeline {
+    /// The checked settings.
+    pub settings: Settings,
+    /// The source and the sinks.
+    pub endpoints: Arc<dyn Endpoints>,
+}
+
+impl fmt::Debug for Pipeline {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Pipeline").field("settings", &self.settings).finish_non_exhaustive()
+    }
+}
 
 /// Creates the source and sinks for each generation of a pipeline.
 pub trait Endpoints: Send + Sync {
@@ -39,7 +58,7 @@ pub trait Endpoints: Send + Sync {
 
     /// The endpoints of the pipeline that delivers a queue: only the queue's sink, and that of dead letters.
     /// `None` if it lacks that sink.
-    fn for_queue(&self, _source: crate::ports::queue::QueueSource) -> Option<Arc<dyn Endpoints>> {
+    fn for_queue(&self, _source: QueueSource) -> Option<Arc<dyn Endpoints>> {
         None
     }
 
@@ -106,4 +125,32 @@ pub trait Sink: Send + Sync {
     async fn try_address(&self, _target: &str) -> Result<(), PluginError> {
         Ok(())
     }
+}
+
+/// A sink whose plugin only sends. The pipeline opens no writer or committer of it.
+#[async_trait]
+pub trait DeferredSink: Sink {
+    /// The plugin's name, for messages.
+    fn plugin_name(&self) -> &str;
+
+    /// The setup that a writer of this lane would get.
+    fn open_request(&self, lane: Lane) -> OpenRequest;
+
+    /// Where refused parts go, if the user allows that.
+    fn set_aside(&self) -> Option<SetAside>;
+
+    /// Opens the plugin as a probe.
+    async fn reach(&self) -> Result<(), PluginError>;
+
+    /// An instance that sends parts.
+    async fn open_sender(&self) -> Result<Sender, PluginError>;
+}
+
+/// Where a sink's refused parts go.
+#[derive(Clone)]
+pub struct SetAside {
+    /// It gets one file for each part, named after its key.
+    pub folder: Arc<dyn Folder>,
+    /// With so many files in the folder, a refused part waits.
+    pub at_most: u64,
 }

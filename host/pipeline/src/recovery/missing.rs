@@ -6,8 +6,9 @@ use std::collections::BTreeMap;
 use weir_ledger::{LedgerError, PipelineSummary, Times};
 use weir_protocol::{PipelineFacts, PipelineId};
 
-use crate::base::stop::{self, Stop};
-use crate::running::host::Pipeline;
+use crate::base::stop::Stop;
+use crate::ports::endpoints::Pipeline;
+use crate::recovery::unsettled;
 use crate::status::owed::Owed;
 use crate::status::progress::{PipelineState, Publisher};
 
@@ -104,7 +105,7 @@ impl Missing {
         });
     }
 
-    fn shown(&self) -> stop::Missing<'_> {
-        stop::Missing { pipeline: &self.pipeline, ran_with: self.ran_with.as_deref(), owed: &self.owed }
+    fn shown(&self) -> unsettled::Missing<'_> {
+        unsettled::Missing { pipeline: &self.pipeline, ran_with: self.ran_with.as_deref(), owed: &self.owed }
     }
 }

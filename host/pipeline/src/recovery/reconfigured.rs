@@ -10,8 +10,9 @@ use weir_protocol::{Abandoned, Hash, Manifest, Past, PipelineFacts, ProtocolErro
 use weir_records::source::{Source, describe_slices};
 
 use crate::base::settings::{DEAD_LETTER_SINK, Settings};
-use crate::base::stop::{Owing, Stop};
+use crate::base::stop::Stop;
 use crate::base::target_names::clean;
+use crate::recovery::unsettled::Owing;
 
 /// The effects of a configuration change on the next start.
 #[derive(Debug, Default)]

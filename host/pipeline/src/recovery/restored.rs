@@ -7,7 +7,7 @@ use std::time::Duration;
 use weir_ledger::{Ledger, LedgerError, Times, Written};
 use weir_protocol::{Epoch, Manifest, SinkManifest};
 
-use crate::writing::deferred::is_deferred;
+use crate::base::spooled::is_deferred;
 
 /// The time since the ledger's last write, which bounds the age of a restored copy. Returns `None`
 /// if the time is usual or unknown. Call it before this process raises a generation.

@@ -169,7 +169,7 @@ impl Driver<'_> {
             self.commits.start_due(self.decisions.state());
             self.decisions.remove_spools().await;
             if self.sweeper.has_passed_once() && self.decisions.state().oldest_unconfirmed().is_none() {
-                self.timers.get_or_insert_with(|| Timers::start(&self.context));
+                self.timers.get_or_insert_with(|| Timers::start(&self.context.committers, &self.context.progress));
                 if matches!(self.phase, Phase::Recovering) && self.lanes.are_open() {
                     self.phase = Phase::Waiting;
                 }
@@ -373,7 +373,7 @@ impl Driver<'_> {
         if result.as_ref().is_err_and(|stop| stop.then != Then::EndPipeline || stop.leaves_targets_alone()) {
             return result;
         }
-        let timers = self.timers.get_or_insert_with(|| Timers::start(&self.context));
+        let timers = self.timers.get_or_insert_with(|| Timers::start(&self.context.committers, &self.context.progress));
         // Finished work counts, also when the time is up.
         tokio::select! {
             biased;

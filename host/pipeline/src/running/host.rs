@@ -6,7 +6,6 @@ mod running;
 mod standby;
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::Arc;
 
 use tokio::sync::watch;
@@ -17,10 +16,9 @@ use weir_protocol::PipelineId;
 use crate::base::checkpoint::Checkpoints;
 use crate::base::clock::{self, BootClock};
 use crate::base::lease::{self, Claim, Taken, Wait};
-use crate::base::settings::Settings;
 use crate::base::shutdown::Shutdown;
 use crate::base::stop::Stop;
-use crate::ports::endpoints::Endpoints;
+pub use crate::ports::endpoints::Pipeline;
 use crate::recovery::missing;
 use crate::recovery::restored;
 use crate::recovery::sweep::QuietTimes;
@@ -31,21 +29,6 @@ use running::Running;
 
 /// The pipelines of a configuration.
 pub type Pipelines = BTreeMap<PipelineId, Pipeline>;
-
-/// One source, its sinks, and its settings.
-#[derive(Clone)]
-pub struct Pipeline {
-    /// The checked settings.
-    pub settings: Settings,
-    /// The source and the sinks.
-    pub endpoints: Arc<dyn Endpoints>,
-}
-
-impl fmt::Debug for Pipeline {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Pipeline").field("settings", &self.settings).finish_non_exhaustive()
-    }
-}
 
 /// The pipelines of a process, and the resources that they share.
 #[derive(Debug)]
@@ -100,7 +83,7 @@ impl Host {
         let mut has_stood_by = false;
         let taken = tokio::select! {
             biased;
-            taken = lease::take(claim, &shutdown, &self.progress) => taken.map_err(Stop::from_ledger)?,
+            taken = lease::take(claim, &shutdown, |holder| self.progress.send_modify(|progress| progress.standing_by = holder)) => taken.map_err(Stop::from_ledger)?,
             never = self.watch_state(&mut has_stood_by) => match never {},
         };
         let (lease, predecessor) = match taken {

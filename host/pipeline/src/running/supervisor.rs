@@ -15,9 +15,9 @@ use crate::base::lease::Lease;
 use crate::base::shutdown::Shutdown;
 use crate::base::signs;
 use crate::base::stop::{Stop, Then};
+use crate::ports::endpoints::Pipeline;
 use crate::recovery::sweep::QuietTimes;
 use crate::running::driver::{self, Ending, GenerationResult, GenerationSetup, Purpose};
-use crate::running::host::Pipeline;
 use crate::status::owed::Owed;
 use crate::status::progress::{PipelineState, Publisher};
 

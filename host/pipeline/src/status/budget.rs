@@ -9,9 +9,8 @@ use weir_ledger::{Times, Written};
 use weir_protocol::{Epoch, Label, Manifest, PipelineState, PreparedHandle, SinkId, SinkManifest, Transaction};
 
 use crate::base::clock;
-use crate::base::settings::{CheckpointConfig, RestartConfig, Settings};
-use crate::effects::commit::LONGEST_PAUSE;
-use crate::writing::deferred::{is_deferred, is_spooled};
+use crate::base::settings::{CheckpointConfig, LONGEST_COMMIT_PAUSE, RestartConfig, Settings};
+use crate::base::spooled::{is_deferred, is_spooled};
 
 /// Calls into a plugin between a failure and the commit that follows it: `open`, and the commit
 /// itself.
@@ -23,7 +22,7 @@ const NEAR_EXPIRY: u32 = 4;
 /// interval, the restart backoff, the `open` and `commit` calls, and one retry pause. Any lifetime
 /// beyond that is the outage that the pipeline survives without a repair.
 fn needed(checkpoint: &CheckpointConfig, restart: &RestartConfig, call: Duration) -> Duration {
-    [restart.max_backoff, LONGEST_PAUSE, call.saturating_mul(CALLS_TO_A_COMMIT)]
+    [restart.max_backoff, LONGEST_COMMIT_PAUSE, call.saturating_mul(CALLS_TO_A_COMMIT)]
         .into_iter()
         .fold(checkpoint.interval, Duration::saturating_add)
 }
@@ -42,7 +41,7 @@ pub fn too_short(settings: &Settings, sink: &SinkId, lifetime: Duration, call: D
             text(settings.checkpoint.interval),
             text(settings.restart.max_backoff),
             text(call),
-            text(LONGEST_PAUSE),
+            text(LONGEST_COMMIT_PAUSE),
         )
     })
 }

@@ -3,6 +3,7 @@
 
 mod blocked;
 mod sinks;
+mod window;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
@@ -17,7 +18,7 @@ use weir_protocol::{Code, Label, Lane, PipelineId, SinkId};
 use crate::base::clock;
 use crate::base::stop::Stop;
 use crate::status::budget::Prepared;
-use crate::writing::window::WindowProgress;
+pub use window::WindowProgress;
 
 pub use blocked::Blocked;
 pub use sinks::{PartCounts, SinkProgress, Waiting, records_in};

@@ -10,8 +10,7 @@ use weir_ledger::{Holder, Ledger};
 use weir_protocol::PipelineId;
 
 use crate::base::clock;
-use crate::status::progress::{Blocked, PipelineProgress, PipelineState, Progress};
-use crate::writing::window::WindowProgress;
+use crate::status::progress::{Blocked, PipelineProgress, PipelineState, Progress, WindowProgress};
 
 /// The shortest time between two writes.
 const TELL_EVERY: Duration = Duration::from_millis(200);

@@ -1,15 +1,12 @@
 //! Dead letters: records that cannot be decoded or that a sink can never take, as the lines that
 //! their own sink gets. docs/dead-letters.md describes a line.
 //!
-//! This file collects the dead letters of one lane and epoch. `lines` encodes them, `prepare`
-//! writes their transaction, and `again` repairs it. [`limits`] bounds their number, and `stops`
-//! has the errors. [`stream`] serves a worker.
+//! This file collects the dead letters of one lane and epoch. `lines` encodes them, and `again`
+//! repairs their transaction. `stops` has the errors. [`stream`] serves a worker.
 
 mod again;
 mod details;
-pub mod limits;
 mod lines;
-mod prepare;
 mod stops;
 pub mod stream;
 
@@ -22,11 +19,11 @@ use weir_records::source::Undecodable;
 use weir_records::{Batch, Envelope, Format, Framing, Input};
 
 use crate::base::stop::Stop;
+use crate::effects::context::Context;
 
 pub(crate) use details::Details;
 pub use details::Stage;
-pub(crate) use lines::lines_of;
-pub(crate) use prepare::prepare;
+pub(crate) use lines::{LetterBatches, lines_of};
 
 /// Dead letters of one lane after which its epoch ends, so that neither memory nor a decision grows
 /// with them.
@@ -109,7 +106,7 @@ pub(crate) fn with_ends(batch: &Batch) -> Batch {
 pub(crate) struct Letters {
     all: BTreeMap<(SplitId, u64), (Value, Vec<Refusal>)>,
     bytes: usize,
-    have_details: bool,
+    pub(crate) have_details: bool,
 }
 
 impl Letters {
@@ -144,12 +141,17 @@ impl Letters {
         self.all.len() >= LETTERS_PER_EPOCH || self.bytes >= LETTER_BYTES_PER_EPOCH
     }
 
+    /// Whether any letter has a stage or columns to show.
+    pub(crate) fn need_details(&self, context: &Context) -> bool {
+        self.all.values().any(|(_, refusals)| Details::of(context, refusals) != Details::default())
+    }
+
     /// Whether any shows a key that an older table of letters may lack.
-    fn have_extras(&self) -> bool {
+    pub(crate) fn have_extras(&self) -> bool {
         self.have_details || self.all.values().any(|(value, _)| value.has_envelope())
     }
 
-    fn drop_envelopes(&mut self) {
+    pub(crate) fn drop_envelopes(&mut self) {
         self.all.values_mut().for_each(|(value, _)| value.envelope = Envelope::default());
     }
 

@@ -4,18 +4,19 @@
 //!
 //! In reading order: `queue` chooses the next split, and `counts` shows when an epoch is full.
 //! `output` takes each batch, `part` holds the lane's share of an epoch, `write` calls the sinks,
-//! `ending` prepares at the barrier, and `read_log` tracks the records read. `narrow` and `search`
+//! `ending` and `letters` prepare at the barrier, and `read_log` tracks the records read. `narrow` and `search`
 //! find records that a target refuses without naming them.
 
 mod counts;
 mod ending;
-pub(crate) mod narrow;
+mod letters;
+mod narrow;
 mod output;
 mod part;
 mod queue;
 mod read_log;
 mod search;
-pub(crate) mod write;
+mod write;
 
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
@@ -37,8 +38,8 @@ use crate::effects::reread::Replay;
 
 pub(crate) use counts::EpochCounters;
 use ending::{PrepareResult, Preparer};
-pub(crate) use output::Output;
-pub(crate) use part::EpochPart;
+pub(crate) use output::{Collector, Output};
+use part::EpochPart;
 use queue::SplitQueue;
 use read_log::TurnStart;
 use write::WriterState;

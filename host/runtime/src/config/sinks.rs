@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use weir_engine::{Folder, Grants, Limits, Remedy};
-use weir_pipeline::dead_letters::limits as dead_letters;
+use weir_pipeline::letter_limits as dead_letters;
 use weir_protocol::Delivery;
 use weir_records::Guarantee;
 use weir_sources::values::{Share, Size, Time};

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use schemars::JsonSchema;
 use serde_json::Value as Json;
-use weir_pipeline::dead_letters::limits::Limits;
+use weir_pipeline::letter_limits::Limits;
 use weir_protocol::{Delivery, PipelineId};
 use weir_records::{Guarantee, Input};
 use weir_sources::kafka::KafkaSourceConfig;

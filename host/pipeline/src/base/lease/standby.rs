@@ -3,14 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::watch;
 use tokio::time::Instant;
 use weir_ledger::{Holder, LeaseAnswer, Ledger, LedgerError};
 
 use super::{Lease, period};
 use crate::base::clock::{self, BootClock};
 use crate::base::shutdown::Shutdown;
-use crate::status::progress::Progress;
 
 /// The longest interval at which a standby host polls the lease.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -66,9 +64,9 @@ pub struct Claim {
     pub wait: Wait,
 }
 
-/// Takes the lease, and updates `progress` while standing by. Retries an unreachable ledger, except
-/// with [`Wait::No`].
-pub async fn take(claim: Claim, shutdown: &Shutdown, progress: &watch::Sender<Progress>) -> Result<Taken, LedgerError> {
+/// Takes the lease. While it stands by, it calls `show` with each new holder, and at last with `None`.
+/// Retries an unreachable ledger, except with [`Wait::No`].
+pub async fn take(claim: Claim, shutdown: &Shutdown, show: impl Fn(Option<String>)) -> Result<Taken, LedgerError> {
     let mut standby = Standby { claim: &claim, seen: None, took_over: false, locked_since: None, unreachable: false };
     let pause = LOOK_EVERY.min(period(&claim.holder) / LOOKS_IN_A_PERIOD);
     let mut told: Option<Holder> = None;
@@ -89,7 +87,7 @@ pub async fn take(claim: Claim, shutdown: &Shutdown, progress: &watch::Sender<Pr
             Look::Held(other) if claim.wait == Wait::No => return Ok(Taken::Held(other)),
             Look::Held(other) if told.as_ref() != Some(&other) => {
                 tracing::info!("standing by: {other} holds the ledger's lease");
-                progress.send_modify(|progress| progress.standing_by = Some(other.to_string()));
+                show(Some(other.to_string()));
                 told = Some(other);
             }
             Look::Held(_) | Look::Unreachable => {}
@@ -101,7 +99,7 @@ pub async fn take(claim: Claim, shutdown: &Shutdown, progress: &watch::Sender<Pr
             () = clock::sleep(pause) => {}
         }
     };
-    progress.send_modify(|progress| progress.standing_by = None);
+    show(None);
     Ok(taken)
 }
 

@@ -3,7 +3,7 @@
 use weir_protocol::{OncePermit, RightToCommit as _, Transaction, UndecidedPermit, Verdict};
 use weir_records::{CommitProblem, Committer, PluginError};
 
-use super::{Aborted, Committers, FIRST_PAUSE, LONGEST_PAUSE, Outcome, SinkCommitters};
+use super::{Aborted, Committers, FIRST_PAUSE, LONGEST_COMMIT_PAUSE, Outcome, SinkCommitters};
 use crate::base::clock::{self, Backoff};
 use crate::base::stop::Stop;
 
@@ -54,7 +54,7 @@ impl Committers {
 
     /// Retries until a committer opens. This is safe, because the commit has not been sent yet.
     async fn take_at_last(&self, committers: &SinkCommitters) -> Result<Committer, Stop> {
-        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
         loop {
             self.may_call().await?;
             match committers.take().await? {

@@ -8,11 +8,10 @@ use tokio::task::JoinSet;
 use weir_protocol::SinkId;
 use weir_records::Committer;
 
-use super::{Committers, FIRST_PAUSE, LONGEST_PAUSE};
+use super::{Committers, FIRST_PAUSE, LONGEST_COMMIT_PAUSE};
 use crate::base::clock::{self, Backoff};
 use crate::base::observed::Observed;
 use crate::base::stop::{Stop, Then};
-use crate::effects::context::Context;
 use crate::status::progress::Publisher;
 
 /// Keeps a sink that always asks for no delay from using a whole core.
@@ -27,7 +26,7 @@ pub(crate) struct Timers {
 }
 
 impl Timers {
-    pub(crate) fn start(Context { committers, progress, .. }: &Context) -> Self {
+    pub(crate) fn start(committers: &Committers, progress: &Publisher) -> Self {
         let ending = Arc::new(Observed::new(false));
         let ids: BTreeSet<SinkId> =
             committers.sinks.iter().filter(|(_, pool)| pool.sink.exports_timer()).map(|(id, _)| id.clone()).collect();
@@ -62,7 +61,7 @@ async fn run(
     ending: Arc<Observed<bool>>,
     unfinished: Arc<Observed<BTreeSet<SinkId>>>,
 ) -> Result<(), Stop> {
-    let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+    let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
     // The timer keeps its instance, so that the sink can continue long work from call to call.
     let mut instance = None;
     loop {

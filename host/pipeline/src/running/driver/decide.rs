@@ -10,11 +10,11 @@ use weir_protocol::decide::{EpochDraft, LaneEpoch};
 use weir_protocol::invariants::Event;
 use weir_protocol::{Confirmation, Decision, Durable, Label, PipelineState, Replacement};
 
+use crate::base::letter_limits::LetterCount;
 use crate::base::stop::Stop;
 use crate::base::{ask, clock};
 use crate::effects::context::Context;
 use crate::writing::dead_letters;
-use crate::writing::dead_letters::limits::LetterCount;
 use crate::writing::window::Window;
 
 use super::lanes::Preparing;
@@ -169,7 +169,7 @@ impl Decisions {
             // They are only a note that spares the next start some work; a decision or a later try
             // carries them.
             Err(LedgerError::Unavailable { message }) => {
-                tracing::warn!(target: "weir_pipeline::driver::settle", %pipeline, %message, "cannot write confirmations yet");
+                tracing::warn!(target: "weir_pipeline::running::driver::settle", %pipeline, %message, "cannot write confirmations yet");
                 self.unwritten_since = clock::now();
             }
             Err(error) => return Err(Stop::from_ledger(error)),

@@ -9,12 +9,12 @@ use weir_protocol::{
     AbortPermit, CommitPermit, Confirmation, Durable, Epoch, Label, PipelineState, PreparedHandle, Replacement, Transaction,
 };
 
+use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::effects::commit::{Aborted, Outcome};
 use crate::effects::context::Context;
 use crate::recovery::repair::{self, Cause, MAX_REPAIRS, RepairCounts};
 use crate::status::budget::{self, Ages};
-use crate::writing::deferred::is_spooled;
 
 use super::decide::Decisions;
 use super::{Purpose, next_ended};

@@ -1,4 +1,4 @@
-//! Finds the queues of `weir replay` that have waiting records.
+//! Finds the queues of `weir replay` that have waiting records, and makes their pipelines.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,11 +8,17 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use weir_ledger::queues::{Queue, Queues};
 use weir_protocol::PipelineId;
+use weir_steps::Steps;
 
 use crate::base::clock;
+use crate::base::letter_limits::{Limits, Recent};
+use crate::base::settings::{CheckpointConfig, Settings};
+use crate::ports::endpoints::Pipeline;
 use crate::ports::queue::QueueSource;
 
 const LOOK_EVERY: Duration = Duration::from_secs(2);
+/// All records of an epoch may be refused again.
+const RECORDS_PER_EPOCH: u64 = 1_000;
 
 pub(super) struct Watcher {
     store: Option<Arc<dyn Queues>>,
@@ -51,4 +57,19 @@ async fn look(store: &dyn Queues, sender: &watch::Sender<Vec<Queue>>) {
         Ok(queues) => drop(sender.send_replace(queues)),
         Err(error) => tracing::debug!(%error, "cannot look for records to replay"),
     }
+}
+
+/// The pipeline that delivers a queue. `None` if `of` no longer has the queue's sink.
+pub(super) fn pipeline(of: &Pipeline, source: QueueSource) -> Option<Pipeline> {
+    let all = of.settings.clone();
+    let unlimited =
+        |limits| Limits { stop_after: u64::MAX, stop_at_share: None, narrow_at_most: u64::MAX, recent: Recent::default(), ..limits };
+    let settings = Settings {
+        lanes: 1,
+        steps: Steps { types: all.steps.declared_for(&source.queue.sink), ..Steps::default() },
+        checkpoint: CheckpointConfig { records: Some(all.checkpoint.records.unwrap_or(u64::MAX).min(RECORDS_PER_EPOCH)), ..all.checkpoint },
+        dead_letters: all.dead_letters.map(unlimited),
+        ..all
+    };
+    Some(Pipeline { settings, endpoints: of.endpoints.for_queue(source)? })
 }

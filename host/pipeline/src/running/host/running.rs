@@ -191,7 +191,7 @@ impl<'a> Running<'a> {
             && matches!(self.states.get(&queue.id), None | Some(State::Ended(_)));
         let Some(of) = of.filter(|_| may_start) else { return };
         queues.started.insert(queue.id.clone(), queue.clone());
-        let Some(pipeline) = queue::pipeline(&of, source) else {
+        let Some(pipeline) = super::queues::pipeline(&of, source) else {
             tracing::warn!(pipeline = %queue.pipeline, "replayed records wait for sink {}; put it back into the configuration", queue.sink);
             return;
         };

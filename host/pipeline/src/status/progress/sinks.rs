@@ -7,8 +7,8 @@ use weir_protocol::{Manifest, PreparedHandle, Refusal, SinkId, SinkManifest, Tra
 use weir_records::PluginError;
 
 use super::PipelineProgress;
+use crate::base::spooled::is_deferred;
 use crate::status::budget::Prepared;
-use crate::writing::deferred::is_deferred;
 
 /// The counters of one sink, since this process began.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]

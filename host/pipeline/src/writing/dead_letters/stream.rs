@@ -5,10 +5,10 @@ use weir_protocol::{DeadLetter, PipelineId, Refusal, SinkId, SplitId};
 use weir_records::source::MAX_UNDECODABLE_BYTES;
 use weir_records::{Batch, Profile};
 
-use super::limits::{LetterCount, Limits};
 use super::lines::LetterBatches;
 use super::{Value, cut, shown};
 use crate::base::clock;
+use crate::base::letter_limits::{LetterCount, Limits};
 use crate::base::stop::Stop;
 
 /// A refused record.

@@ -13,10 +13,12 @@ use super::instance::Instance;
 use super::notes::FOR_EVER;
 use super::sending::Sending;
 use super::spool::{Cut, Handle};
-use super::{DeferredSink, Keys, Note, Notes, PartLimits, Spools, is_spooled};
+use super::{DeferredSink, Keys, Note, Notes, PartLimits};
 use crate::base::lease::Lease;
+use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::base::{codes, signs};
+use crate::effects::spools::Spools;
 use crate::ports::endpoints::Sink;
 use crate::status::progress::Publisher;
 

@@ -6,14 +6,10 @@ use twox_hash::XxHash3_64;
 use weir_protocol::Label;
 
 use super::Folder;
+use crate::effects::spools::mark_name;
 
-pub(super) const SUFFIX: &str = ".mark";
 /// The number, and a hash that ties it to one spool.
 const BYTES: usize = 16;
-
-pub(super) fn name(label: &Label) -> String {
-    format!("{label}{SUFFIX}")
-}
 
 /// `checksum` is that of the spool.
 pub(super) fn encode(parts: u64, checksum: u64) -> Bytes {
@@ -28,6 +24,6 @@ pub(super) fn decode(mark: &[u8], checksum: u64) -> u64 {
 
 /// How many parts of the spool with this checksum need no repeat.
 pub(super) async fn read(folder: &dyn Folder, label: &Label, checksum: u64) -> u64 {
-    let Ok(Some(mut file)) = folder.open(&name(label)).await else { return 0 };
+    let Ok(Some(mut file)) = folder.open(&mark_name(label)).await else { return 0 };
     file.read(0, BYTES).await.map_or(0, |mark| decode(&mark, checksum))
 }

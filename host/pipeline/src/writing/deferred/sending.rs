@@ -12,10 +12,11 @@ use weir_records::{Batch, Call, PluginError, Sender, codes};
 use super::adapter::Adapted;
 use super::notes::EPOCHS_KEPT;
 use super::parts::halves;
-use super::spool::{self, Handle, Spool, Unreadable};
+use super::spool::{Handle, Spool, Unreadable};
 use super::{Note, mark};
 use crate::base::signs::{PARTLY_STORED, STORED_NOTHING};
 use crate::effects::effect::{self, EffectError};
+use crate::effects::spools::{mark_name, spool_name};
 
 /// A commit that is under way.
 pub(super) struct Sending {
@@ -78,7 +79,7 @@ impl Adapted {
             }
             sending.done += 1;
             let written =
-                effect::write_mark(self.spools.folder.as_ref(), &mark::name(label), mark::encode(sending.done, sending.checksum)).await;
+                effect::write_mark(self.spools.folder.as_ref(), &mark_name(label), mark::encode(sending.done, sending.checksum)).await;
             written.unwrap_or_else(|error| self.spools.warn("write a mark in", &error));
         }
         Ok(Ok(()))
@@ -169,7 +170,7 @@ impl Adapted {
 
     /// `state` continues "the spool is ".
     fn lost(&self, Transaction { sink, label, .. }: &Transaction, state: &str) -> Verdict {
-        let (pipeline, folder, file) = (self.progress.pipeline(), self.spools.folder.describe(), spool::name(label));
+        let (pipeline, folder, file) = (self.progress.pipeline(), self.spools.folder.describe(), spool_name(label));
         tracing::warn!(%pipeline, %sink, "the spool {folder}/{file} is {state}; Weir reads its records again, and repeats their keys");
         Verdict::Lost
     }

@@ -1,27 +1,16 @@
 //! A part that its target refuses waits, or goes into a file where the user allows that.
 
-use std::sync::Arc;
-
 use weir_protocol::{Epoch, Transaction};
 use weir_records::{Batch, Call, Input, PluginError};
 
 use super::adapter::Adapted;
-use super::{Folder, Note};
+use super::{Note, SetAside};
 use crate::base::codes;
 use crate::base::signs::STORED_NOTHING;
 use crate::effects::effect;
 use crate::writing::dead_letters::{Details, lines_of};
 
 const SUFFIX: &str = ".jsonl";
-
-/// Where a sink's refused parts go.
-#[derive(Clone)]
-pub struct SetAside {
-    /// It gets one file for each part, named after its key.
-    pub folder: Arc<dyn Folder>,
-    /// With so many files in the folder, a refused part waits.
-    pub at_most: u64,
-}
 
 impl Adapted {
     /// Sets a part aside. The error says why it has to wait instead.

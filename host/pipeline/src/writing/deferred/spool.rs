@@ -19,14 +19,10 @@ use weir_records::schema::Schema;
 use weir_records::{Batch, Input, Prepared};
 
 use super::{Cutter, Folder, NewFile, OpenFile, PartLimits};
+use crate::effects::spools::spool_name;
 
-pub(super) const SUFFIX: &str = ".spool";
 /// Smaller batches are copied together, until their block has this size.
 const BLOCK_BYTES: usize = 64 * 1024;
-
-pub(super) fn name(label: &Label) -> String {
-    format!("{label}{SUFFIX}")
-}
 
 /// How a transaction's records become parts. A repair takes this from the lost handle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -116,7 +112,7 @@ pub(super) struct NewSpool {
 
 impl NewSpool {
     pub(super) async fn create(folder: &dyn Folder, label: &Label, input: Input, cut: Cut) -> io::Result<Self> {
-        let file = folder.create(&name(label)).await?;
+        let file = folder.create(&spool_name(label)).await?;
         Ok(Self {
             file,
             index: Index { label: label.clone(), input, cut, blocks: Vec::new() },
@@ -207,7 +203,7 @@ pub(super) struct Spool {
 
 impl Spool {
     pub(super) async fn open(folder: &dyn Folder, label: &Label, handle: &Handle) -> Result<Self, Unreadable> {
-        let mut file = folder.open(&name(label)).await.map_err(Unreadable::Failed)?.ok_or(Unreadable::Missing)?;
+        let mut file = folder.open(&spool_name(label)).await.map_err(Unreadable::Failed)?.ok_or(Unreadable::Missing)?;
         let index = read(file.as_mut(), handle.index).await?;
         let (Index { input, cut, blocks, .. }, rest) = postcard::take_from_bytes(&index).map_err(|_| Unreadable::Damaged)?;
         let Schemas { all, of_batches } =

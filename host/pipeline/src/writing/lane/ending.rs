@@ -13,9 +13,8 @@ use weir_records::Writer;
 use super::narrow::RefusalSearch;
 use super::part::EpochPart;
 use super::write::{self, Prepared, WriterState};
-use super::{LaneSetup, Report};
+use super::{LaneSetup, Report, letters};
 use crate::base::stop::Stop;
-use crate::writing::dead_letters;
 
 /// The epoch that is being ended, if one is, and the writers that are not in use.
 #[derive(Default)]
@@ -146,7 +145,7 @@ async fn end(setup: &LaneSetup, mut part: EpochPart, writers: &mut Writers, give
     for (id, handle) in &mut prepared {
         handle.rejected = part.letters.rejected_by(id);
     }
-    prepared.extend(dead_letters::prepare(setup, &mut part, &read, &mut writers.letter_writer).await?);
+    prepared.extend(letters::prepare(setup, &mut part, &read, &mut writers.letter_writer).await?);
     let EpochPart { epoch, positions, .. } = part;
     let _ = setup.reports.send(Report::AtBarrier(setup.lane, epoch, LaneEpoch { positions, read, prepared })).await;
     Ok(())

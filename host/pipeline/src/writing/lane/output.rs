@@ -12,12 +12,35 @@ use super::write::{Invoke, WriterState};
 use super::{EpochPart, LaneSetup, TurnEnd};
 use crate::base::stop::Stop;
 use crate::writing::dead_letters::{Value, with_ends};
-use crate::writing::window::Aggregator;
 
 pub(crate) enum Output {
     /// The writers of all sinks except the dead-letter sink.
     Sinks(BTreeMap<SinkId, WriterState>),
-    Window(Box<Aggregator>),
+    Window(Box<dyn Collector>),
+}
+
+/// A lane's part of a window, which takes the batches in the place of the sinks.
+pub(crate) trait Collector: Send + Sync {
+    /// Adds a batch, and returns the records that the window cannot read.
+    fn add(&mut self, batch: &Batch, times: Option<&EventTimes>) -> Result<Vec<Rejection>, Stop>;
+
+    /// Notes the times of a read that gave the window no record.
+    fn passed_over(&mut self, split: &SplitId, earlier: &EventTimes);
+
+    /// A split has no more records for now.
+    fn caught_up(&mut self, split: &SplitId);
+
+    /// A split has no more records at all.
+    fn ended(&self, split: &SplitId);
+
+    /// The index and the newest time of the split that is furthest behind.
+    fn slowest(&self, splits: &mut dyn Iterator<Item = &SplitId>) -> Option<(usize, Option<i64>)>;
+
+    /// Whether the collected records take so much memory that the epoch must end.
+    fn fills_an_epoch(&self) -> bool;
+
+    /// Ends the epoch.
+    fn barrier(&mut self, has_read: bool);
 }
 
 impl Output {
@@ -73,8 +96,8 @@ impl Output {
     /// The index of the split that should be read next, if it matters here, and whether nothing of
     /// it was read yet. A window wants the one that holds its time back, so that reading old files
     /// keeps few windows open.
-    pub(super) fn most_urgent<'a>(&self, splits: impl Iterator<Item = &'a SplitId>) -> Option<(usize, bool)> {
-        if let Self::Window(adding) = self { adding.slowest(splits).map(|(index, newest)| (index, newest.is_none())) } else { None }
+    pub(super) fn most_urgent<'a>(&self, mut splits: impl Iterator<Item = &'a SplitId>) -> Option<(usize, bool)> {
+        if let Self::Window(adding) = self { adding.slowest(&mut splits).map(|(index, newest)| (index, newest.is_none())) } else { None }
     }
 
     /// The epoch gets no more batches.

@@ -12,6 +12,7 @@ use weir_steps::window::{Adder, Groups, Retiming};
 
 use super::{WindowSetup, files};
 use crate::base::stop::Stop;
+use crate::writing::lane::Collector;
 
 /// An epoch ends when one lane's sums and late records take this much memory.
 const SUMS_BYTES_PER_EPOCH: u64 = 64 * 1024 * 1024;
@@ -37,7 +38,7 @@ pub(super) struct Sums {
 }
 
 /// A reading lane's part of the window.
-pub(crate) struct Aggregator {
+pub(super) struct Aggregator {
     setup: Arc<WindowSetup>,
     /// Records of windows that start before this time are late.
     closed: Option<i64>,
@@ -56,8 +57,28 @@ impl Aggregator {
         Self { closed: setup.watermark.closed(), setup, next_closed, merger, adder: None, sums: Sums::default(), ahead: BTreeSet::new() }
     }
 
-    /// Adds a batch, and returns the records that the window cannot read.
-    pub(crate) fn add(&mut self, batch: &Batch, times: Option<&EventTimes>) -> Result<Vec<Rejection>, Stop> {
+    /// Notes the newest time of one read. Times in the future are left out, so that one device's
+    /// wrong clock does not make the other records late. So are those from before a filter, unless the
+    /// later steps are known to keep them.
+    fn saw(&mut self, split: &SplitId, own: &[i64], earlier: Option<&EventTimes>, retiming: Retiming) {
+        let earlier = earlier.filter(|_| self.setup.retiming(retiming) == Retiming::Kept).map_or(&[][..], |times| &times.of_read);
+        let now = self.setup.wall_clock.now_ms();
+        if let Some(time) = own.iter().chain(earlier).copied().filter(|time| *time <= now).max() {
+            self.ahead.remove(split);
+            self.move_time(split, time);
+        } else if own.len() + earlier.len() > 0 {
+            self.ahead.insert(split.clone());
+        }
+    }
+
+    fn move_time(&mut self, split: &SplitId, time: i64) {
+        self.setup.watermark.saw(split, time);
+        self.sums.newest.entry(split.clone()).and_modify(|newest| *newest = time.max(*newest)).or_insert(time);
+    }
+}
+
+impl Collector for Aggregator {
+    fn add(&mut self, batch: &Batch, times: Option<&EventTimes>) -> Result<Vec<Rejection>, Stop> {
         let WindowSetup { step, input, .. } = self.setup.as_ref();
         let adder = match &mut self.adder {
             Some(adder) => adder,
@@ -75,28 +96,13 @@ impl Aggregator {
         Ok(added.rejected)
     }
 
-    /// Notes the times of a read that gave the window no record.
-    pub(crate) fn passed_over(&mut self, split: &SplitId, earlier: &EventTimes) {
+    fn passed_over(&mut self, split: &SplitId, earlier: &EventTimes) {
         self.saw(split, &[], Some(earlier), Retiming::Unknown);
     }
 
-    /// Notes the newest time of one read. Times in the future are left out, so that one device's
-    /// wrong clock does not make the other records late. So are those from before a filter, unless the
-    /// later steps are known to keep them.
-    fn saw(&mut self, split: &SplitId, own: &[i64], earlier: Option<&EventTimes>, retiming: Retiming) {
-        let earlier = earlier.filter(|_| self.setup.retiming(retiming) == Retiming::Kept).map_or(&[][..], |times| &times.of_read);
-        let now = self.setup.wall_clock.now_ms();
-        if let Some(time) = own.iter().chain(earlier).copied().filter(|time| *time <= now).max() {
-            self.ahead.remove(split);
-            self.move_time(split, time);
-        } else if own.len() + earlier.len() > 0 {
-            self.ahead.insert(split.clone());
-        }
-    }
-
-    /// A split has no more records for now. If its last ones were in the future, the host's clock may
+    /// If the split's last records were in the future, the host's clock may
     /// be slow, so they count as now. No backlog of this split can become late by that.
-    pub(crate) fn caught_up(&mut self, split: &SplitId) {
+    fn caught_up(&mut self, split: &SplitId) {
         if self.ahead.remove(split) {
             self.move_time(split, self.setup.wall_clock.now_ms());
         }
@@ -105,26 +111,20 @@ impl Aggregator {
 
     /// The records of a rotated log go on in another file, which may not be listed yet. So only a
     /// bounded source's split stops holding the time back.
-    pub(crate) fn ended(&self, split: &SplitId) {
+    fn ended(&self, split: &SplitId) {
         if self.setup.bounded { self.setup.watermark.ended(split) } else { self.setup.watermark.idle(split) }
     }
 
-    /// The index and the newest time of the split that is furthest behind.
-    pub(crate) fn slowest<'a>(&self, splits: impl Iterator<Item = &'a SplitId>) -> Option<(usize, Option<i64>)> {
+    fn slowest(&self, splits: &mut dyn Iterator<Item = &SplitId>) -> Option<(usize, Option<i64>)> {
         self.setup.watermark.slowest(splits)
     }
 
-    fn move_time(&mut self, split: &SplitId, time: i64) {
-        self.setup.watermark.saw(split, time);
-        self.sums.newest.entry(split.clone()).and_modify(|newest| *newest = time.max(*newest)).or_insert(time);
-    }
-
-    pub(crate) fn fills_an_epoch(&self) -> bool {
+    fn fills_an_epoch(&self) -> bool {
         self.sums.groups.memory() + self.sums.late_entries.len() as u64 >= SUMS_BYTES_PER_EPOCH.min(self.setup.step.memory)
     }
 
-    /// Ends the epoch, and hands its sums to the merging task.
-    pub(crate) fn barrier(&mut self, has_read: bool) {
+    /// Hands the epoch's sums to the merging task.
+    fn barrier(&mut self, has_read: bool) {
         let missing_fields = self.adder.as_ref().map(Adder::missing_fields);
         let _ = self.merger.send(Sums { has_read, missing_fields, ..std::mem::take(&mut self.sums) });
         self.closed = self.next_closed.try_recv().unwrap_or(self.closed);

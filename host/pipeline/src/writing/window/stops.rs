@@ -1,7 +1,5 @@
 //! The errors of a window. Each names a way on.
 
-use std::io;
-
 use weir_protocol::window::WindowState;
 use weir_protocol::{Epoch, PipelineId, Transaction};
 
@@ -10,10 +8,6 @@ use crate::base::codes;
 use crate::base::stop::{Stop, Then};
 
 impl Stop {
-    pub(crate) fn state_folder(store: &dyn StateStore, what: &str, error: &io::Error) -> Self {
-        Self::new(codes::STATE_FOLDER, Then::Restart, format!("cannot {what} in {}: {error}", store.describe()))
-    }
-
     pub(super) fn state_gone(store: &dyn StateStore, pipeline: &PipelineId, name: &str, problem: &str) -> Self {
         let message = format!(
             "the file {name} in {} {problem}. If another host has the state, stop this one and run that one. Otherwise restore the file, \

@@ -9,8 +9,8 @@ use weir_records::schema::{Column, Schema, Type};
 use weir_records::{Batch, BatchBuilder, Format, Input};
 
 use super::{PartLimits, key, runs, split, text};
+use crate::effects::spools::generation_of;
 use crate::writing::deferred::spool::{Cut, Handle, NewSpool, Spool, Unreadable};
-use crate::writing::deferred::spools::generation_of;
 use crate::writing::deferred::{Folder, NewFile, OpenFile, mark};
 
 /// A folder in which every name leads to the same file.

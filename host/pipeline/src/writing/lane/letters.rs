@@ -6,11 +6,10 @@ use std::collections::BTreeMap;
 use weir_protocol::{PreparedHandle, SinkId, Slice};
 use weir_records::{Batch, OpenWriter, Prepared, Profile, Writer};
 
-use super::lines::LetterBatches;
-use super::{Details, Letters};
+use super::{EpochPart, LaneSetup, narrow, write};
 use crate::base::stop::Stop;
 use crate::effects::effect::{EffectError, Fill};
-use crate::writing::lane::{EpochPart, LaneSetup, narrow, write};
+use crate::writing::dead_letters::{LetterBatches, Letters};
 
 /// Why a transaction of dead letters is not prepared.
 enum Failure {
@@ -22,7 +21,7 @@ enum Failure {
 /// Prepares a part's dead letters, if any. A target that was made for letters without details, keys or
 /// headers gets them like that, in another transaction. If it rejects one of those, the pipeline
 /// stops. Puts the writer back on success; after an error it is closed.
-pub(crate) async fn prepare(
+pub(super) async fn prepare(
     setup: &LaneSetup,
     EpochPart { epoch, letters, .. }: &mut EpochPart,
     read: &[Slice],
@@ -34,8 +33,7 @@ pub(crate) async fn prepare(
     let (id, writer) = letter_writer.take().ok_or_else(|| Stop::internal("there are dead letters, and no sink for them".to_owned()))?;
     let (context, profile) = (&setup.context, writer.profile().clone());
     // A deferred sink would refuse them only after the decision.
-    letters.have_details = context.sink(&id)?.written_format() != weir_records::sink::PARTS_FORMAT
-        && letters.all.values().any(|(_, refusals)| Details::of(context, refusals) != Details::default());
+    letters.have_details = context.sink(&id)?.written_format() != weir_records::sink::PARTS_FORMAT && letters.need_details(context);
     let mut batches = loop {
         match letter_batches(setup, &id, letters, &profile).await {
             Err(too_large) if letters.have_extras() => {

@@ -1,4 +1,4 @@
-//! Removes the spools and marks that no commit needs any more.
+//! Names spools and marks, and removes those that no commit needs any more.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -6,14 +6,18 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use weir_protocol::{Generation, Label, PipelineState};
 
-use super::{Folder, is_spooled, mark, spool};
 use crate::base::codes;
+use crate::base::spooled::is_spooled;
 use crate::effects::effect;
+use crate::ports::folder::Folder;
 use crate::status::progress::Publisher;
+
+const SPOOL_SUFFIX: &str = ".spool";
+const MARK_SUFFIX: &str = ".mark";
 
 /// The spool folder of one generation.
 pub(crate) struct Spools {
-    pub(super) folder: Arc<dyn Folder>,
+    pub(crate) folder: Arc<dyn Folder>,
     progress: Publisher,
     /// The transactions that may have files.
     labels: Mutex<BTreeSet<Label>>,
@@ -40,7 +44,7 @@ impl Spools {
     }
 
     /// A transaction is about to get a spool.
-    pub(super) fn add(&self, label: &Label) {
+    pub(crate) fn add(&self, label: &Label) {
         self.lock().insert(label.clone());
     }
 
@@ -56,15 +60,15 @@ impl Spools {
     }
 
     /// A file that cannot be removed costs only space, and the next start tries again.
-    pub(super) async fn remove(&self, label: &Label) {
+    pub(crate) async fn remove(&self, label: &Label) {
         self.lock().remove(label);
-        if let Err(error) = effect::remove_spool(self.folder.as_ref(), [spool::name(label), mark::name(label)]).await {
+        if let Err(error) = effect::remove_spool(self.folder.as_ref(), [spool_name(label), mark_name(label)]).await {
             self.warn("remove a file from", &error);
         }
     }
 
     /// Reports a failure that stops nothing, once. `what` continues "cannot ".
-    pub(super) fn warn(&self, what: &str, error: &io::Error) {
+    pub(crate) fn warn(&self, what: &str, error: &io::Error) {
         let text = format!("cannot {what} the spool folder {}: {error}", self.folder.describe());
         if self.progress.is_news(&text) {
             tracing::warn!(pipeline = %self.progress.pipeline(), code = codes::SPOOL_FOLDER.text, "{text}");
@@ -76,12 +80,20 @@ impl Spools {
     }
 }
 
+pub(crate) fn spool_name(label: &Label) -> String {
+    format!("{label}{SPOOL_SUFFIX}")
+}
+
+pub(crate) fn mark_name(label: &Label) -> String {
+    format!("{label}{MARK_SUFFIX}")
+}
+
 fn label_of(file: &str) -> Option<Label> {
-    let label = file.strip_suffix(spool::SUFFIX).or_else(|| file.strip_suffix(mark::SUFFIX))?;
+    let label = file.strip_suffix(SPOOL_SUFFIX).or_else(|| file.strip_suffix(MARK_SUFFIX))?;
     Label::try_from(label.to_owned()).ok()
 }
 
 /// A label ends in `-g<generation>-e<epoch>-l<lane>-a<attempt>`.
-pub(super) fn generation_of(label: &Label) -> Option<Generation> {
+pub(crate) fn generation_of(label: &Label) -> Option<Generation> {
     label.as_str().rsplit('-').nth(3)?.strip_prefix('g')?.parse().ok().map(Generation)
 }

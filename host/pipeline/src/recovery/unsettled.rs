@@ -6,8 +6,8 @@ use std::time::Duration;
 use weir_protocol::decide::{Obligation, Owed, Unsettled};
 use weir_protocol::{Epoch, Past, PipelineId};
 
-use super::{Stop, Then};
 use crate::base::codes;
+use crate::base::stop::{Stop, Then};
 use crate::status::owed::{self, OwedTransaction};
 
 impl Stop {
