@@ -4,7 +4,7 @@
 //!
 //! In reading order: `adapter` is the sink that the pipeline sees, and `instance` its writer or
 //! committer. `spool` writes and reads the file, `parts` cuts its records, and `keys` names a part.
-//! `sending` makes a commit, with `mark`, `notes` and `set_aside`.
+//! `sending` makes a commit, with `verdict`, `mark`, `notes` and `set_aside`.
 
 mod adapter;
 mod instance;
@@ -17,6 +17,7 @@ mod set_aside;
 mod spool;
 #[cfg(test)]
 mod tests;
+mod verdict;
 
 pub use crate::base::spooled::is_deferred;
 pub use crate::ports::endpoints::{DeferredSink, SetAside};

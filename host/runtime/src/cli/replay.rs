@@ -2,6 +2,7 @@
 //! replay, this file puts those into the ledger, and `deliver` waits until the holder of the lease has written them.
 
 mod deliver;
+mod left_out;
 mod letters;
 mod plan;
 
@@ -22,11 +23,11 @@ use crate::config::PipelineConfig;
 use crate::endpoints::Configured;
 use crate::error::{Exit, code};
 use crate::units::counted;
+use left_out::{LeftOut, Reason};
 use plan::Plan;
 
 /// A running host's decisions wait behind each write.
 const LETTERS_PER_WRITE: usize = 100;
-const EDITED: &str = "was edited after its replay; if it was refused again, correct its newer letter";
 
 #[derive(Debug, Args)]
 pub(super) struct ReplayArgs {
@@ -51,17 +52,6 @@ enum Risk {
     NoId,
     /// The target may hold records of its part
     MaybeStored,
-}
-
-/// Letters that are not replayed: for each reason, their number and the place of the first.
-#[derive(Default, Serialize)]
-struct LeftOut(BTreeMap<String, (u64, String)>);
-
-impl LeftOut {
-    /// `why` continues "the first of them".
-    fn add(&mut self, why: &str, place: &str) {
-        self.0.entry(why.to_owned()).or_insert_with(|| (0, place.to_owned())).0 += 1;
-    }
 }
 
 #[derive(Default, Serialize)]
@@ -121,7 +111,7 @@ async fn enqueue(store: &dyn Queues, plan: &Plan, left_out: &mut LeftOut) -> Res
                 match taken {
                     Taken::Now => counts.replayed += 1,
                     Taken::Before => counts.replayed_before += 1,
-                    Taken::BeforeAnEdit => left_out.add(EDITED, place),
+                    Taken::BeforeAnEdit => left_out.add(&Reason::Edited, place),
                 }
             }
         }
@@ -130,7 +120,7 @@ async fn enqueue(store: &dyn Queues, plan: &Plan, left_out: &mut LeftOut) -> Res
 }
 
 fn report(id: &PipelineId, sinks: &BTreeMap<SinkId, Counts>, left_out: &LeftOut, output: Output) -> Result<Exit, Failure> {
-    let mut problems: Vec<_> = left_out.0.iter().map(|(why, (count, place))| format!("left out {count}, of which {place} {why}")).collect();
+    let mut problems = left_out.lines();
     for (sink, Counts { replayed, replayed_before, refused_again }) in sinks {
         output.tell(&format!(
             "{id}: sink {sink}: replayed {}, and passed over {replayed_before} from earlier calls",

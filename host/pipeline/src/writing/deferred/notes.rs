@@ -7,6 +7,8 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use weir_ledger::{Ledger, LedgerError};
 use weir_protocol::{Epoch, Generation, PipelineId};
 
+use super::verdict::{Later, Noted};
+
 /// At most two epochs are unconfirmed, so no commit needs a note of this age.
 pub(super) const EPOCHS_KEPT: u64 = 16;
 /// The epoch of a note that stays.
@@ -19,7 +21,7 @@ pub enum Note {
     Split,
     /// The part was refused, and no later part of its transaction has been sent.
     Waits,
-    /// That no longer holds.
+    /// The commit has gone on behind a part that waited.
     WentOn,
     /// The part has stored nothing, and is never sent again. `weir replay` relies on that.
     SetAside,
@@ -30,7 +32,9 @@ pub enum Note {
 }
 
 impl Note {
-    /// As the ledger keeps it.
+    const ALL: [Self; 6] = [Self::Split, Self::Waits, Self::WentOn, Self::SetAside, Self::Rekeyed, Self::Reached];
+
+    /// The note as the ledger keeps it.
     pub fn text(self, subject: &str, epoch: Epoch) -> String {
         format!("{} {}", self.name(subject), epoch.0)
     }
@@ -48,7 +52,14 @@ impl Note {
     }
 }
 
-/// Those of one generation.
+/// The name and the epoch of a stored note.
+fn read(text: &str) -> Option<(String, u64)> {
+    let (name, epoch) = text.rsplit_once(' ')?;
+    let is_known = Note::ALL.iter().any(|note| name.starts_with(&note.name("")));
+    is_known.then_some((name.to_owned(), epoch.parse().ok()?))
+}
+
+/// The notes that one generation knows.
 pub(crate) struct Notes {
     ledger: Arc<dyn Ledger>,
     pipeline: PipelineId,
@@ -72,18 +83,33 @@ impl Notes {
         Self { ledger, pipeline, start: OnceLock::new(), known: Mutex::default() }
     }
 
-    /// Call it after the generation is raised.
+    /// Call it after the generation is raised. An unreadable note is an error: it may be a split, and the whole
+    /// part would then double the records of a half.
     pub(crate) async fn load(&self, generation: Generation, decided: Epoch) -> Result<(), LedgerError> {
         let texts = self.ledger.notes(&self.pipeline).await?;
-        let notes = texts.iter().filter_map(|text| text.rsplit_once(' '));
-        self.lock().epochs = notes.filter_map(|(name, epoch)| Some((name.to_owned(), epoch.parse().ok()?))).collect();
+        let unreadable = |text| LedgerError::Corrupt { message: format!("pipeline {} has the unreadable note {text:?}", self.pipeline) };
+        self.lock().epochs = texts.iter().map(|text| read(text).ok_or_else(|| unreadable(text))).collect::<Result<_, _>>()?;
         self.start.get_or_init(|| (generation, decided));
         Ok(())
     }
 
-    /// Whether no earlier generation has decided the epoch.
-    pub(super) fn is_own(&self, epoch: Epoch) -> bool {
-        self.start.get().is_some_and(|(_, decided)| epoch > *decided)
+    /// An earlier generation may have sent all parts of the epochs that it has decided.
+    pub(super) fn sent_before(&self, epoch: Epoch) -> Later {
+        match self.start.get() {
+            Some((_, decided)) if epoch > *decided => Later::Unsent,
+            _ => Later::MaybeSent,
+        }
+    }
+
+    /// `sent_key` differs from `key` if an operator has given the piece a new one.
+    pub(super) fn about(&self, key: &str, sent_key: &str) -> Noted {
+        if self.has(Note::Split, key) {
+            Noted::Split
+        } else if self.has(Note::SetAside, sent_key) {
+            Noted::SetAside
+        } else {
+            Noted::Nothing
+        }
     }
 
     pub(super) fn has(&self, note: Note, subject: &str) -> bool {

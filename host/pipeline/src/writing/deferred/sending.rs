@@ -1,7 +1,5 @@
 //! The commit of a spool: sends its parts after the mark, one at a time.
-//!
-//! Halves have new keys. So a refused part is split only if no request with its key can have stored a
-//! record, and the ledger notes the split before a half is sent.
+//! `verdict` decides about each, and this file carries that out.
 
 use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
@@ -13,8 +11,8 @@ use super::adapter::Adapted;
 use super::notes::EPOCHS_KEPT;
 use super::parts::halves;
 use super::spool::{Handle, Spool, Unreadable};
+use super::verdict::{AfterError, Begin, Later, Noted, Stored};
 use super::{Note, mark};
-use crate::base::signs::{PARTLY_STORED, STORED_NOTHING};
 use crate::effects::effect::{self, EffectError};
 use crate::effects::spools::{mark_name, spool_name};
 
@@ -26,12 +24,7 @@ pub(super) struct Sending {
     done: u64,
     /// What is left of the part that comes next. The last piece goes first.
     pieces: Vec<Vec<Batch>>,
-    /// Whether a request may have stored records of that piece.
-    is_doubtful: bool,
-    /// Whether no host has sent anything behind that piece.
-    rest_is_unsent: bool,
-    /// The answer that the piece is partly stored. A repeat could double those records.
-    last_word: Option<PluginError>,
+    stored: Stored,
 }
 
 impl Adapted {
@@ -80,14 +73,17 @@ impl Adapted {
             sending.done += 1;
             let written =
                 effect::write_mark(self.spools.folder.as_ref(), &mark_name(label), mark::encode(sending.done, sending.checksum)).await;
-            written.unwrap_or_else(|error| self.spools.warn("write a mark in", &error));
+            if let Err(error) = written {
+                self.spools.warn("write a mark in", &error);
+            }
         }
         Ok(Ok(()))
     }
 
     /// Opens the spool, and passes over the parts before the mark.
     async fn resume(&self, Transaction { label, epoch, lane, .. }: &Transaction, handle: &Handle) -> Result<Sending, Unreadable> {
-        let (folder, checksum) = (self.spools.folder.as_ref(), handle.checksum());
+        let folder = self.spools.folder.as_ref();
+        let checksum = handle.checksum();
         let mut spool = Spool::open(folder, label, handle).await?;
         let done = mark::read(folder, label, checksum).await;
         for _ in 0..done {
@@ -95,8 +91,9 @@ impl Adapted {
         }
         let mut begun = self.begun.lock().unwrap_or_else(PoisonError::into_inner);
         begun.retain(|(earlier, _)| earlier + EPOCHS_KEPT > epoch.0);
-        let is_unsent = begun.insert((epoch.0, *lane)) && self.notes.is_own(*epoch);
-        Ok(Sending { spool, checksum, done, pieces: Vec::new(), is_doubtful: !is_unsent, rest_is_unsent: is_unsent, last_word: None })
+        let is_first_try = begun.insert((epoch.0, *lane));
+        let sent = if is_first_try { self.notes.sent_before(*epoch) } else { Later::MaybeSent };
+        Ok(Sending { spool, checksum, done, pieces: Vec::new(), stored: Stored::untried(sent) })
     }
 
     /// Succeeds if the piece is at the target, set aside, or replaced by its halves.
@@ -107,29 +104,27 @@ impl Adapted {
         sending: &mut Sending,
         piece: &[Batch],
     ) -> Result<(), PluginError> {
-        let (notes, key) = (&self.notes, self.keys.of(transaction.epoch.0, piece));
-        if !notes.has(Note::Split, &key) {
-            self.send(sender, transaction, sending, &key, piece).await?;
-        }
-        if notes.has(Note::Waits, &key) && !notes.has(Note::WentOn, &key) {
-            notes.add(Note::WentOn, &key, transaction.epoch);
-            sending.rest_is_unsent = true;
+        let key = self.keys.of(transaction.epoch.0, piece);
+        self.deliver(sender, transaction, sending, &key, piece).await?;
+        if self.notes.has(Note::Waits, &key) && !self.notes.has(Note::WentOn, &key) {
+            self.notes.add(Note::WentOn, &key, transaction.epoch);
+            sending.stored = sending.stored.having_waited();
         }
         self.sync_notes(Call::Commit).await?;
-        if notes.has(Note::Split, &key) {
+        if self.notes.has(Note::Split, &key) {
             let whole = || self.error(Call::Commit, crate::base::codes::INTERNAL, format!("part {key} cannot be split again"));
             sending.pieces.extend(halves(piece).ok_or_else(whole)?.into_iter().rev());
         }
-        (sending.is_doubtful, sending.last_word) = (!sending.rest_is_unsent, None);
+        sending.stored = Stored::untried(sending.stored.later());
         Ok(())
     }
 
-    /// The same for one request. It only notes a split.
-    async fn send(
+    /// Sends a piece, sets it aside, or notes its split. That note is not yet durable.
+    async fn deliver(
         &self,
         sender: &mut Sender,
         transaction: &Transaction,
-        sending: &mut Sending,
+        Sending { spool, stored, .. }: &mut Sending,
         key: &str,
         piece: &[Batch],
     ) -> Result<(), PluginError> {
@@ -137,40 +132,49 @@ impl Adapted {
         while self.notes.has(Note::Rekeyed, &sent_key) {
             sent_key = self.keys.of_text(&sent_key);
         }
-        if self.notes.has(Note::SetAside, &sent_key) {
-            let answer = self.error(Call::Send, codes::PLUGIN_BAD_DATA, "it was refused before; see the log".to_owned());
-            return self.refused(transaction, &sent_key, (piece, &sending.spool.input), &answer, false).await;
-        }
-        let answer = match sending.last_word.take() {
-            Some(error) => Err(EffectError::Plugin(error)),
-            None => effect::send(&self.lease, sender, &sent_key, &sending.spool.input, piece).await,
-        };
-        sending.is_doubtful |= !matches!(&answer, Err(EffectError::Plugin(error)) if error.message().starts_with(STORED_NOTHING));
-        match answer {
-            Ok(()) => self.progress.update(|progress| progress.part_sent(transaction)),
-            Err(EffectError::Plugin(error)) if error.code() != codes::PLUGIN_BAD_DATA => return Err(error),
-            Err(EffectError::Plugin(_)) if !sending.is_doubtful && halves(piece).is_some() => {
-                self.notes.add(Note::Split, key, transaction.epoch)
+        let answer = match stored.begin(self.notes.about(key, &sent_key)) {
+            Begin::Halve => return Ok(()),
+            Begin::SetAside => {
+                let answer = self.error(Call::Send, codes::PLUGIN_BAD_DATA, "it was refused before; see the log".to_owned());
+                return self.refused(transaction, &sent_key, (piece, &spool.input), &answer, false).await;
             }
-            Err(EffectError::Plugin(error)) => {
-                let outcome = self.refused(transaction, &sent_key, (piece, &sending.spool.input), &error, sending.is_doubtful).await;
-                // An operator may now restart the host, and later parts can still be split then.
-                if outcome.is_err() && sending.rest_is_unsent && error.message().starts_with(STORED_NOTHING) {
+            Begin::Recall(error) => Err(EffectError::Plugin(error)),
+            Begin::Send => effect::send(&self.lease, sender, &sent_key, &spool.input, piece).await,
+        };
+        let error = match answer {
+            Ok(()) => {
+                *stored = stored.after_success();
+                self.progress.update(|progress| progress.part_sent(transaction));
+                return Ok(());
+            }
+            Err(EffectError::Plugin(error)) => error,
+            // The lease is lost, which ends the retries.
+            Err(EffectError::Forbidden(stop)) => self.error(Call::Send, stop.code, stop.message),
+        };
+        let (state, step) = stored.after_error(&error, halves(piece).is_some());
+        *stored = state;
+        match step {
+            AfterError::Retry => Err(error),
+            AfterError::Split => {
+                self.notes.add(Note::Split, key, transaction.epoch);
+                Ok(())
+            }
+            AfterError::Refuse { is_doubtful, may_note_wait } => {
+                let set_aside = self.refused(transaction, &sent_key, (piece, &spool.input), &error, is_doubtful).await;
+                if set_aside.is_err() && may_note_wait {
                     self.notes.add(Note::Waits, key, transaction.epoch);
                     self.sync_notes(Call::Commit).await?;
                 }
-                sending.last_word = error.message().starts_with(PARTLY_STORED).then_some(error);
-                return outcome;
+                set_aside
             }
-            // The lease is lost, which ends the retries.
-            Err(EffectError::Forbidden(stop)) => return Err(self.error(Call::Send, stop.code, stop.message)),
         }
-        Ok(())
     }
 
     /// `state` continues "the spool is ".
     fn lost(&self, Transaction { sink, label, .. }: &Transaction, state: &str) -> Verdict {
-        let (pipeline, folder, file) = (self.progress.pipeline(), self.spools.folder.describe(), spool_name(label));
+        let pipeline = self.progress.pipeline();
+        let folder = self.spools.folder.describe();
+        let file = spool_name(label);
         tracing::warn!(%pipeline, %sink, "the spool {folder}/{file} is {state}; Weir reads its records again, and repeats their keys");
         Verdict::Lost
     }

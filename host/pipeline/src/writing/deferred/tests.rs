@@ -1,4 +1,4 @@
-//! The rules that a later version must keep: parts, keys, spools and marks. The simulation runs the
+//! The rules that a later version must keep: parts, keys, spools, marks and splits. The simulation runs the
 //! adapter itself.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
@@ -6,6 +6,7 @@
 mod files;
 mod keys;
 mod parts;
+mod splits;
 
 use weir_protocol::SplitId;
 use weir_records::{Batch, BatchBuilder, Framing};

@@ -13,7 +13,7 @@ use weir_records::batch::{Metadata, UNKNOWN_TIMESTAMP};
 use weir_records::source::SourceError;
 use weir_sources::{SourceConfig, SourceState};
 
-use super::{Failure, LeftOut, incomplete};
+use super::{Failure, LeftOut, Reason, incomplete};
 use crate::sample::Sample;
 
 /// A table's export has null for a missing key.
@@ -92,7 +92,7 @@ pub(super) async fn read(paths: &[PathBuf], left_out: &mut LeftOut) -> Result<Ve
                 Some(letter) if !letter.refusals.is_empty() && (letter.value.is_some() || letter.value_base64.is_some()) => {
                     letters.push(Letter { at, ..letter })
                 }
-                _ => left_out.add("is no JSON with `pipeline`, `value` and `refusals`; correct it", &at),
+                _ => left_out.add(&Reason::NoLetter, &at),
             }
         }
     }

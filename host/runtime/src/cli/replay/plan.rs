@@ -1,5 +1,4 @@
-//! Decides which letters are replayed, to which sinks, and as which records. An error is the reason for leaving a
-//! letter out, and continues its place.
+//! Decides which letters are replayed, to which sinks, and as which records.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,14 +14,12 @@ use weir_records::{Format, Input};
 use weir_steps::{Chain, Inputs};
 
 use super::letters::Letter;
-use super::{Failure, LeftOut, Risk, incomplete, queues_of};
+use super::{Failure, LeftOut, Reason, Risk, incomplete, queues_of};
 use crate::config::hints::Hint;
 use crate::endpoints::Configured;
 
 /// A followed folder may have no file with a header.
 const HEADER_PATIENCE: Duration = Duration::from_secs(5);
-const UNDECODED: &str =
-    "has not passed the source's decoder; write its `value` as plain JSON or CSV, and add `\"stage\": \"before-steps\"`";
 
 /// The promise that a probe refuses a replay that could undo a newer change.
 #[derive(Deserialize)]
@@ -65,25 +62,25 @@ impl Plan {
         let queue_of = |letter: &Letter| known.iter().find(|queue| queue.id.as_str() == letter.pipeline);
         let own = letters.into_iter().filter(|letter| letter.pipeline == ends.id.as_str() || queue_of(letter).is_some());
         let mut planner = Planner { ends, accepted, usual: usual_inputs(ends).await, chain: None, plan: Self::default() };
-        for (id, copies) in by_id(own) {
+        for ((split, record), copies) in by_id(own) {
             let differ =
                 |one: &Letter, other: &Letter| one.value() != other.value() && one.refusals.iter().any(|by| other.refusals.contains(by));
             for letter in &copies {
                 if copies.iter().any(|other| differ(letter, other)) {
-                    left_out.add("has a copy with another value; remove one of the two", &letter.at);
-                } else if let Err(why) = planner.add(&format!("{} {}", id.0, id.1), letter, queue_of(letter), left_out).await {
+                    left_out.add(&Reason::CopiesDiffer, &letter.at);
+                } else if let Err(why) = planner.add(&format!("{split} {record}"), letter, queue_of(letter), left_out).await {
                     left_out.add(&why, &letter.at);
                 }
             }
         }
         let mut plan = Self::default();
         for (id, planned) in planner.plan.queues {
-            match check_changes(ends, QueueSource { queue: planned.queue.clone(), store: store.clone() }).await? {
-                None => drop(plan.queues.insert(id, planned)),
-                Some(why) => planned
-                    .places
-                    .iter()
-                    .for_each(|place| left_out.add(&format!("is a change for sink {}: {why}", planned.queue.sink), place)),
+            if let Some(why) = check_changes(ends, QueueSource { queue: planned.queue.clone(), store: store.clone() }).await? {
+                for place in &planned.places {
+                    left_out.add(&why, place);
+                }
+            } else {
+                plan.queues.insert(id, planned);
             }
         }
         Ok(plan)
@@ -92,7 +89,8 @@ impl Plan {
 
 /// Letters without an id go by their values, and equal values are counted.
 fn by_id(letters: impl Iterator<Item = Letter>) -> BTreeMap<(String, u64), Vec<Letter>> {
-    let (mut all, mut repeats) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::new());
+    let mut all = BTreeMap::<_, Vec<_>>::new();
+    let mut repeats = BTreeMap::new();
     for letter in letters {
         let id = letter.split.clone().zip(letter.record).unwrap_or_else(|| {
             let split = format!("value:{}", Hash::of(letter.value().unwrap_or_default()));
@@ -113,52 +111,56 @@ async fn usual_inputs(ends: &Configured) -> Option<Inputs> {
 
 impl Planner<'_> {
     /// `earlier` is the queue of a letter that was refused again.
-    async fn add(&mut self, id: &str, letter: &Letter, earlier: Option<&Queue>, left_out: &mut LeftOut) -> Result<(), String> {
+    async fn add(&mut self, id: &str, letter: &Letter, earlier: Option<&Queue>, left_out: &mut LeftOut) -> Result<(), Reason> {
         // Flink's records have the label of their transaction as their split.
         let has_id = letter.record.is_some() && letter.split.clone().is_some_and(|split| Label::try_from(split).is_err());
-        self.unless_accepted(!has_id, Risk::NoId, "has no lasting id, so its record may have another letter; `--accept no-id` replays it")?;
-        self.unless_accepted(
-            letter.value_is_cut == Some(true),
-            Risk::Cut,
-            "has a cut value; complete it and remove `value_is_cut`, or pass `--accept cut`",
-        )?;
+        if !has_id {
+            self.allow(Risk::NoId)?;
+        }
+        if letter.value_is_cut == Some(true) {
+            self.allow(Risk::Cut)?;
+        }
         let named: Option<Vec<_>> = letter.refusals.iter().map(|refusal| refusal.sink.clone()).collect();
         let sinks =
             earlier.map(|queue| vec![queue.sink.clone()]).or(named).unwrap_or_else(|| self.ends.config.sinks.keys().cloned().collect());
         let (input, records) = self.records(letter, &sinks, earlier).await?;
         let entry = Entry { letter: id.to_owned(), hash: Hash::of(letter.value().unwrap_or_default()), records };
         for sink in &sinks {
-            self.add_to(sink, &input, letter, entry.clone()).unwrap_or_else(|why| left_out.add(&why, &letter.at));
+            if let Err(why) = self.add_to(sink, &input, letter, entry.clone()) {
+                left_out.add(&why, &letter.at);
+            }
         }
         Ok(())
     }
 
-    fn add_to(&mut self, sink: &SinkId, input: &Input, letter: &Letter, entry: Entry) -> Result<(), String> {
-        let config =
-            self.ends.config.sinks.get(sink).ok_or_else(|| format!("is for sink {sink}, which the pipeline lacks; put it back"))?;
+    fn add_to(&mut self, sink: &SinkId, input: &Input, letter: &Letter, entry: Entry) -> Result<(), Reason> {
+        let config = self.ends.config.sinks.get(sink).ok_or_else(|| Reason::SinkIsGone(sink.clone()))?;
         let was_sent = self.ends.plugins.get(&config.plugin).is_some_and(|plugin| plugin.is_deferred())
             && letter.refusals.iter().any(|by| by.sink.is_some());
-        let why = "may be in its target already; remove the letters of the records that are, and pass `--accept maybe-stored`";
-        self.unless_accepted(was_sent && letter.stored_nothing != Some(true), Risk::MaybeStored, why)?;
-        let queue = queue::new(&self.ends.id, sink, input).map_err(|error| error.to_string())?;
+        if was_sent && letter.stored_nothing != Some(true) {
+            self.allow(Risk::MaybeStored)?;
+        }
+        let queue = queue::new(&self.ends.id, sink, input).map_err(Reason::NoQueue)?;
         let planned = self.plan.queues.entry(queue.id.clone()).or_insert(Planned { queue, entries: Vec::new(), places: Vec::new() });
         planned.entries.push(entry);
         planned.places.push(letter.at.clone());
         Ok(())
     }
 
-    fn unless_accepted(&self, applies: bool, risk: Risk, why: &str) -> Result<(), String> {
-        if applies && !self.accepted.contains(&risk) { Err(why.to_owned()) } else { Ok(()) }
+    fn allow(&self, risk: Risk) -> Result<(), Reason> {
+        if self.accepted.contains(&risk) { Ok(()) } else { Err(Reason::NotAccepted(risk)) }
     }
 
     /// What the sinks get, with its format.
-    async fn records(&mut self, letter: &Letter, sinks: &[SinkId], earlier: Option<&Queue>) -> Result<(Input, Vec<Vec<u8>>), String> {
-        let (steps, stage) = (&self.ends.config.settings.steps, letter.stage.unwrap_or_else(|| Stage::of(&letter.refusals)));
-        if steps.window.is_some() && earlier.is_none() && (stage != Stage::AfterSteps || letter.refusals.iter().any(|by| by.sink.is_none()))
-        {
-            return Err("would have to pass a window; write its record to the source again".to_owned());
-        } else if stage == Stage::Undecoded && self.ends.config.source.kind().rewrites_values() {
-            return Err(UNDECODED.to_owned());
+    async fn records(&mut self, letter: &Letter, sinks: &[SinkId], earlier: Option<&Queue>) -> Result<(Input, Vec<Vec<u8>>), Reason> {
+        let steps = &self.ends.config.settings.steps;
+        let stage = letter.stage.unwrap_or_else(|| Stage::of(&letter.refusals));
+        let has_reached_sinks = earlier.is_some() || (stage == Stage::AfterSteps && letter.refusals.iter().all(|by| by.sink.is_some()));
+        if steps.window.is_some() && !has_reached_sinks {
+            return Err(Reason::BeforeWindow);
+        }
+        if stage == Stage::Undecoded && self.ends.config.source.kind().rewrites_values() {
+            return Err(Reason::Undecoded);
         }
         let is_late = steps.window.iter().flat_map(|window| &window.late).any(|late| sinks.contains(late));
         let usual = self.usual.clone().map(|usual| match stage {
@@ -168,32 +170,33 @@ impl Planner<'_> {
         });
         let named = letter.columns.clone().map(|columns| Input { format: Format::Csv, columns });
         let input = named.or_else(|| serde_json::from_str(&earlier?.format).ok()).or(usual);
-        let input = input.ok_or("names no `columns`, and the source has no header now; add them, or put a file with the header back")?;
-        letter
-            .value()
-            .map_or(Ok(()), |value| weir_steps::check_record(&input, value))
-            .map_err(|why| format!("{why}; correct its `value`"))?;
+        let input = input.ok_or(Reason::NoColumns)?;
+        if let Some(value) = letter.value() {
+            weir_steps::check_record(&input, value).map_err(Reason::BadValue)?;
+        }
         let encode = |value: Option<&[u8]>| queue::encode(value, Some(letter.metadata()));
         if stage == Stage::AfterSteps || steps.before.is_empty() {
             return Ok((input, vec![encode(letter.value())]));
         }
-        let failed = |error| format!("cannot pass the steps: {error}");
+        let failed = |error| Reason::StepsFail(format!("{error}"));
         let mut chain = match self.chain.take().filter(|(opened, _)| *opened == input) {
             Some((_, chain)) => chain,
             None => steps.open_before(&input).await.map_err(failed)?,
         };
         let (passed, _) = chain.apply(&[letter.value()].into_iter().collect()).await.map_err(failed)?;
-        let output = self.chain.insert((input, chain)).1.output().clone();
+        let output = chain.output().clone();
+        self.chain = Some((input, chain));
         match passed.rejected.first() {
-            Some(rejection) => Err(format!("is still rejected: {}", rejection.reason)),
+            Some(rejection) => Err(Reason::StillRejected(rejection.reason.clone())),
             None => Ok((output, (0..passed.origins.len() as u32).map(|index| encode(passed.values.value(index))).collect())),
         }
     }
 }
 
 /// Why the sink must not get changes late. Only it knows whether its deletes are soft.
-async fn check_changes(ends: &Configured, source: QueueSource) -> Result<Option<String>, Failure> {
-    let (id, input) = (source.queue.sink.clone(), source.input());
+async fn check_changes(ends: &Configured, source: QueueSource) -> Result<Option<Reason>, Failure> {
+    let id = source.queue.sink.clone();
+    let input = source.input();
     let Some(ends) = ends.replaying(source) else { return Ok(None) };
     let Some(config) = ends.config.sinks.get(&id) else { return Ok(None) };
     let deletes = config
@@ -208,8 +211,8 @@ async fn check_changes(ends: &Configured, source: QueueSource) -> Result<Option<
     }
     let checks = deletes && ends.plugins.get(&config.plugin).and_then(|plugin| ChecksReplay::of(plugin)).is_some_and(|checks| checks.0);
     let inputs = ends.config.settings.steps.inputs(&input).await.map_err(incomplete)?;
-    Ok(match ends.sink(id, config, &inputs).filter(|_| checks) {
-        Some(sink) => sink.probe().await.err().map(|error| error.message().to_owned()),
-        None => Some("only a sink with `version` and soft deletes can take it late; update its row at the source instead".to_owned()),
+    Ok(match ends.sink(id.clone(), config, &inputs).filter(|_| checks) {
+        Some(sink) => sink.probe().await.err().map(|error| Reason::RefusedChange(id, error.message().to_owned())),
+        None => Some(Reason::UncheckedChange(id)),
     })
 }

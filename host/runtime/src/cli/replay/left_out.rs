@@ -1,0 +1,65 @@
+//! The letters that are not replayed, and why.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use weir_protocol::{ProtocolError, SinkId};
+
+use super::Risk;
+
+/// Why a letter is left out. The text continues the letter's place, and says what to do.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Reason {
+    #[error("is no JSON with `pipeline`, `value` and `refusals`; correct it")]
+    NoLetter,
+    #[error("has a copy with another value; remove one of the two")]
+    CopiesDiffer,
+    #[error("was edited after its replay; if it was refused again, correct its newer letter")]
+    Edited,
+    #[error("{}", advice(*.0))]
+    NotAccepted(Risk),
+    #[error("is for sink {0}, which the pipeline lacks; put it back")]
+    SinkIsGone(SinkId),
+    #[error("would have to pass a window; write its record to the source again")]
+    BeforeWindow,
+    #[error("has not passed the source's decoder; write its `value` as plain JSON or CSV, and add `\"stage\": \"before-steps\"`")]
+    Undecoded,
+    #[error("names no `columns`, and the source has no header now; add them, or put a file with the header back")]
+    NoColumns,
+    #[error("{0}; correct its `value`")]
+    BadValue(String),
+    #[error("cannot pass the steps: {0}")]
+    StepsFail(String),
+    #[error("is still rejected: {0}")]
+    StillRejected(String),
+    #[error("is a change for sink {0}: only a sink with `version` and soft deletes can take it late; update its row at the source instead")]
+    UncheckedChange(SinkId),
+    #[error("is a change for sink {0}: {1}")]
+    RefusedChange(SinkId, String),
+    #[error(transparent)]
+    NoQueue(ProtocolError),
+}
+
+fn advice(risk: Risk) -> &'static str {
+    match risk {
+        Risk::Cut => "has a cut value; complete it and remove `value_is_cut`, or pass `--accept cut`",
+        Risk::NoId => "has no lasting id, so its record may have another letter; `--accept no-id` replays it",
+        Risk::MaybeStored => "may be in its target already; remove the letters of the records that are, and pass `--accept maybe-stored`",
+    }
+}
+
+/// For the text of each reason: the number of its letters, and the place of the first.
+#[derive(Default, Serialize)]
+pub(super) struct LeftOut(BTreeMap<String, (u64, String)>);
+
+impl LeftOut {
+    pub(super) fn add(&mut self, reason: &Reason, place: &str) {
+        let (count, _) = self.0.entry(reason.to_string()).or_insert_with(|| (0, place.to_owned()));
+        *count += 1;
+    }
+
+    /// One line for each reason.
+    pub(super) fn lines(&self) -> Vec<String> {
+        self.0.iter().map(|(why, (count, place))| format!("left out {count}, of which {place} {why}")).collect()
+    }
+}
