@@ -11,7 +11,7 @@ use ureq::Error;
 use ureq::unversioned::transport::{Buffers, ConnectionDetails, Connector, Either, LazyBuffers, NextTimeout, Transport, TransportAdapter};
 
 #[derive(Debug)]
-pub(super) struct TlsConnector(pub(super) Arc<ClientConfig>);
+pub(super) struct TlsConnector(pub(super) Option<Arc<ClientConfig>>);
 
 pub(super) struct TlsTransport<T: Transport> {
     stream: StreamOwned<ClientConnection, TransportAdapter<T>>,
@@ -28,7 +28,7 @@ impl<T: Transport> Connector<T> for TlsConnector {
         }
         let host = details.uri.host().unwrap_or_default().trim_matches(['[', ']']);
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-        let connection = ClientConnection::new(self.0.clone(), name).map_err(io::Error::other)?;
+        let connection = ClientConnection::new(self.0.clone().ok_or(Error::TlsRequired)?, name).map_err(io::Error::other)?;
         let mut stream = StreamOwned::new(connection, TransportAdapter::new(socket, details.current_time.clone()));
         stream.sock.set_timeout(details.timeout);
         stream.conn.complete_io(&mut stream.sock)?;

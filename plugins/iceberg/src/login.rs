@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Value, json};
 use weir_http_sender::oauth;
+use weir_oauth::{Client, Place};
 use weir_s3::{Credentials, Request, Signer, Transport as _};
 use weir_s3_link::{Link, Platform, from_s3};
 use weir_sdk::Error;
-use weir_sdk::error::{broken, refused};
+use weir_sdk::error::refused;
 use weir_sdk::http::Limits;
 
 const FORMS: &str = "`login` takes one of `token`, `token_file`, `aws`, or `client_id` with `client_secret`";
@@ -63,11 +63,9 @@ impl Login {
             (None, None, None, true) => {
                 let (id, secret) = raw.client_id.zip(raw.client_secret).ok_or_else(|| refused(FORMS))?;
                 let scope = Some(raw.scope.unwrap_or_else(|| "catalog".into())).filter(|scope| !scope.is_empty());
-                let fields: Value =
-                    [("scope", scope), ("audience", raw.audience)].into_iter().filter(|(_, value)| value.is_some()).collect();
+                let fields = weir_oauth::usual_fields(scope.as_deref(), raw.audience.as_deref());
                 let url = raw.token_url.unwrap_or_else(|| format!("{catalog}/v1/oauth/tokens"));
-                let keys = json!({ "token_url": url, "client_id": id, "client_secret": secret, "fields": fields, "in_body": true });
-                Self::Client(oauth::Login::new(&serde_json::from_value(keys).map_err(broken)?, "login")?.into())
+                Self::Client(oauth::Login::new("login", &url, Client { id, secret, fields, first_in: Place::Body })?.into())
             }
             _ => return Err(refused(FORMS)),
         })

@@ -9,10 +9,11 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("weir-records", &["weir-protocol", "weir-formats"]),
     ("weir-tls", &[]),
     ("weir-formats", &[]),
-    ("weir-kafka", &["weir-formats", "weir-s3"]),
+    ("weir-oauth", &[]),
+    ("weir-kafka", &["weir-formats", "weir-oauth", "weir-s3"]),
     ("weir-s3", &["weir-formats"]),
     ("weir-http", &["weir-s3", "weir-tls"]),
-    ("weir-sources", &["weir-protocol", "weir-records", "weir-tls", "weir-formats", "weir-kafka"]),
+    ("weir-sources", &["weir-protocol", "weir-records", "weir-tls", "weir-formats", "weir-kafka", "weir-http"]),
     ("weir-steps", &["weir-protocol", "weir-records", "weir-formats"]),
     ("weir-ledger", &["weir-protocol"]),
     ("weir-engine", &["weir-protocol", "weir-records", "weir-tls"]),
@@ -91,7 +92,7 @@ fn crates_depend_on_each_other_only_as_the_picture_says() {
 fn no_workspace_of_plugins_depends_on_the_host() {
     for workspace in ["plugins", "plugins/vrl"] {
         let lock = std::fs::read_to_string(weir_tests::paths::root().join(workspace).join("Cargo.lock")).unwrap();
-        for (name, _) in ALLOWED.iter().filter(|(name, _)| !["weir-formats", "weir-kafka", "weir-s3"].contains(name)) {
+        for (name, _) in ALLOWED.iter().filter(|(name, _)| !["weir-formats", "weir-kafka", "weir-oauth", "weir-s3"].contains(name)) {
             assert!(!lock.contains(&format!("name = \"{name}\"")), "{workspace} depends on {name}; it may share only wit/ and wire/");
         }
     }

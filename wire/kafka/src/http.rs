@@ -1,5 +1,5 @@
-//! One HTTP/1.1 request on a [`Stream`], for the services beside a cluster: an issuer of tokens, and
-//! a schema registry. Both answer with JSON.
+//! One HTTP/1.1 request on a [`Stream`], for the services that give out tokens and keys. The sink's released
+//! grants for them are for TCP, so it cannot use the host's HTTP.
 
 use std::io;
 use std::time::{Duration, Instant};
@@ -9,6 +9,8 @@ use serde_json::Value;
 use weir_formats::url::HttpUrl;
 
 use crate::{Address, Stream};
+
+const MAX_ANSWER_BYTES: usize = 256 * 1024;
 
 /// An `http` or `https` URL without credentials.
 #[derive(Debug)]
@@ -23,9 +25,19 @@ pub struct Url<'a> {
     pub path: &'a str,
 }
 
+/// The only request of its connection.
+pub(crate) struct Request<'a> {
+    pub(crate) method: &'a str,
+    pub(crate) authority: &'a str,
+    /// With its query, encoded.
+    pub(crate) path: &'a str,
+    pub(crate) headers: &'a [(String, String)],
+    pub(crate) body: &'a [u8],
+}
+
 /// Why a request has no answer.
 #[derive(Debug)]
-pub enum NoAnswer {
+pub(crate) enum NoAnswer {
     /// The connection broke, or the time ran out.
     Incomplete(io::ErrorKind),
     /// The answer is not HTTP, or is too long.
@@ -41,17 +53,31 @@ impl<'a> Url<'a> {
     }
 }
 
+impl Request<'_> {
+    fn encode(&self) -> Vec<u8> {
+        let Self { method, authority, path, headers, body } = *self;
+        let mut head = format!("{method} {path} HTTP/1.1\r\nHost: {authority}\r\nUser-Agent: weir\r\nConnection: close\r\n");
+        for (name, value) in headers.iter().filter(|(name, _)| !name.eq_ignore_ascii_case("content-length")) {
+            head += &format!("{name}: {value}\r\n");
+        }
+        if method != "GET" {
+            head += &format!("Content-Length: {}\r\n", body.len());
+        }
+        [head.as_bytes(), b"\r\n", body].concat()
+    }
+}
+
 /// The time until a deadline. It is never zero, which a socket would refuse.
-pub fn time_left(deadline: Instant) -> Duration {
+pub(crate) fn time_left(deadline: Instant) -> Duration {
     deadline.saturating_duration_since(Instant::now()).max(Duration::from_millis(1))
 }
 
 /// Sends a whole request, and returns the answer's status and body.
-pub fn exchange(mut stream: impl Stream, request: &str, max_bytes: usize, deadline: Instant) -> Result<(u16, Vec<u8>), NoAnswer> {
+pub(crate) fn exchange(mut stream: impl Stream, request: &Request<'_>, deadline: Instant) -> Result<(u16, Vec<u8>), NoAnswer> {
     let broken = |error: io::Error| NoAnswer::Incomplete(error.kind());
-    stream.write_all(request.as_bytes()).and_then(|()| stream.flush()).map_err(broken)?;
+    stream.write_all(&request.encode()).and_then(|()| stream.flush()).map_err(broken)?;
     let (mut bytes, mut piece) = (Vec::new(), [0; 8192]);
-    while bytes.len() <= max_bytes {
+    while bytes.len() <= MAX_ANSWER_BYTES {
         let read = match stream.set_timeout(time_left(deadline)).and_then(|()| stream.read(&mut piece)) {
             // Some servers end TLS without a closing alert, which each stream reports in its own way.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof || is_whole(&bytes) => 0,

@@ -12,7 +12,7 @@ use weir_kafka::{Address, Error, Network, Stream};
 /// Blocking sockets of this machine.
 #[derive(Clone, Debug, Default)]
 pub struct Sockets {
-    /// For brokers, and for an issuer of tokens or a schema registry.
+    /// For brokers, and for an issuer of tokens.
     pub(super) tls: Option<Arc<ClientConfig>>,
     pub(super) has_tls_brokers: bool,
 }
@@ -25,7 +25,7 @@ pub struct Socket {
 }
 
 impl Sockets {
-    pub(super) fn open(&self, address: &Address, tls: bool, limit: Duration) -> Result<Socket, Error> {
+    fn open(&self, address: &Address, tls: bool, limit: Duration) -> Result<Socket, Error> {
         let mut socket = connect(address, limit).map_err(|error| Error::unavailable(format!("cannot connect to {address}: {error}")))?;
         if tls {
             let config = self.tls.as_ref().ok_or_else(|| Error::tls_refused(address, "TLS is not set up"))?;

@@ -94,9 +94,13 @@ fn blames_key(answer: &Answer) -> bool {
 
 /// The status and the start of the body, on one line.
 pub(crate) fn excerpt(url: &Url, secrets: &Secrets, answer: &Answer) -> String {
-    let mut message = format!("{} answered {}", url.origin(), answer.status);
+    excerpt_of(url, secrets, answer.status, &answer.body)
+}
+
+pub(crate) fn excerpt_of(url: &Url, secrets: &Secrets, status: u16, body: &[u8]) -> String {
+    let mut message = format!("{} answered {status}", url.origin());
     // Masks first, because a cut could hide a secret from the search.
-    let said = secrets.hide(&String::from_utf8_lossy(&answer.body));
+    let said = secrets.hide(&String::from_utf8_lossy(body));
     let words = said.split(|letter: char| letter.is_whitespace() || letter.is_control()).filter(|word| !word.is_empty());
     for (index, word) in words.take(EXCERPT_CHARS).enumerate() {
         message.extend([if index == 0 { ": " } else { " " }, word]);

@@ -126,7 +126,7 @@ impl Config {
             return Err(refused("`oauth` sets the header `Authorization`; remove that header, or the login in `url`"));
         }
         Ok(Self {
-            login: raw.oauth.as_ref().map(|raw| Login::new(raw, "oauth")).transpose()?,
+            login: raw.oauth.as_ref().map(RawLogin::check).transpose()?,
             splits: raw.split,
             redirects: raw.redirects,
             accepts_early: raw.accept_early,

@@ -30,7 +30,7 @@ const RESERVED: [&str; 10] = [
 /// The sink's own headers that the user may replace.
 pub(crate) const DEFAULTS: [&str; 2] = ["content-type", "user-agent"];
 /// All but the unreserved characters of RFC 3986.
-pub(crate) const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
 #[derive(Clone, Copy, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "UPPERCASE")]

@@ -1,30 +1,28 @@
-//! Gets and keeps a bearer token, by RFC 6749, section 4.4.
+//! Sends the requests of `weir_oauth` over wasi:http, and keeps the token.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use data_encoding::BASE64;
-use percent_encoding::utf8_percent_encode;
 use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::Value;
+use weir_oauth::{Answer, Client, NoToken, Place, Request};
 use weir_sdk::error::refused;
 use weir_sdk::http::{Body, Call, Limits};
 use weir_sdk::{Error, ErrorKind};
 
-use crate::answer::excerpt;
-use crate::head::ENCODED;
+use crate::answer::excerpt_of;
 use crate::secrets::Secrets;
 use crate::url::Url;
 
 /// For a server that names none. A 401 renews the token in any case.
-const USUAL_LIFE_S: u64 = 3600;
+const USUAL_LIFETIME: Duration = Duration::from_secs(3600);
+const LONGEST_LIFETIME: Duration = Duration::from_secs(u32::MAX as u64);
 
 /// The keys of a login.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct RawLogin {
+pub(crate) struct RawLogin {
     /// Where tokens come from. Grant its host, too.
     token_url: String,
     /// The client's name.
@@ -35,7 +33,7 @@ pub struct RawLogin {
     /// Further fields of the request, such as `scope` or `audience`.
     #[serde(default)]
     fields: BTreeMap<String, String>,
-    /// Send name and secret as fields, and not by Basic authentication.
+    /// Try name and secret as fields first, and then by Basic authentication.
     #[serde(default)]
     in_body: bool,
 }
@@ -44,27 +42,30 @@ pub struct RawLogin {
 pub struct Login {
     key: &'static str,
     url: Url,
-    headers: Vec<(String, String)>,
-    form: Rc<Vec<u8>>,
+    client: Client,
     secrets: Secrets,
     /// With the time of its renewal.
     pub token: Option<(String, Instant)>,
 }
 
+impl RawLogin {
+    pub(crate) fn check(&self) -> Result<Login, Error> {
+        let client = Client {
+            id: self.client_id.clone(),
+            secret: self.client_secret.clone(),
+            fields: self.fields.clone().into_iter().collect(),
+            first_in: if self.in_body { Place::Body } else { Place::Header },
+        };
+        Login::new("oauth", &self.token_url, client)
+    }
+}
+
 impl Login {
     /// `key` names the login in messages.
-    pub fn new(raw: &RawLogin, key: &'static str) -> Result<Self, Error> {
-        let url = Url::parse(&raw.token_url).map_err(|problem| refused(format!("`{key}.token_url` {problem}")))?;
-        let encode = |text: &str| utf8_percent_encode(text, ENCODED).to_string();
-        let (id, secret) = (encode(&raw.client_id), encode(&raw.client_secret));
-        let (basic, mut form) = (BASE64.encode(format!("{id}:{secret}").as_bytes()), "grant_type=client_credentials".to_owned());
-        form.extend(raw.fields.iter().map(|(name, value)| format!("&{}={}", encode(name), encode(value))));
-        form.extend(raw.in_body.then(|| format!("&client_id={id}&client_secret={secret}")));
-        let mut headers =
-            vec![("content-type".into(), "application/x-www-form-urlencoded".into()), ("accept".into(), "application/json".into())];
-        headers.extend((!raw.in_body).then(|| ("authorization".into(), format!("Basic {basic}"))));
-        let secrets = Secrets::new(&url, &BTreeMap::new()).with(&raw.client_secret).with(&secret).with(&basic);
-        Ok(Self { key, url, headers, form: Rc::new(form.into()), secrets, token: None })
+    pub fn new(key: &'static str, token_url: &str, client: Client) -> Result<Self, Error> {
+        let url = Url::parse(token_url).map_err(|problem| refused(format!("`{key}.token_url` {problem}")))?;
+        let secrets = client.secrets().iter().fold(Secrets::new(&url, &BTreeMap::new()), |secrets, secret| secrets.with(secret));
+        Ok(Self { key, url, client, secrets, token: None })
     }
 
     /// Asks for a new one if the last is near its end.
@@ -72,22 +73,24 @@ impl Login {
         if let Some((token, _)) = self.token.as_ref().filter(|(_, due)| Instant::now() < *due) {
             return Ok(token.clone());
         }
+        let answer = self.client.ask(|request| self.post(request, limits))?;
+        let token = match answer.token() {
+            Ok(token) if token.text.bytes().all(|byte| byte.is_ascii_graphic()) => token,
+            Err(why) if answer.status != 200 => {
+                let kind = if why == NoToken::Unavailable { ErrorKind::Unavailable } else { ErrorKind::Refused };
+                let said = excerpt_of(&self.url, &self.secrets, answer.status, &answer.body);
+                return Err(Error::new(kind, said).with_advice(&format!("check the keys under `{}`", self.key)));
+            }
+            _ => return Err(refused(format!("{} answered without a token; check `{}.token_url`", self.url.origin(), self.key))),
+        };
+        let lifetime = token.lifetime.unwrap_or(USUAL_LIFETIME).min(LONGEST_LIFETIME);
+        self.token = Some((token.text.clone(), Instant::now() + lifetime * 4 / 5));
+        Ok(token.text)
+    }
+
+    fn post(&self, Request { headers, body }: Request, limits: Limits) -> Result<Answer, Error> {
         let call = Call::new("POST", self.url.server.clone(), &self.url.path_and_query(), limits);
-        let answer = self.url.exchange(&Call { headers: self.headers.clone(), body: Body::Sized(self.form.clone()), ..call })?;
-        if answer.status != 200 {
-            let kind = if matches!(answer.status, 408 | 429 | 500..) { ErrorKind::Unavailable } else { ErrorKind::Refused };
-            return Err(
-                Error::new(kind, excerpt(&self.url, &self.secrets, &answer)).with_advice(&format!("check the keys under `{}`", self.key))
-            );
-        }
-        let fields: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
-        let token = fields.get("access_token").and_then(Value::as_str).filter(|token| token.bytes().all(|byte| byte.is_ascii_graphic()));
-        let token =
-            token.ok_or_else(|| refused(format!("{} answered without a token; check `{}.token_url`", self.url.origin(), self.key)))?;
-        // Some servers send the number as a string.
-        let life_s =
-            fields.get("expires_in").and_then(|life| life.as_u64().or_else(|| life.as_str()?.parse().ok())).unwrap_or(USUAL_LIFE_S);
-        self.token = Some((token.to_owned(), Instant::now() + Duration::from_secs(life_s.min(u32::MAX.into())) * 4 / 5));
-        Ok(token.to_owned())
+        let answer = self.url.exchange(&Call { headers, body: Body::Sized(Rc::new(body.into())), ..call })?;
+        Ok(Answer { status: answer.status, body: answer.body })
     }
 }

@@ -8,8 +8,6 @@ use weir_s3::{Credentials, Request, Response, Signer, Transport};
 
 use crate::{Address, Error, ErrorKind, Network, http};
 
-const MAX_ANSWER_BYTES: usize = 256 * 1024;
-
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Aws {
@@ -52,11 +50,8 @@ impl<N: Network> Transport for Logins<'_, N> {
             ErrorKind::Refused => weir_s3::Error::refused(error),
             _ => weir_s3::Error::unavailable(error),
         })?;
-        let (lines, form): (String, _) =
-            (headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect(), String::from_utf8_lossy(body));
-        let request =
-            format!("{} {path} HTTP/1.1\r\nhost: {}\r\nconnection: close\r\n{lines}\r\n{form}", method.name(), server.authority());
-        let answer = http::exchange(stream, &request, MAX_ANSWER_BYTES, self.1);
+        let request = http::Request { method: method.name(), authority: &server.authority(), path, headers, body };
+        let answer = http::exchange(stream, &request, self.1);
         let (status, body) = answer.map_err(|_| weir_s3::Error::unavailable(format!("{address} gives no whole answer")))?;
         Ok(Response { status, headers: Vec::new(), body })
     }

@@ -6,7 +6,7 @@ use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 
 use super::Login;
-use super::issuer::{Credentials, Issuer};
+use super::issuer::Issuer;
 use crate::{Error, ErrorKind, Network};
 
 const MAX_TOKEN_BYTES: u64 = 64 * 1024;
@@ -55,9 +55,10 @@ impl Login {
             return Ok(token.text.clone());
         }
         let [url, id, secret] = [&self.token_url, &self.client_id, &self.client_secret].map(|key| key.as_deref().unwrap_or_default());
-        let client = Credentials { id, secret, scope: self.scope.as_deref(), audience: self.audience.as_deref() };
+        let fields = weir_oauth::usual_fields(self.scope.as_deref(), self.audience.as_deref());
+        let client = weir_oauth::Client { id: id.to_owned(), secret: secret.to_owned(), fields, first_in: weir_oauth::Place::Header };
         match (Issuer::at(url)?.token(network, &client, limit), &mut shared.token) {
-            (Ok((text, lifetime)), token) => {
+            (Ok(weir_oauth::Token { text, lifetime }), token) => {
                 let text = checked(&text).ok_or_else(|| Error::refused("the issuer's `access_token` is not a bearer token"))?;
                 let lifetime = lifetime.unwrap_or(USUAL_LIFETIME).min(LONGEST_LIFETIME);
                 Ok(token.insert(Token { text, renew_at: asked + lifetime / 2, expires: asked + lifetime }).text.clone())

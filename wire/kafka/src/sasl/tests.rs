@@ -127,9 +127,9 @@ fn credentials_go_into_the_header_and_then_into_the_body_and_never_into_both() {
     token(&client(), &issuer).unwrap();
     let [first, second] = issuer.requests.take().try_into().unwrap();
     assert!(first.starts_with("POST /t?p=1 HTTP/1.1\r\nHost: issuer.test\r\n"), "{first}");
-    assert!(first.contains(&format!("Authorization: Basic {}\r\n", BASE64.encode(b"we:s3+cr%26t%3A%2B"))), "{first}");
-    assert!(first.ends_with("\r\n\r\ngrant_type=client_credentials&scope=a+b"), "{first}");
-    assert!(!second.contains("Authorization") && second.ends_with("&client_id=we&client_secret=s3+cr%26t%3A%2B"), "{second}");
+    assert!(first.contains(&format!("Authorization: Basic {}\r\n", BASE64.encode(b"we:s3%20cr%26t%3A%2B"))), "{first}");
+    assert!(first.ends_with("\r\n\r\ngrant_type=client_credentials&scope=a%20b"), "{first}");
+    assert!(!second.contains("Authorization") && second.ends_with("&client_id=we&client_secret=s3%20cr%26t%3A%2B"), "{second}");
 }
 
 #[test]
@@ -235,5 +235,5 @@ fn the_login_of_msk_keeps_its_keys_until_a_broker_refuses_them() {
         || String::from_utf8(data_encoding::BASE64URL_NOPAD.decode(login.secret(&script, LIMIT).unwrap().as_bytes()).unwrap()).unwrap();
     assert!(login.check().is_ok() && login.has_tls_issuer() && url().contains("Credential=FIRST") && url().contains("Credential=FIRST"));
     assert!(login.bear("token", |_| Err(Error::refused("denied"))).unwrap_err().message.contains("`kafka-cluster:Connect`"));
-    assert!(url().contains("Credential=SECOND") && script.requests.borrow()[0].starts_with("GET /keys HTTP/1.1\r\nhost: issuer.test\r\n"));
+    assert!(url().contains("Credential=SECOND") && script.requests.borrow()[0].starts_with("GET /keys HTTP/1.1\r\nHost: issuer.test\r\n"));
 }

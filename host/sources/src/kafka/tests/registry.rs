@@ -181,7 +181,7 @@ async fn the_subject_finds_the_context_except_in_a_repair_for_the_old_version() 
     let first = Run::to_end(&cluster, keys.clone(), &Ledger::default()).await.unwrap();
     assert_eq!(first.values(), [r#"{"n":{"n":1}}"#]);
     assert_eq!(super::changes::replay(&cluster, keys, &first, false).await.values(), [r#"{"n":1}"#]);
-    assert!(registry.script.lock().unwrap().last_head.contains(&"Authorization: Bearer abc".to_owned()));
+    assert!(registry.script.lock().unwrap().last_head.contains(&"authorization: Bearer abc".to_owned()));
 }
 
 #[tokio::test]

@@ -3,37 +3,38 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use data_encoding::BASE64;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use weir_formats::decode::frame::SchemaId;
 use weir_formats::decode::{Bytes, MAX_SCHEMA_BYTES, avro, protobuf};
+use weir_http::{Getter, NoAnswer};
 use weir_kafka::Address;
-use weir_kafka::http::{self, NoAnswer};
+use weir_kafka::http::Url;
 
 use super::{RegistryConfig, Schema, Wanted};
 use crate::kafka::codes;
 use crate::kafka::decode::Problem;
 use crate::kafka::decode::halt::entry_for_schema;
-use crate::kafka::network::Sockets;
 
 /// A schema travels as a JSON string, so each of its quotes takes two bytes.
-const MAX_ANSWER_BYTES: usize = 2 * MAX_SCHEMA_BYTES;
+const MAX_ANSWER_BYTES: u64 = 2 * MAX_SCHEMA_BYTES as u64;
 /// For one schema, with the references of its references.
 const MAX_REFERENCES: usize = 256;
 const CHECK_URL: &str = "Check that its `url` names the producer's registry, with the right path";
 const IN_PATH: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 pub(super) struct Client {
-    sockets: Sockets,
+    http: Getter,
+    /// The scheme, the host and the port of the URL.
+    origin: String,
     address: Address,
     /// The path of the URL, without a slash at its end.
     base: String,
     /// Holds the login.
-    headers: String,
-    timeout: Duration,
+    headers: Vec<(&'static str, String)>,
     bytes: Bytes,
 }
 
@@ -76,21 +77,21 @@ impl Client {
         urls.into_iter().map(|url| Self::new(config, url, folder, share, bytes)).collect()
     }
 
-    fn new(config: &RegistryConfig, url: http::Url<'_>, folder: &Path, timeout: Duration, bytes: Bytes) -> Result<Self, Problem> {
+    fn new(config: &RegistryConfig, url: Url<'_>, folder: &Path, timeout: Duration, bytes: Bytes) -> Result<Self, Problem> {
         let [ca, cert, key] = config.files().map(|file| file.as_ref().map(|file| folder.join(file)));
         let tls = url.tls.then(|| weir_tls::client(ca.as_deref(), cert.as_deref(), key.as_deref())).transpose();
         let tls = tls.map_err(|error| (codes::REGISTRY_REFUSED, format!("under `registry`, {error}")))?;
         let login = config.user.as_ref().zip(config.password.as_ref()).map(|(user, password)| format!("{user}:{password}"));
         let login = login.map(|login| format!("Basic {}", BASE64.encode(login.as_bytes())));
         let login = login.or_else(|| config.token.as_ref().map(|token| format!("Bearer {}", token.trim())));
-        let login = login.map(|login| format!("Authorization: {login}\r\n")).unwrap_or_default();
-        let accept = "application/vnd.schemaregistry.v1+json, application/json";
+        let mut headers = vec![("accept", "application/vnd.schemaregistry.v1+json, application/json".to_owned())];
+        headers.extend(login.map(|login| ("authorization", login)));
         Ok(Self {
-            sockets: Sockets { tls, has_tls_brokers: false },
-            headers: format!("Host: {}\r\nUser-Agent: weir\r\nAccept: {accept}\r\nConnection: close\r\n{login}", url.authority),
+            http: Getter::new(tls, timeout, MAX_ANSWER_BYTES),
+            origin: format!("{}://{}", if url.tls { "https" } else { "http" }, url.authority),
+            headers,
             base: format!("/{}", url.path).trim_end_matches('/').to_owned(),
             address: url.address,
-            timeout,
             bytes,
         })
     }
@@ -210,14 +211,9 @@ impl Client {
     }
 
     fn get_under(&self, base: &str, path: &str) -> Result<(u16, Vec<u8>), Problem> {
-        let deadline = Instant::now() + self.timeout;
-        let stream = self.sockets.open(&self.address, self.sockets.tls.is_some(), http::time_left(deadline)).map_err(|error| {
-            let code = if error.is_lasting() { codes::REGISTRY_REFUSED } else { codes::REGISTRY_UNAVAILABLE };
-            (code, format!("cannot reach the schema registry: {error}"))
-        })?;
-        let request = format!("GET {base}/{path} HTTP/1.1\r\n{}\r\n", self.headers);
-        http::exchange(stream, &request, MAX_ANSWER_BYTES, deadline).map_err(|failure| match failure {
-            NoAnswer::Incomplete(why) => self.unavailable(&format!("gives no complete answer: {why}")),
+        self.http.get(&format!("{}{base}/{path}", self.origin), &self.headers).map_err(|failure| match failure {
+            NoAnswer::Unavailable(why) => self.unavailable(&format!("does not answer: {why}")),
+            NoAnswer::Tls(why) => self.refused(&format!("cannot be reached with TLS: {why}. Check `ca_file`, `cert_file` and `key_file`")),
             NoAnswer::Invalid => self.refused("does not answer with HTTP of at most 8 MiB. Check its `url`, and whether it needs `https`"),
         })
     }
