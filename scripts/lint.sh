@@ -5,7 +5,7 @@ set -euo pipefail
 
 cd "$root"
 tools shellcheck
-shellcheck -x -P scripts .ci/run scripts/*.sh packaging/postinst sdk/c/weir/scripts/*.sh tests/data/upgrade-0.3.0/*.sh
+shellcheck -x -P scripts .ci/run scripts/*.sh packaging/postinst sdk/c/weir/scripts/*.sh tests/data/{.,upgrade-0.[3-9].*}/*.sh
 shellcheck -x -P SCRIPTDIR --check-sourced tests/install/run.sh
 python3 - scripts/*.py guest-examples/*/*.py <<'PY'
 import ast, pathlib, sys

@@ -41,11 +41,14 @@ pub async fn write_a_sink(language: &str, pattern: &str) {
     delivers_through_kills(&outside, "orders").await;
 }
 
-/// A project that version 0.3.0 wrote must pass its own tests and work, with today's SDK and no other change.
-pub async fn update_a_sink(language: &str) {
-    let (outside, name) = (Project::unpack(&paths::released("0.3.0", "sinks.tar.gz")), format!("in-{language}"));
+/// A project that a released version wrote must pass its own tests and work, with today's SDK and no other change.
+/// Returns the folder that holds it.
+pub async fn update_a_sink(version: &str, language: &str) -> Project {
+    let outside = Project::unpack(&paths::released(version, "sinks.tar.gz"));
+    let name = format!("in-{language}");
     run(&outside.join(&name), "weir new --update; make test; make").await;
     delivers_through_kills(&outside, &name).await;
+    outside
 }
 
 async fn delivers_through_kills(outside: &Project, name: &str) {

@@ -80,10 +80,7 @@ mod on_kafka {
     async fn kafka_positions_continue_and_repair() {
         let kafka = Kafka::start(&[]);
         let [resumed, repaired] = [(); 2].map(|()| unpack("kafka", &[("BROKER", &kafka.brokers[0])]));
-        kafka.kill(1);
-        fs::remove_dir_all(kafka.folder.join("1")).unwrap();
-        fs::rename(resumed.project.join("broker"), kafka.folder.join("1")).unwrap();
-        kafka.restart(1);
+        resumed.restore_broker(&kafka);
         resumed.gives_the_same_files().await;
         repaired.repairs_with_the_same_bytes().await;
     }

@@ -1,7 +1,6 @@
 //! `tests/data/upgrade-0.3.0/write.sh` created the data. Each host crashed with decided transactions that
 //! no target had committed. `expected/` holds what version 0.3.0 itself made of the rest.
 
-use std::collections::BTreeMap;
 use std::fs;
 
 use serde_json::{Value, json};
@@ -9,18 +8,9 @@ use weir_tests::letters::{self, Letter};
 use weir_tests::paths;
 use weir_tests::webhook::{Reply, Webhook};
 
-use super::left::{Left, files, sorted_lines};
+use super::left::{Left, files};
 
 const VERSION: &str = "0.3.0";
-
-fn input(left: &Left) -> Vec<String> {
-    sorted_lines([left.project.join("in/orders.jsonl")])
-}
-
-/// The bodies by their keys.
-fn requests(left: &Left, file: &str) -> BTreeMap<String, String> {
-    sorted_lines([left.project.join(file)]).iter().map(|line| serde_json::from_str(line).unwrap()).collect()
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_half_sent_spool_finishes_under_its_keys() {
@@ -39,7 +29,7 @@ async fn finish_spool(harm: impl Fn(&Left)) {
     harm(&left);
     left.finish().await;
 
-    let (mut stored, released) = (requests(&left, "sent"), requests(&left, "expected/requests"));
+    let (mut stored, released) = (left.requests("sent"), left.requests("expected/requests"));
     let sent: Vec<_> = webhook.stored().iter().map(|request| (request.key.clone().unwrap(), request.text())).collect();
     assert!(sent.iter().any(|(key, _)| stored.contains_key(key)), "no part was repeated under its key");
     // The decided epochs hold at least the first 200 orders.
@@ -53,7 +43,7 @@ async fn finish_spool(harm: impl Fn(&Left)) {
     let refused = set_aside.iter().chain(&dead).map(Letter::value).map(|value| String::from_utf8(value).unwrap());
     let mut all: Vec<_> = stored.values().flat_map(|body| body.lines()).map(str::to_owned).chain(refused).collect();
     all.sort();
-    assert_eq!(all, input(&left));
+    assert_eq!(all, left.input());
 }
 
 /// The state is a base with three change files, and the rows of the last decision are not committed.
@@ -89,7 +79,7 @@ mod on_postgres {
     }
 }
 
-mod on_mysql {
+pub(super) mod on_mysql {
     use weir_tests::mysql::{Flavor, client};
     use weir_tests::sql::{MODES, Product as _};
 
@@ -97,19 +87,24 @@ mod on_mysql {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn prepared_and_staged_transactions_are_committed() {
+        finish(VERSION, |_| "show tables where tables_in_shop rlike '^weir_stage_[0-9a-f]{32}'".to_owned()).await;
+    }
+
+    /// `staged` gets the names of the staging tables, and gives a query for the staged transactions.
+    pub(crate) async fn finish(version: &str, staged: impl Fn(Vec<String>) -> String) {
         let server = Flavor::MySql.start(&[]);
         let (port, folder) = server.address.split_once(' ').unwrap();
-        let left = Left::unpack(VERSION, "mysql", &[("PORT", port)]);
+        let left = Left::unpack(version, "mysql", &[("PORT", port)]);
         let run = |database, file| assert!(client(folder, database).stdin(fs::File::open(file).unwrap()).status().unwrap().success());
         run("mysql", paths::released(VERSION, "login.sql"));
         run("shop", left.project.join("database.sql"));
         files(&left.project.join("prepared")).into_iter().for_each(|file| run("shop", file));
         let mut db = Flavor::connect(folder, "shop");
-        let unfinished = ["xa recover", "show tables where tables_in_shop rlike '^weir_stage_[0-9a-f]{32}'"];
+        let unfinished = ["xa recover".to_owned(), staged(db.run("show tables like 'weir_stage%'"))];
         assert!(unfinished.iter().all(|sql| !db.run(sql).is_empty()));
 
         let log = left.finish().await;
-        let mut orders: Vec<Value> = input(&left).iter().map(|line| line.parse().unwrap()).collect();
+        let mut orders: Vec<Value> = left.input().iter().map(|line| line.parse().unwrap()).collect();
         orders.sort_by_key(|order| order["id"].as_u64());
         for table in MODES {
             let row = "json_object('id', id, 'at', cast(at as char), 'price', price, 'shop', shop, 'note', note)";
@@ -157,7 +152,7 @@ mod on_s3 {
         left.finish().await;
         let mut visible = lake.visible();
         visible.sort();
-        assert_eq!((visible, lake.leftovers()), (input(&left), Vec::new()));
+        assert_eq!((visible, lake.leftovers()), (left.input(), Vec::new()));
         assert!(decided.iter().all(|key| lake.files().contains(key)), "a repair has replaced an upload");
     }
 }

@@ -1,10 +1,12 @@
 //! What a crashed host of a released version left behind.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use weir_tests::host::{Host, weir};
+use weir_tests::kafka::Kafka;
 use weir_tests::project::Project;
 use weir_tests::{compare, paths};
 
@@ -74,6 +76,23 @@ impl Left {
         let end = host.wait().await;
         assert_eq!(end.code, Some(0), "{}", end.log);
         end.log
+    }
+
+    pub(super) fn input(&self) -> Vec<String> {
+        sorted_lines([self.project.join("in/orders.jsonl")])
+    }
+
+    /// The bodies that a webhook has taken, by their keys.
+    pub(super) fn requests(&self, file: &str) -> BTreeMap<String, String> {
+        sorted_lines([self.project.join(file)]).iter().map(|line| serde_json::from_str(line).unwrap()).collect()
+    }
+
+    /// Replaces the data of a cluster's only broker with that in the archive.
+    pub(super) fn restore_broker(&self, kafka: &Kafka) {
+        kafka.kill(1);
+        fs::remove_dir_all(kafka.folder.join("1")).unwrap();
+        fs::rename(self.project.join("broker"), kafka.folder.join("1")).unwrap();
+        kafka.restart(1);
     }
 
     pub(super) fn expected(&self, name: &str) -> Vec<String> {

@@ -1,0 +1,1 @@
+../upgrade-0.3.0/mysql.yaml
