@@ -1,10 +1,11 @@
-//! The manual names only files that exist.
+//! The manual names only files that exist, and leaves out no sink and no key.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use weir_tests::paths::root;
+use serde_json::Value;
+use weir_tests::paths::{self, root};
 
 /// Endings of the project's own files. Users' files, such as `weir.yaml` and `orders.csv`, have others.
 const SOURCES: [&str; 9] = [".rs", ".sh", ".py", ".js", ".wit", ".toml", ".md", ".java", ".sql"];
@@ -54,4 +55,82 @@ fn a_broken_link_and_a_file_of_another_crate_are_found() {
     let text = "[a](src/lib.rs#L1), [b](gone.md), `lib.rs`, `driver.rs` and `pipeline/src/running/driver.rs`";
     let found = missing(&root().join("plugins/doris/README.md"), text, &files());
     assert_eq!(found.iter().map(|line| line.rsplit(' ').next().unwrap()).collect::<Vec<_>>(), ["gone.md", "driver.rs"]);
+}
+
+fn read(page: &str) -> String {
+    fs::read_to_string(root().join(page)).unwrap()
+}
+
+/// From the build script, because the host of a first `make test` has only some.
+fn built_in_sinks() -> Vec<String> {
+    let script = read("host/runtime/build.rs");
+    let line = script.lines().find(|line| line.starts_with("const SINKS:")).unwrap();
+    line.split('"').nth(1).unwrap().split(' ').map(str::to_owned).collect()
+}
+
+#[test]
+fn each_list_of_the_built_in_sinks_is_whole() {
+    for (page, beginning, end) in [
+        ("README.md", "Weir moves records from files and Kafka", "\n\n"),
+        ("README.md", "| [sinks]", "\n"),
+        ("ARCHITECTURE.md", "| `plugins/` |", "\n"),
+        ("plugins/README.md", "| sink |", "\n\n"),
+        ("docs/configuration.md", "* `plugin`: The plugin:", " or "),
+        ("docs/errors/README.md", "plugins are `", "."),
+        ("host/runtime/Cargo.toml", "extended-description", "\n"),
+        ("host/runtime/src/config/worker.rs", "The plugin:", " or "),
+    ] {
+        let text = read(page);
+        assert!(text.contains(beginning), "{page} lacks {beginning:?}");
+        for rest in text.split(beginning).skip(1) {
+            let list = rest.split(end).next().unwrap().to_lowercase();
+            let lacking = Vec::from_iter(built_in_sinks().into_iter().filter(|sink| !list.contains(sink)));
+            assert!(lacking.is_empty(), "{page} lacks {lacking:?} in: {list}");
+        }
+    }
+}
+
+/// The keys in a JSON Schema, at any depth.
+fn keys(schema: &Value) -> Vec<&str> {
+    let own = schema["properties"].as_object().into_iter().flatten();
+    let mut found = Vec::from_iter(own.flat_map(|(key, inner)| [key.as_str()].into_iter().chain(keys(inner))));
+    found.extend(["anyOf", "oneOf", "allOf"].iter().filter_map(|list| schema[list].as_array()).flatten().flat_map(keys));
+    found.extend(schema["$defs"].as_object().into_iter().flatten().flat_map(|(_, inner)| keys(inner)));
+    found
+}
+
+#[test]
+fn the_pages_of_a_sink_have_each_of_its_keys() {
+    let listing = Command::new(paths::binary("weir")).args(["plugins", "--json", "--folder"]).arg(paths::plugins()).output().unwrap();
+    let listing: Value = serde_json::from_slice(&listing.stdout).unwrap();
+    let sinks = listing["plugins"].as_array().unwrap();
+    assert!(sinks.len() >= 3);
+    let mut lacking = Vec::new();
+    for sink in sinks {
+        let name = sink["name"].as_str().unwrap();
+        let shared: &[&str] = match name {
+            "file" => &["docs/parquet.md"],
+            "iceberg" => &["docs/parquet.md", "docs/s3.md"],
+            "s3" => &["plugins/file/README.md", "docs/parquet.md", "docs/s3.md"],
+            "kafka" => &["docs/kafka.md", "docs/s3.md"],
+            _ => &[],
+        };
+        let pages = read(&format!("plugins/{name}/README.md")) + &String::from_iter(shared.iter().map(|page| read(page)));
+        let blocks = pages.split("```").skip(1).step_by(2);
+        let code = pages.split('`').skip(1).step_by(2).chain(blocks);
+        let words = Vec::from_iter(code.flat_map(|code| code.split(|letter: char| !letter.is_alphanumeric() && letter != '_')));
+        let keys = keys(&sink["description"]["config_schema"]);
+        assert!(!keys.is_empty(), "{sink}");
+        lacking.extend(keys.iter().filter(|key| !words.contains(key)).map(|key| format!("{name}: {key}")));
+    }
+    assert!(lacking.is_empty(), "{lacking:#?}");
+}
+
+#[test]
+fn the_index_has_each_design_note() {
+    let index = read("docs/design/README.md");
+    for entry in fs::read_dir(root().join("docs/design")).unwrap() {
+        let name = entry.unwrap().file_name().display().to_string();
+        assert!(name == "README.md" || index.contains(&name), "{name}");
+    }
 }

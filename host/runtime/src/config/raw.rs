@@ -266,7 +266,8 @@ impl Default for Restart {
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct Sink {
-    /// The plugin: `doris`, `file`, `http`, `kafka`, `mysql`, `postgres`, `s3`, or the name of a file in the plugin folder.
+    /// The plugin: `clickhouse`, `doris`, `file`, `http`, `iceberg`, `kafka`, `mysql`, `postgres`, `s3`,
+    /// or the name of a file in the plugin folder.
     #[schemars(extend("examples" = ["file"]))]
     plugin: String,
     /// The SHA-256 of the plugin's file. Weir refuses any other file.
@@ -295,7 +296,8 @@ pub(crate) struct Sink {
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "read key by key; the type is its schema")]
 pub(crate) struct DeadLetter {
-    /// The plugin: `doris`, `file`, `http`, `kafka`, `mysql`, `postgres`, `s3`, or the name of a file in the plugin folder.
+    /// The plugin: `clickhouse`, `doris`, `file`, `http`, `iceberg`, `kafka`, `mysql`, `postgres`, `s3`,
+    /// or the name of a file in the plugin folder.
     /// It gets JSON lines, whatever the source reads.
     #[schemars(extend("examples" = ["file"]))]
     plugin: String,

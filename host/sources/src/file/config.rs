@@ -54,7 +54,7 @@ pub struct FileSourceConfig {
     pub(crate) validate: bool,
     /// Find each file's layout from its beginning. For `csv` without `separator`, the header tells
     /// the separator. For `json`, each item of a list is a record. By default this is on if the
-    /// pipeline has no steps and all its sinks write to PostgreSQL, MySQL or Parquet.
+    /// pipeline has no steps and all its sinks write to ClickHouse, Iceberg, MySQL, PostgreSQL or Parquet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "bool")]
     pub(crate) detect: Option<bool>,

@@ -53,7 +53,7 @@ pub struct KafkaSourceConfig {
     #[serde(default = "yes")]
     pub(super) follow: bool,
     /// The format of the record values. `opaque`: any bytes. `lines`: plain text. `json`: one JSON
-    /// value. `csv`: one comma-separated row. `registry`: Avro or JSON Schema, with a schema id.
+    /// value. `csv`: one comma-separated row. `registry`: Avro, Protobuf or JSON Schema, with a schema id.
     /// `connect-json`: Kafka Connect's JSON with `schema` and `payload`. The last two give JSON.
     #[serde(default)]
     pub(super) format: ValueFormat,
@@ -197,7 +197,7 @@ pub(super) enum ValueFormat {
     Json,
     /// One comma-separated row.
     Csv,
-    /// Avro or JSON Schema, with a schema id.
+    /// Avro, Protobuf or JSON Schema, with a schema id.
     Registry,
     /// Kafka Connect's JSON with a schema.
     ConnectJson,
