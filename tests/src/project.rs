@@ -50,9 +50,10 @@ impl Project {
         path
     }
 
-    /// Writes a file in it.
+    /// Writes a file in it, and creates the folders above that.
     pub fn write(&self, name: &str, contents: impl AsRef<[u8]>) -> PathBuf {
         let path = self.join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(&path, contents).unwrap();
         path
     }

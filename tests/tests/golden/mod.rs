@@ -4,5 +4,7 @@ mod edges;
 mod features;
 mod floors;
 mod manual;
+mod objects;
+mod stamps;
 mod suites;
 mod wit;
