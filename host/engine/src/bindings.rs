@@ -3,6 +3,7 @@
 //! `step` has the bindings of steps.
 
 mod guest;
+pub(crate) mod signs;
 mod since_v0_1_0;
 mod since_v0_2_0;
 pub(crate) mod step;

@@ -28,7 +28,7 @@ use wasmtime::Store;
 use weir_protocol::{Label, Transaction, Verdict};
 
 use crate::bindings::step::{self, StepGuest};
-use crate::bindings::{Answer, ErrorKind, Exports, Guest, RawDescription, RawError, StartError, Timer};
+use crate::bindings::{Answer, ErrorKind, Exports, Guest, RawDescription, RawError, StartError, Timer, signs};
 use crate::capabilities::{Grants, missing_folder};
 use crate::imports::faults::Faults;
 use crate::imports::http::{Client, Gate};
@@ -197,7 +197,8 @@ impl<G: Exports> Instance<G> {
             ErrorKind::Conflict => codes::PLUGIN_CONFLICT,
             ErrorKind::Broken => codes::PLUGIN_BROKEN,
         };
-        let message = match clean(&hide(&raw.message), MAX_MESSAGE_BYTES) {
+        let (cause, message) = if G::KIND == Kind::Step { (None, raw.message.as_str()) } else { signs::read(&raw.message) };
+        let message = match clean(&hide(message), MAX_MESSAGE_BYTES) {
             empty if empty.trim().is_empty() => "no reason given".to_owned(),
             message => message,
         };
@@ -206,6 +207,7 @@ impl<G: Exports> Instance<G> {
         let retry_after = Duration::from_millis(u64::from(raw.retry_after_ms)).min(MAX_RETRY_AFTER);
         PluginError::new(&self.plugin, call, code, message)
             .usable()
+            .with_cause(cause)
             .with_target(clean(&hide(&raw.code), MAX_TARGET_CODE_BYTES), (!retry_after.is_zero()).then_some(retry_after))
             .with_log(self.log.tail())
     }

@@ -10,7 +10,6 @@ pub mod letter_limits;
 pub(crate) mod observed;
 pub mod settings;
 pub mod shutdown;
-pub(crate) mod signs;
 pub(crate) mod slice;
 pub(crate) mod spooled;
 pub mod stop;

@@ -72,12 +72,34 @@ impl fmt::Display for Call {
     }
 }
 
+/// What a sink knows about an error, beyond its code. It steers the recovery.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Cause {
+    /// A deadlock, or a long wait for a lock. If it repeats, the host goes on with one lane.
+    #[error("lock conflict")]
+    LockConflict,
+    /// The transaction has met a limit. The host writes its records again, in shorter epochs.
+    #[error("epoch too large")]
+    EpochTooLarge,
+    /// The table must change first. The host settles its transactions, and shows the schema in the next `begin`.
+    #[error("new columns")]
+    NewColumns,
+    /// The request of a `send` may have arrived. The host keeps the instance for the repeat.
+    #[error("answer lost")]
+    AnswerLost,
+    /// This `send` has surely stored no record, so the host may split a refused part.
+    #[error("stored nothing")]
+    StoredNothing,
+    /// A repeat of this `send` would double some records.
+    #[error("partly stored")]
+    PartlyStored,
+}
+
 /// A call of a plugin that did not work.
 ///
 /// The message is for people, bounded in length, and free of control characters other than line
 /// feed and tab.
 #[derive(Clone, Debug, thiserror::Error)]
-#[error("plugin {plugin}, {call}: {message}", plugin = .0.plugin, call = .0.call, message = .0.message)]
 pub struct PluginError(Box<Details>);
 
 #[derive(Clone, Debug)]
@@ -85,12 +107,23 @@ struct Details {
     plugin: String,
     call: Call,
     code: Code,
+    cause: Option<Cause>,
     message: String,
     target_code: Option<String>,
     retry_after: Option<Duration>,
     follows_progress: bool,
     instance: InstanceState,
     log: Vec<String>,
+}
+
+impl fmt::Display for PluginError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Details { plugin, call, cause, message, .. } = &*self.0;
+        match cause {
+            Some(cause) => write!(f, "plugin {plugin}, {call}: {cause}: {message}"),
+            None => write!(f, "plugin {plugin}, {call}: {message}"),
+        }
+    }
 }
 
 impl PluginError {
@@ -100,6 +133,7 @@ impl PluginError {
             plugin: plugin.to_owned(),
             call,
             code,
+            cause: None,
             message: message.into(),
             target_code: None,
             retry_after: None,
@@ -113,6 +147,13 @@ impl PluginError {
     #[must_use]
     pub fn usable(mut self) -> Self {
         self.0.instance = InstanceState::Usable;
+        self
+    }
+
+    /// With the cause that the sink has named.
+    #[must_use]
+    pub fn with_cause(mut self, cause: Option<Cause>) -> Self {
+        self.0.cause = cause;
         self
     }
 
@@ -158,6 +199,11 @@ impl PluginError {
         self.0.code
     }
 
+    /// `None` if the code says all that the sink knows.
+    pub fn known_cause(&self) -> Option<Cause> {
+        self.0.cause
+    }
+
     /// Who has to act.
     pub fn fault(&self) -> Fault {
         self.0.code.fault
@@ -168,7 +214,7 @@ impl PluginError {
         self.0.code.retry
     }
 
-    /// The message, without the names of the plugin and the function.
+    /// The message, without the names of the plugin, the function and the cause.
     pub fn message(&self) -> &str {
         &self.0.message
     }

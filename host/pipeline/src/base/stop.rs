@@ -7,7 +7,7 @@ use weir_ledger::{Holder, LedgerError, codes as ledger_codes};
 use weir_protocol::invariants::Violation;
 use weir_protocol::{Code, Epoch, Generation, Label, PreparedHandle, ProtocolError, Retry, SinkId, Slice, SplitId, Transaction};
 use weir_records::source::SourceError;
-use weir_records::{Call, PluginError, codes as plugin_codes};
+use weir_records::{Call, Cause, PluginError, codes as plugin_codes};
 
 use crate::base::codes;
 use crate::base::lease::LeaseLost;
@@ -33,6 +33,8 @@ pub struct Stop {
     pub message: String,
     /// The consequence.
     pub then: Then,
+    /// The cause of a writer's error, if its sink has named one.
+    pub(crate) cause: Option<Cause>,
 }
 
 impl fmt::Display for Stop {
@@ -44,8 +46,9 @@ impl fmt::Display for Stop {
 impl std::error::Error for Stop {}
 
 impl Stop {
-    pub(crate) fn new(code: Code, then: Then, message: String) -> Self {
-        Self { code, message, then }
+    /// One without a cause.
+    pub fn new(code: Code, then: Then, message: String) -> Self {
+        Self { code, message, then, cause: None }
     }
 
     /// Ending the host outranks ending the pipeline, which outranks a restart.
@@ -81,11 +84,6 @@ impl Stop {
     /// continue in a new instance.
     pub(crate) fn is_used_up_instance(&self) -> bool {
         [plugin_codes::PLUGIN_MEMORY, plugin_codes::PLUGIN_TABLE].contains(&self.code)
-    }
-
-    /// Whether a writer's error begins with one of the [`signs`](crate::base::signs).
-    pub(crate) fn has_sign(&self, sign: &str) -> bool {
-        [Call::Begin, Call::Invoke, Call::Precommit].iter().any(|call| self.message.contains(&format!(", {call}: {sign}")))
     }
 
     /// Whether a repair failed because the source or the sink treats a record differently now.
@@ -126,7 +124,8 @@ impl Stop {
                 ),
             );
         }
-        Self::new(error.code(), then, format!("sink {sink}: {error}{}", last_lines(&error)))
+        let cause = error.known_cause().filter(|_| matches!(error.call(), Call::Begin | Call::Invoke | Call::Precommit));
+        Self { cause, ..Self::new(error.code(), then, format!("sink {sink}: {error}{}", last_lines(&error))) }
     }
 
     /// Names the affected records in a `bad-data` error.

@@ -19,7 +19,7 @@ use weir_protocol::{
     AbortPermit, CommitPermit, Confirmation, PipelineFacts, PipelineState, RightToCommit, SinkId, SinkManifest, Transaction, Verdict,
 };
 use weir_records::sink::PARTS_FORMAT;
-use weir_records::{AbortAnswer as Answer, CommitProblem, Committer, PluginError, Profile};
+use weir_records::{AbortAnswer as Answer, Cause, CommitProblem, Committer, PluginError, Profile};
 
 use crate::base::clock::{self, Backoff};
 use crate::base::settings::LONGEST_COMMIT_PAUSE;
@@ -245,7 +245,7 @@ impl SinkCommitters {
             },
         };
         // Only this instance knows that its next request is a repeat.
-        let is_kept = answer.0.as_ref().err().is_none_or(|error| error.message().starts_with(crate::base::signs::ANSWER_LOST));
+        let is_kept = answer.0.as_ref().err().is_none_or(|error| error.known_cause() == Some(Cause::AnswerLost));
         self.put_back(committer, is_kept).await;
         Ok(answer)
     }

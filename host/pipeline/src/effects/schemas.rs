@@ -5,10 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use weir_protocol::{Generation, SinkId};
 use weir_records::schema::{self, Memo, Schema};
-use weir_records::{Batch, Format, Input, PluginError};
+use weir_records::{Batch, Cause, Format, Input, PluginError};
 use weir_steps::{Inputs, Steps};
-
-use crate::base::signs;
 
 /// The pipeline's `types`, as they apply to one sink.
 #[derive(Debug)]
@@ -94,7 +92,7 @@ impl Schemas {
 
 /// Whether the sink must see the call's schema in its next `begin`.
 pub fn needs_columns(error: &PluginError) -> bool {
-    error.message().starts_with(signs::NEW_COLUMNS)
+    error.known_cause() == Some(Cause::NewColumns)
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -5,15 +5,14 @@ use std::time::Duration;
 
 use weir_ledger::{Ledger, Times};
 use weir_protocol::PipelineId;
-use weir_records::Input;
 use weir_records::source::Source;
+use weir_records::{Cause, Input};
 use weir_steps::Inputs;
 
 use crate::base::checkpoint::CheckpointRequests;
 use crate::base::clock::{self, Backoff};
 use crate::base::lease::Lease;
 use crate::base::shutdown::Shutdown;
-use crate::base::signs;
 use crate::base::stop::{Stop, Then};
 use crate::ports::endpoints::Pipeline;
 use crate::recovery::sweep::QuietTimes;
@@ -94,7 +93,7 @@ impl Supervisor {
                 tracing::info!(pipeline = %self.id, "{}; reading again from the last decision", stop.message);
                 continue;
             }
-            if stop.has_sign(signs::EPOCH_TOO_LARGE)
+            if stop.cause == Some(Cause::EpochTooLarge)
                 && !self.shutdown.asked()
                 && let Some(most) = self.halve_epochs(self.publisher.records() - records)
             {
@@ -111,7 +110,7 @@ impl Supervisor {
                 Then::Restart if self.shutdown.asked() => return self.settle_and_stop().await,
                 Then::Restart => {}
             }
-            if failures > 1 && stop.has_sign(signs::LOCK_CONFLICT) {
+            if failures > 1 && stop.cause == Some(Cause::LockConflict) {
                 self.keep_to_one_lane();
             }
             let pause = backoff.pause();

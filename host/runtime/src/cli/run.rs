@@ -87,7 +87,7 @@ fn unless_all_refused(outcome: Outcome, last: &Progress) -> Outcome {
         let message = format!(
             "the target of sink {sink} took no part of this run. Its records are set aside, with the reasons; check the sink's config"
         );
-        Some((id.clone(), Stop { code: weir_pipeline::codes::PART_REFUSED, message, then: Then::EndPipeline }))
+        Some((id.clone(), Stop::new(weir_pipeline::codes::PART_REFUSED, Then::EndPipeline, message)))
     });
     match (outcome, refused.collect::<Vec<_>>()) {
         (Outcome::Done, pipelines) if !pipelines.is_empty() => Outcome::Stopped { pipelines },

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use weir_pipeline::deferred::{DeferredSink, SetAside};
 use weir_protocol::Lane;
-use weir_records::{Batch, Call, Input, OpenRequest, PluginError, Profile, Sender, SenderInstance};
+use weir_records::{Batch, Call, Cause, Input, OpenRequest, PluginError, Profile, Sender, SenderInstance};
 
 use super::{HostSink, failed};
 use crate::deferred::{Body, HostDisk};
@@ -57,7 +57,8 @@ impl SenderInstance for Instance {
         }
         let key = if world.sabotages(Sabotage::RepeatsUnderANewKey) { format!("{key}-{}", self.number) } else { key.to_owned() };
         if world.deferred.borrow().holds_splits {
-            return Err(PluginError::new("simulated", Call::Send, weir_records::codes::PLUGIN_BAD_DATA, "stored nothing: ".to_owned()));
+            let refusal = PluginError::new("simulated", Call::Send, weir_records::codes::PLUGIN_BAD_DATA, "");
+            return Err(refusal.with_cause(Some(Cause::StoredNothing)));
         }
         let body = body_of(part);
         // A target may check a request before it looks at the key, and may fail after it has stored records.
@@ -78,7 +79,7 @@ impl SenderInstance for Instance {
             _ => world.sabotages(Sabotage::SplitsAfterALostAnswer),
         };
         let signed = |error: PluginError| match splits && stored_nothing {
-            true => PluginError::new("simulated", Call::Send, error.code(), format!("stored nothing: {}", error.message())),
+            true => PluginError::new("simulated", Call::Send, error.code(), error.message()).with_cause(Some(Cause::StoredNothing)),
             false => error,
         };
         if world.sabotages(Sabotage::RepairsByOtherLimits) && !world.calm.get() && world.dice.percent(20) {

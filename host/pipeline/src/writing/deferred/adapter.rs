@@ -7,17 +7,17 @@ use std::sync::{Arc, Mutex, OnceLock};
 use async_trait::async_trait;
 use weir_protocol::{Code, Label, Lane, LedgerId, PreparedHandle, SinkId, SinkManifest};
 use weir_records::sink::PARTS_FORMAT;
-use weir_records::{Call, Committer, PluginError, Profile, Sender, Writer};
+use weir_records::{Call, Cause, Committer, PluginError, Profile, Sender, Writer};
 
 use super::instance::Instance;
 use super::notes::FOR_EVER;
 use super::sending::Sending;
 use super::spool::{Cut, Handle};
 use super::{DeferredSink, Keys, Note, Notes, PartLimits};
+use crate::base::codes;
 use crate::base::lease::Lease;
 use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
-use crate::base::{codes, signs};
 use crate::effects::spools::Spools;
 use crate::ports::endpoints::Sink;
 use crate::status::progress::Publisher;
@@ -83,9 +83,9 @@ impl Adapted {
     /// `what` continues "cannot ".
     pub(super) fn spool_error(&self, call: Call, what: &str, error: &io::Error) -> PluginError {
         let folder = self.spools.folder.describe();
-        let sign =
-            if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) { signs::EPOCH_TOO_LARGE } else { "" };
-        self.error(call, codes::SPOOL_FOLDER, format!("{sign}cannot {what} a spool in {folder}: {error}"))
+        let is_full = matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
+        self.error(call, codes::SPOOL_FOLDER, format!("cannot {what} a spool in {folder}: {error}"))
+            .with_cause(is_full.then_some(Cause::EpochTooLarge))
     }
 
     pub(super) async fn sync_notes(&self, call: Call) -> Result<(), PluginError> {

@@ -1,12 +1,11 @@
 //! A part that its target refuses waits, or goes into a file where the user allows that.
 
 use weir_protocol::{Epoch, Transaction};
-use weir_records::{Batch, Call, Input, PluginError};
+use weir_records::{Batch, Call, Cause, Input, PluginError};
 
 use super::adapter::Adapted;
 use super::{Note, SetAside};
 use crate::base::codes;
-use crate::base::signs::STORED_NOTHING;
 use crate::effects::effect;
 use crate::writing::dead_letters::{Details, lines_of};
 
@@ -23,9 +22,13 @@ impl Adapted {
         is_doubtful: bool,
     ) -> Result<(), PluginError> {
         let records: u64 = part.iter().map(|run| u64::from(run.count)).sum();
-        let reason = match answer.message().strip_prefix(STORED_NOTHING) {
-            Some(reason) if is_doubtful => format!("an earlier answer was lost, so the target may hold these records. Now {reason}"),
-            reason => reason.unwrap_or(answer.message()).to_owned(),
+        let said = answer.message();
+        let reason = match answer.known_cause() {
+            Some(Cause::StoredNothing) if is_doubtful => {
+                format!("an earlier answer was lost, so the target may hold these records. Now {said}")
+            }
+            Some(Cause::StoredNothing) | None => said.to_owned(),
+            Some(cause) => format!("{cause}: {said}"),
         };
         let refusal = format!("the target refuses part {key}, which has {records} records: {reason}");
         let waits = |why: String| {

@@ -2,9 +2,7 @@
 //!
 //! Halves have new keys. So a refused piece is split only if no request with its key can have stored a record.
 
-use weir_records::{PluginError, codes};
-
-use crate::base::signs::{PARTLY_STORED, STORED_NOTHING};
+use weir_records::{Cause, PluginError, codes};
 
 /// What the target may hold of the piece that comes next.
 #[derive(Clone, Debug)]
@@ -101,10 +99,10 @@ impl Stored {
 
     pub(super) fn after_error(&self, error: &PluginError, has_halves: bool) -> (Self, AfterError) {
         let is_refusal = error.code() == codes::PLUGIN_BAD_DATA;
-        let stored_nothing = error.message().starts_with(STORED_NOTHING);
+        let stored_nothing = error.known_cause() == Some(Cause::StoredNothing);
         let state = if stored_nothing {
             self.clone()
-        } else if is_refusal && error.message().starts_with(PARTLY_STORED) {
+        } else if is_refusal && error.known_cause() == Some(Cause::PartlyStored) {
             Self::Partly(self.later(), error.clone())
         } else {
             Self::Unknown(self.later())

@@ -92,7 +92,7 @@ impl Source for OutputFiles {
     async fn open(&self, split: &SplitId, from: Option<&Position>) -> Result<Box<dyn SplitReader>, SourceError> {
         match self.reader(split, from).await {
             Ok(reader) => Ok(Box::new(reader)),
-            Err(Stop { code, message, then }) => Err(SourceError { code, message, retry: then != Then::EndPipeline }),
+            Err(Stop { code, message, then, .. }) => Err(SourceError { code, message, retry: then != Then::EndPipeline }),
         }
     }
 

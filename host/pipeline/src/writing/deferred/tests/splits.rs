@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use weir_ledger::{Ledger, LedgerError, MemoryLedger};
 use weir_protocol::{Delivery, Epoch, Generation, Manifest, Past, PipelineId};
-use weir_records::{Call, PluginError, codes};
+use weir_records::{Call, Cause, PluginError, codes};
 
 use crate::writing::deferred::verdict::{AfterError, Begin, Later, Noted, Stored};
 use crate::writing::deferred::{Note, Notes};
@@ -12,16 +12,16 @@ use crate::writing::deferred::{Note, Notes};
 const EPOCH: Epoch = Epoch(1);
 const STAYS_WHOLE: AfterError = AfterError::Refuse { is_doubtful: true, may_note_wait: false };
 
-fn refusal(message: &str) -> PluginError {
-    PluginError::new("hook", Call::Send, codes::PLUGIN_BAD_DATA, message.to_owned())
+fn refusal(cause: Option<Cause>) -> PluginError {
+    PluginError::new("hook", Call::Send, codes::PLUGIN_BAD_DATA, "the answer").with_cause(cause)
 }
 
-fn outage(message: &str) -> PluginError {
-    PluginError::new("hook", Call::Send, codes::PLUGIN_UNAVAILABLE, message.to_owned())
+fn outage(cause: Option<Cause>) -> PluginError {
+    PluginError::new("hook", Call::Send, codes::PLUGIN_UNAVAILABLE, "the answer").with_cause(cause)
 }
 
 fn after_a_clean_refusal(stored: &Stored) -> AfterError {
-    stored.after_error(&refusal("stored nothing: 422"), true).1
+    stored.after_error(&refusal(Some(Cause::StoredNothing)), true).1
 }
 
 fn pipeline() -> PipelineId {
@@ -52,21 +52,21 @@ async fn host(ledger: &Arc<dyn Ledger>, generation: u64) -> Result<Notes, Ledger
 #[test]
 fn a_target_that_may_have_stored_some_records_gets_no_halves() {
     assert_eq!(after_a_clean_refusal(&Stored::Nothing), AfterError::Split);
-    assert_eq!(Stored::Nothing.after_error(&refusal("422"), true).1, STAYS_WHOLE);
-    let (stored, step) = Stored::Nothing.after_error(&refusal("partly stored: 207"), true);
+    assert_eq!(Stored::Nothing.after_error(&refusal(None), true).1, STAYS_WHOLE);
+    let (stored, step) = Stored::Nothing.after_error(&refusal(Some(Cause::PartlyStored)), true);
     assert_eq!(step, STAYS_WHOLE);
-    assert!(matches!(stored.begin(Noted::Nothing), Begin::Recall(answer) if answer.message().ends_with("207")));
+    assert!(matches!(stored.begin(Noted::Nothing), Begin::Recall(answer) if answer.known_cause() == Some(Cause::PartlyStored)));
 }
 
 #[test]
 fn one_lost_answer_keeps_only_that_piece_whole() {
-    let (after_a_loss, step) = Stored::Nothing.after_error(&outage("no answer"), true);
+    let (after_a_loss, step) = Stored::Nothing.after_error(&outage(None), true);
     assert_eq!(step, AfterError::Retry);
     for stored in [after_a_loss, Stored::Nothing.after_success()] {
         assert_eq!(after_a_clean_refusal(&stored), AfterError::Refuse { is_doubtful: true, may_note_wait: true });
         assert_eq!(after_a_clean_refusal(&Stored::untried(stored.later())), AfterError::Split);
     }
-    let (never_arrived, _) = Stored::Nothing.after_error(&outage("stored nothing: no connection"), true);
+    let (never_arrived, _) = Stored::Nothing.after_error(&outage(Some(Cause::StoredNothing)), true);
     assert_eq!(after_a_clean_refusal(&never_arrived), AfterError::Split);
 }
 
@@ -105,7 +105,7 @@ async fn a_replaced_host_cannot_split() {
 
 #[test]
 fn the_pieces_behind_one_that_waited_can_be_split_after_a_restart() {
-    let (_, step) = Stored::Nothing.after_error(&refusal("stored nothing: 422"), false);
+    let (_, step) = Stored::Nothing.after_error(&refusal(Some(Cause::StoredNothing)), false);
     assert_eq!(step, AfterError::Refuse { is_doubtful: false, may_note_wait: true });
     let waited = Stored::untried(Later::MaybeSent).having_waited();
     assert_ne!(after_a_clean_refusal(&waited), AfterError::Split);
