@@ -16,6 +16,8 @@ C_SCRIPTS := ../c/weir/scripts/strip-dwarf.py
 TYPED_SCRIPTS := $(addprefix ../../scripts/,browser.py claim-objects.py stamps.py suite_table.py suites.py) \
 	../../tests/confluent/serialize.py ../../tests/data/upgrade-0.3.0/webhook.py ../../tests/iceberg/readers.py
 TEST_SCRIPTS := $(TYPED_SCRIPTS) ../../scripts/conda.py ../../scripts/parquet.py ../../tests/clickhouse ../../tests/debezium
+# This also finds the files that no list above has.
+ALL_OTHERS := ../../scripts ../../tests ../../guest-examples
 
 # The steps also run in the sinks' folders, so their paths are absolute.
 override TOOLS := $(shell mkdir -p "$(TOOLS)" && cd "$(TOOLS)" && pwd)
@@ -40,6 +42,7 @@ test-sinks: python
 lint: bindings
 	@$(RUN_RUFF) format --check $(RUFF_FLAGS)
 	@$(RUN_RUFF) check $(RUFF_FLAGS)
+	@$(RUN_RUFF) check --no-cache --config pyproject.toml --line-length 140 $(ALL_OTHERS)
 	@$(RUN_MYPY) weir tests $(C_SCRIPTS) $(TYPED_SCRIPTS)
 	@for sink in $(SINKS); do (cd $$sink || exit; $(RUN_MYPY) *.py) || exit; done
 

@@ -6,6 +6,7 @@
 # WEIR: the binary; PLUGINS: the folder with its doris.wasm and file.wasm; EMULATOR: its doris-emulator. Needs curl, sqlite3, and PostgreSQL for `postgres`.
 # Doris takes loads and drops commits, so that the host waits with decided epochs that Doris does not show, and with prepared ones that are not decided. Another
 # host was killed before that one, and what it left is still to be swept.
+# shellcheck disable=SC1003,SC2115,SC2154 # a literal backslash, and variables that are always set
 set -euo pipefail
 kind=$1
 here=$(cd "$(dirname "$0")" && pwd)
