@@ -261,12 +261,13 @@ bless: dev plugins steps ## Regenerate the expected outputs of the golden tests
 	@BLESS=1 cargo test $(WORK) --test system golden::
 
 CI_MINUTES ?= $(if $(wildcard $(DEBUG)/weir),40,60)
-# The lint of the VRL step needs its build. That and the other lints use the processors while tests wait.
+# The lint of the VRL step needs its build, which uses the processors while tests wait. The other lints keep their
+# priority, because a starved download of their tools loses its connection.
 .PHONY: ci always
 ci: ## Run `make test` and the lints, and then the suites with changed inputs that fit into CI_MINUTES=40
 	@deadline=$$(($$(date +%s) + 60 * $(CI_MINUTES))) && $(MAKE) always && scripts/stamps.py until $$deadline
 always: setup objects
-	@scripts/side-by-side.sh '$(MAKE) test' "nice -n 19 scripts/side-by-side.sh '$(MAKE) steps' 'scripts/stamps.py lints'"
+	@scripts/side-by-side.sh '$(MAKE) test' "scripts/side-by-side.sh 'scripts/stamps.py lints' 'nice -n 19 $(MAKE) steps'"
 	@$(MAKE) -k lint-rust
 
 .PHONY: instructions bless-instructions

@@ -56,10 +56,11 @@ def claim(hashes: dict[str, str], owner: Path, noted: dict[str, tuple[str, int]]
 
 
 def main(note: Path) -> None:
-    last = json.loads(note.read_bytes()) if note.exists() else {"owner": "", "sources": {}}
+    last = json.loads(note.read_bytes()) if note.exists() else {}
+    owner = Path(last.get("owner", ""))
     hashes = {str(path.relative_to(ROOT)): digest(path) for path in sources(ROOT)}
-    if last["owner"] != str(ROOT) or not CLAIMED.exists():
-        claim(hashes, Path(last["owner"]), last["sources"])
+    if owner != ROOT or not CLAIMED.exists():
+        claim(hashes, owner, last.get("sources", {}))
     noted = {name: (hashes[name], (ROOT / name).lstat().st_mtime_ns) for name in hashes}
     note.parent.mkdir(parents=True, exist_ok=True)
     partial = note.with_suffix(f".{os.getpid()}")

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use tokio::sync::RwLock;
 use weir_protocol::invariants::Event;
-use weir_protocol::{Attempt, RejectedRecord, SinkId, Slice, SplitId, Transaction};
+use weir_protocol::{Attempt, RejectedRecord, Slice, SplitId, Transaction};
 use weir_records::{Batch, OpenWriter, Prepared, Writer};
 
 use crate::base::slice::GrowingSlice;

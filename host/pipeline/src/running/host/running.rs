@@ -18,7 +18,7 @@ use crate::base::codes;
 use crate::base::lease::Lease;
 use crate::base::shutdown::{self, Shutdown, Stopper};
 use crate::base::stop::{Stop, Then};
-use crate::ports::queue::{self, QueueSource};
+use crate::ports::queue::QueueSource;
 use crate::recovery::sweep::QuietTimes;
 use crate::running::driver::Ending;
 use crate::running::supervisor::Supervisor;

@@ -11,7 +11,7 @@ use super::adapter::Adapted;
 use super::notes::EPOCHS_KEPT;
 use super::parts::halves;
 use super::spool::{Handle, Spool, Unreadable};
-use super::verdict::{AfterError, Begin, Later, Noted, Stored};
+use super::verdict::{AfterError, Begin, Later, Stored};
 use super::{Note, mark};
 use crate::effects::effect::{self, EffectError};
 use crate::effects::spools::{mark_name, spool_name};
