@@ -71,6 +71,12 @@ impl Project {
         epochs["decisions"].as_array().unwrap().clone()
     }
 
+    /// The newest decided epoch of a pipeline, or 0.
+    pub fn last_epoch(&self, pipeline: &str) -> u64 {
+        let decisions = if self.join("weir.db").exists() { self.epochs(pipeline) } else { Vec::new() };
+        decisions.iter().map(|decision| decision["epoch"].as_u64().unwrap()).max().unwrap_or_default()
+    }
+
     /// Writes `weir.yaml`: a ledger in this folder, the plugins of a folder, and these pipelines,
     /// which are indented under `pipelines:`.
     pub fn config(&self, plugins: &Path, pipelines: &str) -> PathBuf {

@@ -72,6 +72,7 @@ pub async fn copy(kills: usize) {
     }
     let (mut debezium, targets) = (Program::debezium(&prefix, &registry, &reading_postgres(&source)), Targets::start().await);
     for round in 1..=kills {
+        let decided = targets.projects.each_ref().map(|project| project.last_epoch("shop-items"));
         let hosts = targets.configure(&prefix, &registry, true).map(|config| Host::start(&config, &[]));
         let before = hosts.each_ref().map(|host| host.read_log().len());
         change(&source, &tables, &mut rng);
@@ -88,7 +89,11 @@ pub async fn copy(kills: usize) {
         }
         change(&source, &tables, &mut rng);
         assert_eq!(source.admin("insert into marks default values returning id"), [debezium.line()]);
-        for mut host in hosts {
+        for ((mut host, project), decided) in hosts.into_iter().zip(&targets.projects).zip(decided) {
+            // On a busy machine, all kills would otherwise meet a host that still recovers.
+            if round % 2 == 0 {
+                host.runs_until("the host decides an epoch", async || project.last_epoch("shop-items") > decided).await;
+            }
             tokio::time::sleep(moments.within(Duration::from_millis(1500))).await;
             assert!(host.kill().await, "{}", host.read_log());
         }
@@ -125,14 +130,13 @@ impl Targets {
     }
 
     fn configure(&self, prefix: &str, registry: &Registry, follow: bool) -> [PathBuf; 3] {
+        // Short epochs serve the kills. Each tombstone ends a batch, so on a busy machine they hold only a few records.
+        let checkpoint = if follow { "checkpoint: { interval: 200ms }" } else { "" };
         let own = [
             ("localhost:9092", Kafka::shared().brokers[0].clone()),
             ("http://localhost:8081", registry.url.clone()),
             ("\"shop.public.${each}\"]", format!("\"{prefix}.public.${{each}}.avro\"]\n        follow: {follow}")),
-            (
-                "    sinks:",
-                "    lanes: 2\n    checkpoint: { interval: 200ms }\n    restart: { backoff: 100ms, max_backoff: 1s }\n    sinks:".into(),
-            ),
+            ("    sinks:", format!("    lanes: 2\n    {checkpoint}\n    restart: {{ backoff: 100ms, max_backoff: 1s }}\n    sinks:")),
             ("url: postgres://loader:${DB_PASSWORD}@localhost/replica", login(&self.postgres)),
             ("url: mysql://loader:${DB_PASSWORD}@localhost/replica", login(&self.mysql)),
             (

@@ -112,8 +112,7 @@ impl<'a> Run<'a> {
 
     /// The newest epoch of one pipeline.
     fn decisions(&self) -> u64 {
-        let epochs = if self.project.join("weir.db").exists() { self.project.epochs("avro-items") } else { Vec::new() };
-        epochs.iter().map(|epoch| epoch["epoch"].as_u64().unwrap()).max().unwrap_or_default()
+        self.project.last_epoch("avro-items")
     }
 
     fn configure(&self, follow: bool) -> PathBuf {
