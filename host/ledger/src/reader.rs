@@ -22,7 +22,12 @@ pub trait LedgerReader: Send + Sync + std::fmt::Debug {
     async fn times(&self, pipeline: &PipelineId) -> Result<Times, LedgerError>;
 
     /// The holder of the lease, if any. It may be dead: see [`Holder::is_gone`].
-    async fn holder(&self) -> Result<Option<Holder>, LedgerError>;
+    async fn holder(&self) -> Result<Option<Holder>, LedgerError> {
+        Ok(self.lease().await?.map(|(holder, _)| holder))
+    }
+
+    /// The holder, and the counter of its heartbeats.
+    async fn lease(&self) -> Result<Option<(Holder, i64)>, LedgerError>;
 
     /// The pipeline status that the holder stored with [`Ledger::write_status`](crate::Ledger::write_status).
     async fn standing(&self) -> Result<Option<Vec<u8>>, LedgerError>;

@@ -61,11 +61,11 @@ impl LedgerReader for PostgresReader {
         Ok(times)
     }
 
-    async fn holder(&self) -> Result<Option<Holder>, LedgerError> {
+    async fn lease(&self) -> Result<Option<(Holder, i64)>, LedgerError> {
         let mut session = self.slot.begin_reading().await?;
         let lease = write::current_lease(session.conn()).await?;
         session.rollback().await?;
-        Ok(lease.map(|(holder, _)| holder))
+        Ok(lease)
     }
 
     async fn standing(&self) -> Result<Option<Vec<u8>>, LedgerError> {

@@ -64,7 +64,7 @@ impl LedgerReader for SqliteReader {
         read(&self.path, &Written { pipeline }).await
     }
 
-    async fn holder(&self) -> Result<Option<Holder>, LedgerError> {
+    async fn lease(&self) -> Result<Option<(Holder, i64)>, LedgerError> {
         read(&self.path, &Lease).await
     }
 
@@ -121,9 +121,9 @@ impl Question for Written<'_> {
 struct Lease;
 
 impl Question for Lease {
-    type Answer = Option<Holder>;
-    async fn ask(&self, conn: &mut SqliteConnection) -> Result<Option<Holder>, LedgerError> {
-        Ok(write::current_lease(conn).await?.map(|(holder, _)| holder))
+    type Answer = Option<(Holder, i64)>;
+    async fn ask(&self, conn: &mut SqliteConnection) -> Result<Self::Answer, LedgerError> {
+        write::current_lease(conn).await
     }
 }
 

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
+use tokio::time::Instant;
+use weir_ledger::Holder;
 use weir_ledger::queues::{Queue, Queues};
 use weir_pipeline::checkpoint::Checkpoints;
 use weir_pipeline::codes::LEASE_HELD;
@@ -24,6 +26,8 @@ use crate::supervisor::{self, Outcome, RunOptions};
 const PAUSE: Duration = Duration::from_secs(1);
 /// After so many pauses, a host has seen the queues, and its status is new.
 const PAUSES_UNTIL_SEEN: u32 = 10;
+/// After so many lease periods, a standby host would have replaced a silent one.
+const SILENT_PERIODS: u32 = 2;
 const KEPT: &str = "The records wait in the ledger, for the next `weir replay` or `weir run`";
 
 pub(super) async fn all(config: &Config, plugins: &Plugins, store: &dyn Queues, pipeline: &PipelineId) -> Result<(), Failure> {
@@ -36,10 +40,12 @@ pub(super) async fn all(config: &Config, plugins: &Plugins, store: &dyn Queues, 
             store.append(&queue, &[]).await.map_err(refused)?;
         }
         let mut pauses = 0;
+        let mut heartbeat = Heartbeat { lease: None, since: clock::now() };
         while let queues @ [_, ..] = &waiting().await?[..] {
             if shutdown.asked() {
                 return Err(incomplete(format!("a signal stopped the command. {KEPT}")));
             } else if !run_alone(config, plugins, queues, shutdown.clone()).await? {
+                heartbeat.check(config).await?;
                 pauses += 1;
                 if pauses % PAUSES_UNTIL_SEEN == 0 {
                     check_host(config, queues).await?;
@@ -70,6 +76,30 @@ async fn run_alone(config: &Config, plugins: &Plugins, queues: &[Queue], shutdow
             Err(incomplete(pipelines.iter().map(|(_, stop)| format!("{}. ", stop.message)).collect::<String>() + KEPT))
         }
         outcome => Ok(outcome.map(|_| true)?),
+    }
+}
+
+/// The last heartbeat of the lease's holder, and when this process first saw it.
+struct Heartbeat {
+    lease: Option<(Holder, i64)>,
+    since: Instant,
+}
+
+impl Heartbeat {
+    /// Fails if the holder has fallen silent. This command does not replace it, because it would not sweep its pipelines.
+    async fn check(&mut self, config: &Config) -> Result<(), Failure> {
+        let lease = look(&config.ledger).await?.lease().await.map_err(refused)?;
+        if lease != self.lease {
+            *self = Self { lease, since: clock::now() };
+        }
+        let Some((holder, _)) = &self.lease else { return Ok(()) };
+        let period = config.lease.period.max(Duration::from_millis(holder.lease_ms));
+        if clock::now().duration_since(self.since) > period * SILENT_PERIODS {
+            return Err(incomplete(format!(
+                "{holder} holds the ledger's lease, but has fallen silent. Start `weir run`, which takes its place and delivers the records"
+            )));
+        }
+        Ok(())
     }
 }
 
