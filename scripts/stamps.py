@@ -32,7 +32,7 @@ SUITES = read_table()
 
 @dataclass
 class Stamp:
-    """A suite's last run. The defaults stand for a suite that has never run."""
+    """A suite's last run. The defaults stand for a suite that has no readable stamp."""
 
     failed: bool = False
     inputs: str = ""  # the hash of all inputs
@@ -42,8 +42,10 @@ class Stamp:
 
 
 def stamp_of(suite: Suite) -> Stamp:
-    file = STAMPS / suite.name
-    return Stamp(**json.loads(file.read_bytes())) if file.exists() else Stamp()
+    try:
+        return Stamp(**json.loads((STAMPS / suite.name).read_bytes()))
+    except (FileNotFoundError, TypeError, ValueError):
+        return Stamp()
 
 
 def git(*arguments: str) -> str:
@@ -75,7 +77,7 @@ class Tree:
         return hashlib.sha256(listing.encode()).hexdigest()
 
     def inputs(self, suite: Suite) -> str:
-        return self.hash(suite.paths + suite.reads, set() if suite.is_lint else self.shared)
+        return self.hash(suite.paths + suite.reads, {"Makefile"} if suite.is_lint else self.shared)
 
     def own(self, suite: Suite) -> str:
         return self.hash(suite.paths, set())
@@ -111,7 +113,8 @@ def pace() -> float:
 
 
 def run(suite: Suite, command: list[str]) -> int:
-    if os.environ.get("ONLY") or not Path(".git").exists() or not shutil.which("git"):
+    is_usual = not os.environ.get("ONLY") and not os.environ.get("WEIR_TEST_BINARIES")
+    if not is_usual or not Path(".git").exists() or not shutil.which("git"):
         return subprocess.call(command)
     before = Tree()
     began = time.monotonic()

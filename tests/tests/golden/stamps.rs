@@ -42,7 +42,12 @@ impl Repository {
 
     fn shell(&self, commands: &str) -> Output {
         let mut shell = Command::new("sh");
-        shell.args(["-ec", commands]).current_dir(self.project.path()).env_remove("ONLY").env_remove("MAKEFLAGS");
+        shell
+            .args(["-ec", commands])
+            .current_dir(self.project.path())
+            .env_remove("ONLY")
+            .env_remove("WEIR_TEST_BINARIES")
+            .env_remove("MAKEFLAGS");
         shell.env("SCRIPT", root().join("scripts/stamps.py")).env("WEIR_STAMPS", "ignored/stamps").env("WEIR_TEST_SUITES", "table");
         shell.env("GIT_CONFIG_GLOBAL", "/dev/null").output().unwrap()
     }
@@ -97,6 +102,9 @@ fn a_change_outdates_only_the_stamps_of_its_readers() {
         ("touch b/new.go", "test lint-go test-b"),
         ("chmod +x shared", "test test-a test-b test-long"),
         ("touch unclaimed", "test test-a test-b test-long"),
+        ("mv b/x b/y", "test test-b"),
+        ("echo >> Makefile", "test lint-go test-a test-b test-long"),
+        ("truncate -s 9 ignored/stamps/a", "test-a"),
     ] {
         repository.shell(&format!("git reset --hard; git clean -f; {change}"));
         assert_eq!(repository.missing(), missing, "{change}");
@@ -161,7 +169,7 @@ fn the_run_of_all_goes_on_where_it_stopped() {
 fn a_part_of_a_suite_or_a_run_beside_an_edit_counts_for_nothing() {
     let mut repository = Repository::tested();
     repository.commit("b/x");
-    assert!(repository.shell("make test; make test-b ONLY=some").status.success());
+    assert!(repository.shell("make test; make test-b ONLY=some; make test-b WEIR_TEST_BINARIES=other").status.success());
     assert_eq!(repository.missing(), "test-b");
     repository.project.write("ignored/b", "echo edited > b/x");
     assert!(repository.shell("make test-b; git reset --hard").status.success());

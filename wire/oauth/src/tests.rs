@@ -8,17 +8,17 @@ const NO_SCOPE: (u16, &str) = (400, r#"{"error": "invalid_scope"}"#);
 
 /// Asks an issuer that has one answer for each place. Also returns the number of requests.
 fn ask(first_in: Place, to_header: (u16, &str), to_body: (u16, &str)) -> (Answer, usize) {
-    let client = Client { id: "we".into(), secret: "a b&~*".into(), fields: usual_fields(Some("x=y"), None), first_in };
+    let client = Client { id: "we".into(), secret: "a b&+%~*".into(), fields: usual_fields(Some("x=y"), None), first_in };
     let mut requests = 0;
     let answer = client.ask(|request| {
         requests += 1;
         let login = request.headers.iter().find(|(name, _)| name == "Authorization").map(|(_, value)| value.clone());
         let (status, body) = if let Some(login) = login {
-            assert_eq!(login, format!("Basic {}", BASE64.encode(b"we:a%20b%26~*")));
+            assert_eq!(login, format!("Basic {}", BASE64.encode(b"we:a%20b%26%2B%25~*")));
             assert_eq!(request.body, "grant_type=client_credentials&scope=x%3Dy");
             to_header
         } else {
-            assert_eq!(request.body, "grant_type=client_credentials&scope=x%3Dy&client_id=we&client_secret=a%20b%26~*");
+            assert_eq!(request.body, "grant_type=client_credentials&scope=x%3Dy&client_id=we&client_secret=a%20b%26%2B%25~*");
             to_body
         };
         Ok::<_, ()>(Answer { status, body: body.into() })
