@@ -168,6 +168,12 @@ impl Webhook {
         self.state().stored.clone()
     }
 
+    /// The number of requests that were not stored.
+    pub fn not_stored(&self) -> usize {
+        let state = self.state();
+        state.requests.len() - state.stored.len()
+    }
+
     /// The number of stored lines.
     pub fn count(&self) -> u64 {
         self.state().lines().count() as u64

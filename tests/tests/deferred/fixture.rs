@@ -102,7 +102,7 @@ impl Pipeline {
 
     /// The requests that the webhook did not store.
     pub(super) fn repeats(&self) -> usize {
-        self.webhook.requests().len() - self.webhook.stored().len()
+        self.webhook.not_stored()
     }
 
     /// Runs a command that must succeed.
