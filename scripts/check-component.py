@@ -12,7 +12,7 @@ import sys
 
 # Each contract version has its own folder.
 WIT = pathlib.Path(__file__).resolve().parent.parent / "wit"
-INTERFACES = {"weir:sink/sink": WIT, "weir:deferred/sender": WIT / "deferred", "weir:step/each": WIT / "step"}
+INTERFACES = {"weir:sink/sink": WIT / "sink", "weir:deferred/sender": WIT / "deferred", "weir:step/each": WIT / "step"}
 CONTRACTS = {f"{name}@{folder.name.removeprefix('since-v')}" for name, wit in INTERFACES.items() for folder in wit.glob("since-v*")}
 # A component's first 8 bytes: the magic number, version 13, layer 1 (a core module has version 1, layer 0).
 COMPONENT = b"\0asm\x0d\0\x01\0"

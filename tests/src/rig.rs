@@ -114,7 +114,15 @@ impl<T: Target> Rig<T> {
     fn request(&self, input: Input, keys: Value) -> OpenRequest {
         let mut config = self.config.clone();
         config.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
-        OpenRequest { pipeline: pipeline(), sink: sink(), lane: Lane(0), lanes: 1, input, config_json: config.to_string() }
+        OpenRequest {
+            pipeline: pipeline(),
+            sink: sink(),
+            lane: Lane(0),
+            lanes: 1,
+            input,
+            arrival: Default::default(),
+            config_json: config.to_string(),
+        }
     }
 
     /// What the sink finds of its target, with some keys of the config replaced.

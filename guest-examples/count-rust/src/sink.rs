@@ -1,6 +1,6 @@
 //! Implements the contract's calls for the counting sink.
 
-use weir_sdk::{Batch, Error, Prepared, Rejection, Transaction, Verdict, error};
+use weir_sdk::{Batch, Error, Prepared, Rejection, Transaction, Verdict, Wishes, error};
 
 use crate::folder::Folder;
 
@@ -19,6 +19,10 @@ pub(crate) struct OpenTransaction {
 impl weir_sdk::Sink for Sink {
     type Open = OpenTransaction;
     type Error = Error;
+
+    fn wishes(&self) -> Wishes {
+        Wishes::default().gaps()
+    }
 
     /// Writes nothing yet, but fails early if the label is already in use.
     fn begin(&mut self, Transaction { label, .. }: &Transaction) -> Result<Self::Open, Error> {

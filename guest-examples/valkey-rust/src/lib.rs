@@ -3,7 +3,7 @@
 mod resp;
 
 use weir_sdk::staged::{Outcome, Staged, StagedSink};
-use weir_sdk::{Batch, Error, Rejection, Setup};
+use weir_sdk::{Batch, Error, Rejection, Setup, Wishes};
 
 weir_sdk::export!(Staged<Valkey>);
 
@@ -40,6 +40,10 @@ impl StagedSink for Valkey {
 
     fn target(&self) -> String {
         format!("valkey://{}/{}", self.config.server, self.config.list)
+    }
+
+    fn wishes(&self) -> Wishes {
+        Wishes::default().gaps()
     }
 
     fn stage(&mut self, label: &str, batch: Batch<'_>) -> Result<Vec<Rejection>, Error> {

@@ -101,6 +101,7 @@ fn request() -> OpenRequest {
         lane: Lane(0),
         lanes: 1,
         input: Input { format: Format::Lines, columns: Vec::new() },
+        arrival: Default::default(),
         config_json: r#"{"directory":"/out"}"#.to_owned(),
     }
 }

@@ -3,23 +3,25 @@
 //! `step` has the bindings of steps.
 
 mod guest;
-pub(crate) mod signs;
+pub(crate) mod released;
+mod sender;
 mod since_v0_1_0;
 mod since_v0_2_0;
+mod since_v0_3_0;
 pub(crate) mod step;
 mod timer;
 
 use async_trait::async_trait;
 use wasmtime::Store;
-use wasmtime::component::InstancePre;
+use wasmtime::component::{Func, Instance, InstancePre};
 use weir_protocol::{Label, Transaction, Verdict};
-use weir_records::{Batch, Input, OpenRequest, Prepared, Profile, Rejection, Role};
+use weir_records::{Batch, Cause, CommitCall, OpenRequest, Prepared, Profile, Rejection, Role, SendCall};
 
 use crate::capabilities::Grants;
 use crate::kind::Kind;
 use crate::native::{self, NativeFactory, NativeSink};
 use crate::store::State;
-use crate::version::DEFERRED;
+use since_v0_3_0::joint::Joint;
 
 pub(crate) use timer::Timer;
 
@@ -46,6 +48,15 @@ pub struct RawError {
     pub code: String,
     /// When to try again, in milliseconds; 0 leaves it to the host.
     pub retry_after_ms: u32,
+    /// What the sink knows beyond the kind.
+    pub cause: Option<Cause>,
+}
+
+impl RawError {
+    /// One without a code, a pause or a cause.
+    pub fn new(kind: ErrorKind, message: String) -> Self {
+        Self { kind, message, code: String::new(), retry_after_ms: 0, cause: None }
+    }
 }
 
 /// The kinds of error that the contract knows.
@@ -79,7 +90,9 @@ pub(crate) enum Maker {
 pub(crate) enum Guest {
     V0_1_0(since_v0_1_0::Guest),
     V0_2_0(since_v0_2_0::Guest),
-    Deferred(since_v0_2_0::sender::Guest),
+    V0_3_0(since_v0_3_0::Guest, Option<Joint>),
+    Sender0_1_0(since_v0_2_0::Sender),
+    Sender0_2_0(since_v0_3_0::Sender),
     Native(Box<dyn NativeSink>),
 }
 
@@ -123,24 +136,29 @@ impl Exports for Guest {
             Maker::Native(_, factory) => return Ok((Self::Native(factory(grants)), None)),
         };
         let instance = pre.instantiate_async(&mut *store).await.map_err(StartError::Instantiate)?;
-        if contract == DEFERRED {
-            let guest = since_v0_2_0::sender::Guest::new(store, &instance).map_err(StartError::Shape)?;
-            return Ok((Self::Deferred(guest), None));
-        }
-        let guest = match contract {
-            "0.1.0" => since_v0_1_0::Guest::new(store, &instance).map(Self::V0_1_0),
-            _ => since_v0_2_0::Guest::new(store, &instance).map(Self::V0_2_0),
-        };
-        guest.and_then(|guest| Ok((guest, Timer::find(store, &instance)?))).map_err(StartError::Shape)
+        Self::find(store, &instance, contract).map_err(StartError::Shape)
     }
 }
 
 impl Guest {
+    fn find(store: &mut Store<State>, instance: &Instance, contract: &str) -> wasmtime::Result<(Self, Option<Timer>)> {
+        let guest = match contract {
+            "deferred@0.1.0" => return Ok((Self::Sender0_1_0(since_v0_2_0::Sender::new(store, instance)?), None)),
+            "deferred@0.2.0" => return Ok((Self::Sender0_2_0(since_v0_3_0::Sender::new(store, instance)?), None)),
+            "0.1.0" => Self::V0_1_0(since_v0_1_0::Guest::new(store, instance)?),
+            "0.2.0" => Self::V0_2_0(since_v0_2_0::Guest::new(store, instance)?),
+            _ => Self::V0_3_0(since_v0_3_0::Guest::new(store, instance)?, Joint::find(store, instance)?),
+        };
+        Ok((guest, Timer::find(store, instance)?))
+    }
+
     pub(crate) async fn describe(&mut self, store: &mut Store<State>) -> Answer<RawDescription> {
         match self {
             Self::V0_1_0(guest) => guest.describe(store).await,
             Self::V0_2_0(guest) => guest.describe(store).await,
-            Self::Deferred(guest) => guest.describe(store).await,
+            Self::V0_3_0(guest, _) => guest.describe(store).await,
+            Self::Sender0_1_0(guest) => guest.describe(store).await,
+            Self::Sender0_2_0(guest) => guest.describe(store).await,
             Self::Native(sink) => Ok(Ok(native::raw(sink.describe()))),
         }
     }
@@ -149,16 +167,19 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.open(store, request, role, limit_ms).await,
             Self::V0_2_0(guest) => guest.open(store, request, role, limit_ms).await,
-            Self::Deferred(guest) => guest.open(store, request, role, limit_ms).await,
+            Self::V0_3_0(guest, _) => guest.open(store, request, role, limit_ms).await,
+            Self::Sender0_1_0(guest) => guest.open(store, request, role, limit_ms).await,
+            Self::Sender0_2_0(guest) => guest.open(store, request, role, limit_ms).await,
             Self::Native(sink) => Ok(sink.open(request, role)),
         }
     }
 
-    pub(crate) async fn begin(&mut self, store: &mut Store<State>, transaction: &Transaction) -> Answer<()> {
+    pub(crate) async fn begin(&mut self, store: &mut Store<State>, transaction: &Transaction, repair: bool) -> Answer<()> {
         match self {
-            Self::V0_1_0(guest) => guest.begin(store, transaction).await,
-            Self::V0_2_0(guest) => guest.begin(store, transaction).await,
-            Self::Deferred(_) => not_exported(),
+            Self::V0_1_0(guest) => guest.begin(store, transaction, repair).await,
+            Self::V0_2_0(guest) => guest.begin(store, transaction, repair).await,
+            Self::V0_3_0(guest, _) => guest.begin(store, transaction, repair).await,
+            Self::Sender0_1_0(_) | Self::Sender0_2_0(_) => not_exported(),
             Self::Native(sink) => Ok(sink.begin(transaction)),
         }
     }
@@ -173,7 +194,8 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.invoke(store, label, batch, profile).await,
             Self::V0_2_0(guest) => guest.invoke(store, label, batch, profile).await,
-            Self::Deferred(_) => not_exported(),
+            Self::V0_3_0(guest, _) => guest.invoke(store, label, batch, profile).await,
+            Self::Sender0_1_0(_) | Self::Sender0_2_0(_) => not_exported(),
             Self::Native(sink) => Ok(sink.invoke(label, batch, profile)),
         }
     }
@@ -182,7 +204,8 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.precommit(store, label).await,
             Self::V0_2_0(guest) => guest.precommit(store, label).await,
-            Self::Deferred(_) => not_exported(),
+            Self::V0_3_0(guest, _) => guest.precommit(store, label).await,
+            Self::Sender0_1_0(_) | Self::Sender0_2_0(_) => not_exported(),
             Self::Native(sink) => Ok(sink.precommit(label)),
         }
     }
@@ -191,7 +214,8 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.commit(store, transaction, handle).await,
             Self::V0_2_0(guest) => guest.commit(store, transaction, handle).await,
-            Self::Deferred(_) => not_exported(),
+            Self::V0_3_0(guest, _) => guest.commit(store, transaction, handle).await,
+            Self::Sender0_1_0(_) | Self::Sender0_2_0(_) => not_exported(),
             Self::Native(sink) => Ok(sink.commit(transaction, handle)),
         }
     }
@@ -200,24 +224,38 @@ impl Guest {
         match self {
             Self::V0_1_0(guest) => guest.abort(store, transaction).await,
             Self::V0_2_0(guest) => guest.abort(store, transaction).await,
-            Self::Deferred(_) => not_exported(),
+            Self::V0_3_0(guest, _) => guest.abort(store, transaction).await,
+            Self::Sender0_1_0(_) | Self::Sender0_2_0(_) => not_exported(),
             Self::Native(sink) => Ok(sink.abort(transaction)),
         }
     }
 
-    pub(crate) async fn send(
-        &mut self,
-        store: &mut Store<State>,
-        key: &str,
-        input: &Input,
-        part: &[Batch],
-        wanted: &Profile,
-    ) -> Answer<()> {
+    pub(crate) fn exports_joint_commit(&self) -> bool {
+        matches!(self, Self::V0_3_0(_, Some(_)))
+    }
+
+    pub(crate) async fn commit_all(&mut self, store: &mut Store<State>, rights: &[CommitCall<'_>]) -> Answer<Vec<Verdict>> {
         match self {
-            Self::Deferred(guest) => guest.send(store, key, input, part, wanted).await,
-            Self::V0_1_0(_) | Self::V0_2_0(_) | Self::Native(_) => not_exported(),
+            Self::V0_3_0(_, Some(joint)) => joint.commit_all(store, rights).await,
+            _ => not_exported(),
         }
     }
+
+    pub(crate) async fn send(&mut self, store: &mut Store<State>, call: SendCall<'_>, wanted: &Profile) -> Answer<()> {
+        match self {
+            Self::Sender0_1_0(guest) => guest.send(store, call, wanted).await,
+            Self::Sender0_2_0(guest) => guest.send(store, call, wanted).await,
+            _ => not_exported(),
+        }
+    }
+}
+
+/// Finds a function of an exported interface.
+fn function(store: &mut Store<State>, instance: &Instance, interface: &str, name: &str) -> wasmtime::Result<Func> {
+    let parent = instance.get_export_index(&mut *store, None, interface);
+    let index = instance.get_export_index(&mut *store, parent.as_ref(), name);
+    let function = index.and_then(|index| instance.get_func(store, index));
+    function.ok_or_else(|| wasmtime::Error::msg(format!("`{interface}` has no function `{name}`")))
 }
 
 /// The caller took a deferred sink for another one, or the reverse.

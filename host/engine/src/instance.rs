@@ -17,8 +17,8 @@ use std::time::Duration;
 use weir_protocol::Code;
 use weir_records::step::Passed;
 use weir_records::{
-    AbortCall, Batch, Call, Column, CommitCall, Input, OpenRequest, PluginError, Prepared, Profile, Rejection, Role, SenderInstance,
-    SinkInstance, codes,
+    AbortCall, Batch, Call, Cause, Column, CommitCall, Input, OpenRequest, PluginError, Prepared, Profile, Rejection, Role, SendCall,
+    SenderInstance, SinkInstance, codes,
 };
 
 use async_trait::async_trait;
@@ -28,7 +28,7 @@ use wasmtime::Store;
 use weir_protocol::{Label, Transaction, Verdict};
 
 use crate::bindings::step::{self, StepGuest};
-use crate::bindings::{Answer, ErrorKind, Exports, Guest, RawDescription, RawError, StartError, Timer, signs};
+use crate::bindings::{Answer, ErrorKind, Exports, Guest, RawDescription, RawError, StartError, Timer, released};
 use crate::capabilities::{Grants, missing_folder};
 use crate::imports::faults::Faults;
 use crate::imports::http::{Client, Gate};
@@ -48,6 +48,8 @@ pub(crate) struct Instance<G = Guest> {
     /// Boxed, because each call moves it out and back.
     live: Option<Box<Live<G>>>,
     timer: Option<Timer>,
+    /// Whether its transactions are repairs.
+    repairs: bool,
     client: Arc<Client>,
     sockets: Arc<Sockets>,
     grants: Grants,
@@ -120,7 +122,7 @@ impl<G: Exports> Instance<G> {
             Err(_) => return Err(refuse(codes::PLUGIN_TIMEOUT, out_of_time(limits.call, kind)).with_log(log.tail())),
         };
         let live = Some(Box::new(Live { store, guest, gate }));
-        Ok(Self { live, timer, client, sockets, grants: grants.clone(), log, plugin, limit: limits.call, runtime })
+        Ok(Self { live, timer, repairs: false, client, sockets, grants: grants.clone(), log, plugin, limit: limits.call, runtime })
     }
 
     /// Ends an instance that broke the contract.
@@ -197,13 +199,21 @@ impl<G: Exports> Instance<G> {
             ErrorKind::Conflict => codes::PLUGIN_CONFLICT,
             ErrorKind::Broken => codes::PLUGIN_BROKEN,
         };
-        let (cause, message) = if G::KIND == Kind::Step { (None, raw.message.as_str()) } else { signs::read(&raw.message) };
+        let (cause, message) = match (G::KIND, raw.cause) {
+            (Kind::Sink, None) => released::read_sign(&raw.message),
+            (_, cause) => (cause, raw.message.as_str()),
+        };
         let message = match clean(&hide(message), MAX_MESSAGE_BYTES) {
             empty if empty.trim().is_empty() => "no reason given".to_owned(),
             message => message,
         };
-        // A conflict stops the pipeline whatever else went wrong.
-        let (code, message) = if code == codes::PLUGIN_CONFLICT { (code, message) } else { self.blame_denial(code, message) };
+        // The first three stop the pipeline whatever else went wrong.
+        let (code, message) = match cause {
+            Some(Cause::DataLost) => (codes::DATA_LOST, message),
+            Some(Cause::Unknown) if call == Call::Send => (codes::PART_UNKNOWN, message),
+            _ if code == codes::PLUGIN_CONFLICT => (code, message),
+            _ => self.blame_denial(code, message),
+        };
         let retry_after = Duration::from_millis(u64::from(raw.retry_after_ms)).min(MAX_RETRY_AFTER);
         PluginError::new(&self.plugin, call, code, message)
             .usable()
@@ -268,7 +278,13 @@ impl Instance {
         let mut live = self.take(Call::Open)?;
         let outcome = self.run(&live.gate.clone(), live.guest.open(&mut live.store, request, role, limit_ms)).await;
         let schemas = live.store.data().schemas.wanted;
-        Ok(Profile { schemas, ..self.conclude(Call::Open, live, outcome)? })
+        let exports_joint_commit = live.guest.exports_joint_commit();
+        let profile = self.conclude(Call::Open, live, outcome)?;
+        if profile.joint_commit && !exports_joint_commit {
+            let message = format!("its profile offers a joint commit, but it does not export `{}`", crate::version::JOINT);
+            return Err(self.end(Call::Open, codes::PLUGIN_PROFILE, message));
+        }
+        Ok(Profile { schemas, ..profile })
     }
 }
 
@@ -280,9 +296,13 @@ impl SinkInstance for Instance {
         }
     }
 
+    fn announce_repairs(&mut self) {
+        self.repairs = true;
+    }
+
     async fn begin(&mut self, transaction: &Transaction) -> Result<(), PluginError> {
         let mut live = self.take(Call::Begin)?;
-        let outcome = self.run(&live.gate.clone(), live.guest.begin(&mut live.store, transaction)).await;
+        let outcome = self.run(&live.gate.clone(), live.guest.begin(&mut live.store, transaction, self.repairs)).await;
         self.conclude(Call::Begin, live, outcome)
     }
 
@@ -305,6 +325,17 @@ impl SinkInstance for Instance {
         let mut live = self.take(Call::Commit)?;
         let outcome = self.run(&live.gate.clone(), live.guest.commit(&mut live.store, right.transaction(), right.handle())).await;
         self.conclude(Call::Commit, live, outcome)
+    }
+
+    async fn commit_all(&mut self, rights: &[CommitCall<'_>]) -> Result<Vec<Verdict>, PluginError> {
+        let mut live = self.take(Call::Commit)?;
+        let outcome = self.run(&live.gate.clone(), live.guest.commit_all(&mut live.store, rights)).await;
+        let verdicts = self.conclude(Call::Commit, live, outcome)?;
+        if verdicts.len() != rights.len() {
+            let message = format!("its joint commit gave {} verdicts for {} transactions", verdicts.len(), rights.len());
+            return Err(self.end(Call::Commit, codes::PLUGIN_ANSWER, message));
+        }
+        Ok(verdicts)
     }
 
     async fn abort(&mut self, right: AbortCall<'_>) -> Result<(), PluginError> {
@@ -352,10 +383,10 @@ impl SinkInstance for Instance {
 
 #[async_trait]
 impl SenderInstance for Instance {
-    async fn send(&mut self, key: &str, input: &Input, part: &[Batch], profile: &Profile) -> Result<(), PluginError> {
+    async fn send(&mut self, call: SendCall<'_>, profile: &Profile) -> Result<(), PluginError> {
         let mut live = self.take(Call::Send)?;
-        live.store.data_mut().schemas.show(part);
-        let outcome = self.run(&live.gate.clone(), live.guest.send(&mut live.store, key, input, part, profile)).await;
+        live.store.data_mut().schemas.show(call.part);
+        let outcome = self.run(&live.gate.clone(), live.guest.send(&mut live.store, call, profile)).await;
         self.conclude(Call::Send, live, outcome)
     }
 

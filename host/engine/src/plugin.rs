@@ -10,7 +10,7 @@ use weir_records::{
 
 use weir_protocol::Hash;
 
-use crate::bindings::{Exports, Maker, RawDescription};
+use crate::bindings::{Exports, Maker, RawDescription, released};
 use crate::capabilities::{self, Grants, MissingGrant};
 use crate::component::Inspection;
 use crate::engine::linker;
@@ -191,7 +191,7 @@ impl Plugin {
             role: role.as_str(),
             echoes: self.shared.echoes.clone(),
         };
-        let mut instance: Instance = Instance::start(maker, origin, grants, limits).await?;
+        let mut instance: Instance = Instance::start(maker, origin, &released::with_variables(grants, &request.arrival), limits).await?;
         if let Some((own, next)) = instance.schemas().zip(self.schemas.clone()) {
             own.are_offered = true;
             instance.announce(next);
@@ -199,7 +199,7 @@ impl Plugin {
         let opened = instance.open(request, role).await;
         let checked = opened.and_then(|profile| {
             check_profile(&profile).map_err(|what| instance.broke(Call::Open, codes::PLUGIN_PROFILE, what))?;
-            Ok(profile)
+            Ok(Profile { gaps: profile.gaps || released::asks_for_gaps(self.description()), ..profile })
         });
         match checked {
             Ok(profile) => Ok((instance, profile)),

@@ -3,7 +3,7 @@
 //! Commits and aborts still need a permit from a ledger.
 
 use weir_protocol::{AbortPermit, CommitPermit, Transaction, Verdict};
-use weir_records::{AbortCall, Batch, CommitCall, Input, PluginError, Prepared, Profile, Rejection, SenderInstance, SinkInstance};
+use weir_records::{AbortCall, Batch, CommitCall, PluginError, Prepared, Profile, Rejection, SendCall, SenderInstance, SinkInstance};
 
 use crate::imports::faults::{Activity, Fault, Faults};
 use crate::instance::Instance;
@@ -36,6 +36,11 @@ impl Unordered {
         self.faults.activity()
     }
 
+    /// See [`SinkInstance::announce_repairs`].
+    pub fn announce_repairs(&mut self) {
+        self.instance.announce_repairs();
+    }
+
     /// `begin`, whatever is open.
     pub async fn begin(&mut self, transaction: &Transaction) -> Result<(), PluginError> {
         self.instance.begin(transaction).await
@@ -60,14 +65,20 @@ impl Unordered {
         self.instance.commit(CommitCall::by(&permit)).await
     }
 
+    /// The joint commit, in an instance of any role.
+    pub async fn commit_all(&mut self, permits: &[CommitPermit]) -> Result<Vec<Verdict>, PluginError> {
+        let rights: Vec<_> = permits.iter().map(CommitCall::by).collect();
+        self.instance.commit_all(&rights).await
+    }
+
     /// `abort`, in an instance of any role.
     pub async fn abort(&mut self, permit: &AbortPermit) -> Result<(), PluginError> {
         self.instance.abort(AbortCall::by(permit)).await
     }
 
     /// `send` of a deferred sink, under any key. The batches have `ends`.
-    pub async fn send(&mut self, key: &str, input: &Input, part: &[Batch]) -> Result<(), PluginError> {
-        self.instance.send(key, input, &with_wanted_columns(part, &self.profile), &self.profile).await
+    pub async fn send(&mut self, call: SendCall<'_>) -> Result<(), PluginError> {
+        self.instance.send(SendCall { part: &with_wanted_columns(call.part, &self.profile), ..call }, &self.profile).await
     }
 
     /// How much memory it has, in bytes, all its memories together. WebAssembly never gives memory

@@ -7,26 +7,31 @@ use crate::kind::Kind;
 
 /// The versions of the sink contract, oldest first. Component types match exactly, so each is an
 /// entry of its own.
-pub const SUPPORTED: &[&str] = &["0.1.0", "0.2.0"];
+pub const SUPPORTED: &[&str] = &["0.1.0", "0.2.0", "0.3.0"];
 
-/// The interface that a sink may export besides.
+/// The interfaces that a sink may export besides.
 pub(crate) const TIMER: &str = "weir:timer/timer@0.1.0";
+pub(crate) const JOINT: &str = "weir:sink/joint@0.3.0";
 
 /// The interface that a deferred sink exports instead, and the versions served.
-const SENDER: (&str, &[&str]) = ("weir:deferred/sender", &["0.1.0"]);
-/// The same as the name of an export.
-pub(crate) const SENDER_EXPORT: &str = "weir:deferred/sender@0.1.0";
-/// The contract of a deferred sink, where other plugins have a bare version.
-pub(crate) const DEFERRED: &str = "deferred@0.1.0";
+const SENDER: (&str, &[&str]) = ("weir:deferred/sender", &["0.1.0", "0.2.0"]);
 
-/// The name of a plugin's export, with its version.
+/// The name of a plugin's export. The contract of a deferred sink is `deferred@VERSION`, and any other is a bare version.
 pub(crate) fn export(kind: Kind, contract: &str) -> String {
-    if contract == DEFERRED { SENDER_EXPORT.to_owned() } else { format!("{}@{contract}", interface(kind).0) }
+    match contract.strip_prefix("deferred@") {
+        Some(version) => format!("{}@{version}", SENDER.0),
+        None => format!("{}@{contract}", interface(kind).0),
+    }
 }
 
 /// The interface with the sink's types that a plugin of this contract imports.
 pub(crate) fn types(contract: &str) -> String {
-    format!("weir:sink/types@{}", if contract == DEFERRED { "0.2.0" } else { contract })
+    let version = match contract {
+        "deferred@0.1.0" => "0.2.0",
+        "deferred@0.2.0" => "0.3.0",
+        version => version,
+    };
+    format!("weir:sink/types@{version}")
 }
 
 /// The interface that a plugin exports, and the versions served.
@@ -50,7 +55,7 @@ pub(crate) fn contract<'a>(kind: Kind, exports: impl Iterator<Item = &'a str>) -
     let exports: Vec<&str> = exports.collect();
     let has = |name: &str| exports.iter().any(|export| export.starts_with(name));
     if kind == Kind::Sink && has(SENDER.0) && !has(interface(kind).0) {
-        return served_version(kind, SENDER, &exports).map(|_| DEFERRED);
+        return served_version(kind, SENDER, &exports).map(|version| if version == "0.1.0" { "deferred@0.1.0" } else { "deferred@0.2.0" });
     }
     served_version(kind, interface(kind), &exports)
 }
@@ -97,24 +102,26 @@ fn parts(version: &str) -> Option<(u32, u32, u32)> {
 mod tests {
     use weir_records::codes;
 
-    use super::{DEFERRED, Kind, SENDER_EXPORT, contract, export, kind};
+    use super::{Kind, contract, export, kind};
 
     #[test]
     fn a_sender_is_a_sink_of_its_own_contract() {
-        assert_eq!(kind(&[SENDER_EXPORT.to_owned()], Kind::Step), Kind::Sink);
-        assert_eq!(contract(Kind::Sink, [SENDER_EXPORT].into_iter()).ok(), Some(DEFERRED));
-        assert_eq!(export(Kind::Sink, DEFERRED), SENDER_EXPORT);
-        assert_eq!(contract(Kind::Sink, [SENDER_EXPORT, "weir:sink/sink@0.2.0"].into_iter()).ok(), Some("0.2.0"));
+        for (sender, name) in [("weir:deferred/sender@0.1.0", "deferred@0.1.0"), ("weir:deferred/sender@0.2.0", "deferred@0.2.0")] {
+            assert_eq!(kind(&[sender.to_owned()], Kind::Step), Kind::Sink);
+            assert_eq!(contract(Kind::Sink, [sender].into_iter()).ok(), Some(name));
+            assert_eq!(export(Kind::Sink, name), sender);
+            assert_eq!(contract(Kind::Sink, [sender, "weir:sink/sink@0.2.0"].into_iter()).ok(), Some("0.2.0"));
+        }
     }
 
     #[test]
     fn versions_outside_the_range_are_named() {
-        for served in ["0.1.0", "0.2.0"] {
+        for served in ["0.1.0", "0.2.0", "0.3.0"] {
             assert_eq!(contract(Kind::Sink, ["wasi:cli/run@0.2.0", &format!("weir:sink/sink@{served}")].into_iter()).ok(), Some(served));
         }
         for (export, code, words) in [
-            ("weir:sink/sink@0.3.0", codes::CONTRACT_VERSION, "newer than"),
-            ("weir:deferred/sender@0.2.0", codes::CONTRACT_VERSION, "newer than"),
+            ("weir:sink/sink@0.4.0", codes::CONTRACT_VERSION, "newer than"),
+            ("weir:deferred/sender@0.3.0", codes::CONTRACT_VERSION, "newer than"),
             ("weir:sink/sink@0.0.9", codes::CONTRACT_VERSION, "older than"),
             ("weir:sink/sink", codes::CONTRACT_VERSION, "none of"),
             ("wasi:cli/run@0.2.0", codes::CONTRACT_MISSING, "does not export"),

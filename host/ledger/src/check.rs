@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use weir_protocol::invariants::Violation;
-use weir_protocol::{Confirmation, Decision, Epoch, Hash, Head, Label, MAX_HANDLE_BYTES, PreparedHandle, ProtocolError, Verdict};
+use weir_protocol::{
+    Confirmation, Decision, Epoch, Hash, Head, Label, MAX_HANDLE_BYTES, PreparedHandle, ProtocolError, Replacement, Verdict,
+};
 
 use crate::LedgerError;
 
@@ -36,6 +38,11 @@ pub(crate) fn decision(decision: &Decision) -> Result<Sealed, LedgerError> {
     let bytes = decision.to_bytes()?;
     let head = Head { epoch: decision.epoch, hash: Hash::of(&bytes) };
     Ok(Sealed { bytes, head })
+}
+
+/// Checks the handles of a replacement, and returns their labels.
+pub(crate) fn replacement(replacement: &Replacement, epoch: Epoch) -> Result<Vec<&Label>, LedgerError> {
+    replacement.handles().map(|new| handle(new, epoch).map(|()| &new.transaction.label)).collect()
 }
 
 /// Checks one handle of a decision or of a replacement.

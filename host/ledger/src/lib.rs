@@ -54,6 +54,7 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
+use weir_protocol::pieces::Withdrawal;
 use weir_protocol::{
     AttemptRecord, Confirmation, Decision, Durable, Generation, Head, Label, LedgerId, Manifest, PipelineFacts, PipelineId, Replacement,
     Resolution,
@@ -186,7 +187,7 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
     /// changes nothing.
     async fn confirm(&self, pipeline: &PipelineId, generation: Generation, confirmations: &[Confirmation]) -> Result<(), LedgerError>;
 
-    /// Writes the handle that replaces a lost one. Fenced by the generation, and durable on return.
+    /// Writes the handles that replace a lost one. Fenced by the generation, and durable on return.
     async fn replace(
         &self,
         pipeline: &PipelineId,
@@ -224,6 +225,18 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
         added: &[String],
         removed: &[String],
     ) -> Result<(), LedgerError>;
+
+    /// Adds the note that lets this generation abort a decided transaction.
+    async fn withdraw(
+        &self,
+        pipeline: &PipelineId,
+        generation: Generation,
+        withdrawal: Withdrawal,
+        note: String,
+    ) -> Result<Durable<Withdrawal>, LedgerError> {
+        self.write_notes(pipeline, generation, &[note], &[]).await?;
+        Ok(durable::vouch(withdrawal))
+    }
 
     /// All notes, sorted. After a generation is raised, no earlier one can add to them.
     async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<String>, LedgerError>;

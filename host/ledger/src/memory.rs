@@ -396,7 +396,6 @@ impl Ledger for MemoryLedger {
     ) -> Result<Durable<Replacement>, LedgerError> {
         let mut store = self.lock();
         let known = store.running(pipeline, generation)?;
-        let label = &replacement.handle.transaction.label;
         if known.replacements.contains(replacement) {
             return Ok(vouch(replacement.clone()));
         }
@@ -404,12 +403,14 @@ impl Ledger for MemoryLedger {
         if known.is_visible(&replacement.lost) || known.is_replaced(&replacement.lost) {
             return Err(check::unnamed(&replacement.lost));
         }
-        check::handle(&replacement.handle, epoch)?;
-        if known.handles.contains_key(label) {
+        let labels = check::replacement(replacement, epoch)?;
+        if let Some(label) = labels.iter().find(|label| known.handles.contains_key(label)) {
             return Err(check::used_twice(label));
         }
-        known.attempts.remove(label);
-        known.handles.insert(label.clone(), epoch);
+        for label in labels {
+            known.attempts.remove(label);
+            known.handles.insert(label.clone(), epoch);
+        }
         known.replacements.push(replacement.clone());
         Ok(vouch(replacement.clone()))
     }

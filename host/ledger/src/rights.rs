@@ -129,6 +129,7 @@ impl Claim {
             slices: Vec::new(),
             rejected: Vec::new(),
             dead_letters: Vec::new(),
+            piece: None,
         };
         self.before.copy().decide_handles(vec![prepared])?.permits().pop().ok_or_else(|| broken("gave no right to commit a decided handle"))
     }

@@ -196,9 +196,9 @@ pub(crate) async fn replace(
     }
     let named = named(sql, pipeline, &replacement.lost).await?;
     let open = named.filter(|lost| !lost.is_visible() && !lost.replaced).ok_or_else(|| check::unnamed(&replacement.lost))?;
-    check::handle(&replacement.handle, open.epoch)?;
+    let labels = check::replacement(replacement, open.epoch)?;
     let label = &replacement.handle.transaction.label;
-    name_handles(sql, pipeline, &[label], open.epoch).await?;
+    name_handles(sql, pipeline, &labels, open.epoch).await?;
     let insert = "INSERT INTO replacement (pipeline, lost, label, hash, body) VALUES ($1, $2, $3, $4, $5)";
     sql.run(insert, &[pipeline.into(), lost, Value::Text(label.as_str()), Value::Text(&hash), Value::Bytes(&body)]).await?;
     repaired(sql, pipeline).await

@@ -10,7 +10,7 @@ mod running;
 pub use running::{host, moving, rewind};
 
 mod recovery;
-pub use recovery::{missing, reconfigured};
+pub use recovery::{missing, reconfigured, rewrite};
 
 mod writing;
 pub use writing::{dead_letters, deferred, window};

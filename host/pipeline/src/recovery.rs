@@ -1,8 +1,11 @@
 //! Finds and settles what earlier generations have left.
 
+mod held;
 pub mod missing;
 pub mod reconfigured;
 pub(crate) mod repair;
 pub(crate) mod restored;
+pub mod rewrite;
+pub(crate) mod settling;
 pub(crate) mod sweep;
 mod unsettled;

@@ -108,6 +108,7 @@ fn check_held(prepared: &PreparedHandle) -> Result<(), String> {
     let (letters, rejected) = (prepared.dead_letters.len() as u64, prepared.rejected.len() as u64);
     // A dead-letter sink holds exactly one record for each dead letter.
     let sent = if letters > 0 { letters } else { prepared.records_read() };
+    let (sent, rejected) = prepared.piece.map_or((sent, rejected), |piece| (piece.records, 0));
     match prepared.held {
         Some(held) if held != sent.saturating_sub(rejected) => {
             Err(format!("the target says it holds {held} records, but {sent} were sent and {rejected} rejected"))

@@ -154,7 +154,8 @@ impl EpochDraft<'_> {
 pub fn check_replacement(lost: &PreparedHandle, replacement: &PreparedHandle) -> Result<(), ProtocolError> {
     let (then, now) = (&lost.transaction, &replacement.transaction);
     let same_place = then.sink == now.sink && then.lane == now.lane && then.epoch == now.epoch;
-    let same_records = lost.rejected == replacement.rejected && lost.dead_letters == replacement.dead_letters;
+    let same_records =
+        lost.rejected == replacement.rejected && lost.dead_letters == replacement.dead_letters && lost.piece == replacement.piece;
     let problem = if same_place && same_records {
         check_contents(replacement, &lost.slices)
     } else {

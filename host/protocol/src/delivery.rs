@@ -153,7 +153,7 @@ impl CommittedFirst {
 
     /// Puts a transaction with the same records in the place of a lost one, and returns the right to
     /// commit it.
-    pub fn replace(&mut self, Replacement { lost, handle }: Replacement) -> Result<UndecidedPermit, ProtocolError> {
+    pub fn replace(&mut self, Replacement { lost, handle, .. }: Replacement) -> Result<UndecidedPermit, ProtocolError> {
         let place = self.outstanding_handle(&lost)?;
         check_replacement(place, &handle)?;
         let permit = UndecidedPermit(Prepared::of(&handle));

@@ -11,6 +11,7 @@ use crate::error::ProtocolError;
 use crate::ids::{Attempt, Epoch, Generation, Hash, Label, Labels, Lane, LedgerId, PipelineId, SinkId, SplitId, Transaction};
 use crate::past::Past;
 use crate::permit::{AbortPermit, Durable};
+use crate::pieces::Piece;
 use crate::window::{WindowManifest, WindowState};
 
 /// Largest handle that a plugin may return, in bytes.
@@ -164,12 +165,28 @@ pub struct PreparedHandle {
     /// records in `slices` minus `rejected`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub dead_letters: Vec<DeadLetter>,
+    /// Present if it holds only some of those records, because it replaces a larger transaction.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub piece: Option<Piece>,
 }
 
 impl PreparedHandle {
     /// How many records were read for it, rejected ones included.
     pub fn records_read(&self) -> u64 {
         self.slices.iter().map(|slice| slice.records).sum()
+    }
+
+    /// How many records or dead letters its slices give to its sink.
+    pub fn records_of_slices(&self) -> u64 {
+        match self.dead_letters.len() {
+            0 => self.records_read().saturating_sub(self.rejected.len() as u64),
+            letters => letters as u64,
+        }
+    }
+
+    /// How many records or dead letters its commit makes visible.
+    pub fn records(&self) -> u64 {
+        self.piece.map_or_else(|| self.records_of_slices(), |piece| piece.records)
     }
 }
 
@@ -286,8 +303,23 @@ pub struct Confirmation {
 pub struct Replacement {
     /// The label of the handle that was lost.
     pub lost: Label,
-    /// The new handle, with the same slices and the same rejected records.
+    /// The new handle with the same records, or the first of its pieces.
     pub handle: PreparedHandle,
+    /// The further pieces, in order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rest: Vec<PreparedHandle>,
+}
+
+impl Replacement {
+    /// By one transaction.
+    pub fn new(lost: Label, handle: PreparedHandle) -> Self {
+        Self { lost, handle, rest: Vec::new() }
+    }
+
+    /// All new handles, in order.
+    pub fn handles(&self) -> impl Iterator<Item = &PreparedHandle> {
+        std::iter::once(&self.handle).chain(&self.rest)
+    }
 }
 
 /// An operator's answer about a decided transaction that its target no longer remembers.

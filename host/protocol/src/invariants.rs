@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use thiserror::Error;
 
-use crate::facts::{Answer, Decision, Delivery, Head, MAX_UNDECIDED_EPOCHS, PipelineFacts, Slice};
+use crate::facts::{Answer, Decision, Delivery, Head, MAX_UNDECIDED_EPOCHS, PipelineFacts, PreparedHandle, Replacement, Slice};
 use crate::ids::{Attempt, Epoch, Generation, Label, Lane, SinkId, Transaction};
 use crate::permit::AbortPermit;
 
@@ -56,6 +56,10 @@ pub enum Event<'a> {
         /// The label that replaces it.
         replacement: &'a Label,
     },
+    /// The same, by pieces.
+    ReplacedByPieces(&'a Replacement),
+    /// The withdrawal of a decided transaction is durable.
+    Withdrawn(&'a Label),
     /// `commit` is about to be called.
     Commit(&'a Label),
     /// A confirmation is durable. Under the weaker deliveries, the target has answered that the
@@ -83,6 +87,16 @@ pub enum Event<'a> {
         /// The slice from the replay.
         found: &'a Slice,
     },
+}
+
+impl<'a> From<&'a Replacement> for Event<'a> {
+    fn from(replacement: &'a Replacement) -> Self {
+        if replacement.rest.is_empty() {
+            Self::Replaced { lost: &replacement.lost, replacement: &replacement.handle.transaction.label }
+        } else {
+            Self::ReplacedByPieces(replacement)
+        }
+    }
 }
 
 /// An invariant that an event broke.
@@ -119,7 +133,24 @@ enum Stage {
 struct Named {
     sink: SinkId,
     epoch: Epoch,
+    lane: Lane,
+    /// Its place among the pieces of its lane.
+    first: u64,
     stage: Stage,
+    is_withdrawn: bool,
+}
+
+impl Named {
+    fn of(handle: &PreparedHandle) -> Self {
+        let Transaction { sink, lane, epoch, .. } = &handle.transaction;
+        let first = handle.piece.map_or(0, |piece| piece.first);
+        Self { sink: sink.clone(), epoch: *epoch, lane: *lane, first, stage: Stage::Decided, is_withdrawn: false }
+    }
+
+    fn commits_before(&self, other: &Self) -> bool {
+        let is_earlier_piece = self.epoch == other.epoch && self.lane == other.lane && self.first < other.first;
+        self.sink == other.sink && (self.epoch < other.epoch || is_earlier_piece)
+    }
 }
 
 /// A transaction that has begun, and that no decision names.
@@ -187,9 +218,8 @@ impl Monitor {
             ..Self::default()
         };
         let handles = facts.decisions.iter().flat_map(|decision| &decision.handles);
-        for handle in handles.chain(facts.replacements.iter().map(|replacement| &replacement.handle)) {
-            let Transaction { label, sink, epoch, .. } = &handle.transaction;
-            monitor.named.insert(label.clone(), Named { sink: sink.clone(), epoch: *epoch, stage: Stage::Decided });
+        for handle in handles.chain(facts.replacements.iter().flat_map(Replacement::handles)) {
+            monitor.name(&handle.transaction.label, Named::of(handle));
         }
         let replaced = facts.replacements.iter().map(|replacement| (&replacement.lost, Stage::Replaced));
         let confirmed = facts.confirmations.iter().map(|confirmation| (&confirmation.label, Stage::Confirmed));
@@ -227,6 +257,13 @@ impl Monitor {
                 Ok(())
             }
             Event::Replaced { lost, replacement } => self.replaced(lost, replacement),
+            Event::ReplacedByPieces(replacement) => self.replaced_by_pieces(replacement),
+            Event::Withdrawn(label) => {
+                if let Some(named) = self.named.get_mut(label) {
+                    named.is_withdrawn = true;
+                }
+                Ok(())
+            }
             Event::Commit(label) => self.commit(label),
             Event::Confirmed(label) => self.confirmed(label),
             Event::Abort(label) => self.abort(label),
@@ -366,7 +403,7 @@ impl Monitor {
         // Under at-least-once the decision confirms its handles.
         let stage = if self.delivery_of(decision.generation) == Delivery::AtLeastOnce { Stage::Confirmed } else { Stage::Decided };
         for handle in &decision.handles {
-            self.name(&handle.transaction.label, &handle.transaction.sink, epoch);
+            self.name(&handle.transaction.label, Named::of(handle));
             self.set_stage(&handle.transaction.label, stage);
         }
         self.name_once(decision);
@@ -376,17 +413,26 @@ impl Monitor {
     }
 
     fn replaced(&mut self, lost: &Label, replacement: &Label) -> Result<(), Violation> {
-        let Some(Named { sink, epoch, .. }) = self.named.get(lost).filter(|named| named.stage == Stage::Decided).cloned() else {
+        let Some(named) = self.named.get(lost).filter(|named| named.stage == Stage::Decided).cloned() else {
             return broken("EO-1", format!("{replacement} replaces {lost}, which no decision names"));
         };
         self.check_can_be_named(replacement)?;
         self.set_stage(lost, Stage::Replaced);
-        self.name(replacement, &sink, epoch);
+        self.name(replacement, Named { is_withdrawn: false, ..named });
+        Ok(())
+    }
+
+    fn replaced_by_pieces(&mut self, replacement: &Replacement) -> Result<(), Violation> {
+        self.replaced(&replacement.lost, &replacement.handle.transaction.label)?;
+        for piece in &replacement.rest {
+            self.check_can_be_named(&piece.transaction.label)?;
+            self.name(&piece.transaction.label, Named::of(piece));
+        }
         Ok(())
     }
 
     fn abort(&mut self, label: &Label) -> Result<(), Violation> {
-        let is_named = self.named.get(label).is_some_and(|named| named.stage != Stage::Replaced);
+        let is_named = self.named.get(label).is_some_and(|named| named.stage != Stage::Replaced && !named.is_withdrawn);
         if is_named || self.uncertain.contains_key(label) {
             return broken("EO-2", format!("abort of {label}, which a decision names or may still name"));
         }
@@ -421,19 +467,20 @@ impl Monitor {
     /// A sink's epochs become visible in their order, so that a newer value of a key is never
     /// overwritten by an older one (EO-9).
     fn check_is_in_turn(&self, label: &Label, due: &Named) -> Result<(), Violation> {
-        let is_before = |named: &Named| named.stage == Stage::Decided && named.sink == due.sink && named.epoch < due.epoch;
+        let is_before = |named: &Named| named.stage == Stage::Decided && named.commits_before(due);
         match self.named.iter().find(|(_, named)| is_before(named)) {
-            Some((before, _)) if due.stage == Stage::Decided => {
-                broken("EO-9", format!("commit of {label}, while {before} of an earlier epoch is not known to be visible at {}", due.sink))
-            }
+            Some((before, _)) if due.stage == Stage::Decided => broken(
+                "EO-9",
+                format!("commit of {label}, while {before} of an earlier epoch or piece is not known to be visible at {}", due.sink),
+            ),
             Some(_) | None => Ok(()),
         }
     }
 
-    fn name(&mut self, label: &Label, sink: &SinkId, epoch: Epoch) {
+    fn name(&mut self, label: &Label, named: Named) {
         self.undecided.remove(label);
         self.uncertain.remove(label);
-        self.named.insert(label.clone(), Named { sink: sink.clone(), epoch, stage: Stage::Decided });
+        self.named.insert(label.clone(), named);
     }
 
     fn set_stage(&mut self, label: &Label, stage: Stage) {

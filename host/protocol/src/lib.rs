@@ -11,7 +11,8 @@
 //!
 //! Modules in reading order: [`ids`] (names and labels), [`facts`] (durable values), [`window`] (those of a window), [`past`]
 //! (earlier configurations), [`permit`] (rights to commit and abort), [`delivery`] (rights of the
-//! weaker deliveries), [`requested`] (rights of a worker), `older` (detecting a restored ledger), [`state`] (state derived from facts),
+//! weaker deliveries), [`pieces`] (rewriting a transaction in smaller ones),
+//! [`requested`] (rights of a worker), `older` (detecting a restored ledger), [`state`] (state derived from facts),
 //! [`decide`] (the next step), [`invariants`] (a monitor for EO-1 to EO-10), [`error`], and [`code`]
 //! (error codes).
 //!
@@ -39,6 +40,7 @@ pub mod invariants;
 mod older;
 pub mod past;
 pub mod permit;
+pub mod pieces;
 pub mod requested;
 pub mod state;
 #[cfg(test)]

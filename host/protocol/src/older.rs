@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::error::ProtocolError;
-use crate::facts::{Decision, MAX_UNDECIDED_EPOCHS, PipelineFacts};
+use crate::facts::{Decision, MAX_UNDECIDED_EPOCHS, PipelineFacts, Replacement};
 use crate::ids::{Attempt, Epoch, Label, Labels, Lane};
 use crate::permit::{AbortPermit, Durable};
 use crate::state::PipelineState;
@@ -40,10 +40,8 @@ impl Durable<PipelineFacts> {
         let facts = self.get();
         let labels = Labels::new(facts.ledger, facts.pipeline.clone());
         let decided = facts.decisions.iter().flat_map(|decision| &decision.handles);
-        let named: BTreeSet<&Label> = decided
-            .chain(facts.replacements.iter().map(|replacement| &replacement.handle))
-            .map(|handle| &handle.transaction.label)
-            .collect();
+        let named: BTreeSet<&Label> =
+            decided.chain(facts.replacements.iter().flat_map(Replacement::handles)).map(|handle| &handle.transaction.label).collect();
         let mut repairs: BTreeMap<Label, Vec<AbortPermit>> = BTreeMap::new();
         for lost in PipelineState::from_facts(facts)?.unconfirmed().map(|handle| &handle.transaction) {
             for debt in facts.debts.iter().filter(|debt| debt.manifest.sink(&lost.sink).is_some()) {

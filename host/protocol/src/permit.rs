@@ -126,9 +126,9 @@ impl Durable<Decision> {
 }
 
 impl Durable<Replacement> {
-    /// The right to commit the handle that replaces a lost one.
-    pub fn permit(&self) -> CommitPermit {
-        CommitPermit::for_handle(&self.0.handle)
+    /// The right to commit each handle that replaces a lost one.
+    pub fn permits(&self) -> Vec<CommitPermit> {
+        self.0.handles().map(CommitPermit::for_handle).collect()
     }
 
     /// The right to abort the lost transaction, which will never be committed. A target that could
@@ -142,7 +142,7 @@ impl Durable<Replacement> {
 /// The right to abort one transaction. No present or future decision can require its commit (EO-2).
 ///
 /// It comes from the sweep debt of a fenced generation, from a failed at-most-once commit, from the
-/// transaction's replacement, or from [`Monitor::give_up`](crate::invariants::Monitor::give_up),
+/// transaction's replacement or withdrawal, or from [`Monitor::give_up`](crate::invariants::Monitor::give_up),
 /// which bars the running generation from deciding the transaction. In a worker, it comes from
 /// [`abort_permit`](crate::requested::abort_permit).
 #[derive(Debug)]

@@ -143,6 +143,16 @@ impl PipelineState {
         oldest
     }
 
+    /// The handles that may be committed now: those of [`Self::epochs_to_commit`], but only the first piece of each lane.
+    pub fn due(&self) -> Vec<&PreparedHandle> {
+        let epochs = self.epochs_to_commit();
+        let mut due: Vec<_> =
+            self.unconfirmed().filter(|handle| epochs.get(&handle.transaction.sink) == Some(&handle.transaction.epoch)).collect();
+        due.sort_by_key(|&handle| (&handle.transaction.sink, handle.transaction.lane, handle.piece.map(|piece| piece.first)));
+        due.dedup_by_key(|&mut handle| (&handle.transaction.sink, handle.transaction.lane));
+        due
+    }
+
     /// Whether another epoch may begin, in addition to `undecided` open ones. At most two may be in
     /// flight, so a target that is down stalls the pipeline, and its backlog stays bounded.
     pub fn may_begin(&self, undecided: usize) -> bool {
@@ -205,7 +215,7 @@ impl PipelineState {
         let unnamed = || ProtocolError::Unnamed { label: replacement.lost.clone() };
         let handles = self.unconfirmed.get_mut(&epoch).ok_or_else(unnamed)?;
         handles.remove(&replacement.lost).ok_or_else(unnamed)?;
-        handles.insert(replacement.handle.transaction.label.clone(), replacement.handle.clone());
+        handles.extend(replacement.handles().map(|handle| (handle.transaction.label.clone(), handle.clone())));
         self.lost.remove(&replacement.lost);
         Ok(())
     }

@@ -19,6 +19,7 @@ mod labels;
 mod monitor;
 mod older;
 mod past;
+mod pieces;
 mod rewind;
 mod seal;
 mod settle;
@@ -71,7 +72,7 @@ fn slice(first: u64, end: u64) -> Slice {
 fn prepared(transaction: Transaction, slices: Vec<Slice>) -> PreparedHandle {
     let held = Some(slices.iter().map(|slice| slice.records).sum());
     let handle = transaction.label.to_string().into_bytes();
-    PreparedHandle { transaction, format: "v1".to_owned(), handle, held, slices, rejected: vec![], dead_letters: vec![] }
+    PreparedHandle { transaction, format: "v1".to_owned(), handle, held, slices, rejected: vec![], dead_letters: vec![], piece: None }
 }
 
 fn sink_manifest(name: &str) -> SinkManifest {

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use weir_protocol::SplitId;
 
+use crate::Size;
 use crate::schema::Schema;
 pub use build::{BatchBuilder, ColumnBuilder, Envelope, Metadata};
 
@@ -103,6 +104,28 @@ impl Batch {
         let (start, first) =
             gaps.get(gaps.partition_point(|(start, _)| *start <= index).wrapping_sub(1)).copied().unwrap_or((0, self.first));
         first + u64::from(index - start)
+    }
+
+    /// Whether its records have other numbers than `first + index`.
+    pub fn has_gaps(&self) -> bool {
+        self.gaps.as_deref().is_some_and(|gaps| !gaps.is_empty())
+    }
+
+    /// Each record's number if it has gaps, and else nothing.
+    pub fn numbers(&self) -> Vec<u64> {
+        let Some(gaps) = self.gaps.as_deref().filter(|gaps| !gaps.is_empty()) else { return Vec::new() };
+        let mut numbers = Vec::with_capacity(self.count as usize);
+        let mut first = self.first;
+        for &(end, next) in gaps.iter().chain(&[(self.count, 0)]) {
+            numbers.extend(first..first + u64::from(end) - numbers.len() as u64);
+            first = next;
+        }
+        numbers
+    }
+
+    /// What it adds to a transaction.
+    pub fn size(&self) -> Size {
+        Size { records: self.count.into(), bytes: self.bytes.len() as u64 }
     }
 
     /// The first number, the count and the bytes of each run of consecutive records. A batch with gaps has `ends`.

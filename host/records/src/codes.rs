@@ -73,6 +73,12 @@ weir_protocol::codes! {
     PLUGIN_CONFLICT = "plugin-conflict", User, Never,
         "The target knows a transaction that is missing from the ledger, so the ledger is older than the target.",
         "Put the newest ledger back. Do not continue with a restored copy.";
+    DATA_LOST = "data-lost", Target, Never,
+        "The plugin reports that records are gone which its target had confirmed.",
+        "Mend the cause at the target. Then load the named records again, by hand or with `weir rewind`. A new start alone does not bring them back.";
+    PART_UNKNOWN = "part-unknown", User, Never,
+        "The target of a deferred sink may hold a part, and may have forgotten its key.",
+        "Look for the part's records at the target. Record the result with `weir resolve PIPELINE KEY --as committed` or `--as lost`, and start again.";
     PLUGIN_BROKEN = "plugin-broken", Plugin, Later,
         "The plugin reports a bug of its own.",
         "Report the error to the plugin's author, with the log lines.";

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use weir_protocol::{Code, Fault, Retry};
 
+use crate::codes;
+
 /// Whether the instance that a call failed in can be called again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -93,6 +95,12 @@ pub enum Cause {
     /// A repeat of this `send` would double some records.
     #[error("partly stored")]
     PartlyStored,
+    /// The target may hold the part of this `send`, and may have forgotten its key.
+    #[error("unknown")]
+    Unknown,
+    /// Records that the target has confirmed are gone.
+    #[error("data lost")]
+    DataLost,
 }
 
 /// A call of a plugin that did not work.
@@ -202,6 +210,11 @@ impl PluginError {
     /// `None` if the code says all that the sink knows.
     pub fn known_cause(&self) -> Option<Cause> {
         self.0.cause
+    }
+
+    /// Whether an operator must look at the target, so that not even a commit is retried.
+    pub fn ends_retries(&self) -> bool {
+        [codes::DATA_LOST, codes::PART_UNKNOWN].contains(&self.0.code)
     }
 
     /// Who has to act.

@@ -20,6 +20,6 @@ pub mod text;
 pub use batch::{Batch, BatchBuilder, Column, ColumnBuilder, Envelope, Format, Framing, HeaderColumns, Input};
 pub use error::{Call, Cause, InstanceState, PluginError};
 pub use sink::{
-    AbortAnswer, AbortCall, CommitCall, CommitFailure, CommitProblem, Committer, Description, Guarantee, Need, OpenRequest, OpenWriter,
-    Prepared, Profile, Rejection, Role, Sender, SenderInstance, SinkInstance, Writer,
+    AbortAnswer, AbortCall, Arrival, Bounds, CommitCall, CommitFailure, CommitProblem, Committer, Description, Guarantee, Need,
+    OpenRequest, OpenWriter, Prepared, Profile, Rejection, Role, SendCall, Sender, SenderInstance, SinkInstance, Size, Writer,
 };

@@ -1,6 +1,7 @@
 //! Sink instances by role. The types enforce the contract's order of calls: `begin` turns a writer
 //! into an open writer, and `precommit` turns it back. Each commit consumes a permit.
 
+mod bounds;
 mod profile;
 mod sender;
 
@@ -17,8 +18,9 @@ use crate::error::{Call, PluginError};
 use crate::schema::Schema;
 use crate::text::clean;
 
-pub use profile::{AbortAnswer, Description, Guarantee, Need, OpenRequest, Prepared, Profile, Rejection, Role};
-pub use sender::{PARTS_FORMAT, Sender, SenderInstance, with_wanted_columns};
+pub use bounds::{Bounds, Size};
+pub use profile::{AbortAnswer, Arrival, Description, Guarantee, Need, OpenRequest, Prepared, Profile, Rejection, Role};
+pub use sender::{PARTS_FORMAT, SendCall, Sender, SenderInstance, with_wanted_columns};
 
 /// Longest reason of a rejection, in bytes; the rest is cut. Reasons are kept in the ledger.
 pub const MAX_REASON_BYTES: usize = 1024;
@@ -29,6 +31,9 @@ pub const MAX_REASON_BYTES: usize = 1024;
 pub trait SinkInstance: Send {
     /// Shows the next `begin` the schemas that its transaction will have.
     fn announce(&mut self, _schemas: Vec<Arc<Schema>>) {}
+
+    /// Tells each later `begin` that its transaction is a repair.
+    fn announce_repairs(&mut self) {}
 
     /// Begins a transaction.
     async fn begin(&mut self, transaction: &Transaction) -> Result<(), PluginError>;
@@ -41,6 +46,11 @@ pub trait SinkInstance: Send {
 
     /// Makes it visible.
     async fn commit(&mut self, right: CommitCall<'_>) -> Result<Verdict, PluginError>;
+
+    /// Makes several transactions visible, if the profile offers that. Returns a verdict for each.
+    async fn commit_all(&mut self, _rights: &[CommitCall<'_>]) -> Result<Vec<Verdict>, PluginError> {
+        Err(self.misuse(Call::Commit, codes::WRONG_INSTANCE, "it has no joint commit".to_owned()))
+    }
 
     /// Ensures that the transaction never becomes visible.
     async fn abort(&mut self, right: AbortCall<'_>) -> Result<(), PluginError>;
@@ -138,6 +148,11 @@ impl Writer {
     /// See [`SinkInstance::announce`]. Calls add up.
     pub fn announce(&mut self, schemas: Vec<Arc<Schema>>) {
         self.instance.announce(schemas);
+    }
+
+    /// See [`SinkInstance::announce_repairs`].
+    pub fn announce_repairs(&mut self) {
+        self.instance.announce_repairs();
     }
 
     /// Begins a transaction. On an error, closes the instance before returning.
@@ -277,6 +292,15 @@ impl Committer {
         }
     }
 
+    /// Makes transactions of one epoch visible in one call. The caller keeps the permits, because any of them may need a retry.
+    pub async fn commit_all(&mut self, permits: &[CommitPermit]) -> Result<Vec<Verdict>, PluginError> {
+        if let Some(error) = permits.iter().find_map(|permit| self.refuse(permit)) {
+            return Err(error);
+        }
+        let rights: Vec<_> = permits.iter().map(CommitCall::by).collect();
+        self.instance.commit_all(&rights).await
+    }
+
     /// Makes sure that a transaction is not visible and never will be.
     pub async fn abort(&mut self, permit: &AbortPermit) -> Result<AbortAnswer, PluginError> {
         let transaction = permit.transaction();
@@ -314,6 +338,9 @@ impl Committer {
 
 /// Checks that the batch has the columns that the profile asks for.
 pub fn check_batch(instance: &dyn SinkInstance, batch: &Batch, profile: &Profile) -> Result<(), PluginError> {
+    if batch.has_gaps() && !profile.gaps {
+        return Err(instance.misuse(Call::Invoke, codes::PLUGIN_PROFILE, "only some of its writers ask for gaps".to_owned()));
+    }
     match missing_column(batch, profile) {
         Some(column) => {
             let message = format!("it asks for {column}, which these records do not have");

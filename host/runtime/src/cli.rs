@@ -26,6 +26,7 @@ mod reload;
 mod replay;
 mod resolve;
 mod rewind;
+mod rewrite;
 mod run;
 mod status;
 mod test;
@@ -112,6 +113,7 @@ async fn command(command: Command, output: Output, display: MultiProgress) -> Re
         Command::Checkpoint(args) => checkpoint::checkpoint(args, output).await,
         Command::Resolve(args) => resolve::resolve(args, output).await,
         Command::Replay(args) => replay::replay(args, output).await,
+        Command::Rewrite(args) => rewrite::rewrite(args, output).await,
         Command::Rekey(args) => resolve::rekey(args, output).await,
         Command::Close(args) => close::close(args, output).await,
         Command::Rewind(args) => rewind::set_pipeline_back(args, output).await,

@@ -17,7 +17,7 @@ use weir_pipeline::window::StateStore;
 use weir_pipeline::{Endpoints, Sink, dead_letters};
 use weir_protocol::{Lane, LedgerId, PipelineId, SinkId, SinkManifest};
 use weir_records::source::{Source, SourceError};
-use weir_records::{Call, Committer, Format, Guarantee, Input, OpenRequest, PluginError, Profile, Sender, Writer, codes};
+use weir_records::{Arrival, Call, Committer, Format, Guarantee, Input, OpenRequest, PluginError, Profile, Sender, Writer, codes};
 use weir_sources::SourceState;
 use weir_steps::{Inputs, Steps};
 
@@ -29,10 +29,6 @@ use crate::spool_folder::SpoolFolder;
 use crate::state_store::{StatePlace, Stores};
 
 const CONNECT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
-/// Tells a sink why its records have no order. wit/README.md describes it.
-const UNORDERED_VARIABLE: &str = "WEIR_UNORDERED";
-/// Tells it that they are replayed dead letters.
-const REPLAY_VARIABLE: &str = "WEIR_REPLAY";
 
 /// The sink plugins that the config names, loaded, by the stem of their file.
 pub(crate) type Plugins = BTreeMap<String, Plugin>;
@@ -78,7 +74,9 @@ impl Configured {
     pub(crate) fn replaying(&self, source: QueueSource) -> Option<Self> {
         let mut config = self.config.clone();
         config.sinks.retain(|id, _| *id == source.queue.sink);
-        config.sinks.values_mut().next()?.grants.env.insert(REPLAY_VARIABLE.to_owned(), "1".to_owned());
+        if config.sinks.is_empty() {
+            return None;
+        }
         let types = config.settings.steps.declared_for(&source.queue.sink);
         (config.settings.lanes, config.settings.steps) = (1, Steps { types, ..Steps::default() });
         Some(Self { id: source.queue.id.clone(), config, queue: Some(source), ..self.clone() })
@@ -113,6 +111,7 @@ impl Configured {
             lanes: self.config.settings.all_lanes(),
             takes_dead_letters,
             missing_order: self.missing_order().filter(|_| needs_order),
+            is_replay: self.queue.is_some() && !takes_dead_letters,
             has_warned: AtomicBool::new(false),
         })
     }
@@ -166,6 +165,7 @@ pub(crate) struct PluginSink {
     input: Input,
     lanes: u32,
     takes_dead_letters: bool,
+    is_replay: bool,
     missing_order: Option<String>,
     /// Whether an instance was told of the missing order.
     has_warned: AtomicBool,
@@ -181,12 +181,12 @@ impl PluginSink {
     /// The same, with the statements that records of these schemas would cause.
     pub(crate) async fn plan(&self, next: Vec<Arc<weir_records::schema::Schema>>) -> Result<(Profile, Vec<String>), PluginError> {
         let plugin = if next.is_empty() { self.plugin.clone() } else { self.plugin.with_schemas(next) };
-        let mut request = self.request(Lane(0));
+        let mut request = self.writer_request(Lane(0));
         // The first version of the contract promises names for CSV alone.
         if request.input.format != Format::Csv && self.plugin.inspection().contract == "0.1.0" {
             request.input.columns.clear();
         }
-        plugin.plan(&request, &self.writer_grants(), &self.config.limits).await
+        plugin.plan(&request, &self.config.grants, &self.config.limits).await
     }
 
     /// Gets the profile without any grants, so the plugin cannot reach its target.
@@ -227,12 +227,10 @@ impl PluginSink {
     }
 
     /// Only the first instance learns of a missing order, so that the sink warns once.
-    fn writer_grants(&self) -> Grants {
-        let mut grants = self.config.grants.clone();
-        if let Some(why) = self.missing_order.as_ref().filter(|_| !self.has_warned.swap(true, Ordering::Relaxed)) {
-            grants.env.insert(UNORDERED_VARIABLE.to_owned(), why.clone());
-        }
-        grants
+    fn writer_request(&self, lane: Lane) -> OpenRequest {
+        let mut request = self.request(lane);
+        request.arrival.unordered = self.missing_order.clone().filter(|_| !self.has_warned.swap(true, Ordering::Relaxed));
+        request
     }
 
     fn request(&self, lane: Lane) -> OpenRequest {
@@ -244,6 +242,7 @@ impl PluginSink {
             lanes: self.lanes.max(lane.0.saturating_add(1)),
             input: self.input.clone(),
             config_json: self.config.config_json.clone(),
+            arrival: Arrival { replay: self.is_replay, ..Arrival::default() },
         }
     }
 }
@@ -270,10 +269,6 @@ impl Sink for PluginSink {
         self.plugin.exports_timer()
     }
 
-    fn takes_gaps(&self) -> bool {
-        self.plugin.description().config_schema.get("x-weir-takes-gaps") == Some(&true.into())
-    }
-
     fn epoch_lock(&self, lane: Lane) -> Option<Arc<tokio::sync::Mutex<()>>> {
         let mut locks = self.epoch_locks.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         self.plugin.needs_ordered_epochs().then(|| locks.entry(lane).or_default().clone())
@@ -288,7 +283,7 @@ impl Sink for PluginSink {
     }
 
     async fn open_writer(&self, lane: Lane) -> Result<Writer, PluginError> {
-        self.plugin.open_writer(&self.request(lane), &self.writer_grants(), &self.config.limits).await
+        self.plugin.open_writer(&self.writer_request(lane), &self.config.grants, &self.config.limits).await
     }
 
     async fn try_address(&self, target: &str) -> Result<(), PluginError> {
@@ -327,7 +322,7 @@ impl DeferredSink for PluginSink {
     }
 
     async fn open_sender(&self) -> Result<Sender, PluginError> {
-        self.plugin.open_sender(&self.request(Lane(0)), &self.writer_grants(), &self.config.limits).await
+        self.plugin.open_sender(&self.writer_request(Lane(0)), &self.config.grants, &self.config.limits).await
     }
 }
 

@@ -18,7 +18,7 @@ mod sink;
 mod writing;
 
 use weir_pipeline::dead_letters;
-use weir_records::OpenRequest;
+use weir_records::{Arrival, OpenRequest};
 
 use crate::config::SinkConfig;
 use crate::config::worker::WorkerConfig;
@@ -42,13 +42,22 @@ impl Worker {
         let part = |sink: &weir_protocol::SinkId, config: &SinkConfig, input| {
             let (pipeline, config_json) = (open.pipeline.clone(), config.config_json.clone());
             WorkerSink::new(
-                OpenRequest { pipeline, sink: sink.clone(), lane: open.lane, lanes: open.lanes, input, config_json },
+                OpenRequest {
+                    pipeline,
+                    sink: sink.clone(),
+                    lane: open.lane,
+                    lanes: open.lanes,
+                    input,
+                    config_json,
+                    arrival: Arrival::default(),
+                },
                 config,
                 plugins,
             )
         };
         let [sink, of_letters] = &open.sinks;
         let mut first = part(sink, &config.sink, config.inputs.sinks.clone())?;
+        first.request.arrival.updates = config.updates;
         if config.steps.types.id() != 0 || config.source.as_ref().is_some_and(|(source, _)| source.converts()) {
             first.plugin = first.plugin.with_schemas(Vec::new());
         }

@@ -11,7 +11,7 @@ mod repeats;
 
 use weir_http_sender::Http;
 use weir_sdk::deferred::{DeferredSink, Part};
-use weir_sdk::error::Sign;
+use weir_sdk::error::Cause;
 use weir_sdk::{Error, Profile, Role, Setup};
 
 use catalogue::Catalogue;
@@ -72,7 +72,7 @@ impl DeferredSink for ClickHouse {
     }
 
     fn send(&mut self, key: &str, part: Part<'_>) -> Result<(), Error> {
-        let (mut inserter, fields) = self.ready_for(part).map_err(|error| error.with_sign(Sign::StoredNothing))?;
+        let (mut inserter, fields) = self.ready_for(part).map_err(|error| error.with_cause(Cause::StoredNothing))?;
         let (input, mut part) = (fields.respelled(part.input), part);
         part.input = &input;
         inserter.deliver(key, part)?;

@@ -74,7 +74,6 @@ const FRONT_ENDS_IN_ANY_CHOICE: usize = 6;
 // The numbers are the defaults of Doris's `label_num_threshold` and `streaming_label_keep_max_second`.
 #[schemars(extend("x-weir-checks-replay" = true))]
 #[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "http": ["/fe", "/be", "/addresses"] }))]
-#[schemars(extend("x-weir-takes-gaps" = true))]
 #[schemars(extend("x-weir-first-config" = { "fe": ["http://localhost:8030"], "database": "shop", "table": "NAME", "user": "root" }))]
 #[schemars(extend("x-weir-shared-labels" = {
     "scope": "^doris://([^.]*)[.].*@(.*)$",

@@ -4,7 +4,7 @@ use weir_sdk::error::{broken, refused};
 use weir_sdk::http::Transport;
 use weir_sdk::schema::{self, Respelled};
 use weir_sdk::table::ddl::Follower;
-use weir_sdk::{Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict};
+use weir_sdk::{Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes};
 
 use crate::client::Client;
 use crate::config::{Config, Raw};
@@ -67,6 +67,10 @@ impl<T: Transport> weir_sdk::Sink for Sink<T> {
     /// Dropping a load cuts it off.
     type Open = Load<T::Upload>;
     type Error = Error;
+
+    fn wishes(&self) -> Wishes {
+        Wishes::default().gaps()
+    }
 
     fn begin(&mut self, transaction: &Transaction) -> Result<Self::Open, Error> {
         let deadline = self.client.start_call();

@@ -131,7 +131,7 @@ impl Table {
             };
             return Err(refused(format!("{who} needs the columns of the table {table}; grant the user SELECT on it")));
         }
-        if self.keeps_duplicates && std::env::var_os("WEIR_UPDATES").is_some() {
+        if self.keeps_duplicates && weir_sdk::context::has_updates() {
             return Err(refused(format!(
                 "{table} would keep every version of a row; use a table with a UNIQUE KEY, or set the option `updates` to false"
             )));

@@ -34,7 +34,6 @@ pub struct Config {
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "folder": "directory" }))]
-#[schemars(extend("x-weir-takes-gaps" = true))]
 #[schemars(extend("x-weir-first-config" = { "directory": "./out", "prefix": "NAME" }))]
 #[schemars(title = "Config of the file sink", extend("x-weir-needs-fields" = { "format": "parquet" }))]
 #[schemars(extend("x-weir-dated-names" = { "template": "prefix", "time": "time_field", "zone": "zone" }))]

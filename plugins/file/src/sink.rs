@@ -3,7 +3,7 @@
 use std::time::SystemTime;
 
 use weir_sdk::files::{Compression, lines};
-use weir_sdk::{Batch, Format, Input, Prepared, Rejection, Role, Timer, Transaction, Verdict};
+use weir_sdk::{Batch, Format, Input, Prepared, Rejection, Role, Timer, Transaction, Verdict, Wishes};
 
 use crate::config::Config;
 use crate::error::Error;
@@ -118,6 +118,10 @@ impl<F: Folder> Sink<F> {
 impl<F: Folder> weir_sdk::Sink for Sink<F> {
     type Open = Open<F>;
     type Error = Error;
+
+    fn wishes(&self) -> Wishes {
+        Wishes::default().gaps()
+    }
 
     fn begin(&mut self, transaction: &Transaction) -> Result<Self::Open, Error> {
         let label = parse(&transaction.label)?;

@@ -23,7 +23,7 @@ const FILE_BYTES: u64 = 512 << 20;
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "Apache Iceberg sink", transform = only_keys_of_tables)]
-#[schemars(extend("x-weir-checks-config" = true, "x-weir-takes-gaps" = true, "x-weir-needs-fields" = true, "x-weir-reach" = {
+#[schemars(extend("x-weir-checks-config" = true, "x-weir-needs-fields" = true, "x-weir-reach" = {
     "http": ["/catalog", "/endpoint", "/login/token_url", "/credentials/sts", "/credentials/url", "/credentials/instance_url"],
     "files": ["/login/token_file", "/credentials/file", "/credentials/token_file"],
 }))]

@@ -2,7 +2,7 @@
 
 use weir_s3::Call;
 use weir_s3_link::Platform;
-use weir_sdk::error::conflict;
+use weir_sdk::error::{Cause, conflict, refused};
 use weir_sdk::{Error, Transaction, Verdict, info};
 
 use crate::handle::Handle;
@@ -35,12 +35,11 @@ pub(crate) fn commit(
     let (labels, mut whole): (Vec<_>, _) = (all.iter().map(|(_, handle)| &*handle.label).collect(), vec![None; all.len()]);
     lake.contend(|lake| {
         let (table, mut verdicts, mut endings) = (lake.load(&labels)?, Vec::new(), Vec::new());
-        for label in confirmed.take_forgotten(&table) {
-            info!(
-                "data loss: the catalog has confirmed the commit of {label}, but {} lacks it; use a catalog that checks and commits in \
-                 one step, and load those records again",
-                lake.catalog
-            );
+        if let forgotten @ [_, ..] = &*confirmed.take_forgotten(&table) {
+            let lost = refused(format!("the catalog has confirmed the commit of {}, but {} lacks it", forgotten.join(", "), lake.catalog));
+            return Err(lost
+                .with_cause(Cause::DataLost)
+                .with_advice("use a catalog that checks and commits in one step, and load those records again"));
         }
         for ((transaction, handle @ Handle { label, birth, .. }), whole) in all.iter().zip(&mut whole) {
             verdicts.push(match table.outcome(label).filter(|_| table.uuid == birth.table) {

@@ -2,7 +2,7 @@
 
 use weir_s3_link::{Link, Platform};
 use weir_sdk::error::broken;
-use weir_sdk::{Batch, Error, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict};
+use weir_sdk::{Batch, Error, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes};
 
 use crate::config::{Config, Raw};
 use crate::handle::Handle;
@@ -35,6 +35,10 @@ impl<P: Platform> Sink<P> {
 impl<P: Platform> weir_sdk::Sink for Sink<P> {
     type Open = Open;
     type Error = Error;
+
+    fn wishes(&self) -> Wishes {
+        Wishes::default().gaps()
+    }
 
     fn begin(&mut self, transaction: &Transaction) -> Result<Open, Error> {
         self.lake.link.start_call();

@@ -17,7 +17,6 @@ use weir_sdk::error::refused;
     "tcp": ["/brokers", "/sasl/token_url", "/sasl/aws/credentials/sts", "/sasl/aws/credentials/url", "/sasl/aws/credentials/instance_url"],
     "files": ["/sasl/token_file", "/sasl/aws/credentials/file", "/sasl/aws/credentials/token_file"],
 }))]
-#[schemars(extend("x-weir-takes-gaps" = true))]
 #[schemars(extend("x-weir-first-config" = { "brokers": ["localhost:9092"], "topic": "copy" }))]
 #[schemars(extend("x-weir-kafka-output" = { "brokers": "brokers", "topic": "topic", "topic_field": "topic_field" }))]
 pub(crate) struct Config {

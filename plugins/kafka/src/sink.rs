@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use weir_sdk::{Batch, Error, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict};
+use weir_sdk::{Batch, Error, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes};
 
 use crate::config::{Config, Timestamp};
 use crate::error::classify;
@@ -69,6 +69,10 @@ impl Sink {
 impl weir_sdk::Sink for Sink {
     type Open = (Box<Open>, Router);
     type Error = Error;
+
+    fn wishes(&self) -> Wishes {
+        Wishes::default().gaps()
+    }
 
     fn begin(&mut self, transaction: &Transaction) -> Result<Self::Open, Error> {
         self.client.allow(self.patience);

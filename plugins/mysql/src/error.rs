@@ -1,6 +1,7 @@
 //! Sorts the server's errors by SQLSTATE and number. The source is the "Server Error Message Reference"
 //! of MySQL.
 
+use weir_sdk::error::Cause;
 use weir_sdk::{Error, ErrorKind};
 
 pub(crate) const ACCESS_DENIED: u16 = 1045;
@@ -32,10 +33,12 @@ const OF_THE_OPERATOR: [u16; 9] = [1130, 1095, 1364, 3750, 1820, 1862, 3118, 415
 /// A login has too many connections or queries. Their SQLSTATE says that it lacks a right.
 const OF_A_QUOTA: [u16; 2] = [1203, 1226];
 
+/// A transaction exceeds `max_binlog_cache_size`.
+const LOG_CACHE_FULL: u16 = 1197;
 /// A full disk, table, memory, cache or log, a damaged table, and a server that takes no writes. A large row may
 /// meet these alone.
 const OF_THE_SERVER: [u16; 20] =
-    [3, 5, 1021, 1026, 1030, 1034, 1041, 1114, 1194, 1197, 1206, READ_ONLY, 1534, 1598, 1705, 1712, 1836, 3019, 3170, 3675];
+    [3, 5, 1021, 1026, 1030, 1034, 1041, 1114, 1194, LOG_CACHE_FULL, 1206, READ_ONLY, 1534, 1598, 1705, 1712, 1836, 3019, 3170, 3675];
 
 pub(crate) struct ServerError {
     pub(crate) number: u16,
@@ -83,13 +86,14 @@ impl From<ServerError> for Error {
     fn from(error: ServerError) -> Self {
         let is_final = error.blames_a_row() || error.is_in(&["28", "42"]) || OF_THE_OPERATOR.contains(&error.number);
         let kind = if is_final && !OF_A_QUOTA.contains(&error.number) { ErrorKind::Refused } else { ErrorKind::Unavailable };
-        Self::new(kind, error.words).with_code(error.number)
+        let converted = Self::new(kind, error.words).with_code(error.number);
+        if error.number == LOG_CACHE_FULL { converted.with_cause(Cause::EpochTooLarge) } else { converted }
     }
 }
 
 /// Whether the server answered with one of these errors.
 pub(crate) fn is(error: &Error, numbers: &[u16]) -> bool {
-    error.code.parse().is_ok_and(|number| numbers.contains(&number))
+    error.target_code().parse().is_ok_and(|number| numbers.contains(&number))
 }
 
 #[cfg(test)]

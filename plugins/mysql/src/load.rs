@@ -6,7 +6,7 @@
 use std::ops::Range;
 use std::rc::Rc;
 
-use weir_sdk::error::{Sign, refused, unavailable};
+use weir_sdk::error::{Cause, refused, unavailable};
 use weir_sdk::schema::Schema;
 use weir_sdk::table::Gaps;
 use weir_sdk::table::search::{Deadline, Refusal, search};
@@ -159,7 +159,7 @@ impl Statements {
                 error.reason()
             }
             Err(error) if [LOCK_TIMEOUT, DEADLOCK].contains(&error.number) => {
-                return Err(Error::from(error).with_sign(Sign::LockConflict).with_advice(LOCKED));
+                return Err(Error::from(error).with_cause(Cause::LockConflict).with_advice(LOCKED));
             }
             Err(error) if error.number == COUNTER_ENDED => return Err(refused(NO_NUMBERS).with_code(COUNTER_ENDED)),
             // The savepoint is gone if the error has ended the transaction.

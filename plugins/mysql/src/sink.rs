@@ -8,7 +8,7 @@ use weir_sdk::schema::{self, Respelled};
 use weir_sdk::table::ddl::Follower;
 use weir_sdk::table::labels::{Cleaning, read_handle};
 use weir_sdk::table::search::{Deadline, careful_ms};
-use weir_sdk::{Batch, Error, ErrorKind, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict};
+use weir_sdk::{Batch, Error, ErrorKind, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes};
 
 use crate::config::Config;
 use crate::error::{self, LOCK_TIMEOUT, READ_ONLY};
@@ -124,6 +124,10 @@ fn prepare_xa(db: &mut Session, config: &Config, table: &Table, label: &str) -> 
 impl weir_sdk::Sink for Sink {
     type Open = (Loader, Handle);
     type Error = Error;
+
+    fn wishes(&self) -> Wishes {
+        Wishes::default().gaps()
+    }
 
     fn begin(&mut self, Transaction { label, .. }: &Transaction) -> Result<Self::Open, Error> {
         if let Some(follower) = self.follower.as_mut().filter(|follower| !follower.is_ready()) {

@@ -2,7 +2,7 @@
 //! between many gaps share a COPY.
 
 use postgres_protocol::message::frontend;
-use weir_sdk::error::{Sign, broken, unavailable};
+use weir_sdk::error::{Cause, broken, unavailable};
 use weir_sdk::schema::Schema;
 use weir_sdk::table::search::{Deadline, Refusal, search};
 use weir_sdk::table::{Converter, Gaps, Mode};
@@ -239,7 +239,7 @@ impl Stream {
             Ok(_) => Refusal { line: None, reason: "a trigger of the table skipped the row".into() },
             Err(error) if error.blames_a_row() => Refusal { line: error.line(&self.table), reason: error.reason(&self.table) },
             Err(error) if [LOCK_TIMEOUT, DEADLOCK].contains(&&*error.code) => {
-                return Err(Error::from(error).with_sign(Sign::LockConflict).with_advice(LOCKED));
+                return Err(Error::from(error).with_cause(Cause::LockConflict).with_advice(LOCKED));
             }
             Err(error) => return Err(error.into()),
         };

@@ -7,7 +7,7 @@ use weir_sdk::table::Mode;
 use weir_sdk::table::ddl::Follower;
 use weir_sdk::table::labels::Cleaning;
 use weir_sdk::table::search::{Deadline, careful_ms};
-use weir_sdk::{Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict};
+use weir_sdk::{Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes};
 
 use crate::config::Config;
 use crate::connection::Connection;
@@ -77,6 +77,10 @@ impl Sink {
 impl weir_sdk::Sink for Sink {
     type Open = (Loader, Handle);
     type Error = Error;
+
+    fn wishes(&self) -> Wishes {
+        Wishes::default().gaps()
+    }
 
     fn begin(&mut self, Transaction { label, .. }: &Transaction) -> Result<Self::Open, Error> {
         if let Some(follower) = self.follower.as_mut().filter(|follower| !follower.is_ready()) {

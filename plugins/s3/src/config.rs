@@ -21,7 +21,6 @@ const LONGEST_NAME_BYTES: usize = 640;
     "bucket": true, "http": ["/credentials/sts", "/credentials/url", "/credentials/instance_url"],
     "files": ["/credentials/file", "/credentials/token_file"],
 }))]
-#[schemars(extend("x-weir-takes-gaps" = true))]
 #[schemars(extend("x-weir-first-config" = {
     "url": "s3://your-bucket", "region": "eu-west-1", "prefix": "NAME",
     "credentials": { "file": "${HOME}/.aws/credentials" },

@@ -2,7 +2,7 @@
 
 use weir_s3_link::{Files, Limits, Link, Platform};
 use weir_sdk::files::{Settings, Writer};
-use weir_sdk::{Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, warn};
+use weir_sdk::{Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes, warn};
 
 use crate::bucket::Bucket;
 use crate::config::{Config, Raw};
@@ -60,6 +60,10 @@ impl<P: Platform> Sink<P> {
 impl<P: Platform> weir_sdk::Sink for Sink<P> {
     type Open = Open<P>;
     type Error = Error;
+
+    fn wishes(&self) -> Wishes {
+        Wishes::default().gaps()
+    }
 
     fn begin(&mut self, Transaction { label, .. }: &Transaction) -> Result<Open<P>, Error> {
         self.bucket.link.start_call();

@@ -8,7 +8,7 @@ use crate::{Column, Error, Framing, HeaderColumns, RecordBatch, Rejection};
 /// Records of one split. The profile says which optional columns are filled.
 #[derive(Debug, Clone, Copy)]
 pub struct Batch<'a> {
-    /// `(split, first + index)` names a record for ever.
+    /// With its [number](Batch::number), it names a record for ever.
     pub split: &'a str,
     /// The number of the first record in its split.
     pub first: u64,
@@ -49,6 +49,11 @@ impl<'a> Batch<'a> {
     pub fn values(self) -> Result<impl ExactSizeIterator<Item = (u32, Option<&'a [u8]>)>, Error> {
         self.check_ends()?;
         Ok((0..self.count).map(move |index| (index, self.value(index))))
+    }
+
+    /// A record's number in its split. That is `first + index`, unless the sink has asked for [gaps](crate::Wishes::gaps).
+    pub fn number(&self, index: u32) -> u64 {
+        crate::context::number(self.first, index)
     }
 
     /// Fails unless each value has its end. Set `ends` in the profile to get them.
@@ -122,6 +127,15 @@ fn cell<'a>(bytes: &'a [u8], ends: &[u32], absent: &[u32], index: usize) -> Opti
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn records_behind_gaps_have_their_own_numbers() {
+        let batch = Batch { first: 4, count: 3, ..Batch::EMPTY };
+        assert_eq!([0, 1, 2].map(|index| batch.number(index)), [4, 5, 6]);
+        crate::context::set(|context| context.numbers = vec![4, 9, u64::MAX]);
+        assert_eq!([0, 1, 2].map(|index| batch.number(index)), [4, 9, u64::MAX]);
+        assert_eq!(Batch { first: 9, count: 2, ..batch }.number(1), u64::MAX);
+    }
 
     #[test]
     fn values_tell_null_from_empty_and_need_their_ends() {

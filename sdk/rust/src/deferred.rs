@@ -8,7 +8,7 @@ mod tests;
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
-use crate::{Error, Profile, Setup, config};
+use crate::{Error, Profile, Setup, Wishes, config};
 
 pub use part::{Part, Record};
 
@@ -36,6 +36,11 @@ pub trait DeferredSink: Sized {
     /// limit a part. If the target forgets keys, set `labels_kept_s`.
     fn profile(&self, default: Profile) -> Profile {
         default
+    }
+
+    /// Override it to ask for large parts.
+    fn wishes(&self) -> Wishes {
+        Wishes::default()
     }
 
     /// Succeeds only when the target holds the whole part durably, from this call or from an earlier

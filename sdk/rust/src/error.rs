@@ -1,11 +1,15 @@
 //! Creates the contract's errors. The kind says who must act. Keep credentials out of messages.
 
+mod cause;
 #[cfg(feature = "patterns")]
 mod convert;
+mod sign;
 
 use std::fmt::Display;
 
+pub use crate::export::wit::Cause;
 use crate::{Error, ErrorKind};
+pub use sign::Sign;
 
 /// The target is unreachable or temporarily failing. The host retries.
 pub fn unavailable(message: impl Display) -> Error {
@@ -32,37 +36,7 @@ pub fn broken(message: impl Display) -> Error {
     Error::new(ErrorKind::Broken, message)
 }
 
-/// Tells the host more about an error than its kind.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sign {
-    /// A deadlock, or a long wait for a lock. If it repeats, the host goes on with one lane.
-    LockConflict,
-    /// The host writes the records again, in shorter epochs.
-    EpochTooLarge,
-    /// This `send` has certainly stored no record. With `bad_data`, the host may split the part.
-    StoredNothing,
-    /// With `bad_data`: a repeat of this `send` would double some records.
-    PartlyStored,
-    /// The target must change for this batch's schema. The host settles its transactions, and shows the schema in each next `begin`.
-    NewColumns,
-    /// This `send` may have arrived. The host keeps the instance for the repeat.
-    AnswerLost,
-}
-
 impl Error {
-    /// Call it last, because the sign must begin the message.
-    pub fn with_sign(self, sign: Sign) -> Self {
-        let words = match sign {
-            Sign::LockConflict => "lock conflict",
-            Sign::EpochTooLarge => "epoch too large",
-            Sign::StoredNothing => "stored nothing",
-            Sign::PartlyStored => "partly stored",
-            Sign::NewColumns => "new columns",
-            Sign::AnswerLost => "answer lost",
-        };
-        Self { message: format!("{words}: {}", self.message), ..self }
-    }
-
     /// Has no code, and leaves the time of a retry to the host.
     pub fn new(kind: ErrorKind, message: impl Display) -> Self {
         Self { kind, message: message.to_string(), code: String::new(), retry_after_ms: 0 }
@@ -70,7 +44,7 @@ impl Error {
 
     /// Adds the target's own code, such as a SQLSTATE or an HTTP status.
     pub fn with_code(self, code: impl Display) -> Self {
-        Self { code: code.to_string(), ..self }
+        Self { code: cause::join(&code.to_string(), self.known_cause()), ..self }
     }
 
     /// Appends what the operator should do.
@@ -80,6 +54,7 @@ impl Error {
 
     /// Prefixes the message with the failed operation.
     pub fn while_doing(self, what: &str) -> Self {
-        Self { message: format!("{what}: {}", self.message), ..self }
+        let (sign, rest) = sign::split(&self.message);
+        Self { message: format!("{sign}{what}: {rest}"), ..self }
     }
 }

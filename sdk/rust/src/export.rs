@@ -1,5 +1,6 @@
 //! The component's exports. Only the macro uses the public items of this module.
 
+mod convert;
 #[cfg(feature = "patterns")]
 pub mod deferred;
 
@@ -9,12 +10,13 @@ use std::thread::LocalKey;
 use schemars::JsonSchema;
 
 use crate::error::broken;
-use crate::{About, Error, Instance, Plugin, Profile, Setup, Sink, config};
-pub use sink::weir::sink::types::{Description, Need};
+use crate::{About, Error, Instance, Plugin, Profile, RecordBatch, Rejection, Setup, Sink, Transaction, Verdict, Wishes, config, context};
+pub use sink::exports::weir::sink::joint;
+pub use sink::weir::sink::types::{self as wit, Description, Need};
 
 #[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated")]
 pub mod sink {
-    wit_bindgen::generate!({ path: "../../wit/sink/since-v0.2.0", world: "plugin", pub_export_macro: true, additional_derives: [PartialEq, Eq] });
+    wit_bindgen::generate!({ path: "../../wit/sink/since-v0.3.0", world: "joint-plugin", pub_export_macro: true, additional_derives: [PartialEq, Eq] });
 }
 
 #[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated")]
@@ -49,11 +51,16 @@ macro_rules! export {
                 fn describe() -> $crate::export::Description {
                     $crate::export::deferred::describe::<$sink>(env!("CARGO_PKG_VERSION"))
                 }
-                fn open(setup: $crate::Setup) -> Result<$crate::Profile, $crate::Error> {
-                    $crate::export::deferred::open(&INSTANCE, &setup)
+                fn open(setup: $crate::export::wit::Setup) -> Result<$crate::export::wit::Profile, $crate::export::wit::Error> {
+                    $crate::export::deferred::open(&INSTANCE, setup)
                 }
-                fn send(key: String, input: $crate::Input, part: Vec<$crate::RecordBatch>) -> Result<(), $crate::Error> {
-                    $crate::export::deferred::send(&INSTANCE, &key, &input, &part)
+                fn send(
+                    key: String,
+                    input: $crate::Input,
+                    part: Vec<$crate::export::wit::RecordBatch>,
+                    sent_before_s: Option<u32>,
+                ) -> Result<(), $crate::export::wit::Error> {
+                    $crate::export::deferred::send(&INSTANCE, &key, &input, part, sent_before_s)
                 }
             }
             $crate::export::deferred::bindings::export!(WeirExports with_types_in $crate::export::deferred::bindings);
@@ -76,23 +83,28 @@ macro_rules! export {
                 fn describe() -> $crate::export::Description {
                     $crate::export::describe::<$sink>(env!("CARGO_PKG_VERSION"))
                 }
-                fn open(setup: $crate::Setup) -> Result<$crate::Profile, $crate::Error> {
-                    $crate::export::open(&$slot, &setup)
+                fn open(setup: $crate::export::wit::Setup) -> Result<$crate::export::wit::Profile, $crate::export::wit::Error> {
+                    $crate::export::open(&$slot, setup)
                 }
-                fn begin(transaction: $crate::Transaction) -> Result<(), $crate::Error> {
-                    $crate::export::call(&$slot, |sink| sink.begin(transaction))
+                fn begin(transaction: $crate::Transaction, repair: bool) -> Result<(), $crate::export::wit::Error> {
+                    $crate::export::begin(&$slot, transaction, repair)
                 }
-                fn invoke(label: String, batch: $crate::RecordBatch) -> Result<Vec<$crate::Rejection>, $crate::Error> {
-                    $crate::export::call(&$slot, |sink| sink.invoke(&label, &batch))
+                fn invoke(label: String, batch: $crate::export::wit::RecordBatch) -> Result<Vec<$crate::Rejection>, $crate::export::wit::Error> {
+                    $crate::export::invoke(&$slot, &label, batch)
                 }
-                fn precommit(label: String) -> Result<$crate::Prepared, $crate::Error> {
+                fn precommit(label: String) -> Result<$crate::Prepared, $crate::export::wit::Error> {
                     $crate::export::call(&$slot, |sink| sink.precommit(&label))
                 }
-                fn commit(transaction: $crate::Transaction, handle: Vec<u8>) -> Result<$crate::Verdict, $crate::Error> {
+                fn commit(transaction: $crate::Transaction, handle: Vec<u8>) -> Result<$crate::Verdict, $crate::export::wit::Error> {
                     $crate::export::call(&$slot, |sink| sink.commit(transaction, &handle))
                 }
-                fn abort(transaction: $crate::Transaction) -> Result<(), $crate::Error> {
+                fn abort(transaction: $crate::Transaction) -> Result<(), $crate::export::wit::Error> {
                     $crate::export::call(&$slot, |sink| sink.abort(transaction))
+                }
+            }
+            impl $crate::export::joint::Guest for $exports {
+                fn commit_all(all: Vec<$crate::export::joint::Decided>) -> Result<Vec<$crate::Verdict>, $crate::export::wit::Error> {
+                    $crate::export::commit_all(&$slot, all)
                 }
             }
             $crate::export::sink::export!($exports with_types_in $crate::export::sink);
@@ -121,19 +133,42 @@ fn description<C: JsonSchema>(about: &About, version: &str) -> Description {
     }
 }
 
-pub fn open<P: Plugin>(slot: &'static Slot<P>, setup: &Setup) -> Result<Profile, Error> {
-    open_once(slot, || Instance::<P>::open(setup).map_err(Into::into))
+pub fn open<P: Plugin>(slot: &'static Slot<P>, setup: wit::Setup) -> Result<wit::Profile, wit::Error> {
+    open_once(slot, setup, |setup| Instance::<P>::open(setup).map_err(Into::into), Instance::wishes).map_err(convert::error)
 }
 
-fn open_once<T>(slot: &'static LocalKey<RefCell<Option<T>>>, open: impl FnOnce() -> Result<(T, Profile), Error>) -> Result<Profile, Error> {
+fn open_once<T>(
+    slot: &'static LocalKey<RefCell<Option<T>>>,
+    setup: wit::Setup,
+    open: impl FnOnce(&Setup) -> Result<(T, Profile), Error>,
+    wishes: fn(&T) -> Wishes,
+) -> Result<wit::Profile, Error> {
     if slot.with_borrow(Option::is_some) {
         return Err(broken("open was called twice"));
     }
-    let (instance, profile) = open()?;
+    let (instance, profile) = open(&convert::setup(setup))?;
+    let profile = convert::profile(profile, wishes(&instance));
     slot.set(Some(instance));
     Ok(profile)
 }
 
-pub fn call<S: Sink, T>(slot: &'static Slot<S>, function: impl FnOnce(&mut Instance<S>) -> Result<T, S::Error>) -> Result<T, Error> {
-    slot.with_borrow_mut(|instance| function(instance.as_mut().ok_or_else(|| broken("open was not called"))?).map_err(Into::into))
+pub fn begin<S: Sink>(slot: &'static Slot<S>, transaction: Transaction, repair: bool) -> Result<(), wit::Error> {
+    context::set(|context| context.repair = repair);
+    call(slot, |sink| sink.begin(transaction))
+}
+
+pub fn invoke<S: Sink>(slot: &'static Slot<S>, label: &str, mut batch: wit::RecordBatch) -> Result<Vec<Rejection>, wit::Error> {
+    context::set(|context| context.numbers = std::mem::take(&mut batch.numbers));
+    let batch: RecordBatch = convert::batch(batch);
+    call(slot, |sink| sink.invoke(label, &batch))
+}
+
+pub fn commit_all<S: Sink>(slot: &'static Slot<S>, all: Vec<joint::Decided>) -> Result<Vec<Verdict>, wit::Error> {
+    let all: Vec<_> = all.into_iter().map(|decided| (decided.transaction, decided.handle)).collect();
+    call(slot, |sink| sink.commit_all(&all))
+}
+
+pub fn call<S: Sink, T>(slot: &'static Slot<S>, function: impl FnOnce(&mut Instance<S>) -> Result<T, S::Error>) -> Result<T, wit::Error> {
+    let call = |instance: &mut Option<_>| function(instance.as_mut().ok_or_else(|| broken("open was not called"))?).map_err(Into::into);
+    slot.with_borrow_mut(call).map_err(convert::error)
 }

@@ -84,6 +84,11 @@ pub enum TransportError {
 }
 
 impl TransportError {
+    /// Whether the server answered before it had the whole request.
+    pub fn is_early_answer(&self) -> bool {
+        matches!(self, Self::Broken { why, .. } if why == WasiClient::TOO_EARLY)
+    }
+
     /// Whether the server certainly has not seen the request.
     pub fn nothing_sent(&self) -> bool {
         match self {

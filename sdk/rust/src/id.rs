@@ -35,7 +35,7 @@ impl fmt::Display for Id<'_> {
 impl<'a> Batch<'a> {
     /// The id of the record at `index`.
     pub fn id(&self, index: u32) -> Id<'a> {
-        Id { split: self.split, number: self.first + u64::from(index) }
+        Id { split: self.split, number: self.number(index) }
     }
 }
 

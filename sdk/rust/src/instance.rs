@@ -1,7 +1,7 @@
 //! Holds the open transaction between calls, and refuses calls that the contract forbids.
 
 use crate::error::broken;
-use crate::{Batch, Error, Plugin, Prepared, Profile, Rejection, Role, Setup, Sink, Timer, Transaction, Verdict};
+use crate::{Batch, Error, Plugin, Prepared, Profile, Rejection, Role, Setup, Sink, Timer, Transaction, Verdict, Wishes};
 
 /// A sink as the host calls it. Native tests can call it in the same way.
 pub struct Instance<S: Sink> {
@@ -56,6 +56,16 @@ impl<S: Sink> Instance<S> {
     /// Works in any role, so that a test needs only one instance.
     pub fn commit(&mut self, transaction: impl Into<Transaction>, handle: &[u8]) -> Result<Verdict, S::Error> {
         self.sink.commit(&transaction.into(), handle)
+    }
+
+    /// See [`Sink::commit_all`].
+    pub fn commit_all(&mut self, all: &[(Transaction, Vec<u8>)]) -> Result<Vec<Verdict>, S::Error> {
+        self.sink.commit_all(all)
+    }
+
+    /// See [`Sink::wishes`].
+    pub fn wishes(&self) -> Wishes {
+        self.sink.wishes()
     }
 
     /// Drops the transaction first, if it is open here.

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
-use crate::{About, Batch, Error, Guarantee, Plugin, Prepared, Profile, Rejection, Setup, Sink, Transaction, Verdict};
+use crate::{About, Batch, Error, Guarantee, Plugin, Prepared, Profile, Rejection, Setup, Sink, Transaction, Verdict, Wishes};
 
 /// An idempotent sink. Export it with `export!(Keyed<MySink>)`. Its records show before the
 /// host's decision, and the target's triggers see repeats.
@@ -28,6 +28,11 @@ pub trait KeyedSink: Sized {
     /// Override it to ask for keys, timestamps, headers or smaller batches.
     fn profile(&self, default: Profile) -> Profile {
         default
+    }
+
+    /// Override it to ask for gaps, or to bound a transaction.
+    fn wishes(&self) -> Wishes {
+        Wishes::default()
     }
 
     /// Stores each record under [its id](Batch::id), and returns the records that the target can
@@ -60,6 +65,10 @@ impl<S: KeyedSink> Sink for Keyed<S> {
     /// The number of stored records.
     type Open = u64;
     type Error = Error;
+
+    fn wishes(&self) -> Wishes {
+        self.0.wishes()
+    }
 
     fn begin(&mut self, _: &Transaction) -> Result<u64, Error> {
         Ok(0)

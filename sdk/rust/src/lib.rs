@@ -2,6 +2,7 @@
 
 mod batch;
 pub mod config;
+pub mod context;
 pub mod csv;
 #[cfg(feature = "patterns")]
 pub mod deferred;
@@ -31,13 +32,16 @@ pub mod table;
 pub mod tcp;
 #[cfg(feature = "patterns")]
 pub mod testing;
+mod types;
+mod wishes;
 
 pub use batch::Batch;
 pub use export::sink::weir::sink::types::{
-    Column, Error, ErrorKind, Format, Framing, Guarantee, HeaderColumns, Input, Prepared, Profile, RecordBatch, Rejection, Role, Setup,
-    Transaction, Verdict,
+    Column, ErrorKind, Format, Framing, Guarantee, HeaderColumns, Input, Prepared, Rejection, Role, Transaction, Verdict,
 };
 pub use instance::Instance;
 pub use simple::SimpleSink;
 pub use sink::{About, Plugin, Sink, Timer};
+pub use types::{Error, Profile, RecordBatch, Setup};
 pub use weir_formats as formats;
+pub use wishes::Wishes;

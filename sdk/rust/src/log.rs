@@ -15,7 +15,7 @@ macro_rules! warn {
 /// Warns if the host cannot keep the changes of a key in order. A sink that writes by key calls it
 /// once in each writer and probe. `target` names the table, such as `table shop.items`.
 pub fn warn_if_unordered(target: &str) {
-    if let Ok(why) = std::env::var("WEIR_UNORDERED") {
+    if let Some(why) = crate::context::unordered() {
         warn!("{target} keeps the last record of each key, but records arrive in no fixed order, so an older value can win: {why}");
     }
 }

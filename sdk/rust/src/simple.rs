@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
-use crate::{About, Batch, Error, Guarantee, Plugin, Prepared, Profile, Rejection, Setup, Sink, Transaction, Verdict};
+use crate::{About, Batch, Error, Guarantee, Plugin, Prepared, Profile, Rejection, Setup, Sink, Transaction, Verdict, Wishes};
 
 /// A sink for a target without transactions. It delivers at least once: after a failure, the host
 /// writes the records since the last checkpoint again. Every such type is a [`Plugin`].
@@ -33,6 +33,11 @@ pub trait SimpleSink: Sized {
     fn profile(&self) -> Profile {
         Profile { ends: true, ..Profile::new(Self::NAME.into()) }
     }
+
+    /// Override it to ask for gaps, or to bound a transaction.
+    fn wishes(&self) -> Wishes {
+        Wishes::default()
+    }
 }
 
 impl<S: SimpleSink> Plugin for S {
@@ -57,6 +62,10 @@ impl<S: SimpleSink> Sink for S {
     /// The number of written records.
     type Open = u64;
     type Error = Error;
+
+    fn wishes(&self) -> Wishes {
+        SimpleSink::wishes(self)
+    }
 
     fn begin(&mut self, _: &Transaction) -> Result<u64, Error> {
         Ok(0)

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
-use crate::{Batch, Error, Guarantee, Prepared, Profile, Rejection, Setup, Transaction, Verdict, config};
+use crate::{Batch, Error, Guarantee, Prepared, Profile, Rejection, Setup, Transaction, Verdict, Wishes, config};
 
 /// The transactions of an opened sink. [`Instance`](crate::Instance) checks the order of the calls.
 pub trait Sink {
@@ -27,6 +27,17 @@ pub trait Sink {
     /// Makes sure that the records never become visible. An unknown label is a success, and a
     /// committed one is a conflict.
     fn abort(&mut self, transaction: &Transaction) -> Result<(), Self::Error>;
+
+    /// Override it to ask for gaps, or to bound a transaction.
+    fn wishes(&self) -> Wishes {
+        Wishes::default()
+    }
+
+    /// Commits transactions of one epoch, and returns their verdicts in order. It needs [`Wishes::joint_commit`].
+    /// It may run again with any subset, and after single commits.
+    fn commit_all(&mut self, all: &[(Transaction, Vec<u8>)]) -> Result<Vec<Verdict>, Self::Error> {
+        all.iter().map(|(transaction, handle)| self.commit(transaction, handle)).collect()
+    }
 }
 
 /// A sink that the host can open. Tests can make a [`Sink`] over a fake target without this trait.

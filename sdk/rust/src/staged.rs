@@ -11,7 +11,7 @@ use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
 use crate::error::{broken, conflict, unavailable};
-use crate::{About, Batch, Error, Guarantee, Plugin, Prepared, Profile, Rejection, Setup, Sink, Transaction, Verdict};
+use crate::{About, Batch, Error, Guarantee, Plugin, Prepared, Profile, Rejection, Setup, Sink, Transaction, Verdict, Wishes};
 
 /// How long a request can still take effect after its sender is gone, unless the sink knows better.
 const SETTLE_MS: u32 = 1000;
@@ -42,6 +42,11 @@ pub trait StagedSink: Sized {
     /// `labels_kept_s`. The default has a `settle_ms` of 1000.
     fn profile(&self, default: Profile) -> Profile {
         default
+    }
+
+    /// Override it to ask for gaps, or to bound a transaction.
+    fn wishes(&self) -> Wishes {
+        Wishes::default()
     }
 
     /// Adds a batch to the label's hidden records, and returns the records that the target can never
@@ -116,6 +121,10 @@ impl<S: StagedSink> Sink for Staged<S> {
     /// The label, and the number of staged records.
     type Open = (String, u64);
     type Error = Error;
+
+    fn wishes(&self) -> Wishes {
+        self.sink.wishes()
+    }
 
     fn begin(&mut self, Transaction { label, .. }: &Transaction) -> Result<Self::Open, Error> {
         if self.sink.outcome(label)?.is_some() || self.sink.staged(label)? > 0 {

@@ -4,7 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use weir_protocol::{Decision, Delivery, Epoch, Generation, Hash, Label, Manifest, PreparedHandle, SinkId, SplitId, Transaction};
+use weir_protocol::pieces::Piece;
+use weir_protocol::{
+    Decision, Delivery, Epoch, Generation, Hash, Label, Manifest, PreparedHandle, Replacement, SinkId, SplitId, Transaction,
+};
 
 use crate::plan::Plan;
 use crate::records::Record;
@@ -49,6 +52,8 @@ pub(crate) struct Books {
 #[derive(Clone, Debug)]
 struct Named {
     says: Arc<PreparedHandle>,
+    /// Its share of those records, if it has not all.
+    piece: Option<Piece>,
     /// It was lost, and another stands in.
     is_replaced: bool,
     /// It is committed once, and may be missing if that fails.
@@ -159,7 +164,7 @@ impl Books {
         self.reached.insert(decision.epoch, reached);
         for (handle, is_once) in decision.handles.iter().map(|handle| (handle, false)).chain(decision.once.iter().map(|once| (once, true)))
         {
-            let named = Named { says: Arc::new(handle.clone()), is_replaced: false, is_once };
+            let named = Named { says: Arc::new(handle.clone()), piece: None, is_replaced: false, is_once };
             self.named.insert(handle.transaction.label.clone(), named);
         }
         true
@@ -213,15 +218,18 @@ impl Books {
 
     /// Records a durable replacement, which must hold the lost transaction's records regardless of
     /// its claims. Returns true if it is new.
-    pub(crate) fn replaced(&mut self, lost: &Label, replacement: &Label) -> bool {
+    pub(crate) fn replaced(&mut self, replacement: &Replacement) -> bool {
         // Recorded again, after another one may have taken its place in turn.
-        if self.named.contains_key(replacement) {
+        if self.named.contains_key(&replacement.handle.transaction.label) {
             return false;
         }
-        let Some(named) = self.named.get_mut(lost) else { return false };
+        let Some(named) = self.named.get_mut(&replacement.lost) else { return false };
         named.is_replaced = true;
-        let stands_in = Named { says: named.says.clone(), is_replaced: false, is_once: false };
-        self.named.insert(replacement.clone(), stands_in);
+        let says = named.says.clone();
+        for handle in replacement.handles() {
+            let stands_in = Named { says: says.clone(), piece: handle.piece, is_replaced: false, is_once: false };
+            self.named.insert(handle.transaction.label.clone(), stands_in);
+        }
         true
     }
 
@@ -329,8 +337,8 @@ impl Books {
     /// Where each record is to be, by the decisions.
     fn by_record(&self) -> BTreeMap<Given, Vec<&Label>> {
         let mut all: BTreeMap<Given, Vec<&Label>> = BTreeMap::new();
-        for (label, Named { says, .. }) in self.named.iter().filter(|(_, named)| !named.is_replaced) {
-            for given in self.given_by(says) {
+        for (label, Named { says, piece, .. }) in self.named.iter().filter(|(_, named)| !named.is_replaced) {
+            for given in self.given_by(says, *piece) {
                 all.entry(given).or_default().push(label);
             }
         }
@@ -338,16 +346,24 @@ impl Books {
     }
 
     /// The records of a handle, with the sinks that they are there for.
-    fn given_by(&self, handle: &PreparedHandle) -> Vec<Given> {
+    fn given_by(&self, handle: &PreparedHandle, piece: Option<Piece>) -> Vec<Given> {
+        let (first, records) = piece.map_or((0, usize::MAX), |piece| (piece.first as usize, piece.records as usize));
         if handle.dead_letters.is_empty() {
             let sink = &handle.transaction.sink;
             let rejected: BTreeSet<_> = handle.rejected.iter().map(|record| (&record.split, record.record)).collect();
             let read =
                 handle.slices.iter().flat_map(|slice| (slice.first..slice.first + slice.records).map(|number| (&slice.split, number)));
-            return read.filter(|record| !rejected.contains(record)).map(|(split, number)| (sink.clone(), split.clone(), number)).collect();
+            return read
+                .filter(|record| !rejected.contains(record))
+                .skip(first)
+                .take(records)
+                .map(|(split, number)| (sink.clone(), split.clone(), number))
+                .collect();
         }
         let mut all = Vec::new();
-        for letter in &handle.dead_letters {
+        let letters =
+            handle.slices.iter().flat_map(|slice| handle.dead_letters.iter().filter(|letter| slice.covers(&letter.split, letter.record)));
+        for letter in letters.skip(first).take(records) {
             let by = |sink: &&SinkId| letter.refusals.iter().any(|refusal| refusal.sink.as_ref().is_none_or(|by| by == *sink));
             all.extend(self.sinks_of(&handle.transaction.label).filter(by).map(|sink| (sink.clone(), letter.split.clone(), letter.record)));
         }

@@ -100,6 +100,9 @@ pub(crate) async fn commit(host: &Arc<Host>, transaction: &Transaction) -> Resul
     host.world.observe(&Event::Commit(&transaction.label));
     let label = transaction.label.clone();
     let effect = Arc::new(move |world: &World, target: &mut Target| {
+        if world.is_too_large(target, &label) {
+            return Err(Trouble::TooLarge);
+        }
         let (verdict, records) = target.commit(&label, world.now());
         world.note(target.sink.as_str(), || format!("{label}: {verdict:?}"));
         world.count(match verdict {

@@ -49,6 +49,8 @@ pub(crate) struct Deferred {
     /// It refuses every request with "stored nothing", and the notes of the splits stay on their way to the ledger.
     pub(crate) holds_splits: bool,
     pub(crate) held_notes: Vec<String>,
+    /// The key of each `send`, and what it was told of earlier ones.
+    pub(crate) ages: Vec<(String, Option<Duration>)>,
     /// It takes no new part once it holds so many records.
     pub(crate) holds_at_most: Option<usize>,
     /// It breaks the connection for a part with more records.

@@ -234,6 +234,12 @@ kinds! {
     PartRepeated = "part repeated",
     /// A refused part was replaced by its halves.
     PartSplit = "part split",
+    /// A sink got several transactions in one call.
+    JointCommit = "joint commit",
+    /// Smaller transactions took the place of a decided one.
+    Rewritten = "rewritten in pieces",
+    /// One of them was lost, or was still too large.
+    PieceReplaced = "piece replaced",
     /// A refused part was written to a file.
     PartSetAside = "part set aside",
     /// A spool was gone or damaged when a host opened it.

@@ -177,7 +177,10 @@ impl Ledger for HostLedger {
         for _ in 0..FREEZES_BEFORE_REPLACING {
             self.about_to_write().await;
         }
-        let (pipeline, replacement) = (pipeline.clone(), replacement.clone());
+        let (pipeline, mut replacement) = (pipeline.clone(), replacement.clone());
+        if self.host.world.sabotages(Sabotage::ForgetsAPiece) {
+            replacement.rest.pop();
+        }
         let label: Label = replacement.handle.transaction.label.clone();
         let replaced = call(&self.host, format!("replace {} by {label}", replacement.lost), move |world| {
             let result = now(world.ledger.replace(&pipeline, generation, &replacement));
@@ -240,8 +243,12 @@ impl Ledger for HostLedger {
         added: &[String],
         removed: &[String],
     ) -> Result<(), LedgerError> {
-        if self.host.world.sabotages(Sabotage::NotesNoSplit) {
+        let world = &self.host.world;
+        if world.sabotages(Sabotage::NotesNoSplit) || world.sabotages(Sabotage::NotesNoWithdrawal) {
             return Ok(());
+        }
+        if !notes_matter(world) {
+            return now(world.ledger.write_notes(pipeline, generation, added, removed));
         }
         if self.host.world.deferred.borrow().holds_splits && added.iter().any(|note| note.starts_with("split")) {
             self.host.world.deferred.borrow_mut().held_notes = added.to_vec();
@@ -250,13 +257,20 @@ impl Ledger for HostLedger {
         let (what, pipeline, added, removed) = (format!("note {added:?}"), pipeline.clone(), added.to_vec(), removed.to_vec());
         let written = call(&self.host, what, move |world| {
             added.iter().filter(|note| note.starts_with("split")).for_each(|_| world.count(Kind::PartSplit));
-            now(world.ledger.write_notes(&pipeline, generation, &added, &removed))
+            now(world.ledger.write_notes(&pipeline, generation, &added, &removed))?;
+            for (label, _) in added.iter().filter_map(|note| note.strip_prefix("withdrawn ")?.split_once('/')) {
+                world.observe(&Event::Withdrawn(&label.to_owned().try_into()?));
+            }
+            Ok(())
         });
         written.await
     }
 
     async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<String>, LedgerError> {
         let (world, pipeline) = (&self.host.world, pipeline.clone());
+        if !notes_matter(world) {
+            return now(world.ledger.notes(&pipeline));
+        }
         let mut notes = call(&self.host, "notes".to_owned(), move |world| now(world.ledger.notes(&pipeline))).await?;
         let invented = [(Sabotage::SplitsWhatAnotherHostSent, Note::Waits), (Sabotage::RekeysUnasked, Note::Rekeyed)];
         if let Some((_, note)) = invented.iter().find(|(sabotage, _)| world.sabotages(*sabotage)) {
@@ -439,4 +453,9 @@ fn draw(world: &World) -> (Option<Millis>, Option<Millis>) {
         return (Some(now + dice.between(20..=LATEST)), None);
     }
     (Some(soon), None)
+}
+
+/// Other runs spend no faults on notes.
+fn notes_matter(world: &World) -> bool {
+    world.has_deferred.get() || world.limit.get().is_some()
 }

@@ -14,7 +14,7 @@
 //! its requests), [`nemesis`] (external faults), [`sabotage`] (deliberate bugs in hosts). For steps
 //! and windows: [`flow`] and [`step`] (the steps), [`folder`] (state files), [`sums`] (the model),
 //! and `scripts` (tests that play chosen events in the same world). Some runs also have a [`deferred`]
-//! sink.
+//! sink, and some are [`limited`].
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on must say so and end")]
 
@@ -28,6 +28,7 @@ mod folder;
 mod host;
 mod kinds;
 mod ledger;
+mod limited;
 mod many;
 mod nemesis;
 mod plan;
@@ -102,17 +103,20 @@ fn runtime(seed: u64) -> tokio::runtime::Runtime {
     tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap()
 }
 
-/// Plays one seed to its end, or to its first failure. A seed that ends in 7 has a deferred sink.
+/// Plays one seed to its end, or to its first failure. A seed that ends in 7 has a deferred sink, and one that ends in 3 has
+/// targets with a limit.
 pub fn run(seed: u64, log: bool, sabotage: Option<Sabotage>) -> Report {
     let runtime = runtime(seed);
     let _inside = runtime.enter();
     let dice = Dice::new(seed);
     let mut plan = Plan::draw(&dice, sabotage);
     let has_deferred = sabotage.map_or(seed % 10 == 7, Sabotage::needs_a_deferred_sink);
-    if has_deferred && sabotage.is_none() {
+    let has_limit = sabotage.map_or(seed % 10 == 3, Sabotage::needs_a_limit);
+    if (has_deferred || has_limit) && sabotage.is_none() {
         plan.promise_exactly_once();
     }
     let world = World::new(plan, dice, log, sabotage);
+    world.limit.set(has_limit.then(|| limited::Limit::draw(&world.dice)));
     if has_deferred {
         world.has_deferred.set(true);
         *world.deferred.borrow_mut() = Deferred::draw(&world.dice);

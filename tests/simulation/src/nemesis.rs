@@ -23,6 +23,9 @@ const LAGS_BEFORE: Millis = 6_000;
 /// input.
 pub(crate) fn unleash(world: &Arc<World>) -> JoinSet<()> {
     tokio::spawn(acts(world.clone()));
+    if let Some(limit) = world.limit.get() {
+        tokio::spawn(crate::limited::person(world.clone(), limit));
+    }
     let mut machines = JoinSet::new();
     for number in 0..world.machines.len() {
         machines.spawn(machine(world.clone(), number));
@@ -133,7 +136,7 @@ fn calm(world: &Arc<World>) {
     }
 }
 
-fn hosts(world: &World) -> Vec<Arc<Host>> {
+pub(crate) fn hosts(world: &World) -> Vec<Arc<Host>> {
     world.machines.iter().filter_map(|machine| machine.host.get()).filter(|host| !host.is_dead()).collect()
 }
 
@@ -159,6 +162,8 @@ fn perform(world: &Arc<World>, act: Act) {
         Act::TargetDown => to_a_target(world, Kind::TargetDown, |target| target.down_until = lasting(30_000)),
         Act::TargetLags => to_a_target(world, Kind::TargetLags, |target| target.lags_until = lasting(6_000)),
         Act::TargetForgets => to_a_target(world, Kind::TargetForgets, Target::give_up_everything),
+        // A rewrite trusts the profile, which says that labels stay.
+        Act::TargetForgetsLabels if world.limit.get().is_some() => {}
         Act::TargetForgetsLabels => to_a_target(world, Kind::TargetForgetsLabels, |target| {
             if world.dice.percent(50) {
                 target.give_up_everything();

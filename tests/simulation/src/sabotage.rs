@@ -85,9 +85,30 @@ pub enum Sabotage {
     NotesNoSplit,
     /// A part gets a new key without an operator's command (EO-6).
     RekeysUnasked,
+    /// A joint commit confirms all transactions, and commits one (EO-6).
+    JoinsOnlyTheFirst,
+    /// A transaction whose part of a joint commit has failed counts as lost (EO-1).
+    CallsAFailedJointCommitLost,
+    /// A decided transaction is aborted, and the ledger lacks its withdrawal (EO-2).
+    NotesNoWithdrawal,
+    /// A transaction is rewritten although its abort has found it committed (EO-1).
+    RewritesWhatIsCommitted,
+    /// A replacement lacks its last piece (EO-7).
+    ForgetsAPiece,
 }
 
 impl Sabotage {
+    pub(crate) fn needs_a_limit(self) -> bool {
+        matches!(
+            self,
+            Self::JoinsOnlyTheFirst
+                | Self::CallsAFailedJointCommitLost
+                | Self::NotesNoWithdrawal
+                | Self::RewritesWhatIsCommitted
+                | Self::ForgetsAPiece
+        )
+    }
+
     pub(crate) fn needs_a_deferred_sink(self) -> bool {
         matches!(
             self,

@@ -14,6 +14,7 @@ mod keys;
 mod order;
 mod output;
 mod restarts;
+mod rewrite;
 mod rig;
 mod source;
 mod splits;

@@ -12,8 +12,8 @@ use weir_pipeline::deferred::DeferredSink;
 use weir_protocol::invariants::Event;
 use weir_protocol::{Code, Hash, Label, Lane, SinkId, SinkManifest, Transaction, Verdict};
 use weir_records::{
-    AbortCall, Batch, Call, CommitCall, Committer, Input, OpenRequest, PluginError, Prepared, Profile, Rejection, SinkInstance, Writer,
-    codes,
+    AbortCall, Batch, Bounds, Call, Cause, CommitCall, Committer, Input, OpenRequest, PluginError, Prepared, Profile, Rejection,
+    SinkInstance, Writer, codes,
 };
 
 use crate::Sabotage;
@@ -42,21 +42,15 @@ impl HostSink {
 
     fn profile(&self) -> Profile {
         let settle = if self.host.world.sabotages(Sabotage::SettlesTooEarly) { 0 } else { self.plan.settle };
+        let limit = self.host.world.limit.get().filter(|_| self.id.as_str() != HOOK);
         Profile {
             target: format!("target of {}", self.id),
-            ends: false,
-            keys: false,
-            timestamps: false,
-            headers: false,
-            max_batch_bytes: None,
-            long_records: false,
-            null_columns: false,
-            schemas: Default::default(),
-            max_batch_records: None,
             prepared_lifetime: self.plan.lifetime.map(Duration::from_millis),
             settle_ms: u32::try_from(settle).unwrap(),
-            also_known_as: Vec::new(),
-            labels_kept: None,
+            joint_commit: limit.is_some(),
+            bounds: Bounds { records: limit.filter(|limit| limit.is_declared).map(|limit| limit.records), bytes: None },
+            labels_kept: limit.and_then(|limit| limit.labels_kept_s).map(Duration::from_secs),
+            ..Profile::default()
         }
     }
 
@@ -67,6 +61,7 @@ impl HostSink {
             lane,
             lanes: self.host.lanes.max(lane.0 + 1),
             input: Input { format: weir_records::Format::Lines, columns: Vec::new() },
+            arrival: Default::default(),
             config_json: "{}".to_owned(),
         }
     }
@@ -162,7 +157,7 @@ impl Instance {
 
 fn failed(call: Call, trouble: &Trouble) -> PluginError {
     let code = match trouble {
-        Trouble::Unavailable => codes::PLUGIN_UNAVAILABLE,
+        Trouble::Unavailable | Trouble::TooLarge => codes::PLUGIN_UNAVAILABLE,
         Trouble::Conflict => codes::PLUGIN_CONFLICT,
         Trouble::Refused(_) => codes::PLUGIN_BROKEN,
         Trouble::BadData => codes::PLUGIN_BAD_DATA,
@@ -170,6 +165,7 @@ fn failed(call: Call, trouble: &Trouble) -> PluginError {
         Trouble::TimedOut => codes::PLUGIN_TIMEOUT,
     };
     PluginError::new("simulated", call, code, format!("{trouble:?}"))
+        .with_cause((*trouble == Trouble::TooLarge).then_some(Cause::EpochTooLarge))
 }
 
 #[async_trait]
@@ -229,6 +225,20 @@ impl SinkInstance for Instance {
         self.check(Call::Commit, answer)
     }
 
+    /// Each transaction has a request of its own, so any subset of them can take effect.
+    async fn commit_all(&mut self, rights: &[CommitCall<'_>]) -> Result<Vec<Verdict>, PluginError> {
+        let world = &self.host.world;
+        world.count(crate::Kind::JointCommit);
+        let asked = if world.sabotages(Sabotage::JoinsOnlyTheFirst) { 1 } else { rights.len() };
+        let calls: Vec<_> = rights.iter().take(asked).map(|right| calls::commit(&self.host, right.transaction())).collect();
+        let mut answers = futures_util::future::join_all(calls).await;
+        answers.resize(rights.len(), Ok(Verdict::Committed));
+        if world.sabotages(Sabotage::CallsAFailedJointCommitLost) {
+            answers = answers.into_iter().map(|answer| answer.or(Ok(Verdict::Lost))).collect();
+        }
+        self.check(Call::Commit, answers.into_iter().collect())
+    }
+
     async fn abort(&mut self, right: AbortCall<'_>) -> Result<(), PluginError> {
         if self.host.world.sabotages(Sabotage::AbortsNothing) {
             return Ok(());
@@ -236,6 +246,7 @@ impl SinkInstance for Instance {
         let label = &right.transaction().label;
         let answer = calls::abort(&self.host, right.transaction()).await;
         match &answer {
+            Err(Trouble::Conflict) if self.host.world.sabotages(Sabotage::RewritesWhatIsCommitted) => return Ok(()),
             Ok(_) => self.hears_of_once(&Event::Aborted(label)),
             Err(Trouble::Conflict) => self.hears_of_once(&Event::Confirmed(label)),
             Err(_) => {}

@@ -37,6 +37,8 @@ pub(crate) enum Trouble {
     Refused(&'static str),
     /// The target refuses the transaction because of some of its records, and does not say which.
     BadData,
+    /// The target cannot commit so many records.
+    TooLarge,
     /// The plugin trapped.
     Trap,
     /// The call took too long.

@@ -91,6 +91,7 @@ pub(crate) struct World {
     /// Whether the pipeline has the deferred sink.
     pub(crate) has_deferred: Value<bool>,
     pub(crate) deferred: Shared<Deferred>,
+    pub(crate) limit: Value<Option<crate::limited::Limit>>,
     confirmed: Shared<BTreeSet<Label>>,
     failure: Value<Option<Failure>>,
     failed: Notify,
@@ -126,6 +127,7 @@ impl World {
             folder: Shared::default(),
             has_deferred: Value::new(false),
             deferred: Shared::default(),
+            limit: Value::default(),
             confirmed: Shared::default(),
             failure: Value::default(),
             failed: Notify::new(),
@@ -276,12 +278,14 @@ impl World {
         kinds.into_iter().filter(|(is_so, _)| *is_so).for_each(|(_, kind)| self.count(kind));
     }
 
-    pub(crate) fn replacement_made(&self, Replacement { lost, handle }: &Replacement) {
-        if !self.books.borrow_mut().replaced(lost, &handle.transaction.label) {
+    pub(crate) fn replacement_made(&self, replacement @ Replacement { lost, handle, rest }: &Replacement) {
+        if !self.books.borrow_mut().replaced(replacement) {
             return;
         }
         let kinds = [
             (true, Kind::Replaced),
+            (!rest.is_empty(), Kind::Rewritten),
+            (handle.piece.is_some_and(|piece| piece.first > 0), Kind::PieceReplaced),
             (handle.slices.iter().any(|slice| weir_steps::position::is_behind_steps(&slice.to)), Kind::StepsRefilled),
             (handle.slices.iter().any(|slice| FileName::of_split(&slice.split).is_some()), Kind::OutputRefilled),
             (!handle.dead_letters.is_empty(), Kind::LettersRefilled),
@@ -289,7 +293,7 @@ impl World {
             (self.attempts.borrow().contains_key(lost), Kind::ReplacementLost),
         ];
         kinds.into_iter().filter(|(is_so, _)| *is_so).for_each(|(_, kind)| self.count(kind));
-        self.observe(&Event::Replaced { lost, replacement: &handle.transaction.label });
+        self.observe(&Event::from(replacement));
     }
 
     /// Does another host hold the lease by now?

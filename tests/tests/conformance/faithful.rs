@@ -19,7 +19,7 @@ use weir_tests::sql::{self, MODES, Product as _};
 use weir_tests::valkey::{LIST, Valkey};
 use weir_tests::webhook::Webhook;
 
-use crate::conformance::verification::{AWKWARD, REPLAYS, components, sender_cases, sink_cases, verify};
+use crate::conformance::verification::{AWKWARD, REPLAYS, WISHES, components, sender_cases, sink_cases, verify};
 use crate::s3_plugin::stores;
 
 /// What this file, `steps.rs` and `languages/examples.rs` test. A component that is missing here fails a test below.
@@ -48,7 +48,8 @@ async fn passes(plugin: &Path, project: &Project, config: &str, not_applicable: 
     let run = verify(&[plugin.to_str().unwrap(), "--config", config.to_str().unwrap(), "--json"]).await;
     let skipped = run.cases("not-applicable");
     assert_eq!(run.cases("failed"), [""; 0], "{run:#?}");
-    let others: Vec<&str> = skipped.iter().map(String::as_str).filter(|case| !REPLAYS.contains(case)).collect();
+    let others: Vec<&str> =
+        skipped.iter().map(String::as_str).filter(|case| !REPLAYS.contains(case) && !WISHES[1..].contains(case)).collect();
     assert_eq!(others, not_applicable, "{run:#?}");
     let all = sink_cases().await;
     assert_eq!(run.cases("passed").len() + skipped.len(), all.len(), "{run:#?}");

@@ -7,7 +7,7 @@ use weir_tests::project::Project;
 use weir_tests::webhook::Webhook;
 
 use crate::conformance::server::Server;
-use crate::conformance::verification::{AWKWARD, REPLAYS, Verification, sender_cases, sink_cases, verify};
+use crate::conformance::verification::{AWKWARD, REPLAYS, Verification, WISHES, sender_cases, sink_cases, verify};
 
 const SEVERAL_BATCHES: &str = "an-epoch-of-several-batches-is-prepared-with-the-right-count";
 const ENDED_COMMIT: &str = "a-commit-whose-answer-was-lost-is-settled-by-another-instance";
@@ -119,8 +119,21 @@ const DEFERRED: &[(&str, &str)] = &[
     ("swallows-errors", DROPPED_SEND),
     ("swallows-errors", "a-sender-whose-write-fails-loses-nothing"),
     ("bad-data-on-errors", DROPPED_SEND),
+    ("says-stored-nothing", DROPPED_SEND),
+    ("says-data-lost", DROPPED_SEND),
+    ("skips-what-may-be-sent", "a-sender-delivers-a-part-that-may-have-been-sent-or-answers-unknown"),
     ("keeps-parts", "a-sender-does-not-grow-with-the-number-of-parts"),
     ("never-returns", "every-call-ends-within-its-limit"),
+];
+
+/// The breaches of `faithless-wishes`.
+const OF_WISHES: &[(&str, &str)] = &[
+    ("stops-at-a-gap", WISHES[0]),
+    ("reverses-verdicts", WISHES[1]),
+    ("judges-all-by-the-first", WISHES[2]),
+    ("overstates-its-bounds", WISHES[3]),
+    ("rejects-in-repairs", "a-repair-takes-the-same-records"),
+    ("shows-before-its-note", "an-abort-after-an-interrupted-commit-is-a-conflict-or-leaves-nothing"),
 ];
 
 /// The breaches of `faithless-remote`.
@@ -172,7 +185,7 @@ async fn run_in(project: &Project, component: &str, keys: &str, command: &str, o
 async fn the_faithless_sink_is_faithful_where_nothing_is_asked_of_it() {
     let run = run("faithless", None, &[]).await;
     assert_eq!((run.cases("failed"), run.code), (vec![], Some(0)), "{run:#?}");
-    assert_eq!(run.cases("not-applicable"), REPLAYS, "{run:#?}");
+    assert_eq!(run.cases("not-applicable"), [REPLAYS, WISHES].concat(), "{run:#?}");
     assert_eq!(run.not_checked(), ["that records survive a crash of the target"], "{run:#?}");
 }
 
@@ -180,6 +193,19 @@ async fn the_faithless_sink_is_faithful_where_nothing_is_asked_of_it() {
 async fn so_is_the_one_with_a_server() {
     let run = run("faithless-remote", None, &[]).await;
     assert_eq!((run.cases("failed"), run.code), (vec![], Some(0)), "{run:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn so_are_those_with_wishes() {
+    let cases: Vec<&str> = OF_WISHES.iter().map(|(_, case)| *case).collect();
+    for (component, keys, cases) in [
+        ("faithless-wishes", ", records: 100, commit_limit: 100", &*cases),
+        ("faithless-gaps", "", &[WISHES[0]]),
+        ("faithless-deferred", ", part_bytes: 5000000", &["a-sender-delivers-the-largest-part"]),
+    ] {
+        let run = run_in(&Project::default(), component, keys, READ, cases).await;
+        assert_eq!(run.cases("passed").len(), cases.len(), "{run:#?}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -319,7 +345,13 @@ fn deferred_rows() -> Vec<Row> {
 
 fn rows() -> Vec<Row> {
     let breaches = BREACHES.iter().map(|(breach, cases)| ("faithless", Some(*breach), cases.to_vec()));
-    let tables = [("profile", PROFILES), ("faithless-keyed", KEYED), ("faithless-remote", REMOTE)];
+    let tables = [
+        ("profile", PROFILES),
+        ("faithless-keyed", KEYED),
+        ("faithless-remote", REMOTE),
+        ("faithless-wishes", OF_WISHES),
+        ("faithless-gaps", &[("counts-from-first", WISHES[0])]),
+    ];
     let others =
         tables.into_iter().flat_map(|(component, table)| table.iter().map(move |(breach, case)| (component, Some(*breach), vec![*case])));
     breaches.chain(DESCRIPTIONS.iter().map(|(component, case)| (*component, None, vec![*case]))).chain(others).collect()

@@ -25,6 +25,14 @@ pub(crate) const REPLAYS: [&str; 4] = [
     "a-replay-after-an-interrupted-write-shows-each-record-once",
 ];
 
+/// The cases for what a profile may ask for. Shipped sinks ask only for the first.
+pub(crate) const WISHES: [&str; 4] = [
+    "records-behind-gaps-keep-their-numbers",
+    "a-joint-commit-gives-each-transaction-its-own-verdict",
+    "a-joint-commit-may-be-repeated-with-any-subset-and-after-single-commits",
+    "the-largest-transaction-that-the-profile-allows-is-committed",
+];
+
 /// How a run of `weir verify` ended.
 #[derive(Debug)]
 pub(crate) struct Verification {

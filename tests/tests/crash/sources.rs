@@ -21,6 +21,7 @@ const READS: &[(&str, &str)] = &[
     ("pipelines", "reads"),
     ("sighting", "reads"),
     ("notes", "reads"),
+    ("withdraw", "has the points of `write_notes`, and is crashed by the tests of `weir rewrite`"),
     ("replace_names", "has the points of `raise_generation`, and the next start repeats it"),
 ];
 
@@ -34,6 +35,7 @@ const INSTANCES: &[&str] = &["Writer", "OpenWriter", "Committer", "Sender", "Uno
 const HARMLESS_CALLS: &[(&str, &str)] = &[
     ("Writer::profile", "asks the host's own memory"),
     ("Writer::announce", "changes the host's own memory"),
+    ("Writer::announce_repairs", "changes the host's own memory"),
     ("Writer::close", "drops an instance; what it has begun stays owed"),
     ("OpenWriter::profile", "asks the host's own memory"),
     ("OpenWriter::transaction", "asks the host's own memory"),
@@ -47,6 +49,7 @@ const HARMLESS_CALLS: &[(&str, &str)] = &[
     ("Sender::close", "drops an instance"),
     ("Unordered::profile", "asks the host's own memory"),
     ("Unordered::plan", "changes only the host's own memory"),
+    ("Unordered::announce_repairs", "changes the host's own memory"),
     ("Unordered::activity", "asks the host's own memory"),
     ("Unordered::memory_bytes", "asks the host's own memory"),
     ("Unordered::log", "asks the host's own memory"),

@@ -47,4 +47,5 @@ mod target_names;
 mod timers;
 mod tutorial;
 mod watch;
+mod wishes;
 mod zombie;

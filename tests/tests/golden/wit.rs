@@ -6,8 +6,16 @@ use std::path::{Path, PathBuf};
 use weir_protocol::Hash;
 
 /// Folders of `wit/` that `make bless` must leave alone, even if their list of hashes is deleted.
-const RELEASED: [&str; 6] =
-    ["deferred/since-v0.1.0", "net/since-v0.1.0", "sink/since-v0.1.0", "sink/since-v0.2.0", "step/since-v0.1.0", "timer/since-v0.1.0"];
+const RELEASED: [&str; 8] = [
+    "deferred/since-v0.1.0",
+    "net/since-v0.1.0",
+    "schema/since-v0.1.0",
+    "sink/since-v0.1.0",
+    "sink/since-v0.2.0",
+    "step/since-v0.1.0",
+    "timer/since-v0.1.0",
+    "trust/since-v0.1.0",
+];
 
 fn wit() -> PathBuf {
     weir_tests::paths::root().join("wit")

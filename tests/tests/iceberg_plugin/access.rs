@@ -123,7 +123,7 @@ async fn a_check_names_each_mistake_and_changes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_catalog_that_drops_properties_is_refused_and_one_that_drops_commits_is_named() {
+async fn a_catalog_that_drops_properties_is_refused_and_one_that_drops_commits_stops_the_pipeline() {
     let (forgetful, _proxy) = notes().behind(|table, request| {
         let body = String::from_utf8_lossy(&request.body).replace("weir.marks", "other").into();
         Some(table.catalog.forward(&Seen { body, ..request.clone() }))
@@ -134,5 +134,5 @@ async fn a_catalog_that_drops_properties_is_refused_and_one_that_drops_commits_i
         notes().behind(|table, request| Some(if is_commit(request) { answer(200, "{}") } else { table.catalog.forward(request) }));
     let project = Project::default();
     project.quick_config("generate: { records: 5000 }", &lying.sink(weir_tests::parquet::ORDERS), "");
-    says(&project.run(0).await, &["ERROR", "data loss: the catalog has confirmed"]);
+    says(&project.run(5).await, &["ERROR", "data-lost", "the catalog has confirmed"]);
 }

@@ -128,3 +128,20 @@ async fn a_held_record_fails_the_precommit_if_its_writer_was_fenced_or_the_topic
     says(error.message(), &["without key", "join_batches: false"]);
     assert!(rig.abort().await && rig.visible().is_empty());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_keyed_sink_that_asks_for_gaps_gets_whole_batches_and_the_same_ids() {
+    let mut pipe = Pipe::new(Kafka::shared());
+    pipe.input = Kafka::shared().with_gaps(300, 1, |number| number.to_string());
+    let out = pipe.project.folder("out");
+    let source = pipe.source("follow: false");
+    let sink = "plugin: faithless-gaps, config: { directory: /out }, grant: { folders: { /out: ./out } }";
+    // The second sink takes no gaps, so that pipeline writes the records again in batches of one.
+    for (name, other, batches) in [("whole", "", 1..10), ("cut", "log: { plugin: released-sdk, config: { prefix: a } }", 300..310)] {
+        let keys = format!("{name}: {{ source: {{ {source} }}, sinks: {{ out: {{ {sink} }}, {other} }}, delivery: at-least-once }}");
+        pipe.project.config(&weir_tests::paths::test_guests(), &keys);
+        let log = pipe.project.run(0).await;
+        assert!(batches.contains(&log.matches("a batch of").count()), "{log}");
+        assert_eq!(std::fs::read_dir(&out).unwrap().count(), 300);
+    }
+}

@@ -3,6 +3,7 @@
 use serde_json::json;
 use weir_tests::host::{Host, says};
 use weir_tests::mysql::{Flavor, ORDERS};
+use weir_tests::pipeline::edit;
 use weir_tests::project::Project;
 use weir_tests::soak::size;
 use weir_tests::sql::job::Job;
@@ -17,6 +18,7 @@ const RECORDS: u64 = 3000;
 on_both!(
     kills_lose_and_double_nothing_in_tables_and_binary_log,
     a_transaction_that_was_rolled_back_by_hand_is_written_again,
+    a_move_beyond_the_cache_of_the_log_is_rewritten,
     lanes_upsert_and_delete_the_same_keys,
     the_example_loads_three_orders_and_rejects_one,
 );
@@ -48,6 +50,23 @@ async fn kills_lose_and_double_nothing_in_mariadb_without_a_log() {
     let db = Flavor::MariaDb.database_on(&server);
     println!("{}", job().run(&db, &mut server, &MODES).await);
     assert_eq!(db.admin("xa recover"), [""; 0]);
+}
+
+/// The commit logs each row twice, so it can exceed a limit that the staging has kept.
+async fn a_move_beyond_the_cache_of_the_log_is_rewritten(flavor: Flavor) {
+    let server = flavor.start(&["log-bin=log", "binlog-format=row"]);
+    let (db, project) = (flavor.database_on(&server), Project::default());
+    let config = project.quick_config("generate: { records: 1000 }", &db.sink(&db.table("orders", ORDERS, "staged")), "lanes: 1");
+    let logged = || db.admin("show binary logs").last().unwrap().split(['\t', '|']).nth(1).unwrap().parse::<u64>().unwrap();
+    let before = logged();
+    project.crash_at("sink.commit.before").await;
+    db.admin(&format!("set global binlog_cache_size = 4096, max_binlog_cache_size = {}", logged() - before + 8192));
+    let mut host = Host::start(&config, &[]);
+    host.says("set `checkpoint.records`").await;
+    host.kill().await;
+    edit(&config, "100ms, records: 1000", "100ms, records: 300");
+    project.run(0).await;
+    db.assert_exactly_once("orders", 1000).await;
 }
 
 async fn a_transaction_that_was_rolled_back_by_hand_is_written_again(flavor: Flavor) {

@@ -41,6 +41,27 @@ async fn a_transaction_that_was_rolled_back_by_hand_is_written_again_and_one_com
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_move_that_outlasts_its_call_is_rewritten_on_the_advised_command() {
+    let (db, project) = (Database::default(), Project::default());
+    let sink = format!("{}, limits: {{ call: 5s }}", db.sink(&db.table("orders", ORDERS, "staged")));
+    let config = project.quick_config("generate: { records: 1000 }", &sink, "lanes: 1");
+    project.crash_at("sink.commit.before").await;
+    db.sql(
+        "create function slow() returns trigger language plpgsql as
+           $$ begin perform pg_sleep(8) from added having count(*) > 500; return null; end $$;
+         create trigger slow after insert on orders referencing new table as added execute function slow()",
+    );
+    let host = Host::start(&config, &[]);
+    host.says("`weir rewrite").await;
+    let log = host.read_log();
+    let advice = log.split('`').find_map(|quoted| quoted.strip_prefix("weir rewrite orders ")).unwrap();
+    assert_eq!(weir(&config, &["rewrite", "orders", advice, "--yes"]).await.code, Some(0));
+    let end = host.wait().await;
+    assert_eq!(end.code, Some(0), "{}", end.log);
+    db.assert_exactly_once("orders", 1000).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_repair_stops_at_a_key_that_is_taken_until_that_row_is_deleted() {
     let (db, project) = decided("prepared").await;
     db.roll_back_by_hand().await;

@@ -1,9 +1,25 @@
 //! The calls and conversions that all contract versions share. Each version's file generates its
 //! types with this macro and adds the conversions that differ.
 
-/// Generates a version's types from its folder, and the calls over them.
+/// Generates a version's types from its folder, and the calls over them. The braces hold the fields and
+/// arguments that it has beyond those of 0.1.0.
 macro_rules! guest {
-    ($folder:literal) => {
+    (
+        $folder:literal,
+        profile($profile:ident) { $($more_profile:tt)* }
+    ) => {
+        super::guest::guest!($folder, profile($profile) { $($more_profile)* } setup(_arrival) {} begin(_repair) {} batch(_numbers) {} cause(_error) { None });
+    };
+    (
+        $folder:literal,
+        profile($profile:ident) { $($more_profile:tt)* }
+        setup($arrival:ident) { $($more_setup:tt)* }
+        begin($repair:ident) { $($more_begin:tt)* }
+        batch($numbers:ident) { $($more_batch:tt)* }
+        cause($error:ident) { $cause:expr }
+    ) => {
+        use std::time::Duration;
+
         use wasmtime::Store;
         use wasmtime::component::Instance;
         use weir_protocol::{Label, Transaction, Verdict};
@@ -49,12 +65,12 @@ macro_rules! guest {
                 Ok(answer.map(Profile::from).map_err(RawError::from))
             }
 
-            pub(crate) async fn begin(&self, store: &mut Store<State>, transaction: &Transaction) -> Answer<()> {
-                Ok(self.sink().call_begin(store, lower(transaction)).await?.map_err(RawError::from))
+            pub(crate) async fn begin(&self, store: &mut Store<State>, transaction: &Transaction, $repair: bool) -> Answer<()> {
+                Ok(self.sink().call_begin(store, lower(transaction), $($more_begin)*).await?.map_err(RawError::from))
             }
 
             pub(crate) async fn invoke(&self, store: &mut Store<State>, label: &Label, batch: &Batch, profile: &Profile) -> Answer<Vec<Rejection>> {
-                let answer = self.sink().call_invoke(store, label.as_str(), lower_batch(batch, profile)).await?;
+                let answer = self.sink().call_invoke(store, label.as_str(), lower_batch(batch, profile, &batch.numbers())).await?;
                 let lift = |rejection: wit::Rejection| Rejection { index: rejection.index, reason: rejection.reason };
                 Ok(answer.map(|rejections| rejections.into_iter().map(lift).collect()).map_err(RawError::from))
             }
@@ -67,13 +83,7 @@ macro_rules! guest {
 
             pub(crate) async fn commit(&self, store: &mut Store<State>, transaction: &Transaction, handle: &[u8]) -> Answer<Verdict> {
                 let answer = self.sink().call_commit(store, lower(transaction), handle).await?;
-                let lift = |verdict| match verdict {
-                    wit::Verdict::Committed => Verdict::Committed,
-                    wit::Verdict::AlreadyCommitted => Verdict::AlreadyCommitted,
-                    wit::Verdict::Lost => Verdict::Lost,
-                    wit::Verdict::Unknown => Verdict::Unknown,
-                };
-                Ok(answer.map(lift).map_err(RawError::from))
+                Ok(answer.map(lift_verdict).map_err(RawError::from))
             }
 
             pub(crate) async fn abort(&self, store: &mut Store<State>, transaction: &Transaction) -> Answer<()> {
@@ -91,6 +101,7 @@ macro_rules! guest {
         }
 
         fn lower_setup<'a>(request: &'a OpenRequest, role: Role, columns: &'a [&'a str], limit_ms: u32) -> wit::Setup<'a> {
+            let $arrival = &request.arrival;
             wit::Setup {
                 pipeline: request.pipeline.as_str(),
                 sink: request.sink.as_str(),
@@ -104,6 +115,7 @@ macro_rules! guest {
                 input: lower_input(request.input.format, columns),
                 config: &request.config_json,
                 call_limit_ms: limit_ms,
+                $($more_setup)*
             }
         }
 
@@ -117,7 +129,7 @@ macro_rules! guest {
             wit::Input { format, columns }
         }
 
-        fn lower_batch<'a>(batch: &'a Batch, profile: &Profile) -> wit::RecordBatch<'a> {
+        fn lower_batch<'a>(batch: &'a Batch, profile: &Profile, $numbers: &'a [u64]) -> wit::RecordBatch<'a> {
             let ends = batch.ends.as_deref().filter(|_| profile.wants_ends(batch.framing));
             wit::RecordBatch {
                 split: batch.split.as_str(),
@@ -139,11 +151,47 @@ macro_rules! guest {
                     names: lower_column(&headers.names),
                     values: lower_column(&headers.values),
                 }),
+                $($more_batch)*
             }
         }
 
         fn lower_column(column: &Column) -> wit::Column<'_> {
             wit::Column { bytes: &column.bytes, ends: &column.ends, absent: &column.absent }
+        }
+
+        fn lift_verdict(verdict: wit::Verdict) -> Verdict {
+            match verdict {
+                wit::Verdict::Committed => Verdict::Committed,
+                wit::Verdict::AlreadyCommitted => Verdict::AlreadyCommitted,
+                wit::Verdict::Lost => Verdict::Lost,
+                wit::Verdict::Unknown => Verdict::Unknown,
+            }
+        }
+
+        fn wish(number: u32) -> Option<u32> {
+            (number != 0).then_some(number)
+        }
+
+        fn seconds(number: u32) -> Duration {
+            Duration::from_secs(number.into())
+        }
+
+        impl From<wit::Profile> for Profile {
+            fn from($profile: wit::Profile) -> Self {
+                Self {
+                    target: $profile.target,
+                    ends: $profile.ends,
+                    keys: $profile.keys,
+                    timestamps: $profile.timestamps,
+                    headers: $profile.headers,
+                    max_batch_bytes: wish($profile.max_batch_bytes),
+                    max_batch_records: wish($profile.max_batch_records),
+                    prepared_lifetime: $profile.prepared_lifetime_s.map(seconds),
+                    settle_ms: $profile.settle_ms,
+                    $($more_profile)*
+                    ..Self::default()
+                }
+            }
         }
 
         impl From<wit::Description> for RawDescription {
@@ -167,7 +215,9 @@ macro_rules! guest {
 
         impl From<wit::Error> for RawError {
             fn from(from: wit::Error) -> Self {
+                let $error = &from;
                 Self {
+                    cause: $cause,
                     kind: match from.kind {
                         wit::ErrorKind::Unavailable => ErrorKind::Unavailable,
                         wit::ErrorKind::Refused => ErrorKind::Refused,

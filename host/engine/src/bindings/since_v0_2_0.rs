@@ -1,29 +1,13 @@
-//! Version 0.2.0 of the contract.
+//! Version 0.2.0 of the contract, and the deferred contract on its types.
 
-pub(super) mod sender;
-
-use std::time::Duration;
-
-super::guest::guest!("../../wit/sink/since-v0.2.0");
-
-impl From<wit::Profile> for Profile {
-    fn from(from: wit::Profile) -> Self {
-        let wish = |number: u32| (number != 0).then_some(number);
-        Self {
-            target: from.target,
-            ends: from.ends,
-            keys: from.keys,
-            timestamps: from.timestamps,
-            headers: from.headers,
-            max_batch_bytes: wish(from.max_batch_bytes),
-            long_records: true,
-            null_columns: true,
-            schemas: Default::default(),
-            max_batch_records: wish(from.max_batch_records),
-            prepared_lifetime: from.prepared_lifetime_s.map(|seconds| Duration::from_secs(u64::from(seconds))),
-            settle_ms: from.settle_ms,
-            also_known_as: from.also_known_as,
-            labels_kept: from.labels_kept_s.map(|seconds| Duration::from_secs(u64::from(seconds))),
-        }
+super::guest::guest! {
+    "../../wit/sink/since-v0.2.0",
+    profile(from) {
+        long_records: true,
+        null_columns: true,
+        also_known_as: from.also_known_as,
+        labels_kept: from.labels_kept_s.map(seconds),
     }
 }
+
+super::sender::sender! { "weir:deferred/sender@0.1.0", send(call) {} }

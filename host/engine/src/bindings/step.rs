@@ -74,7 +74,7 @@ impl StepGuest {
 
 /// A step has no target, so a retry would get the same error.
 fn refused(message: String) -> RawError {
-    RawError { kind: ErrorKind::Refused, message, code: String::new(), retry_after_ms: 0 }
+    RawError::new(ErrorKind::Refused, message)
 }
 
 fn lower(format: Format) -> wit::Format {

@@ -27,7 +27,7 @@ impl Timer {
         let (answer,) = self.0.call_async(store, (last,)).await?;
         Ok(match answer {
             Ok(delay_ms) => Ok(delay_ms.map(|delay_ms| Duration::from_millis(delay_ms.into()))),
-            Err(message) => Err(RawError { kind: ErrorKind::Unavailable, message, code: String::new(), retry_after_ms: 0 }),
+            Err(message) => Err(RawError::new(ErrorKind::Unavailable, message)),
         })
     }
 }

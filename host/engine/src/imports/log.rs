@@ -191,7 +191,7 @@ impl Log {
             match text.strip_prefix("warning: ") {
                 Some(text) if self.origin.is_echo(text) => {}
                 Some(text) => tracing::warn!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}"),
-                None if text.starts_with("data loss: ") => {
+                None if crate::bindings::released::reports_a_loss(text) => {
                     tracing::error!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}")
                 }
                 None => tracing::info!(target: "weir::plugin", plugin, pipeline, step, sink, lane, role, stream, "{text}"),

@@ -41,7 +41,7 @@ async fn what_is_no_plugin_is_said_to_be_what_it_is() {
         ("half.wasm", damaged, codes::PLUGIN_NOT_WASM, "damaged"),
         ("core.wasm", text("(module)"), codes::CONTRACT_MISSING, "weir:sink/sink"),
         ("other.wasm", text("(component)"), codes::CONTRACT_MISSING, "weir:sink/sink"),
-        ("newer.wasm", sink("", "weir:sink/sink@0.3.0"), codes::CONTRACT_VERSION, "newer than what this host serves: 0.1.0, 0.2.0"),
+        ("newer.wasm", sink("", "weir:sink/sink@0.9.0"), codes::CONTRACT_VERSION, "newer than what this host serves: 0.1.0, 0.2.0"),
         ("older.wasm", sink("", "weir:sink/sink@0.0.1"), codes::CONTRACT_VERSION, "older than what this host serves: 0.1.0, 0.2.0"),
         ("wants.wasm", sink("wasi:keyvalue/store@0.2.0", "weir:sink/sink@0.1.0"), codes::PLUGIN_IMPORT, "`wasi:keyvalue/store@0.2.0`"),
         ("later.wasm", sink("wasi:http/types@0.3.0", "weir:sink/sink@0.1.0"), codes::PLUGIN_IMPORT, "`wasi:http/types@0.3.0`"),
@@ -76,7 +76,7 @@ async fn the_good_ones_of_a_folder_are_used_and_the_others_are_named() {
 async fn a_plugin_says_what_it_is() {
     let plugin = without_cache().load(&component(RUST)).await.unwrap();
     assert_eq!((plugin.name(), plugin.description().name.as_str()), ("count-rust", "count-rust"));
-    assert_eq!(plugin.inspection().contract, "0.2.0");
+    assert_eq!(plugin.inspection().contract, "0.3.0");
     assert!(plugin.inspection().imports.iter().any(|import| import.starts_with("wasi:filesystem/preopens@0.2.")));
     assert!(plugin.description().config_schema.is_object());
     assert_eq!(plugin.digest(), weir_protocol::Hash::of(&fs::read(component(RUST)).unwrap()));

@@ -33,25 +33,10 @@ impl NativeSink for Greedy {
     fn open(&mut self, request: &OpenRequest, _: Role) -> Result<Profile, RawError> {
         let config: serde_json::Value = serde_json::from_str(&request.config_json).unwrap();
         if config["refuse"] == true {
-            return Err(RawError { kind: ErrorKind::Refused, message: "asked to".to_owned(), code: String::new(), retry_after_ms: 0 });
+            return Err(RawError::new(ErrorKind::Refused, "asked to".to_owned()));
         }
         self.rejects = config["rejects"].as_u64().and_then(|index| u32::try_from(index).ok());
-        Ok(Profile {
-            target: "nowhere".to_owned(),
-            ends: false,
-            keys: false,
-            timestamps: false,
-            headers: false,
-            max_batch_bytes: None,
-            max_batch_records: None,
-            prepared_lifetime: None,
-            settle_ms: 0,
-            also_known_as: vec![],
-            long_records: true,
-            null_columns: true,
-            schemas: Default::default(),
-            labels_kept: None,
-        })
+        Ok(Profile { target: "nowhere".to_owned(), also_known_as: vec![], long_records: true, null_columns: true, ..Profile::default() })
     }
 
     fn begin(&mut self, _: &Transaction) -> Result<(), RawError> {

@@ -37,6 +37,7 @@ pub(crate) fn request(config: serde_json::Value) -> OpenRequest {
         lane: Lane(0),
         lanes: 1,
         input: Input { format: Format::Lines, columns: Vec::new() },
+        arrival: Default::default(),
         config_json: config.to_string(),
     }
 }

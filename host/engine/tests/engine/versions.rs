@@ -8,18 +8,22 @@ use serde_json::{Value, json};
 use weir_engine::{Limits, SUPPORTED_CONTRACTS};
 use weir_protocol::Fault;
 use weir_protocol::Verdict;
-use weir_records::{PluginError, Profile, codes};
+use weir_records::{Cause, PluginError, Profile, SendCall, codes};
 
 /// A plugin for each version, and the ending of what it shows. The test components stay at the
 /// first version, as the proof that plugins for it keep working.
-const PLUGINS: [(&str, &str, &str); 2] = [("0.1.0", "test-guests/unruly.wasm", "data"), ("0.2.0", "guests/count-rust.wasm", "count")];
+const PLUGINS: [(&str, &str, &str); 3] = [
+    ("0.1.0", "test-guests/unruly.wasm", "data"),
+    ("0.2.0", "test-guests/sink-0-2.wasm", "lines"),
+    ("0.3.0", "guests/count-rust.wasm", "count"),
+];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sinks_for_every_version_write_and_commit_the_same_epoch() {
     assert_eq!(PLUGINS.map(|(version, ..)| version), SUPPORTED_CONTRACTS, "a version without a plugin in this test");
     let ((folder, grants), limits) = (folder(), Limits::default());
     let request = request(json!({ "directory": "/out" }));
-    // Each call is made of both before the next one.
+    // Each call is made of all before the next one.
     let mut open = Vec::new();
     for (version, component, _) in PLUGINS {
         let plugin = plugin(component).await;
@@ -44,7 +48,30 @@ async fn sinks_for_every_version_write_and_commit_the_same_epoch() {
         committer.close().await.unwrap();
     }
     let shown = |ending: &str| fs::read_to_string(folder.path().join(format!("{}.{ending}", transaction(1).label))).unwrap();
-    assert_eq!(PLUGINS.map(|(_, _, ending)| shown(ending)), ["one\ntwo\n", "2\n"]);
+    assert_eq!(PLUGINS.map(|(_, _, ending)| shown(ending)), ["one\ntwo\n", "one\ntwo\n", "2\n"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_released_sink_gets_its_variables_and_only_its_hint_asks_for_gaps() {
+    let mut request = request(json!({}));
+    request.arrival.replay = true;
+    let said = plugin("test-guests/sink-0-2.wasm").await.probe(&request, &Default::default(), &Limits::default()).await.unwrap();
+    assert_eq!((said.gaps, said.also_known_as), (true, vec!["WEIR_REPLAY".to_owned()]));
+    assert!(!profile("test-guests/profile.wasm", json!({})).await.unwrap().gaps);
+    assert!(!profile("test-guests/released-sdk.wasm", json!({ "prefix": "" })).await.unwrap().gaps, "a new build asks for none");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_released_sender_sends_and_its_sign_becomes_a_cause() {
+    let (folder, grants) = folder();
+    let request = request(json!({}));
+    let plugin = plugin("test-guests/sender-0-1.wasm").await;
+    assert_eq!(plugin.inspection().contract, "deferred@0.1.0");
+    let mut sender = plugin.open_sender(&request, &grants, &Limits::default()).await.unwrap();
+    let call = SendCall { key: "key", input: &request.input, part: &[lines(0, &["one"]), lines(5, &["two"])], sent_before: None };
+    sender.send(call).await.unwrap();
+    assert_eq!(fs::read_to_string(folder.path().join("key")).unwrap(), "one\ntwo\n");
+    assert_eq!(sender.send(SendCall { key: "no/key", ..call }).await.unwrap_err().known_cause(), Some(Cause::StoredNothing));
 }
 
 async fn profile(component: &str, config: Value) -> Result<Profile, PluginError> {

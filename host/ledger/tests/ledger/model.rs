@@ -143,7 +143,7 @@ async fn step(ledgers: &[Arc<dyn Ledger>; 2], history: &mut History, step: &Step
             Step::Replace { lost, attempt, stale_generation } if !history.named.is_empty() => {
                 let (lost, first) = lost.get(&history.named).clone();
                 let handle = handle(host(ours(*stale_generation)).transaction(lost.epoch, *attempt), first);
-                let replacement = Replacement { lost: lost.label, handle };
+                let replacement = Replacement::new(lost.label, handle);
                 told(ledger.replace(&name, ours(*stale_generation), &replacement).await, |durable| {
                     news.1 = Some((durable.into_inner(), first));
                     "replaced".to_owned()

@@ -337,6 +337,25 @@ suite! {
         assert_eq!(host.facts().await, before);
     }
 
+    async fn one_write_names_all_pieces_or_none(case: Case) {
+        let mut host = case.start().await;
+        let decided = host.decide(&[]).await;
+        host.ledger.record_attempt(&pipeline(), Generation(1), &host.attempt(Epoch(1), 3), &[]).await.unwrap();
+        let before = host.facts().await;
+        let mut replacement = host.replacement(&decided, 2);
+        replacement.rest = decided.handles.clone();
+        is_protocol_error(host.ledger.replace(&pipeline(), Generation(1), &replacement).await, "EO-5");
+        assert_eq!(host.facts().await, before);
+
+        replacement.rest = vec![host.replacement(&decided, 3).handle];
+        host.ledger.replace(&pipeline(), Generation(1), &replacement).await.unwrap();
+        let facts = host.facts().await;
+        assert_eq!((labels(&facts).len(), facts.attempts.len()), (2, 0));
+        let last = Confirmation { epoch: Epoch(1), label: host.transaction(Epoch(1), 3).label, verdict: Verdict::Committed };
+        host.ledger.confirm(&pipeline(), Generation(1), &[last]).await.unwrap();
+        assert_eq!(labels(&host.facts().await), [replacement.handle.transaction.label.to_string()]);
+    }
+
     async fn a_replacement_stands_in_for_what_was_lost(case: Case) {
         let mut host = case.start().await;
         let decided = host.decide(&[]).await;

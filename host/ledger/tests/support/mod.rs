@@ -87,6 +87,7 @@ pub fn handle(transaction: Transaction, first: u64) -> PreparedHandle {
         slices: vec![slice],
         rejected: vec![],
         dead_letters: vec![],
+        piece: None,
     }
 }
 
@@ -176,7 +177,7 @@ impl Host {
     pub fn replacement(&self, decision: &Decision, attempt: u32) -> Replacement {
         let lost = &decision.handles[0];
         let first = lost.slices[0].first;
-        Replacement { lost: lost.transaction.label.clone(), handle: handle(self.transaction(decision.epoch, attempt), first) }
+        Replacement::new(lost.transaction.label.clone(), handle(self.transaction(decision.epoch, attempt), first))
     }
 
     pub async fn facts(&self) -> PipelineFacts {

@@ -56,3 +56,26 @@ impl Backoff {
         self.next = self.first;
     }
 }
+
+/// The time since something happened, perhaps before this process began.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Age {
+    seen: Instant,
+    then: Duration,
+}
+
+impl Age {
+    /// Of something that happens now.
+    pub(crate) fn zero() -> Self {
+        Self::of(Some(Duration::ZERO))
+    }
+
+    /// An age that is not known exceeds every limit.
+    pub(crate) fn of(known: Option<Duration>) -> Self {
+        Self { seen: now(), then: known.unwrap_or(Duration::MAX) }
+    }
+
+    pub(crate) fn now(self) -> Duration {
+        self.then.saturating_add(now().saturating_duration_since(self.seen))
+    }
+}

@@ -11,6 +11,10 @@ weir_protocol::codes! {
     TRANSACTION_UNKNOWN = "transaction-unknown", User, Never, "A target no longer remembers a decided transaction.";
     TRANSACTION_READ_AGAIN = "transaction-read-again", Target, Later, "A target lost or forgot an undecided transaction.";
     TRANSACTION_NOT_OPEN = "transaction-not-open", User, Never, "The transaction is either undecided or already confirmed.";
+    REWRITE_REFUSED = "rewrite-refused", User, Never, "Weir cannot safely abort a decided transaction and write it again.",
+        "Do what the message says. The transaction stays as it is, and Weir retries its commit.";
+    TRANSACTION_TOO_LARGE = "transaction-too-large", User, Never, "A transaction on Flink would exceed the bounds of its sink.",
+        "Shorten the checkpoint interval, raise the sink's parallelism, or limit the rate of the source.";
     UNSETTLED_OBLIGATIONS = "unsettled-obligations", User, Never, "The configuration cannot settle the transactions of earlier runs.";
     PIPELINE_MOVED = "pipeline-moved", User, Never, "The pipeline has moved to a Flink cluster.";
     MOVE_NOT_POSSIBLE = "move-not-possible", User, Never, "The state of the ledger or the cluster does not allow the move.";

@@ -66,7 +66,9 @@ impl Stop {
 
     /// Whether all commits and aborts must wait for an operator.
     pub(crate) fn leaves_targets_alone(&self) -> bool {
-        const LOOK_FIRST: [Code; 9] = [
+        const LOOK_FIRST: [Code; 11] = [
+            plugin_codes::DATA_LOST,
+            plugin_codes::PART_UNKNOWN,
             ledger_codes::LEDGER_IS_OLDER,
             codes::TRANSACTION_LOST,
             codes::RANGE_GONE,

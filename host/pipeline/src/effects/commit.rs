@@ -3,7 +3,9 @@
 //! and while running.
 
 mod delivery;
+mod joint;
 mod timer;
+mod tries;
 mod trouble;
 
 use std::collections::BTreeMap;
@@ -11,15 +13,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Mutex;
-use weir_protocol::Retry;
-use weir_protocol::decide::{
-    AbortAnswer, AfterAbort, AfterCommit, UNKNOWN_ANSWERS_ALLOWED, UNKNOWN_ANSWERS_ONCE_FOUND_LOST, after_abort, after_commit,
-};
-use weir_protocol::{
-    AbortPermit, CommitPermit, Confirmation, PipelineFacts, PipelineState, RightToCommit, SinkId, SinkManifest, Transaction, Verdict,
-};
-use weir_records::sink::PARTS_FORMAT;
-use weir_records::{AbortAnswer as Answer, Cause, CommitProblem, Committer, PluginError, Profile};
+use weir_protocol::decide::{AbortAnswer, AfterAbort, after_abort};
+use weir_protocol::{AbortPermit, Confirmation, PipelineFacts, PipelineState, SinkId, SinkManifest, Transaction};
+use weir_records::{AbortAnswer as Answer, Committer, PluginError, Profile};
 
 use crate::base::clock::{self, Backoff};
 use crate::base::settings::LONGEST_COMMIT_PAUSE;
@@ -29,10 +25,11 @@ use crate::ports::endpoints::Sink;
 
 pub(crate) use delivery::OnceOutcome;
 pub(crate) use timer::Timers;
+pub(crate) use tries::{Tried, Tries};
 use trouble::CommitErrors;
 
 /// The first pause between tries of one commit or abort.
-const FIRST_PAUSE: Duration = Duration::from_millis(200);
+pub(crate) const FIRST_PAUSE: Duration = Duration::from_millis(200);
 /// The longest pause that a plugin can ask for between tries of a commit.
 const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(600);
 
@@ -40,6 +37,7 @@ const LONGEST_RETRY_AFTER: Duration = Duration::from_secs(600);
 #[derive(Clone)]
 pub(crate) struct Committers {
     sinks: Arc<BTreeMap<SinkId, SinkCommitters>>,
+    profiles: Arc<BTreeMap<SinkId, Profile>>,
     effects: Effects,
     pub(crate) trouble: CommitErrors,
 }
@@ -138,7 +136,7 @@ impl Committers {
 
     /// The generation is raised, and these act for it.
     pub(crate) fn acting(opened: Opened, effects: Effects) -> Self {
-        Self { sinks: Arc::new(opened.committers), effects, trouble: CommitErrors::default() }
+        Self { sinks: Arc::new(opened.committers), profiles: Arc::new(opened.profiles), effects, trouble: CommitErrors::default() }
     }
 
     fn sink(&self, id: &SinkId) -> Result<&SinkCommitters, Stop> {
@@ -150,64 +148,15 @@ impl Committers {
         self.effects.lease.ready().await.map_err(Stop::from_lease)
     }
 
-    /// Commits one decided handle. The decision is final, so every error is retried on a new
-    /// instance, without limit. The exception is a handle that an operator resolved as lost, where
-    /// a permanent error counts as `unknown`. For a spool every error does, because a part that is
-    /// too large may get no answer at all.
-    pub(crate) async fn commit(&self, permit: CommitPermit, found_lost: bool) -> Result<Outcome, Stop> {
-        let Transaction { sink, label, .. } = permit.transaction().clone();
-        let unknown_answers = if found_lost { UNKNOWN_ANSWERS_ALLOWED - UNKNOWN_ANSWERS_ONCE_FOUND_LOST } else { 0 };
-        let is_spooled = permit.format() == PARTS_FORMAT;
-        let review = |answer: Result<Verdict, PluginError>| {
-            let verdict = match answer {
-                Ok(verdict) => verdict,
-                Err(error) if found_lost && (is_spooled || error.retry() == Retry::Never) => {
-                    tracing::warn!(%sink, %label, %error, "commit failed, and an operator resolved the transaction as lost");
-                    Verdict::Unknown
-                }
-                Err(error) => {
-                    self.trouble.failed(&sink, &label, &error);
-                    tracing::warn!(%sink, %label, %error, "commit failed; the decision is final, so the commit is retried");
-                    return None;
-                }
-            };
-            self.trouble.answered(&sink, &label);
-            Some(verdict)
-        };
-        self.retry_commit(permit, unknown_answers, review).await
+    /// That of the first instance, if it has opened.
+    pub(crate) fn profile(&self, id: &SinkId) -> Option<&Profile> {
+        self.profiles.get(id)
     }
 
-    /// Commits until the outcome is known. `review` sees each answer, and gives its verdict, if any.
-    async fn retry_commit<P: RightToCommit<AfterFailure = P>>(
-        &self,
-        mut permit: P,
-        mut unknown_answers: u32,
-        review: impl Fn(Result<Verdict, PluginError>) -> Option<Verdict>,
-    ) -> Result<Outcome, Stop> {
-        let transaction = permit.transaction().clone();
-        let committers = self.sink(&transaction.sink)?;
-        if let Some(refused) = &committers.refused {
-            return Err(refused.clone());
-        }
-        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
-        loop {
-            self.may_call().await?;
-            let (answer, unused) = committers.try_commit(&self.effects, permit).await?;
-            if answer.as_ref().is_err_and(PluginError::follows_progress) {
-                backoff.reset();
-            }
-            let asked = answer.as_ref().err().and_then(PluginError::retry_after).unwrap_or_default().min(LONGEST_RETRY_AFTER);
-            match review(answer).map(|verdict| after_commit(&transaction, verdict, unknown_answers)) {
-                Some(AfterCommit::Confirm(confirmation)) => return Ok(Outcome::Visible(confirmation)),
-                Some(AfterCommit::Repair) => return Ok(Outcome::Lost(transaction)),
-                Some(AfterCommit::AskOperator) => return Ok(Outcome::Unknown(transaction)),
-                Some(AfterCommit::AskAgain) => unknown_answers += 1,
-                None => {}
-            }
-            permit = unused
-                .ok_or_else(|| Stop::internal(format!("the right to commit {} was used up without an outcome", transaction.label)))?;
-            clock::sleep(backoff.pause().max(asked)).await;
-        }
+    /// One try of an abort.
+    pub(crate) async fn abort_once(&self, permit: &AbortPermit) -> Result<AbortAnswer, Stop> {
+        self.may_call().await?;
+        self.sink(&permit.transaction().sink)?.abort_once(&self.effects, permit).await
     }
 
     /// Aborts one transaction, retrying without limit.
@@ -216,8 +165,7 @@ impl Committers {
         let committers = self.sink(&transaction.sink)?;
         let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
         loop {
-            self.may_call().await?;
-            match after_abort(committers.abort_once(&self.effects, permit).await?) {
+            match after_abort(self.abort_once(permit).await?) {
                 AfterAbort::Clean => return Ok(Aborted::Gone),
                 AfterAbort::LedgerIsOlder if permit.may_be_committed(committers.sink.shows_at_once()) => return Ok(Aborted::WasCommitted),
                 AfterAbort::LedgerIsOlder => return Err(Stop::ledger_is_older(transaction)),
@@ -228,38 +176,16 @@ impl Committers {
 }
 
 impl SinkCommitters {
-    /// One try. The permit comes back unless the transaction's fate is known now.
-    async fn try_commit<P>(&self, effects: &Effects, permit: P) -> Result<(Result<Verdict, PluginError>, Option<P>), Stop>
-    where
-        P: RightToCommit<AfterFailure = P>,
-    {
-        let mut committer = match self.take().await? {
-            Ok(committer) => committer,
-            Err(error) => return Ok((Err(error), Some(permit))),
-        };
-        let answer = match effects.commit(&mut committer, permit).await? {
-            Ok(verdict) => (Ok(verdict), None),
-            Err(failure) => match failure.problem {
-                CommitProblem::Unknown => (Ok(Verdict::Unknown), Some(failure.permit)),
-                CommitProblem::Failed(error) => (Err(error), Some(failure.permit)),
-            },
-        };
-        // Only this instance knows that its next request is a repeat.
-        let is_kept = answer.0.as_ref().err().is_none_or(|error| error.known_cause() == Some(Cause::AnswerLost));
-        self.put_back(committer, is_kept).await;
-        Ok(answer)
-    }
-
     /// One try.
     async fn abort_once(&self, effects: &Effects, permit: &AbortPermit) -> Result<AbortAnswer, Stop> {
         let mut committer = match self.take().await? {
             Ok(committer) => committer,
-            Err(error) => return Ok(abort_failed(permit, &error)),
+            Err(error) => return abort_failed(permit, error),
         };
         let answer = match effects.abort(&mut committer, permit).await {
             Ok(Answer::Done) => AbortAnswer::Gone,
             Ok(Answer::Committed { .. }) => AbortAnswer::FoundCommitted,
-            Err(EffectError::Plugin(error)) => abort_failed(permit, &error),
+            Err(EffectError::Plugin(error)) => abort_failed(permit, error)?,
             Err(EffectError::Forbidden(stop)) => return Err(stop),
         };
         self.put_back(committer, answer != AbortAnswer::Failed).await;
@@ -289,8 +215,19 @@ impl SinkCommitters {
     }
 }
 
-fn abort_failed(permit: &AbortPermit, error: &PluginError) -> AbortAnswer {
+fn abort_failed(permit: &AbortPermit, error: PluginError) -> Result<AbortAnswer, Stop> {
     let transaction = permit.transaction();
+    let error = to_retry(&transaction.sink, error)?;
     tracing::warn!(sink = %transaction.sink, label = %transaction.label, %error, "abort failed; retrying");
-    AbortAnswer::Failed
+    Ok(AbortAnswer::Failed)
+}
+
+/// Gives the error back, unless it stops the pipeline.
+fn to_retry(sink: &SinkId, error: PluginError) -> Result<PluginError, Stop> {
+    if error.ends_retries() { Err(Stop::from_plugin(sink, error)) } else { Ok(error) }
+}
+
+/// The pause that the plugin asks for.
+fn retry_after(error: &PluginError) -> Duration {
+    error.retry_after().unwrap_or_default().min(LONGEST_RETRY_AFTER)
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use weir_protocol::invariants::Event;
-use weir_protocol::{AbortPermit, Attempt, Generation, RightToCommit, SinkId, Transaction, Verdict};
-use weir_records::{AbortAnswer, Batch, CommitFailure, Committer, Input, OpenWriter, PluginError, Prepared, Rejection, Sender, Writer};
+use weir_protocol::{AbortPermit, Attempt, CommitPermit, Generation, RightToCommit, SinkId, Transaction, Verdict};
+use weir_records::{AbortAnswer, Batch, CommitFailure, Committer, OpenWriter, PluginError, Prepared, Rejection, SendCall, Sender, Writer};
 
 use crate::base::faults;
 use crate::base::lease::Lease;
@@ -208,6 +208,21 @@ impl Effects {
         Ok(answer)
     }
 
+    /// The outer error means that the call was not made.
+    pub(crate) async fn commit_all(
+        &self,
+        committer: &mut Committer,
+        permits: &[CommitPermit],
+    ) -> Result<Result<Vec<Verdict>, PluginError>, Stop> {
+        let after = self.allow(Effect::Commit, None).await?;
+        for permit in permits {
+            self.monitor.observe(&Event::Commit(&permit.transaction().label))?;
+        }
+        let answer = committer.commit_all(permits).await;
+        faults::point(after);
+        Ok(answer)
+    }
+
     pub(crate) async fn abort(&self, committer: &mut Committer, permit: &AbortPermit) -> Result<AbortAnswer, EffectError> {
         let after = self.before(Effect::Abort, Some(Event::Abort(&permit.transaction().label))).await?;
         let answer = committer.abort(permit).await;
@@ -258,9 +273,9 @@ impl Effects {
 
 /// Sends one part. The monitor has seen the commit that it belongs to.
 #[expect(clippy::disallowed_methods, reason = "this is the place where the calls are made")]
-pub(crate) async fn send(lease: &Lease, sender: &mut Sender, key: &str, input: &Input, part: &[Batch]) -> Result<(), EffectError> {
+pub(crate) async fn send(lease: &Lease, sender: &mut Sender, call: SendCall<'_>) -> Result<(), EffectError> {
     lease.ready().await.map_err(|lost| EffectError::Forbidden(Stop::from_lease(lost)))?;
-    between_points(Effect::Send, sender.send(key, input, part)).await.map_err(EffectError::Plugin)
+    between_points(Effect::Send, sender.send(call)).await.map_err(EffectError::Plugin)
 }
 
 /// The outer error means that the call was not made.

@@ -1,17 +1,16 @@
-//! Re-reads records into a new transaction, to repair a lost handle or to find records that a
+//! Re-reads records, to repair a lost handle or to find records that a
 //! target refuses.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tokio::sync::RwLock;
+use weir_protocol::Slice;
 use weir_protocol::invariants::Event;
-use weir_protocol::{Attempt, RejectedRecord, Slice, SplitId, Transaction};
-use weir_records::{Batch, OpenWriter, Prepared, Writer};
+use weir_records::Batch;
 
 use crate::base::slice::GrowingSlice;
 use crate::base::stop::Stop;
-use crate::effects::effect::{EffectError, Effects, Fill};
+use crate::effects::effect::Effects;
 use weir_records::source::{BatchLimits, Read, Source, SourceError, SplitReader, Undecodable};
 
 /// Reads slices of decided or filled epochs again.
@@ -130,51 +129,4 @@ impl Replay {
         let place = self.source.read().await.describe(&slice.split, slice.from.as_ref());
         Stop::range_gone(slice, &place, &error)
     }
-
-    /// Begins a transaction, fills it with the records that `keep` selects, and prepares it.
-    pub(crate) async fn fill(
-        &self,
-        writer: Writer,
-        (transaction, attempt): (&Transaction, Attempt),
-        slices: &[Slice],
-        keep: Keep<'_>,
-    ) -> Result<(Writer, Prepared), EffectError> {
-        let mut open = self.effects.begin(Fill::Again, writer, transaction, attempt).await?;
-        if let Err(error) = self.write(&mut open, slices, keep).await {
-            // Close the writer, so that none of its requests takes effect after the abort.
-            if let Err(error) = open.close().await {
-                tracing::debug!(sink = %transaction.sink, %error, "a writer did not close in time");
-            }
-            return Err(error);
-        }
-        self.effects.precommit(Fill::Again, open).await
-    }
-
-    async fn write(&self, open: &mut OpenWriter, slices: &[Slice], keep: Keep<'_>) -> Result<(), EffectError> {
-        let mut again = self.again(slices);
-        while let Some(batch) = again.next().await.map_err(EffectError::Forbidden)? {
-            let parts = batch.without(|record| !keep(&batch.split, record));
-            let parts = parts.ok_or_else(|| EffectError::Forbidden(Stop::internal(format!("a batch of {} cannot be cut", batch.split))))?;
-            for part in parts {
-                let rejected = self.effects.invoke(Fill::Again, open, &part).await?;
-                if let Some(rejection) = rejected.first() {
-                    let (sink, record) = (&open.transaction().sink, part.first + u64::from(rejection.index));
-                    return Err(EffectError::Forbidden(Stop::rejected_again(sink, &part.split, record, &rejection.reason)));
-                }
-            }
-        }
-        Ok(())
-    }
-}
-
-/// Which records of the slices a transaction gets.
-pub(crate) type Keep<'a> = &'a (dyn Fn(&SplitId, u64) -> bool + Send + Sync);
-
-/// Indexes rejected records by split.
-pub(crate) fn by_split(rejected: &[RejectedRecord]) -> BTreeMap<SplitId, BTreeSet<u64>> {
-    let mut found: BTreeMap<SplitId, BTreeSet<u64>> = BTreeMap::new();
-    for record in rejected {
-        found.entry(record.split.clone()).or_default().insert(record.record);
-    }
-    found
 }

@@ -86,11 +86,6 @@ pub trait Sink: Send + Sync {
         false
     }
 
-    /// Whether it ignores the numbers of records, so that a batch may have gaps.
-    fn takes_gaps(&self) -> bool {
-        false
-    }
-
     /// A lock that a lane holds from a transaction's begin until its precommit has returned. A sink
     /// has one for each lane if the next epoch must not overtake a precommit.
     fn epoch_lock(&self, _lane: Lane) -> Option<Arc<tokio::sync::Mutex<()>>> {

@@ -6,6 +6,8 @@ use weir_records::source::MAX_BATCH_RECORDS;
 
 use crate::base::settings::CheckpointConfig;
 
+const MAX_PART_BYTES: u32 = 64 * 1024 * 1024;
+const MAX_PART_RECORDS: u32 = 1_000_000;
 /// An epoch ends at this many times either limit of a part. That bounds what a repair repeats.
 const PARTS_PER_EPOCH: u64 = 1_000;
 /// It also ends at this many bytes, which bounds the spools.
@@ -21,10 +23,13 @@ pub struct PartLimits {
 }
 
 impl PartLimits {
-    /// The plugin's wishes, within the host's limits for a batch.
+    /// The plugin's wishes, within the host's limits. Those are the limits of a batch, unless it asks for large parts.
     pub fn of(profile: &Profile) -> Self {
-        let records = profile.max_batch_records.map_or(MAX_BATCH_RECORDS, |wish| wish.min(MAX_BATCH_RECORDS));
-        Self { records, bytes: profile.batch_bytes() }
+        let (most_records, bytes) = match profile.max_part_bytes {
+            Some(wish) => (MAX_PART_RECORDS, wish.min(MAX_PART_BYTES) as usize),
+            None => (MAX_BATCH_RECORDS, profile.batch_bytes()),
+        };
+        Self { records: profile.max_batch_records.map_or(most_records, |wish| wish.min(most_records)), bytes }
     }
 
     /// Adds the limits that such parts put on an epoch.
@@ -35,5 +40,19 @@ impl PartLimits {
             bytes: at_most(checkpoint.bytes, BYTES_PER_EPOCH.min(PARTS_PER_EPOCH * self.bytes as u64)),
             ..checkpoint
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_sink_that_asks_gets_large_parts() {
+        let released =
+            Profile { long_records: true, max_batch_bytes: Some(u32::MAX), max_batch_records: Some(u32::MAX), ..Profile::default() };
+        assert_eq!(PartLimits::of(&released), PartLimits { records: 65_536, bytes: 4 << 20 });
+        let large = Profile { max_part_bytes: Some(u32::MAX), ..released };
+        assert_eq!(PartLimits::of(&large), PartLimits { records: 1_000_000, bytes: 64 << 20 });
     }
 }

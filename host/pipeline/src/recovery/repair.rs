@@ -1,19 +1,23 @@
 //! Repairs a transaction that its target lost. Replays its slices, without the rejected
-//! records, into a new transaction of the same sink and lane. Other handles and sinks are
-//! unaffected.
+//! records, into a new transaction of the same sink and lane, or into several pieces. Other handles
+//! and sinks are unaffected.
 
 use std::collections::BTreeMap;
 
 use weir_ledger::LedgerError;
-use weir_protocol::decide::check_replacement;
 use weir_protocol::invariants::Event;
-use weir_protocol::{Durable, Epoch, Lane, PreparedHandle, ProtocolError, Replacement, SinkId, SplitId, Transaction};
+use weir_protocol::pieces::MAX_PIECES;
+use weir_protocol::{Durable, Epoch, Lane, PreparedHandle, ProtocolError, Replacement, SinkId, Transaction};
+use weir_records::{Bounds, OpenWriter, Writer};
 
 use crate::base::ask;
+use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::effects::context::Context;
-use crate::effects::effect::EffectError;
-use crate::effects::reread::by_split;
+use crate::effects::effect::{EffectError, Fill};
+use crate::recovery::held::{self, Held};
+use crate::recovery::rewrite::Noted;
+use crate::writing::lane::close;
 use crate::writing::window;
 
 /// How often one generation repairs the same records before it gives up.
@@ -40,6 +44,11 @@ impl RepairCounts {
         *made <= MAX_REPAIRS
     }
 
+    /// A piece is visible, so the count of its lane begins again.
+    pub(crate) fn reset(&mut self, piece: &Transaction) {
+        self.0.remove(&(piece.sink.clone(), piece.lane, piece.epoch));
+    }
+
     /// Forgets the epochs before the oldest one that is not visible.
     pub(crate) fn keep_from(&mut self, oldest: Option<Epoch>) {
         self.0.retain(|(_, _, epoch), _| oldest.is_some_and(|oldest| *epoch >= oldest));
@@ -51,7 +60,7 @@ impl RepairCounts {
 /// lost one's verdict again.
 pub(crate) async fn replace(context: &Context, lost: &PreparedHandle, cause: Cause) -> Result<Durable<Replacement>, Stop> {
     let Context { pipeline, ledger, effects, .. } = context;
-    let replacement = prepare(context, lost, cause).await?;
+    let replacement = prepare(context, lost, cause, &sizes(context, lost).await?).await?;
     let label = &replacement.handle.transaction.label;
     let what = format!("{label} stands in for {}", replacement.lost);
     let send = || ledger.replace(pipeline, effects.generation, &replacement);
@@ -59,35 +68,82 @@ pub(crate) async fn replace(context: &Context, lost: &PreparedHandle, cause: Cau
         LedgerError::Protocol(ProtocolError::Unnamed { label }) => Stop::answered_meanwhile(&label),
         error => Stop::from_ledger(error),
     })?;
-    effects.monitor.observe(&Event::Replaced { lost: &replacement.lost, replacement: label })?;
+    effects.monitor.observe(&Event::from(&replacement))?;
     Ok(durable)
 }
 
-/// Prepares a new transaction with the records of a lost one.
-pub(crate) async fn prepare(context: &Context, lost: &PreparedHandle, cause: Cause) -> Result<Replacement, Stop> {
-    let (sink, lane, epoch) = (&lost.transaction.sink, lost.transaction.lane, lost.transaction.epoch);
-    let (format, replay) = (context.sink(sink)?.written_format().to_owned(), window::replay_of(context, lost)?);
-    let (transaction, attempt) = context.next_attempt(sink, lane, epoch).await?;
-    tracing::info!(%sink, %epoch, lost = %lost.transaction.label, label = %transaction.label, "repairing a lost transaction");
-    let writer = match cause {
-        Cause::Lost => context.sink(sink)?.open_writer_like(lost).await.map_err(|error| Stop::from_plugin(sink, error))?,
-        Cause::Resolved => context.open_writer(sink, lane).await?,
-    };
-    let rejected = by_split(&lost.rejected);
-    let keep = |split: &SplitId, record: u64| !rejected.get(split).is_some_and(|records| records.contains(&record));
-    let filled = if lost.dead_letters.is_empty() {
-        replay.fill(writer, (&transaction, attempt), &lost.slices, &keep).await
-    } else {
-        replay.fill_with_letters(context, writer, (&transaction, attempt), lost).await
-    };
-    let (writer, prepared) = filled.map_err(|error| match error {
+/// The number of records in each new transaction.
+async fn sizes(context: &Context, lost: &PreparedHandle) -> Result<Vec<u64>, Stop> {
+    let Context { pipeline, ledger, effects, committers, .. } = context;
+    let whole = vec![lost.records()];
+    if is_spooled(lost) {
+        return Ok(whole);
+    }
+    let notes = ask::until_answered(&effects.lease, "a rewrite is wanted", || ledger.notes(pipeline)).await?;
+    let noted = notes.and_then(|notes| Noted::read(pipeline, &notes, &lost.transaction.label)).map_err(Stop::from_ledger)?;
+    let bounds = committers.profile(&lost.transaction.sink).map_or(Bounds::default(), |profile| profile.bounds).and(noted.bounds);
+    if held::fits(lost, bounds) {
+        return Ok(whole);
+    }
+    let sizes = held::measure(context, lost, bounds).await?;
+    Ok(if sizes.len() as u64 > MAX_PIECES { whole } else { sizes })
+}
+
+/// Prepares new transactions with so many records of a lost one.
+pub(crate) async fn prepare(context: &Context, lost: &PreparedHandle, cause: Cause, sizes: &[u64]) -> Result<Replacement, Stop> {
+    let Transaction { sink, lane, epoch, label } = &lost.transaction;
+    let failed = |error| match error {
         EffectError::Forbidden(stop) => stop,
         EffectError::Plugin(error) => Stop::from_plugin(sink, error).in_repair_of(lost),
-    })?;
-    if let Err(error) = writer.close().await {
-        tracing::debug!(%sink, %error, "a writer did not close in time");
+    };
+    let format = context.sink(sink)?.written_format();
+    let replay = window::replay_of(context, lost)?;
+    let (mut transaction, mut attempt) = context.next_attempt(sink, *lane, *epoch).await?;
+    tracing::info!(%sink, %epoch, lost = %label, label = %transaction.label, "repairing a lost transaction");
+    let mut writer = open_writer(context, lost, cause).await?;
+    let profile = writer.profile().clone();
+    let mut held = Held::open(context, &replay, lost, &profile).await?;
+    let mut handles = Vec::new();
+    for due in lost.cut(sizes) {
+        if !handles.is_empty() {
+            (transaction, attempt) = context.next_attempt(sink, *lane, *epoch).await?;
+        }
+        let mut open = context.effects.begin(Fill::Again, writer, &transaction, attempt).await.map_err(failed)?;
+        let is_last = handles.len() + 1 == sizes.len();
+        if let Err(error) = fill(context, &mut open, &mut held, due.records(), is_last).await {
+            // Close the writer, so that none of its requests takes effect after the abort.
+            close(sink, open.close().await);
+            return Err(failed(error));
+        }
+        let prepared;
+        (writer, prepared) = context.effects.precommit(Fill::Again, open).await.map_err(failed)?;
+        let transaction = transaction.clone();
+        handles.push(PreparedHandle { transaction, format: format.to_owned(), handle: prepared.handle, held: prepared.records, ..due });
     }
-    let handle = PreparedHandle { transaction, format, handle: prepared.handle, held: prepared.records, ..lost.clone() };
-    check_replacement(lost, &handle)?;
-    Ok(Replacement { lost: lost.transaction.label.clone(), handle })
+    close(sink, writer.close().await);
+    let mut handles = handles.into_iter();
+    let handle = handles.next().ok_or_else(|| Stop::internal(format!("nothing replaces {label}")))?;
+    let replacement = Replacement { lost: label.clone(), handle, rest: handles.collect() };
+    replacement.check(lost)?;
+    Ok(replacement)
+}
+
+async fn open_writer(context: &Context, lost: &PreparedHandle, cause: Cause) -> Result<Writer, Stop> {
+    let Transaction { sink, lane, .. } = &lost.transaction;
+    let mut writer = match cause {
+        Cause::Lost => context.sink(sink)?.open_writer_like(lost).await.map_err(|error| Stop::from_plugin(sink, error))?,
+        Cause::Resolved => context.open_writer(sink, *lane).await?,
+    };
+    writer.announce_repairs();
+    Ok(writer)
+}
+
+async fn fill(context: &Context, open: &mut OpenWriter, held: &mut Held<'_>, mut records: u64, is_last: bool) -> Result<(), EffectError> {
+    while let Some(batch) = held.next(&mut records).await.map_err(EffectError::Forbidden)? {
+        if let Some(rejection) = context.effects.invoke(Fill::Again, open, &batch).await?.first() {
+            let stop = Stop::rejected_again(&open.transaction().sink, &batch.split, batch.number(rejection.index), &rejection.reason);
+            return Err(EffectError::Forbidden(stop));
+        }
+    }
+    if is_last { held.finish().await.map_err(EffectError::Forbidden) } else { Ok(()) }
 }

@@ -76,6 +76,11 @@ impl QuietTimes {
         others_owe && (self.predecessor == Predecessor::Silent || facts.manifest.after_silence)
     }
 
+    /// The time after which no request of any earlier generation can take effect.
+    pub(crate) fn all_quiet_at(&self, facts: &PipelineFacts) -> Instant {
+        facts.debts.iter().map(|debt| self.quiet_at(debt, facts.manifest.after_silence)).fold(self.earlier_processes, Instant::max)
+    }
+
     /// The time after which no request of a generation can take effect. A silent host starts no
     /// call after it loses the lease, but a running call can last up to its time limit.
     fn quiet_at(&self, debt: &SweepDebt, after_silence: bool) -> Instant {

@@ -166,7 +166,7 @@ impl Driver<'_> {
     /// Goes on until the source ends, a stop is asked for, or something fails.
     async fn drive(&mut self) -> Result<Ending, Stop> {
         loop {
-            self.commits.start_due(self.decisions.state());
+            self.commits.start_due(self.decisions.state(), &self.ages)?;
             self.decisions.remove_spools().await;
             if self.sweeper.has_passed_once() && self.decisions.state().oldest_unconfirmed().is_none() {
                 self.timers.get_or_insert_with(|| Timers::start(&self.context.committers, &self.context.progress));

@@ -142,8 +142,7 @@ impl OwedTransaction {
         let since = budget::since(times, handle);
         let lifetime = facts.manifest.sink(&transaction.sink).and_then(budget::lifetime);
         let left = lifetime.zip(since).map(|(lifetime, since)| lifetime.saturating_sub(since.age));
-        let replaces = facts.replacements.iter().find(|replacement| replacement.handle.transaction.label == transaction.label);
-        let records = handle.records_read().saturating_sub(handle.rejected.len() as u64);
+        let replaces = facts.replacements.iter().find(|replacement| replacement.handles().any(|new| new.transaction == *transaction));
         Self {
             epoch: transaction.epoch,
             sink: transaction.sink.clone(),
@@ -151,7 +150,7 @@ impl OwedTransaction {
             state: if lost.contains(&transaction.label) { OwedState::Replay } else { OwedState::Commit },
             label: transaction.label.clone(),
             replaces: replaces.map(|replacement| replacement.lost.clone()),
-            records: if handle.dead_letters.is_empty() { records } else { handle.dead_letters.len() as u64 },
+            records: handle.records(),
             since,
             lifetime_ms: lifetime.map(milliseconds),
             left_ms: left.map(milliseconds),

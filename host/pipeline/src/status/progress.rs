@@ -21,7 +21,7 @@ use crate::status::budget::Prepared;
 pub use window::WindowProgress;
 
 pub use blocked::Blocked;
-pub use sinks::{PartCounts, SinkProgress, Waiting, records_in};
+pub use sinks::{PartCounts, SinkProgress, Waiting};
 
 /// How far the pipelines of a host are.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]

@@ -248,22 +248,7 @@ mod tests {
     }
 
     fn profile(max_batch_bytes: Option<u32>, max_batch_records: Option<u32>) -> Profile {
-        Profile {
-            target: "t".to_owned(),
-            ends: false,
-            keys: false,
-            timestamps: false,
-            headers: false,
-            max_batch_bytes,
-            max_batch_records,
-            prepared_lifetime: None,
-            settle_ms: 0,
-            also_known_as: vec![],
-            long_records: false,
-            null_columns: false,
-            schemas: Default::default(),
-            labels_kept: None,
-        }
+        Profile { target: "t".to_owned(), max_batch_bytes, max_batch_records, also_known_as: vec![], ..Profile::default() }
     }
 
     #[test]

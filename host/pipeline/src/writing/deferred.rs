@@ -19,12 +19,12 @@ mod spool;
 mod tests;
 mod verdict;
 
+pub use crate::base::note::Note;
 pub use crate::base::spooled::is_deferred;
 pub use crate::ports::endpoints::{DeferredSink, SetAside};
 pub use crate::ports::folder::{Folder, NewFile, OpenFile};
 pub use crate::ports::part_limits::PartLimits;
 pub(crate) use adapter::{Surroundings, adapt};
 pub use keys::Keys;
-pub use notes::Note;
 pub(crate) use notes::Notes;
 pub use parts::{Cutter, Uncuttable};

@@ -2,11 +2,12 @@
 //! writer of every sink. It does what the driver tells it, and ends an epoch only at a batch
 //! boundary.
 //!
-//! In reading order: `queue` chooses the next split, and `counts` shows when an epoch is full.
+//! In reading order: `queue` chooses the next split, and `counts` and `bounded` show when an epoch is full.
 //! `output` takes each batch, `part` holds the lane's share of an epoch, `write` calls the sinks,
 //! `ending` and `letters` prepare at the barrier, and `read_log` tracks the records read. `narrow` and `search`
 //! find records that a target refuses without naming them.
 
+mod bounded;
 mod counts;
 mod ending;
 mod letters;
@@ -28,14 +29,15 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use weir_protocol::decide::LaneEpoch;
 use weir_protocol::{Epoch, Lane, Position, Positions, SinkId, SplitId};
-use weir_records::Writer;
 use weir_records::source::{Read, SplitReader};
+use weir_records::{Bounds, Writer};
 
 use crate::base::clock;
 use crate::base::stop::Stop;
 use crate::effects::context::Context;
 use crate::effects::reread::Replay;
 
+use bounded::{BoundedReader, Room};
 pub(crate) use counts::EpochCounters;
 use ending::{PrepareResult, Preparer};
 pub(crate) use output::{Collector, Output};
@@ -43,6 +45,7 @@ use part::EpochPart;
 use queue::SplitQueue;
 use read_log::TurnStart;
 use write::WriterState;
+pub(crate) use write::close;
 
 /// The capacity of the command and report channels.
 pub(crate) const QUEUED_MESSAGES: usize = 64;
@@ -113,6 +116,10 @@ pub(crate) struct Worker {
     /// Where each split goes on, as far as it is known from earlier epochs.
     positions: Positions,
     queue: SplitQueue,
+    /// Whether all its sinks take batches with gaps.
+    spans_gaps: bool,
+    /// Present if a sink bounds its transactions.
+    room: Option<Arc<Room>>,
     told_drained: bool,
     /// When to yield to other tasks next.
     leaves_thread: Instant,
@@ -126,19 +133,42 @@ impl Worker {
         let (sender, commands) = mpsc::channel(QUEUED_MESSAGES);
         let (queue, output) = (SplitQueue::new(setup.context.keeps_order()), Output::Sinks(BTreeMap::new()));
         let (setup, (preparer, part, positions, told_drained), now) = (Arc::new(setup), Default::default(), clock::now());
-        (Self { setup, commands, output, preparer, part, positions, queue, told_drained, leaves_thread: now, leaves_core: now }, sender)
+        (
+            Self {
+                setup,
+                commands,
+                output,
+                preparer,
+                part,
+                positions,
+                queue,
+                spans_gaps: false,
+                room: None,
+                told_drained,
+                leaves_thread: now,
+                leaves_core: now,
+            },
+            sender,
+        )
     }
 
     /// Opens a writer of each sink that gets records or dead letters from this lane.
     pub(crate) async fn open_writers(&mut self) -> Result<(), Stop> {
         let LaneSetup { context, lane, .. } = &*self.setup;
+        let mut bounds = Bounds::default();
+        self.spans_gaps = self.output.writers().is_some();
         for sink in context.manifest.sinks.iter().filter(|sink| sink.dead_letters || context.manifest.feeds(*lane, sink)) {
             let writer = context.open_writer(&sink.sink, *lane).await?;
             match self.output.writers().filter(|_| !sink.dead_letters) {
-                Some(writers) => drop(writers.insert(sink.sink.clone(), WriterState::Idle(writer))),
+                Some(writers) => {
+                    bounds = bounds.and(writer.profile().bounds);
+                    self.spans_gaps &= writer.profile().gaps;
+                    writers.insert(sink.sink.clone(), WriterState::Idle(writer));
+                }
                 None => self.preparer.letter_writer = Some((sink.sink.clone(), writer)),
             }
         }
+        self.room = (self.setup.fills_epoch && !bounds.is_unbounded()).then(|| Arc::new(Room::new(bounds)));
         Ok(())
     }
 
@@ -191,7 +221,12 @@ impl Worker {
                     self.queue.add(splits);
                     self.told_drained = false;
                 }
-                Some(Command::Fill(epoch)) => self.part = Some(EpochPart::new(epoch, &self.setup)),
+                Some(Command::Fill(epoch)) => {
+                    self.part = Some(EpochPart::new(epoch, &self.setup));
+                    if let Some(room) = &self.room {
+                        room.clear();
+                    }
+                }
                 Some(Command::Write(epoch, split)) => Box::pin(self.write_split(epoch, split)).await?,
                 Some(Command::Barrier) => self.end_epoch().await?,
                 None => self.turn().await?,
@@ -222,17 +257,11 @@ impl Worker {
         let Some((split, reader)) = self.queue.pop() else { return Ok(()) };
         let mut reader = match reader {
             Some(reader) => reader,
-            None => {
-                let from = self.position(&split);
-                self.setup.replay.source.read().await.open(&split, from).await.map_err(|error| Stop::from_source(&split, error))?
-            }
+            None => self.open(&split).await?,
         };
-        if self.output.writers().is_some() && self.setup.context.sinks.values().all(|sink| sink.takes_gaps() || sink.takes_dead_letters()) {
-            reader.span_gaps();
-        }
         // A position is costly to make, so a turn takes one at each end. No barrier comes in
         // between, and after an error the epoch is never decided.
-        let start = TurnStart { position: reader.position(), record: reader.next_record(), skipped: reader.skipped() };
+        let start = TurnStart::of(reader.as_ref());
         let end = self.read_batches(&split, reader.as_mut(), &start).await?;
         let to = reader.position();
         if to != start.position {
@@ -250,6 +279,18 @@ impl Worker {
             TurnEnd::SplitEnded => {}
         }
         Ok(())
+    }
+
+    async fn open(&mut self, split: &SplitId) -> Result<Box<dyn SplitReader>, Stop> {
+        let from = self.position(split);
+        let mut reader = self.setup.replay.source.read().await.open(split, from).await.map_err(|error| Stop::from_source(split, error))?;
+        if let Some(room) = &self.room {
+            reader = Box::new(BoundedReader::new(self.setup.clone(), room.clone(), split.clone(), reader));
+        }
+        if self.spans_gaps {
+            reader.span_gaps();
+        }
+        Ok(reader)
     }
 
     async fn read_batches(&mut self, split: &SplitId, reader: &mut dyn SplitReader, start: &TurnStart) -> Result<TurnEnd, Stop> {
@@ -295,9 +336,11 @@ impl Worker {
         }
     }
 
-    /// Is the epoch full, or does it have as many dead letters from this lane as one can hold?
+    /// Is the epoch full, or does it have as many records or dead letters from this lane as one can hold?
     fn is_full(&self) -> bool {
-        self.setup.counts.is_full() || self.part.as_ref().is_some_and(|part| part.letters.fill_an_epoch())
+        self.setup.counts.is_full()
+            || self.room.as_ref().is_some_and(|room| room.is_full())
+            || self.part.as_ref().is_some_and(|part| part.letters.fill_an_epoch())
     }
 
     fn position(&self, split: &SplitId) -> Option<&Position> {

@@ -56,7 +56,7 @@ mod rights {
         let (mut again, abort) = pending.give_up(&lost.transaction.label).unwrap();
         assert_eq!(abort.transaction(), &lost.transaction);
         again.transaction = transaction("b", 1, 1, 2);
-        let by = |handle| Replacement { lost: lost.transaction.label.clone(), handle };
+        let by = |handle| Replacement::new(lost.transaction.label.clone(), handle);
         assert!(pending.replace(by(PreparedHandle { slices: Vec::new(), ..again.clone() })).is_err(), "it has other records");
         assert_eq!(pending.replace(by(again.clone())).unwrap().transaction(), &again.transaction);
         assert!(pending.confirm(confirmation(&lost)).is_err());

@@ -306,7 +306,7 @@ impl World {
             let found = if self.makes(Mistake::ReplaysOtherRecords) { slice(decided.first, decided.first + 9) } else { decided.clone() };
             self.monitor.observe(&Event::Replay { decided, found: &found })?;
         }
-        let replacement = Replacement { lost: lost.transaction.label, handle: prepared(transaction, lost.slices) };
+        let replacement = Replacement::new(lost.transaction.label, prepared(transaction, lost.slices));
         self.monitor.observe(&Event::Replaced { lost: &replacement.lost, replacement: &replacement.handle.transaction.label })?;
         let replacement = durable(replacement);
         host.state.apply_replacement(&replacement).unwrap();

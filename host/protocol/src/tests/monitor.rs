@@ -161,7 +161,7 @@ fn eo_2_an_abort_of_what_was_lost_before_another_stands_in() {
     run.ok(&Event::Aborted(&lost.label));
     assert_eq!(run.breaks(&Event::Abort(&repair.label)), "EO-2");
     let handle = prepared(repair, decision.handles[0].slices.clone());
-    assert_eq!(durable(Replacement { lost: lost.label.clone(), handle }).abort_lost().transaction(), &lost);
+    assert_eq!(durable(Replacement::new(lost.label.clone(), handle)).abort_lost().transaction(), &lost);
 }
 
 #[test]
@@ -376,7 +376,7 @@ fn a_monitor_from_facts_knows_what_is_decided_owed_and_due() {
     run.commit(&first);
     let second = run.decide();
     let repair = transaction("a", 1, 2, 2);
-    let replacement = Replacement { lost: label(&second).clone(), handle: prepared(repair.clone(), vec![slice(10, 20)]) };
+    let replacement = Replacement::new(label(&second).clone(), prepared(repair.clone(), vec![slice(10, 20)]));
     run.take_over();
     run.facts.replacements.push(replacement);
     let mut run = Run { monitor: Monitor::from_facts(&run.facts), facts: run.facts };

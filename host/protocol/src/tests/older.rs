@@ -42,7 +42,7 @@ fn a_repair_that_a_newer_ledger_knows_of_is_looked_for_under_its_label() {
     assert_eq!(under, [2, 3, 4].map(|attempt| transaction("a", 1, 1, attempt)));
     // A repair that this ledger knows must be committed, never aborted.
     let handle = prepared(repair.clone(), decision.handles[0].slices.clone());
-    facts.replacements.push(Replacement { lost: lost.label, handle });
+    facts.replacements.push(Replacement::new(lost.label, handle));
     let found = looked_for(&facts);
     assert_eq!(found.keys().collect::<Vec<_>>(), [&repair.label]);
     assert!(found[&repair.label].iter().all(|permit| permit.transaction() != &repair));

@@ -83,7 +83,7 @@ fn a_replacement_is_owed_instead_of_what_was_lost() {
     let lost = facts.decisions[0].handles[0].clone();
     let handle = prepared(transaction("a", 3, 1, 2), lost.slices);
     let label = handle.transaction.label.clone();
-    facts.replacements.push(Replacement { lost: lost.transaction.label, handle });
+    facts.replacements.push(Replacement::new(lost.transaction.label, handle));
     let wanted = manifest(&["b", "old"]);
     assert_eq!(found(&facts, &wanted)[0], (Owed::Commit { sink: sink("a"), label }, left("a")));
 }

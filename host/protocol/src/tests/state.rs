@@ -60,8 +60,8 @@ fn applying_what_was_written_is_reading_it_back() {
         if round == 30 {
             let lost = decision.get().handles[0].transaction.label.clone();
             let handle = prepared(transaction("a", 1, decision.get().epoch.0, 2), decision.get().handles[0].slices.clone());
-            let replacement = durable(Replacement { lost, handle });
-            assert_eq!(replacement.permit().transaction(), &replacement.get().handle.transaction);
+            let replacement = durable(Replacement::new(lost, handle));
+            assert_eq!(replacement.permits()[0].transaction(), &replacement.get().handle.transaction);
             state.apply_replacement(&replacement).unwrap();
             facts.replacements.push(replacement.into_inner());
         } else if round % 3 == 0 {
@@ -122,7 +122,7 @@ fn facts_that_contradict_each_other_are_refused() {
         decide(&mut facts);
         confirm(&mut facts, &first);
         let handle = prepared(transaction("a", 1, 2, 2), second.handles[0].slices.clone());
-        facts.replacements.push(Replacement { lost: second.handles[0].transaction.label.clone(), handle });
+        facts.replacements.push(Replacement::new(second.handles[0].transaction.label.clone(), handle));
         let check = |facts: &PipelineFacts| {
             facts.check_chain(&facts.decisions.iter().map(|decision| decision.head().unwrap().hash).collect::<Vec<_>>())
         };

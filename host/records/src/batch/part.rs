@@ -29,7 +29,8 @@ impl Batch {
             split: self.split.clone(),
             first: self.number(range.start),
             gaps: self.gaps.as_deref().map(|gaps| {
-                let inside = gaps.iter().filter(|(index, _)| (range.start + 1..range.end).contains(index));
+                let before = gaps.partition_point(|(index, _)| *index <= range.start);
+                let inside = gaps.iter().skip(before).take_while(|(index, _)| *index < range.end);
                 inside.map(|(index, number)| (index - range.start, *number)).collect()
             }),
             count: range.end - range.start,
@@ -50,6 +51,14 @@ impl Batch {
                 Some(headers) => Some(headers.part(&range)?),
                 None => None,
             },
+        })
+    }
+
+    /// One batch for each run of consecutive records.
+    pub fn cut_at_gaps(&self) -> impl Iterator<Item = Option<Self>> {
+        self.runs().scan(0, |end, (_, count, _)| {
+            *end += count;
+            Some(self.part(*end - count..*end))
         })
     }
 
@@ -121,7 +130,8 @@ fn shifted(ends: &[u32], range: &Range<u32>) -> Option<Arc<[u32]>> {
 
 /// The indexes within a range, counted from its beginning.
 fn within(indexes: &[u32], range: &Range<u32>) -> Arc<[u32]> {
-    indexes.iter().filter(|index| range.contains(index)).map(|index| index - range.start).collect()
+    let before = indexes.partition_point(|index| *index < range.start);
+    indexes.iter().skip(before).take_while(|index| **index < range.end).map(|index| index - range.start).collect()
 }
 
 #[cfg(test)]
@@ -176,6 +186,9 @@ mod tests {
     fn each_part_of_a_batch_with_gaps_keeps_its_numbers() {
         let (whole, numbers) = (Batch { gaps: Some([(1, 20), (3, 30)].into()), ..batch() }, [10, 20, 21, 30]);
         assert!(whole.runs().eq([(10, 1, &b"a\n"[..]), (20, 2, b"bb\n\n"), (30, 1, b"dddd\n")]));
+        assert_eq!((whole.numbers(), batch().numbers()), (numbers.to_vec(), vec![]));
+        let runs: Vec<Batch> = whole.cut_at_gaps().flatten().collect();
+        assert!(runs.iter().flat_map(Batch::runs).eq(whole.runs()) && !runs.iter().any(Batch::has_gaps));
         let left = whole.without(|number| number == 21).unwrap();
         assert!(left.iter().flat_map(Batch::runs).eq([(10, 1, &b"a\n"[..]), (20, 1, b"bb\n"), (30, 1, b"dddd\n")]));
         for range in (0..4).flat_map(|start| (start + 1..=4).map(move |end| start..end)) {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::Serialize;
 use weir_protocol::{Lane, PipelineId, SinkId};
 
+use super::Bounds;
 use crate::batch::{Framing, Input};
 use crate::source::{MAX_BATCH_BYTES, MAX_LARGE_BATCH_BYTES};
 
@@ -61,7 +62,7 @@ pub struct Need {
 }
 
 /// The validated requirements and guarantees of a configured instance.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Profile {
     /// A stable name for the target.
     pub target: String,
@@ -97,6 +98,18 @@ pub struct Profile {
     /// How long the target remembers the label of a finished transaction, at the least; absent: for
     /// ever, or not said.
     pub labels_kept: Option<Duration>,
+    /// Whether a batch may have gaps.
+    #[serde(skip)]
+    pub gaps: bool,
+    /// Whether it commits the transactions of an epoch in one call.
+    #[serde(skip)]
+    pub joint_commit: bool,
+    /// The bounds of a transaction.
+    #[serde(skip_serializing_if = "Bounds::is_unbounded")]
+    pub bounds: Bounds,
+    /// A deferred sink's wish for parts that are larger than a batch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_part_bytes: Option<u32>,
 }
 
 impl Profile {
@@ -127,6 +140,19 @@ pub struct OpenRequest {
     pub input: Input,
     /// The sink's config, one JSON object that was checked against the plugin's schema.
     pub config_json: String,
+    /// How the records come to the sink.
+    pub arrival: Arrival,
+}
+
+/// What a sink that writes by key must know about its records.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Arrival {
+    /// Why the records of one key can arrive out of order, and the remedy.
+    pub unordered: Option<String>,
+    /// A record replaces the earlier one of its key.
+    pub updates: bool,
+    /// The records are replayed dead letters.
+    pub replay: bool,
 }
 
 /// A record that the target can never take.

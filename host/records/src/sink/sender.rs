@@ -1,5 +1,7 @@
 //! The instance of a deferred sink, which exports `weir:deferred/sender` instead of the sink's calls.
 
+use std::time::Duration;
+
 use async_trait::async_trait;
 
 use super::Profile;
@@ -9,11 +11,24 @@ use crate::error::PluginError;
 /// The format of a deferred sink's handles. The host writes them, not the plugin.
 pub const PARTS_FORMAT: &str = "weir-parts/1";
 
+/// The arguments of `send`.
+#[derive(Clone, Copy, Debug)]
+pub struct SendCall<'a> {
+    /// The idempotency key.
+    pub key: &'a str,
+    /// The format of the records.
+    pub input: &'a Input,
+    /// One batch with `ends` for each run of consecutive records.
+    pub part: &'a [Batch],
+    /// The longest time since an earlier call can have stored the part.
+    pub sent_before: Option<Duration>,
+}
+
 /// An open instance of a deferred sink. Only [`Sender`] and conformance suites call it.
 #[async_trait]
 pub trait SenderInstance: Send {
     /// Sends a part, whose batches have the columns that `profile` asks for.
-    async fn send(&mut self, key: &str, input: &Input, part: &[Batch], profile: &Profile) -> Result<(), PluginError>;
+    async fn send(&mut self, call: SendCall<'_>, profile: &Profile) -> Result<(), PluginError>;
 
     /// Whether it can be called.
     fn is_usable(&self) -> bool;
@@ -44,10 +59,9 @@ impl Sender {
         self.instance.is_usable()
     }
 
-    /// Sends a part: one batch with `ends` for each run of consecutive records. On success, the
-    /// target holds the whole part durably.
-    pub async fn send(&mut self, key: &str, input: &Input, part: &[Batch]) -> Result<(), PluginError> {
-        self.instance.send(key, input, &with_wanted_columns(part, &self.profile), &self.profile).await
+    /// Sends a part. On success, the target holds the whole part durably.
+    pub async fn send(&mut self, call: SendCall<'_>) -> Result<(), PluginError> {
+        self.instance.send(SendCall { part: &with_wanted_columns(call.part, &self.profile), ..call }, &self.profile).await
     }
 
     /// Ends the instance, and waits for its local operations.

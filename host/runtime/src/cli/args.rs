@@ -83,6 +83,9 @@ pub(super) enum Command {
     /// Deliver dead letters and parts that were set aside, each once
     #[command(after_help = "Example: weir replay orders")]
     Replay(super::replay::ReplayArgs),
+    /// Abort transactions that cannot commit, and write their records again in smaller ones
+    #[command(after_help = "Example: weir rewrite orders LABEL --records 1000")]
+    Rewrite(super::rewrite::RewriteArgs),
     /// Give a part a new key, because its target repeats an old error, for the next start
     #[command(after_help = "Example: weir rekey orders KEY")]
     Rekey(RekeyArgs),
@@ -375,7 +378,7 @@ pub(super) struct CheckpointArgs {
 pub(super) struct ResolveArgs {
     /// The pipeline
     pub(super) pipeline: PipelineId,
-    /// The transaction's label
+    /// The transaction's label, or the key of a part
     #[arg(value_parser = label)]
     pub(super) label: Label,
     /// The outcome that you found in the target
@@ -402,12 +405,12 @@ pub(super) struct RekeyArgs {
     pub(super) yes: bool,
 }
 
-fn part_key(text: &str) -> Result<String, &'static str> {
+pub(super) fn part_key(text: &str) -> Result<String, &'static str> {
     let is_uuid = text.split('-').map(str::len).eq([8, 4, 4, 4, 12]) && text.bytes().all(|byte| byte == b'-' || byte.is_ascii_hexdigit());
     is_uuid.then(|| text.to_ascii_lowercase()).ok_or("a key is a UUID")
 }
 
-fn label(text: &str) -> Result<Label, ProtocolError> {
+pub(super) fn label(text: &str) -> Result<Label, ProtocolError> {
     Label::try_from(text.to_owned())
 }
 

@@ -5,9 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use weir_ledger::Times;
-use weir_pipeline::progress::records_in;
 use weir_protocol::window::StateChange;
-use weir_protocol::{Answer, Decision, Label, PipelineFacts, PreparedHandle, SinkId, Verdict};
+use weir_protocol::{Answer, Decision, Label, PipelineFacts, PreparedHandle, Replacement, SinkId, Verdict};
 
 use super::Failure;
 use super::args::EpochsArgs;
@@ -60,13 +59,13 @@ pub(super) fn delivered(facts: &PipelineFacts, sink: &SinkId) -> u64 {
         .decisions
         .iter()
         .flat_map(|decision| decision.handles.iter().filter(|handle| confirmed.verdict(handle).is_some()).chain(&decision.once));
-    handles.filter(|handle| handle.transaction.sink == *sink).map(records_in).sum()
+    handles.filter(|handle| handle.transaction.sink == *sink).map(PreparedHandle::records).sum()
 }
 
 /// The state of each handle, by transaction label.
 struct Confirmed<'a> {
     verdicts: BTreeMap<&'a Label, Verdict>,
-    replaced: BTreeMap<&'a Label, &'a PreparedHandle>,
+    replaced: BTreeMap<&'a Label, &'a Replacement>,
     /// Transactions that count as committed because an operator resolved them or abandoned their
     /// target.
     told: BTreeSet<&'a Label>,
@@ -76,29 +75,38 @@ impl<'a> Confirmed<'a> {
     fn of(facts: &'a PipelineFacts) -> Self {
         Self {
             verdicts: facts.confirmations.iter().map(|confirmation| (&confirmation.label, confirmation.verdict)).collect(),
-            replaced: facts.replacements.iter().map(|replacement| (&replacement.lost, &replacement.handle)).collect(),
+            replaced: facts.replacements.iter().map(|replacement| (&replacement.lost, replacement)).collect(),
             told: facts.resolutions.iter().filter(|told| told.answer == Answer::Committed).map(|told| &told.label).collect(),
         }
     }
 
-    /// The handle that replaces a lost one.
+    /// The handle that replaces a lost one, or its first piece.
     fn replacement(&self, handle: &PreparedHandle) -> Option<&'a PreparedHandle> {
-        self.replaced.get(&handle.transaction.label).copied()
+        self.replaced.get(&handle.transaction.label).map(|replacement| &replacement.handle)
     }
 
-    /// The label of the handle's replacement, or else its own.
-    fn label(&self, handle: &'a PreparedHandle) -> &'a Label {
-        self.replacement(handle).map_or(&handle.transaction.label, |replacement| &replacement.transaction.label)
+    /// The labels of the transactions that hold its records now.
+    fn labels(&self, handle: &PreparedHandle) -> Vec<Label> {
+        match self.replaced.get(&handle.transaction.label) {
+            Some(replacement) => replacement.handles().flat_map(|new| self.labels(new)).collect(),
+            None => vec![handle.transaction.label.clone()],
+        }
     }
 
+    /// That of the last of them, once all have one.
     fn verdict(&self, handle: &PreparedHandle) -> Option<Verdict> {
-        self.verdicts.get(self.label(handle)).copied()
+        self.labels(handle).iter().map(|label| self.verdicts.get(label).copied()).collect::<Option<Vec<_>>>()?.pop()
+    }
+
+    fn is_settled_by_hand(&self, handle: &PreparedHandle) -> bool {
+        let is_settled = |label| self.told.contains(&label) || self.verdicts.contains_key(&label);
+        self.verdict(handle).is_none() && self.labels(handle).into_iter().all(is_settled)
     }
 }
 
 fn row<'a>(decision: &'a Decision, confirmed: &Confirmed<'a>, has_window: bool) -> Vec<String> {
     let done = decision.handles.iter().filter(|handle| confirmed.verdict(handle).is_some()).count();
-    let told = decision.handles.iter().filter(|handle| confirmed.told.contains(confirmed.label(handle))).count();
+    let told = decision.handles.iter().filter(|handle| confirmed.is_settled_by_hand(handle)).count();
     let all = decision.prepared().count();
     let state = match (decision.rewound_to, done, all) {
         (Some(to), _, _) => format!("set back to epoch {to}"),

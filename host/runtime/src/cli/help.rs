@@ -9,7 +9,7 @@ use super::args::Command;
 const GROUPS: [(&str, &str); 5] = [
     ("Run a job", "init check run status explain test"),
     ("Operate", "epochs transactions checkpoint backup close flink"),
-    ("Repair", "replay resolve rekey rewind copy-state"),
+    ("Repair", "replay resolve rewrite rekey rewind copy-state"),
     ("Write and share sinks", "plugins new verify"),
     ("For other programs", "schema completions worker"),
 ];

@@ -3,14 +3,14 @@
 
 use serde_json::json;
 use weir_ledger::{LedgerError, Times};
-use weir_protocol::{Answer, Label, PipelineFacts, ProtocolError, Resolution};
+use weir_protocol::{Answer, Label, PipelineFacts, PipelineId, ProtocolError, Resolution};
 
 use super::Failure;
-use super::args::{FoundAs, RekeyArgs, ResolveArgs};
+use super::args::{FoundAs, RekeyArgs, ResolveArgs, part_key};
 use super::confirm::confirm;
 use super::ledger::{history, look, open, refused};
 use super::output::Output;
-use crate::config::{Draft, ProcessVariables};
+use crate::config::{Draft, LedgerConfig, ProcessVariables};
 use crate::error::{Exit, code};
 use crate::units::grouped;
 use weir_pipeline::deferred::{Note, is_deferred};
@@ -22,7 +22,11 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
     let reader = look(&config).await?;
     let facts = history(reader.as_ref(), &args.pipeline).await?;
     let owed = Owed::of(&facts, &Times::default()).map_err(refused)?;
-    let found = owed.transactions.iter().find(|owed| owed.label == args.label).ok_or_else(|| not_open(&facts, &owed, &args.label))?;
+    if part_key(args.label.as_str()).is_ok() && facts.manifest.sinks.iter().any(is_deferred) {
+        return resolve_part(&args, &config, output).await;
+    }
+    let found =
+        owed.transactions.iter().find(|owed| owed.label == args.label).ok_or_else(|| not_open("resolve", &facts, &owed, &args.label))?;
     let sends_parts = facts.manifest.sink(&found.sink).is_some_and(is_deferred);
     let consequences = if sends_parts { consequences_for_parts } else { consequences };
     confirm(&consequences(found, args.found), args.yes)?;
@@ -34,7 +38,7 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
     let resolution = Resolution { label: args.label.clone(), answer };
     open(&config).await?.resolve(&args.pipeline, &resolution).await.map_err(|error| match error {
         // The transaction was settled in the meantime, or already has a different resolution.
-        LedgerError::Protocol(ProtocolError::Unnamed { .. }) => not_open(&facts, &owed, &args.label),
+        LedgerError::Protocol(ProtocolError::Unnamed { .. }) => not_open("resolve", &facts, &owed, &args.label),
         error => refused(error),
     })?;
     if output.json {
@@ -50,6 +54,24 @@ pub(super) async fn resolve(args: ResolveArgs, output: Output) -> Result<Exit, F
     Ok(Exit::Done)
 }
 
+/// Records whether the target holds a part whose key it has forgotten.
+async fn resolve_part(args: &ResolveArgs, config: &LedgerConfig, output: Output) -> Result<Exit, Failure> {
+    let key = args.label.as_str();
+    let (note, text) = match args.found {
+        FoundAs::Committed => {
+            (Note::Found, format!("Part {key} will not be sent again. If the target lacks its records, they stay missing."))
+        }
+        FoundAs::Lost => (
+            Note::Missing,
+            format!(
+                "Part {key} and the later parts of its transaction will be sent. If the target holds any of them, they will be duplicated."
+            ),
+        ),
+    };
+    confirm(&text, args.yes)?;
+    note_of_part(config, &args.pipeline, note, key, output).await
+}
+
 /// Records that the target holds nothing under a part's key, and will not take it.
 pub(super) async fn rekey(RekeyArgs { pipeline, key, config, yes }: RekeyArgs, output: Output) -> Result<Exit, Failure> {
     let config = Draft::read(&config.config, &ProcessVariables)?.ledger()?;
@@ -59,9 +81,14 @@ pub(super) async fn rekey(RekeyArgs { pipeline, key, config, yes }: RekeyArgs, o
         ),
         yes,
     )?;
-    let facts = history(look(&config).await?.as_ref(), &pipeline).await?;
-    let note = Note::Rekeyed.text(&key, facts.head.epoch);
-    open(&config).await?.write_notes(&pipeline, facts.generation, &[note], &[]).await.map_err(refused)?;
+    note_of_part(&config, &pipeline, Note::Rekeyed, &key, output).await
+}
+
+async fn note_of_part(config: &LedgerConfig, pipeline: &PipelineId, note: Note, key: &str, output: Output) -> Result<Exit, Failure> {
+    let facts = history(look(config).await?.as_ref(), pipeline).await?;
+    // A newer answer replaces an older one.
+    let older = [Note::Found, Note::Missing].map(|answer| answer.text(key, facts.head.epoch));
+    open(config).await?.write_notes(pipeline, facts.generation, &[note.text(key, facts.head.epoch)], &older).await.map_err(refused)?;
     if output.json {
         output.data(&json!({ "pipeline": pipeline, "key": key }).to_string());
     } else {
@@ -104,7 +131,7 @@ fn consequences_for_parts(owed: &OwedTransaction, found: FoundAs) -> String {
     }
 }
 
-fn not_open(facts: &PipelineFacts, owed: &Owed, label: &Label) -> Failure {
+pub(super) fn not_open(verb: &str, facts: &PipelineFacts, owed: &Owed, label: &Label) -> Failure {
     let confirmed = facts.confirmations.iter().any(|confirmation| confirmation.label == *label);
     let replaced = facts.replacements.iter().any(|replacement| replacement.lost == *label);
     let why = if confirmed {
@@ -117,7 +144,7 @@ fn not_open(facts: &PipelineFacts, owed: &Owed, label: &Label) -> Failure {
     let open: Vec<String> = owed.transactions.iter().map(listed).collect();
     let help =
         if open.is_empty() { "; no transaction is open".to_owned() } else { format!("; the open transactions are:{}", open.concat()) };
-    let message = format!("cannot resolve transaction {label}: {why}{help}");
+    let message = format!("cannot {verb} transaction {label}: {why}{help}");
     Failure::Coded { code: code::TRANSACTION_NOT_OPEN, message, exit: Exit::NotPossible }
 }
 

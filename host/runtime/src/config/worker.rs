@@ -37,6 +37,8 @@ pub(crate) struct WorkerConfig {
     /// The formats before and after them.
     pub(crate) inputs: Inputs,
     pub(crate) drops_unreadable: bool,
+    /// Whether a record replaces the earlier one of its key.
+    pub(crate) updates: bool,
 }
 
 /// The options of a Weir sink on Flink.
@@ -88,7 +90,7 @@ struct Keys {
     /// The types of the fields that the sink gets.
     #[serde(default)]
     types: BTreeMap<String, String>,
-    /// Whether a record replaces the earlier one of its key. The plugin then has the variable WEIR_UPDATES.
+    /// Whether a record replaces the earlier one of its key. The plugin finds that in its setup.
     #[serde(default)]
     updates: bool,
     /// Whether another worker writes the dead letters of decoding and steps.
@@ -115,10 +117,8 @@ pub(crate) async fn check(
     let source: Option<KafkaSourceConfig> = draft.section(&under(&[], "kafka"));
     let input = source.as_ref().map(KafkaSourceConfig::decoded_input).or_else(|| read_input(&mut draft));
     let (steps, _) = StepsReader { draft: &mut draft, catalog, pipeline: pipeline.as_str(), at: &[], input: input.clone() }.read().await;
-    let mut sink = sinks::read(&mut draft, &[], delivery, catalog);
-    if let (Some(sink), Some(true)) = (&mut sink, draft.field(&[], "updates", false)) {
-        sink.grants.env.insert("WEIR_UPDATES".to_owned(), "1".to_owned());
-    }
+    let sink = sinks::read(&mut draft, &[], delivery, catalog);
+    let updates = draft.field(&[], "updates", false).unwrap_or_default();
     let dead_letter = sinks::read_dead_letter(&mut draft, &[], delivery, catalog);
     let drops_unreadable = draft.field(&[], "drop_unreadable", false);
     if delivery == Some(Delivery::ExactlyOnce) {
@@ -141,9 +141,15 @@ pub(crate) async fn check(
         return Err(draft.report());
     };
     match steps.inputs(&input).await {
-        Ok(inputs) => {
-            Ok(WorkerConfig { sink, dead_letter, source: source.map(|source| (source, options.folder())), steps, inputs, drops_unreadable })
-        }
+        Ok(inputs) => Ok(WorkerConfig {
+            sink,
+            dead_letter,
+            source: source.map(|source| (source, options.folder())),
+            steps,
+            inputs,
+            drops_unreadable,
+            updates,
+        }),
         Err(error) => {
             draft.refuse::<()>(&under(&[], "steps"), error.code, error.message, error.code.remedy);
             Err(draft.report())

@@ -88,6 +88,8 @@ pub(crate) enum Kind {
     BadData,
     Conflict,
     Broken,
+    /// The cause `unknown` in `send`.
+    Unknown,
     /// A failure outside the contract: a trap, a timeout, an exceeded limit or a malformed answer.
     Ended,
 }
@@ -100,6 +102,7 @@ pub(crate) fn kind(error: &PluginError) -> Kind {
         codes::PLUGIN_BAD_DATA => Kind::BadData,
         codes::PLUGIN_CONFLICT => Kind::Conflict,
         codes::PLUGIN_BROKEN => Kind::Broken,
+        codes::PART_UNKNOWN => Kind::Unknown,
         _ => Kind::Ended,
     }
 }
@@ -128,6 +131,9 @@ impl<T: Shown> Said<T> {
             Ok(value) => value.shown(),
             Err(error) => error_text(error),
         };
+        if answer.as_ref().is_err_and(|error| error.code() == codes::DATA_LOST) {
+            return Err(breach(called, "no report of lost data: that stops a pipeline, and the suite has deleted nothing", shown, log));
+        }
         let answer = answer.map_err(|error| kind(&error));
         if holds(&answer) { Ok(answer) } else { Err(breach(called, expected, shown, log)) }
     }
@@ -166,6 +172,7 @@ fn error_text(error: &PluginError) -> String {
         Kind::BadData => format!("the error bad-data: {}", error.message()),
         Kind::Conflict => format!("the error conflict: {}", error.message()),
         Kind::Broken => format!("the error broken: {}", error.message()),
+        Kind::Unknown => format!("an error with the cause unknown: {}", error.message()),
         Kind::Ended => format!("a failure outside the contract, {}: {}", error.code(), error.message()),
     }
 }
@@ -178,6 +185,12 @@ pub(crate) trait Shown {
 impl Shown for () {
     fn shown(&self) -> String {
         "success".to_owned()
+    }
+}
+
+impl Shown for Vec<Verdict> {
+    fn shown(&self) -> String {
+        self.iter().map(Shown::shown).collect::<Vec<_>>().join(", ")
     }
 }
 

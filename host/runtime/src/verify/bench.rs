@@ -130,6 +130,7 @@ fn request(pipeline: &PipelineId, sink: &SinkId, lane: Lane, samples: &Samples, 
         lanes: LANES,
         input: samples.input().clone(),
         config_json: config.config_json.clone(),
+        arrival: Default::default(),
     }
 }
 

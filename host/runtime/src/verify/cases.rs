@@ -12,6 +12,7 @@ mod parts;
 mod replaying;
 mod settling;
 mod values;
+mod wishes;
 mod writing;
 
 use std::pin::Pin;
@@ -93,6 +94,11 @@ cases! {
         records_of_two_splits_with_the_same_numbers_are_kept_apart
         equal_records_with_other_numbers_are_kept_apart
         a_replay_after_an_interrupted_write_shows_each_record_once;
+    wishes:
+        records_behind_gaps_keep_their_numbers
+        a_repair_takes_the_same_records
+        a_joint_commit_gives_each_transaction_its_own_verdict
+        a_joint_commit_may_be_repeated_with_any_subset_and_after_single_commits;
     failing:
         a_failed_write_before_the_decision_loses_nothing
         a_failed_write_in_a_commit_loses_nothing;
@@ -102,10 +108,13 @@ cases! {
         a_dropped_answer_before_the_decision_loses_and_doubles_nothing
         a_prepared_transaction_outlives_every_instance
         a_commit_whose_answer_was_dropped_succeeds_when_it_is_retried
-        a_commit_whose_answer_was_lost_is_settled_by_another_instance;
+        a_commit_whose_answer_was_lost_is_settled_by_another_instance
+        an_abort_after_an_interrupted_commit_is_a_conflict_or_leaves_nothing;
     // Large epochs come last, because every later `read` prints their records again.
     writing:
         the_largest_batch_that_the_profile_allows_is_taken;
+    wishes:
+        the_largest_transaction_that_the_profile_allows_is_committed;
     limits:
         memory_does_not_grow_with_the_number_of_epochs
         memory_does_not_grow_with_the_length_of_an_epoch
@@ -132,6 +141,7 @@ cases! {
         a_sender_repeats_the_key_of_another_instance_without_effect
         a_sender_counts_a_key_once_that_two_instances_send_at_once
         a_sender_delivers_equal_records_under_a_new_key_again
+        a_sender_delivers_a_part_that_may_have_been_sent_or_answers_unknown
         a_sender_that_dies_during_a_part_loses_and_doubles_nothing
         a_sender_whose_answer_is_dropped_loses_and_doubles_nothing;
     failing:

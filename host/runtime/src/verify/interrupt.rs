@@ -1,19 +1,24 @@
 //! Plays a scene once undisturbed, and then once for each point at which it can be interrupted.
 //! After each interruption, another instance does what a host would do.
 
+use std::time::Duration;
+
 use weir_engine::{Activity, Fault, WriteFailure};
 use weir_ledger::Claim;
 use weir_protocol::Verdict;
-use weir_records::Batch;
+use weir_records::{Batch, Cause};
 
 use super::answer::{Checked, Kind};
 use super::points::{MAX_POINTS, Mishap};
 use super::subject::Subject;
 use super::trial::{BATCHES, RECORDS, Ready, Trial, is_conflict};
+use crate::clock;
 
 /// Batches of an interrupted transaction, and records in each. The first may take another way
 /// through the plugin than the later ones.
 const FEW: u32 = 2;
+/// The time for a request to show its effect, although its answer was dropped.
+const LATE_REQUEST: Duration = Duration::from_millis(250);
 /// Points in the commit of a large transaction.
 const LARGE_POINTS: usize = 4;
 
@@ -24,6 +29,8 @@ pub(crate) enum Scene {
     Writing,
     Abort,
     Commit,
+    /// A commit that an abort follows, as in a rewrite.
+    WithdrawnCommit,
     /// With this many records in each batch. A plugin may move them in several parts.
     LargeCommit(u32),
     /// The call of a deferred sink.
@@ -111,6 +118,7 @@ impl<'t> Interrupter<'t> {
             Scene::Writing => self.writing(fault).await,
             Scene::Abort => self.abort(fault).await,
             Scene::Commit => self.commit(RECORDS, fault).await,
+            Scene::WithdrawnCommit => self.withdrawn_commit(fault).await,
             Scene::LargeCommit(records) => self.commit(records, fault).await,
             Scene::Send => self.send(RECORDS, fault).await,
             Scene::LargeSend(records) => self.send(records, fault).await,
@@ -187,6 +195,22 @@ impl<'t> Interrupter<'t> {
         Ok(activity)
     }
 
+    async fn withdrawn_commit(&mut self, fault: Option<Fault>) -> Checked<Activity> {
+        let mut ready = self.prepared(FEW).await?;
+        let mut committer = self.trial.committer().await?;
+        committer.plan(fault);
+        committer.commit(&ready.claim, &ready.handle).await?.in_time().map(drop)?;
+        let activity = committer.activity();
+        committer.end().await?;
+        let said = self.successor.undo(&ready.claim).await?;
+        if said.is("success, or the error conflict", |answer| answer.is_ok() || is_conflict(answer))?.is_ok() {
+            self.trial.shows_exactly("after the abort succeeded, so that a host would write the records again").await?;
+        } else {
+            self.trial.commit(&mut self.successor, &mut ready).await?;
+        }
+        Ok(activity)
+    }
+
     /// The part is always repeated, because a host can die before it has noted a success.
     async fn send(&mut self, records: u32, fault: Option<Fault>) -> Checked<Activity> {
         let (mut sender, part) = (self.trial.committer().await?, self.trial.part(records)?);
@@ -195,8 +219,12 @@ impl<'t> Interrupter<'t> {
         let activity = sender.activity();
         sender.end().await?;
         let expected = "success or an error, but not bad-data: the host may then set these valid records aside";
+        let stored_nothing = said.answer.as_ref().is_err_and(|error| error.known_cause() == Some(Cause::StoredNothing));
         if said.in_time_and(expected, |answer| *answer != Err(Kind::BadData))?.is_ok() {
             self.trial.shows_exactly("after send succeeded").await?;
+        } else if stored_nothing {
+            clock::sleep(LATE_REQUEST).await;
+            self.trial.shows_exactly("after send said that it has stored nothing").await?;
         }
         self.successor.deliver(&part).await?;
         self.trial.shows_exactly("after another instance repeated the part").await?;
@@ -223,7 +251,7 @@ impl Scene {
         match self {
             Self::Writing => "begin, invoke and precommit",
             Self::Abort => "abort",
-            Self::Commit => "commit",
+            Self::Commit | Self::WithdrawnCommit => "commit",
             Self::LargeCommit(_) => "the commit of a large transaction",
             Self::Send => "send",
             Self::LargeSend(_) => "the send of a large part",

@@ -51,12 +51,20 @@ impl Journal {
     }
 
     /// A key counts once, however often it is sent. Until a call succeeds, its records may show.
-    pub(crate) fn offer_part(&self, key: &str, runs: &[Batch]) {
+    /// Returns whether the key is new.
+    pub(crate) fn offer_part(&self, key: &str, runs: &[Batch]) -> bool {
         let mut entries = self.entries();
-        if entries.iter().all(|entry| entry.name != key) {
+        let is_new = entries.iter().all(|entry| entry.name != key);
+        if is_new {
             let entry = |run: &Batch| Entry { name: key.to_owned(), batch: run.clone(), rejected: BTreeSet::new(), state: State::Offered };
             entries.extend(runs.iter().map(entry));
         }
+        is_new
+    }
+
+    /// The plugin says that it has stored nothing under this key, so its records must not show.
+    pub(crate) fn take_back(&self, key: &str) {
+        self.entries().retain(|entry| entry.name != key || entry.state == State::Committed);
     }
 
     /// From now on, the records of this label or key must show.
@@ -80,7 +88,7 @@ impl Journal {
         let mut values = |entries: Vec<&Entry>| {
             let mut values = Vec::new();
             for entry in entries {
-                let is_new = |index: &u32| ignores_ids || ids.insert((entry.batch.first + u64::from(*index), entry.batch.split.clone()));
+                let is_new = |index: &u32| ignores_ids || ids.insert((entry.batch.number(*index), entry.batch.split.clone()));
                 let taken = (0..entry.batch.count).filter(|index| !entry.rejected.contains(index));
                 values.extend(taken.filter(is_new).map(|index| value(&entry.batch, index)));
             }

@@ -36,9 +36,10 @@ pub(crate) struct Room {
 impl Room {
     /// The smaller of the host's limit and the plugin's.
     pub(crate) fn of(profile: &Profile) -> Self {
+        let records = profile.max_batch_records.map_or(MAX_BATCH_RECORDS, |wish| MAX_BATCH_RECORDS.min(wish));
         Self {
-            bytes: profile.batch_bytes(),
-            records: profile.max_batch_records.map_or(MAX_BATCH_RECORDS, |wish| MAX_BATCH_RECORDS.min(wish)),
+            bytes: profile.batch_bytes().min(profile.bounds.bytes.map_or(usize::MAX, |most| most as usize)),
+            records: records.min(profile.bounds.records.map_or(u32::MAX, |most| most as u32)),
         }
     }
 }

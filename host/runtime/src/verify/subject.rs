@@ -6,7 +6,7 @@ use std::time::Duration;
 use weir_engine::{Activity, Fault, Unordered};
 use weir_ledger::Claim;
 use weir_protocol::{Label, Verdict};
-use weir_records::{Batch, Call, PluginError, Prepared, Profile, Rejection};
+use weir_records::{Batch, Call, Cause, PluginError, Prepared, Profile, Rejection, SendCall, Size};
 
 use super::answer::{Checked, Said};
 use super::bench::Bench;
@@ -26,13 +26,15 @@ pub(crate) struct Subject {
     journal: Journal,
     name: String,
     format: String,
+    /// What `take` has given to the open transaction.
+    given: Size,
 }
 
 #[expect(clippy::disallowed_methods, reason = "the suite calls plugins out of order, under a ledger of its own, and without a pipeline")]
 impl Subject {
     pub(crate) fn new(instance: Unordered, bench: Arc<Bench>, journal: Journal, name: String) -> Self {
         let format = bench.plugin.description().written_format().to_owned();
-        Self { instance, bench, journal, name, format }
+        Self { instance, bench, journal, name, format, given: Size::default() }
     }
 
     /// Counts writes and answers from zero again, and plans a fault for the following calls.
@@ -58,7 +60,12 @@ impl Subject {
         self.instance.memory_bytes()
     }
 
+    pub(crate) fn announce_repairs(&mut self) {
+        self.instance.announce_repairs();
+    }
+
     pub(crate) async fn begin(&mut self, claim: &Claim) -> Said<()> {
+        self.given = Size::default();
         let called = self.called(Call::Begin, &claim.transaction().label);
         let answer = self.bench.timed(Call::Begin, &called, self.instance.begin(claim.transaction())).await;
         self.said(called, answer)
@@ -84,6 +91,22 @@ impl Subject {
         let called = self.called(Call::Commit, &claim.transaction().label);
         let answer = self.bench.timed(Call::Commit, &called, self.instance.commit(permit)).await;
         Ok(self.said(called, answer))
+    }
+
+    /// Calls the joint commit, and retries on `unavailable`.
+    pub(crate) async fn commit_all(&mut self, all: &[Ready]) -> Checked<Said<Vec<Verdict>>> {
+        let permits = all.iter().map(|ready| ready.claim.to_commit(&self.format, &ready.handle)).collect::<Result<Vec<_>, _>>()?;
+        let labels: Vec<&str> = all.iter().map(|ready| ready.claim.transaction().label.as_str()).collect();
+        let called = format!("commit-all of {} in {}", labels.join(" and "), self.name);
+        let mut tries = 1..TRIES;
+        loop {
+            let answer = self.bench.timed(Call::Commit, &called, self.instance.commit_all(&permits)).await;
+            let said = self.said(called.clone(), answer);
+            if !said.is_unavailable() || tries.next().is_none() {
+                return Ok(said);
+            }
+            clock::sleep(PAUSE).await;
+        }
     }
 
     /// `abort`, once.
@@ -124,10 +147,14 @@ impl Subject {
     pub(crate) async fn send(&mut self, part: &Part) -> Said<()> {
         let key = part.key();
         let called = format!("send of {key} with {} records in {} runs in {}", part.records(), part.runs.len(), self.name);
-        self.journal.offer_part(&key, &part.runs);
-        let answer = self.bench.timed(Call::Send, &called, self.instance.send(&key, self.bench.samples.input(), &part.runs)).await;
-        if answer.is_ok() {
-            self.journal.commit(&key);
+        let is_new = self.journal.offer_part(&key, &part.runs);
+        let sent_before = part.sent_before.or((!is_new).then(|| clock::now() - part.made));
+        let call = SendCall { key: &key, input: self.bench.samples.input(), part: &part.runs, sent_before };
+        let answer = self.bench.timed(Call::Send, &called, self.instance.send(call)).await;
+        match answer.as_ref().map_err(PluginError::known_cause) {
+            Ok(()) => self.journal.commit(&key),
+            Err(Some(Cause::StoredNothing | Cause::Unknown)) if is_new => self.journal.take_back(&key),
+            Err(_) => {}
         }
         self.said(called, answer)
     }
@@ -160,8 +187,12 @@ impl Subject {
         Ok(taken)
     }
 
-    /// Calls `invoke`. Returns the number of accepted records.
+    /// Calls `invoke` with as many records as the profile's bounds allow. Returns the number of accepted ones.
     pub(crate) async fn take(&mut self, claim: &Claim, batch: &Batch) -> Checked<u64> {
+        let sizes = (1..).zip(batch.ends.as_deref().unwrap_or_default()).map(|(records, end)| Size { records, bytes: (*end).into() });
+        let fitting = sizes.take_while(|size| self.profile().bounds.allow(self.given + *size)).count();
+        let Some(batch) = &batch.part(0..fitting as u32) else { return Ok(0) };
+        self.given = self.given + batch.size();
         let rejected = self.invoke(claim, batch).await.ok("success, and the records that the target can never take")?;
         Ok(u64::from(batch.count).saturating_sub(rejected.len() as u64))
     }

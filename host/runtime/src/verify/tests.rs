@@ -96,22 +96,7 @@ async fn a_batch_has_what_fits_and_says_where_each_record_ends() {
 #[test]
 fn a_profiles_wishes_set_the_size_of_a_batch_within_the_hosts_limits() {
     let room = |long_records, bytes, records| {
-        Room::of(&Profile {
-            target: "t".to_owned(),
-            ends: false,
-            keys: false,
-            timestamps: false,
-            headers: false,
-            max_batch_bytes: bytes,
-            max_batch_records: records,
-            prepared_lifetime: None,
-            settle_ms: 0,
-            also_known_as: vec![],
-            long_records,
-            null_columns: true,
-            schemas: Default::default(),
-            labels_kept: None,
-        })
+        Room::of(&Profile { max_batch_bytes: bytes, max_batch_records: records, long_records, ..Profile::default() })
     };
     let wishes = |bytes, records| room(true, bytes, records);
     assert_eq!(wishes(None, None), Room { bytes: 1 << 20, records: 65_536 });

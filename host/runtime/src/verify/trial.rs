@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use weir_ledger::{Claim, Rights};
 use weir_protocol::{Lane, LedgerId, PipelineId, SplitId, Verdict};
-use weir_records::{Batch, Framing, Guarantee, Role};
+use weir_records::{Batch, Bounds, Framing, Guarantee, Role, Size};
 
 use super::answer::{Checked, Halt, Kind, Said, Trouble};
 use super::bench::Bench;
@@ -115,7 +115,7 @@ impl Trial {
         if self.counts() { Ok(()) } else { Halt::not_applicable("the suite cannot inspect the target; add a command under `read`") }
     }
 
-    fn guarantee(&self) -> Guarantee {
+    pub(crate) fn guarantee(&self) -> Guarantee {
         self.bench.plugin.description().guarantee
     }
 
@@ -158,6 +158,18 @@ impl Trial {
     pub(crate) fn batches(&mut self, batches: u32, records: u32) -> Vec<Batch> {
         let framing = self.bench.samples.framing();
         (0..batches).map(|_| self.batch(records, framing)).collect()
+    }
+
+    /// Full batches of the next records, until they exceed the bounds.
+    pub(crate) fn batches_beyond(&mut self, bounds: Bounds) -> Vec<Batch> {
+        let mut batches = Vec::new();
+        let mut size = Size::default();
+        while bounds.allow(size) {
+            let batch = self.batch(u32::MAX, self.bench.samples.framing());
+            size = size + batch.size();
+            batches.push(batch);
+        }
+        batches
     }
 
     /// A batch of the next records, or fewer if they do not fit.
@@ -345,7 +357,7 @@ pub(crate) fn random<const N: usize>() -> Result<[u8; N], Trouble> {
     clock::random().map_err(|error| Trouble { code: code::INTERNAL, message: format!("no randomness: {error}") })
 }
 
-fn bug(what: &str) -> Halt {
+pub(crate) fn bug(what: &str) -> Halt {
     Halt::Trouble(Trouble { code: code::INTERNAL, message: format!("{what}; this is a bug in the suite, please report it") })
 }
 

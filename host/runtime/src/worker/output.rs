@@ -4,11 +4,11 @@
 
 use std::sync::Arc;
 
-use weir_pipeline::codes::PREPARED_WRONG;
+use weir_pipeline::codes::{PREPARED_WRONG, TRANSACTION_TOO_LARGE};
 use weir_pipeline::schemas::needs_columns;
 use weir_protocol::{SinkId, Transaction};
 use weir_records::schema::Schema;
-use weir_records::{Batch, OpenWriter, PluginError, Profile, Rejection, Writer};
+use weir_records::{Batch, OpenWriter, PluginError, Profile, Rejection, Size, Writer};
 
 use super::WorkerError;
 use super::answers::PreparedPart;
@@ -23,6 +23,8 @@ pub(super) struct Output {
     state: State,
     /// How many records the open transaction has taken.
     records: u64,
+    /// What it was given, with the rejected records.
+    given: Size,
 }
 
 enum State {
@@ -41,10 +43,19 @@ impl Output {
             format,
             state: State::Idle(writer),
             records: 0,
+            given: Size::default(),
         })
     }
 
     pub(super) async fn write(&mut self, transaction: &Transaction, batch: &Batch) -> Result<Vec<Rejection>, WorkerError> {
+        self.given = self.given + batch.size();
+        // Only Flink can end an epoch. A failure now is better than a checkpoint that can never be committed.
+        if !self.profile.bounds.allow(self.given) {
+            let Size { records, bytes } = self.given;
+            let message =
+                format!("sink {} takes no transaction of {records} records in {bytes} bytes. {}", self.sink, TRANSACTION_TOO_LARGE.remedy);
+            return Err(WorkerError::new(TRANSACTION_TOO_LARGE, message));
+        }
         self.state = match std::mem::replace(&mut self.state, State::Closed) {
             State::Idle(mut writer) => {
                 let first = self.awaited.clone().or_else(|| batch.schema.clone());
@@ -71,6 +82,7 @@ impl Output {
         let label = open.transaction().label.clone();
         let (writer, prepared) = open.precommit().await.map_err(|error| self.failed(error))?;
         self.state = State::Idle(writer);
+        self.given = Size::default();
         let records = std::mem::take(&mut self.records);
         if let Some(held) = prepared.records.filter(|held| *held != records) {
             let message = format!("sink {}: the target holds {held} records in transaction {label}, but it has taken {records}", self.sink);

@@ -12,7 +12,8 @@ use weir_pipeline::deferred::{Cutter, Keys, PartLimits};
 use weir_protocol::{Code, Label, Retry, Transaction, Verdict};
 use weir_records::sink::PARTS_FORMAT;
 use weir_records::{
-    AbortCall, Batch, Call, CommitCall, Committer, OpenRequest, PluginError, Prepared, Profile, Rejection, Sender, SinkInstance, Writer,
+    AbortCall, Batch, Call, CommitCall, Committer, OpenRequest, PluginError, Prepared, Profile, Rejection, SendCall, Sender, SinkInstance,
+    Writer,
 };
 
 use crate::clock;
@@ -56,7 +57,7 @@ impl Sending {
 
     pub(super) fn into_writer(self) -> Writer {
         // The limits are those of parts, so batches need no cuts.
-        let profile = Profile { ends: true, max_batch_bytes: None, max_batch_records: None, ..self.profile.clone() };
+        let profile = Profile { ends: true, gaps: false, max_batch_bytes: None, max_batch_records: None, ..self.profile.clone() };
         let request = self.request.clone();
         Writer::new(Box::new(self), profile, &request)
     }
@@ -69,21 +70,24 @@ impl Sending {
     /// Repeats the part under one key while its error may pass.
     async fn send(&mut self, label: &Label, part: &[Batch]) -> Result<(), PluginError> {
         let key = Keys::new(label.as_str(), &self.request.pipeline, &self.request.sink).of(self.sent, part);
-        let (deadline, mut pause) = (clock::now() + PATIENCE, FIRST_PAUSE);
-        while let Err(error) = self.send_once(&key, part).await {
+        let began = clock::now();
+        let mut pause = FIRST_PAUSE;
+        let mut sent_before = None;
+        while let Err(error) = self.send_once(&key, part, sent_before).await {
             let wait = pause.max(error.retry_after().unwrap_or_default());
-            if error.retry() == Retry::Never || clock::now() >= deadline {
+            if error.retry() == Retry::Never || clock::now() >= began + PATIENCE {
                 return Err(error);
             }
             tracing::warn!("sink {}: {error}; the part is sent again in {wait:?}", self.request.sink);
             clock::sleep(wait).await;
+            sent_before = Some(clock::now() - began);
             pause = LONGEST_PAUSE.min(2 * pause);
         }
         self.sent += 1;
         Ok(())
     }
 
-    async fn send_once(&mut self, key: &str, part: &[Batch]) -> Result<(), PluginError> {
+    async fn send_once(&mut self, key: &str, part: &[Batch], sent_before: Option<Duration>) -> Result<(), PluginError> {
         if let Some(dead) = self.sender.take_if(|sender| !sender.usable()) {
             dead.close().await?;
         }
@@ -91,7 +95,7 @@ impl Sending {
             Some(sender) => sender,
             None => self.plugin.open_sender(&self.request, &self.config.grants, &self.config.limits).await?,
         };
-        self.sender.insert(sender).send(key, &self.request.input, part).await
+        self.sender.insert(sender).send(SendCall { key, input: &self.request.input, part, sent_before }).await
     }
 
     fn take_full(&mut self) -> Result<Option<Vec<Batch>>, PluginError> {

@@ -62,6 +62,7 @@ pub(super) fn decision(ledger: &SqliteLedger, pipeline: &PipelineId, base: Head,
             slices: vec![slice.clone()],
             rejected: Vec::new(),
             dead_letters: Vec::new(),
+            piece: None,
         }
     });
     Decision {

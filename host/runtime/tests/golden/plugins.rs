@@ -32,7 +32,7 @@ fn the_shipped_plugins_are_listed_inspected_and_checked_against() {
 
     let (text, _, code) = weir(folder.path(), &["plugins", "inspect", plugins.join("file.wasm").to_str().unwrap()]);
     assert_eq!(code, 0);
-    for part in ["contract   0.2.0", "class      transactional", "needs      wasi:filesystem/", "\"prefix\"", "sha-256    "] {
+    for part in ["contract   0.3.0", "class      transactional", "needs      wasi:filesystem/", "\"prefix\"", "sha-256    "] {
         assert!(text.contains(part), "{part} is not in\n{text}");
     }
 

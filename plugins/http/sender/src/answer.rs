@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use serde_json::Value;
-use weir_sdk::error::{Sign, refused};
+use weir_sdk::error::{Cause, refused};
 use weir_sdk::http::Answer;
 use weir_sdk::{Error, ErrorKind};
 
@@ -78,8 +78,8 @@ pub(crate) fn judge(config: &Config, answer: &Answer) -> Result<(), Error> {
         None => error,
     };
     Err(match () {
-        () if stored_nothing && config.splits => error.with_sign(Sign::StoredNothing),
-        () if kind == ErrorKind::BadData && by_status.is_none() && exception.is_none() => error.with_sign(Sign::PartlyStored),
+        () if stored_nothing && config.splits => error.with_cause(Cause::StoredNothing),
+        () if kind == ErrorKind::BadData && by_status.is_none() && exception.is_none() => error.with_cause(Cause::PartlyStored),
         () => error,
     })
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use weir_sdk::deferred::{DeferredSink, Part};
-use weir_sdk::error::Sign;
+use weir_sdk::error::Cause;
 use weir_sdk::http::{Answer, Body, Call, TransportError, WasiClient};
 use weir_sdk::{Error, Profile, Role, Setup, warn};
 
@@ -128,11 +128,11 @@ impl Http {
         if key.is_none() {
             return error.into();
         }
-        if error.to_string().contains(WasiClient::TOO_EARLY) {
+        if error.is_early_answer() {
             return Error::from(error).with_advice("if it does so only for a key that it knows, give the `http` sink `accept_early: true`");
         }
         self.unanswered = key.map(str::to_owned);
-        Error::from(error).with_sign(Sign::AnswerLost)
+        Error::from(error).with_cause(Cause::AnswerLost)
     }
 
     fn token(&mut self) -> Result<Option<String>, Error> {
@@ -140,6 +140,6 @@ impl Http {
     }
 
     fn unsent(&self, error: Error) -> Error {
-        if self.config.splits { error.with_sign(Sign::StoredNothing) } else { error }
+        if self.config.splits { error.with_cause(Cause::StoredNothing) } else { error }
     }
 }

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use weir_sdk::Error;
-use weir_sdk::error::{Sign, broken, refused};
+use weir_sdk::error::{Cause, broken, refused};
 use weir_sdk::files::Writer;
 
 use crate::Limits;
@@ -56,7 +56,7 @@ impl Files {
                  `buffer_bytes` and `roll_bytes`",
                 self.limits.files
             ))
-            .with_sign(Sign::EpochTooLarge));
+            .with_cause(Cause::EpochTooLarge));
         }
         self.take_pieces()?;
         if self.held_bytes() > self.limits.buffer_bytes { self.free_half() } else { Ok(()) }

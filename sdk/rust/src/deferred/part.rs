@@ -1,5 +1,7 @@
 //! Joins the batches of a part, without copies.
 
+use std::time::Duration;
+
 use crate::id::Id;
 use crate::{Batch, Error, Input, RecordBatch};
 
@@ -8,13 +10,16 @@ use crate::{Batch, Error, Input, RecordBatch};
 pub struct Part<'a> {
     /// The format, and the names of the CSV columns. The setup of a sender lacks those names.
     pub input: &'a Input,
+    /// The longest time since an earlier call can have stored it. If the target may have forgotten its key since,
+    /// answer with [`Cause::Unknown`](crate::error::Cause).
+    pub sent_before: Option<Duration>,
     batches: &'a [RecordBatch],
 }
 
 impl<'a> Part<'a> {
     /// Takes one batch for each run of consecutive records.
     pub fn new(input: &'a Input, batches: &'a [RecordBatch]) -> Self {
-        Self { input, batches }
+        Self { input, sent_before: None, batches }
     }
 
     /// The number of records.

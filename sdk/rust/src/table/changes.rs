@@ -96,7 +96,7 @@ pub fn is_delete(field: &str, written: Option<&[u8]>) -> Result<bool, String> {
 /// Refuses to replay dead letters into a table where a late change could undo a newer one. Call it in each writer
 /// and probe that applies deletes.
 pub fn check_replay(has_version: bool, has_soft_deletes: bool) -> Result<(), crate::Error> {
-    if has_version && has_soft_deletes || std::env::var_os("WEIR_REPLAY").is_none() {
+    if has_version && has_soft_deletes || !crate::context::is_replay() {
         return Ok(());
     }
     Err(crate::error::refused(

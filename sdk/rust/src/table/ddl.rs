@@ -15,7 +15,7 @@ use serde::Deserialize;
 
 use super::bytes::Spelling;
 use super::{Missing, Mode, Unknown};
-use crate::error::Sign;
+use crate::error::Cause;
 use crate::schema::{self, Schema, Type};
 use crate::{Error, ErrorKind, Input, Setup};
 
@@ -146,7 +146,7 @@ impl Statement {
     pub fn report(&self, outcome: Result<(), Error>) -> Result<(), Error> {
         let line = self.sql.replace("\n  ", " ").replace('\n', " ");
         outcome.map_err(|error| match error.kind {
-            ErrorKind::Unavailable => error.while_doing(&format!("{line:.200} must wait")).with_sign(Sign::NewColumns),
+            ErrorKind::Unavailable => error.while_doing(&format!("{line:.200} must wait")).with_cause(Cause::NewColumns),
             _ => error.with_advice(&format!("mend that, or have an administrator run: {line}")),
         })?;
         crate::info!("ran {line}");

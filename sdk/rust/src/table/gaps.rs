@@ -1,6 +1,7 @@
 //! Decides when small batches share one statement.
 //!
-//! A batch ends at each gap in a split, so a compacted topic can have one for each record. A round
+//! A batch ends at each gap in a repair, on Flink, and beside a sink that takes no gaps. So a
+//! compacted topic can have one for each record. A round
 //! trip for each would be slow. But a sink can reject a record only in its own batch's call. So if the
 //! server refuses a shared statement, the sink notes that beside its labels and fails. The host reads the
 //! epoch again, and for some minutes all writers of the table send each batch alone.
@@ -34,7 +35,7 @@ impl Gaps {
         } else if self.next != batch.first {
             self.count = self.count.saturating_add(1);
         }
-        self.next = batch.first.saturating_add(batch.count.into());
+        self.next = batch.number(batch.count.saturating_sub(1)).saturating_add(1);
         if self.count < MANY_GAPS || batch.bytes.len() >= SMALL_BYTES {
             return Ok(false);
         }

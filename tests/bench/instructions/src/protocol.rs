@@ -101,6 +101,7 @@ impl World {
                 slices: part.read.clone(),
                 rejected: Vec::new(),
                 dead_letters: Vec::new(),
+                piece: None,
             };
             part.prepared.insert(sink.clone(), prepared);
         }

@@ -12,7 +12,8 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use weir_sdk::deferred::{DeferredSink, Part};
-use weir_sdk::{Error, Profile, Role, Setup, error};
+use weir_sdk::error::Cause;
+use weir_sdk::{Error, Profile, Role, Setup, Wishes, error};
 
 weir_sdk::export!(Faithless, deferred);
 
@@ -32,6 +33,10 @@ const RACE: Duration = Duration::from_millis(300);
 struct Config {
     directory: PathBuf,
     breach: Option<Breach>,
+    /// Answers `unknown` for a part that may have been sent.
+    #[serde(default)]
+    forgets_keys: bool,
+    part_bytes: Option<u32>,
 }
 
 /// The README says what happens.
@@ -59,6 +64,9 @@ enum Breach {
     LargePartsInSteps,
     SwallowsErrors,
     BadDataOnErrors,
+    SaysStoredNothing,
+    SkipsWhatMayBeSent,
+    SaysDataLost,
     KeepsParts,
     NeverReturns,
 }
@@ -89,13 +97,21 @@ impl DeferredSink for Faithless {
     }
 
     fn profile(&self, default: Profile) -> Profile {
-        Profile { max_batch_records: MAX_RECORDS, ..default }
+        Profile { max_batch_records: if self.config.part_bytes.is_some() { 0 } else { MAX_RECORDS }, ..default }
+    }
+
+    fn wishes(&self) -> Wishes {
+        Wishes::default().max_part_bytes(self.config.part_bytes.unwrap_or_default())
     }
 
     fn send(&mut self, key: &str, part: Part<'_>) -> Result<(), Error> {
+        if let Some(age) = part.sent_before.filter(|_| self.config.forgets_keys) {
+            return Err(error::refused(format!("it may be {} s old", age.as_secs())).with_cause(Cause::Unknown));
+        }
         let (text, is_large) = (self.text(part)?, part.count() > SMALL_RECORDS);
         match self.config.breach {
             Some(Breach::RefusesLargeParts) if is_large => return Err(error::refused("the part is too large")),
+            Some(Breach::SkipsWhatMayBeSent) if part.sent_before.is_some() => return Ok(()),
             Some(Breach::KeepsParts) => self.kept.push(text.repeat(LEAKED_COPIES)),
             Some(Breach::NeverReturns) => sleep(Duration::from_secs(86_400)),
             _ => {}
@@ -103,6 +119,8 @@ impl DeferredSink for Faithless {
         match self.store(key, &text, is_large) {
             Err(_) if self.is(Breach::SwallowsErrors) => Ok(()),
             Err(found) if self.is(Breach::BadDataOnErrors) => Err(error::bad_data(found)),
+            Err(found) if self.is(Breach::SaysStoredNothing) => Err(error::unavailable(found).with_cause(Cause::StoredNothing)),
+            Err(found) if self.is(Breach::SaysDataLost) => Err(error::unavailable(found).with_cause(Cause::DataLost)),
             stored => stored.map_err(error::unavailable),
         }
     }

@@ -367,3 +367,22 @@ fn only_the_fence_keeps_the_late_split_of_a_replaced_host_from_doubling_records(
         });
     }
 }
+
+#[test]
+fn a_send_is_told_since_when_its_part_may_have_been_sent() {
+    play(async |rig| {
+        add_hook(rig, 2);
+        add(rig, "A", 0..30);
+        rig.start().await;
+        until_stored(rig, 4).await;
+        rig.world.targets.values().next().unwrap().borrow_mut().down_until = rig.world.now() + 60_000;
+        until_stored(rig, 10).await;
+        let ages = std::mem::take(&mut hook(rig).ages);
+        assert!(ages.windows(2).all(|pair| pair[1].1.is_some() == (pair[0].0 == pair[1].0)), "{ages:?}");
+        assert!((59..120).contains(&ages.iter().filter_map(|(_, age)| *age).max().unwrap().as_secs()), "{ages:?}");
+        rig.kill();
+        rig.start().await;
+        ends_with(rig, 30).await;
+        assert!(hook(rig).ages.iter().all(|(_, age)| *age == Some(Duration::MAX)), "this ledger keeps no times");
+    });
+}

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use weir_pipeline::deferred::{DeferredSink, SetAside};
 use weir_protocol::Lane;
-use weir_records::{Batch, Call, Cause, Input, OpenRequest, PluginError, Profile, Sender, SenderInstance};
+use weir_records::{Batch, Call, Cause, OpenRequest, PluginError, Profile, SendCall, Sender, SenderInstance};
 
 use super::{HostSink, failed};
 use crate::deferred::{Body, HostDisk};
@@ -50,7 +50,7 @@ struct Instance {
 
 #[async_trait]
 impl SenderInstance for Instance {
-    async fn send(&mut self, key: &str, _input: &Input, part: &[Batch], _profile: &Profile) -> Result<(), PluginError> {
+    async fn send(&mut self, SendCall { key, part, sent_before, .. }: SendCall<'_>, _profile: &Profile) -> Result<(), PluginError> {
         let (world, from) = (&self.host.world, self.host.name.clone());
         if world.sabotages(Sabotage::AcceptsAPartUnsent) && world.dice.percent(20) {
             return Ok(());
@@ -61,6 +61,7 @@ impl SenderInstance for Instance {
             return Err(refusal.with_cause(Some(Cause::StoredNothing)));
         }
         let body = body_of(part);
+        world.deferred.borrow_mut().ages.push((key.clone(), sent_before));
         // A target may check a request before it looks at the key, and may fail after it has stored records.
         // The file of a refused part is known by its key, which that fault changes.
         let splits = world.deferred.borrow().splits && !world.sabotages(Sabotage::RepeatsUnderANewKey);

@@ -14,7 +14,12 @@ fn every_seed_keeps_every_promise_and_comes_to_its_end() {
     assert_eq!(summary.runs, SEEDS);
     let never = summary.tally.never();
     assert!(never.len() <= Kind::ALL.len() / 10, "the seeds are too tame; in none of them happened: {never:?}");
-    assert!([Kind::PartRepeated, Kind::PartSetAside, Kind::SpoolHarmed].iter().all(|kind| !never.contains(kind)), "{never:?}");
+    assert!(
+        [Kind::PartRepeated, Kind::PartSetAside, Kind::SpoolHarmed, Kind::JointCommit, Kind::Rewritten, Kind::PieceReplaced]
+            .iter()
+            .all(|kind| !never.contains(kind)),
+        "{never:?}"
+    );
 }
 
 /// In these seeds, a search for refused records outlasts another sink's prepared transaction.

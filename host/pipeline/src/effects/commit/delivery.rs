@@ -1,9 +1,9 @@
 //! Commits of the deliveries that promise less than exactly once.
 
 use weir_protocol::{OncePermit, RightToCommit as _, Transaction, UndecidedPermit, Verdict};
-use weir_records::{CommitProblem, Committer, PluginError};
+use weir_records::{Cause, CommitProblem, Committer};
 
-use super::{Aborted, Committers, FIRST_PAUSE, LONGEST_COMMIT_PAUSE, Outcome, SinkCommitters};
+use super::{Aborted, Committers, FIRST_PAUSE, LONGEST_COMMIT_PAUSE, Outcome, SinkCommitters, Tried, Tries, to_retry};
 use crate::base::clock::{self, Backoff};
 use crate::base::stop::Stop;
 
@@ -24,8 +24,20 @@ impl Committers {
     /// fully visible.
     pub(crate) async fn commit_undecided(&self, permit: UndecidedPermit) -> Result<Outcome, Stop> {
         let Transaction { sink, label, .. } = permit.transaction().clone();
-        let warn = |error: PluginError| tracing::warn!(%sink, %label, %error, "commit failed; the epoch is decided when it is visible, so the commit is retried");
-        self.retry_commit(permit, 0, |answer| answer.map_err(warn).ok()).await
+        let mut tries = Tries::new(self, permit, false)?;
+        loop {
+            match tries.next().await? {
+                Tried::Ended(outcome) => return Ok(outcome),
+                Tried::Unknown => {}
+                // No decision names it yet, so shorter epochs can take its place.
+                Tried::Failed(error) if error.known_cause() == Some(Cause::EpochTooLarge) => {
+                    return Err(Stop { cause: Some(Cause::EpochTooLarge), ..Stop::from_plugin(&sink, error) });
+                }
+                Tried::Failed(error) => {
+                    tracing::warn!(%sink, %label, %error, "commit failed; the epoch is decided when it is visible, so the commit is retried");
+                }
+            }
+        }
     }
 
     /// Calls `commit` once. If that fails, an abort finds the outcome and cleans up the target.
@@ -42,7 +54,7 @@ impl Committers {
             Ok(Verdict::Unknown) => return Err(Stop::internal(format!("no right is left to abort {}", transaction.label))),
             Err(failure) => match failure.problem {
                 CommitProblem::Unknown => (failure.permit, "its target no longer remembers it".to_owned()),
-                CommitProblem::Failed(error) => (failure.permit, error.to_string()),
+                CommitProblem::Failed(error) => (failure.permit, to_retry(&transaction.sink, error)?.to_string()),
             },
         };
         tracing::warn!(sink = %transaction.sink, label = %transaction.label, reason, "an at-most-once commit failed; aborting the transaction");

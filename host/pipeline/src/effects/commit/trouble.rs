@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use weir_protocol::{Code, Fault, Label, SinkId};
-use weir_records::PluginError;
+use weir_protocol::{Code, Fault, Label, SinkId, Transaction};
 
 type Errors = BTreeMap<(SinkId, Label), (Code, String)>;
 
@@ -15,12 +14,11 @@ pub(crate) struct CommitErrors {
 }
 
 impl CommitErrors {
-    pub(super) fn failed(&self, sink: &SinkId, label: &Label, error: &PluginError) {
-        self.lock()
-            .insert((sink.clone(), label.clone()), (error.code(), format!("sink {sink} does not commit decided transactions: {error}")));
+    pub(crate) fn failed(&self, Transaction { sink, label, .. }: &Transaction, code: Code, error: &str) {
+        self.lock().insert((sink.clone(), label.clone()), (code, format!("sink {sink} does not commit decided transactions: {error}")));
     }
 
-    pub(super) fn answered(&self, sink: &SinkId, label: &Label) {
+    pub(crate) fn answered(&self, Transaction { sink, label, .. }: &Transaction) {
         self.lock().remove(&(sink.clone(), label.clone()));
     }
 

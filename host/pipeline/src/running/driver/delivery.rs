@@ -23,7 +23,6 @@ use crate::base::stop::Stop;
 use crate::effects::commit::{OnceOutcome, Outcome};
 use crate::effects::context::Context;
 use crate::recovery::repair::{self, Cause, RepairCounts};
-use crate::status::progress::records_in;
 
 /// The result of a task of [`Deliveries`].
 pub(super) enum Delivered {
@@ -108,7 +107,7 @@ impl Deliveries {
         self.tasks.spawn(async move {
             context.abort(&abort).await?;
             context.attempts.aborted(&lost.transaction.label);
-            match repair::prepare(&context, &lost, Cause::Lost).await {
+            match repair::prepare(&context, &lost, Cause::Lost, &[lost.records()]).await {
                 Ok(replacement) => Ok(Delivered::Replaced(Box::new(replacement))),
                 // No decision binds the next generation to these records.
                 Err(stop) if stop.is_change_of_records() => {
@@ -186,7 +185,7 @@ impl Deliveries {
 
     /// Reports decided records that a sink lost under at-most-once.
     pub(super) fn tell_lost(&self, lost: &PreparedHandle, reason: &str) {
-        let (Transaction { sink, epoch, label, .. }, slices, records) = (&lost.transaction, &lost.slices, records_in(lost));
+        let (Transaction { sink, epoch, label, .. }, slices, records) = (&lost.transaction, &lost.slices, lost.records());
         if !self.context.progress.lost(label, records) {
             return;
         }

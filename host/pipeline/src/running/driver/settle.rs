@@ -4,16 +4,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tokio::task::JoinSet;
+use tokio::time::Instant;
+use weir_protocol::decide::{AfterCommit, after_commit};
 use weir_protocol::invariants::Event;
 use weir_protocol::{
-    AbortPermit, CommitPermit, Confirmation, Durable, Epoch, Label, PipelineState, PreparedHandle, Replacement, Transaction,
+    AbortPermit, CommitPermit, Confirmation, Durable, Epoch, Label, PipelineState, PreparedHandle, Replacement, SinkId, Transaction,
+    Verdict,
 };
 
+use crate::base::clock::Age;
 use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::effects::commit::{Aborted, Outcome};
 use crate::effects::context::Context;
 use crate::recovery::repair::{self, Cause, MAX_REPAIRS, RepairCounts};
+use crate::recovery::rewrite::Noted;
+use crate::recovery::settling::{Settled, Settling};
 use crate::status::budget::{self, Ages};
 
 use super::decide::Decisions;
@@ -31,25 +37,37 @@ pub(super) struct Commits {
     /// Whether the first sweep has shown that the ledger is current. An older copy could repeat a
     /// finished repair.
     may_repair: bool,
-    /// Replacements that earlier generations may have written, if this ledger is an older copy.
-    unheard_of: BTreeMap<Label, Vec<AbortPermit>>,
+    inherited: Inherited,
     repairs: RepairCounts,
+}
+
+/// What earlier generations have left, besides their handles.
+pub(super) struct Inherited {
+    /// Replacements that they may have written, if this ledger is an older copy.
+    pub(super) unheard_of: BTreeMap<Label, Vec<AbortPermit>>,
+    pub(super) noted: BTreeMap<Label, Noted>,
+    /// When none of their requests can arrive any more.
+    pub(super) quiet_at: Instant,
 }
 
 /// A step towards a decided handle's visibility.
 pub(super) enum Step {
     /// Its commit was answered.
     Answered(Outcome),
+    /// A joint commit has ended, with these verdicts if it was answered.
+    Joint(Vec<CommitPermit>, Option<Vec<Verdict>>),
+    /// It was withdrawn and aborted.
+    Aborted(Transaction),
     /// It was lost, and another handle stands in for it.
-    Replaced(Durable<Replacement>),
+    Replaced(Box<Durable<Replacement>>),
     /// A transaction that an operator resolved as lost was aborted, so that its target releases it.
     Released(Transaction, Aborted),
 }
 
 impl Commits {
-    pub(super) fn new(context: Arc<Context>, purpose: Purpose, unheard_of: BTreeMap<Label, Vec<AbortPermit>>) -> Self {
+    pub(super) fn new(context: Arc<Context>, purpose: Purpose, inherited: Inherited) -> Self {
         let (permits, tasks, lost, repairs) = Default::default();
-        Self { context, purpose, permits, tasks, lost, may_repair: false, unheard_of, repairs }
+        Self { context, purpose, permits, tasks, lost, may_repair: false, inherited, repairs }
     }
 
     pub(super) fn add(&mut self, permits: impl IntoIterator<Item = CommitPermit>) {
@@ -67,17 +85,51 @@ impl Commits {
 
     /// Starts the due commits concurrently: for each sink, those of its oldest unconfirmed epoch. A
     /// failing sink does not block the others.
-    pub(super) fn start_due(&mut self, state: &PipelineState) {
+    pub(super) fn start_due(&mut self, state: &PipelineState, ages: &Ages) -> Result<(), Stop> {
         if self.permits.is_empty() {
-            return;
+            return Ok(());
         }
-        let epochs = state.epochs_to_commit();
-        let is_due = |permit: &mut CommitPermit| epochs.get(&permit.transaction().sink) == Some(&permit.transaction().epoch);
-        for permit in self.permits.values_mut().flat_map(|permits| permits.extract_if(.., is_due)) {
-            let (context, found_lost) = (self.context.clone(), resolved_as_lost(state, &permit.transaction().label).is_some());
-            self.tasks.spawn(async move { Ok(Step::Answered(context.committers.commit(permit, found_lost).await?)) });
-        }
+        let labels: BTreeSet<&Label> = state.due().into_iter().map(|handle| &handle.transaction.label).collect();
+        let is_due = |permit: &mut CommitPermit| labels.contains(&permit.transaction().label);
+        let due: Vec<_> = self.permits.values_mut().flat_map(|permits| permits.extract_if(.., is_due)).collect();
         self.permits.retain(|_, waiting| !waiting.is_empty());
+        let mut joint: BTreeMap<SinkId, Vec<CommitPermit>> = BTreeMap::new();
+        for permit in due {
+            let Transaction { sink, label, .. } = permit.transaction();
+            let is_withdrawn = self.inherited.noted.get(label).is_some_and(|noted| noted.is_withdrawn);
+            if self.context.committers.profile(sink).is_some_and(|profile| profile.joint_commit) && !is_withdrawn {
+                joint.entry(sink.clone()).or_default().push(permit);
+            } else {
+                self.start_alone(permit, state, ages)?;
+            }
+        }
+        for (sink, permits) in joint {
+            let context = self.context.clone();
+            self.tasks.spawn(async move {
+                let verdicts = if permits.len() > 1 { context.committers.commit_all(&sink, &permits).await? } else { None };
+                Ok(Step::Joint(permits, verdicts))
+            });
+        }
+        Ok(())
+    }
+
+    fn start_alone(&mut self, permit: CommitPermit, state: &PipelineState, ages: &Ages) -> Result<(), Stop> {
+        let handle = owed(state, permit.transaction())?;
+        let settling = Settling {
+            context: self.context.clone(),
+            handle: handle.clone(),
+            noted: self.inherited.noted.remove(&handle.transaction.label).unwrap_or_default(),
+            found_lost: resolved_as_lost(state, &handle.transaction.label).is_some(),
+            age: Age::of(ages.of(handle)),
+            quiet_at: (self.purpose == Purpose::Run).then_some(self.inherited.quiet_at),
+        };
+        self.tasks.spawn(async move {
+            Ok(match settling.run(permit).await? {
+                Settled::Answered(outcome) => Step::Answered(outcome),
+                Settled::Aborted(transaction) => Step::Aborted(transaction),
+            })
+        });
+        Ok(())
     }
 
     /// Starts the repairs that waited for the first sweep.
@@ -103,9 +155,11 @@ impl Commits {
                 Some(lost) => self.repair(lost.clone(), decisions.state()),
                 None => return Ok(Some(Stop::unknown(&transaction))),
             },
+            Ok(Step::Joint(permits, verdicts)) => return self.after_joint(permits, verdicts, decisions, ages),
+            Ok(Step::Aborted(transaction)) => self.repair(owed(decisions.state(), &transaction)?.clone(), decisions.state()),
             Ok(Step::Replaced(replacement)) => {
-                ages.replaced(&replacement.get().handle.transaction.label);
-                self.replaced(replacement, decisions)?;
+                replacement.get().handles().for_each(|handle| ages.replaced(&handle.transaction.label));
+                self.replaced(*replacement, decisions)?;
             }
             Ok(Step::Released(Transaction { sink, label, .. }, found)) => {
                 self.context.effects.monitor.observe(&Event::Aborted(&label))?;
@@ -121,12 +175,38 @@ impl Commits {
         Ok(None)
     }
 
+    /// Takes each verdict. A transaction without one goes on alone.
+    fn after_joint(
+        &mut self,
+        permits: Vec<CommitPermit>,
+        verdicts: Option<Vec<Verdict>>,
+        decisions: &mut Decisions,
+        ages: &Ages,
+    ) -> Result<Option<Stop>, Stop> {
+        let mut verdicts = verdicts.into_iter().flatten();
+        let mut failure = None;
+        for permit in permits {
+            let transaction = permit.transaction();
+            match verdicts.next().map(|verdict| after_commit(transaction, verdict, 0)) {
+                Some(AfterCommit::Confirm(confirmation)) => self.visible(confirmation, decisions)?,
+                Some(AfterCommit::Repair) => failure = failure.or(self.lost(transaction, decisions.state(), ages).err()),
+                Some(AfterCommit::AskAgain | AfterCommit::AskOperator) => {
+                    self.inherited.noted.entry(transaction.label.clone()).or_default().was_unknown = true;
+                    self.start_alone(permit, decisions.state(), ages)?;
+                }
+                None => self.start_alone(permit, decisions.state(), ages)?,
+            }
+        }
+        Ok(failure)
+    }
+
     fn visible(&mut self, confirmation: Confirmation, decisions: &mut Decisions) -> Result<(), Stop> {
         let Context { pipeline, effects, progress, .. } = &*self.context;
         effects.monitor.observe(&Event::Confirmed(&confirmation.label))?;
         tracing::debug!(%pipeline, epoch = %confirmation.epoch, label = %confirmation.label, "visible");
         if let Some(handle) = decisions.state().unconfirmed().find(|handle| handle.transaction.label == confirmation.label) {
             progress.update(|progress| progress.committed(handle));
+            self.repairs.reset(&handle.transaction);
         }
         decisions.confirm(confirmation)?;
         self.repairs.keep_from(decisions.state().oldest_unconfirmed());
@@ -136,8 +216,7 @@ impl Commits {
     /// A target has lost a decided transaction.
     fn lost(&mut self, transaction: &Transaction, state: &PipelineState, ages: &Ages) -> Result<(), Stop> {
         let (pipeline, Transaction { sink, label, .. }) = (&self.context.pipeline, transaction);
-        let handle = state.unconfirmed().find(|handle| handle.transaction.label == *label);
-        let handle = handle.ok_or_else(|| Stop::internal(format!("{label} was lost and is not owed")))?;
+        let handle = owed(state, transaction)?;
         if !self.repairs.admit(transaction) {
             return Err(Stop::lost_again(handle, MAX_REPAIRS));
         }
@@ -160,13 +239,13 @@ impl Commits {
         if !self.lost.insert(lost.transaction.label.clone()) || !self.may_repair {
             return;
         }
-        let (context, unheard_of) = (self.context.clone(), self.unheard_of.remove(&lost.transaction.label).unwrap_or_default());
+        let (context, unheard_of) = (self.context.clone(), self.inherited.unheard_of.remove(&lost.transaction.label).unwrap_or_default());
         let cause = resolved_as_lost(state, &lost.transaction.label).map_or(Cause::Lost, |_| Cause::Resolved);
         self.tasks.spawn(async move {
             for permit in unheard_of {
                 context.abort(&permit).await?;
             }
-            Ok(Step::Replaced(repair::replace(&context, &lost, cause).await?))
+            Ok(Step::Replaced(Box::new(repair::replace(&context, &lost, cause).await?)))
         });
     }
 
@@ -177,7 +256,7 @@ impl Commits {
         }
         decisions.replaced(&replacement)?;
         self.lost.remove(&replacement.get().lost);
-        self.add([replacement.permit()]);
+        self.add(replacement.permits());
         Ok(())
     }
 
@@ -187,6 +266,10 @@ impl Commits {
         self.tasks.shutdown().await;
         cut_off
     }
+}
+
+fn owed<'a>(state: &'a PipelineState, Transaction { label, .. }: &Transaction) -> Result<&'a PreparedHandle, Stop> {
+    state.unconfirmed().find(|handle| handle.transaction.label == *label).ok_or_else(|| Stop::internal(format!("{label} is not owed")))
 }
 
 fn resolved_as_lost<'a>(state: &'a PipelineState, label: &Label) -> Option<&'a PreparedHandle> {

@@ -11,7 +11,7 @@ use weir_steps::{Intake, RECORDS_BEFORE_WARNING};
 use crate::base::clock;
 use crate::effects::context::Context;
 use crate::status::budget::Prepared;
-use crate::status::progress::{PipelineState as Shown, Waiting, records_in};
+use crate::status::progress::{PipelineState as Shown, Waiting};
 use crate::writing::lane::EpochCounters;
 
 use super::phase::Phase;
@@ -36,7 +36,7 @@ impl Driver<'_> {
         let open_since = self.ages.oldest_open().filter(|(epoch, _)| self.lanes.counts().touched(*epoch)).map(|(_, since)| since);
         let waiting = state.unconfirmed().map(|handle| Waiting {
             transaction: handle.transaction.clone(),
-            records: records_in(handle),
+            records: handle.records(),
             prepared: Prepared::look([handle], manifest, |handle| self.ages.of(handle)),
         });
         progress.update(|progress| {

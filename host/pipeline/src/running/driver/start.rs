@@ -7,14 +7,16 @@ use std::time::Duration;
 use tokio::sync::RwLock;
 use weir_ledger::LedgerError;
 use weir_protocol::decide::Owed;
-use weir_protocol::{Answer, Durable, Generation, Labels, Manifest, PipelineFacts, Resolution, SinkId};
+use weir_protocol::{Answer, Durable, Generation, Label, Labels, Manifest, PipelineFacts, PipelineState, Resolution, SinkId};
 use weir_records::Profile;
 use weir_records::schema::Wanted;
 use weir_records::source::{BatchLimits, MAX_BATCH_BYTES, MAX_BATCH_RECORDS, MAX_LARGE_BATCH_BYTES, MAX_RECORD_BYTES};
 use weir_steps::Stepped;
 
 use crate::base::checkpoint::CheckpointRequests;
+use crate::base::clock::Age;
 use crate::base::settings::{CheckpointConfig, Settings};
+use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::base::{clock, codes, target_names};
 use crate::effects::attempts::Attempts;
@@ -27,11 +29,13 @@ use crate::effects::schemas::{Declared, Schemas};
 use crate::effects::spools::Spools;
 use crate::recovery::reconfigured::{self, Changes};
 use crate::recovery::restored;
+use crate::recovery::rewrite::Noted;
 use crate::recovery::sweep::Sweeper;
 use crate::status::budget::{self, Ages};
 use crate::writing::deferred::{self, Notes, Surroundings};
 
 use super::delivery::{self, Deliveries};
+use super::settle::Inherited;
 use super::{COMMIT_GRACE, Commits, Decisions, Driver, Ending, GenerationSetup, Lanes, Phase, Purpose, SightingSaver, SourceFigures};
 
 impl<'a> Driver<'a> {
@@ -40,7 +44,7 @@ impl<'a> Driver<'a> {
         setup.lease.ready().await.map_err(Stop::from_lease)?;
         let known = setup.ledger.peek(setup.pipeline).await.map_err(Stop::from_ledger)?;
         let notes = Arc::new(Notes::new(setup.ledger.clone(), setup.pipeline.clone()));
-        let spools = adapt_sinks(&mut setup, notes.clone())?;
+        let Surroundings { spools, decided: ages, .. } = adapt_sinks(&mut setup, notes.clone())?;
         let mut opened = Committers::open(&setup.sinks, known.as_ref()).await?;
         let manifest = reconfigured::manifest(setup.settings, setup.source.identity(), std::mem::take(&mut opened.manifests));
         try_new_addresses(&setup, known.as_ref(), &manifest).await?;
@@ -50,7 +54,10 @@ impl<'a> Driver<'a> {
             tracing::warn!(pipeline = %setup.pipeline, %error, "ages of earlier decisions are not known");
             weir_ledger::Times::default()
         });
+        ages.get_or_init(|| times.decided.iter().map(|(epoch, written)| (*epoch, Age::of(Some(written.age)))).collect());
         let (state, permits) = facts.recover()?;
+        let noted = noted(&setup, &state).await.map_err(Stop::from_ledger)?;
+        let inherited = Inherited { unheard_of: facts.unheard_of_repairs()?, noted, quiet_at: setup.gone.all_quiet_at(facts.get()) };
         let sighting = setup.ledger.sighting(setup.pipeline).await.map_err(Stop::from_ledger)?;
         setup.source.describe_records(wanted_schemas(&opened));
         let intake;
@@ -74,7 +81,7 @@ impl<'a> Driver<'a> {
         opened.failed.take().into_iter().for_each(|stop| phase.fail(stop));
         let bounded = setup.source.bounded() || !setup.settings.reads_source();
         let context = Arc::new(context(setup, facts.get(), opened, spools));
-        let mut commits = Commits::new(context.clone(), purpose, facts.unheard_of_repairs()?);
+        let mut commits = Commits::new(context.clone(), purpose, inherited);
         commits.add(permits.into_values().flatten());
         Ok(Self {
             lanes: Lanes::new(context.clone(), phase.closing().is_none().then(|| state.clone())),
@@ -96,6 +103,13 @@ impl<'a> Driver<'a> {
     }
 }
 
+/// What the ledger notes about the transactions that could be rewritten.
+async fn noted(setup: &GenerationSetup<'_>, state: &PipelineState) -> Result<BTreeMap<Label, Noted>, LedgerError> {
+    let labels: Vec<&Label> = state.unconfirmed().filter(|handle| !is_spooled(handle)).map(|handle| &handle.transaction.label).collect();
+    let notes = if labels.is_empty() { Vec::new() } else { setup.ledger.notes(setup.pipeline).await? };
+    labels.into_iter().map(|label| Ok((label.clone(), Noted::read(setup.pipeline, &notes, label)?))).collect()
+}
+
 /// A generation owes its targets a sweep, so a wrong address must show before it. Older debts come first.
 async fn try_new_addresses(setup: &GenerationSetup<'_>, known: Option<&PipelineFacts>, manifest: &Manifest) -> Result<(), Stop> {
     let owes = |facts| !crate::status::owed::Owed::of(facts, &weir_ledger::Times::default()).is_ok_and(|owed| owed.is_nothing());
@@ -109,14 +123,14 @@ async fn try_new_addresses(setup: &GenerationSetup<'_>, known: Option<&PipelineF
     Ok(())
 }
 
-/// Puts adapters in the place of the deferred sinks, and returns the folder of their spools.
-fn adapt_sinks(setup: &mut GenerationSetup<'_>, notes: Arc<Notes>) -> Result<Option<Arc<Spools>>, Stop> {
+/// Puts adapters in the place of the deferred sinks.
+fn adapt_sinks(setup: &mut GenerationSetup<'_>, notes: Arc<Notes>) -> Result<Surroundings, Stop> {
     let (ledger, progress) = (setup.ledger.id(), setup.progress.clone());
     let spools = setup.endpoints.spool_folder(ledger).map(|folder| Arc::new(Spools::new(folder, progress.clone())));
     let keeps_order = setup.settings.keeps_order(setup.source.order());
-    let around = Surroundings { ledger, lease: setup.lease.clone(), progress, spools, notes, keeps_order };
+    let around = Surroundings { ledger, lease: setup.lease.clone(), progress, spools, notes, decided: Arc::default(), keeps_order };
     deferred::adapt(&mut setup.sinks, &around)?;
-    Ok(around.spools)
+    Ok(around)
 }
 
 /// The limits of an epoch, with those that deferred sinks add. A window's input says nothing about

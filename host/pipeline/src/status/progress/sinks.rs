@@ -107,7 +107,7 @@ impl PipelineProgress {
 
     pub(crate) fn committed(&mut self, handle: &PreparedHandle) {
         if let Some(sink) = self.sinks.get_mut(&handle.transaction.sink) {
-            sink.committed += records_in(handle);
+            sink.committed += handle.records();
         }
     }
 
@@ -115,13 +115,5 @@ impl PipelineProgress {
         if let Some(sink) = refusal.sink.as_ref().and_then(|id| self.sinks.get_mut(id)) {
             sink.dead_letters += 1;
         }
-    }
-}
-
-/// The number of records that a transaction adds to its target.
-pub fn records_in(handle: &PreparedHandle) -> u64 {
-    match handle.dead_letters.len() {
-        0 => handle.records_read().saturating_sub(handle.rejected.len() as u64),
-        letters => letters as u64,
     }
 }

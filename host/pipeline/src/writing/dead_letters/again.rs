@@ -2,51 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use weir_protocol::{Attempt, DeadLetter, PreparedHandle, SplitId, Transaction};
-use weir_records::{Batch, Prepared, Profile, Writer};
+use weir_protocol::{DeadLetter, PreparedHandle, SplitId};
+use weir_records::{Batch, Profile};
 
 use super::Value;
 use super::lines::LetterBatches;
 use crate::base::stop::Stop;
 use crate::effects::context::Context;
-use crate::effects::effect::{EffectError, Fill};
 use crate::effects::reread::{Replay, Reread};
 
 impl Replay {
-    /// Begins a transaction, fills it with the dead letters that the lost one held, and prepares
-    /// it.
-    pub(crate) async fn fill_with_letters(
-        &self,
-        context: &Context,
-        writer: Writer,
-        (transaction, attempt): (&Transaction, Attempt),
-        lost: &PreparedHandle,
-    ) -> Result<(Writer, Prepared), EffectError> {
-        let profile = writer.profile().clone();
-        let batches = self.letters_again(context, &profile, lost).await.map_err(EffectError::Forbidden)?;
-        let mut open = self.effects.begin(Fill::Again, writer, transaction, attempt).await?;
-        for batch in batches {
-            let problem = match self.effects.invoke(Fill::Again, &mut open, &batch).await {
-                Err(error) => error,
-                Ok(rejected) => match rejected.first() {
-                    None => continue,
-                    Some(rejection) => {
-                        let record = batch.first + u64::from(rejection.index);
-                        EffectError::Forbidden(Stop::rejected_again(&transaction.sink, &batch.split, record, &rejection.reason))
-                    }
-                },
-            };
-            // Close the writer, so that none of its requests takes effect after the abort.
-            if let Err(error) = open.close().await {
-                tracing::debug!(sink = %transaction.sink, %error, "a writer did not close in time");
-            }
-            return Err(problem);
-        }
-        self.effects.precommit(Fill::Again, open).await
-    }
-
     /// The lost dead letters in batches.
-    async fn letters_again(&self, context: &Context, profile: &Profile, lost: &PreparedHandle) -> Result<Vec<Batch>, Stop> {
+    pub(crate) async fn letters_again(&self, context: &Context, profile: &Profile, lost: &PreparedHandle) -> Result<Vec<Batch>, Stop> {
         let named = |letter: &DeadLetter| (letter.split.clone(), letter.record);
         let mut due: BTreeMap<(SplitId, u64), &DeadLetter> = lost.dead_letters.iter().map(|letter| (named(letter), letter)).collect();
         let mut places: BTreeMap<SplitId, String> = BTreeMap::new();

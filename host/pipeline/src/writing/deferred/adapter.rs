@@ -1,21 +1,23 @@
 //! The sink that the pipeline sees in the place of a deferred one.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Mutex, OnceLock};
 
 use async_trait::async_trait;
-use weir_protocol::{Code, Label, Lane, LedgerId, PreparedHandle, SinkId, SinkManifest};
+use weir_ledger::LedgerError;
+use weir_protocol::{Code, Epoch, Label, Lane, LedgerId, PreparedHandle, SinkId, SinkManifest};
 use weir_records::sink::PARTS_FORMAT;
 use weir_records::{Call, Cause, Committer, PluginError, Profile, Sender, Writer};
 
 use super::instance::Instance;
-use super::notes::FOR_EVER;
 use super::sending::Sending;
 use super::spool::{Cut, Handle};
 use super::{DeferredSink, Keys, Note, Notes, PartLimits};
+use crate::base::clock::Age;
 use crate::base::codes;
 use crate::base::lease::Lease;
+use crate::base::note::FOR_EVER;
 use crate::base::spooled::is_spooled;
 use crate::base::stop::Stop;
 use crate::effects::spools::Spools;
@@ -28,6 +30,8 @@ pub(crate) struct Surroundings {
     pub(crate) lease: Lease,
     pub(crate) progress: Publisher,
     pub(crate) notes: Arc<Notes>,
+    /// The ages of earlier generations' decisions, once this one is raised.
+    pub(crate) decided: Arc<OnceLock<BTreeMap<Epoch, Age>>>,
     pub(crate) spools: Option<Arc<Spools>>,
     /// Whether a lane's records reach the sinks in the order of their splits.
     pub(crate) keeps_order: bool,
@@ -46,6 +50,7 @@ pub(crate) fn adapt(sinks: &mut BTreeMap<SinkId, Arc<dyn Sink>>, around: &Surrou
             keeps_order: around.keeps_order && !sink.takes_dead_letters(),
             profile: OnceLock::new(),
             notes: around.notes.clone(),
+            decided: around.decided.clone(),
             begun: Mutex::default(),
             interrupted: Mutex::default(),
             setting_aside: tokio::sync::Mutex::default(),
@@ -67,8 +72,10 @@ pub(super) struct Adapted {
     /// The profile of the first sender. Writers take the limits from it.
     profile: OnceLock<Profile>,
     pub(super) notes: Arc<Notes>,
+    /// See [`Surroundings::decided`].
+    pub(super) decided: Arc<OnceLock<BTreeMap<Epoch, Age>>>,
     /// The last epochs and lanes that this generation has begun to send.
-    pub(super) begun: Mutex<BTreeSet<(u64, Lane)>>,
+    pub(super) begun: Mutex<BTreeMap<(u64, Lane), Age>>,
     /// Commits whose last `send` failed. Their retry goes on with that part.
     pub(super) interrupted: Mutex<BTreeMap<Label, Sending>>,
     /// Held while a part is set aside, so that the lanes together keep the limit.
@@ -89,10 +96,11 @@ impl Adapted {
     }
 
     pub(super) async fn sync_notes(&self, call: Call) -> Result<(), PluginError> {
-        self.notes
-            .sync()
-            .await
-            .map_err(|error| self.error(call, weir_ledger::codes::LEDGER_UNAVAILABLE, format!("cannot write a note: {error}")))
+        self.notes.sync().await.map_err(|error| self.note_error(call, &error))
+    }
+
+    pub(super) fn note_error(&self, call: Call, error: &LedgerError) -> PluginError {
+        self.error(call, weir_ledger::codes::LEDGER_UNAVAILABLE, format!("cannot write a note: {error}"))
     }
 
     /// Records are owed to their target once they are decided, so a wrong address must show before.
@@ -182,6 +190,7 @@ impl Sink for Adapter {
 fn presented(sender: &Profile) -> Profile {
     Profile {
         ends: true,
+        gaps: true,
         keys: false,
         timestamps: false,
         headers: false,

@@ -1,4 +1,4 @@
-//! What the ledger notes about deferred sinks. A note is the text `KIND SUBJECT EPOCH`. It binds this
+//! What the ledger notes about deferred sinks. A note binds this
 //! generation at once, and [`Notes::sync`] makes it bind all later ones.
 
 use std::collections::BTreeMap;
@@ -8,56 +8,7 @@ use weir_ledger::{Ledger, LedgerError};
 use weir_protocol::{Epoch, Generation, PipelineId};
 
 use super::verdict::{Later, Noted};
-
-/// At most two epochs are unconfirmed, so no commit needs a note of this age.
-pub(super) const EPOCHS_KEPT: u64 = 16;
-/// The epoch of a note that stays.
-pub(super) const FOR_EVER: Epoch = Epoch(u64::MAX);
-
-/// The kinds of notes. The subject of most is a part's key.
-#[derive(Clone, Copy, Debug)]
-pub enum Note {
-    /// The part is never sent again. Its halves take its place.
-    Split,
-    /// The part was refused, and no later part of its transaction has been sent.
-    Waits,
-    /// The commit has gone on behind a part that waited.
-    WentOn,
-    /// The part has stored nothing, and is never sent again. `weir replay` relies on that.
-    SetAside,
-    /// An operator has given the part a new key.
-    Rekeyed,
-    /// The subject is a target that has answered once.
-    Reached,
-}
-
-impl Note {
-    const ALL: [Self; 6] = [Self::Split, Self::Waits, Self::WentOn, Self::SetAside, Self::Rekeyed, Self::Reached];
-
-    /// The note as the ledger keeps it.
-    pub fn text(self, subject: &str, epoch: Epoch) -> String {
-        format!("{} {}", self.name(subject), epoch.0)
-    }
-
-    fn name(self, subject: &str) -> String {
-        let kind = match self {
-            Self::Split => "split",
-            Self::Waits => "waits",
-            Self::WentOn => "went-on",
-            Self::SetAside => "set-aside",
-            Self::Rekeyed => "rekeyed",
-            Self::Reached => "reached",
-        };
-        format!("{kind} {subject}")
-    }
-}
-
-/// The name and the epoch of a stored note.
-fn read(text: &str) -> Option<(String, u64)> {
-    let (name, epoch) = text.rsplit_once(' ')?;
-    let is_known = Note::ALL.iter().any(|note| name.starts_with(&note.name("")));
-    is_known.then_some((name.to_owned(), epoch.parse().ok()?))
-}
+use crate::base::note::{EPOCHS_KEPT, FOR_EVER, Note, StoredNote};
 
 /// The notes that one generation knows.
 pub(crate) struct Notes {
@@ -83,12 +34,12 @@ impl Notes {
         Self { ledger, pipeline, start: OnceLock::new(), known: Mutex::default() }
     }
 
-    /// Call it after the generation is raised. An unreadable note is an error: it may be a split, and the whole
-    /// part would then double the records of a half.
+    /// Call it after the generation is raised.
     pub(crate) async fn load(&self, generation: Generation, decided: Epoch) -> Result<(), LedgerError> {
-        let texts = self.ledger.notes(&self.pipeline).await?;
-        let unreadable = |text| LedgerError::Corrupt { message: format!("pipeline {} has the unreadable note {text:?}", self.pipeline) };
-        self.lock().epochs = texts.iter().map(|text| read(text).ok_or_else(|| unreadable(text))).collect::<Result<_, _>>()?;
+        for text in self.ledger.notes(&self.pipeline).await? {
+            let StoredNote { kind, subject, epoch } = StoredNote::read(&self.pipeline, &text)?;
+            self.lock().epochs.insert(kind.name(subject), epoch);
+        }
         self.start.get_or_init(|| (generation, decided));
         Ok(())
     }
@@ -107,6 +58,8 @@ impl Notes {
             Noted::Split
         } else if self.has(Note::SetAside, sent_key) {
             Noted::SetAside
+        } else if self.has(Note::Found, sent_key) {
+            Noted::Found
         } else {
             Noted::Nothing
         }
@@ -135,11 +88,27 @@ impl Notes {
             (known.added.clone(), std::mem::take(&mut known.removed))
         };
         if !added.is_empty() {
-            let generation = self.start.get().map_or(Generation(0), |(generation, _)| *generation);
-            self.ledger.write_notes(&self.pipeline, generation, &added, &removed).await?;
+            self.ledger.write_notes(&self.pipeline, self.generation(), &added, &removed).await?;
             self.lock().added.retain(|text| !added.contains(text));
         }
         Ok(())
+    }
+
+    /// Removes a note durably. Returns whether there was one.
+    pub(super) async fn take(&self, note: Note, subject: &str) -> Result<bool, LedgerError> {
+        let name = note.name(subject);
+        if !self.has(note, subject) {
+            return Ok(false);
+        }
+        let mut texts = self.ledger.notes(&self.pipeline).await?;
+        texts.retain(|text| text.starts_with(&name));
+        self.ledger.write_notes(&self.pipeline, self.generation(), &[], &texts).await?;
+        self.lock().epochs.remove(&name);
+        Ok(true)
+    }
+
+    fn generation(&self) -> Generation {
+        self.start.get().map_or(Generation(0), |(generation, _)| *generation)
     }
 
     fn lock(&self) -> MutexGuard<'_, Known> {

@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
 
 use weir_protocol::{Label, Transaction, Verdict};
-use weir_records::{Batch, Call, PluginError, Sender, codes};
+use weir_records::{Batch, Call, PluginError, SendCall, Sender, codes};
 
 use super::adapter::Adapted;
-use super::notes::EPOCHS_KEPT;
 use super::parts::halves;
 use super::spool::{Handle, Spool, Unreadable};
 use super::verdict::{AfterError, Begin, Later, Stored};
 use super::{Note, mark};
+use crate::base::clock::Age;
+use crate::base::note::EPOCHS_KEPT;
 use crate::effects::effect::{self, EffectError};
 use crate::effects::spools::{mark_name, spool_name};
 
@@ -25,6 +26,8 @@ pub(super) struct Sending {
     /// What is left of the part that comes next. The last piece goes first.
     pieces: Vec<Vec<Batch>>,
     stored: Stored,
+    /// No earlier request can have stored the next piece, or a later one.
+    first_sent: Age,
 }
 
 impl Adapted {
@@ -90,10 +93,14 @@ impl Adapted {
             spool.next_part().await?;
         }
         let mut begun = self.begun.lock().unwrap_or_else(PoisonError::into_inner);
-        begun.retain(|(earlier, _)| earlier + EPOCHS_KEPT > epoch.0);
-        let is_first_try = begun.insert((epoch.0, *lane));
+        begun.retain(|(earlier, _), _| earlier + EPOCHS_KEPT > epoch.0);
+        let is_first_try = !begun.contains_key(&(epoch.0, *lane));
+        let first_sent = *begun.entry((epoch.0, *lane)).or_insert_with(|| match self.notes.sent_before(*epoch) {
+            Later::Unsent => Age::zero(),
+            Later::MaybeSent => self.decided.get().and_then(|ages| ages.get(epoch).copied()).unwrap_or(Age::of(None)),
+        });
         let sent = if is_first_try { self.notes.sent_before(*epoch) } else { Later::MaybeSent };
-        Ok(Sending { spool, checksum, done, pieces: Vec::new(), stored: Stored::untried(sent) })
+        Ok(Sending { spool, checksum, done, pieces: Vec::new(), stored: Stored::untried(sent), first_sent })
     }
 
     /// Succeeds if the piece is at the target, set aside, or replaced by its halves.
@@ -124,7 +131,7 @@ impl Adapted {
         &self,
         sender: &mut Sender,
         transaction: &Transaction,
-        Sending { spool, stored, .. }: &mut Sending,
+        Sending { spool, stored, first_sent, .. }: &mut Sending,
         key: &str,
         piece: &[Batch],
     ) -> Result<(), PluginError> {
@@ -133,13 +140,21 @@ impl Adapted {
             sent_key = self.keys.of_text(&sent_key);
         }
         let answer = match stored.begin(self.notes.about(key, &sent_key)) {
-            Begin::Halve => return Ok(()),
+            Begin::Halve | Begin::Skip => return Ok(()),
             Begin::SetAside => {
                 let answer = self.error(Call::Send, codes::PLUGIN_BAD_DATA, "it was refused before; see the log".to_owned());
                 return self.refused(transaction, &sent_key, (piece, &spool.input), &answer, false).await;
             }
             Begin::Recall(error) => Err(EffectError::Plugin(error)),
-            Begin::Send => effect::send(&self.lease, sender, &sent_key, &spool.input, piece).await,
+            Begin::Send => {
+                let is_missing = self.notes.take(Note::Missing, &sent_key).await.map_err(|error| self.note_error(Call::Commit, &error))?;
+                let is_new = is_missing || matches!(stored, Stored::Nothing);
+                if is_new {
+                    *first_sent = Age::zero();
+                }
+                let sent_before = (!is_new).then(|| first_sent.now());
+                effect::send(&self.lease, sender, SendCall { key: &sent_key, input: &spool.input, part: piece, sent_before }).await
+            }
         };
         let error = match answer {
             Ok(()) => {
@@ -147,6 +162,7 @@ impl Adapted {
                 self.progress.update(|progress| progress.part_sent(transaction));
                 return Ok(());
             }
+            Err(EffectError::Plugin(error)) if error.code() == codes::PART_UNKNOWN => self.unknown(&sent_key, piece, &error),
             Err(EffectError::Plugin(error)) => error,
             // The lease is lost, which ends the retries.
             Err(EffectError::Forbidden(stop)) => self.error(Call::Send, stop.code, stop.message),
@@ -168,6 +184,18 @@ impl Adapted {
                 set_aside
             }
         }
+    }
+
+    fn unknown(&self, key: &str, piece: &[Batch], answer: &PluginError) -> PluginError {
+        let pipeline = self.progress.pipeline();
+        let records: u32 = piece.iter().map(|run| run.count).sum();
+        let first = piece.first().map(|run| format!("record {} of split {}", run.first, run.split)).unwrap_or_default();
+        let message = format!(
+            "the target may hold part {key}, and may have forgotten its key: {}. The part has {records} records, from {first} on. \
+             Look for them at the target, and run `weir resolve {pipeline} {key} --as committed` or `--as lost`",
+            answer.message()
+        );
+        self.error(Call::Send, codes::PART_UNKNOWN, message)
     }
 
     /// `state` continues "the spool is ".

@@ -125,6 +125,13 @@ impl NewSpool {
 
     /// The batch has `ends`.
     pub(super) async fn add(&mut self, batch: &Batch) -> io::Result<()> {
+        for run in batch.cut_at_gaps() {
+            self.add_run(&run.ok_or_else(|| io::Error::other("a batch cannot be cut at its gaps"))?).await?;
+        }
+        Ok(())
+    }
+
+    async fn add_run(&mut self, batch: &Batch) -> io::Result<()> {
         self.schemas.add(batch);
         let pieces = batches::encode(batch)?;
         let is_large = pieces.iter().map(Bytes::len).sum::<usize>() >= BLOCK_BYTES;

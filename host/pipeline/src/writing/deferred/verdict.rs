@@ -28,12 +28,15 @@ pub(super) enum Noted {
     Nothing,
     Split,
     SetAside,
+    Found,
 }
 
 /// The first step with a piece.
 #[derive(Debug)]
 pub(super) enum Begin {
     Send,
+    /// An operator has found it at the target.
+    Skip,
     /// Its halves take its place.
     Halve,
     /// Its file may be missing, so write that again.
@@ -86,6 +89,7 @@ impl Stored {
     pub(super) fn begin(&self, noted: Noted) -> Begin {
         match (noted, self) {
             (Noted::Split, _) => Begin::Halve,
+            (Noted::Found, _) => Begin::Skip,
             (Noted::SetAside, _) => Begin::SetAside,
             (Noted::Nothing, Self::Partly(_, answer)) => Begin::Recall(answer.clone()),
             (Noted::Nothing, Self::Nothing | Self::Unknown(_)) => Begin::Send,

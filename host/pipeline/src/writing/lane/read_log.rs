@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::ops::Range;
 
 use weir_protocol::{Hash, Position, Slice, SplitId};
+use weir_records::source::SplitReader;
 
 use crate::base::slice::GrowingSlice;
 
@@ -40,6 +41,12 @@ pub(super) struct TurnStart {
     pub(super) record: u64,
     /// Numbers right before `record` that belong to no record.
     pub(super) skipped: u64,
+}
+
+impl TurnStart {
+    pub(super) fn of(reader: &dyn SplitReader) -> Self {
+        Self { position: reader.position(), record: reader.next_record(), skipped: reader.skipped() }
+    }
 }
 
 /// Records that one read gave.

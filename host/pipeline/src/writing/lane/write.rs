@@ -185,6 +185,7 @@ pub(crate) fn handle(sink: &dyn Sink, transaction: Transaction, prepared: weir_r
         slices,
         rejected: Vec::new(),
         dead_letters: Vec::new(),
+        piece: None,
     }
 }
 

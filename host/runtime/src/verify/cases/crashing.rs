@@ -111,3 +111,11 @@ pub(super) async fn a_commit_whose_answer_was_dropped_succeeds_when_it_is_retrie
     interrupter.at_each_point(Scene::Commit).await?;
     interrupter.end().await.map(drop)
 }
+
+pub(super) async fn an_abort_after_an_interrupted_commit_is_a_conflict_or_leaves_nothing(trial: &mut Trial) -> Checked {
+    trial.needs_transactions()?;
+    trial.needs_a_view()?;
+    let mut interrupter = Interrupter::new(trial, Mishap::Death).await?;
+    interrupter.at_each_point(Scene::WithdrawnCommit).await?;
+    interrupter.end().await.map(drop)
+}

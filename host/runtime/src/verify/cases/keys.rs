@@ -1,11 +1,12 @@
 //! A deferred sink's key counts once, however it is repeated. Only the target can show that.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::Barrier;
 
 use super::settling::{RACES, died};
-use crate::verify::answer::Checked;
+use crate::verify::answer::{Checked, Kind};
 use crate::verify::interrupt::{Interrupter, Scene};
 use crate::verify::points::Mishap;
 use crate::verify::subject::Subject;
@@ -87,4 +88,16 @@ pub(super) async fn interrupted(trial: &mut Trial, mishap: Mishap) -> Checked {
     let points = interrupter.at_each_point(Scene::Send).await?;
     interrupter.at_new_points(Scene::LargeSend(large), points).await?;
     interrupter.end().await.map(drop)
+}
+
+/// The host cannot know whether a part was sent before its crash. This one was not.
+pub(super) async fn a_sender_delivers_a_part_that_may_have_been_sent_or_answers_unknown(trial: &mut Trial) -> Checked {
+    trial.needs_a_view()?;
+    let mut sender = trial.committer().await?;
+    for age in [Duration::from_secs(1), Duration::MAX] {
+        let part = Part { sent_before: Some(age), ..trial.part(RECORDS)? };
+        sender.send_at_last(&part).await.must("success, or the cause unknown", |answer| matches!(answer, Ok(()) | Err(Kind::Unknown)))?;
+        trial.shows_exactly("after a part that may have been sent before").await?;
+    }
+    sender.end().await
 }

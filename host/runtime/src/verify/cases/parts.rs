@@ -1,6 +1,7 @@
 //! The parts that a deferred sink must take.
 
-use weir_records::{Format, Framing};
+use weir_pipeline::deferred::PartLimits;
+use weir_records::{Bounds, Format, Framing};
 
 use super::writing::with_empty_and_null;
 use crate::verify::answer::{Checked, Halt, Kind};
@@ -59,7 +60,9 @@ pub(super) async fn a_sender_takes_empty_and_null_values_or_answers_bad_data(tri
 pub(super) async fn a_sender_delivers_the_largest_part(trial: &mut Trial) -> Checked {
     // A batch counts its line feeds, and a part does not. So one batch may not fill a part.
     let room = Room::of(&trial.bench.profile);
-    let batches = trial.batches(2, room.records);
+    let limits = PartLimits::of(&trial.bench.profile);
+    let mut batches = trial.batches_beyond(Bounds { records: Some(limits.records.into()), bytes: Some(limits.bytes as u64) });
+    batches.extend(trial.batches(1, room.records));
     let part = trial.part_of(batches)?;
     trial.note(format!("it had {} records in {} bytes", part.records(), part.bytes()));
     delivered_twice(trial, &part).await

@@ -81,7 +81,7 @@ fn cut(trial: &Trial, split: &SplitId, mut numbers: std::ops::Range<u64>, size: 
 }
 
 /// One epoch of these batches, in new instances.
-async fn committed(trial: &mut Trial, lane: Lane, batches: &[Batch]) -> Checked {
+pub(super) async fn committed(trial: &mut Trial, lane: Lane, batches: &[Batch]) -> Checked {
     let mut writer = trial.open(Role::Writer, lane).await?;
     let claim = trial.claim_of(lane)?;
     let taken = writer.write(&claim, batches).await?;

@@ -1,17 +1,24 @@
 //! The parts of a case with a deferred sink.
 
+use std::time::Duration;
+
+use tokio::time::Instant;
 use weir_pipeline::deferred::{Cutter, PartLimits};
 use weir_records::Batch;
 
 use super::{PROBE_RECORDS, RECORDS, Trial, bug, random};
+use crate::clock;
 use crate::verify::answer::Checked;
 
 /// Records under one key.
 #[derive(Clone, Debug)]
 pub(crate) struct Part {
     /// The bits of the key.
-    number: u128,
+    pub(crate) number: u128,
     pub(crate) runs: Vec<Batch>,
+    pub(crate) made: Instant,
+    /// What its first `send` is told of earlier ones.
+    pub(crate) sent_before: Option<Duration>,
 }
 
 impl Part {
@@ -24,7 +31,7 @@ impl Part {
     /// The same records under two more keys. One differs only in its first digit, and one only in
     /// its last.
     pub(crate) fn under_similar_keys(&self) -> [Self; 2] {
-        [1_u128 << 127, 1].map(|bit| Self { number: self.number ^ bit, runs: self.runs.clone() })
+        [1_u128 << 127, 1].map(|bit| Self { number: self.number ^ bit, ..self.clone() })
     }
 
     pub(crate) fn records(&self) -> u32 {
@@ -53,7 +60,7 @@ impl Trial {
         }
         let mut parts = Vec::new();
         while let Some(runs) = cutter.take_full().map_err(|error| bug(&error.to_string()))?.or_else(|| cutter.take_rest()) {
-            parts.push(Part { number: u128::from_be_bytes(random()?), runs });
+            parts.push(Part { number: u128::from_be_bytes(random()?), runs, made: clock::now(), sent_before: None });
         }
         Ok(parts)
     }
@@ -98,7 +105,7 @@ mod tests {
 
     #[test]
     fn a_key_is_a_uuid_and_similar_keys_differ_at_its_ends() {
-        let part = Part { number: 0x0123_4567_89ab_cdef_0123_4567_89ab_cdef, runs: Vec::new() };
+        let part = Part { number: 0x0123_4567_89ab_cdef_0123_4567_89ab_cdef, runs: Vec::new(), made: clock::now(), sent_before: None };
         assert_eq!(part.key(), "01234567-89ab-8def-a123-456789abcdef");
         let similar = part.under_similar_keys().map(|part| part.key());
         assert_eq!(similar, ["81234567-89ab-8def-a123-456789abcdef", "01234567-89ab-8def-a123-456789abcdee"]);

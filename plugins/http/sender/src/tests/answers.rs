@@ -2,6 +2,7 @@ use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
 use weir_sdk::ErrorKind::{BadData, Refused, Unavailable};
+use weir_sdk::error::Cause::{PartlyStored, StoredNothing};
 use weir_sdk::http::Answer;
 use weir_sdk::{Error, Format, config};
 
@@ -31,7 +32,7 @@ fn only_an_accepted_status_is_success() {
         (json!({ "reject": [] }), &[400], Some(Refused)),
     ] {
         for &status in statuses {
-            let found = failure(&keys, &answer(status, &[], "")).map(|error| (error.kind, error.code));
+            let found = failure(&keys, &answer(status, &[], "")).map(|error| (error.kind, error.target_code().to_owned()));
             assert_eq!(found, kind.map(|kind| (kind, status.to_string())), "{keys}");
         }
     }
@@ -89,7 +90,7 @@ fn an_exception_of_clickhouse_is_judged_by_its_code_whatever_the_status() {
     ] {
         for status in [200, 400, 500] {
             let error = failure(&json!({ "split": true }), &answer(status, &[("X-ClickHouse-Exception-Code", code)], text)).unwrap();
-            assert_eq!((error.kind, error.message.starts_with("stored nothing: ")), (kind, stored_nothing), "{error:?}");
+            assert_eq!((error.kind, error.known_cause() == Some(StoredNothing)), (kind, stored_nothing), "{error:?}");
         }
     }
 }
@@ -118,13 +119,13 @@ fn a_failure_inside_a_success_is_an_error() {
     for (status, body, expected) in [
         (200, r#"{"errors":false,"items":[{"status":404}]}"#, None),
         (207, r#"[{"status":201}]"#, None),
-        (200, "{\n  \"errors\" : true", Some((BadData, "partly stored"))),
-        (200, r#"{"errors":true,"items":[{"status":201},{"status":429}]}"#, Some((BadData, "partly stored"))),
-        (200, r#"{"errors":true,"items":[{"status":429}]}"#, Some((Unavailable, "stored nothing"))),
-        (207, "<status>HTTP/1.1 409 Conflict</status>", Some((BadData, "partly stored"))),
-        (200, "__exception__", Some((Unavailable, "https"))),
+        (200, "{\n  \"errors\" : true", Some((BadData, Some(PartlyStored)))),
+        (200, r#"{"errors":true,"items":[{"status":201},{"status":429}]}"#, Some((BadData, Some(PartlyStored)))),
+        (200, r#"{"errors":true,"items":[{"status":429}]}"#, Some((Unavailable, Some(StoredNothing)))),
+        (207, "<status>HTTP/1.1 409 Conflict</status>", Some((BadData, Some(PartlyStored)))),
+        (200, "__exception__", Some((Unavailable, None))),
     ] {
         let error = sink.judge(&answer(status, &[], body)).err();
-        assert_eq!(error.as_ref().map(|error| (error.kind, error.message.split(':').next().unwrap())), expected, "{body}");
+        assert_eq!(error.as_ref().map(|error| (error.kind, error.known_cause())), expected, "{body}");
     }
 }

@@ -4,7 +4,7 @@ use weir_formats::{Field, Picker, Rows, Value};
 
 use super::room::Room;
 use super::{Definition, Follower};
-use crate::error::{Sign, broken, refused, unavailable};
+use crate::error::{Cause, broken, refused, unavailable};
 use crate::schema::{Schema, Type};
 use crate::table::bytes::Spelling;
 use crate::table::changes::is_delete;
@@ -27,7 +27,7 @@ impl Follower {
         if !self.narrow.contains_key(&schema.id()) {
             if self.addition(schema)?.is_some() {
                 return Err(
-                    unavailable(format!("{} gets them before the next transaction", self.rules.relation)).with_sign(Sign::NewColumns)
+                    unavailable(format!("{} gets them before the next transaction", self.rules.relation)).with_cause(Cause::NewColumns)
                 );
             }
             self.check_bytes(schema)?;

@@ -18,7 +18,7 @@ impl Follower {
     /// cannot compare it with its input yet.
     pub fn open(&self, setup: &Setup) -> Result<bool, Error> {
         let is_coming = self.table.is_empty() && self.keys.create;
-        if !self.has_types && !is_coming && setup.lane == 0 && std::env::var_os("WEIR_REPLAY").is_none() {
+        if !self.has_types && !is_coming && setup.lane == 0 && !crate::context::is_replay() {
             crate::warn!("`create` and `add_columns` have no effect, because the records have no types; {DECLARE}");
         }
         if self.has_types && schema::in_hand().is_empty() {

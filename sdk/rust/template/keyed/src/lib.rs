@@ -9,7 +9,7 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 
 use weir_sdk::keyed::{Keyed, KeyedSink};
-use weir_sdk::{Batch, Error, Profile, Rejection, Setup, error};
+use weir_sdk::{Batch, Error, Profile, Rejection, Setup, Wishes, error};
 
 weir_sdk::export!(Keyed<Folder>);
 
@@ -49,6 +49,11 @@ impl KeyedSink for Folder {
     /// Each record takes a sync, so a larger batch could exceed the limit of a call.
     fn profile(&self, default: Profile) -> Profile {
         Profile { max_batch_records: 1000, ..default }
+    }
+
+    /// A compacted topic then gives whole batches.
+    fn wishes(&self) -> Wishes {
+        Wishes::default().gaps()
     }
 
     /// Stores each record under its id, durably. A replay replaces the file.

@@ -8,7 +8,7 @@ use std::io::{self, BufRead, BufReader, Write};
 use std::path::PathBuf;
 
 use weir_sdk::staged::{Outcome, Staged, StagedSink};
-use weir_sdk::{Batch, Error, Rejection, Setup, error};
+use weir_sdk::{Batch, Error, Rejection, Setup, Wishes, error};
 
 weir_sdk::export!(Staged<Folder>);
 
@@ -40,6 +40,11 @@ impl StagedSink for Folder {
 
     fn target(&self) -> String {
         format!("folder:{}", self.path.display())
+    }
+
+    /// A compacted topic then gives whole batches.
+    fn wishes(&self) -> Wishes {
+        Wishes::default().gaps()
     }
 
     /// Adds the records to the hidden file, durably.

@@ -32,19 +32,10 @@ impl NativeSink for Null {
     fn open(&mut self, _: &OpenRequest, _: Role) -> Result<Profile, RawError> {
         Ok(Profile {
             target: counter::TARGET.to_owned(),
-            ends: false,
-            keys: false,
-            timestamps: false,
-            headers: false,
-            max_batch_bytes: None,
-            max_batch_records: None,
-            prepared_lifetime: None,
-            settle_ms: 0,
             also_known_as: vec![],
             long_records: true,
             null_columns: true,
-            schemas: Default::default(),
-            labels_kept: None,
+            ..Profile::default()
         })
     }
 
@@ -74,5 +65,5 @@ impl NativeSink for Null {
 }
 
 fn broken(message: &str) -> RawError {
-    RawError { kind: ErrorKind::Broken, message: message.to_owned(), code: String::new(), retry_after_ms: 0 }
+    RawError::new(ErrorKind::Broken, message.to_owned())
 }

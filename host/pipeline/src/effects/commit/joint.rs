@@ -1,0 +1,39 @@
+//! Commits all transactions of a sink's epoch in one call.
+
+use weir_protocol::{CommitPermit, SinkId, Verdict};
+use weir_records::PluginError;
+
+use super::{Committers, FIRST_PAUSE, LONGEST_COMMIT_PAUSE, retry_after, to_retry};
+use crate::base::clock::{self, Backoff};
+use crate::base::stop::Stop;
+
+/// After so many failures, each transaction commits alone, so that one of them cannot block the others.
+const JOINT_TRIES: u32 = 3;
+
+impl Committers {
+    /// A verdict for each permit, or `None` if the call keeps failing.
+    pub(crate) async fn commit_all(&self, sink: &SinkId, permits: &[CommitPermit]) -> Result<Option<Vec<Verdict>>, Stop> {
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
+        for _ in 0..JOINT_TRIES {
+            let error = match self.try_all(sink, permits).await? {
+                Ok(verdicts) => return Ok(Some(verdicts)),
+                Err(error) => to_retry(sink, error)?,
+            };
+            tracing::warn!(%sink, %error, "a joint commit failed; the decision is final, so the commit is retried");
+            clock::sleep(backoff.pause().max(retry_after(&error))).await;
+        }
+        Ok(None)
+    }
+
+    async fn try_all(&self, sink: &SinkId, permits: &[CommitPermit]) -> Result<Result<Vec<Verdict>, PluginError>, Stop> {
+        let pool = self.sink(sink)?;
+        self.may_call().await?;
+        let mut committer = match pool.take().await? {
+            Ok(committer) => committer,
+            Err(error) => return Ok(Err(error)),
+        };
+        let answer = self.effects.commit_all(&mut committer, permits).await?;
+        pool.put_back(committer, answer.is_ok()).await;
+        Ok(answer)
+    }
+}

@@ -1,0 +1,116 @@
+//! The tries of one commit, and the pauses between them.
+
+use std::time::Duration;
+
+use weir_protocol::decide::{AfterCommit, UNKNOWN_ANSWERS_ALLOWED, UNKNOWN_ANSWERS_ONCE_FOUND_LOST, after_commit};
+use weir_protocol::{Retry, RightToCommit, Transaction, Verdict};
+use weir_records::sink::PARTS_FORMAT;
+use weir_records::{Cause, CommitProblem, PluginError};
+
+use super::{Committers, FIRST_PAUSE, LONGEST_COMMIT_PAUSE, Outcome, retry_after, to_retry};
+use crate::base::clock::{self, Backoff};
+use crate::base::stop::Stop;
+
+/// A commit that is retried until its outcome is known.
+pub(crate) struct Tries<'a, P> {
+    committers: &'a Committers,
+    /// `None` once the outcome is known.
+    permit: Option<P>,
+    /// Whether an operator has resolved the transaction as lost.
+    found_lost: bool,
+    unknown_answers: u32,
+    backoff: Backoff,
+    pause: Option<Duration>,
+}
+
+/// The result of one try.
+pub(crate) enum Tried {
+    Ended(Outcome),
+    /// The target does not remember the transaction, but may only lag behind.
+    Unknown,
+    Failed(PluginError),
+}
+
+impl<'a, P: RightToCommit<AfterFailure = P>> Tries<'a, P> {
+    pub(crate) fn new(committers: &'a Committers, permit: P, found_lost: bool) -> Result<Self, Stop> {
+        if let Some(refused) = &committers.sink(&permit.transaction().sink)?.refused {
+            return Err(refused.clone());
+        }
+        let unknown_answers = if found_lost { UNKNOWN_ANSWERS_ALLOWED - UNKNOWN_ANSWERS_ONCE_FOUND_LOST } else { 0 };
+        let backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
+        Ok(Self { committers, permit: Some(permit), found_lost, unknown_answers, backoff, pause: None })
+    }
+
+    /// Lets the next try come at once.
+    pub(crate) fn skip_pause(&mut self) {
+        self.pause = None;
+    }
+
+    /// Pauses, and tries again. If an operator has resolved the transaction as lost, a permanent error counts as
+    /// `unknown`. For a spool every error does, because a part that is too large may get no answer at all.
+    pub(crate) async fn next(&mut self) -> Result<Tried, Stop> {
+        let permit = self.permit.take().ok_or_else(|| Stop::internal("a right to commit was used up without an outcome".to_owned()))?;
+        let transaction = permit.transaction().clone();
+        let is_spooled = permit.format() == PARTS_FORMAT;
+        if let Some(pause) = self.pause {
+            clock::sleep(pause).await;
+        }
+        let answer = self.call(permit).await?;
+        if answer.as_ref().is_err_and(PluginError::follows_progress) {
+            self.backoff.reset();
+        }
+        let asked = answer.as_ref().err().map(retry_after).unwrap_or_default();
+        let tried = match answer {
+            Ok(verdict) => self.judge(transaction, verdict),
+            Err(error) => match to_retry(&transaction.sink, error)? {
+                error if self.found_lost && (is_spooled || error.retry() == Retry::Never) => {
+                    let Transaction { sink, label, .. } = &transaction;
+                    tracing::warn!(%sink, %label, %error, "commit failed, and an operator resolved the transaction as lost");
+                    self.judge(transaction, Verdict::Unknown)
+                }
+                error => Tried::Failed(error),
+            },
+        };
+        if !matches!(tried, Tried::Ended(_)) {
+            self.pause = Some(self.backoff.pause().max(asked));
+        }
+        Ok(tried)
+    }
+
+    fn judge(&mut self, transaction: Transaction, verdict: Verdict) -> Tried {
+        self.committers.trouble.answered(&transaction);
+        match after_commit(&transaction, verdict, self.unknown_answers) {
+            AfterCommit::Confirm(confirmation) => Tried::Ended(Outcome::Visible(confirmation)),
+            AfterCommit::Repair => Tried::Ended(Outcome::Lost(transaction)),
+            AfterCommit::AskOperator => Tried::Ended(Outcome::Unknown(transaction)),
+            AfterCommit::AskAgain => {
+                self.unknown_answers += 1;
+                Tried::Unknown
+            }
+        }
+    }
+
+    /// Puts the permit back, unless the transaction's fate is known now.
+    async fn call(&mut self, permit: P) -> Result<Result<Verdict, PluginError>, Stop> {
+        let pool = self.committers.sink(&permit.transaction().sink)?;
+        self.committers.may_call().await?;
+        let mut committer = match pool.take().await? {
+            Ok(committer) => committer,
+            Err(error) => {
+                self.permit = Some(permit);
+                return Ok(Err(error));
+            }
+        };
+        let answer = self.committers.effects.commit(&mut committer, permit).await?.or_else(|failure| {
+            self.permit = Some(failure.permit);
+            match failure.problem {
+                CommitProblem::Unknown => Ok(Verdict::Unknown),
+                CommitProblem::Failed(error) => Err(error),
+            }
+        });
+        // Only this instance knows that its next request is a repeat.
+        let is_kept = answer.as_ref().err().is_none_or(|error| error.known_cause() == Some(Cause::AnswerLost));
+        pool.put_back(committer, is_kept).await;
+        Ok(answer)
+    }
+}

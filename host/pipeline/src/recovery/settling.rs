@@ -1,0 +1,225 @@
+//! Commits one decided transaction. The decision is final, so every error is retried without limit.
+//! The one way out is a rewrite, which withdraws the transaction and aborts it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use weir_protocol::decide::AbortAnswer;
+use weir_protocol::invariants::Event;
+use weir_protocol::pieces::Withdrawal;
+use weir_protocol::{Code, CommitPermit, Confirmation, PreparedHandle, SinkManifest, Transaction, Verdict};
+use weir_records::{Bounds, Cause, PluginError, codes as plugin_codes};
+
+use crate::base::clock::{self, Age, Backoff};
+use crate::base::note::{EPOCHS_KEPT, Note, StoredNote};
+use crate::base::settings::LONGEST_COMMIT_PAUSE;
+use crate::base::spooled::is_spooled;
+use crate::base::stop::Stop;
+use crate::base::{ask, codes};
+use crate::effects::commit::{FIRST_PAUSE, Outcome, Tried, Tries};
+use crate::effects::context::Context;
+use crate::recovery::held;
+use crate::recovery::rewrite::{self, Candidate, Noted};
+
+pub(crate) struct Settling {
+    pub(crate) context: Arc<Context>,
+    pub(crate) handle: PreparedHandle,
+    pub(crate) noted: Noted,
+    /// Whether an operator has resolved it as lost.
+    pub(crate) found_lost: bool,
+    pub(crate) age: Age,
+    /// When no request of an earlier generation can arrive any more. `None` if this one has no source to rewrite from.
+    pub(crate) quiet_at: Option<Instant>,
+}
+
+pub(crate) enum Settled {
+    Answered(Outcome),
+    /// It was withdrawn, and needs its replacement.
+    Aborted(Transaction),
+}
+
+/// What follows a failed commit.
+enum Plan {
+    Retry,
+    Rewrite(Bounds),
+    /// A rewrite is wanted, but this speaks against it.
+    Refused(String),
+}
+
+impl Settling {
+    pub(crate) async fn run(mut self, permit: CommitPermit) -> Result<Settled, Stop> {
+        let context = self.context.clone();
+        let mut tries = Tries::new(&context.committers, permit, self.found_lost)?;
+        if !self.noted.is_withdrawn
+            && let Some(outcome) = self.commit(&mut tries).await?
+        {
+            return Ok(Settled::Answered(outcome));
+        }
+        let settled = Box::pin(self.withdraw(&mut tries)).await;
+        context.committers.trouble.answered(&self.handle.transaction);
+        settled
+    }
+
+    /// `None`: it is to be withdrawn, and no commit is on its way any more.
+    async fn commit(&mut self, tries: &mut Tries<'_, CommitPermit>) -> Result<Option<Outcome>, Stop> {
+        let mut plan = Plan::Retry;
+        loop {
+            let tried = tries.next().await?;
+            match (tried, std::mem::replace(&mut plan, Plan::Retry)) {
+                (Tried::Ended(outcome), _) => return Ok(Some(outcome)),
+                (Tried::Unknown, _) => {
+                    self.noted.was_unknown = true;
+                    self.exchange_notes().await;
+                }
+                (Tried::Failed(_), Plan::Rewrite(bounds)) => {
+                    let own = clock::now() + Duration::from_millis(self.sink()?.settle_ms.into());
+                    tokio::time::sleep_until(own.max(self.quiet_at.unwrap_or(own))).await;
+                    if self.candidate().check(self.sink()?).is_ok() {
+                        self.noted.bounds = bounds;
+                        return Ok(None);
+                    }
+                }
+                (Tried::Failed(error), Plan::Retry | Plan::Refused(_)) => {
+                    plan = Box::pin(self.plan(&error)).await?;
+                    self.report(&error, &plan);
+                    if matches!(plan, Plan::Rewrite(_)) {
+                        tries.skip_pause();
+                    }
+                }
+            }
+        }
+    }
+
+    async fn plan(&mut self, error: &PluginError) -> Result<Plan, Stop> {
+        if is_spooled(&self.handle) || self.quiet_at.is_none() {
+            return Ok(Plan::Retry);
+        }
+        self.exchange_notes().await;
+        let Self { context, handle, noted, .. } = &*self;
+        let Some(profile) = context.committers.profile(&handle.transaction.sink) else { return Ok(Plan::Retry) };
+        let is_commanded = !noted.bounds.is_unbounded();
+        let bounds = noted.bounds.and(rewrite::bounds_after(error, profile.bounds, context.settings.checkpoint.records));
+        if !is_commanded && held::fits(handle, bounds) {
+            return Ok(Plan::Retry);
+        }
+        if let Err(refusal) = self.candidate().check(self.sink()?) {
+            return Ok(Plan::Refused(refusal.to_string()));
+        }
+        // The abort destroys the target's copy, so the source must still have the records.
+        let pieces = match held::measure(context, handle, bounds).await {
+            Ok(sizes) => sizes.len() as u64,
+            Err(stop) => return Ok(Plan::Refused(stop.to_string())),
+        };
+        Ok(match (Candidate { pieces, ..self.candidate() }).check(self.sink()?) {
+            Err(refusal) => Plan::Refused(refusal.to_string()),
+            Ok(()) if is_commanded || pieces > 1 => Plan::Rewrite(bounds),
+            Ok(()) => Plan::Retry,
+        })
+    }
+
+    /// Reads the operator's commands, and tells later hosts of an `unknown`. If the ledger fails, the next try does that.
+    async fn exchange_notes(&mut self) {
+        let Context { pipeline, ledger, effects, .. } = &*self.context;
+        let Transaction { label, epoch, .. } = &self.handle.transaction;
+        let Ok(mut notes) = ledger.notes(pipeline).await else { return };
+        let Ok(noted) = Noted::read(pipeline, &notes, label) else { return };
+        self.noted.bounds = noted.bounds;
+        let added = (self.noted.was_unknown && !noted.was_unknown).then(|| Note::Unknown.text(label.as_str(), *epoch));
+        notes.retain(|text| {
+            let is_own = |note: &StoredNote<'_>| matches!(note.kind, Note::Rewrite | Note::Withdrawn | Note::Unknown);
+            StoredNote::read(pipeline, text).is_ok_and(|note| is_own(&note) && note.epoch.saturating_add(EPOCHS_KEPT) < epoch.0)
+        });
+        if (added.is_some() || !notes.is_empty())
+            && let Err(error) = ledger.write_notes(pipeline, effects.generation, added.as_slice(), &notes).await
+        {
+            tracing::debug!(%label, %error, "cannot write a note yet");
+        }
+    }
+
+    /// Notes the withdrawal, and aborts the transaction.
+    async fn withdraw(&self, tries: &mut Tries<'_, CommitPermit>) -> Result<Settled, Stop> {
+        let Context { pipeline, ledger, effects, committers, .. } = &*self.context;
+        let transaction @ Transaction { sink, label, .. } = &self.handle.transaction;
+        let note = rewrite::note(Note::Withdrawn, transaction, self.noted.bounds.records.unwrap_or(self.handle.records()));
+        let write = || ledger.withdraw(pipeline, effects.generation, Withdrawal(transaction.clone()), note.clone());
+        let permit =
+            ask::until_answered(&effects.lease, &format!("{label} is withdrawn"), write).await?.map_err(Stop::from_ledger)?.permit();
+        effects.monitor.observe(&Event::Withdrawn(label))?;
+        tracing::warn!(%pipeline, %sink, %label, "aborting a transaction that does not commit, to write its records again in smaller ones");
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_COMMIT_PAUSE);
+        while self.candidate().check(self.sink()?).is_ok() {
+            match committers.abort_once(&permit).await? {
+                AbortAnswer::FoundCommitted => return self.finish_commit(tries).await.map(Settled::Answered),
+                AbortAnswer::Gone if self.is_remembered()? => return Ok(Settled::Aborted(transaction.clone())),
+                AbortAnswer::Gone => break,
+                AbortAnswer::Failed => {
+                    committers.trouble.failed(
+                        transaction,
+                        plugin_codes::PLUGIN_UNAVAILABLE,
+                        &format!("the abort of {label} fails; see the log"),
+                    );
+                    clock::sleep(backoff.pause()).await;
+                }
+            }
+        }
+        Ok(Settled::Answered(Outcome::Unknown(transaction.clone())))
+    }
+
+    /// A host can stand still between its check and the abort, so it checks again afterwards.
+    fn is_remembered(&self) -> Result<bool, Stop> {
+        Ok(self.found_lost || self.sink()?.labels_kept_s.is_none_or(|kept| self.age.now() < Duration::from_secs(kept)))
+    }
+
+    /// The abort has found it committed. A commit of several steps may have stopped after its first, so it is repeated.
+    async fn finish_commit(&self, tries: &mut Tries<'_, CommitPermit>) -> Result<Outcome, Stop> {
+        let Transaction { sink, epoch, label, .. } = self.handle.transaction.clone();
+        tracing::info!(%sink, %label, "the transaction is committed after all, so it is not written again");
+        tries.skip_pause();
+        loop {
+            match tries.next().await? {
+                Tried::Failed(error) if error.known_cause() != Some(Cause::EpochTooLarge) => self.report(&error, &Plan::Retry),
+                Tried::Ended(Outcome::Lost(transaction)) => return Ok(Outcome::Unknown(transaction)),
+                Tried::Ended(_) | Tried::Unknown | Tried::Failed(_) => {
+                    return Ok(Outcome::Visible(Confirmation { epoch, label, verdict: Verdict::AlreadyCommitted }));
+                }
+            }
+        }
+    }
+
+    fn report(&self, error: &PluginError, plan: &Plan) {
+        let transaction @ Transaction { sink, label, .. } = &self.handle.transaction;
+        let (code, error) = self.explain(error, plan);
+        self.context.committers.trouble.failed(transaction, code, &error);
+        tracing::warn!(%sink, %label, %error, "commit failed; the decision is final, so the commit is retried");
+    }
+
+    /// Most sinks cannot tell a slow commit from an outage. So any commit gets the advice once it has had the time of a call.
+    fn explain(&self, error: &PluginError, plan: &Plan) -> (Code, String) {
+        let Self { context, handle, .. } = self;
+        let label = &handle.transaction.label;
+        match plan {
+            Plan::Refused(why) => {
+                (codes::REWRITE_REFUSED, format!("{error}. Weir cannot rewrite {label}: {why} [{}]", codes::REWRITE_REFUSED))
+            }
+            Plan::Retry if error.known_cause() == Some(Cause::EpochTooLarge) && !is_spooled(handle) => {
+                let advice = format!("set `checkpoint.records` to a number that fits, or run `weir rewrite {} {label}`", context.pipeline);
+                (error.code(), format!("{error}. It has {} records; {advice}", handle.records()))
+            }
+            Plan::Retry if !is_spooled(handle) && self.age.now() >= Duration::from_millis(self.sink().map_or(0, |sink| sink.call_ms)) => {
+                let advice = format!("If its {} records are too many, run `weir rewrite {} {label}`", handle.records(), context.pipeline);
+                (error.code(), format!("{error}. {advice}"))
+            }
+            Plan::Retry | Plan::Rewrite(_) => (error.code(), error.to_string()),
+        }
+    }
+
+    fn candidate(&self) -> Candidate {
+        Candidate { age: self.age.now(), was_unknown: self.noted.was_unknown, found_lost: self.found_lost, pieces: 1 }
+    }
+
+    fn sink(&self) -> Result<&SinkManifest, Stop> {
+        let sink = &self.handle.transaction.sink;
+        self.context.manifest.sink(sink).ok_or_else(|| Stop::internal(format!("sink {sink} is unknown")))
+    }
+}
