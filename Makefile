@@ -257,8 +257,8 @@ lint-host: objects
 
 .PHONY: bless
 bless: dev plugins steps ## Regenerate the expected outputs of the golden tests
-	@BLESS=1 TRYCMD=overwrite cargo test $(WORK) --test golden
-	@BLESS=1 cargo test $(WORK) --test system golden::
+	@BLESS=1 TRYCMD=overwrite $(CARGO_TEST) --test golden
+	@BLESS=1 $(CARGO_TEST) --test system golden::
 
 CI_MINUTES ?= $(if $(wildcard $(DEBUG)/weir),40,60)
 # The lint of the VRL step needs its build, which uses the processors while tests wait. The other lints keep their
@@ -296,7 +296,7 @@ rust-guests: setup objects
 	@$(call BUILD_PLUGINS,test-guests) $(TEST_GUESTS)
 sdk-guests: sdk-tools
 	@scripts/build-on-sdk.sh build/guests $(addprefix guest-examples/valkey-,$(SDKS))
-	@scripts/build-on-sdk.sh build/test-guests $(addprefix tests/sdk-guests/network-,$(SDKS))
+	@scripts/build-on-sdk.sh build/test-guests tests/sdk-guests/{network,mirror}-*
 	@scripts/build-python.sh guest-examples/words-python wit/step/since-v0.1.0 step build/guests/words-python.wasm
 sdk-tools:
 	@scripts/tools.sh go node python

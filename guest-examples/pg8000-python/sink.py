@@ -30,7 +30,7 @@ class Rows(weir.Keyed):
     def open(self, config: Config, setup: weir.Setup) -> weir.Profile:
         self.connection = Connection(**asdict(config))
         target = f"postgres://{config.host}:{config.port}/{config.database}"
-        return weir.Profile(target, max_batch_records=500)
+        return weir.Profile(target, max_batch_records=500, gaps=True)
 
     def put(self, batch: weir.Batch) -> list[weir.Rejection]:
         rows, rejections = {}, []

@@ -16,6 +16,7 @@ struct weir_sink {
 static int open_sink(weir_sink *sink, const weir_setup *setup, weir_profile *profile) {
     (void)setup;
     weir_printf(&profile->target, "valkey://%s/%s", sink->server, sink->list);
+    profile->gaps = true;
     sink->db.server = sink->server;
     return (int)resp_call(&sink->db, WEIR_LIST("PING"));
 }

@@ -21,7 +21,7 @@ type Valkey struct {
 }
 
 func (v *Valkey) Open(weir.Setup) (weir.Profile, error) {
-	return weir.Profile{Target: "valkey://" + v.Server + "/" + v.List}, v.db.connect(v.Server)
+	return weir.Profile{Target: "valkey://" + v.Server + "/" + v.List, Gaps: true}, v.db.connect(v.Server)
 }
 
 func (v *Valkey) Stage(label string, batch *weir.Batch) ([]weir.Rejection, error) {

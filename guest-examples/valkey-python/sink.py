@@ -40,7 +40,7 @@ class Valkey(weir.Staged):
         self.db = redis.Redis.from_url(url, decode_responses=True, socket_timeout=None)
         self.link: Any = self.db.connection_pool.get_connection()
         self.db.ping()
-        return weir.Profile(f"valkey://{config.server}/{config.list}")
+        return weir.Profile(f"valkey://{config.server}/{config.list}", gaps=True)
 
     def stage(self, label: str, batch: weir.Batch) -> None:
         # `self.db.rpush(label, *values)` does the same, at less than half the speed.

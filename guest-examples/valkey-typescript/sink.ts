@@ -23,7 +23,7 @@ export default staged({
     const db = new Client(server);
     db.call(['PING']);
     return {
-      profile: { target: `valkey://${server}/${list}` },
+      profile: { target: `valkey://${server}/${list}`, gaps: true },
       stage(label, batch) {
         db.call(['RPUSH', label], batch);
       },

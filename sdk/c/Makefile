@@ -9,13 +9,13 @@ CLANG_FORMAT_VERSION := 23.1.5
 CLANG_TIDY_VERSION := 23.1.7
 
 EXAMPLE := ../../guest-examples/valkey-c
-GUEST := ../../tests/sdk-guests/network-c
+GUESTS := ../../tests/sdk-guests/*-c
 
 FLAGS := -std=gnu17 -Wall -Wextra -Werror -Iweir/include -Itemplate
 SDK := $(wildcard weir/src/*.c)
 NATIVE := $(wildcard weir/src/native/*.c)
 WASI := $(wildcard weir/src/wasi/*.c)
-USERS := $(wildcard tests/*.c template/*.c template/*/*.c $(EXAMPLE)/*.c $(GUEST)/*.c)
+USERS := $(wildcard tests/*.c template/*.c template/*/*.c $(EXAMPLE)/*.c $(GUESTS)/*.c)
 HEADERS := $(wildcard weir/*/*.h weir/*/*/*.h template/*.h $(EXAMPLE)/*.h)
 ALL := $(SDK) $(NATIVE) $(WASI) $(USERS) $(HEADERS)
 

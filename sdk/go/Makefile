@@ -8,7 +8,7 @@ STATICCHECK_VERSION := v0.7.0
 export STATICCHECK := $(if $(filter /%,$(firstword $(TOOLS))),,$(CURDIR)/)$(TOOLS)/staticcheck-$(STATICCHECK_VERSION)/staticcheck
 
 EXAMPLE := ../../guest-examples/valkey-go
-GUESTS := ../../tests/sdk-guests/network-go ../../tests/sdk-guests/libraries-go
+GUESTS := $(wildcard ../../tests/sdk-guests/*-go)
 SOURCES := weir template $(EXAMPLE) $(GUESTS)
 
 export CGO_ENABLED := 0

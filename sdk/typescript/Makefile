@@ -3,19 +3,19 @@
 # make format   formats the code
 
 EXAMPLE := ../../guest-examples/valkey-typescript
-GUEST := ../../tests/sdk-guests/network-typescript
+GUESTS := ../../tests/sdk-guests/network-typescript ../../tests/sdk-guests/mirror-typescript
 FETCH := ../../guest-examples/fetch-typescript/sink.ts
 # Its build checks its types, after it has installed the libraries.
 LIBRARIES := ../../tests/sdk-guests/libraries-typescript/sink.ts
 TESTS := $(wildcard test/*.test.ts template/*/*.test.ts $(EXAMPLE)/*.test.ts)
-SINKS := $(wildcard template/*/sink.ts) $(EXAMPLE)/sink.ts $(GUEST)/sink.ts $(FETCH)
+SINKS := $(wildcard template/*/sink.ts) $(EXAMPLE)/sink.ts $(GUESTS:=/sink.ts) $(FETCH)
 
 .DEFAULT_GOAL := test
 include weir/build.mk
 
 PINS += @biomejs/biome@2.6.11
 BIOME = $(TASK) run @biomejs/biome biome check --error-on-warnings --config-path=biome.json \
-  weir template test test-sinks $(EXAMPLE) $(GUEST) $(FETCH) $(LIBRARIES)
+  weir template test test-sinks $(EXAMPLE) $(GUESTS) $(FETCH) $(LIBRARIES)
 
 .PHONY: lint format
 

@@ -20,6 +20,7 @@ static int note(weir_sink *sink, const char *key, const weir_part *part) {
     }
     const weir_batch *batch = &part->batch;
     weir_printf(&sink->seen, "%s", key);
+    if (part->sent_before_s) weir_printf(&sink->seen, " again after %" PRIu32, *part->sent_before_s);
     for (size_t i = 0; i < part->input.columns.count; i++) show(&sink->seen, weir_text(part->input.columns.items[i]));
     if (batch->line_feeds) show(&sink->seen, batch->values.bytes);
     for (uint32_t i = 0; i < batch->values.ends.count; i++) {
@@ -106,7 +107,16 @@ static void forbidden_calls_are_refused(void) {
     weir_close(&instance);
 }
 
+static void a_part_says_since_when_it_may_be_stored(void) {
+    weir_instance instance = {0};
+    WEIR_CHECK(weir_open(&instance, &plugin, weir_test_setup("{}")) == 0);
+    WEIR_CHECK(weir_send_again(&instance, "k", (weir_input){0}, WEIR_BATCH("a"), 1, 90) == 0);
+    WEIR_CHECK(weir_equals(weir_contents(&instance.sink->seen), "k again after 90|test:0 a"));
+    weir_close(&instance);
+}
+
 int main(void) {
+    a_part_says_since_when_it_may_be_stored();
     each_record_keeps_its_id_and_its_columns();
     line_feeds_stay_only_if_every_run_has_them();
     an_empty_part_is_not_sent();

@@ -22,7 +22,7 @@ func (f *Folder) Open(weir.Setup) (weir.Profile, error) {
 		return weir.Profile{}, weir.Errorf(weir.Refused,
 			"there is no folder %s; add `grant: { folders: { %[1]s: ./out } }` to the sink", f.Directory)
 	}
-	return weir.Profile{Target: "folder:" + f.Directory}, nil
+	return weir.Profile{Target: "folder:" + f.Directory, Gaps: true}, nil
 }
 
 func (f *Folder) path(name string) string { return filepath.Join(f.Directory, name) }

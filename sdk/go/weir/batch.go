@@ -23,8 +23,11 @@ type Batch struct {
 	// text file.
 	LineFeeds bool
 	Raw       Columns
-	// runs are those of a part.
-	runs []run
+	// Numbers has each record's number, if the batch has gaps. See [Batch.Number].
+	Numbers []uint64
+	// runs and sentBefore are those of a part.
+	runs       []run
+	sentBefore *time.Duration
 }
 
 // A run is consecutive records of one split. start is the index of the first in the batch.
@@ -122,11 +125,25 @@ func (b *Batch) ID(i int) string {
 
 // AppendID appends the [Batch.ID] of record i.
 func (b *Batch) AppendID(to []byte, i int) []byte {
+	split, number := b.origin(i)
+	return strconv.AppendUint(append(append(to, split...), ':'), number, 10)
+}
+
+// Number returns the number of record i in its split.
+func (b *Batch) Number(i int) uint64 {
+	_, number := b.origin(i)
+	return number
+}
+
+func (b *Batch) origin(i int) (split string, number uint64) {
+	if len(b.Numbers) > 0 {
+		return b.Split, b.Numbers[i]
+	}
 	origin := run{split: b.Split, first: b.First}
 	if after := sort.Search(len(b.runs), func(at int) bool { return b.runs[at].start > i }); after > 0 {
 		origin = b.runs[after-1]
 	}
-	return strconv.AppendUint(append(append(to, origin.split...), ':'), origin.first+uint64(i-origin.start), 10)
+	return origin.split, origin.first + uint64(i-origin.start)
 }
 
 // Hash returns the SHA-256 of the [Batch.ID] as 64 hex digits. An id can exceed 512 bytes, and hold

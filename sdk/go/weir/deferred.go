@@ -1,6 +1,9 @@
 package weir
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // A DeferredSink writes to a target that ignores a repeated idempotency key. The host sends only
 // decided records. [Profile.MaxBatchRecords] and [Profile.MaxBatchBytes] limit a part, and
@@ -17,6 +20,15 @@ type DeferredSink interface {
 type Part struct {
 	Batch
 	Input
+}
+
+// SentBefore says whether an earlier call can have stored the part, and how long ago at most. If the
+// target may have forgotten the key since, fail with [CauseUnknown].
+func (p *Part) SentBefore() (ago time.Duration, mayBeStored bool) {
+	if p.sentBefore == nil {
+		return 0, false
+	}
+	return *p.sentBefore, true
 }
 
 // Input says what the records of a [Part] are.
@@ -38,6 +50,15 @@ func Deferred[T any, P interface {
 
 // Send joins the runs of a part, and gives them to a deferred sink. All runs must have the same columns.
 func (in *Instance) Send(key string, input Input, runs ...*Batch) error {
+	return in.send(key, input, nil, runs)
+}
+
+// SendAgain is like Send, for a part that may have been stored so long ago.
+func (in *Instance) SendAgain(key string, input Input, ago time.Duration, runs ...*Batch) error {
+	return in.send(key, input, &ago, runs)
+}
+
+func (in *Instance) send(key string, input Input, sentBefore *time.Duration, runs []*Batch) error {
 	sink, isDeferred := in.sink.(deferred)
 	switch {
 	case !isDeferred:
@@ -47,7 +68,9 @@ func (in *Instance) Send(key string, input Input, runs ...*Batch) error {
 	case !slices.ContainsFunc(runs, func(run *Batch) bool { return run.Count > 0 }):
 		return nil
 	}
-	return sink.Send(key, &Part{join(runs), input})
+	part := &Part{join(runs), input}
+	part.sentBefore = sentBefore
+	return sink.Send(key, part)
 }
 
 func join(runs []*Batch) Batch {

@@ -82,3 +82,14 @@ func TestOnlyADeferredSinkSendsAndNotInAProbe(t *testing.T) {
 	weirtest.WantError(t, weirtest.Open(t, keyedPlugin, nil).SendPart("k", weirtest.Batch("a")), weir.Broken)
 	weirtest.WantError(t, weirtest.Open(t, deferredPlugin, nil).Begin(tx), weir.Broken)
 }
+
+func TestAPartSaysSinceWhenItMayBeStored(t *testing.T) {
+	sink, batch := weirtest.Open(t, deferredPlugin, nil), weirtest.Batch("a")
+	same(t, sink.SendAgain("k", weir.Input{}, time.Minute, batch), nil)
+	ago, mayBeStored := received.SentBefore()
+	same(t, ago, time.Minute)
+	same(t, mayBeStored, true)
+	same(t, sink.SendPart("k", batch), nil)
+	_, mayBeStored = received.SentBefore()
+	same(t, mayBeStored, false)
+}

@@ -30,6 +30,22 @@ func (k Kind) String() string {
 	return [...]string{"unavailable", "refused", "bad-data", "conflict", "broken"}[k]
 }
 
+// A Cause is what a sink knows beyond the kind of an error. The contract says what the host does then.
+type Cause uint8
+
+// The causes, in the contract's order.
+const (
+	NoCause            Cause = iota
+	CauseLockConflict        // A deadlock, or a long wait for a lock.
+	CauseEpochTooLarge       // The transaction has met a limit.
+	CauseNewColumns          // The table must change first.
+	CauseAnswerLost          // The request of this Send may have arrived.
+	CauseStoredNothing       // This Send has surely stored no record.
+	CausePartlyStored        // A repeat of this Send would double records.
+	CauseUnknown             // The target may hold the part, and may have forgotten its key.
+	CauseDataLost            // Records that the target has confirmed are gone.
+)
+
 // An Error is a failure as the host gets it. A sink may return any error; see [AsError].
 type Error struct {
 	Kind Kind
@@ -39,13 +55,32 @@ type Error struct {
 	Code string
 	// RetryAfter is the wait that the target asks for; 0 leaves it to the host.
 	RetryAfter time.Duration
-	cause      error
+	// Cause survives wrapping with %w.
+	Cause   Cause
+	wrapped error
 }
 
 // Errorf is like [fmt.Errorf], with a kind.
 func Errorf(kind Kind, format string, arguments ...any) *Error {
-	cause := fmt.Errorf(format, arguments...)
-	return &Error{Kind: kind, Message: cause.Error(), cause: cause}
+	wrapped := fmt.Errorf(format, arguments...)
+	return &Error{Kind: kind, Message: wrapped.Error(), Cause: causeOf(wrapped), wrapped: wrapped}
+}
+
+// causeOf stops at joined errors: that one request has stored nothing says nothing of the others.
+func causeOf(err error) Cause {
+	for ; err != nil; err = errors.Unwrap(err) {
+		if own, ok := err.(*Error); ok {
+			return own.Cause
+		}
+	}
+	return NoCause
+}
+
+// WithCause returns a copy with a cause.
+func (e *Error) WithCause(cause Cause) *Error {
+	changed := *e
+	changed.Cause = cause
+	return &changed
 }
 
 // WithCode returns a copy with the target's own code.
@@ -64,7 +99,7 @@ func (e *Error) WithRetryAfter(wait time.Duration) *Error {
 
 func (e *Error) Error() string { return e.Message }
 
-func (e *Error) Unwrap() error { return e.cause }
+func (e *Error) Unwrap() error { return e.wrapped }
 
 // AsError returns what the host gets for err, or nil for nil. An [Error] in the chain of err gives
 // the kind. Otherwise a missing permission or a wrong URL is [Refused], another failure of the
@@ -73,7 +108,7 @@ func AsError(err error) *Error {
 	if err == nil {
 		return nil
 	}
-	failure := Error{Kind: kindOf(err), Message: withoutURL(err), cause: err}
+	failure := Error{Kind: kindOf(err), Message: withoutURL(err), Cause: causeOf(err), wrapped: err}
 	if own, ok := errors.AsType[*Error](err); ok {
 		failure.Kind, failure.Code, failure.RetryAfter = own.Kind, own.Code, own.RetryAfter
 	} else if runtime.GOOS == "wasip1" {

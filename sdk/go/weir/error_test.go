@@ -67,3 +67,10 @@ func TestEachLineOfAWarningIsAWarning(t *testing.T) {
 	logged, _ := os.ReadFile(file.Name())
 	same(t, string(logged), "100%\nwarning: one\nwarning: two\n")
 }
+
+func TestACauseSurvivesContextButNotASecondError(t *testing.T) {
+	first := weir.Errorf(weir.BadData, "refused").WithCause(weir.CauseStoredNothing)
+	wrapped := fmt.Errorf("sending: %w", weir.Errorf(weir.Refused, "table t: %w", first))
+	same(t, weir.AsError(wrapped).Cause, weir.CauseStoredNothing)
+	same(t, weir.AsError(errors.Join(first, io.EOF)).Cause, weir.NoCause)
+}

@@ -4,8 +4,6 @@ package weir
 // chooses one with a build tag. A released contract never changes, so they need no generator.
 
 import (
-	"time"
-
 	"weir/internal/abi"
 	"weir/internal/crash"
 )
@@ -18,24 +16,14 @@ func describe() uint32 {
 	return abi.Leave(lowerDescription(exportedPlugin().Describe()))
 }
 
-func open(pipeline, pipelineLen, sink, sinkLen, lane, lanes, role, format,
-	columns, columnsLen, config, configLen, callLimitMs uint32) uint32 {
+func open(arguments uint32) uint32 {
 	return answer(func() (words, error) {
 		if instance != nil {
 			return nil, Errorf(Broken, "open in an instance that is open")
 		}
-		abi.CallLimit = time.Duration(callLimitMs) * time.Millisecond
-		opened, profile, err := exportedPlugin().Open(Setup{
-			Pipeline:  liftString(pipeline, pipelineLen),
-			Sink:      liftString(sink, sinkLen),
-			Lane:      int(lane),
-			Lanes:     int(lanes),
-			Role:      Role(role),
-			Format:    Format(format),
-			Columns:   liftStrings(columns, columnsLen),
-			Config:    liftString(config, configLen),
-			CallLimit: abi.CallLimit,
-		})
+		setup := abi.Pointer[hostSetup](arguments).lift()
+		abi.CallLimit = setup.CallLimit
+		opened, profile, err := exportedPlugin().Open(setup)
 		instance = opened
 		return lowerProfile(profile), err
 	})

@@ -10,6 +10,8 @@ type Instance struct {
 	// failed is the label of the last transaction that an Invoke ended with failure.
 	failed  string
 	failure error
+	// repair is shared with the sink's Setup.
+	repair *bool
 }
 
 // Open reads the config into a new sink, and opens it.
@@ -18,6 +20,7 @@ func (p *Plugin) Open(setup Setup) (*Instance, Profile, error) {
 	if err != nil {
 		return nil, Profile{}, err
 	}
+	setup.repair = new(bool)
 	profile, err := sink.Open(setup)
 	if err != nil {
 		return nil, Profile{}, err
@@ -25,17 +28,23 @@ func (p *Plugin) Open(setup Setup) (*Instance, Profile, error) {
 	if profile.Target == "" {
 		return nil, Profile{}, Errorf(Broken, "Open returned no Profile.Target; name the place that the sink writes to")
 	}
-	return &Instance{sink: sink, role: setup.Role}, profile, nil
+	return &Instance{sink: sink, role: setup.Role, repair: setup.repair}, profile, nil
 }
 
 // Begin needs a writer without an open transaction.
-func (in *Instance) Begin(transaction Transaction) error {
+func (in *Instance) Begin(transaction Transaction) error { return in.begin(transaction, false) }
+
+// BeginRepair is like Begin, for a transaction that replaces a lost one.
+func (in *Instance) BeginRepair(transaction Transaction) error { return in.begin(transaction, true) }
+
+func (in *Instance) begin(transaction Transaction, repair bool) error {
 	if in.role != Writer {
 		return Errorf(Broken, "begin in an instance that is no writer")
 	}
 	if in.open != "" {
 		return Errorf(Broken, "begin of %s while %s is open", transaction.Label, in.open)
 	}
+	*in.repair = repair
 	if err := in.sink.Begin(transaction); err != nil {
 		return err
 	}
@@ -74,6 +83,20 @@ func (in *Instance) Commit(transaction Transaction, handle []byte) (Verdict, err
 		return Unknown, Errorf(Broken, "commit in a probe")
 	}
 	return in.sink.Commit(transaction, handle)
+}
+
+// CommitAll commits one by one, unless the sink is a [JointCommitter].
+func (in *Instance) CommitAll(all []Decided) (verdicts []Verdict, err error) {
+	if joint, ok := in.sink.(JointCommitter); ok && in.role != Probe {
+		return joint.CommitAll(all)
+	}
+	verdicts = make([]Verdict, len(all))
+	for i, each := range all {
+		if verdicts[i], err = in.Commit(each.Transaction, each.Handle); err != nil {
+			return nil, err
+		}
+	}
+	return verdicts, nil
 }
 
 // Abort first ends the transaction, if it is open here.

@@ -4,9 +4,28 @@ package weir
 
 import (
 	"structs"
+	"time"
 
 	"weir/internal/abi"
 )
+
+type hostSetup struct {
+	_               structs.HostLayout
+	pipeline, sink  abi.List[byte]
+	lane, lanes     uint32
+	role            Role
+	input           hostInput
+	config          abi.List[byte]
+	callLimitMs     uint32
+	unordered       abi.List[byte]
+	updates, replay bool
+}
+
+type hostInput struct {
+	_       structs.HostLayout
+	format  Format
+	columns abi.List[abi.List[byte]]
+}
 
 type hostBatch struct {
 	_          structs.HostLayout
@@ -18,6 +37,7 @@ type hostBatch struct {
 	keys       option[hostColumn]
 	timestamps option[abi.List[int64]]
 	headers    option[hostHeaders]
+	numbers    abi.List[uint64]
 }
 
 type hostHeaders struct {
@@ -38,8 +58,26 @@ type option[T any] struct {
 	value   T
 }
 
+func (s *hostSetup) lift() Setup {
+	return Setup{
+		Pipeline:  abi.String(s.pipeline),
+		Sink:      abi.String(s.sink),
+		Lane:      int(s.lane),
+		Lanes:     int(s.lanes),
+		Role:      s.role,
+		Format:    s.input.format,
+		Columns:   liftStrings(s.input.columns.At, s.input.columns.Len),
+		Config:    abi.String(s.config),
+		CallLimit: time.Duration(s.callLimitMs) * time.Millisecond,
+		Unordered: abi.String(s.unordered),
+		Updates:   s.updates,
+		Replay:    s.replay,
+	}
+}
+
 func (a *hostBatch) lift() *Batch {
 	batch := &Batch{Split: abi.String(a.split), First: a.first, Count: int(a.count), LineFeeds: a.lineFeeds}
+	batch.Numbers = a.numbers.Slice()
 	batch.Raw.Values = a.values.lift()
 	if a.keys.present {
 		batch.Raw.Keys = a.keys.value.lift()

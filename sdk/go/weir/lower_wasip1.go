@@ -16,7 +16,7 @@ type words = []uint32
 
 // resultWords is the size of the largest result, that of `open`. The host checks the bounds of a
 // whole result, whichever case it holds.
-const resultWords = 13
+const resultWords = 17
 
 func lowerResult(ok bool, value words) words {
 	result := make(words, resultWords)
@@ -39,6 +39,7 @@ func lowerProfile(p Profile) words {
 		lowerString(p.Target), words{columns, clamp(p.MaxBatchBytes), clamp(p.MaxBatchRecords)},
 		lowerLifetime(p.PreparedLifetime), words{milliseconds(p.Settle)},
 		lowerList(p.AlsoKnownAs, lowerString), lowerLifetime(p.LabelsKept),
+		words{flag(p.Gaps) | flag(p.JointCommit)<<8, clamp(p.MaxTransactionRecords), clamp(p.MaxTransactionBytes), clamp(p.MaxPartBytes)},
 	)
 }
 
@@ -55,7 +56,11 @@ func lowerPrepared(p Prepared) words {
 }
 
 func lowerError(e *Error) words {
-	return slices.Concat(words{uint32(e.Kind)}, lowerString(e.Message), lowerString(e.Code), words{milliseconds(e.RetryAfter)})
+	var cause uint32
+	if e.Cause != NoCause {
+		cause = 1 | uint32(e.Cause-1)<<8
+	}
+	return slices.Concat(words{uint32(e.Kind)}, lowerString(e.Message), lowerString(e.Code), words{milliseconds(e.RetryAfter), cause})
 }
 
 // lowerString repairs the text, because a string that is not UTF-8 would end the instance.

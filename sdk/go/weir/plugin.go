@@ -106,6 +106,14 @@ func newPlugin[T any](description Description, adapt func(*T) Sink) *Plugin {
 	}}
 }
 
+// WithHint adds a keyword to the top of the config's schema, such as "x-weir-needs-fields". It panics
+// if the value has no JSON form.
+func (p *Plugin) WithHint(keyword string, value any) *Plugin {
+	changed := *p
+	changed.description.ConfigSchema = config.WithKeyword(p.description.ConfigSchema, keyword, value)
+	return &changed
+}
+
 // Describe returns the answer to the contract's `describe`.
 func (p *Plugin) Describe() Description { return p.description }
 

@@ -45,7 +45,19 @@ type Setup struct {
 	Config string
 	// CallLimit is the time after which the host ends a call, and the instance with it.
 	CallLimit time.Duration
+	// Unordered says why the records of one key can arrive out of order. A sink that writes by key
+	// warns of it.
+	Unordered string
+	// Updates says that a record replaces the earlier one of its key, as in an updating query on Flink.
+	Updates bool
+	// Replay says that the records are dead letters, which `weir replay` delivers after later records.
+	Replay bool
+	repair *bool
 }
+
+// InRepair says, from Begin on, whether the instance's transaction replaces a lost one. To reject a
+// record then stops the pipeline.
+func (s Setup) InRepair() bool { return s.repair != nil && *s.repair }
 
 // A Profile is what an instance asks for and promises. Only Target is required.
 type Profile struct {
@@ -68,4 +80,12 @@ type Profile struct {
 	// Settle is how long a request can still take effect after its sender is gone. In a staged sink,
 	// 0 means one second, and a negative value means no time.
 	Settle time.Duration
+	// Gaps lets a batch span gaps and tombstones. Then use [Batch.Number], never First + i.
+	Gaps bool
+	// JointCommit lets the host call a [JointCommitter].
+	JointCommit bool
+	// MaxTransactionRecords and MaxTransactionBytes make the host end an epoch in time; 0 is no bound.
+	MaxTransactionRecords, MaxTransactionBytes int
+	// MaxPartBytes gives a deferred sink parts of up to 64 MiB. It takes the place of MaxBatchBytes.
+	MaxPartBytes int
 }

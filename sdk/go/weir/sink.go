@@ -18,6 +18,19 @@ type Sink interface {
 	Abort(Transaction) error
 }
 
+// A JointCommitter is a [Sink] that commits several transactions at once. It sets [Profile.JointCommit].
+type JointCommitter interface {
+	// CommitAll returns a verdict for each transaction, in their order. They are of one epoch. It may
+	// run again with any subset, and after single commits.
+	CommitAll([]Decided) ([]Verdict, error)
+}
+
+// Decided is a transaction with the handle of its precommit.
+type Decided struct {
+	Transaction
+	Handle []byte
+}
+
 // Bare makes a plugin of a type that implements the whole contract. The sink commits handles of
 // all the given formats, and writes the first.
 func Bare[T any, P interface {

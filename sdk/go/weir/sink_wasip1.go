@@ -2,7 +2,7 @@
 
 package weir
 
-// The functions of weir:sink/sink@0.2.0.
+// The functions of weir:sink/sink@0.3.0 and weir:sink/joint@0.3.0.
 
 import (
 	"slices"
@@ -18,7 +18,7 @@ func checkPattern(description Description) {
 }
 
 // Linters do not know that go:wasmexport uses a function.
-var _ = []any{exportDescribe, exportOpen, exportBegin, exportInvoke, exportPrecommit, exportCommit, exportAbort}
+var _ = []any{exportDescribe, exportOpen, exportBegin, exportInvoke, exportPrecommit, exportCommit, exportCommitAll, exportAbort}
 
 // invokeArguments are too many to be passed one by one.
 type invokeArguments struct {
@@ -27,23 +27,27 @@ type invokeArguments struct {
 	batch hostBatch
 }
 
-//go:wasmexport weir:sink/sink@0.2.0#describe
-func exportDescribe() uint32 { return describe() }
-
-//go:wasmexport weir:sink/sink@0.2.0#open
-func exportOpen(pipeline, pipelineLen, sink, sinkLen, lane, lanes, role, format,
-	columns, columnsLen, config, configLen, callLimitMs uint32) uint32 {
-	return open(pipeline, pipelineLen, sink, sinkLen, lane, lanes, role, format, columns, columnsLen, config, configLen, callLimitMs)
+type hostDecided struct {
+	_      structs.HostLayout
+	label  abi.List[byte]
+	epoch  uint64
+	handle abi.List[byte]
 }
 
-//go:wasmexport weir:sink/sink@0.2.0#begin
-func exportBegin(label, labelLen uint32, epoch uint64) uint32 {
+//go:wasmexport weir:sink/sink@0.3.0#describe
+func exportDescribe() uint32 { return describe() }
+
+//go:wasmexport weir:sink/sink@0.3.0#open
+func exportOpen(arguments uint32) uint32 { return open(arguments) }
+
+//go:wasmexport weir:sink/sink@0.3.0#begin
+func exportBegin(label, labelLen uint32, epoch uint64, repair uint32) uint32 {
 	return answerOpened(func() (words, error) {
-		return nil, instance.Begin(Transaction{liftString(label, labelLen), epoch})
+		return nil, instance.begin(Transaction{liftString(label, labelLen), epoch}, repair != 0)
 	})
 }
 
-//go:wasmexport weir:sink/sink@0.2.0#invoke
+//go:wasmexport weir:sink/sink@0.3.0#invoke
 func exportInvoke(arguments uint32) uint32 {
 	return answerOpened(func() (words, error) {
 		given := abi.Pointer[invokeArguments](arguments)
@@ -52,7 +56,7 @@ func exportInvoke(arguments uint32) uint32 {
 	})
 }
 
-//go:wasmexport weir:sink/sink@0.2.0#precommit
+//go:wasmexport weir:sink/sink@0.3.0#precommit
 func exportPrecommit(label, labelLen uint32) uint32 {
 	return answerOpened(func() (words, error) {
 		prepared, err := instance.Precommit(liftString(label, labelLen))
@@ -60,7 +64,7 @@ func exportPrecommit(label, labelLen uint32) uint32 {
 	})
 }
 
-//go:wasmexport weir:sink/sink@0.2.0#commit
+//go:wasmexport weir:sink/sink@0.3.0#commit
 func exportCommit(label, labelLen uint32, epoch uint64, handle, handleLen uint32) uint32 {
 	return answerOpened(func() (words, error) {
 		transaction := Transaction{liftString(label, labelLen), epoch}
@@ -69,7 +73,20 @@ func exportCommit(label, labelLen uint32, epoch uint64, handle, handleLen uint32
 	})
 }
 
-//go:wasmexport weir:sink/sink@0.2.0#abort
+//go:wasmexport weir:sink/joint@0.3.0#commit-all
+func exportCommitAll(all, allLen uint32) uint32 {
+	return answerOpened(func() (words, error) {
+		var decided []Decided
+		for _, each := range (abi.List[hostDecided]{At: all, Len: allLen}).Slice() {
+			decided = append(decided, Decided{Transaction{abi.String(each.label), each.epoch}, slices.Clone(each.handle.Slice())})
+		}
+		verdicts, err := instance.CommitAll(decided)
+		list := abi.Lend(verdicts)
+		return words{list.At, list.Len}, err
+	})
+}
+
+//go:wasmexport weir:sink/sink@0.3.0#abort
 func exportAbort(label, labelLen uint32, epoch uint64) uint32 {
 	return answerOpened(func() (words, error) {
 		return nil, instance.Abort(Transaction{liftString(label, labelLen), epoch})

@@ -96,17 +96,29 @@ def test_the_host_passes_columns_and_gets_errors() -> None:
     exports: wit_world.exports.Sender = DeferredExports(deferred_sink(refuse))
     assert exports.describe().name == "calling"
     exports.open(
-        wit.Setup("p", "s", 0, 1, wit.Role.COMMITTER, wit.Input(wit.Format.CSV, []), "{}", 5000)
+        wit.Setup(
+            "p",
+            "s",
+            0,
+            1,
+            wit.Role.COMMITTER,
+            wit.Input(wit.Format.CSV, []),
+            "{}",
+            5000,
+            "",
+            False,
+            False,
+        )
     )
     values = wit.Column(b"v\n", [], [])
     runs = [
-        wit.RecordBatch(split, 7, 1, wit.Framing.LINE_FEED, values, None, None, None)
+        wit.RecordBatch(split, 7, 1, wit.Framing.LINE_FEED, values, None, None, None, [])
         for split in "xy"
     ]
     with pytest.raises(Err) as caught:
         exports.send("k", wit.Input(wit.Format.CSV, ["a"]), runs)
     assert caught.value.value == wit.Error(
-        wit.ErrorKind.BAD_DATA, "CSV ['a'] y:7 [b'v', b'v']", "422", 0
+        wit.ErrorKind.BAD_DATA, "CSV ['a'] y:7 [b'v', b'v']", "422", 0, None
     )
 
 
@@ -116,3 +128,11 @@ def test_a_build_for_another_pattern_names_the_line_of_the_makefile() -> None:
         exports_of(deferred_sink(print), is_sender=False)
     with pytest.raises(TypeError, match="remove `PATTERN := deferred`"):
         exports_of(simple_sink(print), is_sender=True)
+
+
+def test_a_part_says_since_when_it_may_be_stored() -> None:
+    parts: list[weir.Part] = []
+    driver = DeferredDriver(deferred_sink(parts.append), {})
+    for ago in (None, 0, 90):
+        driver.send("k", batch([b"a"]), batch([b"b"], first=5), sent_before_s=ago)
+    assert [(part.sent_before_s, part.number(1)) for part in parts] == [(None, 5), (0, 5), (90, 5)]

@@ -13,7 +13,9 @@ import weir
 from weir._guest.exports import Exports
 from weir.log import Handler
 
-SETUP = wit.Setup("p", "s", 1, 2, wit.Role.WRITER, wit.Input(wit.Format.CSV, ["a"]), "{}", 5000)
+SETUP = wit.Setup(
+    "p", "s", 1, 2, wit.Role.WRITER, wit.Input(wit.Format.CSV, ["a"]), "{}", 5000, "", False, False
+)
 HEADERS = wit.HeaderColumns([1], wit.Column(b"n", [1], []), wit.Column(b"", [0], [0]))
 BATCH = wit.RecordBatch(
     "s",
@@ -24,6 +26,7 @@ BATCH = wit.RecordBatch(
     wit.Column(b"k", [1], []),
     [5],
     HEADERS,
+    [],
 )
 
 
@@ -50,6 +53,8 @@ def test_each_field_of_the_profile_reaches_the_host() -> None:
     fields: dict[str, Any] = {"ends": True, "keys": False, "timestamps": True, "headers": False}
     fields |= {"max_batch_bytes": 1, "max_batch_records": 2, "prepared_lifetime_s": 3}
     fields |= {"settle_ms": 4, "also_known_as": ["old"], "labels_kept_s": 5}
+    fields |= {"gaps": True, "joint_commit": False, "max_part_bytes": 6}
+    fields |= {"max_transaction_records": 7, "max_transaction_bytes": 8}
     assert Exports(simple_sink(print, **fields)).open(SETUP) == wit.Profile("function", **fields)
 
 
@@ -77,7 +82,7 @@ def test_texts_are_valid_and_short() -> None:
 
 def test_an_error_keeps_its_code_and_pause(capsys: pytest.CaptureFixture[str]) -> None:
     error = error_of(throw(weir.Unavailable("busy", code=429, retry_after_ms=2**40)))
-    assert error == wit.Error(wit.ErrorKind.UNAVAILABLE, "busy", "429", 2**32 - 1)
+    assert error == wit.Error(wit.ErrorKind.UNAVAILABLE, "busy", "429", 2**32 - 1, None)
     assert capsys.readouterr().err == ""
 
 
@@ -92,3 +97,11 @@ def test_warnings_have_their_prefix(capsys: pytest.CaptureFixture[str]) -> None:
     logger.info("100%")
     logger.error("a\n%s", "b")
     assert capsys.readouterr().err == "100%\nwarning: a\nwarning: b\n"
+
+
+def test_a_second_failure_in_a_handler_does_not_inherit_the_cause() -> None:
+    second = weir.Unavailable("the second request timed out")
+    second.__context__ = weir.BadData("the first was refused", cause=weir.Cause.STORED_NOTHING)
+    assert error_of(throw(second)).cause is None
+    second.__cause__ = second.__context__
+    assert error_of(throw(second)).cause is wit.Cause.STORED_NOTHING

@@ -23,7 +23,7 @@ from .contract import (
 )
 from .deferred import Deferred, Part
 from .description import export
-from .errors import BadData, Broken, Conflict, Error, Refused, Unavailable
+from .errors import BadData, Broken, Cause, Conflict, Error, Refused, Unavailable
 from .log import info, warn
 from .simple import Keyed, Simple
 from .sink import Sink
@@ -33,6 +33,7 @@ __all__ = [
     "BadData",
     "Batch",
     "Broken",
+    "Cause",
     "Column",
     "Conflict",
     "Deferred",

@@ -60,7 +60,7 @@ class Headers:
 
 @dataclass(frozen=True, repr=False)
 class Batch:
-    """Consecutive records of one split. Iterate over it, or use a list such as `values`."""
+    """Records of one split. Iterate over it, or use a list such as `values`."""
 
     split: str
     first: int
@@ -72,6 +72,8 @@ class Batch:
     key_column: Column | None = None
     timestamp_column: Sequence[int] | None = None
     header_columns: Headers | None = None
+    numbers: Sequence[int] = ()
+    """Each record's number, if the batch has gaps."""
 
     def __len__(self) -> int:
         return self.count
@@ -103,9 +105,13 @@ class Batch:
         """Each record's headers, as names and values. A name can repeat."""
         return _asked(self.header_columns, "headers").cut()
 
+    def number(self, index: int) -> int:
+        """A record's number in its split. Without `gaps` in the profile, it is `first + index`."""
+        return self.numbers[index] if self.numbers else self.first + index
+
     def id(self, index: int) -> str:
         """`SPLIT:NUMBER`, which names a record for ever, however often it is replayed."""
-        return f"{self.split}:{self.first + index}"
+        return f"{self.split}:{self.number(index)}"
 
     def hash(self, index: int) -> str:
         """The SHA-256 of the id, as 64 hex digits. An id can be long, and hold any character."""
@@ -119,6 +125,10 @@ class Record:
     batch: Batch
     index: int
     value: bytes | None
+
+    @property
+    def number(self) -> int:
+        return self.batch.number(self.index)
 
     @property
     def id(self) -> str:

@@ -1,7 +1,7 @@
 """The values of the contract. The WIT files in `wit/` have the exact rules."""
 
 from collections.abc import Iterable, Sequence
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, field
 from enum import Enum, auto
 from typing import Self, TypeAlias
 
@@ -89,6 +89,12 @@ class Setup:
     """The names in a CSV header. A committer gets none, and a probe also gets JSON keys."""
     call_limit_ms: int = 60_000
     """The host ends an instance whose call takes longer."""
+    unordered: str = ""
+    """Why the records of one key can arrive out of order. A sink that writes by key warns of it."""
+    updates: bool = False
+    """A record replaces the earlier one of its key, as in an updating query on Flink."""
+    replay: bool = False
+    """The records are dead letters that `weir replay` delivers, after later records."""
 
 
 @dataclass(frozen=True)
@@ -115,6 +121,16 @@ class Profile:
     """Other values of `target` for the same place."""
     labels_kept_s: int | None = None
     """How long the target remembers an ended transaction, at least. `None` is for ever."""
+    gaps: bool = False
+    """Lets a batch span gaps and tombstones. Then use `Batch.number`, never `first + index`."""
+    joint_commit: bool = False
+    """Lets the host call `Sink.commit_all`."""
+    max_transaction_records: int = 0
+    """The host ends an epoch before a transaction has more. 0 is no bound."""
+    max_transaction_bytes: int = 0
+    """The same for the bytes of their values."""
+    max_part_bytes: int = 0
+    """For a deferred sink: parts of up to 64 MiB. It takes the place of `max_batch_bytes`."""
 
 
 @dataclass(frozen=True)
@@ -123,6 +139,8 @@ class Transaction:
 
     label: str
     epoch: int = 0
+    repair: bool = field(default=False, compare=False, repr=False)
+    """In `begin`: it replaces a lost transaction. To reject a record then stops the pipeline."""
 
 
 @dataclass(frozen=True)

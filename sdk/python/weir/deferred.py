@@ -24,6 +24,13 @@ class Part(Batch):
     format: Format
     columns: Sequence[str]
     """The names in a CSV header."""
+    sent_before_s: int | None = None
+    """The longest time since an earlier call can have stored it. See `Cause.UNKNOWN`."""
+
+    def number(self, index: int) -> int:
+        """A record's number in its split."""
+        run = bisect_right(self._starts, index) - 1
+        return self.runs[run].number(index - self._starts[run])
 
     def id(self, index: int) -> str:
         """`SPLIT:NUMBER`, which names a record for ever, however often it is replayed."""
@@ -51,7 +58,9 @@ class Deferred(Plugin):
         """
 
 
-def join(runs: Sequence[Batch], format: Format, columns: Sequence[str]) -> Part:
+def join(
+    runs: Sequence[Batch], format: Format, columns: Sequence[str], sent_before_s: int | None = None
+) -> Part:
     """Needs at least one run. The part has line-feed framing only if every run has it."""
     is_text = all(run.framing is Framing.LINE_FEED for run in runs)
     starts = _offsets(map(len, runs))
@@ -71,6 +80,7 @@ def join(runs: Sequence[Batch], format: Format, columns: Sequence[str]) -> Part:
         runs=runs,
         format=format,
         columns=columns,
+        sent_before_s=sent_before_s,
     )
 
 

@@ -43,7 +43,7 @@ def describe(sink: type[Plugin]) -> Description:
     documentation = inspect.cleandoc(sink.__doc__ or "") or f"The sink {sink.name}."
     summary = " ".join(documentation.split("\n\n")[0].split())
     config = _config_of(sink)
-    schema = json.dumps({"$schema": DRAFT, **config.schema}, allow_nan=False)
+    schema = json.dumps({"$schema": DRAFT, **config.schema, **sink.schema_hints}, allow_nan=False)
     return Description(summary, documentation, config, schema)
 
 

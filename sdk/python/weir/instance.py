@@ -44,14 +44,21 @@ class Opened(Generic[S]):
 class DeferredInstance(Opened[Deferred]):
     """An open sink that sends parts."""
 
-    def send(self, key: str, format: Format, columns: Sequence[str], runs: Sequence[Batch]) -> None:
+    def send(
+        self,
+        key: str,
+        format: Format,
+        columns: Sequence[str],
+        runs: Sequence[Batch],
+        sent_before_s: int | None = None,
+    ) -> None:
         """Joins the runs into one part."""
         self._allow("send", Role.WRITER, Role.COMMITTER)
         if not any(runs):
             return
         send: Callable[[str, Part], object] = self.sink.send
         with self._explained():
-            result = send(key, join(runs, format, columns))
+            result = send(key, join(runs, format, columns, sent_before_s))
         # A generator or a coroutine has sent nothing yet, and rejections would go unnoticed.
         if result is not None:
             raise Broken(
@@ -98,6 +105,12 @@ class Instance(Opened[Sink]):
         self._allow("commit", Role.WRITER, Role.COMMITTER)
         with self._explained():
             return _answer("commit", self.sink.commit(transaction, handle), Verdict)
+
+    def commit_all(self, decided: Sequence[tuple[Transaction, bytes]]) -> list[Verdict]:
+        """Works in the same roles as `commit`."""
+        self._allow("commit_all", Role.WRITER, Role.COMMITTER)
+        with self._explained():
+            return [_answer("commit_all", each, Verdict) for each in self.sink.commit_all(decided)]
 
     def abort(self, transaction: Transaction) -> None:
         """Ends the transaction first, if it is open here."""

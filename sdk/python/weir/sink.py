@@ -31,6 +31,8 @@ class Plugin(ABC):
     needs: ClassVar[Sequence[Need]] = ()
     errors: ClassVar[Mapping[type[Exception], type[Error]]] = {}
     """Gives a library's exceptions a kind. The entry for the nearest base class counts."""
+    schema_hints: ClassVar[Mapping[str, object]] = {}
+    """Keywords for the top of the config's schema, such as `{"x-weir-needs-fields": True}`."""
 
     @abstractmethod
     def open(self, config: Any, setup: Setup) -> Profile:
@@ -66,6 +68,13 @@ class Sink(Plugin):
     @abstractmethod
     def commit(self, transaction: Transaction, handle: bytes) -> Verdict:
         """Makes the records visible. Any instance may do so, again, and two at once."""
+
+    def commit_all(self, decided: Sequence[tuple[Transaction, bytes]]) -> Sequence[Verdict]:
+        """Commits transactions of one epoch, if the profile has `joint_commit`.
+
+        It may run again with any subset, and after single commits.
+        """
+        return [self.commit(transaction, handle) for transaction, handle in decided]
 
     @abstractmethod
     def abort(self, transaction: Transaction) -> None:

@@ -26,6 +26,7 @@ def batch(
     timestamps: Sequence[int | None] | None = None,
     headers: Sequence[Sequence[Header]] | None = None,
     framing: Framing = Framing.BARE,
+    numbers: Sequence[int] = (),
 ) -> Batch:
     """Makes a batch. By default, the records have null keys, unknown times and no headers."""
     count = len(values)
@@ -40,7 +41,7 @@ def batch(
     entries = [entry for record in headers for entry in record]
     return Batch(
         split,
-        first,
+        numbers[0] if numbers else first,
         count,
         framing,
         Column.of(values, end),
@@ -51,6 +52,7 @@ def batch(
             Column.of([name for name, _ in entries]),
             Column.of([value for _, value in entries]),
         ),
+        numbers,
     )
 
 
@@ -81,8 +83,8 @@ class Driver:
             self.invoke(label, each)
         return self.precommit(label).handle
 
-    def begin(self, label: str, epoch: int = 0) -> None:
-        self._instance.begin(Transaction(label, epoch))
+    def begin(self, label: str, epoch: int = 0, *, repair: bool = False) -> None:
+        self._instance.begin(Transaction(label, epoch, repair))
 
     def invoke(self, label: str, batch: Batch) -> list[Rejection]:
         """Like the host, it passes only the columns that the profile asks for."""
@@ -93,6 +95,11 @@ class Driver:
 
     def commit(self, label: str, handle: bytes, epoch: int = 0) -> Verdict:
         return self._instance.commit(Transaction(label, epoch), handle)
+
+    def commit_all(self, handles: Mapping[str, bytes], epoch: int = 0) -> list[Verdict]:
+        """Takes the handles by their labels."""
+        decided = [(Transaction(label, epoch), handle) for label, handle in handles.items()]
+        return self._instance.commit_all(decided)
 
     def abort(self, label: str, epoch: int = 0) -> None:
         self._instance.abort(Transaction(label, epoch))
@@ -112,10 +119,10 @@ class DeferredDriver:
         self.sink = self._instance.sink
         self.profile = self._instance.profile
 
-    def send(self, key: str, *runs: Batch) -> None:
+    def send(self, key: str, *runs: Batch, sent_before_s: int | None = None) -> None:
         """Sends the batches as one part, with the format and the columns of the setup."""
         asked = [_as_asked(run, self.profile) for run in runs]
-        self._instance.send(key, self._setup.format, self._setup.columns, asked)
+        self._instance.send(key, self._setup.format, self._setup.columns, asked, sent_before_s)
 
 
 def _as_asked(batch: Batch, profile: Profile) -> Batch:

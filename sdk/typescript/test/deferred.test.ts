@@ -72,3 +72,12 @@ test('a send that waits on the loop of Node or returns rejections is a bug', () 
   assert.throws(waiting, /never settles/);
   assert.throws(rejecting, { kind: 'broken', message: /badData/ });
 });
+
+test('a part says since when it may be stored', () => {
+  const seen: string[] = [];
+  const noting = plugin((part) => seen.push(`${part.sentBeforeS} ${part.number(1)}`));
+  const [sink, runs] = [openDeferred(noting, {}), [batch(['a']), batch(['b'], { first: 5 })]];
+  sink.send('k', ...runs);
+  sink.sendAgain('k', 0, ...runs);
+  assert.deepEqual(seen, ['undefined 5', '0 5']);
+});

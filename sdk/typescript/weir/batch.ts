@@ -56,9 +56,14 @@ export class Batch implements Iterable<SinkRecord> {
     return this.#headers;
   }
 
+  /** A record's number in its split. Without `gaps` in the profile, it is `raw.first + index`. */
+  number(index: number): bigint {
+    return this.raw.numbers?.[index] ?? this.raw.first + BigInt(index);
+  }
+
   /** The `id` of the record at a position. */
   id(index: number): string {
-    return `${this.raw.split}:${this.raw.first + BigInt(index)}`;
+    return `${this.raw.split}:${this.number(index)}`;
   }
 
   /** The record at a position from 0 to `count - 1`. */
@@ -83,6 +88,11 @@ export class SinkRecord {
   constructor(batch: Batch, index: number) {
     this.#batch = batch;
     this.index = index;
+  }
+
+  /** Its number in its split. */
+  get number(): bigint {
+    return this.#batch.number(this.index);
   }
 
   /** `SPLIT:NUMBER`. It names the record for ever, and can be longer than 512 bytes. */

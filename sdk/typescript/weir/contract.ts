@@ -1,4 +1,4 @@
-// The values of the contract `weir:sink@0.2.0`. `wit/deps/sink` has the full rules.
+// The values of the contract `weir:sink@0.3.0`. `wit/deps/sink` has the full rules.
 
 /** One lane's writes to one sink in one epoch. */
 export interface Transaction {
@@ -23,6 +23,12 @@ export interface Setup {
   };
   /** The host ends a longer call. The SDK's network calls time out before that. */
   callLimitMs: number;
+  /** Why the records of one key can arrive out of order, or empty. A sink that writes by key warns of it. */
+  unordered?: string;
+  /** A record replaces the earlier one of its key, as in an updating query on Flink. */
+  updates?: boolean;
+  /** The records are dead letters that `weir replay` delivers, after later records. */
+  replay?: boolean;
 }
 
 /** What an opened sink asks for and promises. */
@@ -48,6 +54,16 @@ export interface Profile {
   alsoKnownAs?: string[];
   /** How long the target remembers a finished transaction's label. The default is for ever. */
   labelsKeptS?: number;
+  /** Lets a batch span gaps and tombstones. Then use `Batch.number`, never `raw.first + index`. */
+  gaps?: boolean;
+  /** Lets the host call `Sink.commitAll`. */
+  jointCommit?: boolean;
+  /** The host ends an epoch before a transaction has more. */
+  maxTransactionRecords?: number;
+  /** The same for the bytes of their values. */
+  maxTransactionBytes?: number;
+  /** For a deferred sink: parts of up to 64 MiB. It takes the place of `maxBatchBytes`. */
+  maxPartBytes?: number;
 }
 
 export type Guarantee = 'exactly-once' | 'idempotent' | 'at-least-once';
@@ -80,6 +96,8 @@ export interface RecordBatch {
   keys: Column | null;
   timestamps: ArrayLike<bigint> | null;
   headers: { ends: ArrayLike<number>; names: Column; values: Column } | null;
+  /** Each record's number, if the batch has gaps. */
+  numbers?: ArrayLike<bigint>;
 }
 
 /** A record that the target can never take. The host makes it a dead letter. */
@@ -96,7 +114,24 @@ export interface Prepared {
   records?: number;
 }
 
+/** One transaction of a joint commit. */
+export interface Decided {
+  transaction: Transaction;
+  handle: Uint8Array;
+}
+
 /** `lost`: the records were never visible, and never will be. `unknown`: the target no longer remembers. */
 export type Verdict = 'committed' | 'already-committed' | 'lost' | 'unknown';
 
 export type ErrorKind = 'unavailable' | 'refused' | 'bad-data' | 'conflict' | 'broken';
+
+/** What a sink knows beyond the kind of an error. */
+export type Cause =
+  | 'lock-conflict'
+  | 'epoch-too-large'
+  | 'new-columns'
+  | 'answer-lost'
+  | 'stored-nothing'
+  | 'partly-stored'
+  | 'unknown'
+  | 'data-lost';

@@ -47,10 +47,10 @@ export class DeferredInstance {
   }
 
   /** Joins the runs into one part. */
-  send(key: string, input: Setup['input'], runs: readonly Batch[]): void {
+  send(key: string, input: Setup['input'], runs: readonly Batch[], sentBeforeS?: number): void {
     if (this.#setup.role === 'probe') throw broken('send in a probe');
     if (runs.every(({ count }) => count === 0)) return;
-    const send = (): unknown => this.#sink.send(key, new Part(input, runs));
+    const send = (): unknown => this.#sink.send(key, new Part(input, runs, sentBeforeS));
     const result = runCall('send', this.#setup.callLimitMs, send);
     // The host would take rejected records as sent.
     if (Array.isArray(result) && result.length > 0) {

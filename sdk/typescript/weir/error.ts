@@ -1,10 +1,12 @@
-import type { ErrorKind } from './contract.ts';
+import type { Cause, ErrorKind } from './contract.ts';
 
 export interface ErrorDetails {
   /** The target's own code, such as a SQLSTATE or an HTTP status. */
   code?: string;
   /** The earliest time for a retry. By default, the host decides. */
   retryAfterMs?: number;
+  /** It steers the recovery, also from inside another error's standard `cause`. */
+  knownCause?: Cause | undefined;
 }
 
 /**
@@ -16,13 +18,25 @@ export class SinkError extends Error {
   readonly kind: ErrorKind;
   readonly code: string;
   readonly retryAfterMs: number;
+  readonly knownCause: Cause | undefined;
 
-  constructor(kind: ErrorKind, message: string, { code = '', retryAfterMs = 0 }: ErrorDetails = {}) {
+  constructor(kind: ErrorKind, message: string, { code = '', retryAfterMs = 0, knownCause }: ErrorDetails = {}) {
     super(message);
     this.kind = kind;
     this.code = code;
     this.retryAfterMs = retryAfterMs;
+    this.knownCause = knownCause;
   }
+}
+
+/** The outermost error with a known cause, in an exception and in what it wraps. */
+export function withKnownCause(thrown: unknown): SinkError | undefined {
+  const seen = new Set<Error>();
+  for (let error = thrown; error instanceof Error && !seen.has(error); error = error.cause) {
+    if (error instanceof SinkError && error.knownCause) return error;
+    seen.add(error);
+  }
+  return undefined;
 }
 
 const maker = (kind: ErrorKind) => (message: string, details?: ErrorDetails) => new SinkError(kind, message, details);

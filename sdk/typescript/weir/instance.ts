@@ -1,5 +1,5 @@
 import type { Batch } from './batch.ts';
-import type { Prepared, Profile, Rejection, Setup, Transaction, Verdict } from './contract.ts';
+import type { Decided, Prepared, Profile, Rejection, Setup, Transaction, Verdict } from './contract.ts';
 import { broken } from './error.ts';
 import { runCall } from './loop.ts';
 import type { Plugin, Rejections, Sink } from './plugin.ts';
@@ -18,11 +18,11 @@ export class Instance {
     this.profile = this.#sink.profile;
   }
 
-  begin(transaction: Transaction): void {
+  begin(transaction: Transaction, repair = false): void {
     const { label } = transaction;
     if (this.#setup.role !== 'writer') throw broken(`begin in a ${this.#setup.role}`);
     if (this.#open !== undefined) throw broken(`begin of ${label} while ${this.#open} is open`);
-    this.#call('begin', () => this.#sink.begin(transaction));
+    this.#call('begin', () => this.#sink.begin(transaction, repair));
     this.#open = label;
   }
 
@@ -50,6 +50,13 @@ export class Instance {
   commit(transaction: Transaction, handle: Uint8Array): Verdict {
     if (this.#setup.role === 'probe') throw broken('commit in a probe');
     return this.#call('commit', () => this.#sink.commit(transaction, handle));
+  }
+
+  commitAll(all: Decided[]): Verdict[] {
+    if (this.#setup.role === 'probe') throw broken('commitAll in a probe');
+    const commitAll = this.#sink.commitAll?.bind(this.#sink);
+    if (commitAll) return this.#call('commitAll', () => commitAll(all));
+    return all.map(({ transaction, handle }) => this.commit(transaction, handle));
   }
 
   abort(transaction: Transaction): void {

@@ -11,25 +11,41 @@ export class Part extends Batch {
   readonly input: Setup['input'];
   /** The same records, as one batch for each run of consecutive ones. */
   readonly runs: readonly Batch[];
+  /**
+   * The longest time since an earlier call can have stored it, if one can. If the target may have forgotten its key
+   * since, throw an error with the known cause `unknown`.
+   */
+  readonly sentBeforeS: number | undefined;
   readonly #starts: number[];
 
   /** Needs at least one run. */
-  constructor(input: Setup['input'], runs: readonly Batch[]) {
+  constructor(input: Setup['input'], runs: readonly Batch[], sentBeforeS?: number) {
     const starts = offsets(runs.map(({ count }) => count));
     super(runs.length === 1 ? runs[0].raw : join(runs, starts));
     this.input = input;
     this.runs = runs;
+    this.sentBeforeS = sentBeforeS;
     this.#starts = starts;
   }
 
   override id(index: number): string {
+    const run = this.#runOf(index);
+    return this.runs[run].id(index - this.#starts[run]);
+  }
+
+  override number(index: number): bigint {
+    const run = this.#runOf(index);
+    return this.runs[run].number(index - this.#starts[run]);
+  }
+
+  #runOf(index: number): number {
     let [low, high] = [0, this.runs.length];
     while (high - low > 1) {
       const middle = (low + high) >>> 1;
       if (this.#starts[middle] <= index) low = middle;
       else high = middle;
     }
-    return this.runs[low].id(index - this.#starts[low]);
+    return low;
   }
 }
 

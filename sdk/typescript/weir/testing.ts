@@ -28,14 +28,18 @@ export interface TestRecord {
 }
 
 /** Makes a batch of values or whole records. Its framing is `line-feed` if the values allow that. */
-export function batch(items: (Value | TestRecord)[], origin: { split?: string; first?: number | bigint } = {}): Batch {
+export function batch(
+  items: (Value | TestRecord)[],
+  origin: { split?: string; first?: number | bigint; numbers?: bigint[] } = {},
+): Batch {
   const records = items.map((item): TestRecord => (isValue(item) ? { value: item } : item));
   const values = records.map(({ value }) => value);
   const lines = values.every((value) => !concat(value ?? '').includes(LINE_FEED));
   const headers = records.flatMap((record) => record.headers ?? []);
   return new Batch({
     split: origin.split ?? 'test',
-    first: BigInt(origin.first ?? 0),
+    first: BigInt(origin.numbers?.[0] ?? origin.first ?? 0),
+    numbers: origin.numbers ?? [],
     count: records.length,
     framing: lines ? 'line-feed' : 'bare',
     values: column(values, lines ? '\n' : ''),
@@ -60,14 +64,11 @@ export function openDeferred(plugin: DeferredPlugin, config: object, setup: Part
   const columns = rest.role === 'committer' ? [] : input.columns;
   const instance = new DeferredInstance(plugin, config, { ...rest, input: { ...input, columns } });
   const { profile } = instance;
+  const asked = (runs: Batch[]) => runs.map((run) => asAsked(run, profile));
   return {
     profile,
-    send: (key, ...runs) =>
-      instance.send(
-        key,
-        input,
-        runs.map((run) => asAsked(run, profile)),
-      ),
+    send: (key, ...runs) => instance.send(key, input, asked(runs)),
+    sendAgain: (key, sentBeforeS, ...runs) => instance.send(key, input, asked(runs), sentBeforeS),
   };
 }
 
@@ -76,6 +77,8 @@ export interface DeferredDriver {
   profile: Profile;
   /** Sends the batches as one part. */
   send(key: string, ...runs: Batch[]): void;
+  /** The same for a part that may have been sent so many seconds ago. */
+  sendAgain(key: string, sentBeforeS: number, ...runs: Batch[]): void;
 }
 
 /** The calls of the contract, by label. A sink's exceptions pass through unchanged. */
@@ -90,8 +93,8 @@ export class Driver {
     return this.#instance.profile;
   }
 
-  begin(label: string, epoch = 1n): void {
-    this.#instance.begin({ label, epoch });
+  begin(label: string, epoch = 1n, repair = false): void {
+    this.#instance.begin({ label, epoch }, repair);
   }
 
   /** The sink gets only the columns that its profile asks for. */
@@ -105,6 +108,12 @@ export class Driver {
 
   commit(label: string, handle: Uint8Array, epoch = 1n): Verdict {
     return this.#instance.commit({ label, epoch }, handle);
+  }
+
+  /** Takes the handles by their labels. */
+  commitAll(handles: Record<string, Uint8Array>, epoch = 1n): Verdict[] {
+    const all = Object.entries(handles).map(([label, handle]) => ({ transaction: { label, epoch }, handle }));
+    return this.#instance.commitAll(all);
   }
 
   abort(label: string, epoch = 1n): void {

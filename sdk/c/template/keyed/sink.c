@@ -19,6 +19,7 @@ static const weir_field config[] = {
 static int open_sink(weir_sink *sink, const weir_setup *setup, weir_profile *profile) {
     (void)setup;
     weir_printf(&profile->target, "folder:%s", sink->directory);
+    profile->gaps = true;
     profile->max_batch_records = 1000;
     sink->folder = folder_open(sink->directory);
     return sink->folder < 0 ? WEIR_FAILED : 0;

@@ -42,6 +42,7 @@ static int exists(const weir_sink *sink, const char *name) {
 static int open_sink(weir_sink *sink, const weir_setup *setup, weir_profile *profile) {
     (void)setup;
     weir_printf(&profile->target, "folder:%s", sink->directory);
+    profile->gaps = true;
     sink->folder = folder_open(sink->directory);
     return sink->folder < 0 ? WEIR_FAILED : 0;
 }

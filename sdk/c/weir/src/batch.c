@@ -61,12 +61,19 @@ static weir_run run_of(const weir_batch *batch, uint32_t index) {
     return batch->runs[low];
 }
 
+uint64_t weir_record_number(const weir_batch *batch, uint32_t index) {
+    assert(index < batch->count);
+    if (batch->numbers) return batch->numbers[index];
+    const weir_run run = run_of(batch, index);
+    return run.first + (index - run.start);
+}
+
 void weir_append_id(weir_buffer *buffer, const weir_batch *batch, uint32_t index) {
     assert(index < batch->count);
     const weir_run run = run_of(batch, index);
     weir_append(buffer, run.split.data, run.split.size);
     weir_append(buffer, ":", 1);
-    weir_append_number(buffer, run.first + (index - run.start));
+    weir_append_number(buffer, weir_record_number(batch, index));
 }
 
 void weir_id_hash(const weir_batch *batch, uint32_t index, char hash[WEIR_HASH_SIZE]) {

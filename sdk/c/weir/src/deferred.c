@@ -98,10 +98,10 @@ static int send_copy(weir_instance *instance, const char *key, weir_part part, c
     return result;
 }
 
-int weir_send_joined(weir_instance *instance, const char *key, weir_input input, const weir_batch *runs, size_t count) {
+int weir_send_joined(weir_instance *instance, const char *key, weir_part part, const weir_batch *runs, size_t count) {
     if (count == 0) return 0;
     weir_run *origins = weir_allocate(count, sizeof *origins);
-    weir_part part = {input, runs[0]};
+    part.batch = runs[0];
     weir_batch *batch = &part.batch;
     batch->count = 0;
     batch->runs = origins;

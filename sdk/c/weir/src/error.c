@@ -58,6 +58,24 @@ int weir_with_code(const char *code, uint32_t retry_after_ms) {
     return WEIR_FAILED;
 }
 
+int weir_with_cause(weir_cause cause) {
+    assert((unsigned)cause <= WEIR_CAUSE_DATA_LOST);
+    weir_last_error.cause = cause;
+    return WEIR_FAILED;
+}
+
+int weir_with_context(const char *format, ...) {
+    weir_buffer message = {0};
+    va_list arguments;
+    va_start(arguments, format);
+    weir_vprintf(&message, format, arguments);
+    va_end(arguments);
+    weir_printf(&message, ": %s", weir_last_error.message);
+    (void)snprintf(weir_last_error.message, sizeof weir_last_error.message, "%s", message.data);
+    weir_buffer_free(&message);
+    return WEIR_FAILED;
+}
+
 int weir_pass_on(const char *file, int line, int64_t result, const char *call) {
     if (result == -1) return weir_fail_errno_at(file, line, "%s", call);
     if (result != WEIR_FAILED) return weir_fail_at(file, line, WEIR_BROKEN, "%s returned %" PRId64, call, result);

@@ -5,9 +5,15 @@
 
 #define MAX_LABEL 64
 
+// Of the instance that is being called.
+static bool in_repair;
+
+bool weir_in_repair(void) { return in_repair; }
+
 // An error of an earlier call must not pass for one of this call.
 static void enter(const weir_instance *instance) {
     weir_last_error.message[0] = '\0';
+    in_repair = instance->is_repair;
     weir_call_begins(instance->setup->call_limit_ms);
 }
 
@@ -73,17 +79,24 @@ int weir_open(weir_instance *instance, const weir_plugin *plugin, const weir_set
     return 0;
 }
 
-int weir_begin(weir_instance *instance, weir_transaction transaction) {
+static int begin(weir_instance *instance, weir_transaction transaction, bool is_repair) {
     TRY(check_call(instance, "begin", transaction.label));
     if (instance->setup->role != WEIR_WRITER) return FAIL(WEIR_BROKEN, "begin in a committer");
     if (instance->label.size > 0) {
         return FAIL(WEIR_BROKEN, "begin of %s while %s is open", transaction.label, instance->label.data);
     }
+    instance->is_repair = is_repair;
     enter(instance);
     TRY(leave(weir_pattern_of(instance->plugin).begin(instance, transaction)));
     weir_printf(&instance->label, "%s", transaction.label);
     instance->taken = 0;
     return 0;
+}
+
+int weir_begin(weir_instance *instance, weir_transaction transaction) { return begin(instance, transaction, false); }
+
+int weir_begin_repair(weir_instance *instance, weir_transaction transaction) {
+    return begin(instance, transaction, true);
 }
 
 int weir_invoke(weir_instance *instance, const char *label, const weir_batch *batch) {
@@ -118,6 +131,23 @@ int weir_commit(weir_instance *instance, weir_transaction transaction, weir_byte
     return verdict;
 }
 
+int weir_commit_all(weir_instance *instance, const weir_decided *all, size_t count, weir_verdict *verdicts) {
+    if (count == 0) return 0;
+    for (size_t i = 0; i < count; i++) TRY(check_call(instance, "commit_all", all[i].transaction.label));
+    if (!instance->plugin->bare.commit_all) return FAIL(WEIR_BROKEN, "weir_export lacks `.bare.commit_all`");
+    // A forgotten verdict must not pass for WEIR_COMMITTED, which is 0.
+    memset(verdicts, UINT8_MAX, count * sizeof *verdicts);
+    enter(instance);
+    TRY(leave(
+        (int)weir_checked(instance->plugin->bare.commit_all(instance->sink, all, count, verdicts), "commit_all")));
+    for (size_t i = 0; i < count; i++) {
+        if ((unsigned)verdicts[i] > WEIR_UNKNOWN) {
+            return FAIL(WEIR_BROKEN, "`commit_all` set no weir_verdict for %s", all[i].transaction.label);
+        }
+    }
+    return 0;
+}
+
 int weir_abort(weir_instance *instance, weir_transaction transaction) {
     TRY(check_call(instance, "abort", transaction.label));
     enter(instance);
@@ -126,10 +156,19 @@ int weir_abort(weir_instance *instance, weir_transaction transaction) {
     return leave(result);
 }
 
-int weir_send(weir_instance *instance, const char *key, weir_input input, const weir_batch *runs, size_t count) {
+static int send_runs(weir_instance *instance, const char *key, weir_part part, const weir_batch *runs, size_t count) {
     TRY(check_call(instance, "send", key));
     enter(instance);
-    return leave(weir_send_joined(instance, key, input, runs, count));
+    return leave(weir_send_joined(instance, key, part, runs, count));
+}
+
+int weir_send(weir_instance *instance, const char *key, weir_input input, const weir_batch *runs, size_t count) {
+    return send_runs(instance, key, (weir_part){.input = input}, runs, count);
+}
+
+int weir_send_again(weir_instance *instance, const char *key, weir_input input, const weir_batch *runs, size_t count,
+                    uint32_t sent_before_s) {
+    return send_runs(instance, key, (weir_part){.input = input, .sent_before_s = &sent_before_s}, runs, count);
 }
 
 void weir_close(weir_instance *instance) {

@@ -71,8 +71,8 @@ uint64_t weir_deadline_share(uint64_t deadline, int parts);
 
 // deferred.c
 
-/// Joins the runs, and calls the sink's `send` unless they are empty.
-int weir_send_joined(weir_instance *instance, const char *key, weir_input input, const weir_batch *runs, size_t count);
+/// Joins the runs into the part's batch, and calls the sink's `send` unless they are empty.
+int weir_send_joined(weir_instance *instance, const char *key, weir_part part, const weir_batch *runs, size_t count);
 
 // pattern.c
 

@@ -50,5 +50,7 @@ void weir_append_schema(weir_buffer *buffer, const weir_plugin *plugin) {
         separate(buffer);
         weir_printf(buffer, "\"%s\"", field->key);
     }
-    weir_printf(buffer, "]}");
+    weir_printf(buffer, "]");
+    for (const char *const *hint = plugin->schema_hints; hint && *hint; hint++) weir_printf(buffer, ",%s", *hint);
+    weir_printf(buffer, "}");
 }

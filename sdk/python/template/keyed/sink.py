@@ -28,7 +28,7 @@ class Folder(weir.Keyed):
             grant = f"grant: {{ folders: {{ {json.dumps(config.directory)}: ./out }} }}"
             raise weir.Refused(f"there is no folder {config.directory}; add `{grant}` to the sink")
         # Each record costs a sync, and a batch must end within the call limit.
-        return weir.Profile(f"folder:{config.directory}", max_batch_records=1000)
+        return weir.Profile(f"folder:{config.directory}", max_batch_records=1000, gaps=True)
 
     def put(self, batch: weir.Batch) -> weir.Rejections:
         rejections = []

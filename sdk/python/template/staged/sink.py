@@ -28,7 +28,7 @@ class Folder(weir.Staged):
         if not self.folder.is_dir():
             grant = f"grant: {{ folders: {{ {json.dumps(config.directory)}: ./out }} }}"
             raise weir.Refused(f"there is no folder {config.directory}; add `{grant}` to the sink")
-        return weir.Profile(f"folder:{config.directory}")
+        return weir.Profile(f"folder:{config.directory}", gaps=True)
 
     def stage(self, label: str, batch: weir.Batch) -> weir.Rejections:
         rejections = []

@@ -66,4 +66,4 @@ def Sink() -> object:  # noqa: N802
     return exported
 
 
-Sender = Sink
+Joint = Sender = Sink

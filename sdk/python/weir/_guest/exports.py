@@ -12,7 +12,7 @@ import linecache
 import traceback
 from collections.abc import Callable
 from pathlib import PurePath
-from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar
 
 from componentize_py_types import Err
 from wit_world.imports import weir_sink_types as wit
@@ -22,11 +22,14 @@ from ..batch import Batch, Column, Headers
 from ..contract import Format, Framing, Guarantee, Profile, Role, Setup, Transaction
 from ..deferred import Deferred
 from ..description import describe
-from ..errors import Broken, Error
+from ..errors import Broken, Error, cause_of
 from ..failure import SDK, explain, headline
 from ..instance import DeferredInstance, Instance, Opened
 from ..sink import Plugin, Sink
 from .streams import deadline
+
+if TYPE_CHECKING:
+    from wit_world.exports.joint import Decided
 
 P = ParamSpec("P")
 E = TypeVar("E", bound="Common[Any]")
@@ -106,20 +109,26 @@ class DeferredExports(Common[DeferredInstance]):
         super().__init__(sink, DeferredInstance)
 
     @_call
-    def send(self, key: str, input: wit.Input, part: list[wit.RecordBatch]) -> None:
+    def send(
+        self,
+        key: str,
+        input: wit.Input,
+        part: list[wit.RecordBatch],
+        sent_before_s: int | None = None,
+    ) -> None:
         runs = [_lift_batch(batch) for batch in part]
-        self._opened().send(key, Format[input.format.name], input.columns, runs)
+        self._opened().send(key, Format[input.format.name], input.columns, runs, sent_before_s)
 
 
 class Exports(Common[Instance]):
-    """The interface `weir:sink/sink`."""
+    """The interfaces `weir:sink/sink` and `weir:sink/joint`."""
 
     def __init__(self, sink: type[Sink]) -> None:
         super().__init__(sink, Instance)
 
     @_call
-    def begin(self, transaction: wit.Transaction) -> None:
-        self._opened().begin(Transaction(transaction.label, transaction.epoch))
+    def begin(self, transaction: wit.Transaction, repair: bool = False) -> None:
+        self._opened().begin(Transaction(transaction.label, transaction.epoch, repair))
 
     @_call
     def invoke(self, label: str, batch: wit.RecordBatch) -> list[wit.Rejection]:
@@ -139,6 +148,11 @@ class Exports(Common[Instance]):
     def commit(self, transaction: wit.Transaction, handle: bytes) -> wit.Verdict:
         verdict = self._opened().commit(Transaction(transaction.label, transaction.epoch), handle)
         return wit.Verdict[verdict.name]
+
+    @_call
+    def commit_all(self, decided: list[Decided]) -> list[wit.Verdict]:
+        pairs = [(Transaction(d.transaction.label, d.transaction.epoch), d.handle) for d in decided]
+        return [wit.Verdict[verdict.name] for verdict in self._opened().commit_all(pairs)]
 
     @_call
     def abort(self, transaction: wit.Transaction) -> None:
@@ -168,6 +182,9 @@ def _lift_setup(setup: wit.Setup) -> Setup:
         format=Format[setup.input.format.name],
         columns=setup.input.columns,
         call_limit_ms=setup.call_limit_ms,
+        unordered=setup.unordered,
+        updates=setup.updates,
+        replay=setup.replay,
     )
 
 
@@ -185,6 +202,7 @@ def _lift_batch(batch: wit.RecordBatch) -> Batch:
         column(keys) if keys else None,
         batch.timestamps,
         Headers(headers.ends, column(headers.names), column(headers.values)) if headers else None,
+        batch.numbers,
     )
 
 
@@ -204,15 +222,22 @@ def _lower_profile(profile: Profile) -> wit.Profile:
         settle_ms=_u32("settle_ms", profile.settle_ms or 0),
         also_known_as=[_text(name, MAX_MESSAGE) for name in profile.also_known_as],
         labels_kept_s=None if kept is None else _u32("labels_kept_s", kept),
+        gaps=bool(profile.gaps),
+        joint_commit=bool(profile.joint_commit),
+        max_transaction_records=_u32("max_transaction_records", profile.max_transaction_records),
+        max_transaction_bytes=_u32("max_transaction_bytes", profile.max_transaction_bytes),
+        max_part_bytes=_u32("max_part_bytes", profile.max_part_bytes),
     )
 
 
 def _lower_error(error: Error) -> wit.Error:
+    cause = cause_of(error)
     return wit.Error(
         wit.ErrorKind[error.kind],
         _text(error, MAX_MESSAGE),
         _text(error.code, MAX_MESSAGE),
         min(max(error.retry_after_ms, 0), MAX_U32),
+        wit.Cause[cause.name] if cause else None,
     )
 
 

@@ -16,7 +16,7 @@ export default keyed({
     const temporary = `.${crypto.randomUUID()}.tmp`;
 
     return {
-      profile: { target: `folder:${directory}`, maxBatchRecords: 1000 },
+      profile: { target: `folder:${directory}`, maxBatchRecords: 1000, gaps: true },
 
       put(batch) {
         const rejections: Rejection[] = [];

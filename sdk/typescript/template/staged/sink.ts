@@ -38,7 +38,7 @@ export default staged({
     }
 
     return {
-      profile: { target: `folder:${directory}` },
+      profile: { target: `folder:${directory}`, gaps: true },
       outcome,
 
       stage(label, batch) {

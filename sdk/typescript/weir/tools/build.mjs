@@ -56,6 +56,7 @@ function bundleSink(sink, world, script) {
     `import { ${name} as exported } from ${JSON.stringify(`${SDK}wasi/export.ts`)};`,
     `import plugin from ${JSON.stringify(resolve(sink))};`,
     `export const ${name} = exported(plugin);`,
+    world === 'deferred' ? '' : 'export const joint = sink;',
   ];
   const sandbox = { platform: 'neutral', mainFields: ['browser', 'module', 'main'], external: ['wasi:*', 'weir:*'] };
   const advice =

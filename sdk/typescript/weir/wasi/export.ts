@@ -2,9 +2,9 @@
 // type, with no hint at the cause. So every value is checked or converted here.
 
 import { Batch } from '../batch.ts';
-import type { Prepared, Profile, RecordBatch, Setup, Transaction, Verdict } from '../contract.ts';
+import type { Decided, Prepared, Profile, RecordBatch, Setup, Transaction, Verdict } from '../contract.ts';
 import { DeferredInstance, type DeferredPlugin } from '../deferred.ts';
-import { broken, SinkError } from '../error.ts';
+import { broken, SinkError, withKnownCause } from '../error.ts';
 import { Instance } from '../instance.ts';
 import { show } from '../log.ts';
 import type { Plugin } from '../plugin.ts';
@@ -13,13 +13,13 @@ import { renewRandom } from './globals.ts';
 const MAX_U32 = 2 ** 32 - 1;
 const VERDICTS: Verdict[] = ['committed', 'already-committed', 'lost', 'unknown'];
 
-/** The interface `weir:sink/sink`. */
+/** The interfaces `weir:sink/sink` and `weir:sink/joint`. */
 export function sink(plugin: Plugin) {
   if (isDeferred(plugin)) throw new TypeError('the sink is deferred; add `PATTERN := deferred` to the Makefile');
   const { opened, ...shared } = common(plugin, (config, setup) => new Instance(plugin, config, setup));
   return {
     ...shared,
-    begin: reporting((transaction: Transaction) => opened().begin(transaction)),
+    begin: reporting((transaction: Transaction, repair: boolean) => opened().begin(transaction, repair)),
     invoke: reporting((label: string, batch: RecordBatch) =>
       opened()
         .invoke(label, new Batch(batch))
@@ -27,6 +27,7 @@ export function sink(plugin: Plugin) {
     ),
     precommit: reporting((label: string) => prepared(opened().precommit(label))),
     commit: reporting((transaction: Transaction, handle: Uint8Array) => verdict(opened().commit(transaction, handle))),
+    commitAll: reporting((all: Decided[]) => opened().commitAll(all).map(verdict)),
     abort: reporting((transaction: Transaction) => opened().abort(transaction)),
   };
 }
@@ -38,9 +39,9 @@ export function sender(plugin: DeferredPlugin) {
   const { opened, ...shared } = common(plugin, (config, setup) => new DeferredInstance(plugin, config, setup));
   return {
     ...shared,
-    send: reporting((key: string, input: Setup['input'], part: RecordBatch[]) => {
+    send: reporting((key: string, input: Setup['input'], part: RecordBatch[], sentBeforeS: number | null) => {
       const runs = part.map((run) => new Batch(run));
-      opened().send(key, input, runs);
+      opened().send(key, input, runs, sentBeforeS ?? undefined);
     }),
   };
 }
@@ -73,12 +74,14 @@ function reporting<A extends unknown[], T>(call: (...given: A) => T): (...given:
     try {
       return call(...given);
     } catch (thrown) {
-      const error = thrown instanceof SinkError ? thrown : broken('');
+      const known = withKnownCause(thrown);
+      const error = thrown instanceof SinkError ? thrown : (known ?? broken(''));
       throw {
         kind: error.kind,
-        message: text(error.kind === 'broken' ? show(thrown) : error.message),
+        message: text(error.kind === 'broken' || error !== thrown ? show(thrown) : error.message),
         code: text(error.code),
         retryAfterMs: error.retryAfterMs > 0 ? Math.min(Math.ceil(error.retryAfterMs), MAX_U32) : 0,
+        cause: known?.knownCause ?? null,
       };
     }
   };
@@ -98,6 +101,11 @@ function profile(given: Profile) {
     settleMs: u32('settleMs', given.settleMs) ?? 0,
     alsoKnownAs: (given.alsoKnownAs ?? []).map(text),
     labelsKeptS: u32('labelsKeptS', given.labelsKeptS),
+    gaps: Boolean(given.gaps),
+    jointCommit: Boolean(given.jointCommit),
+    maxTransactionRecords: u32('maxTransactionRecords', given.maxTransactionRecords) ?? 0,
+    maxTransactionBytes: u32('maxTransactionBytes', given.maxTransactionBytes) ?? 0,
+    maxPartBytes: u32('maxPartBytes', given.maxPartBytes) ?? 0,
   };
 }
 

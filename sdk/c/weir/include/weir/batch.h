@@ -47,6 +47,7 @@ typedef struct {
     struct weir_rejections *rejections; ///< Private to weir_reject.
     const weir_run *runs;               ///< Only in a deferred sink. `split` and `first` are then those of the first.
     size_t run_count;
+    const uint64_t *numbers; ///< NULL unless the batch has gaps. See weir_record_number.
 } weir_batch;
 
 typedef struct {
@@ -84,6 +85,9 @@ uint32_t weir_header_count(const weir_batch *batch, uint32_t index);
 
 /// One of a record's headers. `position` must be below weir_header_count.
 weir_header weir_header_at(const weir_batch *batch, uint32_t index, uint32_t position);
+
+/// A record's number in its split.
+uint64_t weir_record_number(const weir_batch *batch, uint32_t index);
 
 /// Appends a record's id, `SPLIT:NUMBER`. It stays the same in every replay.
 void weir_append_id(weir_buffer *buffer, const weir_batch *batch, uint32_t index);

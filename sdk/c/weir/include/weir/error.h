@@ -15,6 +15,19 @@ typedef enum {
     WEIR_BROKEN,      ///< The plugin has a bug.
 } weir_error_kind;
 
+/// What a sink knows beyond the kind of an error. The contract says what the host does then.
+typedef enum {
+    WEIR_NO_CAUSE,
+    WEIR_CAUSE_LOCK_CONFLICT,   ///< A deadlock, or a long wait for a lock.
+    WEIR_CAUSE_EPOCH_TOO_LARGE, ///< The transaction has met a limit.
+    WEIR_CAUSE_NEW_COLUMNS,     ///< The table must change first.
+    WEIR_CAUSE_ANSWER_LOST,     ///< The request of this `send` may have arrived.
+    WEIR_CAUSE_STORED_NOTHING,  ///< This `send` has surely stored no record.
+    WEIR_CAUSE_PARTLY_STORED,   ///< A repeat of this `send` would double records.
+    WEIR_CAUSE_UNKNOWN,         ///< The target may hold the part, and may have forgotten its key.
+    WEIR_CAUSE_DATA_LOST,       ///< Records that the target has confirmed are gone.
+} weir_cause;
+
 typedef struct {
     weir_error_kind kind;
     char message[2048];      ///< For people. Keep credentials out of it.
@@ -22,6 +35,7 @@ typedef struct {
     uint32_t retry_after_ms; ///< 0 leaves the time of a retry to the host.
     const char *file;        ///< Where the sink's code met the error, or NULL.
     int line;
+    weir_cause cause;
 } weir_error;
 
 /// The most recent error, like errno.
@@ -43,6 +57,12 @@ extern weir_error weir_last_error;
 
 /// Adds the target's code and a delay for the retry to the last error. Returns WEIR_FAILED.
 int weir_with_code(const char *code, uint32_t retry_after_ms);
+
+/// Adds a cause to the last error. Returns WEIR_FAILED.
+int weir_with_cause(weir_cause cause);
+
+/// Puts words before the last error's message, and keeps its kind, code and cause. Returns WEIR_FAILED.
+WEIR_FORMAT(1) int weir_with_context(const char *format, ...);
 
 // The functions behind the macros.
 WEIR_FORMAT(4) int weir_fail_at(const char *file, int line, weir_error_kind kind, const char *format, ...);

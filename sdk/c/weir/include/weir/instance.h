@@ -29,12 +29,16 @@ typedef struct {
     int64_t taken;              ///< Its records so far, without the rejected ones.
     weir_json *config;          ///< The sink's members point into this tree and the next.
     weir_json *defaults;
+    bool is_repair; ///< The last transaction replaces a lost one.
 } weir_instance;
 
 /// Reads the config, and opens the sink. `plugin` and `setup` must outlive the instance.
 int weir_open(weir_instance *instance, const weir_plugin *plugin, const weir_setup *setup);
 
 int weir_begin(weir_instance *instance, weir_transaction transaction);
+
+/// Like weir_begin, for a transaction that replaces a lost one.
+int weir_begin_repair(weir_instance *instance, weir_transaction transaction);
 
 /// An error ends the transaction, because an unknown part of the batch was written.
 int weir_invoke(weir_instance *instance, const char *label, const weir_batch *batch);
@@ -44,10 +48,17 @@ int weir_precommit(weir_instance *instance, const char *label);
 /// Returns a weir_verdict. It works in a writer too, so that a test needs only one instance.
 int weir_commit(weir_instance *instance, weir_transaction transaction, weir_bytes handle);
 
+/// Needs `.bare.commit_all`.
+int weir_commit_all(weir_instance *instance, const weir_decided *all, size_t count, weir_verdict *verdicts);
+
 int weir_abort(weir_instance *instance, weir_transaction transaction);
 
 /// The only call of a deferred sink. It joins the runs into one batch. All runs must have the same columns.
 int weir_send(weir_instance *instance, const char *key, weir_input input, const weir_batch *runs, size_t count);
+
+/// Like weir_send, for a part that may have been stored so many seconds ago.
+int weir_send_again(weir_instance *instance, const char *key, weir_input input, const weir_batch *runs, size_t count,
+                    uint32_t sent_before_s);
 
 /// Closes the sink if it is open, and frees everything.
 void weir_close(weir_instance *instance);

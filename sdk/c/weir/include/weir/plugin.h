@@ -30,7 +30,14 @@ typedef struct {
     weir_strings columns;   ///< The names in a CSV header. A committer gets none.
     const char *config;     ///< As JSON.
     uint32_t call_limit_ms; ///< The host ends an instance whose call takes longer.
+    const char *unordered; ///< Why the records of one key can arrive out of order, or NULL. Warn of it if that matters.
+    bool updates;          ///< A record replaces the earlier one of its key, as in an updating query on Flink.
+    bool replay;           ///< The records are dead letters, which `weir replay` delivers after later records.
 } weir_setup;
+
+/// Says, from `begin` to `precommit`, whether the transaction replaces a lost one. To reject a record
+/// then stops the pipeline.
+bool weir_in_repair(void);
 
 /// What an instance asks for and promises. `open` changes what it needs to. The SDK frees it.
 typedef struct {
@@ -45,6 +52,11 @@ typedef struct {
     uint32_t settle_ms;           ///< How late a sent request can take effect. Default 1000 if staged, else 0.
     uint32_t prepared_lifetime_s; ///< How long the target keeps a prepared transaction. Default WEIR_FOREVER.
     uint32_t labels_kept_s;       ///< How long it remembers a label's outcome. Default WEIR_FOREVER.
+
+    bool gaps;                        ///< Lets a batch span gaps. Then use weir_record_number, never `first + i`.
+    uint32_t max_transaction_records; ///< The host ends an epoch before a transaction has more. 0 is no bound.
+    uint32_t max_transaction_bytes;   ///< The same for the bytes of their values.
+    uint32_t max_part_bytes;          ///< Deferred: parts of up to 64 MiB, in place of `max_batch_bytes`.
 } weir_profile;
 
 /// The note that a target keeps about a label.
@@ -79,6 +91,9 @@ typedef struct {
 typedef struct {
     weir_input input;
     weir_batch batch; ///< It may span splits and gaps, and is never empty.
+    /// NULL if no earlier call can have stored the part. Otherwise the longest time since, in seconds.
+    /// If the target may have forgotten the key, fail with WEIR_CAUSE_UNKNOWN.
+    const uint32_t *sent_before_s;
 } weir_part;
 
 /// Exactly once, for a target that ignores a repeated idempotency key. The project's Makefile needs
@@ -112,6 +127,11 @@ typedef struct {
     uint64_t epoch;
 } weir_transaction;
 
+typedef struct {
+    weir_transaction transaction;
+    weir_bytes handle;
+} weir_decided;
+
 /// The answer of `precommit`. The SDK frees it.
 typedef struct {
     weir_buffer handle; ///< All that another process needs to commit, in at most 64 KiB.
@@ -129,6 +149,9 @@ typedef struct {
     /// Returns a weir_verdict.
     int (*commit)(weir_sink *sink, weir_transaction transaction, weir_bytes handle);
     int (*abort)(weir_sink *sink, weir_transaction transaction);
+    /// Optional. Commits transactions of one epoch, and sets a verdict for each. It may run again
+    /// with any subset, and after single commits.
+    int (*commit_all)(weir_sink *sink, const weir_decided *all, size_t count, weir_verdict *verdicts);
 } weir_bare;
 
 /// An interface that the sink cannot work without. The host names the grant if it is missing.
@@ -164,6 +187,9 @@ typedef struct {
     weir_deferred deferred;
     weir_simple simple;
     weir_bare bare;
+
+    /// Members for the top of the config's schema, as JSON: `WEIR_LIST("\"x-weir-needs-fields\": true")`.
+    const char *const *schema_hints;
 } weir_plugin;
 
 /// The sink that the module exports. The sink's author defines it.

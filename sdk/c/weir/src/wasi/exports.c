@@ -5,23 +5,24 @@
 #include "types.h"
 
 #ifdef WEIR_EXPORT_SENDER
-#define INTERFACE "weir:deferred/sender@0.1.0"
+#define INTERFACE "weir:deferred/sender@0.2.0"
 #define IS_SENDER true
 #define MISMATCH "weir_export lacks `.deferred.send`; remove `PATTERN := deferred` from the Makefile"
 #else
-#define INTERFACE "weir:sink/sink@0.2.0"
+#define INTERFACE "weir:sink/sink@0.3.0"
 #define IS_SENDER false
 #define MISMATCH "weir_export has `.deferred.send`; add `PATTERN := deferred` to the Makefile"
 #endif
 
 /// Starts the definition of an export. The host calls its `cabi_post_` function after it has read
 /// the answer.
-#define EXPORT(name)                                                                                      \
-    __attribute__((export_name("cabi_post_" INTERFACE "#" #name))) void weir_after_##name(void *answer) { \
-        (void)answer;                                                                                     \
-        weir_release(NULL);                                                                               \
-    }                                                                                                     \
-    __attribute__((export_name(INTERFACE "#" #name)))
+#define EXPORT_AS(name, full_name)                                                              \
+    __attribute__((export_name("cabi_post_" full_name))) void weir_after_##name(void *answer) { \
+        (void)answer;                                                                           \
+        weir_release(NULL);                                                                     \
+    }                                                                                           \
+    __attribute__((export_name(full_name)))
+#define EXPORT(name) EXPORT_AS(name, INTERFACE "#" #name)
 
 static weir_instance instance;
 
@@ -57,6 +58,8 @@ static abi_answer *answer_for(int result) {
         .message = lend_string(message.data),
         .code = lend_string(weir_last_error.code),
         .retry_after_ms = weir_last_error.retry_after_ms,
+        .has_cause = weir_last_error.cause != WEIR_NO_CAUSE,
+        .cause = (uint8_t)(weir_last_error.cause - 1),
     };
     weir_buffer_free(&message);
     return answer;
@@ -105,6 +108,11 @@ static abi_profile lend_profile(const weir_profile *profile) {
         .settle_ms = profile->settle_ms,
         .also_known_as = lend_strings(profile->also_known_as.items),
         .labels_kept_s = {profile->labels_kept_s != WEIR_FOREVER, profile->labels_kept_s},
+        .gaps = profile->gaps,
+        .joint_commit = weir_export.bare.commit_all != NULL,
+        .max_transaction_records = profile->max_transaction_records,
+        .max_transaction_bytes = profile->max_transaction_bytes,
+        .max_part_bytes = profile->max_part_bytes,
     };
 }
 
@@ -124,27 +132,27 @@ static weir_batch lift_batch(const abi_batch *batch) {
         .keys = batch->has_keys ? &batch->keys : NULL,
         .timestamps = batch->has_timestamps ? batch->timestamps.items : NULL,
         .headers = batch->has_headers ? &batch->headers : NULL,
+        .numbers = batch->numbers.count > 0 ? batch->numbers.items : NULL,
     };
 }
 
-EXPORT(open)
-abi_answer *weir_export_open(const char *pipeline, size_t pipeline_size, const char *sink, size_t sink_size,
-                             uint32_t lane, uint32_t lanes, weir_role role, weir_format format,
-                             const weir_bytes *columns, size_t column_count, const char *config, size_t config_size,
-                             uint32_t call_limit_ms) {
+EXPORT(open) abi_answer *weir_export_open(const abi_setup *given) {
     // Otherwise the output of printf would wait in a buffer, and be lost with the instance.
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     weir_setup *setup = weir_allocate(1, sizeof *setup);
     *setup = (weir_setup){
-        .pipeline = weir_copy((weir_bytes){pipeline, pipeline_size}),
-        .sink = weir_copy((weir_bytes){sink, sink_size}),
-        .lane = lane,
-        .lanes = lanes,
-        .role = role,
-        .format = format,
-        .columns = lift_strings(columns, column_count),
-        .config = weir_copy((weir_bytes){config, config_size}),
-        .call_limit_ms = call_limit_ms,
+        .pipeline = weir_copy(given->pipeline),
+        .sink = weir_copy(given->sink),
+        .lane = given->lane,
+        .lanes = given->lanes,
+        .role = given->role,
+        .format = given->input.format,
+        .columns = lift_strings(given->input.columns.items, given->input.columns.count),
+        .config = weir_copy(given->config),
+        .call_limit_ms = given->call_limit_ms,
+        .unordered = given->unordered.size > 0 ? weir_copy(given->unordered) : NULL,
+        .updates = given->updates,
+        .replay = given->replay,
     };
     abi_answer *answer = answer_for(weir_open(&instance, &weir_export, setup));
     if (!answer->failed) answer->profile = lend_profile(&instance.profile);
@@ -155,19 +163,23 @@ abi_answer *weir_export_open(const char *pipeline, size_t pipeline_size, const c
 
 EXPORT(send)
 abi_answer *weir_export_send(const char *key, size_t key_size, weir_format format, const weir_bytes *columns,
-                             size_t column_count, const abi_batch *part, size_t count) {
+                             size_t column_count, const abi_batch *part, size_t count, bool was_sent,
+                             uint32_t sent_before_s) {
     weir_batch *runs = weir_lend(count * sizeof *runs);
     for (size_t i = 0; i < count; i++) runs[i] = lift_batch(&part[i]);
     weir_input input = {format, lift_strings(columns, column_count)};
-    const int result = weir_send(&instance, weir_lend_text(key, key_size), input, runs, count);
+    key = weir_lend_text(key, key_size);
+    const int result = was_sent ? weir_send_again(&instance, key, input, runs, count, sent_before_s)
+                                : weir_send(&instance, key, input, runs, count);
     weir_strings_free(&input.columns);
     return answer_for(result);
 }
 
 #else
 
-EXPORT(begin) abi_answer *weir_export_begin(const char *label, size_t size, uint64_t epoch) {
-    return answer_for(weir_begin(&instance, (weir_transaction){weir_lend_text(label, size), epoch}));
+EXPORT(begin) abi_answer *weir_export_begin(const char *label, size_t size, uint64_t epoch, bool is_repair) {
+    const weir_transaction transaction = {weir_lend_text(label, size), epoch};
+    return answer_for(is_repair ? weir_begin_repair(&instance, transaction) : weir_begin(&instance, transaction));
 }
 
 EXPORT(invoke) abi_answer *weir_export_invoke(const abi_invocation *call) {
@@ -199,6 +211,22 @@ abi_answer *weir_export_commit(const char *label, size_t size, uint64_t epoch, c
     const int verdict = weir_commit(&instance, transaction, (weir_bytes){handle_data, handle_size});
     abi_answer *answer = answer_for(verdict);
     if (!answer->failed) answer->verdict = (uint8_t)verdict;
+    return answer;
+}
+
+EXPORT_AS(commit_all, "weir:sink/joint@0.3.0#commit-all")
+abi_answer *weir_export_commit_all(const abi_decided *given, size_t count) {
+    weir_decided *all = weir_lend(count * sizeof *all);
+    for (size_t i = 0; i < count; i++) {
+        all[i] =
+            (weir_decided){{weir_lend_text(given[i].label.data, given[i].label.size), given[i].epoch}, given[i].handle};
+    }
+    weir_verdict *verdicts = weir_lend(count * sizeof *verdicts);
+    abi_answer *answer = answer_for(weir_commit_all(&instance, all, count, verdicts));
+    if (answer->failed) return answer;
+    uint8_t *items = weir_lend(count);
+    for (size_t i = 0; i < count; i++) items[i] = (uint8_t)verdicts[i];
+    answer->verdicts = (abi_list){items, count};
     return answer;
 }
 

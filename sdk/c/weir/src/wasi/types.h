@@ -1,4 +1,4 @@
-// The layouts of the values in `weir:sink/types@0.2.0`. An enum is one byte, and a variant starts
+// The layouts of the values in `weir:sink/types@0.3.0`. An enum is one byte, and a variant starts
 // with one byte that says which case it is.
 #pragma once
 
@@ -25,6 +25,20 @@ typedef struct {
 } abi_description;
 
 typedef struct {
+    weir_bytes pipeline, sink;
+    uint32_t lane, lanes;
+    uint8_t role;
+    struct {
+        uint8_t format;
+        abi_list columns;
+    } input;
+    weir_bytes config;
+    uint32_t call_limit_ms;
+    weir_bytes unordered;
+    bool updates, replay;
+} abi_setup;
+
+typedef struct {
     weir_bytes target;
     bool ends, keys, timestamps, headers;
     uint32_t max_batch_bytes, max_batch_records;
@@ -32,6 +46,8 @@ typedef struct {
     uint32_t settle_ms;
     abi_list also_known_as;
     abi_optional labels_kept_s;
+    bool gaps, joint_commit;
+    uint32_t max_transaction_records, max_transaction_bytes, max_part_bytes;
 } abi_profile;
 
 typedef struct {
@@ -46,6 +62,7 @@ typedef struct {
     abi_list timestamps;
     bool has_headers;
     weir_header_columns headers;
+    abi_list numbers;
 } abi_batch;
 
 /// The arguments of `invoke`. They are too many to be passed one by one.
@@ -54,7 +71,7 @@ typedef struct {
     abi_batch batch;
 } abi_invocation;
 
-_Static_assert(sizeof(weir_column) == 24 && sizeof(abi_batch) == 152, "the layout is that of the contract");
+_Static_assert(sizeof(weir_column) == 24 && sizeof(abi_batch) == 160, "the layout is that of the contract");
 
 typedef struct {
     uint32_t index;
@@ -67,9 +84,17 @@ typedef struct {
 } abi_prepared;
 
 typedef struct {
+    weir_bytes label;
+    uint64_t epoch;
+    weir_bytes handle;
+} abi_decided;
+
+typedef struct {
     uint8_t kind;
     weir_bytes message, code;
     uint32_t retry_after_ms;
+    bool has_cause;
+    uint8_t cause;
 } abi_error;
 
 /// The result of every call but `describe`.
@@ -80,6 +105,7 @@ typedef struct {
         abi_list rejections;
         abi_prepared prepared;
         uint8_t verdict;
+        abi_list verdicts;
         abi_error error;
     };
 } abi_answer;

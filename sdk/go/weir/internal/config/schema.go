@@ -12,6 +12,13 @@ func (s *Shape) Schema() string {
 	return string(append(schema, s.keywords()...).json())
 }
 
+// WithKeyword adds a member to a result of [Shape.Schema].
+func WithKeyword(schema, name string, value any) string {
+	members := object{schema[1 : len(schema)-1]}
+	members.add(name, value)
+	return string(members.json())
+}
+
 func (s *Shape) keywords() (schema object) {
 	if s.kind != "" {
 		schema.add("type", s.kind)

@@ -1,0 +1,3 @@
+NAME := mirror-c
+
+include ../../../sdk/c/weir/build.mk

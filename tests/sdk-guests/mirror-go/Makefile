@@ -1,0 +1,3 @@
+NAME := mirror-go
+
+include ../../../sdk/go/weir/build.mk

@@ -1,0 +1,3 @@
+NAME := mirror-python
+
+include ../../../sdk/python/weir/build.mk

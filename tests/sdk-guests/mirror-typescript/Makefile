@@ -1,0 +1,3 @@
+NAME := mirror-typescript
+
+include ../../../sdk/typescript/weir/build.mk
