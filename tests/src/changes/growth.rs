@@ -21,6 +21,7 @@ use crate::{paths, postgres, sql};
 
 const MOMENT: &str = "to_timestamp(random() * 4e9 - 1e9)";
 const STATEMENTS: usize = 30;
+const KILLS_BETWEEN_COMPARISONS: usize = 5;
 const MAX_LINES: usize = 25;
 
 /// At first, each has its key and one more column.
@@ -97,14 +98,11 @@ pub async fn copy(kills: usize) {
             tokio::time::sleep(moments.within(Duration::from_millis(1500))).await;
             assert!(host.kill().await, "{}", host.read_log());
         }
-    }
-    targets.configure(&prefix, &registry, false);
-    let [first, second, third] = targets.projects.each_ref().map(|project| project.run(0));
-    for log in <[String; 3]>::from(tokio::join!(first, second, third)) {
-        crate::host::says(&log, &["ran ALTER TABLE"]);
-    }
-    for table in &tables {
-        assert_eq!(targets.rows(table).map(|rows| table.differences(&source, &rows)), [[""; 0]; 3], "{}", table.name);
+        // Killed hosts fall behind on a busy machine. Without this, no kill would meet the later columns.
+        if round % KILLS_BETWEEN_COMPARISONS == 0 || round == kills {
+            targets.configure(&prefix, &registry, false);
+            targets.catch_up_with(&source, &tables).await;
+        }
     }
 }
 
@@ -151,6 +149,18 @@ impl Targets {
             assert!(text.lines().count() <= MAX_LINES);
             self.projects[at].write("weir.yaml", own.iter().fold(text, |text, (old, new)| text.replace(old, new)))
         })
+    }
+
+    async fn catch_up_with(&self, source: &Database, tables: &[Table]) {
+        let [first, second, third] = self.projects.each_ref().map(|project| project.run(0));
+        for log in <[String; 3]>::from(tokio::join!(first, second, third)) {
+            if tables.iter().zip(GROWN).all(|(table, whole)| table.columns.len() == whole.columns.len()) {
+                crate::host::says(&log, &["ran ALTER TABLE"]);
+            }
+        }
+        for table in tables {
+            assert_eq!(self.rows(table).map(|rows| table.differences(source, &rows)), [[""; 0]; 3], "{}", table.name);
+        }
     }
 
     /// As JSON objects.

@@ -1,7 +1,7 @@
 //! Decides when small batches share one statement.
 //!
 //! A batch ends at each gap in a repair, on Flink, and beside a sink that takes no gaps. So a
-//! compacted topic can have one for each record. A round
+//! compacted topic can have one for each record. So can a change stream, whose tombstones have a schema of their own. A round
 //! trip for each would be slow. But a sink can reject a record only in its own batch's call. So if the
 //! server refuses a shared statement, the sink notes that beside its labels and fails. The host reads the
 //! epoch again, and for some minutes all writers of the table send each batch alone.
@@ -13,12 +13,14 @@ const MANY_GAPS: u32 = 32;
 /// A larger batch is worth its own round trip.
 const SMALL_BYTES: usize = 64 << 10;
 
-/// Counts the gaps of one transaction.
+/// Counts the gaps and the changes of schema in one transaction.
 #[derive(Default)]
 pub struct Gaps {
     /// The last batch's split, and the number after its last record.
     split: String,
     next: u64,
+    /// The id of its schema.
+    schema: Option<u64>,
     count: u32,
     /// Asked once, when there are many gaps.
     may_share: Option<bool>,
@@ -30,11 +32,13 @@ impl Gaps {
 
     /// Whether the batch may wait for later ones. `may_share` looks for the note of a refusal.
     pub fn may_wait(&mut self, batch: Batch<'_>, may_share: impl FnOnce() -> Result<bool, Error>) -> Result<bool, Error> {
+        let schema = crate::schema::of_batch().map(|schema| schema.id());
         if self.split != batch.split {
             batch.split.clone_into(&mut self.split);
-        } else if self.next != batch.first {
+        } else if self.next != batch.first || self.schema != schema {
             self.count = self.count.saturating_add(1);
         }
+        self.schema = schema;
         self.next = batch.number(batch.count.saturating_sub(1)).saturating_add(1);
         if self.count < MANY_GAPS || batch.bytes.len() >= SMALL_BYTES {
             return Ok(false);
@@ -46,5 +50,23 @@ impl Gaps {
     /// More records are likely to be refused.
     pub fn stop_sharing(&mut self) {
         self.may_share = Some(false);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schema::{Column, Type, pretend};
+
+    #[test]
+    fn batches_that_end_at_each_tombstone_share_statements() {
+        for (names, shared) in [(["id", "id"], 0), (["id", "name"], 100 - MANY_GAPS as usize)] {
+            let mut gaps = Gaps::default();
+            let waiting = (0..100).zip(names.iter().cycle()).filter(|&(first, name)| {
+                pretend([[Column::new(name, Type::Int)].into_iter().collect()]);
+                gaps.may_wait(Batch { split: "s", first, count: 1, ..Batch::EMPTY }, || Ok(true)) == Ok(true)
+            });
+            assert_eq!(waiting.count(), shared);
+        }
     }
 }
