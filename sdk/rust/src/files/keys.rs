@@ -54,7 +54,7 @@ pub struct Keys {
     /// default is `zone`.
     #[schemars(extend("examples" = ["UTC"]))]
     time_zone: Option<String>,
-    /// How to compress the files. Parquet takes `snappy`, which is its default, `gzip` or `none`.
+    /// How to compress the files. Parquet takes `snappy`, which is its default, `zstd`, `gzip` or `none`.
     /// Other formats take `none`, which is their default, `gzip` or `zstd`.
     pub(super) compression: Option<Codec>,
     /// For Parquet: the name and the type of each column, in their order. The field of the same name
@@ -88,7 +88,9 @@ pub struct Keys {
 /// The words of the `compression` key.
 #[derive(Clone, Copy, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Codec {
+#[cfg_attr(feature = "parquet", expect(missing_docs, reason = "the codecs have their usual names"))]
+#[cfg_attr(not(feature = "parquet"), allow(unreachable_pub, reason = "only tables export it"))]
+pub enum Codec {
     None,
     Gzip,
     Zstd,

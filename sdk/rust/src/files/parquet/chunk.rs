@@ -149,6 +149,7 @@ fn compress(bytes: Vec<u8>, codec: Compression, page: impl FnOnce(Bytes) -> Page
     let mut packed = match codec {
         Compression::SNAPPY => snap::raw::Encoder::new().compress_vec(&bytes).map_err(general)?,
         Compression::GZIP(_) => crate::files::Compression::Gzip.apply(bytes)?,
+        Compression::ZSTD(level) => zrip::compress(&bytes, level.compression_level()).map_err(general)?,
         _ => bytes,
     };
     packed.shrink_to_fit();
@@ -189,4 +190,31 @@ fn join(pages: Vec<CompressedPage>, about: ColumnDescPtr, codec: Compression, st
 
 fn general(why: impl ToString) -> ParquetError {
     ParquetError::General(why.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+
+    /// The tests' reader of Parquet has no zstd, and ruzstd shares no code with the encoder.
+    #[test]
+    fn another_library_reads_each_page_in_zstd() {
+        let mut draw = fastrand::Rng::with_seed(64);
+        for size in [0, 1, 100, 5000, 140_000, 300_000].repeat(4) {
+            let mut bytes = Vec::new();
+            while bytes.len() < size {
+                let letters = draw.u8(..);
+                bytes.extend((0..draw.usize(1..=size.min(3000))).map(|_| draw.u8(..=letters)));
+                let start = draw.usize(..bytes.len());
+                bytes.extend_from_within(start..bytes.len().min(start + draw.usize(..500)));
+            }
+            let page = |buf| Page::DictionaryPage { buf, num_values: 0, encoding: Encoding::PLAIN, is_sorted: false };
+            let packed = compress(bytes.clone(), Compression::ZSTD(Default::default()), page).unwrap();
+            let mut read = Vec::with_capacity(bytes.len());
+            ruzstd::decoding::FrameDecoder::new().decode_all_to_vec(packed.data(), &mut read).unwrap();
+            assert!(read == bytes, "{size}");
+        }
+    }
 }

@@ -59,6 +59,12 @@ impl Statistics {
 
     /// A lower and an upper bound, in the plain encoding without a length.
     pub fn bounds(&self) -> Option<[Vec<u8>; 2]> {
+        self.bounds_within(BOUND_BYTES)
+    }
+
+    /// The same, with at most so many characters of a text, or bytes of a value without a fixed length.
+    pub fn bounds_within(&self, length: usize) -> Option<[Vec<u8>; 2]> {
+        let length = length.min(BOUND_BYTES);
         let ([mut least, mut most], Column { kind, id, width, .. }) = (self.extremes.clone()?, self.column);
         match kind {
             _ if self.nans > Some(0) || width > Some(BOUND_BYTES) => return None,
@@ -71,16 +77,19 @@ impl Statistics {
                 }
             }
             Kind::String | Kind::Json => {
-                least = cut_text(&least).into();
-                if most.len() > BOUND_BYTES {
-                    let mut text = cut_text(&most).to_owned();
+                least = cut_text(&least, length).into();
+                let mut text = cut_text(&most, length);
+                if text.len() < most.len() {
                     let next = std::iter::from_fn(|| text.pop()).find_map(|last| char::from_u32(u32::from(last) + 1))?;
                     most = format!("{text}{next}").into();
                 }
             }
-            _ if most.len() > BOUND_BYTES => {
-                most.truncate(most.iter().take(BOUND_BYTES).rposition(|byte| *byte < u8::MAX)? + 1);
-                *most.last_mut()? += 1;
+            _ if width.is_none() => {
+                least.truncate(length);
+                if most.len() > length {
+                    most.truncate(most.iter().take(length).rposition(|byte| *byte < u8::MAX)? + 1);
+                    *most.last_mut()? += 1;
+                }
             }
             _ => {}
         }
@@ -144,6 +153,6 @@ fn float(value: &[u8]) -> f64 {
     value.try_into().map_or_else(|_| value.try_into().map_or(0.0, f32::from_le_bytes).into(), f64::from_le_bytes)
 }
 
-fn cut_text(text: &[u8]) -> &str {
-    text.get(..BOUND_BYTES).unwrap_or(text).utf8_chunks().next().map_or("", |chunk| chunk.valid())
+fn cut_text(text: &[u8], characters: usize) -> String {
+    text.get(..BOUND_BYTES).unwrap_or(text).utf8_chunks().next().map_or("", |chunk| chunk.valid()).chars().take(characters).collect()
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex};
 
-use parquet::basic::{Compression, GzipLevel};
+use parquet::basic::{Compression, GzipLevel, ZstdLevel};
 use parquet::schema::types::{SchemaDescriptor, Type};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{MapAccess, Visitor};
@@ -119,12 +119,7 @@ impl Table {
             None if schema::ask(false) => schema::Schema::default(),
             _ => declared(keys)?,
         };
-        let codec = match keys.compression {
-            None | Some(Codec::Snappy) => Compression::SNAPPY,
-            Some(Codec::Gzip) => Compression::GZIP(GzipLevel::try_new(GZIP_LEVEL).map_err(broken)?),
-            Some(Codec::None) => Compression::UNCOMPRESSED,
-            Some(Codec::Zstd) => return Err(refused("Parquet cannot have `compression: zstd`; write snappy, gzip or none")),
-        };
+        let codec = compression(keys.compression.unwrap_or(Codec::Snappy))?;
         let empty = Self {
             types: schema::Schema::default(),
             columns: Vec::new(),
@@ -143,6 +138,10 @@ impl Table {
             defaults: BTreeMap::new(),
         };
         empty.with_types(types).map(Some)
+    }
+
+    pub(in crate::files) fn with_codec(&self, codec: Codec) -> Result<Self, Error> {
+        Ok(Self { codec: compression(codec)?, ..self.clone() })
     }
 
     /// The same rules for other columns.
@@ -193,6 +192,15 @@ impl Table {
         let mut seen = BTreeMap::new();
         self.columns.iter().find_map(|(name, _)| Some((seen.insert(name.to_lowercase(), name)?, name)))
     }
+}
+
+fn compression(codec: Codec) -> Result<Compression, Error> {
+    Ok(match codec {
+        Codec::Snappy => Compression::SNAPPY,
+        Codec::Gzip => Compression::GZIP(GzipLevel::try_new(GZIP_LEVEL).map_err(broken)?),
+        Codec::Zstd => Compression::ZSTD(ZstdLevel::default()),
+        Codec::None => Compression::UNCOMPRESSED,
+    })
 }
 
 fn descriptor(fields: Vec<Arc<Type>>) -> Result<Arc<SchemaDescriptor>, Error> {

@@ -238,7 +238,6 @@ fn keys_that_cannot_work_are_refused_with_a_remedy() {
         (r#""format":"parquet","columns":{"a":"decimal(2,3)"}"#, "how many of them are decimals"),
         (r#""format":"parquet","columns":{"":"int"}"#, "empty name"),
         (r#""format":"parquet","columns":{"a":"int"},"round":["b"]"#, "not in `columns`"),
-        (r#""format":"parquet","columns":{"a":"int"},"compression":"zstd""#, "snappy, gzip or none"),
         (&format!(r#""format":"parquet","columns":{{{}}}"#, many.join(",")), "more than 2000"),
         (r#""columns":{"a":"int"}"#, "needs `format: parquet`"),
         (r#""compression":"snappy""#, "needs `format: parquet`"),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::{Stems, Writer};
 use crate::error::broken;
 use crate::files::encoding::Encoding;
+pub use crate::files::keys::Codec;
 use crate::files::parquet::Encoder;
 pub use crate::files::parquet::{Content, Field, Row, Statistics, Summary, integer};
 use crate::files::settings::FileFormat;
@@ -33,6 +34,12 @@ impl Keys {
 }
 
 impl Settings {
+    /// The same settings with the codec that a table asks for.
+    pub fn with_codec(&self, codec: Codec) -> Result<Self, Error> {
+        let table = self.table.as_ref().map(|table| table.with_codec(codec)).transpose()?;
+        Ok(Self { table: table.map(Arc::new), ..self.clone() })
+    }
+
     /// Like [`Settings::check_input`].
     pub fn check_fields(&self, input: &Input, fields: &[Field], role: Role) -> Result<(), Error> {
         self.encoder(input, fields).map(|encoder| encoder.warn(input, role))
