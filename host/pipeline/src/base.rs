@@ -10,6 +10,7 @@ pub mod letter_limits;
 pub(crate) mod note;
 pub(crate) mod observed;
 pub mod settings;
+pub(crate) mod shortening;
 pub mod shutdown;
 pub(crate) mod slice;
 pub(crate) mod spooled;

@@ -12,6 +12,7 @@ use weir_steps::Inputs;
 
 use crate::base::ask;
 use crate::base::settings::Settings;
+use crate::base::shortening::Shortening;
 use crate::base::shutdown::Shutdown;
 use crate::base::stop::Stop;
 use crate::effects::attempts::Attempts;
@@ -26,6 +27,7 @@ use crate::status::progress::Publisher;
 pub(crate) struct Context {
     pub(crate) pipeline: PipelineId,
     pub(crate) settings: Settings,
+    pub(crate) shortening: Arc<Shortening>,
     pub(crate) manifest: Manifest,
     pub(crate) labels: Labels,
     pub(crate) endpoints: Arc<dyn Endpoints>,

@@ -99,7 +99,8 @@ impl Settling {
         let Self { context, handle, noted, .. } = &*self;
         let Some(profile) = context.committers.profile(&handle.transaction.sink) else { return Ok(Plan::Retry) };
         let is_commanded = !noted.bounds.is_unbounded();
-        let bounds = noted.bounds.and(rewrite::bounds_after(error, profile.bounds, context.settings.checkpoint.records));
+        let bounds =
+            noted.bounds.and(rewrite::bounds_after(error, profile.bounds, context.shortening.records(context.settings.checkpoint.records)));
         if !is_commanded && held::fits(handle, bounds) {
             return Ok(Plan::Retry);
         }

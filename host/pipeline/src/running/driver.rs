@@ -96,6 +96,7 @@ pub(crate) struct GenerationSetup<'a> {
     pub(crate) unused_for: Option<Duration>,
     pub(crate) purpose: Purpose,
     pub(crate) awaited: Arc<crate::effects::schemas::Awaited>,
+    pub(crate) shortening: Arc<crate::base::shortening::Shortening>,
 }
 
 /// A generation's end.

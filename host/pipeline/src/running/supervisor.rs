@@ -12,6 +12,7 @@ use weir_steps::Inputs;
 use crate::base::checkpoint::CheckpointRequests;
 use crate::base::clock::{self, Backoff};
 use crate::base::lease::Lease;
+use crate::base::shortening::Shortening;
 use crate::base::shutdown::Shutdown;
 use crate::base::stop::{Stop, Then};
 use crate::ports::endpoints::Pipeline;
@@ -24,9 +25,6 @@ use crate::status::progress::{PipelineState, Publisher};
 const SOURCE_PATIENCE: Duration = Duration::from_secs(1);
 /// The longest wait between two such attempts.
 const LONGEST_SOURCE_PATIENCE: Duration = Duration::from_secs(60);
-
-/// Weir itself does not end an epoch before so many records.
-const SHORTEST_EPOCH: u64 = 500;
 
 /// Runs one pipeline, generation after generation.
 pub(crate) struct Supervisor {
@@ -44,6 +42,7 @@ pub(crate) struct Supervisor {
     /// Whether the timers of the last generation finished. False at first: it may have crashed.
     pub(crate) timers_done: bool,
     pub(crate) awaited: Arc<crate::effects::schemas::Awaited>,
+    pub(crate) shortening: Arc<Shortening>,
 }
 
 impl Supervisor {
@@ -95,9 +94,10 @@ impl Supervisor {
             }
             if stop.cause == Some(Cause::EpochTooLarge)
                 && !self.shutdown.asked()
-                && let Some(most) = self.halve_epochs(self.publisher.records() - records)
+                && self.pipeline.settings.passes_records_on()
+                && let Some(most) = self.shortening.halve(self.pipeline.settings.checkpoint.records, self.publisher.records() - records)
             {
-                tracing::warn!(pipeline = %self.id, "{}. Until the next start, an epoch ends at {most} records", stop.message);
+                tracing::warn!(pipeline = %self.id, "{}. For a while, an epoch ends at {most} records", stop.message);
                 continue;
             }
             // A ledger outage does not count as a failure. The pipeline waits for the ledger.
@@ -127,14 +127,6 @@ impl Supervisor {
                 () = clock::sleep(pause) => {}
             }
         }
-    }
-
-    /// Returns the new limit, unless epochs are short already. The failed one had at most `read` records.
-    fn halve_epochs(&mut self, read: u64) -> Option<u64> {
-        let settings = &mut self.pipeline.settings;
-        // The batch that failed may not count as read.
-        let most = settings.checkpoint.records.unwrap_or(u64::MAX).min(read.max(16 * SHORTEST_EPOCH)) / 2;
-        (most >= SHORTEST_EPOCH && settings.passes_records_on()).then(|| *settings.checkpoint.records.insert(most))
     }
 
     /// Lanes that wait for each other's locks would do so in each attempt. A window has its own lanes for sinks.
@@ -274,6 +266,7 @@ impl Supervisor {
             unused_for: self.unused_for,
             purpose,
             awaited: self.awaited.clone(),
+            shortening: self.shortening.clone(),
         };
         let GenerationResult { result, generation, cut_off, timers_done } = driver::run(setup, &mut self.requests).await;
         if let Some(generation) = generation {

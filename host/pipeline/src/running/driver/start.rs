@@ -165,6 +165,7 @@ fn context(setup: GenerationSetup<'_>, facts: &PipelineFacts, opened: Opened, sp
         committers: Committers::acting(opened, effects.clone()),
         attempts: Attempts::default(),
         settings,
+        shortening: setup.shortening,
         spools,
         labels,
         endpoints,
@@ -191,7 +192,7 @@ fn warn_of_short_lifetimes(setup: &GenerationSetup<'_>, manifest: &Manifest, pro
 /// The largest batches that every sink of records takes.
 fn batch_limits(setup: &GenerationSetup<'_>, checkpoint: CheckpointConfig, profiles: &BTreeMap<SinkId, Profile>) -> BatchLimits {
     // An epoch ends at a batch boundary, so a batch is no larger than an epoch may become.
-    let records = checkpoint.records.map_or(MAX_BATCH_RECORDS, |most| most.min(MAX_BATCH_RECORDS.into()) as u32);
+    let records = setup.shortening.records(checkpoint.records).map_or(MAX_BATCH_RECORDS, |most| most.min(MAX_BATCH_RECORDS.into()) as u32);
     let ends = setup.settings.needs_record_ends();
     let mut limits = BatchLimits { bytes: MAX_LARGE_BATCH_BYTES, record_bytes: MAX_RECORD_BYTES, records, ends };
     for profile in setup.sinks.iter().filter(|(_, sink)| !sink.takes_dead_letters()).map(|(id, _)| profiles.get(id)) {

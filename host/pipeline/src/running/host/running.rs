@@ -224,6 +224,7 @@ impl<'a> Running<'a> {
         let gone = self.gone.remove(&id);
         Supervisor {
             awaited: Default::default(),
+            shortening: Default::default(),
             publisher,
             requests: self.host.checkpoints.receiver(&id),
             unused_for: self.unused_for.filter(|_| gone.is_none() && !self.host.ledger.is_vouched_for(&id)),

@@ -1,10 +1,12 @@
 //! The counters that all lanes of a generation share.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use tokio::sync::Notify;
 use weir_protocol::Epoch;
 
+use crate::base::shortening::Shortening;
 use crate::effects::context::Context;
 
 /// Slices in the handles of one decision after which the epoch ends, so that an epoch of many small
@@ -17,7 +19,9 @@ const MAX_SLICES_PER_DECISION: u64 = 4_000;
 pub(crate) struct EpochCounters {
     /// The epoch's records, bytes and slices.
     counts: [AtomicU64; 3],
-    limits: [u64; 3],
+    limits: [AtomicU64; 3],
+    configured_records: Option<u64>,
+    shortening: Arc<Shortening>,
     /// The newest epoch in which a split has moved past a record.
     touched: AtomicU64,
     first_touch: Notify,
@@ -34,12 +38,15 @@ pub(crate) struct EpochCounters {
 impl EpochCounters {
     pub(crate) fn new(context: &Context) -> Self {
         let (epoch, slices) = (context.settings.checkpoint, MAX_SLICES_PER_DECISION / (context.sinks.len() as u64).max(1));
-        Self { limits: [epoch.records.unwrap_or(u64::MAX), epoch.bytes.unwrap_or(u64::MAX), slices], ..Self::default() }
+        let shortening = context.shortening.clone();
+        let limits = [shortening.records(epoch.records), epoch.bytes, Some(slices)].map(|limit| limit.unwrap_or(u64::MAX).into());
+        Self { limits, configured_records: epoch.records, shortening, ..Self::default() }
     }
 
     /// Is the epoch as large as it may become?
     pub(crate) fn is_full(&self) -> bool {
-        self.ends_early.load(Relaxed) || self.counts.iter().zip(self.limits).any(|(count, limit)| count.load(Relaxed) >= limit)
+        self.ends_early.load(Relaxed)
+            || self.counts.iter().zip(&self.limits).any(|(count, limit)| count.load(Relaxed) >= limit.load(Relaxed))
     }
 
     pub(super) fn add(&self, records: u64, bytes: u64, begins_a_slice: bool) {
@@ -89,6 +96,8 @@ impl EpochCounters {
     /// Resets the counters for the next epoch. A lane still in the previous one may add to them,
     /// which only ends the new epoch earlier.
     pub(crate) fn start_anew(&self) {
+        self.shortening.epoch_ended(self.counts[0].load(Relaxed));
+        self.limits[0].store(self.shortening.records(self.configured_records).unwrap_or(u64::MAX), Relaxed);
         self.counts.iter().for_each(|count| count.store(0, Relaxed));
         self.ends_early.store(false, Relaxed);
     }

@@ -1,0 +1,77 @@
+//! The limit on an epoch's records after a sink has found one too large. It outlives a generation. It also grows
+//! again, because the cause often passes, as at the end of a backfill.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Weir itself does not end an epoch before so many records.
+const SHORTEST_EPOCH: u64 = 500;
+/// So many epochs must reach the limit before it doubles.
+const FIRST_PATIENCE: u64 = 16;
+
+#[derive(Debug, Default)]
+pub(crate) struct Shortening(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    records: Option<u64>,
+    full_epochs: u64,
+    has_grown: bool,
+    /// How often the limit has grown too far. Each time costs a restart, so it doubles the patience.
+    setbacks: u32,
+}
+
+impl Shortening {
+    /// The lower of its own limit and the configured one.
+    pub(crate) fn records(&self, configured: Option<u64>) -> Option<u64> {
+        self.lock().records.into_iter().chain(configured).min()
+    }
+
+    /// Returns the new limit, unless epochs are short already. The failed one had at most `read` records.
+    pub(crate) fn halve(&self, configured: Option<u64>, read: u64) -> Option<u64> {
+        // The batch that failed may not count as read.
+        let most = self.records(configured).unwrap_or(u64::MAX).min(read.max(16 * SHORTEST_EPOCH)) / 2;
+        if most < SHORTEST_EPOCH {
+            return None;
+        }
+        let mut state = self.lock();
+        *state = State { records: Some(most), setbacks: state.setbacks + u32::from(state.has_grown), ..State::default() };
+        Some(most)
+    }
+
+    pub(crate) fn epoch_ended(&self, records: u64) {
+        let mut state = self.lock();
+        let Some(limit) = state.records.filter(|limit| records >= *limit) else { return };
+        state.full_epochs += 1;
+        if state.full_epochs >= FIRST_PATIENCE << state.setbacks {
+            *state = State { records: Some(2 * limit), full_epochs: 0, has_grown: true, ..*state };
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn epochs_grow_again_and_a_lasting_limit_costs_ever_fewer_restarts() {
+        let configured = Some(100_000);
+        for (too_large_until, last, most_restarts) in [(10, 100_000, 6), (10_000, 1562, 15)] {
+            let shortening = Shortening::default();
+            let mut restarts = 0;
+            for epoch in 0..10_000 {
+                let records = shortening.records(configured).unwrap();
+                if epoch < too_large_until && records > 3000 {
+                    restarts += 1;
+                    shortening.halve(configured, records).unwrap();
+                } else {
+                    shortening.epoch_ended(records);
+                }
+            }
+            assert_eq!((shortening.records(configured), restarts), (Some(last), most_restarts));
+        }
+    }
+}
