@@ -13,6 +13,7 @@ import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.Executors;
 import org.apache.iceberg.DataFile;
+import org.apache.iceberg.ManifestFile;
 import org.apache.iceberg.PartitionKey;
 import org.apache.iceberg.RewriteFiles;
 import org.apache.iceberg.Table;
@@ -77,6 +78,13 @@ final class Engine {
             case "orphans" -> {
                 return orphans(table);
             }
+            case "manifests" -> {
+                return table.currentSnapshot().dataManifests(table.io()).stream().map(ManifestFile::path).toList();
+            }
+            case "entries" -> {
+                return entries(table);
+            }
+            case "drop" -> table.newDelete().deleteFromRowFilter(Expressions.equal("id", Long.parseLong(args.get(0)))).commit();
             case "append" -> table.newAppend().appendFile(write(table, List.of(withId(table, args.get(0)))).get(0)).commit();
             case "delete" -> delete(table, withId(table, args.get(0)));
             case "compact" -> compact(table);
@@ -93,6 +101,18 @@ final class Engine {
             default -> throw new IllegalArgumentException(order);
         }
         return List.of();
+    }
+
+    /** What the manifests say about each live file, with all that it inherits. */
+    private static Iterable<String> entries(Table table) throws IOException {
+        TreeSet<String> lines = new TreeSet<>();
+        try (var tasks = table.newScan().includeColumnStats().planFiles()) {
+            for (var task : tasks) {
+                DataFile file = task.file();
+                lines.add(file.specId() + " " + file.dataSequenceNumber() + " " + file.fileSequenceNumber() + " " + file.firstRowId() + " " + file);
+            }
+        }
+        return lines;
     }
 
     /** The data files that the current snapshot lacks. */

@@ -109,6 +109,11 @@ impl Bucket {
         }
     }
 
+    /// The signed request of a call, which it does not send.
+    pub fn sign<T>(&self, mut call: Call<T>) -> weir_s3::Request {
+        self.client.sign(&self.transport, &mut call).unwrap()
+    }
+
     /// Makes any call, which must succeed.
     pub fn run<T>(&self, call: Call<T>) -> T {
         self.client.run(&self.transport, call).unwrap()

@@ -75,7 +75,7 @@ weir_protocol::codes! {
         "Put the newest ledger back. Do not continue with a restored copy.";
     DATA_LOST = "data-lost", Target, Never,
         "The plugin reports that records are gone which its target had confirmed.",
-        "Mend the cause at the target. Then load the named records again, by hand or with `weir rewind`. A new start alone does not bring them back.";
+        "Mend the cause at the target. Start again, which repeats the last commits. Only then load the records that are still missing, by hand or with `weir rewind`.";
     PART_UNKNOWN = "part-unknown", User, Never,
         "The target of a deferred sink may hold a part, and may have forgotten its key.",
         "Look for the part's records at the target. Record the result with `weir resolve PIPELINE KEY --as committed` or `--as lost`, and start again.";

@@ -1,5 +1,5 @@
 //! The part of Avro's container files that manifests and their lists use. Fields go by their ids, as in Iceberg.
-//! `apache-avro` would add 18 crates for these two schemas.
+//! `apache-avro` would add 18 crates for these two schemas, and needs C to read zstd.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -10,6 +10,12 @@ const MAGIC: &[u8] = b"Obj\x01";
 /// No reader splits these files, so the marker need not be random.
 const SYNC: &[u8; 16] = b"\xffweir\0iceberg\0\x01\xfe";
 const MAX_BLOCK_BYTES: usize = 64 << 20;
+const WRITTEN_BLOCK_BYTES: usize = 1 << 20;
+
+/// Why a file is of no use. It continues the file's name, which the caller adds.
+pub(crate) type Problem = &'static str;
+
+pub(crate) const MISSING: Problem = "is missing";
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Datum {
@@ -35,11 +41,24 @@ impl Datum {
 
     /// Sets a field that is null.
     pub(crate) fn fill(&mut self, id: i32, value: i64) {
-        if *self.get(id) == Self::Null
-            && let Self::Record(fields) = self
-        {
-            fields.push((id, Self::Long(value)));
+        if *self.get(id) == Self::Null {
+            self.set(id, Self::Long(value));
         }
+    }
+
+    /// Returns the old value.
+    pub(crate) fn set(&mut self, id: i32, value: Self) -> Self {
+        let Self::Record(fields) = self else { return Self::Null };
+        if let Some((_, old)) = fields.iter_mut().rfind(|(own, _)| *own == id) {
+            return std::mem::replace(old, value);
+        }
+        fields.push((id, value));
+        Self::Null
+    }
+
+    /// A field that must be there.
+    pub(crate) fn number(&self, id: i32) -> Result<i64, Problem> {
+        self.get(id).long().ok_or("lacks a count, an id or a sequence number")
     }
 
     pub(crate) fn long(&self) -> Option<i64> {
@@ -63,6 +82,7 @@ pub(crate) fn optional(id: i32, name: &str, kind: impl Into<Value>) -> Value {
     json!({ "name": name, "type": ["null", kind.into()], "default": null, "field-id": id })
 }
 
+#[derive(Clone, PartialEq)]
 enum Schema {
     Null,
     Boolean,
@@ -92,6 +112,20 @@ impl Schema {
             "record" => Self::Record(json["fields"].as_array()?.iter().map(field).collect::<Option<_>>()?),
             _ => return None,
         })
+    }
+
+    /// Whether it has a place for all that another can hold.
+    fn covers(&self, other: &Self) -> bool {
+        match (self, other) {
+            (_, Self::Null) => true,
+            (_, Self::Union(branches)) => branches.iter().all(|branch| self.covers(branch)),
+            (Self::Union(branches), _) => branches.iter().any(|branch| branch.covers(other)),
+            (Self::List(own), Self::List(other)) => own.covers(other),
+            (Self::Record(own), Self::Record(other)) => {
+                other.iter().all(|(id, kind)| own.iter().any(|own| own.0 == *id && own.1.covers(kind)))
+            }
+            _ => self == other,
+        }
     }
 
     fn read(&self, input: &mut &[u8]) -> Option<Datum> {
@@ -132,58 +166,125 @@ impl Schema {
     }
 }
 
-/// A file of one block. `None` means that a record does not fit its schema.
+/// A file that grows. After an error, drop it.
+#[derive(Clone)]
 pub(crate) struct Writer {
-    json: Value,
+    json: String,
     schema: Schema,
+    /// The finished blocks.
+    packed: Vec<u8>,
     block: Vec<u8>,
-    pub(crate) count: i64,
+    in_block: i64,
 }
 
 impl Writer {
-    pub(crate) fn new(json: Value) -> Option<Self> {
-        Some(Self { schema: Schema::of(&json)?, json, block: Vec::new(), count: 0 })
+    pub(crate) fn new(json: &Value) -> Result<Self, Problem> {
+        let schema = Schema::of(json).ok_or("would have an invalid schema")?;
+        Ok(Self { schema, json: json.to_string(), packed: Vec::new(), block: Vec::new(), in_block: 0 })
     }
 
-    pub(crate) fn add(&mut self, record: &Datum) -> Option<()> {
-        self.count += 1;
-        self.schema.write(record, &mut self.block)
+    /// Whether it can write a file's records without dropping a field.
+    pub(crate) fn covers(&self, file: &Reader<'_>) -> bool {
+        self.schema.covers(&file.schema)
     }
 
-    pub(crate) fn finish(self, header: &[(&str, String)]) -> Option<Vec<u8>> {
-        let mut packed = Vec::new();
-        flate2::read::DeflateEncoder::new(&*self.block, flate2::Compression::fast()).read_to_end(&mut packed).ok()?;
-        Some(self.wrap(header, "deflate", &packed))
+    pub(crate) fn bytes(&self) -> usize {
+        self.packed.len() + self.block.len()
     }
 
-    fn wrap(&self, header: &[(&str, String)], codec: &str, packed: &[u8]) -> Vec<u8> {
-        let (mut out, header) =
-            (MAGIC.to_vec(), [header, &[("avro.schema", self.json.to_string()), ("avro.codec", codec.into())]].concat());
+    pub(crate) fn add(&mut self, record: &Datum) -> Result<(), Problem> {
+        self.schema.write(record, &mut self.block).ok_or("has a record with a missing field, or one of a wrong type")?;
+        self.in_block += 1;
+        self.end_block_at(WRITTEN_BLOCK_BYTES)
+    }
+
+    /// Takes the records of a writer with the same schema, in any order.
+    pub(crate) fn absorb(&mut self, other: Self) -> Result<(), Problem> {
+        self.packed.extend(other.packed);
+        self.block.extend(other.block);
+        self.in_block += other.in_block;
+        self.end_block_at(WRITTEN_BLOCK_BYTES)
+    }
+
+    pub(crate) fn finish(mut self, header: &[(&str, String)]) -> Result<Vec<u8>, Problem> {
+        self.end_block_at(1)?;
+        Ok(self.wrap(header, "deflate"))
+    }
+
+    fn end_block_at(&mut self, bytes: usize) -> Result<(), Problem> {
+        if self.block.len() >= bytes {
+            let mut packed = Vec::new();
+            flate2::read::DeflateEncoder::new(&*self.block, flate2::Compression::fast())
+                .read_to_end(&mut packed)
+                .or(Err("cannot be compressed"))?;
+            self.end_block(&packed);
+        }
+        Ok(())
+    }
+
+    fn end_block(&mut self, packed: &[u8]) {
+        write_long(std::mem::take(&mut self.in_block), &mut self.packed);
+        write_bytes(packed, &mut self.packed);
+        self.packed.extend(SYNC);
+        self.block.clear();
+    }
+
+    fn wrap(self, header: &[(&str, String)], codec: &str) -> Vec<u8> {
+        let header = [header, &[("avro.schema", self.json), ("avro.codec", codec.into())]].concat();
+        let mut out = MAGIC.to_vec();
         write_long(header.len() as i64, &mut out);
         header.iter().flat_map(|(key, value)| [*key, value]).for_each(|text| write_bytes(text.as_bytes(), &mut out));
         out.push(0);
         out.extend(SYNC);
-        if self.count > 0 {
-            write_long(self.count, &mut out);
-            write_bytes(packed, &mut out);
-            out.extend(SYNC);
-        }
+        out.extend(self.packed);
         out
     }
 }
 
-/// Hands on each record, and returns the header. `None` if the file is damaged.
-pub(crate) fn read(file: &[u8], mut take: impl FnMut(Datum) -> Option<()>) -> Option<BTreeMap<&str, &[u8]>> {
-    let input = &mut file.strip_prefix(MAGIC)?;
-    let header = BTreeMap::from_iter(read_items(input, |input| str::from_utf8(read_bytes(input)?).ok().zip(read_bytes(input)))?);
-    let (schema, sync) = (Schema::of(&serde_json::from_slice(header.get("avro.schema")?).ok()?)?, input.split_off(..SYNC.len())?);
-    while !input.is_empty() {
-        let (count, block) = (read_long(input)?, unpack(header.get("avro.codec").copied().unwrap_or(b"null"), read_bytes(input)?)?);
-        let mut rest = Some(block.as_slice()).filter(|block| count <= block.len() as i64)?;
-        (0..count).try_for_each(|_| take(schema.read(&mut rest)?))?;
-        *input = input.strip_prefix(sync).filter(|_| rest.is_empty())?;
+pub(crate) struct Reader<'a> {
+    pub(crate) header: BTreeMap<&'a str, &'a [u8]>,
+    schema: Schema,
+    sync: &'a [u8],
+    blocks: &'a [u8],
+}
+
+impl<'a> Reader<'a> {
+    pub(crate) fn open(file: &'a [u8]) -> Result<Self, Problem> {
+        let mut input = file.strip_prefix(MAGIC).ok_or("is no Avro file")?;
+        let pairs = read_items(&mut input, |input| str::from_utf8(read_bytes(input)?).ok().zip(read_bytes(input)));
+        let (pairs, sync) = pairs.zip(input.split_off(..SYNC.len())).ok_or("has a damaged header")?;
+        let header = BTreeMap::from_iter(pairs);
+        let json = header.get("avro.schema").and_then(|text| serde_json::from_slice(text).ok()).ok_or("has no schema")?;
+        let schema = Schema::of(&json).ok_or("has a field without an id, or with a type that Weir does not know")?;
+        Ok(Self { header, schema, sync, blocks: input })
     }
-    Some(header)
+
+    pub(crate) fn each(&self, mut take: impl FnMut(Datum) -> Result<(), Problem>) -> Result<(), Problem> {
+        const DAMAGED: Problem = "has a damaged block";
+        let codec = self.header.get("avro.codec").copied().unwrap_or(b"null");
+        let mut input = self.blocks;
+        while !input.is_empty() {
+            let (count, packed) = read_long(&mut input).zip(read_bytes(&mut input)).ok_or("ends inside a block")?;
+            let block = unpack(codec, packed).ok_or("has a block that is no valid deflate, snappy or zstd")?;
+            if block.len() >= MAX_BLOCK_BYTES {
+                return Err("has a block of 64 MiB or more");
+            }
+            let mut rest = Some(block.as_slice()).filter(|block| count <= block.len() as i64).ok_or(DAMAGED)?;
+            (0..count).try_for_each(|_| take(self.schema.read(&mut rest).ok_or(DAMAGED)?))?;
+            input = input.strip_prefix(self.sync).filter(|_| rest.is_empty()).ok_or(DAMAGED)?;
+        }
+        Ok(())
+    }
+
+    #[cfg(test)]
+    pub(crate) fn all(file: &[u8]) -> Result<Vec<Datum>, Problem> {
+        let mut all = Vec::new();
+        Reader::open(file)?.each(|record| {
+            all.push(record);
+            Ok(())
+        })?;
+        Ok(all)
+    }
 }
 
 fn unpack(codec: &[u8], mut packed: &[u8]) -> Option<Vec<u8>> {
@@ -253,17 +354,19 @@ mod tests {
 
     #[test]
     fn each_codec_is_read_and_a_file_that_ends_inside_a_block_is_not() {
-        let mut writer = Writer::new(record("r", [optional(1, "a", "long")])).unwrap();
+        let mut writer = Writer::new(&record("r", [optional(1, "a", "long")])).unwrap();
         let records = [Datum::Long(i64::MIN), Datum::Null, Datum::Long(i64::MAX)].map(|value| Datum::Record(vec![(1, value)]));
         records.iter().for_each(|record| writer.add(record).unwrap());
         let snappy = [snap::raw::Encoder::new().compress_vec(&writer.block).unwrap(), vec![0; 4]].concat();
         let zstd = weir_sdk::files::Compression::Zstd.apply(writer.block.clone()).unwrap();
-        let others =
-            [("null", &writer.block), ("snappy", &snappy), ("zstandard", &zstd)].map(|(codec, packed)| writer.wrap(&[], codec, packed));
+        let others = [("null", &writer.block), ("snappy", &snappy), ("zstandard", &zstd)].map(|(codec, packed)| {
+            let mut other = writer.clone();
+            other.end_block(packed);
+            other.wrap(&[], codec)
+        });
         for file in others.into_iter().chain(writer.finish(&[])) {
-            let mut left = records.iter();
-            assert!(read(&file, |record| (left.next() == Some(&record)).then_some(())).is_some() && left.len() == 0);
-            assert_eq!((0..file.len()).filter(|end| read(&file[..*end], |_| Some(())).is_some()).count(), 1, "only the header is a file");
+            assert_eq!(Reader::all(&file).unwrap(), records);
+            assert_eq!((0..file.len()).filter(|end| Reader::all(&file[..*end]).is_ok()).count(), 1, "only the header is a file");
         }
     }
 }

@@ -10,7 +10,7 @@ use weir_sdk::error::refused;
 use weir_sdk::http::{Answer, REPLY_LIMIT};
 use weir_sdk::{Error, ErrorKind};
 
-use crate::login::{Login, hide};
+use crate::session::Session;
 use crate::table::{Properties, text};
 
 /// About 100,000 snapshots. Of a larger table, the sink loads only those that a branch or a tag names.
@@ -21,12 +21,10 @@ pub(crate) struct Catalog {
     server: Server,
     root: String,
     warehouse: Option<String>,
+    prefix: Option<String>,
     namespace: Vec<String>,
     pub(crate) name: String,
-    login: Login,
-    has_logged_in: bool,
-    /// Whether it asks for the store's keys.
-    pub(crate) wants_keys: bool,
+    pub(crate) session: Session,
     /// The answer to `GET /v1/config`.
     pub(crate) settings: Option<Properties>,
 }
@@ -39,33 +37,33 @@ impl fmt::Display for Catalog {
 }
 
 impl Catalog {
-    pub(crate) fn new(url: &str, warehouse: Option<String>, mut namespace: Vec<String>, login: Login) -> Result<Self, Error> {
+    pub(crate) fn new(
+        url: &str,
+        warehouse: Option<String>,
+        prefix: Option<String>,
+        mut namespace: Vec<String>,
+        session: Session,
+    ) -> Result<Self, Error> {
         let (server, root) = Server::parse(url).filter(|(_, root)| !root.contains('?')).ok_or_else(|| refused(NO_URL))?;
         let are_names =
             namespace.len() > 1 && namespace.iter().all(|name| !matches!(&**name, "" | "." | "..") && !name.contains(char::is_control));
         let name =
             namespace.pop().filter(|_| are_names).ok_or_else(|| refused("`table` needs a namespace and a name, such as sales.orders"))?;
-        Ok(Self {
-            server,
-            root: root.to_owned(),
-            warehouse,
-            namespace,
-            name,
-            login,
-            has_logged_in: false,
-            wants_keys: false,
-            settings: None,
-        })
+        if prefix.as_ref().is_some_and(|prefix| !prefix.bytes().all(|byte| byte.is_ascii_graphic() && !b"?#".contains(&byte))) {
+            return Err(refused("`prefix` takes a part of a path, such as catalogs/shop; write a space as %20"));
+        }
+        Ok(Self { server, root: root.to_owned(), warehouse, prefix, namespace, name, session, settings: None })
     }
 
     pub(crate) fn target(&self) -> String {
-        let names: Vec<_> = self.warehouse.iter().chain(&self.namespace).chain([&self.name]).map(|name| encode(name)).collect();
+        let names: Vec<_> =
+            self.prefix.iter().chain(&self.warehouse).chain(&self.namespace).chain([&self.name]).map(|name| encode(name)).collect();
         format!("{}{}/{}", self.server, self.root, names.join("/"))
     }
 
     /// Whether secrets travel unencrypted.
     pub(crate) fn is_exposed(&self) -> bool {
-        !self.server.https && !self.server.is_loopback() && (self.wants_keys || !matches!(self.login, Login::None))
+        !self.server.https && !self.server.is_loopback() && self.session.has_secrets()
     }
 
     /// The whole answer, or `None` if the table is missing.
@@ -118,29 +116,44 @@ impl Catalog {
     }
 
     fn namespaces(&mut self, link: &Link<impl Platform>) -> Result<String, Error> {
+        if self.settings.is_none() {
+            self.settings = Some(self.ask_settings(link)?);
+        }
+        // Catalogs encode their prefix, but for Nessie's bar.
+        let prefix: String =
+            self.setting("prefix").iter().map(|prefix| format!("/{}", prefix.trim_matches('/').replace('|', "%7C"))).collect();
+        Ok(format!("{}/v1{prefix}/namespaces", self.url()))
+    }
+
+    /// The sink's keys go before the catalog's defaults, and its overrides before both.
+    fn ask_settings(&mut self, link: &Link<impl Platform>) -> Result<Properties, Error> {
         #[derive(Deserialize)]
         struct Settings {
             defaults: Option<Properties>,
             overrides: Option<Properties>,
         }
-        let own = format!("{}{}", self.server, self.root);
-        if self.settings.is_none() {
-            let query: String = self.warehouse.iter().map(|name| format!("?warehouse={}", encode(name))).collect();
-            let answer =
-                self.ask(link, "find the catalog of", &format!("{own}/v1/config{query}"), None).map_err(|error| match &*error.code {
-                    "400" | "404" | "" if !error.message.contains("grant") => {
-                        error.with_advice("check `warehouse`, and `catalog`, which ends before `/v1`")
-                    }
-                    _ => error,
-                })?;
-            let Settings { defaults, overrides } = serde_json::from_slice(&answer.body).map_err(|_| self.strange())?;
-            self.settings =
-                Some(defaults.into_iter().flatten().filter(|(key, _)| key != "uri").chain(overrides.into_iter().flatten()).collect());
-        }
-        // Catalogs encode their prefix, but for Nessie's bar.
-        let prefix: String =
-            self.setting("prefix").iter().map(|prefix| format!("/{}", prefix.trim_matches('/').replace('|', "%7C"))).collect();
-        Ok(format!("{}/v1{prefix}/namespaces", self.setting("uri").unwrap_or(&own).trim_end_matches('/')))
+        let query: String = self.warehouse.iter().map(|name| format!("?warehouse={}", encode(name))).collect();
+        let url = format!("{}/v1/config{query}", self.url());
+        let answer = self.ask(link, "find the catalog of", &url, None).map_err(|error| match (&*error.code, error.kind) {
+            ("400" | "404", _) | ("", ErrorKind::Unavailable) => {
+                error.with_advice("check `warehouse`, and `catalog`, which ends before `/v1`")
+            }
+            _ => error,
+        })?;
+        let Settings { defaults, overrides } = serde_json::from_slice(&answer.body).map_err(|_| self.strange())?;
+        let mut settings = defaults.unwrap_or_default();
+        let overrides = overrides.unwrap_or_default();
+        self.session.take_headers(&settings, false);
+        self.session.take_headers(&overrides, true);
+        settings.remove("uri");
+        settings.extend(self.prefix.clone().map(|prefix| ("prefix".to_owned(), prefix.into())));
+        settings.extend(overrides);
+        Ok(settings)
+    }
+
+    /// Without `/v1`.
+    pub(crate) fn url(&self) -> String {
+        self.setting("uri").map_or_else(|| format!("{}{}", self.server, self.root), |uri| uri.trim_end_matches('/').to_owned())
     }
 
     fn setting(&self, key: &str) -> Option<&str> {
@@ -152,45 +165,10 @@ impl Catalog {
     }
 
     /// The code of an error is its status. `verb` continues "cannot ".
-    fn ask(&mut self, link: &Link<impl Platform>, verb: &str, url: &str, body: Option<&Value>) -> Result<Answer, Error> {
+    pub(crate) fn ask(&mut self, link: &Link<impl Platform>, verb: &str, url: &str, body: Option<&Value>) -> Result<Answer, Error> {
         let (server, path) = Server::parse(url).ok_or_else(|| self.strange())?;
         let (method, limit) = if body.is_some() { (Method::Post, REPLY_LIMIT) } else { (Method::Get, TABLE_BYTES) };
-        let mut plain = Request::new(method, &server, path.to_owned(), body.map(Value::to_string).unwrap_or_default().into());
-        plain.add("accept", "application/json");
-        plain.add("content-type", "application/json");
-        if self.wants_keys {
-            plain.add("x-iceberg-access-delegation", "vended-credentials");
-        }
-        let (doing, mut has_renewed) = (format!("cannot {verb} {self}"), false);
-        loop {
-            let mut request = plain.clone();
-            let answer = self.login.authorize(link, &mut request).and_then(|()| link.send(&request, limit));
-            let answer = answer.map_err(|error| error.with_code("").while_doing(&doing))?;
-            match answer.status {
-                200 => {
-                    self.has_logged_in = true;
-                    return Ok(answer);
-                }
-                401 | 403 | 419 if !has_renewed && self.login.renew() => has_renewed = true,
-                _ => return Err(refusal(&request, &answer, has_renewed && self.has_logged_in).while_doing(&doing)),
-            }
-        }
+        let request = Request::new(method, &server, path.to_owned(), body.map(Value::to_string).unwrap_or_default().into());
+        self.session.send(link, &request, limit).map_err(|error| error.while_doing(&format!("cannot {verb} {self}")))
     }
-}
-
-/// `may_be_late`: the login has worked, and a newer token may still come.
-fn refusal(request: &Request, answer @ Answer { status, .. }: &Answer, may_be_late: bool) -> Error {
-    let body: Option<Value> = serde_json::from_slice(&answer.body).ok();
-    let said = ["/error/message", "/message", "/Message"].iter().find_map(|place| body.as_ref()?.pointer(place)?.as_str());
-    let (kind, advice) = match status {
-        401 | 419 => (if may_be_late { ErrorKind::Unavailable } else { ErrorKind::Refused }, "; check `login`"),
-        403 => (ErrorKind::Refused, "; check `login`, and give it that right"),
-        300..=399 => (ErrorKind::Refused, "; Weir follows no redirect, so check `catalog`"),
-        ..300 | 404 | 408 | 409 | 429 | 500.. => (ErrorKind::Unavailable, ""),
-        _ => (ErrorKind::Refused, ""),
-    };
-    let words: String = said.iter().map(|words| format!(" ({:.300})", hide(words.replace(char::is_control, " "), request))).collect();
-    let error = Error::new(kind, format!("{} answers {status}{words}{advice}", request.server.address()));
-    // A proxy gives 404 while the server behind it is away.
-    if *status == 404 && body.is_none() { error } else { error.with_code(status) }
 }

@@ -14,11 +14,13 @@ use weir_sdk::{Error, Input, Profile, Setup};
 
 use crate::catalog::Catalog;
 use crate::login::{Login, RawLogin};
+use crate::session::Session;
 use crate::store::Store;
+use crate::table::Table;
 use crate::transform::Transform;
 
-/// Iceberg's own default.
-const FILE_BYTES: u64 = 512 << 20;
+/// A commit must find them all within its call.
+const MAX_FILES: usize = 50_000;
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -28,7 +30,7 @@ const FILE_BYTES: u64 = 512 << 20;
     "files": ["/login/token_file", "/credentials/file", "/credentials/token_file"],
 }))]
 #[schemars(extend("x-weir-first-config" = { "catalog": "http://localhost:8181", "table": "shop.NAME", "endpoint": "http://localhost:9000" }))]
-#[schemars(extend("x-weir-adds" = { "what": "snapshots", "most_a_day": 1000 }))]
+#[schemars(extend("x-weir-adds" = { "what": "snapshots", "most_a_day": 1000, "joins_lanes": true }))]
 pub(crate) struct Raw {
     /// The URL of the REST catalog, without `/v1`.
     #[schemars(extend("examples" = ["https://catalog.example:8181/api/catalog"]))]
@@ -37,6 +39,11 @@ pub(crate) struct Raw {
     warehouse: Option<String>,
     /// The login at the catalog: a token, OAuth2's client credentials, or a signature of AWS.
     login: Option<RawLogin>,
+    /// More headers for each request to the catalog.
+    #[schemars(extend("examples" = [{ "Polaris-Realm": "shop" }]))]
+    headers: Option<BTreeMap<String, String>>,
+    /// The part of the catalog's paths behind `/v1`, if the catalog does not name it.
+    prefix: Option<String>,
     /// `namespace.table`, or a list of these names if one has a dot.
     #[schemars(extend("examples" = ["sales.orders"]))]
     table: Name,
@@ -60,7 +67,7 @@ pub(crate) struct Raw {
     bucket_in_host: Option<bool>,
     /// The keys for the store and for `login.aws`. Without them, the sink asks the catalog for keys.
     credentials: Option<Credentials>,
-    /// The server-side encryption to ask for. Without this key, the bucket's default applies.
+    /// The server-side encryption to ask for. Without this key, the catalog's setting or the bucket's default applies.
     encryption: Option<Encryption>,
     /// The id or ARN of a KMS key, for `encryption: aws:kms` or `aws:kms:dsse`.
     kms_key: Option<String>,
@@ -91,7 +98,7 @@ fn only_keys_of_tables(schema: &mut schemars::Schema) {
     }
     for (key, text) in [
         ("columns", "The name and the type of columns to create or add. By default, the records' types serve."),
-        ("roll_bytes", "Start a new file when a file has reached this many bytes. The default is 512 MiB."),
+        ("roll_bytes", "Start a new file when a file has reached this many bytes. By default, the table's property says so."),
         ("time_unit", "The unit of a number in a column for times, counted from 1970. Without it, such a column takes no number."),
         ("time_zone", "The time zone of text that has no offset, in a `timestamptz` column. The default is UTC."),
     ] {
@@ -122,18 +129,18 @@ impl Raw {
         };
         let url = self.catalog.trim_end_matches('/');
         let login = Login::new(self.login.unwrap_or_default(), url, self.credentials.as_ref().zip(self.region.as_deref()))?;
-        let catalog = Catalog::new(url, self.warehouse, levels, login)?;
+        let session = Session::new(login, self.headers.unwrap_or_default())?;
+        let catalog = Catalog::new(url, self.warehouse, self.prefix, levels, session)?;
         let Self { region, endpoint, bucket_in_host, encryption, kms_key, .. } = self;
         let (url, credentials) = Default::default();
         let keys =
             weir_s3::Config { url, credentials, region, endpoint, bucket_in_host, encryption, kms_key, acl: None, expected_owner: None };
-        let (mut files, declared) = self.files.check_for_table()?;
-        files.roll_bytes = Some(files.roll_bytes.unwrap_or(FILE_BYTES).min(Limits::DEFAULT.file_bytes));
+        let (files, declared) = self.files.check_for_table()?;
         let declared = Some(declared).filter(|declared| declared.id() != 0);
         let config = Config {
             input: setup.input.clone(),
             files,
-            limits: Limits { buffer_bytes: self.buffer_bytes.unwrap_or(Limits::DEFAULT.buffer_bytes), ..Limits::DEFAULT },
+            limits: Limits { buffer_bytes: self.buffer_bytes.unwrap_or(Limits::DEFAULT.buffer_bytes), files: MAX_FILES, ..Limits::DEFAULT },
             create: self.create.unwrap_or(declared.is_some()),
             add_columns: self.add_columns.unwrap_or(declared.is_some()),
             declared,
@@ -154,6 +161,13 @@ impl Raw {
 }
 
 impl Config {
+    /// `roll_bytes` goes before the table's own size of files.
+    pub(crate) fn files_of(&self, Table { options, .. }: &Table) -> Result<Settings, Error> {
+        let mut files = self.files.with_codec(options.codec)?;
+        files.roll_bytes = Some(files.roll_bytes.unwrap_or(options.file_bytes).min(self.limits.file_bytes));
+        Ok(files)
+    }
+
     /// The types of the records that come next.
     pub(crate) fn expected(&self) -> Schema {
         self.declared.clone().unwrap_or_else(weir_sdk::schema::expected)

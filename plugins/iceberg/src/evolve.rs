@@ -67,6 +67,7 @@ fn create(lake: &mut Lake<impl Platform>, config: &Config, plan: &Plan, types: &
     // A mistake in the config must not leave a table behind.
     config.files.check_fields(&config.input, &fields, weir_sdk::Role::Writer)?;
     properties.entry("format-version".into()).or_insert_with(|| "2".into());
+    properties.entry("write.metadata.delete-after-commit.enabled".into()).or_insert_with(|| "true".into());
     let spec = json!({ "spec-id": 0, "fields": Partitioning::declare(&config.partition_by, &fields)?.spec.fields });
     let request = json!({
         "name": lake.catalog.name, "location": config.location, "schema": plan.schema, "partition-spec": spec, "properties": properties,

@@ -20,7 +20,7 @@ pub(crate) struct Handle {
     pub(crate) ranges: Option<Vec<Range>>,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Range {
     pub(crate) has_null: bool,
     /// `None` tells readers that all values are null.

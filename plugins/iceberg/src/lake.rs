@@ -9,7 +9,8 @@ use weir_sdk::error::{broken, unavailable};
 use weir_sdk::{Error, ErrorKind};
 
 use crate::catalog::Catalog;
-use crate::store::{Store, Vended, split};
+use crate::session::{Delegation, hide};
+use crate::store::{Access, Store, Vended, split};
 use crate::table::{Loaded, Table};
 
 const FIRST_PAUSE_MS: u64 = 50;
@@ -30,8 +31,14 @@ impl<P: Platform> Lake<P> {
         // The parser's words could quote a key.
         let loaded: Loaded<'_> =
             str::from_utf8(&body).ok().and_then(|text| serde_json::from_str(text).ok()).ok_or_else(|| self.catalog.strange())?;
+        self.catalog.session.take_table_config(&loaded.config.clone().unwrap_or_default());
         let general = self.catalog.settings.clone().into_iter().chain(loaded.config).map(|config| Vended { prefix: String::new(), config });
         self.store.take(general.chain(loaded.storage_credentials.into_iter().flatten()).collect(), self.wall_ms());
+        // Signatures cost a request each, so the sink asks for them only if it gets no keys.
+        if self.catalog.session.delegation == Some(Delegation::Keys) && !self.store.has_access() {
+            self.catalog.session.delegation = Some(Delegation::Signatures);
+            return self.find(labels).map_err(|error| error.while_doing("without `credentials`, and without keys from the catalog"));
+        }
         Table::new(loaded.metadata, &self.marks_key, labels)
             .map(Some)
             .map_err(|error| error.while_doing(&format!("cannot use {}", self.catalog)))
@@ -54,7 +61,7 @@ impl<P: Platform> Lake<P> {
             match step(self)? {
                 Some(done) => return Ok(done),
                 None if self.link.left_ms() > reserve_ms => self.link.pause(Duration::from_millis(1 + self.random()? % longest_ms)),
-                None => return Err(unavailable(format!("other writers keep changing {}; use fewer lanes or longer epochs", self.catalog))),
+                None => return Err(unavailable(format!("other writers keep changing {}; let them commit less often", self.catalog))),
             }
             longest_ms = LONGEST_PAUSE_MS.min(2 * longest_ms);
         }
@@ -65,7 +72,7 @@ impl<P: Platform> Lake<P> {
         let Some((first, _)) = items.first() else { return Ok(Vec::new()) };
         let send = |lake: &mut Self| {
             let calls = items.iter().map(|(location, item)| Ok(call(split(location)?.1, item))).collect::<Result<Vec<_>, Error>>()?;
-            Requests::all(lake.store.client(first)?, &lake.link, calls.into_iter(), |answer| answer)
+            lake.send(first, calls)
         };
         if self.store.is_due(self.wall_ms()) {
             // If that fails, the old keys may still serve.
@@ -78,6 +85,34 @@ impl<P: Platform> Lake<P> {
                 send(self).map_err(|error| error.while_doing("with the keys that the catalog gives out"))
             }
             answers => answers,
+        }
+    }
+
+    fn send<T>(&mut self, location: &str, calls: Vec<Call<T>>) -> Result<Vec<T>, Error> {
+        let Self { link, catalog, store, .. } = self;
+        let Access { client, signer } = store.access(location)?;
+        let Some(signer) = signer else { return Requests::all(client, link, calls.into_iter(), |answer| answer) };
+        let mut last = None;
+        let mut sign =
+            |call: &mut Call<T>| signer.sign(catalog, link, client.unsigned(link, call)?).inspect(|signed| last = Some(signed.clone()));
+        let answers = Requests::all_signed_by(client, link, calls.into_iter(), |answer| answer, &mut sign);
+        // The client does not know the signer's token, which the store may quote.
+        answers
+            .map_err(|error| Error { message: last.iter().fold(error.message, |words, request| hide(words, request, |_| false)), ..error })
+    }
+
+    /// The locations that begin with a prefix.
+    pub(crate) fn list(&mut self, prefix: &str) -> Result<Vec<String>, Error> {
+        let bucket = prefix.strip_suffix(split(prefix)?.1).unwrap_or_default();
+        let mut all = Vec::new();
+        let mut token = None;
+        loop {
+            let page = self.one(prefix, |key| Call::list(key, token.as_deref()).once())?;
+            all.extend(page.names.iter().map(|name| format!("{bucket}{name}")));
+            if page.next.is_none() || page.next == token {
+                return Ok(all);
+            }
+            token = page.next;
         }
     }
 

@@ -1,24 +1,35 @@
-//! Weir's sink for Apache Iceberg. A transaction is some Parquet files and their manifest, and a commit is one snapshot.
+//! Weir's sink for Apache Iceberg. A transaction is some Parquet files and their manifest, and an epoch is one snapshot.
 //! Design note 37 has the protocol.
 //!
-//! Modules in reading order: `sink` has the calls of the contract. A `transaction` writes files with the table's `schema`
-//! and `partition` spec, `uploads` sends them, and `manifest` lists them in `avro`. `settle` commits and aborts by the
-//! `marks`, each time with a `snapshot`. `evolve` creates the table and adds columns. A `lake` joins the `catalog`, with its
-//! `login` and its `table`, and the `store`.
+//! Modules in reading order:
+//!
+//! * `sink` has the calls of the contract.
+//! * A `transaction` writes files by the table's `schema`, `partition` spec and `options`. `uploads` sends them, and its
+//!   `manifest` has their `entries`, in `avro`. `evolve` creates the table and adds columns.
+//! * `settle` commits and aborts by the `marks`, and checks what was `confirmed`. Each `snapshot` has a `list` of manifests,
+//!   which `merge` keeps short.
+//! * A `lake` joins the `catalog`, with its `session`, `login` and `table`, and the `store`, with its `signer`.
 
 mod avro;
 mod catalog;
 mod config;
+mod confirmed;
+mod entries;
 mod evolve;
 mod handle;
 mod lake;
+mod list;
 mod login;
 mod manifest;
 mod marks;
+mod merge;
+mod options;
 mod partition;
 mod probe;
 mod schema;
+mod session;
 mod settle;
+mod signer;
 mod sink;
 mod snapshot;
 mod store;
@@ -28,6 +39,7 @@ mod tests;
 mod transaction;
 mod transform;
 mod uploads;
+mod warnings;
 
 use weir_sdk::http::WasiClient;
 use weir_sdk::{About, Error, Guarantee, Plugin, Profile, Setup};

@@ -44,7 +44,10 @@ pub(crate) enum Login {
     None,
     Token(String),
     File(PathBuf),
-    Client(Box<oauth::Login>),
+    Client {
+        client: Box<oauth::Login>,
+        is_at_catalog: bool,
+    },
     /// With the service's name.
     Aws(Box<Signer>, String),
 }
@@ -65,7 +68,8 @@ impl Login {
                 let scope = Some(raw.scope.unwrap_or_else(|| "catalog".into())).filter(|scope| !scope.is_empty());
                 let fields = weir_oauth::usual_fields(scope.as_deref(), raw.audience.as_deref());
                 let url = raw.token_url.unwrap_or_else(|| format!("{catalog}/v1/oauth/tokens"));
-                Self::Client(oauth::Login::new("login", &url, Client { id, secret, fields, first_in: Place::Body })?.into())
+                let client = oauth::Login::new("login", &url, Client { id, secret, fields, first_in: Place::Body })?.into();
+                Self::Client { client, is_at_catalog: url.starts_with(&format!("{catalog}/")) }
             }
             _ => return Err(refused(FORMS)),
         })
@@ -76,7 +80,7 @@ impl Login {
             Self::None => return Ok(()),
             Self::Aws(signer, service) => return signer.sign(link, service, request).map_err(from_s3),
             Self::Token(token) => token.clone(),
-            Self::Client(client) => client.token(Limits { connect_ms: TOKEN_MS, total_ms: link.left_ms().clamp(1, TOKEN_MS) })?,
+            Self::Client { client, .. } => client.token(Limits { connect_ms: TOKEN_MS, total_ms: link.left_ms().clamp(1, TOKEN_MS) })?,
             Self::File(path) => {
                 let unreadable = |error: std::io::Error| {
                     refused(format!("cannot read `login.token_file`: {}; check it, and `grant.folders`", error.kind()))
@@ -93,7 +97,7 @@ impl Login {
         match self {
             Self::None | Self::Token(_) => return false,
             Self::File(_) => {}
-            Self::Client(client) => client.token = None,
+            Self::Client { client, .. } => client.token = None,
             Self::Aws(signer, _) => signer.doubt(),
         }
         true
@@ -106,12 +110,4 @@ fn checked(text: &str, key: &str) -> Result<String, Error> {
         return Err(refused(format!("`login.{key}` must hold one token, without `Bearer`")));
     }
     Ok(token.to_owned())
-}
-
-/// The words of an answer without the secrets of its request.
-pub(crate) fn hide(words: String, request: &Request) -> String {
-    let values = request.headers.iter().filter(|(name, _)| name == "authorization" || name == "x-amz-security-token");
-    let secrets = values.map(|(_, value)| value.trim_start_matches("Bearer "));
-    let pieces = secrets.flat_map(|secret| [secret].into_iter().chain(secret.split(['.', '/', '+', '=']).filter(|piece| piece.len() > 7)));
-    pieces.fold(words, |words, piece| words.replace(piece, "***"))
 }

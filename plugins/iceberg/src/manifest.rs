@@ -1,27 +1,24 @@
 //! A transaction's manifest. Its snapshot id and sequence numbers are null, so every try of a commit can use it.
-//! The numbers are the field ids of "Manifests" in Iceberg's specification.
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use weir_sdk::files::table::{Content, Field, Statistics, Summary};
-use weir_sdk::schema::{Clock, Type};
+use weir_sdk::schema::Type;
 use weir_sdk::table::labels::hash;
 
-use crate::avro::{self, Datum, field, optional, record};
-use crate::handle::{Handle, Range};
+use crate::avro::{Datum, Problem, Reader};
+use crate::entries::{self, ADDED, Entries, id};
+use crate::handle::Handle;
+use crate::list::New;
 use crate::marks::Birth;
-use crate::partition::{self, Part, Partitioning};
+use crate::options::{Metrics, Options};
+use crate::partition::{self, Partitioning};
 use crate::schema;
 use crate::table::Table;
-use crate::transform::{Scalar, big_endian, fewest_bytes, least};
+use crate::transform::Scalar;
 
 const BIRTH: &str = "weir.birth";
-const ADDED: i64 = 1;
-/// Only the first columns have statistics, as by Iceberg's own default.
-const DESCRIBED_COLUMNS: usize = 100;
-/// Longer partition values would fill the handle, and every later list.
-const RANGE_BYTES: usize = 256;
 
 /// Some stores take only the usual forms of names.
 pub(crate) fn location(table: &Table, label: &str) -> String {
@@ -35,145 +32,76 @@ pub(crate) fn uuid(text: &str) -> String {
 }
 
 /// The birth, and the location of each file.
-pub(crate) fn read(file: &[u8]) -> Option<(Birth, Vec<String>)> {
+pub(crate) fn read(file: &[u8]) -> Result<(Birth, Vec<String>), Problem> {
+    let reader = Reader::open(file)?;
+    let birth = reader.header.get(BIRTH).and_then(|text| serde_json::from_slice(text).ok()).ok_or("is not one of Weir")?;
     let mut files = Vec::new();
-    let header = avro::read(file, |entry| entry.get(2).get(100).text().map(|location| files.push(location.to_owned())))?;
-    Some((serde_json::from_slice(header.get(BIRTH)?).ok()?, files))
+    reader.each(|entry| {
+        files.push(entry.get(id::FILE).get(id::PATH).text().ok_or("has an entry without a path")?.to_owned());
+        Ok(())
+    })?;
+    Ok((birth, files))
 }
 
-/// One that grows. `None` from its methods is a bug.
+/// One that grows. An error of its methods is a bug.
 pub(crate) struct Manifest {
-    pub(crate) partitioning: Partitioning,
-    /// Those of the open files, by their ids.
-    kinds: BTreeMap<i32, Type>,
-    entries: avro::Writer,
-    partitions: Vec<Vec<Option<Scalar>>>,
-    rows: u64,
+    pub(crate) entries: Entries,
+    /// The columns of the open files that get statistics, by their ids.
+    described: BTreeMap<i32, (Type, Metrics)>,
     bytes: u64,
 }
 
 impl Manifest {
-    pub(crate) fn new(partitioning: Partitioning) -> Option<Self> {
-        let entries = avro::Writer::new(entry_schema(&partitioning.parts))?;
-        Some(Self { partitioning, kinds: BTreeMap::new(), entries, partitions: Vec::new(), rows: 0, bytes: 0 })
+    pub(crate) fn new(table: &Table, partitioning: Partitioning) -> Result<Self, Problem> {
+        Ok(Self { entries: Entries::new(table, partitioning)?, described: BTreeMap::new(), bytes: 0 })
     }
 
     /// For the files that are added next.
-    pub(crate) fn set_fields(&mut self, fields: &[Field]) {
-        let kind = |(_, field): (String, &Field)| {
-            if let Content::Single(kind, _) = &field.content { Some((field.id?, kind.clone())) } else { None }
-        };
-        self.kinds = schema::paths(fields).into_iter().filter_map(kind).take(DESCRIBED_COLUMNS).collect();
+    pub(crate) fn set_fields(&mut self, fields: &[Field], options: &Options) {
+        let singles = schema::paths(fields).into_iter().filter_map(|(path, field)| match &field.content {
+            Content::Single(kind, _) => Some((field.id?, kind.clone(), path)),
+            _ => None,
+        });
+        self.described = singles.enumerate().map(|(place, (id, kind, path))| (id, (kind, options.metrics(place, &path)))).collect();
+        self.described.retain(|_, (_, metrics)| *metrics != Metrics::None);
     }
 
-    pub(crate) fn add(&mut self, location: &str, stem: &str, bytes: u64, Summary { rows, columns }: &Summary) -> Option<()> {
-        let by_column = |key: i32, value: &dyn Fn(&Statistics, &Type) -> Option<Datum>| {
-            let pair = |column: &Statistics| {
-                let (id, kind) = self.kinds.get_key_value(&column.id()?)?;
-                Some(Datum::Record(vec![(key, Datum::Long((*id).into())), (key + 1, value(column, kind)?)]))
-            };
-            Datum::List(columns.iter().filter_map(pair).collect())
+    pub(crate) fn add(&mut self, location: &str, stem: &str, bytes: u64, Summary { rows, columns }: &Summary) -> Result<(), Problem> {
+        let described: Vec<_> = columns.iter().filter_map(|column| Some((column, self.described.get_key_value(&column.id()?)?))).collect();
+        let by_column = |[map, key, value]: [i32; 3], of: &dyn Fn(&Statistics, &Type, Metrics) -> Option<Datum>| {
+            let pairs = described.iter().filter_map(|&(column, (&id, (kind, metrics)))| {
+                Some(Datum::Record(vec![(key, Datum::Long(id.into())), (value, of(column, kind, *metrics)?)]))
+            });
+            (map, Datum::List(pairs.collect()))
         };
-        let bounds = |key, side: usize| {
-            by_column(key, &|column, kind| Some(Datum::Bytes(Scalar::read(kind, column.bounds()?.get(side)?).serialized(kind))))
+        let bounds = |ids, side: usize| {
+            by_column(ids, &|column, kind, metrics| {
+                let Metrics::Bounds(length) = metrics else { return None };
+                Some(Datum::Bytes(Scalar::read(kind, column.bounds_within(length)?.get(side)?).serialized(kind)))
+            })
         };
-        let values = partition::values(stem);
-        let partition =
-            self.partitioning.parts.iter().zip(&values).map(|(part, value)| (part.field.field_id, datum(&part.result, value.clone())));
+        let values = self.entries.partitioning.parts.iter().zip(partition::values(stem));
+        let partition = values.map(|(part, value)| (part.field.field_id, entries::datum(&part.result, value)));
         let file = vec![
-            (134, Datum::Long(0)),
-            (100, Datum::Bytes(location.into())),
-            (101, Datum::Bytes("PARQUET".into())),
-            (102, Datum::Record(partition.collect())),
-            (103, Datum::count(*rows)),
-            (104, Datum::count(bytes)),
-            (109, by_column(119, &|_, _| Some(Datum::count(*rows)))),
-            (110, by_column(121, &|column, _| Some(Datum::count(column.nulls)))),
-            (137, by_column(138, &|column, _| column.nans.map(Datum::count))),
-            (125, bounds(126, 0)),
-            (128, bounds(129, 1)),
+            (id::CONTENT, Datum::Long(0)),
+            (id::PATH, Datum::Bytes(location.into())),
+            (id::FORMAT, Datum::Bytes("PARQUET".into())),
+            (id::PARTITION, Datum::Record(partition.collect())),
+            (id::ROWS, Datum::count(*rows)),
+            (id::BYTES, Datum::count(bytes)),
+            by_column(id::VALUES, &|_, _, _| Some(Datum::count(*rows))),
+            by_column(id::NULLS, &|column, _, _| Some(Datum::count(column.nulls))),
+            by_column(id::NANS, &|column, _, _| column.nans.map(Datum::count)),
+            bounds(id::LOWER, 0),
+            bounds(id::UPPER, 1),
         ];
-        (self.rows, self.bytes) = (self.rows + rows, self.bytes + bytes);
-        self.partitions.push(values);
-        self.entries.add(&Datum::Record(vec![(0, Datum::Long(ADDED)), (2, Datum::Record(file))]))
+        self.bytes += bytes;
+        self.entries.add(&Datum::Record(vec![(id::STATUS, Datum::Long(ADDED)), (id::FILE, Datum::Record(file))]))
     }
 
-    pub(crate) fn finish(self, table: &Table, label: String, birth: Birth) -> Option<(Vec<u8>, Handle)> {
-        let ranges = self.partitioning.parts.iter().enumerate().map(|(index, part)| self.range(index, &part.result)).collect();
-        let Self { partitioning: Partitioning { spec, .. }, entries, rows, bytes, .. } = self;
-        let file = entries.finish(&[
-            ("schema", table.schema.to_string()),
-            ("schema-id", table.schema_id.to_string()),
-            ("partition-spec", spec.fields.to_string()),
-            ("partition-spec-id", spec.id.to_string()),
-            ("format-version", table.version.to_string()),
-            ("content", "data".into()),
-            (BIRTH, json!(birth).to_string()),
-        ])?;
-        let (manifest, length, files) = (location(table, &label), file.len() as u64, self.partitions.len() as u64);
-        Some((file, Handle { label, birth, manifest, length, spec: spec.id, files, rows, bytes, ranges }))
+    pub(crate) fn finish(self, table: &Table, label: String, birth: Birth) -> Result<(Vec<u8>, Handle), Problem> {
+        let (file, listed) = self.entries.finish(table, location(table, &label), &[(BIRTH, json!(birth).to_string())])?;
+        let New { path, length, spec, files, rows, ranges, .. } = listed;
+        Ok((file, Handle { label, birth, manifest: path, length, spec, files, rows, bytes: self.bytes, ranges }))
     }
-
-    /// `None` if readers could disagree about it.
-    fn range(&self, index: usize, kind: &Type) -> Option<Range> {
-        let values = self.partitions.iter().filter_map(|all| all.get(index)?.as_ref());
-        let bounds = values.clone().min().zip(values.clone().max()).map(|(least, most)| (least.serialized(kind), most.serialized(kind)));
-        let is_short = bounds.iter().all(|(least, most)| least.len() + most.len() <= RANGE_BYTES);
-        (is_short && !matches!(kind, Type::Float | Type::Double | Type::Uuid))
-            .then(|| Range { has_null: values.count() < self.partitions.len(), bounds })
-    }
-}
-
-fn datum(kind: &Type, value: Option<Scalar>) -> Datum {
-    match (value, kind) {
-        (None, _) => Datum::Null,
-        (Some(Scalar::Number(units)), Type::Decimal(..)) => Datum::Bytes(big_endian(units, fewest_bytes(least(kind)))),
-        (Some(Scalar::Number(number)), _) => Datum::Long(number as i64),
-        (Some(Scalar::Bytes(bytes)), _) => Datum::Bytes(bytes),
-    }
-}
-
-fn entry_schema(parts: &[Part]) -> Value {
-    let by_column = |id, name, key: i32, kind: &str| {
-        let pair = record(&format!("k{key}_v{}", key + 1), [field(key, "key", "int"), field(key + 1, "value", kind)]);
-        optional(id, name, json!({ "type": "array", "logicalType": "map", "items": pair }))
-    };
-    let file = [
-        field(134, "content", "int"),
-        field(100, "file_path", "string"),
-        field(101, "file_format", "string"),
-        field(102, "partition", record("r102", parts.iter().map(partition_field))),
-        field(103, "record_count", "long"),
-        field(104, "file_size_in_bytes", "long"),
-        by_column(109, "value_counts", 119, "long"),
-        by_column(110, "null_value_counts", 121, "long"),
-        by_column(137, "nan_value_counts", 138, "long"),
-        by_column(125, "lower_bounds", 126, "bytes"),
-        by_column(128, "upper_bounds", 129, "bytes"),
-    ];
-    let inherited = [(1, "snapshot_id"), (3, "sequence_number"), (4, "file_sequence_number")].map(|(id, name)| optional(id, name, "long"));
-    record("manifest_entry", [field(0, "status", "int")].into_iter().chain(inherited).chain([field(2, "data_file", record("r2", file))]))
-}
-
-fn partition_field(Part { field, result, length, .. }: &Part) -> Value {
-    let name = format!("fixed_{}", field.field_id);
-    let kind = match result {
-        Type::Decimal(precision, scale) => {
-            let size = fewest_bytes(least(result));
-            json!({ "type": "fixed", "name": name, "size": size, "logicalType": "decimal", "precision": precision, "scale": scale })
-        }
-        Type::Uuid => json!({ "type": "fixed", "name": name, "size": 16, "logicalType": "uuid" }),
-        Type::Bytes if length.is_some() => json!({ "type": "fixed", "name": name, "size": length }),
-        Type::Time(Clock::Date, _) => json!({ "type": "int", "logicalType": "date" }),
-        Type::Time(Clock::TimeOfDay, _) => json!({ "type": "long", "logicalType": "time-micros" }),
-        Type::Time(clock, _) => json!({ "type": "long", "logicalType": "timestamp-micros", "adjust-to-utc": *clock == Clock::Utc }),
-        same_name => same_name.to_string().into(),
-    };
-    // Avro takes only letters, digits and `_` in a name.
-    let spell = |(at, letter): (usize, char)| match letter {
-        '0'..='9' if at == 0 => format!("_{letter}"),
-        _ if letter.is_ascii_alphanumeric() || letter == '_' => letter.to_string(),
-        _ => format!("_x{:X}", u32::from(letter)),
-    };
-    optional(field.field_id, &field.name.char_indices().map(spell).collect::<String>(), kind)
 }

@@ -22,8 +22,22 @@ pub(crate) struct Marks {
     pub(crate) id: String,
     /// The sequence number of the newest mark that was dropped.
     floor: i64,
-    /// The hash of a label, its epoch, its sequence number and its outcome.
-    marks: VecDeque<(String, u64, i64, Outcome)>,
+    marks: VecDeque<Mark>,
+}
+
+/// Its JSON is an array, in this order.
+#[derive(Clone, Deserialize)]
+struct Mark {
+    label_hash: String,
+    epoch: u64,
+    sequence: i64,
+    outcome: Outcome,
+}
+
+impl Serialize for Mark {
+    fn serialize<S: serde::Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
+        (&self.label_hash, self.epoch, self.sequence, self.outcome).serialize(out)
+    }
 }
 
 /// The table at a transaction's `begin`.
@@ -46,7 +60,7 @@ impl Marks {
 
     pub(crate) fn outcome(&self, label: &str) -> Option<Outcome> {
         let wanted = short(label);
-        self.marks.iter().find(|(own, ..)| *own == wanted).map(|(.., outcome)| *outcome)
+        self.marks.iter().find(|mark| mark.label_hash == wanted).map(|mark| mark.outcome)
     }
 
     pub(crate) fn reach_back_to(&self, birth: &Birth) -> bool {
@@ -55,9 +69,9 @@ impl Marks {
 
     /// Epochs only decide what is dropped. They need not rise.
     pub(crate) fn add(&mut self, label: &str, epoch: u64, sequence: i64, outcome: Outcome) {
-        self.marks.push_back((short(label), epoch, sequence, outcome));
-        while self.marks.len() > MAX_MARKS || BTreeSet::from_iter(self.marks.iter().map(|(_, epoch, ..)| epoch)).len() > EPOCHS_KEPT {
-            self.floor = self.marks.pop_front().map_or(0, |(_, _, sequence, _)| sequence).max(self.floor);
+        self.marks.push_back(Mark { label_hash: short(label), epoch, sequence, outcome });
+        while self.marks.len() > MAX_MARKS || BTreeSet::from_iter(self.marks.iter().map(|mark| mark.epoch)).len() > EPOCHS_KEPT {
+            self.floor = self.marks.pop_front().map_or(0, |mark| mark.sequence).max(self.floor);
         }
     }
 }

@@ -11,7 +11,7 @@ use crate::evolve::Plan;
 use crate::lake::Lake;
 use crate::partition::Partitioning;
 use crate::table::Table;
-use crate::{manifest, schema, snapshot};
+use crate::{manifest, schema, warnings};
 
 /// No label has a dot.
 const NO_LABEL: &str = "probe.absent";
@@ -41,6 +41,7 @@ pub(crate) fn run(lake: &mut Lake<impl Platform>, config: &Config, role: Role, h
         weir_sdk::schema::plan(&format!("{verb} {} ({})", lake.catalog, growth.added.join(", ")));
     }
     let fields = schema::fields(&schema, &types)?;
+    warnings::of_order(&fields, &types);
     let declared = Partitioning::declare(&config.partition_by, &fields);
     match table.map(|table| Partitioning::of(&table, table.spec_id)).transpose()? {
         None => drop(declared?),
@@ -59,13 +60,14 @@ fn reach(lake: &mut Lake<impl Platform>, table: &Table, role: Role) -> Result<()
     let absent = [manifest::location(table, NO_LABEL), format!("{}/{NO_LABEL}.parquet", table.data_folder)];
     for location in &absent {
         lake.one(location, Call::exists)?;
-        let client = lake.store.client(location)?;
+        let client = &lake.store.access(location)?.client;
         client.bucket().warnings().iter().map(String::as_str).chain(client.store_warning()).for_each(|warning| warn!("{warning}"));
     }
     if role != Role::Probe {
         return Ok(());
     }
-    snapshot::warn_of_size(lake, table, 0);
+    warnings::of_size(lake, table, 0);
+    warnings::of_settings(lake, table);
     // Servers differ in their answers to these, so only a denial counts.
     let [_, file] = &absent;
     let upload = lake.one(file, |name| Call::upload_part(Upload { name, id: "absent" }, 1, Bytes::new()).once());

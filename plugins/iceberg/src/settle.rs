@@ -1,72 +1,93 @@
 //! Commits and aborts. Each verdict comes from the table, and without proof it is `unknown`.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use weir_s3::Call;
 use weir_s3_link::Platform;
-use weir_sdk::error::{Cause, conflict, refused};
-use weir_sdk::{Error, Transaction, Verdict, info};
+use weir_sdk::error::conflict;
+use weir_sdk::{Error, Transaction, Verdict, info, warn};
 
+use crate::avro::MISSING;
+use crate::confirmed::Confirmed;
 use crate::handle::Handle;
 use crate::lake::Lake;
 use crate::manifest;
-use crate::marks::{Birth, MAX_MARKS, Outcome};
+use crate::marks::{Birth, Outcome};
+use crate::merge::Merger;
 use crate::snapshot::{self, Ending};
 use crate::table::Table;
 
-/// The labels whose commit the catalog has confirmed to this instance, each with the table just before.
-#[derive(Default)]
-pub(crate) struct Confirmed(Vec<(String, Birth)>);
+/// For more files, a listing is quicker than a request for each.
+const FEW_FILES: usize = 200;
 
-impl Confirmed {
-    /// Those that the table should still show, and does not.
-    fn take_forgotten(&mut self, table: &Table) -> Vec<String> {
-        let Some(marks) = &table.marks else { return Vec::new() };
-        self.0.drain(..self.0.len().saturating_sub(MAX_MARKS));
-        self.0.retain(|(_, before)| marks.reach_back_to(before));
-        self.0.extract_if(.., |(label, _)| marks.outcome(label).is_none()).map(|(label, _)| label).collect()
+/// What an instance keeps between its commits.
+#[derive(Default)]
+pub(crate) struct Committer {
+    confirmed: Confirmed,
+    merger: Merger,
+}
+
+/// What the table says of a transaction. `None`: it proves that the transaction has not ended.
+fn verdict(table: &Table, Handle { label, birth, .. }: &Handle) -> Option<Verdict> {
+    match table.outcome(label) {
+        _ if table.uuid != birth.table => Some(Verdict::Unknown),
+        Some(Outcome::Committed) => Some(Verdict::AlreadyCommitted),
+        Some(Outcome::Lost) => Some(Verdict::Lost),
+        None if table.remembers_since(birth) => None,
+        None => Some(Verdict::Unknown),
     }
 }
 
-/// Settles all transactions in one snapshot, and gives their verdicts in order.
-pub(crate) fn commit(
-    lake: &mut Lake<impl Platform>,
-    all: &[(&Transaction, Handle)],
-    confirmed: &mut Confirmed,
-) -> Result<Vec<Verdict>, Error> {
-    let (labels, mut whole): (Vec<_>, _) = (all.iter().map(|(_, handle)| &*handle.label).collect(), vec![None; all.len()]);
-    lake.contend(|lake| {
-        let (table, mut verdicts, mut endings) = (lake.load(&labels)?, Vec::new(), Vec::new());
-        if let forgotten @ [_, ..] = &*confirmed.take_forgotten(&table) {
-            let lost = refused(format!("the catalog has confirmed the commit of {}, but {} lacks it", forgotten.join(", "), lake.catalog));
-            return Err(lost
-                .with_cause(Cause::DataLost)
-                .with_advice("use a catalog that checks and commits in one step, and load those records again"));
-        }
-        for ((transaction, handle @ Handle { label, birth, .. }), whole) in all.iter().zip(&mut whole) {
-            verdicts.push(match table.outcome(label).filter(|_| table.uuid == birth.table) {
-                Some(Outcome::Committed) => Verdict::AlreadyCommitted,
-                Some(Outcome::Lost) => Verdict::Lost,
-                None if !table.remembers_since(birth) => Verdict::Unknown,
-                None => {
-                    // Looking at many files in each try would let a busy writer always come first.
-                    *whole = Some(whole.map_or_else(|| has_all_files(lake, handle), Ok)?);
-                    let handle = Some(handle).filter(|_| *whole == Some(true) && table.spec(handle.spec).is_some());
-                    endings.push(Ending { transaction, born: birth.born, handle });
-                    handle.map_or(Verdict::Lost, |_| Verdict::Committed)
+impl Committer {
+    /// Settles all transactions in one snapshot, and gives their verdicts in order.
+    pub(crate) fn commit(&mut self, lake: &mut Lake<impl Platform>, all: &[(&Transaction, Handle)]) -> Result<Vec<Verdict>, Error> {
+        let labels: Vec<_> = all.iter().map(|(_, handle)| &*handle.label).collect();
+        // Looking at many files in each try would let a busy writer always come first.
+        let mut whole = BTreeMap::new();
+        self.merger.begin_commit();
+        lake.contend(|lake| {
+            let table = self.confirmed.load(lake, &labels)?;
+            let mut verdicts = Vec::new();
+            let mut endings = Vec::new();
+            for (transaction, handle) in all {
+                if let Some(known) = verdict(&table, handle) {
+                    verdicts.push(known);
+                    continue;
                 }
-            });
+                if !whole.contains_key(&handle.label) {
+                    whole.insert(&handle.label, has_all_files(lake, handle)?);
+                }
+                let can_commit = whole.get(&handle.label) == Some(&true) && table.spec(handle.spec).is_some();
+                endings.push(Ending { transaction, born: handle.birth.born, handle: can_commit.then_some(handle) });
+                verdicts.push(if can_commit { Verdict::Committed } else { Verdict::Lost });
+            }
+            Ok((endings.is_empty() || self.append(lake, &table, &endings)?).then_some(verdicts))
+        })
+    }
+
+    /// False if another writer came first.
+    fn append(&mut self, lake: &mut Lake<impl Platform>, table: &Table, endings: &[Ending<'_>]) -> Result<bool, Error> {
+        let Some(sequence) = snapshot::append(lake, table, endings, Some(&mut self.merger))? else { return Ok(false) };
+        for Handle { label, birth, .. } in endings.iter().filter_map(|ending| ending.handle) {
+            let marks = table.marks.as_ref().map_or(&birth.marks, |marks| &marks.id).clone();
+            self.confirmed.add(label, Birth { born: sequence - 1, marks, ..birth.clone() });
         }
-        if !endings.is_empty() {
-            let Some(sequence) = snapshot::append(lake, &table, &endings)? else { return Ok(None) };
-            let handles = endings.iter().filter_map(|ending| ending.handle);
-            confirmed.0.extend(handles.map(|handle| (handle.label.clone(), Birth { born: sequence - 1, ..handle.birth.clone() })));
-        }
-        Ok(Some(verdicts))
-    })
+        // This may be the last commit of a run.
+        self.confirmed.load(lake, &[]).map(|_| true)
+    }
 }
 
 fn has_all_files(lake: &mut Lake<impl Platform>, handle: &Handle) -> Result<bool, Error> {
-    let manifest = lake.get(&handle.manifest)?.filter(|file| file.len() as u64 == handle.length).and_then(|file| manifest::read(&file));
-    let Some((_, files)) = manifest.filter(|(birth, _)| *birth == handle.birth) else { return Ok(false) };
+    let read = lake.get(&handle.manifest)?.ok_or(MISSING).and_then(|file| match manifest::read(&file)? {
+        (birth, files) if birth == handle.birth && file.len() as u64 == handle.length => Ok(files),
+        _ => Err("has changed"),
+    });
+    let Ok(mut files) = read.inspect_err(|problem| warn!("the manifest {} {problem}", handle.manifest)) else { return Ok(false) };
+    if let Some((prefix, _)) = files.get(FEW_FILES).and_then(|file| file.rsplit_once('-')) {
+        // Some stores allow no listing.
+        let listed = BTreeSet::from_iter(lake.list(prefix).unwrap_or_default());
+        files.retain(|file| !listed.contains(file));
+    }
     Ok(!lake.each(&locations(&files), |key, ()| Call::exists(key))?.contains(&false))
 }
 
@@ -74,16 +95,17 @@ fn has_all_files(lake: &mut Lake<impl Platform>, handle: &Handle) -> Result<bool
 pub(crate) fn abort(lake: &mut Lake<impl Platform>, transaction @ Transaction { label, .. }: &Transaction) -> Result<(), Error> {
     lake.contend(|lake| {
         let Some(table) = lake.find(&[label])? else { return Ok(Some(())) };
-        let (outcome, location) = (table.outcome(label), manifest::location(&table, label));
+        let outcome = table.outcome(label);
+        let location = manifest::location(&table, label);
         if outcome == Some(Outcome::Committed) {
             return Err(conflict(format!("{label} is committed in {}", lake.catalog)));
         }
-        let manifest = lake.get(&location)?.and_then(|file| manifest::read(&file));
+        let manifest = lake.get(&location)?.and_then(|file| manifest::read(&file).ok());
         // Without proof, the files may be part of the table.
         let Some((birth, files)) = manifest.filter(|(birth, _)| outcome.is_some() || table.remembers_since(birth)) else {
             return Ok(Some(()));
         };
-        if outcome.is_none() && snapshot::append(lake, &table, &[Ending { transaction, born: birth.born, handle: None }])?.is_none() {
+        if outcome.is_none() && snapshot::append(lake, &table, &[Ending { transaction, born: birth.born, handle: None }], None)?.is_none() {
             return Ok(None);
         }
         // The login may lack this right.

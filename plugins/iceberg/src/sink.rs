@@ -8,27 +8,28 @@ use crate::config::{Config, Raw};
 use crate::handle::Handle;
 use crate::lake::Lake;
 use crate::probe;
-use crate::settle::{self, Confirmed};
+use crate::session::Delegation;
+use crate::settle::{self, Committer};
 use crate::transaction::Open;
 
 pub(crate) struct Sink<P> {
-    pub(crate) lake: Lake<P>,
+    lake: Lake<P>,
     config: Config,
-    confirmed: Confirmed,
+    committer: Committer,
 }
 
 impl<P: Platform> Sink<P> {
     /// A committer sends no request here.
     pub(crate) fn new(raw: Raw, setup: &Setup, platform: P) -> Result<(Self, Profile), Error> {
         let (config, mut catalog, store, profile) = raw.check(setup)?;
-        catalog.wants_keys = store.wants_keys();
+        catalog.session.delegation = store.wants_keys().then_some(Delegation::Keys);
         let marks_key = format!("weir.marks.{}.{}", setup.pipeline, setup.sink);
         let mut lake = Lake { link: Link::new(platform, setup.call_limit_ms), catalog, store, marks_key };
         let has_types = config.declared.is_some() || weir_sdk::schema::ask(false);
         if setup.role != Role::Committer {
             probe::run(&mut lake, &config, setup.role, has_types)?;
         }
-        Ok((Self { lake, config, confirmed: Confirmed::default() }, profile))
+        Ok((Self { lake, config, committer: Committer::default() }, profile))
     }
 }
 
@@ -37,7 +38,7 @@ impl<P: Platform> weir_sdk::Sink for Sink<P> {
     type Error = Error;
 
     fn wishes(&self) -> Wishes {
-        Wishes::default().gaps()
+        Wishes::default().gaps().joint_commit()
     }
 
     fn begin(&mut self, transaction: &Transaction) -> Result<Open, Error> {
@@ -56,9 +57,13 @@ impl<P: Platform> weir_sdk::Sink for Sink<P> {
     }
 
     fn commit(&mut self, transaction: &Transaction, handle: &[u8]) -> Result<Verdict, Error> {
+        self.commit_all(&[(transaction.clone(), handle.to_vec())])?.pop().ok_or_else(|| broken("a commit has no verdict"))
+    }
+
+    fn commit_all(&mut self, all: &[(Transaction, Vec<u8>)]) -> Result<Vec<Verdict>, Error> {
         self.lake.link.start_call();
-        let all = [(transaction, Handle::read(handle, &transaction.label)?)];
-        settle::commit(&mut self.lake, &all, &mut self.confirmed)?.pop().ok_or_else(|| broken("a commit has no verdict"))
+        let read = all.iter().map(|(transaction, handle)| Ok((transaction, Handle::read(handle, &transaction.label)?)));
+        self.committer.commit(&mut self.lake, &read.collect::<Result<Vec<_>, Error>>()?)
     }
 
     fn abort(&mut self, transaction: &Transaction) -> Result<(), Error> {

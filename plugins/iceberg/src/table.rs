@@ -9,6 +9,7 @@ use weir_sdk::Error;
 use weir_sdk::error::{refused, unavailable};
 
 use crate::marks::{Birth, Marks, Outcome};
+use crate::options::Options;
 use crate::store::Vended;
 
 pub(crate) type Properties = Map<String, Value>;
@@ -25,6 +26,8 @@ pub(crate) struct Table {
     pub(crate) updated_ms: i64,
     pub(crate) next_row_id: i64,
     pub(crate) last_column_id: i32,
+    pub(crate) options: Options,
+    pub(crate) is_sorted: bool,
     pub(crate) data_folder: String,
     pub(crate) metadata_folder: String,
     /// The current one, as the catalog has it.
@@ -80,6 +83,7 @@ pub(crate) struct Metadata<'a> {
     current_schema_id: i64,
     schemas: Vec<Value>,
     default_spec_id: i64,
+    default_sort_order_id: Option<i64>,
     partition_specs: Vec<Spec>,
     properties: Option<Properties>,
     current_snapshot_id: Option<i64>,
@@ -143,6 +147,8 @@ impl Table {
             updated_ms: metadata.last_updated_ms,
             next_row_id: metadata.next_row_id.unwrap_or_default(),
             last_column_id: metadata.last_column_id,
+            options: Options::of(&properties),
+            is_sorted: metadata.default_sort_order_id > Some(0),
             data_folder: folder("data"),
             metadata_folder: folder("metadata"),
             uuid: metadata.table_uuid,

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use weir_s3::{Bytes, Call};
 use weir_s3_link::{Files, Platform};
-use weir_sdk::error::{broken, conflict, refused, unavailable};
+use weir_sdk::error::{Cause, broken, conflict, refused, unavailable};
 use weir_sdk::files::Writer;
 use weir_sdk::files::table::{Field, Partitioner};
 use weir_sdk::schema::{Respelled, Schema};
-use weir_sdk::table::NO_COLUMN;
 use weir_sdk::{Batch, Error, Framing, Prepared, Rejection};
 
+use crate::avro::Problem;
 use crate::config::Config;
 use crate::lake::Lake;
 use crate::manifest::{self, Manifest};
@@ -18,10 +18,14 @@ use crate::marks::Birth;
 use crate::partition::Partitioning;
 use crate::table::Table;
 use crate::uploads::Uploads;
-use crate::{evolve, schema, snapshot};
+use crate::{entries, evolve, schema, snapshot, warnings};
 
-/// The least time between two looks for the columns of unknown fields.
+/// The least time between two looks for columns that would take a rejected record.
 const LOOK_MS: u64 = 1000;
+/// So many files end before the sink sends them. Each takes memory for its footer meanwhile.
+const FILES_AT_ONCE: usize = 500;
+/// `precommit` must send them all within its call.
+const MAX_OPEN_FILES: usize = 10_000;
 
 pub(crate) struct Open {
     label: String,
@@ -46,7 +50,7 @@ impl Open {
             match &table.marks {
                 Some(marks) => return Ok(Some((marks.id.clone(), table))),
                 None if has_marked => return Err(refused("the catalog does not keep table properties, which the sink needs; use another")),
-                None => has_marked = snapshot::append(lake, &table, &[])?.is_some(),
+                None => has_marked = snapshot::append(lake, &table, &[], None)?.is_some(),
             }
             Ok(None)
         })?;
@@ -56,10 +60,12 @@ impl Open {
         let birth = Birth { table: table.uuid.clone(), born: table.sequence, marks, nonce: format!("{:016x}", lake.random()?) };
         let (fields, partitioning) = (schema::fields(&table.schema, &types)?, Partitioning::of(&table, table.spec_id)?);
         let partitioner = (!partitioning.parts.is_empty()).then(|| Box::new(partitioning.clone()) as Box<dyn Partitioner>);
-        let files = Files::new(Writer::for_table(&config.files, &config.input, &fields, partitioner)?, config.limits);
-        let (uploads, mut manifest) =
-            (Uploads::new(format!("{}/{label}-{}", table.data_folder, birth.nonce)), Manifest::new(partitioning).ok_or_else(misfit)?);
-        manifest.set_fields(&fields);
+        let files = Files::new(Writer::for_table(&config.files_of(&table)?, &config.input, &fields, partitioner)?, config.limits);
+        let uploads = Uploads::new(&table, format!("{label}-{}", birth.nonce));
+        let mut manifest = Manifest::new(&table, partitioning).map_err(misfit)?;
+        manifest.set_fields(&fields, &table.options);
+        warnings::of_settings(lake, &table);
+        warnings::of_order(&fields, &types);
         Ok(Self {
             label: label.to_owned(),
             birth,
@@ -83,20 +89,20 @@ impl Open {
         }
         let batch = respelled.of(batch, types, &config.input);
         let mut rejections = self.files.writer.write(batch, 0)?;
-        if rejections.iter().any(|one| one.reason.contains(NO_COLUMN)) && lake.link.platform.now_ms() >= self.next_look_ms {
+        if !rejections.is_empty() && lake.link.platform.now_ms() >= self.next_look_ms {
             if self.follow(lake, config)? {
                 rejections = self.write_again(batch, rejections)?;
             }
             self.next_look_ms = lake.link.platform.now_ms() + LOOK_MS;
         }
+        self.thin_out(lake, config)?;
         self.files.collect("use fewer partitions")?;
         self.send(lake).map(|()| rejections)
     }
 
     pub(crate) fn precommit(mut self, lake: &mut Lake<impl Platform>) -> Result<Prepared, Error> {
-        self.files.end_all()?;
-        self.send(lake)?;
-        let (file, handle) = self.manifest.finish(&self.table, self.label, self.birth).ok_or_else(misfit)?;
+        self.end_all(lake)?;
+        let (file, handle) = self.manifest.finish(&self.table, self.label, self.birth).map_err(misfit)?;
         let file = Bytes::from(file);
         lake.one(&handle.manifest, |key| Call::put(key, file.clone()))?;
         Ok(Prepared { handle: serde_json::to_vec(&handle).map_err(broken)?, records: handle.rows.try_into().ok() })
@@ -104,7 +110,7 @@ impl Open {
 
     /// Loads the table again. True if it has other fields, with which new files begin.
     fn follow(&mut self, lake: &mut Lake<impl Platform>, config: &Config) -> Result<bool, Error> {
-        let (table, own) = (evolve::table_for(lake, config, &self.types, &self.label)?, &self.manifest.partitioning);
+        let (table, own) = (evolve::table_for(lake, config, &self.types, &self.label)?, &self.manifest.entries.partitioning);
         if table.uuid != self.birth.table || Partitioning::of(&table, own.spec.id).ok().as_ref() != Some(own) {
             return Err(unavailable(format!("{} or its partitions have been replaced, so the epoch is written again", lake.catalog)));
         }
@@ -112,10 +118,9 @@ impl Open {
         if fields == self.fields {
             return Ok(false);
         }
-        self.files.end_all()?;
-        self.send(lake)?;
-        self.files.writer.set_fields(&config.files, &config.input, &fields)?;
-        self.manifest.set_fields(&fields);
+        self.end_all(lake)?;
+        self.files.writer.set_fields(&config.files_of(&table)?, &config.input, &fields)?;
+        self.manifest.set_fields(&fields, &table.options);
         (self.table, self.fields) = (table, fields);
         Ok(true)
     }
@@ -134,20 +139,50 @@ impl Open {
         Ok(left)
     }
 
+    /// With many open files, it frees their memory in steps. [`Files::collect`] would end thousands at once.
+    fn thin_out(&mut self, lake: &mut Lake<impl Platform>, config: &Config) -> Result<(), Error> {
+        let wanted_bytes = if self.files.room_bytes() == 0 { config.limits.buffer_bytes / 2 } else { 0 };
+        self.end_while(lake, |files| {
+            let open = files.writer.open_count();
+            open > MAX_OPEN_FILES || open > 2 * FILES_AT_ONCE && files.room_bytes() < wanted_bytes
+        })
+    }
+
+    fn end_all(&mut self, lake: &mut Lake<impl Platform>) -> Result<(), Error> {
+        self.end_while(lake, |files| files.writer.open_count() > 0)?;
+        // A file may have ended by its size.
+        self.files.end_all()?;
+        self.send(lake)
+    }
+
+    fn end_while(&mut self, lake: &mut Lake<impl Platform>, is_due: impl Fn(&Files) -> bool) -> Result<(), Error> {
+        let mut has_sent = false;
+        while is_due(&self.files) {
+            self.files.end_largest(FILES_AT_ONCE)?;
+            match self.send(lake) {
+                // The store works, but a call is too short for so many files.
+                Err(error) if has_sent && lake.link.left_ms() == 0 => return Err(error.with_cause(Cause::EpochTooLarge)),
+                sent => sent?,
+            }
+            has_sent = true;
+        }
+        Ok(())
+    }
+
     fn send(&mut self, lake: &mut Lake<impl Platform>) -> Result<(), Error> {
-        let stored = self.uploads.send(lake, &mut self.files)?.into_iter().try_for_each(|index| {
-            let file = self.files.all.get(index)?;
-            self.manifest.add(
-                &self.uploads.location(index),
-                &file.stem,
-                file.bytes,
-                &self.files.writer.take_summary(&file.stem, file.number)?,
-            )
-        });
-        stored.ok_or_else(misfit)
+        for index in self.uploads.send(lake, &mut self.files)? {
+            let file = self.files.all.get(index).ok_or_else(|| misfit("would name an unknown file"))?;
+            let summary = self.files.writer.take_summary(&file.stem, file.number).ok_or_else(|| misfit("would lack statistics"))?;
+            self.manifest.add(&self.uploads.location(index), &file.stem, file.bytes, &summary).map_err(misfit)?;
+        }
+        if self.manifest.entries.writer.bytes() as u64 > entries::MAX_BYTES {
+            let error = refused(format!("a transaction's manifest would have more than {} MiB", entries::MAX_BYTES >> 20));
+            return Err(error.with_cause(Cause::EpochTooLarge).with_advice("use fewer partitions, or lower `checkpoint.records`"));
+        }
+        Ok(())
     }
 }
 
-fn misfit() -> Error {
-    broken("a file does not fit its manifest")
+fn misfit(problem: Problem) -> Error {
+    broken(format!("a new manifest {problem}"))
 }

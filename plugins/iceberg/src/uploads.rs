@@ -8,21 +8,31 @@ use weir_sdk::Error;
 use weir_sdk::error::unavailable;
 
 use crate::lake::Lake;
+use crate::table::Table;
+use crate::transform::murmur3;
 
 pub(crate) struct Uploads {
-    /// Each location begins with it.
+    folder: String,
+    is_spread: bool,
+    /// Each name begins with it.
     prefix: String,
     /// The id and the parts of each unfinished upload, by the index of its file.
     open: BTreeMap<usize, (String, Vec<weir_s3::Part>)>,
 }
 
 impl Uploads {
-    pub(crate) fn new(prefix: String) -> Self {
-        Self { prefix, open: BTreeMap::new() }
+    pub(crate) fn new(table: &Table, prefix: String) -> Self {
+        Self { folder: table.data_folder.clone(), is_spread: table.options.spreads_files, prefix, open: BTreeMap::new() }
     }
 
     pub(crate) fn location(&self, index: usize) -> String {
-        format!("{}-{index:05}.parquet", self.prefix)
+        let name = format!("{}-{index:05}.parquet", self.prefix);
+        if !self.is_spread {
+            return format!("{}/{name}", self.folder);
+        }
+        // Iceberg's layout for object stores: 20 bits of a hash, in four folders.
+        let hash = murmur3(name.as_bytes());
+        format!("{}/{:04b}/{:04b}/{:04b}/{:08b}/{name}", self.folder, hash >> 16 & 15, hash >> 12 & 15, hash >> 8 & 15, hash & 255)
     }
 
     /// Sends the ready parts. Returns the index of each file that has become an object.

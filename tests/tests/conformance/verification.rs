@@ -25,7 +25,7 @@ pub(crate) const REPLAYS: [&str; 4] = [
     "a-replay-after-an-interrupted-write-shows-each-record-once",
 ];
 
-/// The cases for what a profile may ask for. Shipped sinks ask only for the first.
+/// The cases for what a profile may ask for. All shipped sinks ask for the first.
 pub(crate) const WISHES: [&str; 4] = [
     "records-behind-gaps-keep-their-numbers",
     "a-joint-commit-gives-each-transaction-its-own-verdict",

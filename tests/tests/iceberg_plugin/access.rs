@@ -1,7 +1,7 @@
 //! Logins, keys and rights. A proxy before the catalog asks for them.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::SeqCst};
 
 use serde_json::{Value, json};
 use weir_tests::batches::{bare, json_lines};
@@ -130,9 +130,15 @@ async fn a_catalog_that_drops_properties_is_refused_and_one_that_drops_commits_s
     });
     says(Rig::new(forgetful).await.begin().await.err().unwrap().message(), &["does not keep table properties"]);
 
-    let (lying, _proxy) =
-        notes().behind(|table, request| Some(if is_commit(request) { answer(200, "{}") } else { table.catalog.forward(request) }));
+    let lies = Arc::new(AtomicBool::new(true));
+    let still_lies = lies.clone();
+    let (lying, _proxy) = notes().behind(move |table, request| {
+        Some(if is_commit(request) && still_lies.load(SeqCst) { answer(200, "{}") } else { table.catalog.forward(request) })
+    });
     let project = Project::default();
-    project.quick_config("generate: { records: 5000 }", &lying.sink(weir_tests::parquet::ORDERS), "");
+    project.quick_config("generate: { records: 500 }", &lying.sink(weir_tests::parquet::ORDERS), "");
     says(&project.run(5).await, &["ERROR", "data-lost", "the catalog has confirmed"]);
+    lies.store(false, SeqCst);
+    project.run(0).await;
+    assert_eq!(lying.rows().len(), 500);
 }

@@ -3,6 +3,8 @@
 
 mod access;
 mod faults;
+mod hosted;
+mod merges;
 mod pipelines;
 mod tables;
 mod values;

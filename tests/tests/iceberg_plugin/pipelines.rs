@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use weir_tests::compare::Comparison;
-use weir_tests::host::Host;
+use weir_tests::host::{Host, eventually};
 use weir_tests::iceberg::{Catalog, Table};
 use weir_tests::kafka::{Kafka, Record};
 use weir_tests::moments::Moments;
@@ -90,4 +90,54 @@ async fn the_example_appends_orders_from_kafka() {
     let variables = [("KAFKA", &*kafka.brokers[0]), ("CATALOG", &table.catalog.url), ("S3", &table.catalog.bucket.address())];
     let end = Host::start_as("example", &config, &[], &variables).wait().await;
     assert_eq!((end.code, table.rows()), (Some(0), orders), "{}", end.log);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unsorted_backfill_makes_few_files_for_each_partition() {
+    let (count, days) = soak::size((10_000, 15), (1_000_000, 365));
+    let project = Project::default();
+    let table = Catalog::shared().table(&json!({ "partition_by": ["day(created)", "bucket(16, id)"], "time_unit": "s" }));
+    let mut draw = fastrand::Rng::with_seed(64);
+    let lines = (0..count)
+        .map(|id| format!("{{\"id\":{id},\"created\":{},\"note\":\"{id:080}\"}}\n", 20_000 * 86_400 + draw.usize(..days * 86_400)));
+    project.write("in.jsonl", String::from_iter(lines));
+    let config = project.quick_config(
+        "file: { path: in.jsonl, format: json }",
+        &table.sink("{ id: long, created: timestamp, note: string }"),
+        "lanes: 1",
+    );
+    edit(&config, "100ms, records: 1000", "1h");
+    let host = Host::start(&config, &[]);
+    eventually("it writes files", async || table.files().len() >= days * 8).await;
+    let end = host.wait().await;
+    let metadata = table.metadata();
+    let summary = &metadata["snapshots"][1]["summary"];
+    println!("{summary}");
+    assert_eq!((end.code, &summary["added-records"]), (Some(0), &count.to_string().into()), "{}", end.log);
+    assert!((days * 16..=days * 48).contains(&table.files().len()));
+    assert_eq!(metadata["properties"]["write.metadata.delete-after-commit.enabled"], "true");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_setting_that_is_not_obeyed_and_a_log_without_an_order_are_named_until_they_are_mended() {
+    const FILTER: &str = "write.parquet.bloom-filter-enabled.column.id";
+    let kafka = Kafka::shared();
+    let project = Project::default();
+    let properties = json!({ FILTER: "true", "write.object-storage.enabled": "true", "write.parquet.compression-codec": "zstd" });
+    let table = Catalog::shared().table(&json!({ "create": true, "add_columns": true, "properties": properties }));
+    let topic = kafka.topic(1);
+    for (id, metadata) in [(1, ""), (2, "metadata: { version: change }")] {
+        let row = json!({ "id": id });
+        kafka.write(&topic, [Record { key: Some(row.to_string()), ..Record::of(&row) }]);
+        let source = format!(
+            "kafka: {{ brokers: {:?}, topics: [{topic}], format: json, changes: upsert, follow: false, {metadata} }}",
+            kafka.brokers
+        );
+        project.quick_config(&source, &table.sink(""), "types: { id: long key }");
+        let log = project.run(0).await;
+        assert_eq!([FILTER, "metadata: { version"].map(|words| log.matches(words).count()), [1, 1], "{log}");
+        table.java(&format!("unset/{FILTER}"));
+    }
+    assert_eq!(table.agreed_ids(1), [1, 2]);
+    assert!(table.files().iter().all(|key| key.split('/').skip(3).take(4).map(str::len).eq([4, 4, 4, 8])));
 }

@@ -89,13 +89,18 @@ impl Client {
     /// The request for the next try. It first logs in through `transport`, if the keys are due.
     /// Pass an error on to [`Client::judge`], as the outcome of this try.
     pub fn sign<T>(&self, transport: &impl Transport, call: &mut Call<T>) -> Result<Request, Error> {
-        call.tries.first.get_or_insert_with(|| transport.now());
-        let mut request = call.request(&self.bucket)?;
+        let mut request = self.unsigned(transport, call)?;
         let (keys, serial) = self.keyring.keys(&self.bucket.source, transport)?;
         call.tries.keys = serial;
         let now = UNIX_EPOCH + Duration::from_secs((seconds(transport.now()) + self.skew.load(Ordering::Relaxed)).unsigned_abs());
         sign(&mut request, UNSIGNED, &keys, &self.bucket.region, now);
         Ok(request)
+    }
+
+    /// The same request without a signature, for a caller that gets one elsewhere.
+    pub fn unsigned<T>(&self, transport: &impl Transport, call: &mut Call<T>) -> Result<Request, Error> {
+        call.tries.first.get_or_insert_with(|| transport.now());
+        call.request(&self.bucket)
     }
 
     /// Judges the outcome of one try. It uses only the clock of `transport`.

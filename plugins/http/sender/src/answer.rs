@@ -143,7 +143,7 @@ fn advice(config: &Config, answer: &Answer) -> Option<String> {
 }
 
 /// RFC 9110, section 10.2.3. A date counts from the server's own clock, if the answer shows it.
-fn retry_after(answer: &Answer) -> Option<Duration> {
+pub fn retry_after(answer: &Answer) -> Option<Duration> {
     let written = answer.header("retry-after")?.trim();
     // Some servers send fractions of seconds.
     if let Ok(seconds) = written.parse::<f64>() {

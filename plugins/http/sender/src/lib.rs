@@ -18,4 +18,5 @@ mod sink;
 mod tests;
 mod url;
 
+pub use answer::retry_after;
 pub use sink::Http;

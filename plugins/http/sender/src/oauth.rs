@@ -44,6 +44,7 @@ pub struct Login {
     url: Url,
     client: Client,
     secrets: Secrets,
+    headers: BTreeMap<String, String>,
     /// With the time of its renewal.
     pub token: Option<(String, Instant)>,
 }
@@ -65,7 +66,13 @@ impl Login {
     pub fn new(key: &'static str, token_url: &str, client: Client) -> Result<Self, Error> {
         let url = Url::parse(token_url).map_err(|problem| refused(format!("`{key}.token_url` {problem}")))?;
         let secrets = client.secrets().iter().fold(Secrets::new(&url, &BTreeMap::new()), |secrets, secret| secrets.with(secret));
-        Ok(Self { key, url, client, secrets, token: None })
+        Ok(Self { key, url, client, secrets, headers: BTreeMap::new(), token: None })
+    }
+
+    /// For each request. Their names are in lower case.
+    pub fn with_headers(self, headers: &BTreeMap<String, String>) -> Self {
+        let secrets = headers.values().fold(self.secrets, |secrets, value| secrets.with(value));
+        Self { secrets, headers: headers.clone(), ..self }
     }
 
     /// Asks for a new one if the last is near its end.
@@ -90,6 +97,7 @@ impl Login {
 
     fn post(&self, Request { headers, body }: Request, limits: Limits) -> Result<Answer, Error> {
         let call = Call::new("POST", self.url.server.clone(), &self.url.path_and_query(), limits);
+        let headers = BTreeMap::from_iter(self.headers.clone().into_iter().chain(headers)).into_iter().collect();
         let answer = self.url.exchange(&Call { headers, body: Body::Sized(Rc::new(body.into())), ..call })?;
         Ok(Answer { status: answer.status, body: answer.body })
     }

@@ -4,11 +4,10 @@ use chrono::{DateTime, Datelike as _};
 use data_encoding::BASE64;
 use fastrand::Rng;
 use serde_json::{Value, json};
-use weir_sdk::Sink as _;
 use weir_sdk::schema::{Clock, Type};
 
 use super::world::World;
-use super::{open, prepare};
+use super::{MERGE_FROM, deliver, open};
 use crate::avro::Datum;
 use crate::transform::{Scalar, Transform};
 
@@ -128,11 +127,13 @@ fn check(draw: &mut Rng, kind: &str, transform: &str) -> usize {
     let count = if transform == "void" { draw.usize(1..12) } else { 60 };
     let (texts, models): (Vec<_>, Vec<_>) = (0..count).map(|_| (draw.u8(..9) > 0).then(|| value(draw, kind)).unzip()).unzip();
     let (world, width) = (World::default(), if ["truncate", "bucket"].contains(&transform) { "3, " } else { "" });
-    let mut sink =
-        open(&world, &json!({ "columns": { "id": "long", "v": kind }, "partition_by": [format!("{transform}({width}v)")] })).unwrap();
-    let handle =
-        prepare(&mut sink, &"a".into(), &Vec::from_iter((0..).zip(texts).map(|(id, text)| json!({ "id": id, "v": text })))).unwrap();
-    sink.commit(&"a".into(), &handle).unwrap();
+    let properties = json!({ MERGE_FROM: "3", "write.metadata.metrics.default": draw.choice(["full", "truncate(2)"]) });
+    let keys =
+        json!({ "columns": { "id": "long", "v": kind }, "partition_by": [format!("{transform}({width}v)")], "properties": properties });
+    let mut sink = open(&world, &keys).unwrap();
+    let records = Vec::from_iter((0..).zip(texts).map(|(id, text)| json!({ "id": id, "v": text })));
+    records.chunks(15).zip(["a", "b", "c", "d"]).for_each(|(some, label)| deliver(&mut sink, label, some));
+    assert!(world.state().manifests().len() <= 2, "{transform} of {kind}");
     let (state, result, mut bounded) = (world.state(), if ["identity", "truncate"].contains(&transform) { kind } else { "int" }, 0);
     assert_eq!(state.ids().len(), count);
     for (manifest, file) in state.files() {

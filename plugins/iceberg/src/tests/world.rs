@@ -13,10 +13,13 @@ use weir_s3_link::Platform;
 use weir_sdk::Error;
 use weir_sdk::http::{Answer, Call, Client, Flight, TransportError};
 
-use crate::avro::{self, Datum};
+use crate::avro::{self, Datum, Reader};
 
 pub(super) const KEY_LIFE_MS: u64 = 600_000;
 const EMPTY_LIST: &str = "s3://lake/empty.avro";
+
+/// It may answer a request itself.
+type Rule = dyn FnMut(&mut State, &Call) -> Option<(u16, Vec<u8>)>;
 
 #[derive(Clone, Default)]
 pub(super) struct World(Rc<RefCell<State>>);
@@ -30,6 +33,9 @@ pub(super) struct State {
     /// Draws faults, and the work of other programs.
     pub(super) chaos: Option<Rng>,
     pub(super) ignores_requirements: bool,
+    /// What the catalog says with the table.
+    pub(super) config: Value,
+    rule: Option<Box<Rule>>,
     late: Vec<Call>,
     /// The ids that compaction has moved, and the files that they have left.
     compacted: Vec<i64>,
@@ -38,26 +44,28 @@ pub(super) struct State {
 }
 
 impl World {
+    pub(super) fn intercept(&self, rule: impl FnMut(&mut State, &Call) -> Option<(u16, Vec<u8>)> + 'static) {
+        self.state().rule = Some(Box::new(rule));
+    }
+
     pub(super) fn state(&self) -> RefMut<'_, State> {
         self.0.borrow_mut()
     }
 }
 
 impl State {
-    /// The entry of each visible file, behind that of its manifest.
+    pub(super) fn manifests(&self) -> Vec<Datum> {
+        Reader::all(&self.objects[self.head()["manifest-list"].as_str().unwrap()]).unwrap()
+    }
+
+    pub(super) fn entries(&self, manifest: &Datum) -> Vec<Datum> {
+        Reader::all(&self.objects[manifest.get(500).text().unwrap()]).unwrap()
+    }
+
+    /// Each visible file, behind its manifest.
     pub(super) fn files(&self) -> Vec<(Datum, Datum)> {
-        let records = |location: Option<&str>| {
-            let mut all = Vec::new();
-            avro::read(&self.objects[location.unwrap()], |record| {
-                all.push(record);
-                Some(())
-            })
-            .unwrap();
-            all
-        };
-        let entries =
-            |manifest: Datum| records(manifest.get(500).text()).into_iter().map(move |entry| (manifest.clone(), entry.get(2).clone()));
-        records(self.head()["manifest-list"].as_str()).into_iter().flat_map(entries).collect()
+        let files = |manifest: Datum| self.entries(&manifest).into_iter().map(move |entry| (manifest.clone(), entry.get(2).clone()));
+        self.manifests().into_iter().flat_map(files).collect()
     }
 
     /// The first column of a file.
@@ -79,7 +87,7 @@ impl State {
         }
     }
 
-    fn head(&self) -> &Value {
+    pub(super) fn head(&self) -> &Value {
         self.table["snapshots"].as_array().and_then(|all| all.last()).unwrap_or(&Value::Null)
     }
 
@@ -89,18 +97,18 @@ impl State {
         self.table["snapshots"].as_array_mut().unwrap().push(snapshot);
     }
 
-    fn write_beside(&mut self, list: Value) {
+    pub(super) fn write_beside(&mut self, list: Value) {
         let sequence = self.table["last-sequence-number"].as_i64().unwrap() + 1;
         self.add_snapshot(json!({ "snapshot-id": -1 - sequence, "sequence-number": sequence, "manifest-list": list }));
     }
 
-    fn compact(&mut self) {
+    pub(super) fn compact(&mut self) {
         self.compacted = self.ids();
         let files = self.files();
         self.replaced.extend(
             files.iter().flat_map(|(manifest, file)| [manifest.get(500), file.get(100)]).map(|location| location.text().unwrap().into()),
         );
-        self.objects.insert(EMPTY_LIST.into(), avro::Writer::new(avro::record("r", [])).unwrap().finish(&[]).unwrap());
+        self.objects.insert(EMPTY_LIST.into(), avro::Writer::new(&avro::record("r", [])).unwrap().finish(&[]).unwrap());
         self.write_beside(EMPTY_LIST.into());
     }
 
@@ -135,7 +143,10 @@ impl State {
     }
 
     fn answer(&mut self, call: &Call) -> Answer {
-        let (status, body) = if call.server.authority == "store" { self.store(call) } else { self.catalog(call) };
+        let mut rule = self.rule.take();
+        let ruled = rule.as_mut().and_then(|rule| rule(self, call));
+        self.rule = rule;
+        let (status, body) = ruled.unwrap_or_else(|| if call.server.authority == "store" { self.store(call) } else { self.catalog(call) });
         Answer { status, body, headers: vec![("etag".into(), "1".into())], is_cut: false }
     }
 
@@ -153,8 +164,7 @@ impl State {
     }
 
     fn catalog(&mut self, call: &Call) -> (u16, Vec<u8>) {
-        let (body, end_ms): (Value, _) =
-            (serde_json::from_slice(call.body.bytes()).unwrap_or_default(), (self.now_ms + KEY_LIFE_MS).to_string());
+        let body: Value = serde_json::from_slice(call.body.bytes()).unwrap_or_default();
         let status = match (&*call.method, call.path.rsplit('/').next().unwrap(), self.table.is_null()) {
             (_, "config", _) => return (200, r#"{"defaults":{"s3.endpoint":"http://store"}}"#.into()),
             (_, "orders", true) => 404,
@@ -165,13 +175,21 @@ impl State {
                 self.table = json!({
                     "format-version": 2, "table-uuid": "u", "location": "s3://lake/orders/", "last-sequence-number": 0, "snapshots": [],
                     "schemas": [body["schema"]], "partition-specs": [body["partition-spec"]], "last-column-id": fields,
+                    "properties": body["properties"],
                 });
                 200
             }
             _ => self.commit(&body),
         };
+        (status, self.load())
+    }
+
+    pub(super) fn load(&self) -> Vec<u8> {
+        let end_ms = (self.now_ms + KEY_LIFE_MS).to_string();
         let keys = json!({ "s3.access-key-id": "a", "s3.secret-access-key": "secret", "s3.session-token": end_ms, "s3.session-token-expires-at-ms": end_ms });
-        (status, json!({ "metadata": self.table, "storage-credentials": [{ "prefix": "s3://lake", "config": keys }] }).to_string().into())
+        json!({ "metadata": self.table, "config": self.config, "storage-credentials": [{ "prefix": "s3://lake", "config": keys }] })
+            .to_string()
+            .into()
     }
 
     fn commit(&mut self, request: &Value) -> u16 {
@@ -182,7 +200,9 @@ impl State {
         for update in request["updates"].as_array().unwrap() {
             match update["action"].as_str().unwrap() {
                 "add-snapshot" => self.add_snapshot(update["snapshot"].clone()),
-                "set-properties" => self.table["properties"] = update["updates"].clone(),
+                "set-properties" => {
+                    self.table["properties"].as_object_mut().unwrap().extend(update["updates"].as_object().unwrap().clone())
+                }
                 "add-schema" => {
                     self.table["schemas"] = json!([update["schema"]]);
                     self.table["current-schema-id"] = update["schema"]["schema-id"].clone();

@@ -67,6 +67,11 @@ impl Files {
         self.take_pieces()
     }
 
+    pub fn end_largest(&mut self, count: usize) -> Result<(), Error> {
+        self.largest().iter().take(count).try_for_each(|stem| self.writer.end(stem))?;
+        self.take_pieces()
+    }
+
     /// The memory that is left for parts in flight.
     pub fn room_bytes(&self) -> usize {
         self.limits.buffer_bytes.saturating_sub(self.held_bytes())
@@ -83,10 +88,7 @@ impl Files {
         let half = self.limits.buffer_bytes / 2;
         self.writer.shrink(half)?;
         self.take_pieces()?;
-        let tail_bytes = |stem: &str| self.current.get(stem).and_then(|index| self.all.get(*index)).map_or(0, |file| file.tail.capacity());
-        let mut largest: Vec<_> = self.writer.open_files().map(|(stem, bytes)| (bytes + tail_bytes(stem), stem.to_owned())).collect();
-        largest.sort_by_key(|(bytes, _)| Reverse(*bytes));
-        for (_, stem) in largest {
+        for stem in self.largest() {
             if self.held_bytes() <= half {
                 break;
             }
@@ -94,6 +96,14 @@ impl Files {
             self.take_pieces()?;
         }
         Ok(())
+    }
+
+    /// The stems of the open files, by their falling memory.
+    fn largest(&self) -> Vec<String> {
+        let tail_bytes = |stem: &str| self.current.get(stem).and_then(|index| self.all.get(*index)).map_or(0, |file| file.tail.capacity());
+        let mut largest: Vec<_> = self.writer.open_files().map(|(stem, bytes)| (bytes + tail_bytes(stem), stem)).collect();
+        largest.sort_by_key(|(bytes, _)| Reverse(*bytes));
+        largest.into_iter().map(|(_, stem)| stem.to_owned()).collect()
     }
 
     fn take_pieces(&mut self) -> Result<(), Error> {

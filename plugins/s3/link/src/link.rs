@@ -37,8 +37,8 @@ impl Platform for WasiClient {
 pub struct Link<P> {
     pub platform: P,
     call_limit_ms: u64,
-    /// When the current call must return.
-    until_ms: u64,
+    /// When the current call must return. Optional work may lower it for a while.
+    pub until_ms: u64,
 }
 
 impl<P: Platform> Link<P> {

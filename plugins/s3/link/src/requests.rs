@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use weir_s3::{Call, Verdict};
+use weir_s3::{Call, Request, Verdict};
 use weir_sdk::Error;
 use weir_sdk::http::Flight;
 
@@ -11,6 +11,9 @@ use crate::link::{Link, Platform, from_s3, response};
 
 /// The index of a request's file, and its answer.
 type Answered<T> = (usize, Result<T, Error>);
+
+/// Gives the request for a call's next try.
+type Sign<'a, T> = dyn FnMut(&mut Call<T>) -> Result<Request, weir_s3::Error> + 'a;
 
 /// Dropping it gives up the requests in flight.
 pub struct Requests<T, P: Platform> {
@@ -44,15 +47,26 @@ impl<T, P: Platform> Requests<T, P> {
         calls: impl Iterator<Item = Call<T>>,
         read: impl Fn(Result<T, Error>) -> Result<U, Error>,
     ) -> Result<Vec<U>, Error> {
+        Self::all_signed_by(client, link, calls, read, &mut |call| client.sign(link, call))
+    }
+
+    /// The same, for a client without keys of its own.
+    pub fn all_signed_by<U>(
+        client: &weir_s3::Client,
+        link: &Link<P>,
+        calls: impl Iterator<Item = Call<T>>,
+        read: impl Fn(Result<T, Error>) -> Result<U, Error>,
+        sign: &mut Sign<'_, T>,
+    ) -> Result<Vec<U>, Error> {
         let (mut requests, mut answers) = (Self::default(), Vec::new());
         calls.enumerate().for_each(|(index, call)| requests.add(index, call));
-        while let Some((index, answer)) = requests.next(client, link, 0)? {
+        while let Some((index, answer)) = requests.next_signed_by(client, link, 0, sign)? {
             match read(answer) {
                 Ok(answer) => answers.push((index, answer)),
                 Err(error) => {
                     // Those in flight may finish: MinIO can destroy an upload whose completion is broken off.
                     requests.waiting.clear();
-                    while let Ok(Some(_)) = requests.next(client, link, 0) {}
+                    while let Ok(Some(_)) = requests.next_signed_by(client, link, 0, sign) {}
                     return Err(error);
                 }
             }
@@ -64,9 +78,19 @@ impl<T, P: Platform> Requests<T, P> {
     /// Works until the next answer. Returns `None` once the host has every request whole, and the
     /// bodies of those without an answer take at most `room_bytes`. With 0, it awaits every answer.
     pub fn next(&mut self, client: &weir_s3::Client, link: &Link<P>, room_bytes: usize) -> Result<Option<Answered<T>>, Error> {
+        self.next_signed_by(client, link, room_bytes, &mut |call| client.sign(link, call))
+    }
+
+    fn next_signed_by(
+        &mut self,
+        client: &weir_s3::Client,
+        link: &Link<P>,
+        room_bytes: usize,
+        sign: &mut Sign<'_, T>,
+    ) -> Result<Option<Answered<T>>, Error> {
         loop {
             self.activate();
-            let answered = self.active.iter_mut().enumerate().find_map(|(place, job)| Some((place, job.advance(client, link)?)));
+            let answered = self.active.iter_mut().enumerate().find_map(|(place, job)| Some((place, job.advance(client, link, sign)?)));
             if let Some((place, answer)) = answered {
                 return Ok(Some((self.active.remove(place).file, answer)));
             }
@@ -92,13 +116,13 @@ impl<T, P: Platform> Requests<T, P> {
 }
 
 impl<T, P: Platform> Job<T, P> {
-    /// Does what needs no waiting, except for a login.
-    fn advance(&mut self, client: &weir_s3::Client, link: &Link<P>) -> Option<Result<T, Error>> {
+    /// Does what needs no waiting, except for a login or a signature.
+    fn advance(&mut self, client: &weir_s3::Client, link: &Link<P>, sign: &mut Sign<'_, T>) -> Option<Result<T, Error>> {
         loop {
             let outcome = match &mut self.flight {
                 Some(flight) => response(flight.poll()?, client.bucket().server()),
                 None if link.platform.now_ms() < self.due_ms => return None,
-                None => match client.sign(link, &mut self.call).and_then(|request| link.start(&request)) {
+                None => match sign(&mut self.call).and_then(|request| link.start(&request)) {
                     Ok(flight) => {
                         self.flight = Some(flight);
                         continue;
