@@ -22,9 +22,13 @@ import org.apache.iceberg.data.GenericRecord;
 import org.apache.iceberg.data.IcebergGenerics;
 import org.apache.iceberg.data.InternalRecordWrapper;
 import org.apache.iceberg.data.Record;
+import org.apache.iceberg.data.parquet.GenericParquetReaders;
 import org.apache.iceberg.data.parquet.GenericParquetWriter;
 import org.apache.iceberg.deletes.EqualityDeleteWriter;
+import org.apache.iceberg.deletes.PositionDelete;
+import org.apache.iceberg.deletes.PositionDeleteWriter;
 import org.apache.iceberg.expressions.Expressions;
+import org.apache.iceberg.io.CloseableIterable;
 import org.apache.iceberg.io.DataWriter;
 import org.apache.iceberg.io.OutputFile;
 import org.apache.iceberg.io.SupportsPrefixOperations;
@@ -87,6 +91,7 @@ final class Engine {
             case "drop" -> table.newDelete().deleteFromRowFilter(Expressions.equal("id", Long.parseLong(args.get(0)))).commit();
             case "append" -> table.newAppend().appendFile(write(table, List.of(withId(table, args.get(0)))).get(0)).commit();
             case "delete" -> delete(table, withId(table, args.get(0)));
+            case "delete-position" -> deletePosition(table, Long.parseLong(args.get(0)));
             case "compact" -> compact(table);
             case "rewrite-manifests" -> table.rewriteManifests().clusterBy(file -> 0).commit();
             case "expire" -> table.expireSnapshots().expireOlderThan(Long.MAX_VALUE).cleanExpiredMetadata(true).commit();
@@ -143,6 +148,29 @@ final class Engine {
                 .buildEqualityWriter();
         try (writer) {
             writer.write(row);
+        }
+        table.newRowDelta().addDeletes(writer.toDeleteFile()).commit();
+    }
+
+    /** Unlike a delete by equality, all three readers know this kind. */
+    private static void deletePosition(Table table, Long id) throws IOException {
+        PositionDeleteWriter<Record> writer = Parquet.writeDeletes(newFile(table)).withSpec(table.spec()).buildPositionWriter();
+        try (writer;
+                var tasks = table.newScan().filter(Expressions.equal("id", id)).planFiles()) {
+            for (var task : tasks) {
+                try (CloseableIterable<Record> rows = Parquet.read(table.io().newInputFile(task.file()))
+                        .project(table.schema())
+                        .createReaderFunc(stored -> GenericParquetReaders.buildReader(table.schema(), stored))
+                        .build()) {
+                    long position = 0;
+                    for (Record row : rows) {
+                        if (id.equals(row.getField("id"))) {
+                            writer.write(PositionDelete.<Record>create().set(task.file().location(), position));
+                        }
+                        position++;
+                    }
+                }
+            }
         }
         table.newRowDelta().addDeletes(writer.toDeleteFile()).commit();
     }

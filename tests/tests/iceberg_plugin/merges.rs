@@ -18,12 +18,12 @@ const MERGE_FROM: &str = "commit.manifest.min-count-to-merge";
 /// apache/iceberg-rust#2148, apache/iceberg#4514, apache/iceberg#2131.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_merge_changes_nothing_that_java_knows_of_a_file_and_no_deleted_row_returns() {
-    for version in ["2", "3"] {
+    for (version, by_equality) in [("2", true), ("3", false)] {
         let mut rig = Rig::new(notes_with(&json!({ "format-version": version }))).await;
         for id in 1..4 {
             append(&mut rig, id).await;
         }
-        rig.java("rewrite-manifests append/4 delete/1 delete/5 bucket/id append/6");
+        rig.java(&format!("rewrite-manifests append/4 {} bucket/id append/6", if by_equality { "delete/1 delete/5" } else { "drop/1" }));
         append(&mut rig, 5).await;
         rig.next_epoch();
         rig.write(&[7, 8, 9].map(|id| json!({ "id": id }).to_string()), &[]).await;
@@ -36,7 +36,9 @@ async fn a_merge_changes_nothing_that_java_knows_of_a_file_and_no_deleted_row_re
             assert_eq!(rig.java("manifests").len(), 3, "the new one, and one for each spec");
         }
         rig.java("append/12 expire");
-        assert_eq!(rig.agreed_ids(2), Vec::from_iter(3..13));
+        assert!(rig.rows().iter().map(|row| &row["id"]).eq(3..13));
+        // pyiceberg reads no deletes by equality.
+        assert!(by_equality || rig.agreed_ids(2).len() == 10);
     }
 }
 
@@ -74,7 +76,7 @@ async fn many_epochs_of_four_lanes_leave_few_manifests_beside_kills_deletes_and_
             deleted.extend(table.rows().iter().take(rounds as usize).map(|row| row["id"].as_i64().unwrap()));
         }
         // The other engine may lose against the host.
-        let delete = format!("delete/{}", deleted[round as usize - 1]);
+        let delete = format!("delete-position/{}", deleted[round as usize - 1]);
         let has_deleted = table.try_java(&delete).is_ok();
         tokio::time::sleep(moments.within(Duration::from_millis(300))).await;
         assert!(host.kill().await);

@@ -64,7 +64,8 @@ async fn two_lanes_create_one_table_and_add_one_column() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_of_several_parts_is_one_object() {
-    let (mut rig, mut draw) = (Rig::new(notes()).await, fastrand::Rng::with_seed(49));
+    let (mut rig, mut draw) =
+        (Rig::new(notes_with(&json!({ "write.parquet.compression-codec": "snappy" }))).await, fastrand::Rng::with_seed(49));
     let note: String = std::iter::repeat_with(|| draw.alphanumeric()).take(900_000).collect();
     rig.send(&Vec::from_iter((0..21).map(|id| bare(&[&format!(r#"{{"id":{id},"note":"{id}{note}"}}"#)])))).await.unwrap();
     rig.commit().await;

@@ -35,6 +35,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
         digest.expect_in(&Place::bucket(&bucket.endpoint, &format!("iceberg/shop/{}/data", table.name), ACCESS_KEY, SECRET_KEY))
     };
     let iceberg = |table: &Table| weir(bench, &source, "", &table.sink(ORDERS)).and_then(|usage| check(table).map(|()| usage));
+    let snappy = json!({ "write.parquet.compression-codec": "snappy" });
     let (lake, first) = (Lake::new(bucket.clone(), &json!({})), catalog.table(&json!({})));
     iceberg(&first)?;
     let fields = first.metadata().pointer("/schemas/0/fields").context("the table has no schema")?.clone();
@@ -48,15 +49,12 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<Vec<Row>> {
                 weir(bench, &source, "", &lake.sink().replace(PREFIX, &format!("prefix: part, format: parquet, columns: {ORDERS}")))?;
             digest.expect_in(&lake.place()).map(|()| usage)
         }),
-        Contestant::new("Iceberg sink", records, || iceberg(&catalog.table(&json!({})))),
+        Contestant::new("Iceberg sink", records, || iceberg(&catalog.table(&json!({ "properties": snappy })))),
         Contestant::new("by day and 16 buckets", records, || {
-            iceberg(&catalog.table(&json!({ "partition_by": ["day(created)", "bucket(16, id)"] })))
+            iceberg(&catalog.table(&json!({ "partition_by": ["day(created)", "bucket(16, id)"], "properties": snappy })))
         }),
         Contestant::new("Kafka Connect's writer, warm", records, || {
-            let (table, began) = (
-                catalog.table(&json!({})).create(&fields, &json!({ "write.parquet.compression-codec": "snappy" })),
-                std::time::Instant::now(),
-            );
+            let (table, began) = (catalog.table(&json!({})).create(&fields, &snappy), std::time::Instant::now());
             let usage = Usage { cpu: peer.order(&format!("shop.{}", table.name)).parse()?, wall: began.elapsed().as_secs_f64(), peak: 0 };
             check(&table).map(|()| usage)
         }),
