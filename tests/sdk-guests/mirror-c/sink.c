@@ -65,6 +65,7 @@ const weir_plugin weir_export = {
     .summary = "Answers with what it was told.",
     .size = sizeof(weir_sink),
     .open = open_sink,
-    .bare = {WEIR_EXACTLY_ONCE, WEIR_LIST("f"), do_nothing, invoke, precommit, commit, do_nothing, commit_all},
+    .bare = {WEIR_EXACTLY_ONCE, WEIR_LIST("f"), do_nothing, invoke, precommit, commit, do_nothing},
+    .commit_all = commit_all,
     .schema_hints = WEIR_LIST("\"x-weir-needs-fields\": true"),
 };

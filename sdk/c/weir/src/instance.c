@@ -134,12 +134,11 @@ int weir_commit(weir_instance *instance, weir_transaction transaction, weir_byte
 int weir_commit_all(weir_instance *instance, const weir_decided *all, size_t count, weir_verdict *verdicts) {
     if (count == 0) return 0;
     for (size_t i = 0; i < count; i++) TRY(check_call(instance, "commit_all", all[i].transaction.label));
-    if (!instance->plugin->bare.commit_all) return FAIL(WEIR_BROKEN, "weir_export lacks `.bare.commit_all`");
+    if (!instance->plugin->commit_all) return FAIL(WEIR_BROKEN, "weir_export lacks `.bare.commit_all`");
     // A forgotten verdict must not pass for WEIR_COMMITTED, which is 0.
     memset(verdicts, UINT8_MAX, count * sizeof *verdicts);
     enter(instance);
-    TRY(leave(
-        (int)weir_checked(instance->plugin->bare.commit_all(instance->sink, all, count, verdicts), "commit_all")));
+    TRY(leave((int)weir_checked(instance->plugin->commit_all(instance->sink, all, count, verdicts), "commit_all")));
     for (size_t i = 0; i < count; i++) {
         if ((unsigned)verdicts[i] > WEIR_UNKNOWN) {
             return FAIL(WEIR_BROKEN, "`commit_all` set no weir_verdict for %s", all[i].transaction.label);

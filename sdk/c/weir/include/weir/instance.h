@@ -48,7 +48,7 @@ int weir_precommit(weir_instance *instance, const char *label);
 /// Returns a weir_verdict. It works in a writer too, so that a test needs only one instance.
 int weir_commit(weir_instance *instance, weir_transaction transaction, weir_bytes handle);
 
-/// Needs `.bare.commit_all`.
+/// Needs `.commit_all`.
 int weir_commit_all(weir_instance *instance, const weir_decided *all, size_t count, weir_verdict *verdicts);
 
 int weir_abort(weir_instance *instance, weir_transaction transaction);

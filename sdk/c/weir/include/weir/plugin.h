@@ -149,9 +149,6 @@ typedef struct {
     /// Returns a weir_verdict.
     int (*commit)(weir_sink *sink, weir_transaction transaction, weir_bytes handle);
     int (*abort)(weir_sink *sink, weir_transaction transaction);
-    /// Optional. Commits transactions of one epoch, and sets a verdict for each. It may run again
-    /// with any subset, and after single commits.
-    int (*commit_all)(weir_sink *sink, const weir_decided *all, size_t count, weir_verdict *verdicts);
 } weir_bare;
 
 /// An interface that the sink cannot work without. The host names the grant if it is missing.
@@ -188,6 +185,9 @@ typedef struct {
     weir_simple simple;
     weir_bare bare;
 
+    /// Optional, with `bare`. Commits transactions of one epoch, and sets a verdict for each. It may
+    /// run again with any subset, and after single commits.
+    int (*commit_all)(weir_sink *sink, const weir_decided *all, size_t count, weir_verdict *verdicts);
     /// Members for the top of the config's schema, as JSON: `WEIR_LIST("\"x-weir-needs-fields\": true")`.
     const char *const *schema_hints;
 } weir_plugin;

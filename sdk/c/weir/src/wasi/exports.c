@@ -109,7 +109,7 @@ static abi_profile lend_profile(const weir_profile *profile) {
         .also_known_as = lend_strings(profile->also_known_as.items),
         .labels_kept_s = {profile->labels_kept_s != WEIR_FOREVER, profile->labels_kept_s},
         .gaps = profile->gaps,
-        .joint_commit = weir_export.bare.commit_all != NULL,
+        .joint_commit = weir_export.commit_all != NULL,
         .max_transaction_records = profile->max_transaction_records,
         .max_transaction_bytes = profile->max_transaction_bytes,
         .max_part_bytes = profile->max_part_bytes,
