@@ -303,6 +303,7 @@ sdk-tools:
 
 .PHONY: test-sdks lint-sdks
 test-sdks: sdk-tools ## Run the native tests of the SDKs for C, Go, Python and TypeScript
+	@scripts/tools.sh valkey
 	@for sdk in $(SDKS); do $(MAKE) -C sdk/$$sdk TOOLS="$(CACHE)/tools" test || exit; done
 lint-sdks: $(addprefix lint-,$(SDKS)) ## Check formatting and types, and lint these SDKs
 $(addprefix run-lint-,$(SDKS)): run-lint-%: sdk-tools

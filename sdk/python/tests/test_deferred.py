@@ -116,7 +116,7 @@ def test_the_host_passes_columns_and_gets_errors() -> None:
         for split in "xy"
     ]
     with pytest.raises(Err) as caught:
-        exports.send("k", wit.Input(wit.Format.CSV, ["a"]), runs)
+        exports.send("k", wit.Input(wit.Format.CSV, ["a"]), runs, None)
     assert caught.value.value == wit.Error(
         wit.ErrorKind.BAD_DATA, "CSV ['a'] y:7 [b'v', b'v']", "422", 0, None
     )

@@ -33,7 +33,7 @@ BATCH = wit.RecordBatch(
 def invoke(write: Any) -> list[wit.Rejection]:
     exports: wit_world.exports.Sink = Exports(simple_sink(write))
     exports.open(SETUP)
-    exports.begin(wit.Transaction("t", 1))
+    exports.begin(wit.Transaction("t", 1), False)
     return exports.invoke("t", BATCH)
 
 

@@ -19,6 +19,7 @@ async fn load(outside: &Project, language: &str, input: &str, keys: &str) -> (Pr
     let project = Project::default();
     project.write("in.json", input);
     project.folder("out");
+    project.folder("refused");
     let sink = format!("plugin: in-{language}, config: {{ directory: /out }}, grant: {{ folders: {{ /out: ./out }} }}, {keys}");
     let source = "source: { file: { path: in.json, format: json } }, types: { id: long key, price: 'decimal(12,2)' }";
     project.config(&outside.join(&format!("in-{language}/plugins")), &format!("p: {{ {source}, sinks: {{ out: {{ {sink} }} }} }}"));

@@ -52,18 +52,13 @@ async fn kills_lose_and_double_nothing_in_mariadb_without_a_log() {
     assert_eq!(db.admin("xa recover"), [""; 0]);
 }
 
-/// The commit logs each row twice, so it can exceed a limit that the staging has kept.
+/// airbytehq/airbyte#54131, after the decision.
 async fn a_move_beyond_the_cache_of_the_log_is_rewritten(flavor: Flavor) {
     let server = flavor.start(&["log-bin=log", "sync-binlog=1", "binlog-format=row"]);
     let (db, project) = (flavor.database_on(&server), Project::default());
     let config = project.quick_config("generate: { records: 1000 }", &db.sink(&db.table("orders", ORDERS, "staged")), "lanes: 1");
-    let logged = || db.admin("show binary logs").last().unwrap().split(['\t', '|']).nth(1).unwrap().parse::<u64>().unwrap();
-    let before = logged();
     project.crash_at("sink.commit.before").await;
-    db.admin(&format!(
-        "set global binlog_cache_size = 4096, max_binlog_cache_size = {}",
-        (logged() - before + 8192).next_multiple_of(4096)
-    ));
+    db.admin("set global binlog_cache_size = 4096, max_binlog_cache_size = 28672");
     let mut host = Host::start(&config, &[]);
     host.says("set `checkpoint.records`").await;
     host.kill().await;

@@ -43,7 +43,8 @@ async fn a_transaction_that_was_rolled_back_by_hand_is_written_again_and_one_com
 #[tokio::test(flavor = "multi_thread")]
 async fn a_move_that_outlasts_its_call_is_rewritten_on_the_advised_command() {
     let (db, project) = (Database::default(), Project::default());
-    let sink = format!("{}, limits: {{ call: 5s }}", db.sink(&db.table("orders", ORDERS, "staged")));
+    let keys = weir_tests::sql::with(&db.table("orders", ORDERS, "staged"), &json!({ "trust_triggers": true }));
+    let sink = format!("{}, limits: {{ call: 5s }}", db.sink(&keys));
     let config = project.quick_config("generate: { records: 1000 }", &sink, "lanes: 1");
     project.crash_at("sink.commit.before").await;
     db.sql(

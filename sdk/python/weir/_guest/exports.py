@@ -114,7 +114,7 @@ class DeferredExports(Common[DeferredInstance]):
         key: str,
         input: wit.Input,
         part: list[wit.RecordBatch],
-        sent_before_s: int | None = None,
+        sent_before_s: int | None,
     ) -> None:
         runs = [_lift_batch(batch) for batch in part]
         self._opened().send(key, Format[input.format.name], input.columns, runs, sent_before_s)
@@ -127,7 +127,7 @@ class Exports(Common[Instance]):
         super().__init__(sink, Instance)
 
     @_call
-    def begin(self, transaction: wit.Transaction, repair: bool = False) -> None:
+    def begin(self, transaction: wit.Transaction, repair: bool) -> None:
         self._opened().begin(Transaction(transaction.label, transaction.epoch, repair))
 
     @_call
