@@ -34,7 +34,7 @@ const OF_THE_OPERATOR: [u16; 9] = [1130, 1095, 1364, 3750, 1820, 1862, 3118, 415
 const OF_A_QUOTA: [u16; 2] = [1203, 1226];
 
 /// A transaction exceeds `max_binlog_cache_size`.
-const LOG_CACHE_FULL: u16 = 1197;
+pub(crate) const LOG_CACHE_FULL: u16 = 1197;
 /// A full disk, table, memory, cache or log, a damaged table, and a server that takes no writes. A large row may
 /// meet these alone.
 const OF_THE_SERVER: [u16; 20] =

@@ -1,7 +1,7 @@
 //! Staging tables that outlast their transactions, because DDL breaks dumps and waits for backups.
 //!
 //! A label *claims* a table by a row in `weir_labels`, before it writes there. Only a final label gives it
-//! back, and empties it in the same transaction. So a table never holds the rows of two labels.
+//! back, after it has emptied it. So a table never holds the rows of two labels.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use super::layout::ORDER;
 use super::{Layout, Names, create};
 use crate::config::Config;
 use crate::connection::Connection;
-use crate::error::{self, DEADLOCK, DUPLICATE_KEY, LOCK_TIMEOUT, NO_SUCH_COLUMN, NO_SUCH_TABLE};
+use crate::error::{self, DEADLOCK, DUPLICATE_KEY, LOCK_TIMEOUT, LOG_CACHE_FULL, NO_SUCH_COLUMN, NO_SUCH_TABLE};
 use crate::session::Session;
 use crate::sql::list;
 use crate::table::Table;
@@ -114,11 +114,35 @@ pub(super) fn claimed(db: &mut Connection, label: &str) -> Result<Vec<Names>, Er
 /// Call it only after the label is final.
 pub(super) fn give_back(db: &mut Connection, label: &str) -> Result<(), Error> {
     for names in claimed(db, label)? {
-        db.run("begin")?;
-        for table in [&names.rows, &names.deletes] {
-            db.run_unless(&[NO_SUCH_TABLE], &format!("delete from {table}"))?;
+        match empty_and_release(db, &names) {
+            Err(error) if error::is(&error, &[LOG_CACHE_FULL]) => {
+                db.run("rollback")?;
+                empty_in_steps(db, &names.rows)?;
+                empty_in_steps(db, &names.deletes)?;
+                empty_and_release(db, &names)?;
+            }
+            done => done?,
         }
-        db.run(&format!("{}; commit", release(&names)))?;
+    }
+    Ok(())
+}
+
+fn empty_and_release(db: &mut Connection, names: &Names) -> Result<(), Error> {
+    db.run("begin")?;
+    for table in [&names.rows, &names.deletes] {
+        db.run_unless(&[NO_SUCH_TABLE], &format!("delete from {table}"))?;
+    }
+    db.run(&format!("{}; commit", release(names))).map(drop)
+}
+
+/// For more rows than one transaction may log. The claim stays meanwhile, so a later call can go on.
+fn empty_in_steps(db: &mut Connection, table: &str) -> Result<(), Error> {
+    let mut rows = 1 << 16;
+    while db.run_unless(&[NO_SUCH_TABLE], &format!("select 1 from {table} limit 1"))?.is_some_and(|reply| !reply.rows.is_empty()) {
+        match db.run(&format!("delete from {table} limit {rows}")) {
+            Err(error) if rows > 1 && error::is(&error, &[LOG_CACHE_FULL]) => rows /= 4,
+            done => drop(done?),
+        }
     }
     Ok(())
 }
