@@ -87,7 +87,7 @@ pub enum Sabotage {
     RekeysUnasked,
     /// A joint commit confirms all transactions, and commits one (EO-6).
     JoinsOnlyTheFirst,
-    /// A transaction whose part of a joint commit has failed counts as lost (EO-1).
+    /// A transaction whose part of a joint commit has failed counts as lost (EO-7).
     CallsAFailedJointCommitLost,
     /// A decided transaction is aborted, and the ledger lacks its withdrawal (EO-2).
     NotesNoWithdrawal,
