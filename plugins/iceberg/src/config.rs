@@ -19,9 +19,6 @@ use crate::store::Store;
 use crate::table::Table;
 use crate::transform::Transform;
 
-/// A commit must find them all within its call.
-const MAX_FILES: usize = 50_000;
-
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(title = "Apache Iceberg sink", transform = only_keys_of_tables)]
@@ -140,7 +137,7 @@ impl Raw {
         let config = Config {
             input: setup.input.clone(),
             files,
-            limits: Limits { buffer_bytes: self.buffer_bytes.unwrap_or(Limits::DEFAULT.buffer_bytes), files: MAX_FILES, ..Limits::DEFAULT },
+            limits: Limits { buffer_bytes: self.buffer_bytes.unwrap_or(Limits::DEFAULT.buffer_bytes), ..Limits::DEFAULT },
             create: self.create.unwrap_or(declared.is_some()),
             add_columns: self.add_columns.unwrap_or(declared.is_some()),
             declared,

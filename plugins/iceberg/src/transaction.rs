@@ -24,8 +24,6 @@ use crate::{entries, evolve, schema, snapshot, warnings};
 const LOOK_MS: u64 = 1000;
 /// So many files end before the sink sends them. Each takes memory for its footer meanwhile.
 const FILES_AT_ONCE: usize = 500;
-/// `precommit` must send them all within its call.
-const MAX_OPEN_FILES: usize = 10_000;
 
 pub(crate) struct Open {
     label: String,
@@ -144,7 +142,7 @@ impl Open {
         let wanted_bytes = if self.files.room_bytes() == 0 { config.limits.buffer_bytes / 2 } else { 0 };
         self.end_while(lake, |files| {
             let open = files.writer.open_count();
-            open > MAX_OPEN_FILES || open > 2 * FILES_AT_ONCE && files.room_bytes() < wanted_bytes
+            open > 2 * FILES_AT_ONCE && files.room_bytes() < wanted_bytes
         })
     }
 

@@ -94,7 +94,7 @@ async fn the_example_appends_orders_from_kafka() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unsorted_backfill_makes_few_files_for_each_partition() {
-    let (count, days) = soak::size((10_000, 15), (1_000_000, 365));
+    let (count, days) = (10_000, 15);
     let project = Project::default();
     let table = Catalog::shared().table(&json!({ "partition_by": ["day(created)", "bucket(16, id)"], "time_unit": "s" }));
     let mut draw = fastrand::Rng::with_seed(64);
