@@ -1,4 +1,4 @@
-//! Weir's sink for Apache Iceberg. A transaction is some Parquet files and their manifest, and an epoch is one snapshot.
+//! Weir's sink for Apache Iceberg. A transaction is some Parquet files and their manifest, and a commit is one snapshot.
 //! Design note 37 has the protocol.
 //!
 //! Modules in reading order:

@@ -140,10 +140,7 @@ impl Open {
     /// With many open files, it frees their memory in steps. [`Files::collect`] would end thousands at once.
     fn thin_out(&mut self, lake: &mut Lake<impl Platform>, config: &Config) -> Result<(), Error> {
         let wanted_bytes = if self.files.room_bytes() == 0 { config.limits.buffer_bytes / 2 } else { 0 };
-        self.end_while(lake, |files| {
-            let open = files.writer.open_count();
-            open > 2 * FILES_AT_ONCE && files.room_bytes() < wanted_bytes
-        })
+        self.end_while(lake, |files| files.writer.open_count() > 2 * FILES_AT_ONCE && files.room_bytes() < wanted_bytes)
     }
 
     fn end_all(&mut self, lake: &mut Lake<impl Platform>) -> Result<(), Error> {
