@@ -1,12 +1,13 @@
 //! Cuts bytes into records, without I/O. A cutter examines a window of bytes and reports how many
 //! it consumed.
 //!
-//! Each format has a module: `lines`, `json`, `list` and `csv`. `utf16` decodes UTF-16, `dialect`
+//! Each format has a module: `lines`, `json`, `list` and `csv`. `document` finds a list in an object, `utf16` decodes UTF-16, `dialect`
 //! describes CSV variants, and `bad` locates undecodable records.
 
 mod bad;
 mod csv;
 mod dialect;
+mod document;
 mod json;
 mod lines;
 mod list;
@@ -20,6 +21,7 @@ use std::ops::Range;
 pub use bad::{Bad, Ending};
 pub use csv::{Header, HeaderFound, find_header};
 pub use dialect::{Dialect, Quoting};
+pub use document::list_in_document;
 pub use list::begins_list;
 pub use utf16::Encoding;
 
@@ -135,7 +137,7 @@ pub struct Cutter {
 enum Format {
     Lines,
     Json { validate: bool },
-    List,
+    List { path: Vec<String> },
     Csv(Box<CsvCutter>),
 }
 
@@ -181,15 +183,16 @@ impl Cutter {
         }
     }
 
-    /// Cuts the items of JSON lists from now on. Call it if [`begins_list`] says so.
-    pub fn set_list(&mut self) {
-        self.format = Format::List;
+    /// Cuts the items of JSON lists from now on. Call it if [`begins_list`] says so. With a `path`, each list lies
+    /// there in a document.
+    pub fn set_list(&mut self, path: Vec<String>) {
+        self.format = Format::List { path };
     }
 
     /// Whether it cuts the items of JSON lists. Reading cannot go on after a problem there, because
     /// no line end tells where the next item begins.
     pub fn is_list(&self) -> bool {
-        matches!(self.format, Format::List)
+        matches!(self.format, Format::List { .. })
     }
 
     /// The separator of CSV fields.
@@ -215,7 +218,7 @@ impl Cutter {
     pub fn held_rows(&self, held: u64, limits: &CutLimits) -> Cut {
         match &self.format {
             Format::Csv(csv) => csv.held_rows(held, limits),
-            Format::Lines | Format::Json { .. } | Format::List => Cut::default(),
+            Format::Lines | Format::Json { .. } | Format::List { .. } => Cut::default(),
         }
     }
 
@@ -230,7 +233,7 @@ impl Cutter {
         };
         match (&self.format, text.as_slice()) {
             (Format::Csv(csv), [first, ..]) if csv.line_end() == *first => LateEnd::Here(width),
-            (Format::Lines | Format::Json { .. } | Format::List, [b'\n', ..]) => LateEnd::Here(width),
+            (Format::Lines | Format::Json { .. } | Format::List { .. }, [b'\n', ..]) => LateEnd::Here(width),
             (Format::Json { .. } | Format::Csv(_), [b'\r', b'\n']) => LateEnd::Here(2 * width),
             (Format::Json { .. } | Format::Csv(_), [b'\r'] | []) if grows => LateEnd::Open,
             _ => LateEnd::Other,
@@ -262,7 +265,7 @@ impl Format {
         match self {
             Self::Lines => lines::cut(window, limits),
             Self::Json { validate } => json::cut(window, *validate, limits),
-            Self::List => list::cut(window, limits),
+            Self::List { path } => list::cut(window, path, limits),
             Self::Csv(csv) => csv.cut(window, limits),
         }
     }

@@ -1,4 +1,4 @@
-//! Turns Avro, Protobuf, Kafka Connect's JSON and change events into plain JSON. The same input always gives
+//! Turns Avro, Protobuf, Parquet's values, Kafka Connect's JSON and change events into plain JSON. The same input always gives
 //! the same bytes, also in a later version, because a repair compares them.
 //!
 //! Modules in reading order: [`frame`] finds a record's schema id, [`avro`], [`protobuf`] and [`connect`] read
@@ -9,7 +9,9 @@ pub mod changes;
 pub mod connect;
 mod describe;
 pub mod frame;
+pub mod parquet;
 pub mod protobuf;
+mod remark;
 mod scalar;
 mod temporal;
 
@@ -17,6 +19,7 @@ use std::ops::Range;
 
 use crate::json::{self, Depth};
 use crate::types::Column;
+pub use remark::Remark;
 pub use scalar::Bytes;
 
 /// The most JSON that one record may become, in bytes.
@@ -25,6 +28,26 @@ pub const MAX_OUTPUT_BYTES: usize = 32 * 1024 * 1024;
 pub const MAX_SCHEMA_BYTES: usize = 4 * 1024 * 1024;
 
 const TOO_LARGE: &str = "it becomes more than 32 MiB of JSON";
+
+/// The user's choices about the JSON of Avro and Protobuf.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Choices {
+    /// The spelling of bytes.
+    pub bytes: Bytes,
+    /// In a union of several Avro records, the field that gets the record's name.
+    pub branch_field: Option<String>,
+    /// Protobuf's declared extensions become fields.
+    pub extensions: bool,
+    /// A Protobuf field that is not set gets its declared default.
+    pub defaults: bool,
+}
+
+impl From<Bytes> for Choices {
+    fn from(bytes: Bytes) -> Self {
+        Self { bytes, ..Self::default() }
+    }
+}
 
 /// An encoded value, with the schema that it was written with.
 #[derive(Clone, Copy, Debug)]
@@ -39,7 +62,7 @@ pub enum Datum<'a> {
     Protobuf(protobuf::Message<'a>, &'a [u8]),
 }
 
-impl Datum<'_> {
+impl<'a> Datum<'a> {
     /// Appends the value as JSON.
     pub fn write(self, out: &mut Vec<u8>) -> Result<(), String> {
         match self {
@@ -66,6 +89,25 @@ impl Datum<'_> {
             Self::Connect(schema, _) => schema.columns(inside),
             Self::Avro(schema, _) => schema.columns(inside),
             Self::Protobuf(message, _) => message.columns(inside),
+        }
+    }
+
+    /// Those about the same fields as [`Datum::columns`]. The name is empty for the whole record.
+    pub fn remarks(&self, inside: Option<&str>) -> Vec<(String, Remark)> {
+        match self {
+            Self::Json(_) => Vec::new(),
+            Self::Connect(schema, _) => schema.remarks(inside),
+            Self::Avro(schema, _) => schema.remarks(inside),
+            Self::Protobuf(message, _) => Vec::from_iter(message.drops_extensions().then(|| (String::new(), Remark::Extensions))),
+        }
+    }
+
+    /// The full name of its Avro record or Protobuf message.
+    pub fn record_name(self) -> Option<&'a str> {
+        match self {
+            Self::Json(_) | Self::Connect(..) => None,
+            Self::Avro(schema, bytes) => schema.record_name(bytes),
+            Self::Protobuf(message, _) => message.name(),
         }
     }
 

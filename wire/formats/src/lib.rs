@@ -20,6 +20,7 @@
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
 
+pub mod changes;
 pub mod csv;
 #[cfg(feature = "cut")]
 pub mod cut;
@@ -28,6 +29,7 @@ pub mod decode;
 mod field;
 pub mod guess;
 pub mod json;
+mod mark;
 pub mod names;
 mod number;
 mod picker;
@@ -36,7 +38,10 @@ pub mod time;
 pub mod types;
 #[cfg(feature = "url")]
 pub mod url;
+mod uuid;
 
 pub use field::Field;
+pub use mark::Mark;
 pub use number::Number;
 pub use picker::{Picked, Picker, Rows, Slot, Value};
+pub use uuid::spell_uuid;

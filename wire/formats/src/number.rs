@@ -55,6 +55,11 @@ impl<'a> Number<'a> {
         self.significant().map_or(0, |(_, count, point)| (count - point).max(0))
     }
 
+    /// The places before the point that it needs.
+    pub fn whole_digits(&self) -> i64 {
+        self.significant().map_or(0, |(_, _, point)| point.max(0))
+    }
+
     /// The value in units of 10⁻⁹, with halves rounded away from zero; `None` from 10²⁹ on.
     #[inline]
     pub fn billionths(&self) -> Option<i128> {

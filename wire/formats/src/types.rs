@@ -143,9 +143,57 @@ pub struct Schema {
     id: u64,
     columns: Vec<Column>,
     places: BTreeMap<String, usize>,
+    details: Details,
+}
+
+/// What a source tells beyond the columns. Spools and windows do not store it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Details {
+    /// The key's fields in the source's order, if that is not the order of the columns.
+    pub key: Vec<String>,
+    /// The fields whose bytes are a string of bits, with the lowest byte first.
+    pub bits: Vec<String>,
+}
+
+impl Details {
+    /// See the fields.
+    pub fn new(key: Vec<String>, bits: Vec<String>) -> Self {
+        Self { key, bits }
+    }
 }
 
 impl Schema {
+    /// Takes those that hold for its columns.
+    #[must_use]
+    pub fn with_details(mut self, Details { key, bits }: &Details) -> Self {
+        let own = self.key();
+        let is_other_order = own != *key && own.len() == key.len() && own.iter().all(|name| key.contains(name));
+        let is_binary = |name: &&String| self.get(name).is_some_and(|column| column.kind == Some(Type::Bytes));
+        self.details =
+            Details::new(if is_other_order { key.clone() } else { Vec::new() }, bits.iter().filter(is_binary).cloned().collect());
+        if self.details != Details::default() {
+            let mut hash = DefaultHasher::new();
+            (&self.columns, &self.details).hash(&mut hash);
+            self.id = hash.finish() | 1;
+        }
+        self
+    }
+
+    /// Most schemas have none.
+    pub fn details(&self) -> &Details {
+        &self.details
+    }
+
+    /// The names of the key's fields, in its order.
+    pub fn key(&self) -> Vec<String> {
+        if self.details.key.is_empty() {
+            self.columns.iter().filter(|column| column.key).map(|column| column.name.clone()).collect()
+        } else {
+            self.details.key.clone()
+        }
+    }
+
     /// In their order.
     pub fn columns(&self) -> &[Column] {
         &self.columns
@@ -169,7 +217,8 @@ impl Schema {
             Some(own) => Column { kind: new.kind.clone(), required: new.required, key: new.key || own.key && keeps_key, ..own.clone() },
             None => new.clone(),
         };
-        own.chain(declared.columns.iter().map(replace)).collect()
+        let details = Details::new(if keeps_key { self.key() } else { declared.key() }, self.details.bits.clone());
+        own.chain(declared.columns.iter().map(replace)).collect::<Self>().with_details(&details)
     }
 
     /// The columns of both. Of two types, the newer one counts unless the older one covers it.
@@ -182,7 +231,7 @@ impl Schema {
             None => Column { required: new.required && !self.has_values(), ..new.clone() },
         };
         let old = self.columns.iter().map(|old| Column { required: old.required && !newer.has_values(), ..old.clone() });
-        old.chain(newer.columns.iter().map(join)).collect()
+        old.chain(newer.columns.iter().map(join)).collect::<Self>().with_details(&Details::new(newer.key(), newer.details.bits.clone()))
     }
 
     /// False for that of a tombstone, which has only a key and metadata.
@@ -197,7 +246,8 @@ impl Schema {
             .iter()
             .filter(|column| passes(&column.name))
             .map(|column| Column { key: column.key && has_key, ..column.clone() })
-            .collect()
+            .collect::<Self>()
+            .with_details(&self.details)
     }
 }
 
@@ -213,7 +263,7 @@ impl FromIterator<Column> for Schema {
             }
         }
         columns.hash(&mut hash);
-        Self { id: if columns.is_empty() { 0 } else { hash.finish() | 1 }, columns, places }
+        Self { id: if columns.is_empty() { 0 } else { hash.finish() | 1 }, columns, places, details: Details::default() }
     }
 }
 

@@ -1,6 +1,8 @@
-//! The columns that `weir check --columns` prints.
+//! The columns that `weir check --columns` prints, and the types that `weir init` writes.
 
-use weir_formats::guess::Guess;
+use weir_formats::Mark;
+use weir_formats::guess::{Guess, Habits, Reading};
+use weir_formats::time::Order;
 
 fn kind(mut guess: Guess, records: impl Iterator<Item = String>) -> String {
     records.for_each(|record| guess.add(record.as_bytes()));
@@ -61,4 +63,67 @@ fn columns_keep_the_order_of_the_fields_and_bad_records_add_none() {
     }
     let columns: Vec<_> = guess.columns().into_iter().map(|column| (column.name, column.note.is_some())).collect();
     assert_eq!(columns, [("z".to_owned(), false), ("a".to_owned(), true), ("m".to_owned(), false)]);
+}
+
+/// Guesses twice, as `weir init` does. Rows are divided by `|`, and cells by `;`.
+fn with_habits(rows: &str, reading: Reading) -> (Habits, String) {
+    let guess = |reading, null: Option<&str>| {
+        let header = Vec::from_iter((0..rows.split('|').next().unwrap_or_default().split(';').count()).map(|number| format!("c{number}")));
+        let mut guess = Guess::csv(&header).with(reading);
+        for row in rows.split('|') {
+            let cells = row.split(';').map(|cell| if Some(cell) == null { r"\N".to_owned() } else { format!("\"{cell}\"") });
+            guess.add(Vec::from_iter(cells).join(",").as_bytes());
+        }
+        guess
+    };
+    let habits = guess(reading, None).habits();
+    let columns = guess(Reading { decimal_mark: habits.decimal_mark, date_order: habits.date_order, ..reading }, habits.null).columns();
+    (habits, Vec::from_iter(columns.into_iter().map(|column| column.kind)).join(" "))
+}
+
+const FOR_TABLES: Reading = Reading {
+    date_order: None,
+    decimal_mark: None,
+    is_strict: false,
+    keeps_local_times: true,
+    has_semicolons: false,
+    has_null_word: false,
+};
+
+#[test]
+fn one_field_settles_what_another_leaves_open() {
+    let none = Habits::default();
+    for (rows, habits, kinds) in [
+        ("1;a|NA;NA", Habits { null: Some("NA"), ..none }, "long string"),
+        ("1;|;b", Habits { null: Some(""), ..none }, "long string"),
+        ("1.234,50;3|19,99;1.200", Habits { decimal_mark: Some(Mark::Comma), ..none }, "decimal(18,2) long"),
+        ("1,234,567;1,200|3;4", Habits { decimal_mark: Some(Mark::Point), ..none }, "long long"),
+        ("1,5;555 123 456", Habits { decimal_mark: Some(Mark::Comma), ..none }, "double string"),
+        ("13/02/2024;01.02.2024", Habits { date_order: Some(Order::DayFirst), ..none }, "date date"),
+        ("6/1/1930 22:00|6/30/1930 22:00", Habits { date_order: Some(Order::MonthFirst), ..none }, "local_timestamp"),
+        ("Jun 12 1998;10:00:00; 12;2024-01-01T10:00Z", none, "date time long timestamp"),
+    ] {
+        assert_eq!(with_habits(rows, FOR_TABLES), (habits, kinds.to_owned()), "{rows}");
+    }
+}
+
+#[test]
+fn what_is_ambiguous_stays_text() {
+    for (rows, kinds) in [
+        ("1;DE|NA;NA", "string string"),
+        ("1|NA|?", "string"),
+        ("1,200|3", "string"),
+        ("2|2,2|0", "string"),
+        ("19,99;3.14;1.200", "string double string"),
+        ("01/02/2024", "string"),
+        ("13/02/2024;02/13/2024", "string string"),
+        ("12:30", "string"),
+        ("2024-01-01 10:00|2024-01-01T10:00Z", "string"),
+    ] {
+        assert_eq!(with_habits(rows, FOR_TABLES), (Habits::default(), kinds.to_owned()), "{rows}");
+    }
+    assert_eq!(with_habits("1.200|3", FOR_TABLES).1, "double");
+    assert_eq!(with_habits("2|2,2|0", Reading { has_semicolons: true, ..FOR_TABLES }).1, "double");
+    assert_eq!(with_habits("1.200|3", Reading { has_semicolons: true, ..FOR_TABLES }).1, "string");
+    assert_eq!(with_habits("Jun 12 1998; 12;2024-01-01", Reading { is_strict: true, ..FOR_TABLES }).1, "string string date");
 }

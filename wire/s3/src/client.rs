@@ -74,12 +74,21 @@ impl Client {
 
     /// The names of all objects that begin with `prefix`, from every page.
     pub fn list(&self, transport: &impl Transport, prefix: &str) -> Result<Vec<String>, Error> {
-        let (mut names, mut tokens, mut token) = (Vec::new(), BTreeSet::new(), None::<String>);
-        loop {
-            let page = self.run(transport, Call::list(prefix, token.as_deref()))?;
+        let mut names = Vec::new();
+        self.each_page(prefix, |token| {
+            let page = self.run(transport, Call::list(prefix, token))?;
             names.extend(page.names);
-            token = match page.next {
-                None => return Ok(names),
+            Ok(page.next)
+        })?;
+        Ok(names)
+    }
+
+    /// Calls `read` with the token of each page of a listing. It returns the next one.
+    pub fn each_page(&self, prefix: &str, mut read: impl FnMut(Option<&str>) -> Result<Option<String>, Error>) -> Result<(), Error> {
+        let (mut tokens, mut token) = (BTreeSet::new(), None::<String>);
+        loop {
+            token = match read(token.as_deref())? {
+                None => return Ok(()),
                 Some(next) if tokens.insert(next.clone()) => Some(next),
                 Some(_) => return Err(Error::refused(format!("the listing of {}/{prefix} repeats a page", self.bucket))),
             };

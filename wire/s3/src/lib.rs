@@ -4,7 +4,7 @@
 //! [`Config::check`] gives a [`Bucket`], and a [`Client`] sends each [`Call`] to it. [`Client::run`]
 //! waits for one call. To have several in flight, use [`Client::sign`] and [`Client::judge`].
 //!
-//! Modules in reading order: `config`, `http`, `client` (retries), `call`, `objects` and `uploads`
+//! Modules in reading order: `config`, `http`, `client` (retries), `call`, `objects`, `reading` and `uploads`
 //! (the requests), `sign`, `refusal` (error answers), `credentials`, and `stores`. A [`Signer`] serves other services.
 
 #![warn(clippy::indexing_slicing, clippy::string_slice, clippy::unreachable)]
@@ -16,6 +16,7 @@ mod credentials;
 mod error;
 mod http;
 mod objects;
+mod reading;
 mod refusal;
 mod sign;
 mod signer;
@@ -33,5 +34,6 @@ pub use credentials::Credentials;
 pub use error::{Error, ErrorKind};
 pub use http::{Method, Request, Response, Server, Transport, encode};
 pub use objects::{Condition, Object, Page, Stored};
+pub use reading::{Listed, Listing, Piece};
 pub use signer::Signer;
 pub use uploads::{Part, Upload};

@@ -7,11 +7,12 @@ use crate::refusal::Refusal;
 use crate::{Bucket, Call, Method, Response, xml};
 
 /// Without `s3:ListBucket`, AWS answers 403 for a missing key.
-const GET: Operation = Operation { method: Method::Get, verb: "read", rights: "`s3:GetObject` and `s3:ListBucket`", creates: false };
+pub(crate) const GET: Operation =
+    Operation { method: Method::Get, verb: "read", rights: "`s3:GetObject` and `s3:ListBucket`", creates: false };
 const PUT: Operation = Operation { method: Method::Put, verb: "write", rights: "`s3:PutObject`", creates: true };
 const PUT_IF: Operation = Operation { rights: "`s3:PutObject` and `s3:GetObject`", ..PUT };
 const DELETE: Operation = Operation { method: Method::Delete, verb: "delete", rights: "`s3:DeleteObject`", creates: false };
-const LIST: Operation = Operation { method: Method::Get, verb: "list", rights: "`s3:ListBucket`", creates: false };
+pub(crate) const LIST: Operation = Operation { method: Method::Get, verb: "list", rights: "`s3:ListBucket`", creates: false };
 
 /// An object, or a range of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -123,11 +124,14 @@ fn page(response: Response, bucket: &Bucket) -> Option<Page> {
     xml::read(&response.body, "ListBucketResult", |root| {
         let name = |entry| Some(xml::text(entry, "Key")?.strip_prefix(bucket.path())?.to_owned());
         let names = xml::children(root, "Contents").map(name).collect::<Option<_>>()?;
-        let next = match xml::text(root, "IsTruncated") {
-            // Without a token, the listing would be short.
-            Some("true") => Some(xml::text(root, "NextContinuationToken")?.to_owned()),
-            _ => None,
-        };
-        Some(Page { names, next })
+        Some(Page { names, next: next_token(root)? })
     })
+}
+
+/// `None` if more pages follow and the token is missing, because the listing would be short.
+pub(crate) fn next_token(page: roxmltree::Node<'_, '_>) -> Option<Option<String>> {
+    match xml::text(page, "IsTruncated") {
+        Some("true") => xml::text(page, "NextContinuationToken").map(|token| Some(token.to_owned())),
+        _ => Some(None),
+    }
 }

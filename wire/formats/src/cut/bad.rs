@@ -58,12 +58,12 @@ impl Format {
             (ProblemKind::Fields { .. } | ProblemKind::MisplacedQuote | ProblemKind::BadEscape, Self::Csv(csv)) => {
                 csv.row_length(rest, window.last)
             }
-            (_, Self::Lines | Self::Json { .. } | Self::List | Self::Csv(_)) => memchr(line_end, rest).map(|end| end + 1),
+            (_, Self::Lines | Self::Json { .. } | Self::List { .. } | Self::Csv(_)) => memchr(line_end, rest).map(|end| end + 1),
         };
         let ended = rest.get(..length.unwrap_or(rest.len())).unwrap_or(rest);
         let content = match self {
             Self::Csv(csv) => csv.content(ended),
-            Self::Lines | Self::Json { .. } | Self::List => ended.strip_suffix(b"\n").unwrap_or(ended),
+            Self::Lines | Self::Json { .. } | Self::List { .. } => ended.strip_suffix(b"\n").unwrap_or(ended),
         };
         // The kept part of an oversized record must not depend on how much has been read so far.
         let most = match problem.kind {
@@ -83,7 +83,7 @@ impl Format {
         let before = window.bytes.get(..at).unwrap_or(window.bytes);
         let begin = memrchr(b'\n', before).map_or(0, |feed| feed + 1);
         match self {
-            Self::Csv(_) | Self::List => at,
+            Self::Csv(_) | Self::List { .. } => at,
             Self::Json { .. } if begin == 0 && window.first && window.bytes.starts_with(BYTE_ORDER_MARK) => BYTE_ORDER_MARK.len(),
             Self::Json { .. } | Self::Lines => begin,
         }

@@ -2,8 +2,10 @@
 //! outside a list. A record loses its white space, so it becomes one line.
 //!
 //! An item is taken only once the comma or bracket behind it is there, and the comma stays. So the
-//! next byte tells whether a list is open, and a cut needs no state.
+//! next byte tells whether a list is open, and a cut needs no state. With a `path`, each list lies in a
+//! document, and its last item is taken together with the rest of that document.
 
+use super::document::{self, Stuck};
 use super::{BYTE_ORDER_MARK, Cut, CutLimits, Problem, ProblemKind, Records, Window, line_feeds};
 use crate::json::{Depth, check, space, write_compact};
 
@@ -17,13 +19,14 @@ pub fn begins_list(text: &[u8]) -> Option<bool> {
     }
 }
 
-pub(super) fn cut(window: Window<'_>, limits: &CutLimits) -> Result<Cut, Problem> {
+pub(super) fn cut(window: Window<'_>, path: &[String], limits: &CutLimits) -> Result<Cut, Problem> {
     let bytes = window.bytes;
     let mut taken = if window.first && bytes.starts_with(BYTE_ORDER_MARK) { BYTE_ORDER_MARK.len() } else { 0 };
     let (mut records, mut ends) = (Vec::new(), Vec::new());
     while ends.len() < limits.records as usize {
         taken = space(bytes, taken);
-        match next(window, taken, limits.record_bytes.min(limits.bytes)) {
+        let limit = limits.record_bytes.min(limits.bytes);
+        match if path.is_empty() { next(window, taken, limit) } else { next_inside(window, taken, path, limit) } {
             Ok(Some(([], end))) => taken = end,
             Ok(Some((value, end))) if records.len() + value.len() < limits.bytes => {
                 write_compact(value, &mut records);
@@ -67,8 +70,38 @@ fn next(Window { bytes, last, .. }: Window<'_>, at: usize, limit: usize) -> Resu
     }
 }
 
+/// Like [`next`], for the list at `path` in each document. It passes the beginning of a document only together with
+/// the first item.
+fn next_inside<'a>(window: Window<'a>, at: usize, path: &[String], limit: usize) -> Result<Option<(&'a [u8], usize)>, Problem> {
+    let within = |from: usize, skip: &dyn Fn(&[u8]) -> Result<usize, Stuck>| {
+        let rest = window.bytes.get(from..).unwrap_or_default();
+        let bad = |why: String| Err(Problem { at: from, kind: ProblemKind::BadList { why } });
+        match skip(rest.get(..limit).unwrap_or(rest)) {
+            Ok(length) => Ok(Some(from + length)),
+            Err(Stuck::Open) if rest.len() >= limit => Err(Problem { at: from, kind: ProblemKind::TooLong { limit } }),
+            Err(Stuck::Open) if window.last => bad("the file ends before its last closing bracket".to_owned()),
+            Err(Stuck::Open) => Ok(None),
+            Err(Stuck::Damaged) => bad("the document around the list is not valid JSON".to_owned()),
+            Err(Stuck::NoList) => bad(format!("the document has no list `{}`; correct `items`", path.join("."))),
+        }
+    };
+    let start = match window.bytes.get(at) {
+        None | Some(b',') => Some(at),
+        Some(_) if window.first && !window.last && BYTE_ORDER_MARK.starts_with(window.bytes) => None,
+        Some(_) => within(at, &|rest| document::before_list(rest, path))?,
+    };
+    let Some(start) = start else { return Ok(None) };
+    let Some((item, end)) = next(window, start, limit)? else { return Ok(None) };
+    // An item that is a list also ends in a bracket, so the byte after it decides.
+    let item_end = space(window.bytes, space(window.bytes, start + 1) + item.len());
+    if window.bytes.get(item_end) == Some(&b',') {
+        return Ok(Some((item, end)));
+    }
+    Ok(within(end, &|rest| document::after_list(rest, path.len()))?.map(|end| (item, end)))
+}
+
 /// The first value, unchecked. It ends with its closing bracket, or else before a comma or a bracket.
-fn value(bytes: &[u8]) -> Option<&[u8]> {
+pub(super) fn value(bytes: &[u8]) -> Option<&[u8]> {
     let (mut depth, mut is_text, mut is_escaped) = (0_usize, false, false);
     for (at, byte) in bytes.iter().enumerate() {
         match byte {
@@ -91,12 +124,17 @@ mod tests {
 
     /// Reads `text` as it arrives, `step` bytes at a time.
     fn read(text: &str, step: usize) -> Result<String, ProblemKind> {
+        read_at(&[], text, step)
+    }
+
+    fn read_at(path: &[String], text: &str, step: usize) -> Result<String, ProblemKind> {
         let limits = CutLimits { bytes: 50, records: 2, record_bytes: 50, longest: 50, ends: false };
         let (mut out, mut from, mut to) = (String::new(), 0, 0);
         while from < text.len() {
             to = text.len().min(to + step);
             let bytes = text.as_bytes().get(from..to).unwrap_or_default();
-            let cut = cut(Window { bytes, first: from == 0, last: to == text.len(), held: 0 }, &limits).map_err(|problem| problem.kind)?;
+            let cut =
+                cut(Window { bytes, first: from == 0, last: to == text.len(), held: 0 }, path, &limits).map_err(|problem| problem.kind)?;
             if let Records::Copied(records) = &cut.records {
                 out += &String::from_utf8_lossy(records);
             }
@@ -116,6 +154,25 @@ mod tests {
             for step in 1..=text.len() {
                 assert_eq!(read(text, step).as_deref(), Ok("{\"a\":1.50}\n{\"b\":[\"], \\\"\\\\\",{}]}\n{}\n"), "{text} {step}");
             }
+        }
+    }
+
+    #[test]
+    fn items_inside_documents_are_the_same_however_the_bytes_arrive() {
+        let path = ["a", "b"].map(String::from);
+        for text in [
+            r#"{"a":{"b":[{"n":1},[2]]}}"#,
+            "\u{feff}{ \"b\" : [{}] , \"a\" : {\"b\": [ {\"n\": 1} ,\n[2] ] , \"c\":\"]}\" },\"d\":[{}]}\n",
+            "{\"a\":{\"b\":[{\"n\":1}]},\"next\":2}\n{\"a\":{\"b\":[]}}\n{\"a\":{\"b\":[[2]]}}",
+        ] {
+            for step in 1..=text.len() {
+                assert_eq!(read_at(&path, text, step).as_deref(), Ok("{\"n\":1}\n[2]\n"), "{text} {step}");
+            }
+        }
+        for text in
+            ["[{}]", "{}", r#"{"a":1}"#, r#"{"a":{"b":{}}}"#, r#"{"a":{"b":[{}]}"#, r#"{"a":{"b":[{}]}]"#, r#"{"a":{"b":[{}]}}{"c":[]}"#]
+        {
+            assert!(matches!(read_at(&path, text, 1), Err(ProblemKind::BadList { .. })), "{text}");
         }
     }
 

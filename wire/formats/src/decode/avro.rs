@@ -7,8 +7,8 @@ mod read;
 
 use std::ops::Range;
 
-use super::Bytes;
 use super::temporal::Temporal;
+use super::{Bytes, Choices, Remark};
 use read::Reader;
 
 /// How many records, arrays and maps may lie inside each other.
@@ -25,6 +25,9 @@ pub struct Schema {
     root: Node,
     /// The named types. They may refer to each other, and to themselves.
     named: Vec<Node>,
+    /// Their full names.
+    names: Vec<String>,
+    branch_field: Option<String>,
 }
 
 #[derive(Debug)]
@@ -51,6 +54,8 @@ enum Node {
     Record(Vec<Field>),
     /// An index in [`Schema::named`].
     Named(usize),
+    /// The same for a record that begins with this JSON, which says its name.
+    Branch(usize, Box<[u8]>),
 }
 
 /// What bytes stand for.
@@ -72,6 +77,7 @@ struct Field {
     label: Vec<u8>,
     node: Node,
     has_default: bool,
+    remark: Option<Remark>,
 }
 
 impl Schema {
@@ -80,9 +86,15 @@ impl Schema {
         Self::parse_with(text, references, Bytes::default())
     }
 
-    /// The same, with another spelling of bytes.
-    pub fn parse_with(text: &str, references: &[String], bytes: Bytes) -> Result<Self, String> {
-        parse::schema(text, references, bytes)
+    /// The same, with other choices.
+    pub fn parse_with(text: &str, references: &[String], choices: impl Into<Choices>) -> Result<Self, String> {
+        parse::schema(text, references, choices.into())
+    }
+
+    pub(super) fn record_name(&self, bytes: &[u8]) -> Option<&str> {
+        let node = if let Node::Union(branches) = &self.root { read::branch(bytes, branches)? } else { &self.root };
+        let (Node::Named(index) | Node::Branch(index, _)) = node else { return None };
+        self.names.get(*index).map(String::as_str)
     }
 
     pub(super) fn is_union(&self) -> bool {
@@ -107,7 +119,7 @@ impl Schema {
     /// The type behind a name, and behind a union with null.
     fn bare<'a>(&'a self, node: &'a Node) -> &'a Node {
         match node {
-            Node::Named(index) => self.named.get(*index).unwrap_or(node),
+            Node::Named(index) | Node::Branch(index, _) => self.named.get(*index).unwrap_or(node),
             Node::Union(branches) => match branches.as_slice() {
                 [Node::Null, only] | [only, Node::Null] | [only] => self.bare(only),
                 _ => node,

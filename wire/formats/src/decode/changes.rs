@@ -10,8 +10,7 @@ use super::{Datum, avro};
 use crate::json;
 pub use row::Shaping;
 
-/// The field that says whether a change deletes its row.
-pub const DELETED: &str = "__deleted";
+pub use crate::changes::DELETED;
 
 const NO_KEY: &str = "it deletes a row, and has no key; for a table without a primary key, set `tombstones: skip`";
 /// Leaves room for a million changes in each millisecond.

@@ -7,8 +7,6 @@ use crate::types::{Clock, Column, MAX_DEPTH, MAX_PRECISION, Schema, Type, WIDE_P
 
 /// Named types can multiply each other. A schema's further nested fields are JSON.
 const MAX_NESTED_FIELDS: usize = 20_000;
-/// Confluent's converters write this precision for a decimal that has none.
-const NO_PRECISION: i64 = 64;
 
 pub(super) fn id(texts: impl Hash) -> u64 {
     let mut hash = DefaultHasher::new();
@@ -52,7 +50,7 @@ impl Walk {
 }
 
 pub(super) fn decimal(precision: Option<i64>, scale: i64) -> Type {
-    let digits = precision.filter(|digits| *digits != NO_PRECISION).unwrap_or(WIDE_PRECISION.into());
+    let digits = precision.unwrap_or(WIDE_PRECISION.into());
     // A negative scale counts zeros before the point.
     match (digits.saturating_sub(scale.min(0)).try_into(), scale.max(0).try_into()) {
         (Ok(digits @ 1..=MAX_PRECISION), Ok(scale)) if scale <= digits => Type::Decimal(digits, scale),

@@ -70,7 +70,7 @@ impl fmt::Display for SchemaId {
             Self::Number(number) => number.fmt(f),
             Self::Global(id) => write!(f, "apicurio-global-{id}"),
             Self::Content(id) => write!(f, "apicurio-content-{id}"),
-            Self::Guid(guid) => f.write_str(&super::scalar::uuid(*guid)),
+            Self::Guid(guid) => f.write_str(&crate::spell_uuid(*guid)),
         }
     }
 }

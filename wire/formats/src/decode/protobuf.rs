@@ -5,6 +5,7 @@
 
 mod columns;
 mod compile;
+mod edition;
 mod plan;
 mod read;
 mod well_known;
@@ -13,7 +14,7 @@ mod wire;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::Bytes;
+use super::{Bytes, Choices};
 use crate::types::Type;
 use read::Reader;
 use well_known::WellKnown;
@@ -34,6 +35,7 @@ pub struct Schema {
     enums: Vec<BTreeMap<i32, Vec<u8>>>,
     /// The messages at the top of the file.
     top: Vec<usize>,
+    drops_extensions: bool,
     bytes: Bytes,
 }
 
@@ -46,6 +48,7 @@ pub struct Message<'a> {
 
 #[derive(Debug)]
 struct Plan {
+    name: String,
     /// In the order of their numbers.
     fields: Vec<Field>,
     /// The messages that are declared inside it.
@@ -59,6 +62,8 @@ struct Field {
     name: String,
     /// The JSON before its value: the comma, the name and the colon.
     label: Vec<u8>,
+    /// The JSON of an optional field that is not set.
+    unset: Vec<u8>,
     number: u64,
     /// The number and the wire type, as before a value that is not packed.
     tag: u64,
@@ -103,8 +108,8 @@ enum Number {
 
 impl Schema {
     /// Takes the text of a file, or its descriptor in base64. `references` has the path and the text of each import.
-    pub fn parse(text: &str, references: &[(String, String)], bytes: Bytes) -> Result<Self, String> {
-        plan::schema(&compile::file(text, references)?, super::describe::id((text, references)), bytes)
+    pub fn parse(text: &str, references: &[(String, String)], choices: impl Into<Choices>) -> Result<Self, String> {
+        plan::schema(&compile::file(text, references)?, super::describe::id((text, references)), &choices.into())
     }
 
     /// Reads the message indexes behind a schema id. Returns their message, and the bytes behind them.
@@ -125,6 +130,14 @@ impl Schema {
 impl<'a> Message<'a> {
     pub(super) fn id(self) -> u64 {
         self.schema.id.wrapping_add(self.index as u64)
+    }
+
+    pub(super) fn name(self) -> Option<&'a str> {
+        Some(&self.schema.messages.get(self.index)?.name)
+    }
+
+    pub(super) fn drops_extensions(self) -> bool {
+        self.schema.drops_extensions
     }
 
     /// Whether it is Debezium's envelope from a converter that writes zeros for NULL. Each `source` has nullable fields.

@@ -59,11 +59,6 @@ pub(super) fn write_document(text: &str, out: &mut Vec<u8>) {
     }
 }
 
-pub(super) fn uuid(bits: u128) -> String {
-    let part = |shift: u32| (bits >> shift) as u16;
-    format!("{:08x}-{:04x}-{:04x}-{:04x}-{:012x}", bits >> 96, part(80), part(64), part(48), bits & 0xffff_ffff_ffff)
-}
-
 /// Appends a string without an exponent. `unscaled` is big-endian two's complement.
 pub(super) fn write_decimal(unscaled: &[u8], scale: i64, out: &mut Vec<u8>) -> Result<(), &'static str> {
     let is_negative = *unscaled.first().ok_or("a decimal has no bytes")? >= 0x80;

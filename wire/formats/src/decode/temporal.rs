@@ -18,7 +18,8 @@ const INFINITE_TIMESTAMPS: (i64, i64) = (-9_223_372_036_832_400_000, 9_223_372_0
 
 /// A part of a second, as its number of decimals.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Unit {
+#[expect(missing_docs, reason = "their names say it")]
+pub enum Unit {
     Milli = 3,
     Micro = 6,
     Nano = 9,
@@ -118,6 +119,22 @@ impl Unit {
     fn per_second(self) -> u64 {
         10_u64.pow(self as u32)
     }
+}
+
+/// Appends an instant whose nanoseconds may exceed 64 bits, as a JSON string.
+pub(super) fn write_far_instant(days: i64, nanos: i64, out: &mut Vec<u8>) {
+    let per_day = DAY_SECONDS * Unit::Nano.per_second().cast_signed();
+    out.push(b'"');
+    date(days + nanos.div_euclid(per_day), out);
+    out.push(b'T');
+    clock(nanos.rem_euclid(per_day).unsigned_abs(), Unit::Nano, out);
+    out.extend_from_slice(b"Z\"");
+}
+
+/// Appends months, days and milliseconds, as a JSON string.
+pub(super) fn write_interval(parts: [[u8; 4]; 3], out: &mut Vec<u8>) {
+    let [months, days, ms] = parts.map(u32::from_le_bytes);
+    out.extend_from_slice(format!("\"P{months}M{days}DT{}.{:03}S\"", ms / 1000, ms % 1000).as_bytes());
 }
 
 /// A year outside 0 to 9999 has a sign.

@@ -1,6 +1,9 @@
 //! The types of an Avro schema's fields.
 
+use std::collections::BTreeMap;
+
 use super::{Field, Meaning, Node, Schema};
+use crate::decode::Remark;
 use crate::decode::describe::{self, Walk};
 use crate::types::{Column, Type};
 
@@ -8,8 +11,36 @@ impl Schema {
     pub(in crate::decode) fn columns(&self, inside: Option<&str>) -> Vec<Column> {
         match self.bare(&self.root) {
             Node::Record(_) => self.describe(self.fields(inside), &mut Walk::default()),
+            _ if self.branches().len() > 1 => self.of_branches(),
             other => vec![Column::new("", self.kind(other, &mut Walk::default()))],
         }
+    }
+
+    pub(in crate::decode) fn remarks(&self, inside: Option<&str>) -> Vec<(String, Remark)> {
+        let whole = (self.branches().len() > 1 && self.branch_field.is_none()).then(|| (String::new(), Remark::Branches));
+        let fields = self.fields(inside).iter().chain(self.branches().into_iter().flatten());
+        fields.filter_map(|field| Some((field.name.clone(), field.remark?))).chain(whole).collect()
+    }
+
+    /// The records of a union at the top.
+    fn branches(&self) -> Vec<&[Field]> {
+        let Node::Union(branches) = self.bare(&self.root) else { return Vec::new() };
+        branches
+            .iter()
+            .filter_map(|branch| if let Node::Record(fields) = self.bare(branch) { Some(fields.as_slice()) } else { None })
+            .collect()
+    }
+
+    /// The fields of all. One has no type if they disagree.
+    fn of_branches(&self) -> Vec<Column> {
+        let walk = &mut Walk::default();
+        let all: Vec<_> = self.branches().into_iter().flat_map(|fields| self.describe(fields, walk)).collect();
+        let mut kinds = BTreeMap::new();
+        for Column { name, kind, .. } in &all {
+            kinds.entry(name).or_insert(kind.as_ref()).take_if(|known| Some(*known) != kind.as_ref());
+        }
+        let own = all.iter().filter_map(|column| Some(Column::new(&column.name, kinds.remove(&column.name)?.cloned())));
+        self.branch_field.iter().map(|name| Column::new(name, Type::String)).chain(own).collect()
     }
 
     fn describe(&self, fields: &[Field], walk: &mut Walk) -> Vec<Column> {
@@ -39,7 +70,7 @@ impl Schema {
             Node::Array(item) => walk.collection(Type::List, |walk| self.kind(item, walk)),
             Node::Map(value) => walk.collection(Type::Map, |walk| self.kind(value, walk)),
             Node::Record(fields) => walk.record(Some(fields.as_ptr().addr()), |walk| self.describe(fields, walk)),
-            Node::Null | Node::Document | Node::Union(_) | Node::Named(_) => Type::Json,
+            Node::Null | Node::Document | Node::Union(_) | Node::Named(_) | Node::Branch(..) => Type::Json,
         }
     }
 }

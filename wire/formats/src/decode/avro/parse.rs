@@ -7,25 +7,37 @@ use serde_json::Value as Json;
 
 use super::{Field, Meaning, Node, Schema};
 use crate::decode::temporal::Temporal;
-use crate::decode::{Bytes, describe, parse_schema, quoted, scalar};
+use crate::decode::{Bytes, Choices, Remark, describe, parse_schema, quoted, scalar};
 use crate::json;
 
 /// Each name holds its namespace, so a long one would multiply a schema's size.
 const MAX_NAME_BYTES: usize = 1024;
+/// Confluent's converter writes this precision for a decimal that has none.
+const NO_PRECISION: i64 = 64;
 
-pub(super) fn schema(text: &str, references: &[String], bytes: Bytes) -> Result<Schema, String> {
-    let mut parser = Parser { bytes, ..Parser::default() };
+pub(super) fn schema(text: &str, references: &[String], Choices { bytes, branch_field, .. }: Choices) -> Result<Schema, String> {
+    let mut parser = Parser { bytes, branch_field, ..Parser::default() };
     for reference in references {
         parse_schema(reference).and_then(|json| parser.node(&json, "")).map_err(|why| format!("in a reference, {why}"))?;
     }
     let root = parser.node(&parse_schema(text)?, "")?;
-    Ok(Schema { id: describe::id((text, references)), root, named: parser.named })
+    Ok(Schema {
+        id: describe::id((text, references)),
+        root,
+        named: parser.named,
+        names: parser.full_names,
+        branch_field: parser.branch_field,
+    })
 }
 
 #[derive(Default)]
 struct Parser {
     bytes: Bytes,
+    branch_field: Option<String>,
+    /// How many unions of several records do not say their branch.
+    silent_unions: usize,
     named: Vec<Node>,
+    full_names: Vec<String>,
     /// The index of each full name.
     names: BTreeMap<String, usize>,
 }
@@ -37,11 +49,30 @@ impl Parser {
             Json::Array(branches) => {
                 let branches = branches.iter().map(|branch| self.node(branch, namespace)).collect::<Result<Vec<_>, _>>()?;
                 let is_nested = branches.iter().any(|branch| matches!(branch, Node::Union(_)));
-                if is_nested { Err("a union holds a union".to_owned()) } else { Ok(Node::Union(branches)) }
+                if is_nested { Err("a union holds a union".to_owned()) } else { Ok(self.union(branches)) }
             }
             inner if inner.get("type").is_some() => self.node(inner, namespace),
             _ => Err("a schema has no `type`".to_owned()),
         }
+    }
+
+    fn union(&mut self, mut branches: Vec<Node>) -> Node {
+        // A record is `Null` while its fields are parsed.
+        let is_record =
+            |node: &&mut Node| matches!(node, Node::Named(index) if matches!(self.named.get(*index), Some(Node::Record(_) | Node::Null)));
+        let records: Vec<_> = branches.iter_mut().filter(is_record).collect();
+        match &self.branch_field {
+            _ if records.len() < 2 => {}
+            None => self.silent_unions += 1,
+            Some(field) => {
+                for record in records {
+                    let Node::Named(index) = *record else { continue };
+                    let name = self.full_names.get(index).map_or("", String::as_str);
+                    *record = Node::Branch(index, [spelled(field), spelled(name)].join(&b':').into());
+                }
+            }
+        }
+        Node::Union(branches)
     }
 
     fn of_kind(&mut self, kind: &str, json: &Json, namespace: &str) -> Result<Node, String> {
@@ -76,6 +107,7 @@ impl Parser {
         }
         let index = self.named.len();
         self.named.push(Node::Null);
+        self.full_names.push(name.clone());
         self.names.insert(name.clone(), index);
         let node = match kind {
             "enum" => Node::Enum(list(json, "symbols")?.iter().map(|symbol| string(symbol).map(spelled)).collect::<Result<_, _>>()?),
@@ -97,11 +129,25 @@ impl Parser {
             let (name, comma) = (string(part(field, "name")?)?, if fields.is_empty() { "" } else { "," });
             let label = [comma.as_bytes(), &spelled(name), b":"].concat();
             let has_default = field.get("default").is_some_and(|value| !value.is_null());
-            fields.push(Field { name: name.to_owned(), label, has_default, node: self.node(part(field, "type")?, namespace)? });
+            if self.branch_field.as_deref() == Some(name) {
+                return Err(format!("it has a field {}, so choose another `branch_field`", quoted(name)));
+            }
+            let (kind, unions) = (part(field, "type")?, self.silent_unions);
+            let node = self.node(kind, namespace)?;
+            let remark = if self.silent_unions > unions { Some(Remark::Branches) } else { remark(kind) };
+            fields.push(Field { name: name.to_owned(), label, has_default, node, remark });
         }
         let is_decimal = [name, text(json, "connect.name")].contains(&scalar::VARIABLE_DECIMAL)
             && matches!(fields.as_slice(), [Field { node: Node::Int, .. }, Field { node: Node::Bytes(None, _), .. }]);
         Ok(if is_decimal { Node::VariableDecimal } else { Node::Record(fields) })
+    }
+}
+
+fn remark(kind: &Json) -> Option<Remark> {
+    match kind {
+        Json::Array(branches) => branches.iter().find_map(remark),
+        Json::String(name) => Remark::of_connect(name, None),
+        _ => Remark::of_connect(text(kind, "connect.name"), kind.get("connect.parameters")),
     }
 }
 
@@ -114,6 +160,9 @@ fn bytes(json: &Json, size: Option<usize>, spelling: Bytes) -> Node {
     let precision = json.get("precision").and_then(Json::as_i64).filter(|precision| *precision > 0);
     let digits = precision.map(|digits| digits.try_into().unwrap_or(u16::MAX));
     let meaning = match (parameter.filter(|_| text(json, "connect.name") == scalar::DECIMAL), text(json, "logicalType"), size) {
+        (Some(scale), ..) if precision == Some(NO_PRECISION) && json.pointer("/connect.parameters/connect.decimal.precision").is_none() => {
+            Meaning::Decimal(scale, None)
+        }
         (Some(scale), ..) => Meaning::Decimal(scale, digits),
         (_, "decimal", _) => match scale.zip(precision) {
             Some((scale, precision)) if (0..=precision).contains(&scale) => Meaning::Decimal(scale, digits),

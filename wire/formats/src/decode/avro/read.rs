@@ -1,7 +1,6 @@
 //! Walks one datum along its schema. No count or length in the datum reserves memory, and each step
 //! takes a byte or counts towards a limit.
 
-use std::io::Write as _;
 use std::ops::Range;
 
 use super::{Field, MAX_DEPTH, MAX_EMPTY_VALUES, Meaning, Node, Schema};
@@ -77,6 +76,7 @@ impl<'a> Reader<'a> {
             Node::Map(item) => self.nested(*b"{}", |reader| reader.blocks(item, true))?,
             Node::Record(fields) => self.nested(*b"{}", |reader| reader.fields(fields))?,
             Node::Named(index) => self.value(self.named.get(*index).ok_or("a type is not defined")?)?,
+            Node::Branch(index, name) => self.nested(*b"{}", |reader| reader.named_fields(*index, name))?,
             Node::Union(_) => return Err("a union holds a union"),
         }
         Ok(())
@@ -99,6 +99,13 @@ impl<'a> Reader<'a> {
             self.out.extend_from_slice(&field.label);
             self.member(&field.node)
         })
+    }
+
+    fn named_fields(&mut self, index: usize, name: &[u8]) -> Step {
+        let Some(Node::Record(fields)) = self.named.get(index) else { return Err("a type is not defined") };
+        self.out.extend_from_slice(name);
+        self.out.extend((!fields.is_empty()).then_some(b','));
+        self.fields(fields)
     }
 
     /// The items of an array or a map.
@@ -137,18 +144,19 @@ impl<'a> Reader<'a> {
     }
 }
 
+/// The one that a value of a union has.
+pub(super) fn branch<'a>(value: &[u8], branches: &'a [Node]) -> Option<&'a Node> {
+    Input(value).choice(branches).ok()?
+}
+
 fn write_bytes(bytes: &[u8], meaning: Meaning, out: &mut Vec<u8>) -> Step {
     let mut input = Input(bytes);
     match meaning {
         Meaning::Plain(spelling) => spelling.write(bytes, out),
         Meaning::Decimal(scale, _) => scalar::write_decimal(bytes, scale, out)?,
         Meaning::BigDecimal => scalar::write_decimal(input.bytes()?, input.long()?, out).and(input.end())?,
-        Meaning::Uuid => json::write_text(&scalar::uuid(u128::from_be_bytes(input.array()?)), out),
-        Meaning::Duration => {
-            let [months, days, ms] = [input.array()?, input.array()?, input.array()?].map(u32::from_le_bytes);
-            // Writing text to memory cannot fail.
-            let _ = write!(out, "\"P{months}M{days}DT{}.{:03}S\"", ms / 1000, ms % 1000);
-        }
+        Meaning::Uuid => json::write_text(&crate::spell_uuid(u128::from_be_bytes(input.array()?)), out),
+        Meaning::Duration => crate::decode::temporal::write_interval([input.array()?, input.array()?, input.array()?], out),
     }
     Ok(())
 }

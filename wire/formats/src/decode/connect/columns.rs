@@ -4,18 +4,25 @@ use serde_json::Value as Json;
 
 use super::Schema;
 use crate::decode::describe::{self, Walk};
-use crate::decode::scalar;
 use crate::decode::temporal::Temporal;
+use crate::decode::{Remark, scalar};
 use crate::types::{Column, Type};
 
 impl Schema {
     pub(in crate::decode) fn columns(&self, inside: Option<&str>) -> Vec<Column> {
         let (root, walk) = (self.text.parse::<Json>().unwrap_or_default(), &mut Walk::default());
-        match inside.map_or(Some(&root), |name| fields(&root).find(|field| text(field, "/field") == name)) {
+        match row(&root, inside) {
             None | Some(Json::Null) => Vec::new(),
             Some(row) if text(row, "/type") == "struct" => self.describe(row, walk),
             Some(other) => vec![Column::new("", self.kind(other, walk))],
         }
+    }
+
+    pub(in crate::decode) fn remarks(&self, inside: Option<&str>) -> Vec<(String, Remark)> {
+        let root = self.text.parse::<Json>().unwrap_or_default();
+        let remark =
+            |field: &Json| Some((text(field, "/field").to_owned(), Remark::of_connect(text(field, "/name"), field.get("parameters"))?));
+        row(&root, inside).into_iter().flat_map(fields).filter_map(remark).collect()
     }
 
     fn describe(&self, record: &Json, walk: &mut Walk) -> Vec<Column> {
@@ -52,6 +59,10 @@ impl Schema {
             _ => Type::Json,
         }
     }
+}
+
+fn row<'a>(root: &'a Json, inside: Option<&str>) -> Option<&'a Json> {
+    inside.map_or(Some(root), |name| fields(root).find(|field| text(field, "/field") == name))
 }
 
 fn fields(record: &Json) -> impl Iterator<Item = &Json> {

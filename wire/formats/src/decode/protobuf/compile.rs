@@ -32,7 +32,7 @@ pub(super) fn file(text: &str, references: &[(String, String)]) -> Result<Compil
         return Err(format!("it has more than 4 MiB, or more than {MAX_SCHEMA_DEPTH} levels"));
     }
     let mut compiler = Compiler::with_file_resolver(Files(files));
-    compiler.open_file(ROOT).map_err(|error| format!("it is not valid proto2 or proto3: {:.200}", error.to_string()))?;
+    compiler.open_file(ROOT).map_err(|error| format!("it is not valid proto2, proto3 or edition 2023: {:.200}", error.to_string()))?;
     let words = descriptor(text).is_none().then(|| text.split([' ', '{']).map(str::to_owned).collect());
     Ok(Compiled { file: compiler.descriptor_pool().get_file_by_name(ROOT).ok_or("it has no file")?, words })
 }
@@ -46,7 +46,7 @@ impl FileResolver for Files {
     fn open_file(&self, path: &str) -> Result<File, Error> {
         GoogleFileResolver::new().open_file(path).or_else(|missing| {
             let text = self.0.get(path).ok_or(missing)?;
-            let Some(mut bytes) = descriptor(text) else { return File::from_source(path, text) };
+            let Some(mut bytes) = descriptor(text) else { return super::edition::parse(path, text) };
             // The first field is the file's name, and its last value counts.
             string::encode(1, &path.to_owned(), &mut bytes);
             File::decode_file_descriptor_proto(bytes.as_slice()).map_err(Error::new)

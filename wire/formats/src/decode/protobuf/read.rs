@@ -157,7 +157,7 @@ impl<'a> Reader<'a> {
     #[inline(always)]
     fn field(&mut self, field: &Field, values: Values) -> Step {
         match (field.shape, field.kind) {
-            (Shape::Optional, _) if values.is_empty() => self.out.extend_from_slice(b"null"),
+            (Shape::Optional, _) if values.is_empty() => append(self.out, &field.unset),
             (Shape::Map, Kind::Message(entry)) => self.map(entry, values)?,
             (Shape::List, kind) => self.items(kind, values)?,
             (_, kind) => self.single(kind, values)?,

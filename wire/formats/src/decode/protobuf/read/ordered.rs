@@ -82,7 +82,7 @@ impl<'a> Reader<'a> {
     #[inline(always)]
     fn ordered_field(&mut self, field: &Field, cursor: &mut Cursor<'a>, depth: usize) -> Option<()> {
         match (field.shape, field.kind) {
-            (Shape::Optional, _) if cursor.tag != field.tag => self.out.extend_from_slice(b"null"),
+            (Shape::Optional, _) if cursor.tag != field.tag => append(self.out, &field.unset),
             (Shape::Map, Kind::Message(entry)) => self.ordered_map(field.tag, entry, cursor, depth + 1)?,
             (Shape::List, kind) => {
                 self.out.push(b'[');

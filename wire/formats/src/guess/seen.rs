@@ -1,0 +1,261 @@
+//! Finds the type that takes all values of one field.
+
+use std::borrow::Cow;
+
+use super::Reading;
+use crate::time::{Order, Parts};
+use crate::{Mark, Number, Value, json};
+
+/// The most digits of a decimal that fits 64 bits, and of any decimal.
+const SHORT_PRECISION: usize = 18;
+const MAX_PRECISION: usize = 38;
+/// The digits that a guessed decimal leaves free for larger numbers.
+const SPARE_DIGITS: usize = 3;
+
+/// A longer word is unlikely to stand for a missing value.
+const LONGEST_NULL: usize = 8;
+
+#[derive(Default)]
+pub(super) struct Seen {
+    class: Class,
+    /// The most digits that a number needs before its point, and behind it.
+    whole_digits: usize,
+    scale: usize,
+    beyond_long: bool,
+    beyond_double: bool,
+    /// The least and the most decimals that were written.
+    written_decimals: Option<(usize, usize)>,
+    /// Whether a number ends like `1.50`, as sums of money do.
+    is_padded: bool,
+    /// Whether a time of day came with a zone, and whether one came without.
+    has_zone: bool,
+    lacks_zone: bool,
+    /// The short word, such as `NA`, that is the only text of a CSV column.
+    word: Option<String>,
+    has_other_text: bool,
+    has_empty_cell: bool,
+    /// The values that are text, less the others. A few numbers among text surprise no one.
+    text_lead: i64,
+    /// Its type in the records' schema.
+    declared: Option<String>,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Class {
+    #[default]
+    Nothing,
+    Boolean,
+    Number,
+    Date,
+    Time,
+    TimeOfDay,
+    /// A time that microseconds cannot hold.
+    FineTime,
+    /// Digits such as `007`.
+    Code,
+    /// A JSON string that holds a number.
+    Quoted,
+    Text,
+    Mixed,
+    Nested,
+}
+
+impl Seen {
+    pub(super) fn has_values(&self) -> bool {
+        self.class != Class::Nothing
+    }
+
+    pub(super) fn declare(&mut self, kind: &str) {
+        self.declared = Some(kind.to_owned());
+    }
+
+    pub(super) fn add_value(&mut self, value: &Value<'_>, reading: Reading) {
+        match value {
+            Value::Missing | Value::Null => {}
+            Value::Boolean(_) => self.add_class(Class::Boolean),
+            Value::Number(text) => self.add_number(text),
+            Value::Text(text) if is_number(text) => {
+                self.whole_digits = self.whole_digits.max(text.bytes().filter(u8::is_ascii_digit).count());
+                self.add_class(Class::Quoted);
+            }
+            Value::Text(text) => self.add_text(text, reading),
+            Value::Nested(_) => self.add_class(Class::Nested),
+        }
+    }
+
+    fn add_text(&mut self, text: &str, reading: Reading) {
+        let (class, has_zone) = class_of_text(text, reading);
+        if class == Class::Time || class == Class::Date && reading.keeps_local_times {
+            *(if has_zone { &mut self.has_zone } else { &mut self.lacks_zone }) = true;
+        }
+        self.add_class(class);
+    }
+
+    pub(super) fn add_cell(&mut self, cell: &str, reading: Reading) {
+        if cell.is_empty() {
+            self.has_empty_cell = true;
+            return;
+        }
+        let number = match reading.decimal_mark {
+            Some(mark) => with_point(cell, mark).map(Cow::Owned),
+            None => Some(Cow::Borrowed(if reading.is_strict { cell } else { cell.trim_ascii() })),
+        };
+        match number.filter(|number| Number::parse(number.as_bytes()).is_some()) {
+            Some(number) if is_number(&number) => self.add_number(&number),
+            Some(_) => self.add_class(Class::Code),
+            None if is_boolean(cell) => self.add_class(Class::Boolean),
+            None => {
+                if !self.has_other_text && class_of_text(cell, reading).0 == Class::Text {
+                    self.has_other_text = cell.len() > LONGEST_NULL || self.word.get_or_insert_with(|| cell.to_owned()) != cell;
+                }
+                self.add_text(cell, reading);
+            }
+        }
+    }
+
+    fn add_number(&mut self, text: &str) {
+        let Some(plain) = spelling(text) else { return self.add_class(Class::Text) };
+        self.add_class(Class::Number);
+        let size = plain.trim_start_matches('-');
+        let (whole, fraction) = size.split_once('.').unwrap_or((size, ""));
+        // Only a huge or a tiny number keeps an exponent.
+        self.whole_digits = self.whole_digits.max(if size.contains('e') { MAX_PRECISION + 1 } else { whole.len() });
+        self.scale = self.scale.max(fraction.len());
+        self.beyond_long |= text.parse::<i64>().is_err();
+        self.beyond_double |= text.parse::<f64>().ok().and_then(|float| spelling(&format!("{float:e}"))) != Some(plain);
+        let decimals = text.split_once('.').filter(|_| !text.contains(['e', 'E'])).map_or(0, |(_, fraction)| fraction.len());
+        let (least, most) = self.written_decimals.unwrap_or((decimals, decimals));
+        self.written_decimals = Some((least.min(decimals), most.max(decimals)));
+        self.is_padded |= decimals >= 2 && text.ends_with('0');
+    }
+
+    fn add_class(&mut self, class: Class) {
+        use Class::{Code, Date, FineTime, Mixed, Nested, Nothing, Number, Quoted, Text, Time};
+        self.text_lead += if class == Text { 1 } else { -1 };
+        self.class = match (self.class, class) {
+            (Nothing, _) => class,
+            (known, _) if known == class => class,
+            (Nested, _) | (_, Nested) => Nested,
+            (Date | Time, Date | Time) => Time,
+            (Date | Time | FineTime, Date | Time | FineTime) => FineTime,
+            (Number | Code, Number | Code) => Code,
+            (Quoted | Text, Quoted | Text) => Text,
+            _ => Mixed,
+        };
+    }
+
+    /// The schema's type, unless a value speaks against it.
+    fn declared(&self) -> Option<&String> {
+        self.declared.as_ref().filter(|kind| {
+            self.class == Class::Nothing || self.class == Class::Quoted && kind.starts_with("decimal") && self.whole_digits <= MAX_PRECISION
+        })
+    }
+
+    pub(super) fn kind(&self, reading: Reading) -> String {
+        if let Some(kind) = self.declared() {
+            return kind.clone();
+        }
+        match self.class {
+            Class::Boolean => "boolean".into(),
+            Class::Number => self.number_kind().unwrap_or_else(|| "string".into()),
+            Class::Date => "date".into(),
+            Class::Time if reading.keeps_local_times && self.lacks_zone => if self.has_zone { "string" } else { "local_timestamp" }.into(),
+            Class::Time => "timestamp".into(),
+            Class::TimeOfDay => "time".into(),
+            Class::Nested => "json".into(),
+            Class::Nothing | Class::FineTime | Class::Code | Class::Quoted | Class::Text | Class::Mixed => "string".into(),
+        }
+    }
+
+    fn number_kind(&self) -> Option<String> {
+        let decimal = |scale: usize| {
+            let digits = self.whole_digits + scale;
+            let precision = if digits + SPARE_DIGITS <= SHORT_PRECISION { SHORT_PRECISION } else { MAX_PRECISION };
+            (digits <= precision).then(|| format!("decimal({precision},{scale})"))
+        };
+        let double = || (!self.beyond_double).then(|| "double".to_owned());
+        match self.written_decimals? {
+            _ if !self.beyond_long => Some("long".into()),
+            (least, most) if least == most && self.is_padded => decimal(most).or_else(double),
+            (0, 0) if self.scale == 0 => decimal(0).or_else(double),
+            _ => double().or_else(|| decimal(self.scale)),
+        }
+    }
+
+    pub(super) fn note(&self, reading: Reading) -> Option<String> {
+        if let Some(word) = self.word.as_ref().filter(|_| self.class == Class::Mixed && !self.has_other_text) {
+            return Some(format!("the only text is {word:?}; if that means no value, set `null: {word:?}` at the source, and guess again"));
+        }
+        let note = match self.class {
+            _ if self.declared().is_some() => None,
+            Class::Quoted => Some("every value is a number in quotes, which long or a decimal would take, too"),
+            Class::Time if reading.keeps_local_times => {
+                (self.lacks_zone && self.has_zone).then_some("only some times have a zone; with timestamp, the others would count as UTC")
+            }
+            Class::Time if self.lacks_zone && self.has_zone => Some("times without a zone count as UTC, unless you set `time_zone`"),
+            Class::Time if self.lacks_zone => Some("the times count as UTC; set `time_zone`, or keep them as written with local_timestamp"),
+            Class::Text if self.has_empty_cell && !reading.has_null_word => {
+                Some("an empty cell stays empty text; for null, set `null: \"\"` at the source")
+            }
+            Class::Nothing => Some("no record has a value"),
+            Class::FineTime => Some("finer than microseconds; timestamp needs `round`"),
+            Class::Code => Some("a number would lose a leading zero or sign"),
+            Class::Mixed if self.text_lead <= 0 => Some("the values have several types"),
+            Class::Number if self.number_kind().is_none() => Some("too many digits for a number"),
+            _ => None,
+        };
+        note.map(str::to_owned)
+    }
+}
+
+/// As JSON would spell it, or without the zero before its point. `007` and `+49` are codes.
+fn is_number(text: &str) -> bool {
+    let is_json = || json::check(text.as_bytes(), json::Depth::Limited).is_ok();
+    Number::parse(text.as_bytes()).is_some() && (text.trim_start_matches('-').starts_with('.') || is_json())
+}
+
+/// The one spelling of a number's value.
+fn spelling(number: &str) -> Option<String> {
+    let mut plain = Vec::new();
+    Number::parse(number.as_bytes())?.write(&mut plain);
+    String::from_utf8(plain).ok()
+}
+
+/// The number, if the text is one with this mark. `555 123 456` is more likely a telephone number.
+pub(super) fn with_point(text: &str, mark: Mark) -> Option<String> {
+    let has_spaces = text.trim().contains(' ') && !text.contains([',', '.']);
+    mark.with_point(text).filter(|number| !has_spaces && Number::parse(number.as_bytes()).is_some())
+}
+
+pub(super) fn is_boolean(text: &str) -> bool {
+    ["true", "false"].iter().any(|word| text.eq_ignore_ascii_case(word))
+}
+
+/// Digits alone are no time here, and neither is `2026.3.1`, which may be a version.
+pub(super) fn time(text: &str, order: Option<Order>) -> Option<Parts> {
+    let bytes = text.trim().as_bytes();
+    let is_version =
+        bytes.get(4) == Some(&b'.') && bytes.iter().all(|byte| byte.is_ascii_digit() || *byte == b'.') && Parts::parse(bytes).is_some();
+    Parts::parse_in(bytes, order).filter(|_| !is_version && Number::parse(bytes).is_none())
+}
+
+/// Also whether it has a zone.
+fn class_of_text(text: &str, reading: Reading) -> (Class, bool) {
+    let is_iso = matches!(
+        text.as_bytes(),
+        [_, _, _, _, b'-', _, _, b'-', _, _] | [_, _, _, _, b'-', _, _, b'-', _, _, b' ' | b'T', _, _, b':', _, _, b':', ..]
+    );
+    let Some(Parts { date, clock, zone }) = time(text, reading.date_order).filter(|_| is_iso || !reading.is_strict) else {
+        return (Class::Text, false);
+    };
+    let is_fine = clock.is_some_and(|clock| clock.is_cut || clock.nanos % 1000 != 0 || clock.second > 59);
+    let class = match (date, clock) {
+        // `12:30` may be minutes and seconds, or a score.
+        (None, _) if !reading.keeps_local_times || is_fine || zone.is_some() || text.matches(':').count() < 2 => Class::Text,
+        (None, _) => Class::TimeOfDay,
+        (Some(_), None) => Class::Date,
+        (Some(_), Some(_)) if is_fine => Class::FineTime,
+        (Some(_), Some(_)) => Class::Time,
+    };
+    (class, zone.is_some())
+}
