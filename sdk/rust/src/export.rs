@@ -24,8 +24,14 @@ pub mod timer {
     wit_bindgen::generate!({ path: "../../wit/timer/since-v0.1.0", world: "exports", pub_export_macro: true });
 }
 
+#[allow(unsafe_code, missing_docs, unreachable_pub, clippy::all, reason = "generated")]
+pub mod look {
+    wit_bindgen::generate!({ path: "../../wit/table/since-v0.1.0", world: "looks", pub_export_macro: true });
+}
+
 /// Makes a [`Plugin`] the component's sink: `export!(MySink)`. `export!(MySink, timer)` also
-/// exports its [`Timer`](crate::Timer). `export!(MySink, deferred)` exports a `DeferredSink`.
+/// exports its [`Timer`](crate::Timer), and `export!(MySink, look)` its [`Look`](crate::Look).
+/// `export!(MySink, deferred)` exports a `DeferredSink`.
 #[macro_export]
 macro_rules! export {
     ($sink:ty) => { $crate::export!(@with $sink, WeirExports, INSTANCE,); };
@@ -37,6 +43,16 @@ macro_rules! export {
                 }
             }
             $crate::export::timer::export!(WeirExports with_types_in $crate::export::timer);
+        );
+    };
+    ($sink:ty, look) => {
+        $crate::export!(@with $sink, WeirExports, INSTANCE,
+            impl $crate::export::look::exports::weir::table::look::Guest for WeirExports {
+                fn look() -> $crate::schema::table::Fit {
+                    $crate::export::call(&INSTANCE, |sink| Ok(sink.look())).unwrap_or($crate::schema::table::Fit::Changes)
+                }
+            }
+            $crate::export::look::export!(WeirExports with_types_in $crate::export::look);
         );
     };
     ($sink:ty, deferred) => {

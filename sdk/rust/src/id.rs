@@ -19,11 +19,16 @@ impl Id<'_> {
     /// The SHA-256 of the displayed id, as 64 lower-case hex digits. Use it where a target limits
     /// the length or the characters of keys.
     pub fn hash(&self) -> String {
-        let digest = Sha256::digest(self.to_string());
-        let mut hex = String::with_capacity(2 * digest.len());
-        hex.extend(digest.iter().flat_map(|byte| [byte >> 4, byte & 15]).filter_map(|digit| char::from_digit(digit.into(), 16)));
-        hex
+        hash(&self.to_string())
     }
+}
+
+/// The SHA-256 in lower-case hex.
+pub(crate) fn hash(text: &str) -> String {
+    let digest = Sha256::digest(text);
+    let mut hex = String::with_capacity(2 * digest.len());
+    hex.extend(digest.iter().flat_map(|byte| [byte >> 4, byte & 15]).filter_map(|digit| char::from_digit(digit.into(), 16)));
+    hex
 }
 
 impl fmt::Display for Id<'_> {

@@ -1,6 +1,7 @@
 //! Holds the open transaction between calls, and refuses calls that the contract forbids.
 
 use crate::error::broken;
+use crate::schema::table::Fit;
 use crate::{Batch, Error, Plugin, Prepared, Profile, Rejection, Role, Setup, Sink, Timer, Transaction, Verdict, Wishes};
 
 /// A sink as the host calls it. Native tests can call it in the same way.
@@ -85,6 +86,13 @@ impl<S: Sink> Instance<S> {
 
     fn allow(&self, call: &str, roles: &[Role]) -> Result<(), Error> {
         if roles.contains(&self.role) { Ok(()) } else { Err(broken(format!("{call} in an instance with {:?}", self.role))) }
+    }
+}
+
+impl<S: crate::Look> Instance<S> {
+    /// Looks at the schema in hand.
+    pub fn look(&self) -> Fit {
+        crate::schema::of_batch().map_or(Fit::Fits, |schema| self.sink.look(&schema))
     }
 }
 

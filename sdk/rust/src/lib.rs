@@ -1,6 +1,8 @@
 #![doc = include_str!("../README.md")]
 
 mod batch;
+#[cfg(feature = "patterns")]
+pub mod changes;
 pub mod config;
 pub mod context;
 pub mod csv;
@@ -41,7 +43,7 @@ pub use export::sink::weir::sink::types::{
 };
 pub use instance::Instance;
 pub use simple::SimpleSink;
-pub use sink::{About, Plugin, Sink, Timer};
+pub use sink::{About, Look, Plugin, Sink, Timer};
 pub use types::{Error, Profile, RecordBatch, Setup};
 pub use weir_formats as formats;
 pub use wishes::Wishes;

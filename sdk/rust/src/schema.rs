@@ -1,9 +1,10 @@
-//! The columns of the records, from their own schema or from the pipeline's `types`. It needs Weir 0.4.0.
+//! The columns of the records, from their own schema or from the pipeline's `types`.
 //!
 //! Call [`ask`] in `open`, and [`of_batch`] in `invoke`.
 
 #[cfg_attr(not(target_family = "wasm"), path = "schema/native.rs")]
 mod host;
+pub mod table;
 
 use std::rc::Rc;
 
@@ -20,9 +21,19 @@ pub fn of_batch() -> Option<Rc<Schema>> {
     in_hand().pop()?
 }
 
+/// The schemas in hand, without the batches that have none.
+pub fn all_in_hand() -> Vec<Rc<Schema>> {
+    in_hand().into_iter().flatten().collect()
+}
+
 /// The columns of all schemas in hand, for `begin` and for a probe.
 pub fn expected() -> Schema {
-    in_hand().iter().flatten().fold(Schema::default(), |older, newer| older.merged(newer))
+    merged(&all_in_hand())
+}
+
+/// The columns of all these schemas.
+pub fn merged(schemas: &[Rc<Schema>]) -> Schema {
+    schemas.iter().fold(Schema::default(), |older, newer| older.merged(newer))
 }
 
 /// The message for a field that needs a type.

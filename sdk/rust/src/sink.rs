@@ -3,6 +3,8 @@
 use schemars::JsonSchema;
 use serde::de::DeserializeOwned;
 
+use crate::schema::Schema;
+use crate::schema::table::Fit;
 use crate::{Batch, Error, Guarantee, Prepared, Profile, Rejection, Setup, Transaction, Verdict, Wishes, config};
 
 /// The transactions of an opened sink. [`Instance`](crate::Instance) checks the order of the calls.
@@ -61,6 +63,12 @@ pub trait Timer: Sink {
     /// Does the work that is due, or all work if `last` is set. Returns the milliseconds until the
     /// next call, if one is needed.
     fn tick(&mut self, last: bool) -> Result<Option<u32>, Self::Error>;
+}
+
+/// Lets a new schema end an epoch. Needs `export!(MySink, look)`, and [`follow`](crate::schema::table::follow).
+pub trait Look: Sink {
+    /// Whether the table takes records of this schema as it is.
+    fn look(&self, schema: &Schema) -> Fit;
 }
 
 /// A plugin's description. Its version is that of its crate.

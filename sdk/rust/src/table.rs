@@ -3,7 +3,7 @@
 //! which field fills which column, and a [`Converter`] writes the rows. [`changes`] has the rules of
 //! deletes and versions. [`number`], [`time`] and [`bytes`] find values that a column would change,
 //! [`search`] finds the rows that the server refuses, and [`labels`] tells how a transaction ended.
-//! [`ddl`] creates the table, and adds its columns.
+//! [`model`] compares the table with the records' types, and changes it.
 
 pub mod bytes;
 pub mod changes;
@@ -19,6 +19,7 @@ pub mod geometry;
 mod keys;
 pub mod labels;
 mod mapping;
+pub mod model;
 pub mod number;
 mod rows;
 mod rules;
@@ -35,6 +36,7 @@ use weir_formats::names;
 pub use connect::cut_off;
 pub use gaps::Gaps;
 pub use keys::{DateOrder, DecimalMark, Keys, Missing, Mode, TimeUnit, Unknown};
+pub use mapping::warn_of_dropped;
 pub use mapping::{Mapping, NO_COLUMN, Written};
 pub use names::respell;
 pub use rows::{Converter, decode};

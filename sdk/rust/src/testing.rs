@@ -23,6 +23,20 @@ pub fn setup(config: impl ToString) -> Setup {
     }
 }
 
+/// Sets the columns of this thread's later batches, as a pipeline's `types` do: `types(["id: long key", "name: string"])`.
+/// `"id: key"` is a key without a type.
+#[cfg(not(target_family = "wasm"))]
+pub fn types(columns: impl IntoIterator<Item: AsRef<str>>) -> Result<(), Error> {
+    use crate::schema::{self, Column, Schema};
+    let declare = |column: &str| match column.split_once(": ").unwrap_or((column, "")) {
+        (name, "key") => Ok(Column { key: true, ..Column::new(name, None) }),
+        (name, kind) => Column::declare(name, kind).map_err(|advice| broken(format!("the type of {name} is wrong; {advice}"))),
+    };
+    let schema = columns.into_iter().map(|column| declare(column.as_ref())).collect::<Result<Schema, Error>>()?;
+    schema::pretend((!schema.columns().is_empty()).then_some(schema));
+    Ok(())
+}
+
 /// Writes a batch in a transaction of its own, commits it, and returns the rejections.
 pub fn deliver<S: Sink>(sink: &mut Instance<S>, label: &str, batch: &RecordBatch) -> Result<Vec<Rejection>, S::Error> {
     sink.begin(label)?;

@@ -16,13 +16,17 @@ export WEIR_PROJECT_FOLDER := $(CURDIR)
 MACROS := $(foreach check,debug-assertions overflow-checks,--config profile.release.build-override.$(check)=false)
 CHECKED := $(foreach setting,opt-level=0 debug-assertions=true overflow-checks=true,--config profile.release.$(setting))
 
-.PHONY: build test verify rust wasm-target
+# For `make dev`. The flags apply only to the sink's own crate, so all builds share its dependencies.
+QUICK_FLAGS := $(if $(WEIR_QUICK),-- -C opt-level=0)
+
+.PHONY: build dev test verify rust wasm-target
 
 # Cargo knows whether an input has changed, and where the component is. A host may be watching the
 # folder, so OUT changes only if its content does, and by a rename.
 build: wasm-target
 	@set -e; \
-	messages=$$($(CARGO) build --release --lib --target $(WASM_TARGET) $(MACROS) --message-format json-render-diagnostics); \
+	messages=$$($(CARGO) $(if $(WEIR_QUICK),rustc,build) --release --lib --target $(WASM_TARGET) $(MACROS) \
+	  --message-format json-render-diagnostics $(QUICK_FLAGS)); \
 	built=$$(printf '%s\n' "$$messages" | sed -n 's/.*"\([^"]*\.wasm\)".*/\1/p' | tail -n 1); \
 	[ -n "$$built" ] || { echo 'cargo built no component: put crate-type = ["cdylib"] under [lib] in Cargo.toml' >&2; exit 1; }; \
 	if ! cmp -s "$$built" "$(OUT)"; then \
@@ -31,6 +35,10 @@ build: wasm-target
 
 test: rust
 	@$(CARGO) test --release $(MACROS) $(CHECKED)
+
+# Its builds stay out of the plugin folder, where a host may take them up.
+dev:
+	@exec "$(WEIR)" dev --build '$(MAKE) -s build WEIR_QUICK=yes OUT=".weir-dev/plugins/$(notdir $(OUT))"' $(DEV_FLAGS)
 
 verify: build
 	$(WEIR) verify "$(OUT)" --config verify.yaml

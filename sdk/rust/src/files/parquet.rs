@@ -70,7 +70,7 @@ impl Encoder {
             }
         }
         let is_table = table.columns.iter().any(|(_, column)| column.id.is_some());
-        let mapping = Mapping::declared(fields, is_table, table.missing.into(), table.unknown, input)?;
+        let mapping = Mapping::declared(fields, is_table, &table.renamed, table.missing.into(), table.unknown, input)?;
         let order =
             mapping.written.iter().flat_map(|written| &written.kind.column).flat_map(|column| table.leaves(column)).copied().collect();
         let folders = prefix.folder_keys();
@@ -91,7 +91,8 @@ impl Encoding for Encoder {
 
     fn each_record(&self, batch: Batch<'_>, take: &mut Take<'_>) -> Result<Vec<Rejection>, Error> {
         let inputs = RefCell::<Inputs>::default();
-        let (mut converter, mut row, mut rejections) = (Converter::new(Cells(&self.table, &inputs), &self.mapping), Vec::new(), Vec::new());
+        let mut converter = Converter::new(Cells(&self.table, &inputs), &self.mapping).with_own_header()?;
+        let (mut row, mut rejections) = (Vec::new(), Vec::new());
         for (index, record) in batch.values()? {
             let reason = match cells::write_row(&mut row, |row| converter.append(record, row)) {
                 Ok(()) => {

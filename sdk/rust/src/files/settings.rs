@@ -63,6 +63,13 @@ impl Settings {
         self.prefix.has_date() && self.time_field.is_none()
     }
 
+    /// Lets each CSV file have its own header, if the records become Parquet. Call it in `open`, unless the sink reads rows itself.
+    pub fn ask_for_headers(&self) {
+        if self.is_parquet() {
+            crate::schema::table::ask_for_headers();
+        }
+    }
+
     /// Checks that the records can fill the prefix and the columns, and warns of likely mistakes. Call it
     /// in `open`.
     pub fn check_input(&self, input: &Input, role: Role) -> Result<(), Error> {
@@ -85,6 +92,10 @@ impl Settings {
             for schema in crate::schema::in_hand() {
                 follower.next(schema.as_deref())?.iter().for_each(|encoder| encoder.warn(input, Role::Writer));
             }
+        }
+        // A writer takes the last schema in hand for that of its batch.
+        if role == Role::Probe && self.is_parquet() && crate::schema::in_hand().len() <= 1 {
+            crate::schema::table::try_first_records(|_, batch| super::Writer::new(self, input)?.write(batch, 0))?;
         }
         Ok(())
     }

@@ -69,20 +69,30 @@ impl Writer {
     /// have none. A buffer becomes a piece at 1 MiB of text, or with a whole row group of Parquet.
     pub fn write(&mut self, batch: Batch<'_>, now_ms: i64) -> Result<Vec<Rejection>, Error> {
         #[cfg(feature = "parquet")]
-        if let Some(follower) = &mut self.follower {
-            // Null records have no schema.
-            if batch.absent.len() == batch.count as usize {
-                return Ok((0..batch.count).map(|index| Rejection { index, reason: "the record is null".into() }).collect());
-            }
-            let mut respelled = crate::schema::Respelled::default();
-            let (batch, next) = follower.prepare(batch, &mut respelled)?;
+        if let Some(mut follower) = self.follower.take() {
+            let rejections = self.follow(&mut follower, batch, now_ms);
+            self.follower = Some(follower);
+            return rejections;
+        }
+        self.add(batch, now_ms)
+    }
+
+    #[cfg(feature = "parquet")]
+    fn follow(&mut self, follower: &mut super::parquet::Follower, batch: Batch<'_>, now_ms: i64) -> Result<Vec<Rejection>, Error> {
+        // Null records have no schema.
+        if batch.absent.len() == batch.count as usize {
+            return Ok((0..batch.count).map(|index| Rejection { index, reason: "the record is null".into() }).collect());
+        }
+        if let (Some(input), Stems::Routed(router)) = (follower.next_input().cloned(), &mut self.stems) {
+            **router = follower.settings.router(&input)?;
+        }
+        follower.pass(batch, |batch, next| {
             if let Some(encoder) = next {
                 self.end_all()?;
                 self.encoding = Box::new(encoder);
             }
-            return self.add(batch, now_ms);
-        }
-        self.add(batch, now_ms)
+            self.add(batch, now_ms)
+        })
     }
 
     fn add(&mut self, batch: Batch<'_>, now_ms: i64) -> Result<Vec<Rejection>, Error> {

@@ -4,6 +4,9 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use weir_formats::types::Details;
+
+use super::table::facts;
 use super::{Column, Schema};
 use bindings::weir::schema::columns;
 
@@ -31,11 +34,15 @@ pub fn in_hand() -> Vec<Option<Rc<Schema>>> {
         has_default,
         metadata,
     };
+    let fetch = |index| {
+        let facts::Details { key, bits } = facts::details_of(index);
+        columns::get(index).into_iter().map(column).collect::<Schema>().with_details(&Details::new(key, bits))
+    };
     KNOWN.with_borrow_mut(|known| {
         if known.len() > SCHEMAS_KEPT {
             known.clear();
         }
-        let mut get = |id, index| known.entry(id).or_insert_with(|| Rc::new(columns::get(index).into_iter().map(column).collect())).clone();
+        let mut get = |id, index| known.entry(id).or_insert_with(|| Rc::new(fetch(index))).clone();
         columns::ids().into_iter().zip(0..).map(|(id, index)| (id != 0).then(|| get(id, index))).collect()
     })
 }

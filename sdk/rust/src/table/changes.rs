@@ -85,11 +85,17 @@ impl Part {
 pub fn is_delete(field: &str, written: Option<&[u8]>) -> Result<bool, String> {
     let written = written.ok_or_else(|| no_mark(field))?;
     let word = if let [b'"', inside @ .., b'"'] = written { inside } else { written };
-    let is_in = |words: [&str; 3]| words.iter().any(|one| word.eq_ignore_ascii_case(one.as_bytes()));
-    match () {
-        () if is_in(["false", "0", "f"]) => Ok(false),
-        () if is_in(["true", "1", "t"]) => Ok(true),
-        () => Err(format!("the field {field:?} must be true or false, or 1 or 0, because `deleted` names it")),
+    super::model::boolean(word).ok_or_else(|| format!("the field {field:?} must be true or false, or 1 or 0, because `deleted` names it"))
+}
+
+/// Warns at an instance's first delete whose version is the zero of its type. `written` is as for [`is_delete`].
+pub fn check_version_of_delete(column: &str, written: &[u8]) {
+    thread_local!(static HAS_WARNED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) });
+    if weir_formats::changes::looks_invented(written) && !HAS_WARNED.replace(true) {
+        crate::warn!(
+            "a delete has a zero in its `version` {column:?}, as Debezium invents them, so its row stays. In PostgreSQL, run \
+             `ALTER TABLE … REPLICA IDENTITY FULL` at the source, or take the version from the source's `metadata`"
+        );
     }
 }
 

@@ -12,6 +12,7 @@ impl<T: Clone> Mapping<T> {
     pub(crate) fn declared(
         columns: Vec<(String, T)>,
         is_table: bool,
+        renamed: &BTreeMap<String, String>,
         missing: Missing,
         unknown: Unknown,
         input: &Input,
@@ -36,6 +37,7 @@ impl<T: Clone> Mapping<T> {
         let columns = columns.into_iter().map(|(name, kind)| Column { name, fill: Fill::Null, not_null: false, is_primary: false, kind });
         Self::of(
             if is_table { Origin::Format } else { Origin::Config },
+            renamed,
             columns.collect(),
             |column| Ok(column.kind.clone()),
             &keys,

@@ -10,6 +10,8 @@ use crate::{Batch, Error};
 
 /// A transaction with fewer gaps sends each batch alone.
 const MANY_GAPS: u32 = 32;
+/// A change of schema counts as so many. Only tombstones bring several in one transaction.
+const GAPS_PER_SCHEMA: u32 = 8;
 /// A larger batch is worth its own round trip.
 const SMALL_BYTES: usize = 64 << 10;
 
@@ -35,7 +37,9 @@ impl Gaps {
         let schema = crate::schema::of_batch().map(|schema| schema.id());
         if self.split != batch.split {
             batch.split.clone_into(&mut self.split);
-        } else if self.next != batch.first || self.schema != schema {
+        } else if self.schema != schema {
+            self.count = self.count.saturating_add(GAPS_PER_SCHEMA);
+        } else if self.next != batch.first {
             self.count = self.count.saturating_add(1);
         }
         self.schema = schema;
@@ -60,7 +64,7 @@ mod tests {
 
     #[test]
     fn batches_that_end_at_each_tombstone_share_statements() {
-        for (names, shared) in [(["id", "id"], 0), (["id", "name"], 100 - MANY_GAPS as usize)] {
+        for (names, shared) in [(["id", "id"], 0), (["id", "name"], 100 - (MANY_GAPS / GAPS_PER_SCHEMA) as usize)] {
             let mut gaps = Gaps::default();
             let waiting = (0..100).zip(names.iter().cycle()).filter(|&(first, name)| {
                 pretend([[Column::new(name, Type::Int)].into_iter().collect()]);

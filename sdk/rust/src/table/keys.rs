@@ -98,6 +98,12 @@ impl Keys {
         if self.mode == Mode::Upsert && self.key.is_empty() { primary.collect() } else { self.key.clone() }
     }
 
+    /// How the records write numbers and times.
+    pub fn spelling(&self) -> super::model::Spelling {
+        let time_unit = self.time_unit.map(Into::into);
+        super::model::Spelling { time_unit, date_order: self.date_order.map(Into::into), decimal_mark: self.decimal_mark }
+    }
+
     /// Whether `null` is a document, in a JSON column that takes no NULL. A change stream spells both alike.
     pub fn takes_null_as_json(&self) -> bool {
         self.deleted.field().is_some() && self.missing_fields != Missing::SetNull

@@ -8,7 +8,7 @@ use weir_formats::json::Layout;
 use weir_formats::short::Interner;
 
 use super::changes::{Deletes, Part, no_mark};
-use super::names::{bare, has_indent, respell};
+use super::names::{Matcher, bare, has_indent};
 use super::rules::Rules;
 use super::{Column, Fill, Keys, Missing, Unknown, Value, flat};
 use crate::error::refused;
@@ -58,6 +58,14 @@ pub struct Mapping<T> {
     omitted: Vec<String>,
     /// With `add_columns`: what happens if a field is missing although the record's schema has it.
     missing_in_schema: Option<Missing>,
+    /// Whether a field may be missing if its type is not required.
+    allows_optional: bool,
+    /// With `create`: whether records may be older than a column.
+    allows_older: bool,
+    /// Finds a written column by another name.
+    matcher: Matcher,
+    /// The names in the setup's CSV header.
+    pub(super) first_header: Vec<String>,
 }
 
 /// Where the columns come from. The remedies in messages depend on it.
@@ -82,6 +90,7 @@ pub struct Written<T> {
     /// Its meaning in a change.
     pub part: Part,
     pub(super) field: String,
+    has_default: bool,
 }
 
 /// The field that marks a delete.
@@ -109,7 +118,7 @@ impl<T> Mapping<T> {
         relation: &str,
         input: &Input,
     ) -> Result<Self, Error> {
-        Self::of(Origin::Catalogue, columns, type_of, keys, relation, input)
+        Self::with_ddl(Default::default(), columns, type_of, keys, relation, input)
     }
 
     /// The same for a sink with `create` and `add_columns`.
@@ -121,12 +130,32 @@ impl<T> Mapping<T> {
         relation: &str,
         input: &Input,
     ) -> Result<Self, Error> {
+        Self::with_model(ddl, &Default::default(), columns, type_of, keys, relation, input)
+    }
+
+    /// The same for a sink with a [`Keeper`](super::model::Keeper).
+    pub fn with_model<K>(
+        ddl: super::ddl::Keys,
+        model: &super::model::Keys,
+        columns: Vec<Column<K>>,
+        type_of: impl Fn(&Column<K>) -> Result<T, Error>,
+        keys: &Keys,
+        relation: &str,
+        input: &Input,
+    ) -> Result<Self, Error> {
         let origin = if ddl.are_set() { Origin::Schema } else { Origin::Catalogue };
-        Ok(Self { missing_in_schema: ddl.missing, ..Self::of(origin, columns, type_of, keys, relation, input)? })
+        let mapping = Self::of(origin, &model.renamed, columns, type_of, keys, relation, input)?;
+        Ok(Self {
+            missing_in_schema: ddl.missing,
+            allows_optional: model.allows_optional,
+            allows_older: model.allows_older && ddl.create,
+            ..mapping
+        })
     }
 
     pub(super) fn of<K>(
         origin: Origin,
+        renamed: &BTreeMap<String, String>,
         columns: Vec<Column<K>>,
         type_of: impl Fn(&Column<K>) -> Result<T, Error>,
         keys: &Keys,
@@ -142,8 +171,16 @@ impl<T> Mapping<T> {
         let fields: Vec<_> = columns.iter().map(|column| keys.columns.get(&column.name).unwrap_or(&column.name).clone()).collect();
         let config = &Rules::new(keys, relation, &columns, &fields, origin == Origin::Schema)?;
         let with = |fields| Self::with_fields(origin, &columns, fields, &type_of, config, header);
-        // A header that fits as it is keeps its meaning, even if `unknown_fields` drops a similar field.
-        with(fields.clone()).or_else(|error| header.map_or(Err(error), |header| with(respell(&fields, header))))
+        let respelled = |header: &[String]| Matcher::new(fields.iter().map(String::as_str)).with_renamed(renamed).respell(&fields, header);
+        let mut mapping = match header {
+            Some(header) if header.iter().any(|field| renamed.contains_key(field)) => with(respelled(header)),
+            // A header that fits as it is keeps its meaning, even if `unknown_fields` drops a similar field.
+            Some(header) => with(fields.clone()).or_else(|_| with(respelled(header))),
+            None => with(fields.clone()),
+        }?;
+        let names = mapping.written.iter().map(|one| keys.columns.get(&one.column).unwrap_or(&one.column).as_str());
+        mapping.matcher = Matcher::new(names).with_renamed(renamed);
+        Ok(mapping)
     }
 
     /// `fields` has the field of each column.
@@ -158,7 +195,13 @@ impl<T> Mapping<T> {
         let (mut written, mut defaulted, mut unwritten) = (Vec::new(), Vec::new(), BTreeMap::new());
         for (column, field) in columns.iter().zip(fields) {
             if config.is_written(column, header.is_none_or(|header| header.contains(&field)))? {
-                written.push(Written { kind: type_of(column)?, column: column.name.clone(), part: config.part(&column.name), field });
+                written.push(Written {
+                    kind: type_of(column)?,
+                    column: column.name.clone(),
+                    part: config.part(&column.name),
+                    field,
+                    has_default: column.fill == Fill::Default,
+                });
             } else {
                 unwritten.insert(field, why_unwritten(column, config.keys));
                 defaulted.extend((column.fill != Fill::Generated).then(|| column.name.clone()));
@@ -201,12 +244,42 @@ impl<T> Mapping<T> {
             origin,
             omitted: if origin == Origin::Schema { config.keys.omit.clone() } else { Vec::new() },
             missing_in_schema: None,
+            allows_optional: false,
+            allows_older: false,
+            matcher: Matcher::default(),
+            first_header: header.cloned().unwrap_or_default(),
         };
-        let fit = |header: &Vec<String>| {
-            mapping.reads_any(header).and_then(|()| mapping.uses(header)).map_err(|why| refused(misfit(header, &why)))
-        };
-        mapping.header = header.map(fit).transpose()?;
+        mapping.header = header.map(|header| mapping.fit(header, header, None)).transpose()?;
         Ok(mapping)
+    }
+
+    /// `fields` is the header in the spelling of the written fields.
+    fn fit(&self, header: &[String], fields: &[String], schema: Option<&Schema>) -> Result<Vec<Use>, Error> {
+        self.reads_any(fields).and_then(|()| self.uses(fields, schema)).map_err(|why| refused(misfit(header, &why)))
+    }
+
+    /// The use and the place of each field under another CSV header than the first.
+    pub(super) fn under(&self, header: &[String], schema: Option<&Schema>) -> Result<Vec<(Use, Option<usize>)>, Error> {
+        let fields = self.respelled(header, self.matcher.pair_header(header));
+        Ok(self.fit(header, &fields, schema)?.into_iter().zip(fields.iter().map(|field| self.places.get(field).copied())).collect())
+    }
+
+    fn respelled(&self, fields: &[String], places: Vec<Option<usize>>) -> Vec<String> {
+        let written = places.into_iter().map(|place| self.written.get(place?));
+        fields.iter().zip(written).map(|(name, to)| to.filter(|_| !self.is_left_out(name)).map_or(name, |to| &to.field).clone()).collect()
+    }
+
+    fn is_left_out(&self, field: &str) -> bool {
+        self.unwritten.contains_key(field) || self.omitted.iter().any(|omitted| omitted == field)
+    }
+
+    /// The place for a JSON field without a column of its name. A similar name counts in a table format, and in a schema.
+    pub(super) fn other_place(&self, field: &str, schema: Option<&Schema>, is_free: impl Fn(usize) -> bool) -> Option<usize> {
+        let may_differ = self.origin == Origin::Format || schema.is_some_and(|schema| schema.get(field).is_some());
+        if !may_differ && self.matcher.renamed(field).is_none() || self.is_left_out(field) || !(0..self.written.len()).any(&is_free) {
+            return None;
+        }
+        self.matcher.other(field, is_free)
     }
 
     /// The names of the written columns.
@@ -216,7 +289,11 @@ impl<T> Mapping<T> {
 
     /// Warns if records with these fields do not fit. A probe gets the fields of the first records.
     pub fn warn_of_misfit(&self, fields: &[String]) {
-        if let Err(why) = self.uses(fields) {
+        let schema = crate::schema::expected();
+        let is_free = |place| self.written.get(place).is_some_and(|to: &Written<T>| !fields.contains(&to.field));
+        let place = |field: &String| self.other_place(field, Some(&schema), is_free).filter(|_| !self.places.contains_key(field));
+        let fields = &self.respelled(fields, fields.iter().map(place).collect());
+        if let Err(why) = self.uses(fields, Some(&schema)) {
             crate::warn!("some of the first records would be rejected: {why}");
         } else if let Err(why) = self.reads_any(fields) {
             crate::warn!("the first records would become rows of only NULL: {why}");
@@ -237,13 +314,13 @@ impl<T> Mapping<T> {
     }
 
     /// Fails if a record with these fields does not fit.
-    fn uses(&self, fields: &[String]) -> Result<Vec<Use>, String> {
+    fn uses(&self, fields: &[String], schema: Option<&Schema>) -> Result<Vec<Use>, String> {
         // A probe gets no JSON keys from an empty source.
         if let Some(mark) = self.mark.as_ref().filter(|mark| !fields.is_empty() && !fields.contains(&mark.field)) {
             return Err(no_mark(&mark.field));
         }
         let mut absent = self.written.iter().filter(|one| !fields.is_empty() && !fields.contains(&one.field));
-        let complete = absent.try_for_each(|one| self.allow_missing(one, None).map(drop));
+        let complete = absent.try_for_each(|one| self.allow_missing(one, schema).map(drop));
         // An unknown field explains a missing one. But no field is named as dropped unless the rest fits.
         if self.unknown == Unknown::Ignore {
             complete.clone()?;
@@ -266,10 +343,7 @@ impl<T> Mapping<T> {
         if self.unknown == Unknown::Reject {
             return Err(format!("the field {field:?} {NO_COLUMN}; {}, or set `unknown_fields: ignore` to drop it", self.advice(field)));
         }
-        let shown = field.split_at(field.floor_char_boundary(MAX_NAME_BYTES)).0;
-        if NAMED.with_borrow_mut(|named| named.len() < MAX_NAMED && !named.contains(shown) && named.insert(shown.into())) {
-            crate::warn!("the field {shown:?} is dropped, because it has no written column; {}", self.advice(field));
-        }
+        warn_of_dropped(field, || self.advice(field));
         Ok(())
     }
 
@@ -300,16 +374,41 @@ impl<T> Mapping<T> {
     /// The value of a column whose field is missing.
     pub(super) fn allow_missing(
         &self,
-        Written { field, part, .. }: &Written<T>,
+        Written { field, part, has_default, .. }: &Written<T>,
         schema: Option<&Schema>,
     ) -> Result<Value<'static>, String> {
+        let typed = schema.and_then(|schema| schema.get(field));
+        // The record is older than this column of the key.
+        let has_other_key = || typed.is_none() && schema.is_some_and(|schema| schema.columns().iter().any(|field| field.key));
+        if *part == Part::Key && *has_default && self.missing_in_schema.is_some() && has_other_key() {
+            return Ok(Value::Default);
+        }
         if self.takes_changes {
             part.allow_none(field)?;
         }
-        let is_due = |_: &Missing| *part != Part::Value || schema.is_some_and(|schema| schema.get(field).is_some());
+        let is_due = |_: &Missing| *part != Part::Value || typed.is_some();
         match self.missing_in_schema.filter(is_due).unwrap_or(self.missing) {
             Missing::SetNull => Ok(Value::Null),
             Missing::Default => Ok(Value::Default),
+            Missing::Reject
+                if self.allows_optional && *part == Part::Value && typed.is_some_and(|field| field.kind.is_some() && !field.required) =>
+            {
+                Ok(Value::Null)
+            }
+            Missing::Reject
+                if self.allows_older
+                    && *part == Part::Value
+                    && !has_default
+                    && typed.is_none()
+                    && schema.is_some_and(Schema::has_values) =>
+            {
+                if is_first_mention(field) {
+                    crate::warn!(
+                        "the schema of some records lacks {field:?}, so they write NULL there; to keep stored values, set `missing_fields: default`"
+                    );
+                }
+                Ok(Value::Null)
+            }
             Missing::Reject if matches!(self.origin, Origin::Config | Origin::Format) => {
                 Err(format!("the field {field:?} is missing; to write null instead, remove `missing_fields: reject`"))
             }
@@ -320,12 +419,27 @@ impl<T> Mapping<T> {
     }
 }
 
+/// Names a field that `unknown_fields: ignore` drops, once in each instance.
+pub fn warn_of_dropped(field: &str, advice: impl FnOnce() -> String) {
+    let shown = field.split_at(field.floor_char_boundary(MAX_NAME_BYTES)).0;
+    if is_first_mention(shown) {
+        crate::warn!("the field {shown:?} is dropped, because it has no written column; {}", advice());
+    }
+}
+
+fn is_first_mention(field: &str) -> bool {
+    NAMED.with_borrow_mut(|named| named.len() < MAX_NAMED && !named.contains(field) && named.insert(field.into()))
+}
+
 fn why_unwritten<K>(Column { name, fill, .. }: &Column<K>, config: &Keys) -> String {
     match fill {
         Fill::Generated => "its column is generated".into(),
         Fill::Sequence if !config.omit.contains(name) => format!(
             "its column is serial or an identity, so the rows get new numbers; to keep the given ones, set `columns: {{ {name}: {name} }}`"
         ),
+        Fill::Default if !config.omit.contains(name) => {
+            format!("the first file lacks it; to write it, set `columns: {{ {name}: {name} }}` and `missing_fields: default`")
+        }
         Fill::Null | Fill::Default | Fill::Sequence => "to write it, remove its column from `omit`".into(),
     }
 }

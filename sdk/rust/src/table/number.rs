@@ -4,37 +4,27 @@
 use std::fmt::LowerExp;
 use std::str::FromStr;
 
-use weir_formats::Number;
+use weir_formats::{Mark, Number};
 
 use super::DecimalMark;
 
 const ROUNDED: &str = "the number has more digits than the column keeps, and would be rounded; to allow that, put the column in `round`";
 const NEEDS_MARK: &str = "a comma in a number marks decimals or thousands, depending on the country; set `decimal_mark` to comma or point";
 const OTHER_MARK: &str = "the number is not spelled as `decimal_mark` says, with its thousands in groups of three";
-const NO_NUMBER: &str =
+/// The reason for text that is no number.
+pub const NO_NUMBER: &str =
     "the value is not a number; a `map` step can convert another spelling, and a CSV source's `null` names a word for NULL";
-const TOO_LARGE: &str = "the number is too large for its column; give the column a wider type";
+/// The reason for text with too many characters.
+pub const TOO_LONG: &str = "the value is too long for the column";
+pub(super) const TOO_LARGE: &str = "the number is too large for its column; give the column a wider type";
 /// Any number of this many digits fits a `u64`.
 const U64_DIGITS: usize = 19;
-/// What may stand between thousands, besides the other mark.
-const GROUP_MARKS: [char; 5] = [' ', '\u{a0}', '\u{202f}', '\'', '\u{2019}'];
 
 /// Rewrites a number such as `1.234,5` as `1234.5`. Thousands must be in groups of three, so `1.5` is
 /// never taken for 15. Other text is left to later checks.
 pub fn with_point(number: &[u8], mark: Option<DecimalMark>) -> Result<String, &'static str> {
-    let (point, other) = if mark.ok_or(NEEDS_MARK)? == DecimalMark::Comma { (',', '.') } else { ('.', ',') };
-    let number = str::from_utf8(number).map_err(|_| OTHER_MARK)?.trim();
-    let (whole, fraction) = number.split_once(point).map_or((number, None), |(whole, fraction)| (whole, Some(fraction)));
-    let is_mark = |letter| letter == other || GROUP_MARKS.contains(&letter);
-    let is_group = |group: &str, least| (least..=3).contains(&group.len()) && group.bytes().all(|byte| byte.is_ascii_digit());
-    let is_grouped = whole
-        .trim_start_matches(['+', '-'])
-        .split_once(is_mark)
-        .is_none_or(|(first, rest)| is_group(first, 1) && !first.starts_with('0') && rest.split(is_mark).all(|group| is_group(group, 3)));
-    if !is_grouped || fraction.is_some_and(|fraction| fraction.contains([point, other])) {
-        return Err(OTHER_MARK);
-    }
-    Ok(whole.replace(is_mark, "") + &fraction.map(|fraction| format!(".{fraction}")).unwrap_or_default())
+    let mark = if mark.ok_or(NEEDS_MARK)? == DecimalMark::Comma { Mark::Comma } else { Mark::Point };
+    str::from_utf8(number).ok().and_then(|number| mark.with_point(number)).ok_or(OTHER_MARK)
 }
 
 /// Fails if the number needs more than `scale` decimals. A negative scale counts zeros before the point.

@@ -2,12 +2,15 @@
 
 use weir_formats::{csv, json};
 
-use super::changes::{Part, is_delete};
+use super::changes::{Part, check_version_of_delete, is_delete};
 use super::mapping::{Mark, Use};
 use super::shuffled::Shuffled;
 use super::{Dialect, Mapping, Value, Written, flat};
-use crate::schema::Schema;
+use crate::schema::{self, Schema};
+use crate::{Batch, Error, Rejection};
 
+const TOO_FEW: &str = "the row has fewer fields than the header";
+const UNNAMED: &str = "a column without a name has a value";
 const TOO_MANY: &str = "the row has more fields than the header";
 
 /// Converts the records of one batch, and reuses its buffers.
@@ -19,12 +22,14 @@ pub struct Converter<'a, D: Dialect> {
     /// Whether the current record is a delete.
     is_delete: bool,
     schema: Option<&'a Schema>,
+    /// The use and the place of each field, if the batch has another CSV header than the mapping.
+    own_header: Vec<(Use, Option<usize>)>,
 }
 
 impl<'a, D: Dialect> Converter<'a, D> {
     /// Make one for each batch.
     pub fn new(dialect: D, mapping: &'a Mapping<D::Type>) -> Self {
-        Self { dialect, mapping, fields: Vec::new(), shuffled: Shuffled::default(), is_delete: false, schema: None }
+        Self { dialect, mapping, fields: Vec::new(), shuffled: Shuffled::default(), is_delete: false, schema: None, own_header: Vec::new() }
     }
 
     /// With the batch's schema, for `add_columns`.
@@ -32,11 +37,31 @@ impl<'a, D: Dialect> Converter<'a, D> {
         Self { schema, ..self }
     }
 
+    /// For a sink that has [asked for other CSV headers](schema::table::ask_for_headers). It fails if the batch's does not fit.
+    pub fn with_own_header(mut self) -> Result<Self, Error> {
+        let header = self.mapping.header.as_ref().and_then(|_| schema::table::header());
+        if let Some(header) = header.filter(|header| *header != self.mapping.first_header) {
+            self.own_header = self.mapping.under(&header, self.schema)?;
+        }
+        Ok(self)
+    }
+
+    /// Converts a batch, and keeps only its rejections.
+    pub fn rejections(mut self, batch: Batch<'a>) -> Result<Vec<Rejection>, Error> {
+        let mut row = Vec::new();
+        let rejection = |(index, record)| {
+            row.clear();
+            Some(Rejection { index, reason: self.append(record, &mut row).err()? })
+        };
+        Ok(batch.values()?.filter_map(rejection).collect())
+    }
+
     /// Appends one row, or nothing if it returns the reason for a rejection.
     pub fn append(&mut self, record: Option<&'a [u8]>, out: &mut Vec<u8>) -> Result<(), String> {
         let (record, start) = (record.ok_or("the record is null")?, out.len());
         match &self.mapping.header {
-            Some(header) => self.csv(header, record, out),
+            Some(header) if self.own_header.is_empty() => self.csv(header, record, out),
+            Some(_) => self.csv_in_any_order(record, out),
             None if !self.mapping.takes_changes && flat::append(&self.dialect, self.mapping, record, out) => Ok(()),
             None if !self.mapping.takes_changes && self.shuffled.append(&self.dialect, self.mapping, self.schema, record, out) => Ok(()),
             None => self.json(record, out),
@@ -56,16 +81,41 @@ impl<'a, D: Dialect> Converter<'a, D> {
         }
         let (mut fields, mut columns) = (csv::fields(row), self.mapping.written.iter());
         for usage in header {
-            let value = fields.next().ok_or("the row has fewer fields than the header")??;
+            let value = fields.next().ok_or(TOO_FEW)??;
             match usage {
                 Use::Write => self.put(columns.next().ok_or(TOO_MANY)?, value.as_deref().map_or(Value::Null, Value::Cell), out)?,
                 Use::ExpectEmpty if value.is_some_and(|value| !value.is_empty()) => {
-                    return Err("a column without a name has a value".into());
+                    return Err(UNNAMED.into());
                 }
                 Use::ExpectEmpty | Use::Ignore => {}
             }
         }
         columns.try_for_each(|to| self.put_missing(to, out))?;
+        fields.next().map_or(Ok(()), |_| Err(TOO_MANY.into()))
+    }
+
+    #[inline(never)]
+    fn csv_in_any_order(&mut self, row: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
+        let mapping = self.mapping;
+        let mut fields = csv::fields(row);
+        let mut cells = vec![None; mapping.written.len() + 1];
+        for (usage, place) in &self.own_header {
+            let value = fields.next().ok_or(TOO_FEW)??;
+            if let Some(cell) = place.and_then(|place| cells.get_mut(place)) {
+                *cell = Some(value);
+            } else if matches!(usage, Use::ExpectEmpty) && value.is_some_and(|value| !value.is_empty()) {
+                return Err(UNNAMED.into());
+            }
+        }
+        if let Some(Mark { field, .. }) = &mapping.mark {
+            self.is_delete = is_delete(field, mapping.places.get(field).and_then(|place| cells.get(*place)?.as_ref()?.as_deref()))?;
+        }
+        for (to, cell) in mapping.written.iter().zip(cells) {
+            match cell {
+                Some(value) => self.put(to, value.as_deref().map_or(Value::Null, Value::Cell), out)?,
+                None => self.put_missing(to, out)?,
+            }
+        }
         fields.next().map_or(Ok(()), |_| Err(TOO_MANY.into()))
     }
 
@@ -78,7 +128,7 @@ impl<'a, D: Dialect> Converter<'a, D> {
             // Fields usually come in the order of the columns.
             let in_order = mapping.written.get(next).is_some_and(|column| column.field == name);
             let Some(place) = in_order.then_some(next).or_else(|| mapping.places.get(&*name).copied()) else {
-                unknown.push(name);
+                unknown.push((name, written));
                 continue;
             };
             if self.fields.get_mut(place).and_then(|field| field.replace(written)).is_some() {
@@ -89,8 +139,18 @@ impl<'a, D: Dialect> Converter<'a, D> {
         if let Some(Mark { field, index }) = &mapping.mark {
             self.is_delete = is_delete(field, self.fields.get(*index).copied().flatten().map(str::as_bytes))?;
         }
-        if !self.is_delete {
-            unknown.iter().try_for_each(|name| mapping.allow_unknown(name))?;
+        for (name, written) in unknown {
+            let place = mapping.other_place(&name, self.schema, |place| self.fields.get(place) == Some(&None));
+            match place.and_then(|place| self.fields.get_mut(place)) {
+                Some(field) => *field = Some(written),
+                None if self.is_delete => {}
+                None => mapping.allow_unknown(&name)?,
+            }
+        }
+        if self.is_delete
+            && let Some((to, Some(written))) = mapping.written.iter().zip(&self.fields).find(|(to, _)| to.part == Part::Version)
+        {
+            check_version_of_delete(&to.column, written.as_bytes());
         }
         mapping.written.iter().zip(&self.fields).try_for_each(|(to, field)| match *field {
             None => self.put_missing(to, out),

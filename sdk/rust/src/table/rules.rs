@@ -23,8 +23,8 @@ impl<'a> Rules<'a> {
         fields: &[String],
         may_grow: bool,
     ) -> Result<Self, Error> {
-        let mut named =
-            keys.columns.keys().chain(&keys.omit).chain(&keys.round).filter(|_| !may_grow).chain(&keys.key).chain(&keys.version);
+        let rounded = keys.round.iter().filter(|path| !columns.iter().any(|column| path.starts_with(&format!("{}.", column.name))));
+        let mut named = keys.columns.keys().chain(&keys.omit).chain(rounded).filter(|_| !may_grow).chain(&keys.key).chain(&keys.version);
         if let Some(name) = named.find(|name| columns.iter().all(|column| column.name != **name)) {
             return Err(refused(format!("{relation} has no column {name:?}; correct `columns`, `key`, `version`, `omit` or `round`")));
         }

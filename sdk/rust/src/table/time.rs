@@ -4,6 +4,9 @@
 use weir_formats::Number;
 use weir_formats::time::{Clock, Order, Parts, Problem, TimeZone, Unit, Zone};
 
+use super::model::Spelling;
+use crate::schema;
+
 const BAD_DATE: &str = "the value is not spelled like 2024-01-31, with an optional time like 23:59:59.123 and a zone like Z or +01:00; \
                         convert other spellings in a `map` step";
 const BAD_TIME: &str = "the time is not spelled like 23:59:59.123, with an optional zone like Z or +01:00";
@@ -47,6 +50,24 @@ pub struct Shape {
 }
 
 impl Shape {
+    /// That of a column of the [model](super::model).
+    pub fn of(clock: schema::Clock, decimals: usize, round: bool, spelling: Spelling) -> Self {
+        Self {
+            date: clock != schema::Clock::TimeOfDay,
+            clock: clock != schema::Clock::Date,
+            zone: clock == schema::Clock::Utc,
+            decimals,
+            round,
+            unit: spelling.time_unit,
+            order: spelling.date_order,
+        }
+    }
+
+    /// Fails if the column would change the time.
+    pub fn check(self, value: &[u8]) -> Result<(), &'static str> {
+        self.keep(value).map(drop)
+    }
+
     /// Appends the time, or nothing if it returns the reason for a rejection. The server must still
     /// check the ranges of its numbers.
     #[inline]

@@ -14,6 +14,7 @@ use weir_formats::time::iso_micros;
 use super::kind::{Kind, WIDE_BYTES};
 use super::table::{Column, ColumnUnit, Table};
 use crate::files::router::Inputs;
+use crate::table::model::{boolean, uuid};
 use crate::table::time::Shape;
 use crate::table::{Dialect, Value, bytes, decode, number};
 
@@ -175,7 +176,7 @@ impl Cells<'_> {
             order: self.0.order,
         };
         match kind {
-            Kind::Boolean => out.push(boolean(text.trim_ascii())?.into()),
+            Kind::Boolean => out.push(boolean(text).ok_or(NO_BOOLEAN)?.into()),
             Kind::Int => out.extend(i32::try_from(number::units(text, 0, may_round)?).map_err(|_| BEYOND_INT)?.to_le_bytes()),
             Kind::Long => out.extend(i64::try_from(number::units(text, 0, may_round)?).map_err(|_| BEYOND_LONG)?.to_le_bytes()),
             Kind::Float => out.extend(number::float::<f32>(text, f32::DIGITS, may_round)?.to_le_bytes()),
@@ -194,10 +195,7 @@ impl Cells<'_> {
             Kind::Date => out.extend(shape(false).days(text)?.to_le_bytes()),
             Kind::Timestamp => out.extend(shape(true).micros(text, &self.0.zone)?.to_le_bytes()),
             Kind::Time => out.extend(Shape { date: false, zone: false, ..shape(true) }.micros_of_day(text)?.to_le_bytes()),
-            Kind::Uuid => {
-                let digits: Vec<_> = text.iter().copied().filter(|byte| *byte != b'-').collect();
-                out.extend(bytes::from_hex(&digits).filter(|bytes| bytes.len() == WIDE_BYTES).ok_or(NO_UUID)?);
-            }
+            Kind::Uuid => out.extend(uuid(text).ok_or(NO_UUID)?),
             Kind::Bytes { is_hex, length } => {
                 let bytes = if is_hex { bytes::from_hex(text) } else { bytes::from_base64(text) }.ok_or(NO_BYTES)?;
                 match length {
@@ -216,15 +214,5 @@ impl Cells<'_> {
             }
         }
         Ok(())
-    }
-}
-
-/// `t` and `f` are how PostgreSQL exports them.
-fn boolean(text: &[u8]) -> Result<bool, &'static str> {
-    let is = |words: [&[u8]; 3]| words.iter().any(|word| text.eq_ignore_ascii_case(word));
-    match () {
-        () if is([b"true", b"t", b"1"]) => Ok(true),
-        () if is([b"false", b"f", b"0"]) => Ok(false),
-        () => Err(NO_BOOLEAN),
     }
 }

@@ -2,24 +2,27 @@
 //!
 //! A file keeps the columns of the one before it. So partitions with old and new schemas, and tombstones, share a file.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError};
 
-use super::table::NO_COLUMNS;
+use super::table::{NO_COLUMNS, is_too_wide};
 use super::{Encoder, Missing, Table};
 use crate::error::refused;
 use crate::files::Settings;
 use crate::schema::{self, Column, Respelled, Schema};
 use crate::table::Unknown;
-use crate::{Batch, Error, Input};
+use crate::table::model::{Options, Screen};
+use crate::{Batch, Error, Input, Rejection};
 
 pub(in crate::files) struct Follower {
-    settings: Settings,
+    pub(in crate::files) settings: Settings,
     pub(in crate::files) table: Arc<Table>,
     input: Input,
     /// The id of the open files' schema, and those that it covers.
     current: u64,
     covered: BTreeSet<u64>,
+    options: Options,
+    screens: BTreeMap<u64, Screen>,
 }
 
 impl Follower {
@@ -31,20 +34,31 @@ impl Follower {
             input: input.clone(),
             current: 0,
             covered: BTreeSet::new(),
+            options: settings.table.as_ref()?.options(input),
+            screens: BTreeMap::new(),
         })
     }
 
-    /// The batch with its times as text, and the result of [`Follower::next`]. `columns` wins over any schema.
-    pub(in crate::files) fn prepare<'a>(
+    /// The input, if the batch in hand has another CSV header than the one before.
+    pub(in crate::files) fn next_input(&mut self) -> Option<&Input> {
+        let header = self.options.header.as_ref().and_then(|_| schema::table::header());
+        self.input.columns = header.filter(|header| *header != self.input.columns)?;
+        Some(&self.input)
+    }
+
+    /// Lets `write` have the checked batch, and the result of [`Follower::next`]. `columns` wins over any schema.
+    pub(in crate::files) fn pass(
         &mut self,
-        batch: Batch<'a>,
-        respelled: &'a mut Respelled,
-    ) -> Result<(Batch<'a>, Option<Encoder>), Error> {
+        batch: Batch<'_>,
+        write: impl FnOnce(Batch<'_>, Option<Encoder>) -> Result<Vec<Rejection>, Error>,
+    ) -> Result<Vec<Rejection>, Error> {
         if self.table.types.id() != 0 {
-            return Ok((respelled.of(batch, Some(&self.table.types), &self.input), None));
+            return write(Respelled::default().of(batch, Some(&self.table.types), &self.input), None);
         }
-        let schema = schema::of_batch();
-        Ok((respelled.of(batch, schema.as_deref(), &self.input), self.next(schema.as_deref())?))
+        let schema = schema::of_batch().ok_or_else(|| refused(NO_COLUMNS))?;
+        let encoder = self.next(Some(&schema))?;
+        let screen = || Screen::without_table(&schema, &self.options, |kind| !kind.contains(&is_too_wide));
+        self.screens.entry(schema.id()).or_insert_with(screen).pass(&self.options, batch, |batch| write(batch, encoder))
     }
 
     /// The encoder for new files, if records of this schema need some.

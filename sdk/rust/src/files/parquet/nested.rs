@@ -3,18 +3,21 @@
 //! Each single value inside them is a *leaf*, which the file stores as a column. A leaf's cell in a row has entries, and
 //! then the byte [`END`]. An entry is a repetition level, the definition level of what lies around the value, and a plain cell.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use weir_formats::json;
+use weir_formats::names::Matcher;
 
 use super::cells::{Cells, NULL};
 use super::field::{Content, Field};
 use super::kind::Kind;
 use super::table::Column;
-use crate::table::{NO_COLUMN, Unknown, Value, decode};
+use crate::table::{NO_COLUMN, Unknown, Value, decode, warn_of_dropped};
 
 pub(super) const END: u8 = u8::MAX;
+const NO_OBJECT: &str = "a map or a struct needs an object";
 
 /// One nested column.
 #[derive(Debug)]
@@ -26,6 +29,8 @@ pub(super) struct Tree {
 #[derive(Debug)]
 struct Node {
     shape: Shape,
+    /// The column and the fields that lead to it, such as `items.price`.
+    path: String,
     /// Those inside it.
     leaves: Range<usize>,
     /// Its name, if it takes no null.
@@ -39,8 +44,8 @@ enum Shape {
     List(Box<Node>),
     /// Its key and its value.
     Map(Box<[Node; 2]>),
-    /// With the index of each name.
-    Struct(Vec<Node>, BTreeMap<String, usize>),
+    /// True in a table format, where a name may differ in case and spacing.
+    Struct(Vec<Node>, Matcher, bool),
 }
 
 #[derive(Clone, Copy, Default)]
@@ -53,9 +58,9 @@ struct Levels {
 
 impl Tree {
     /// `whole` has the place of its first leaf, and the rules of all.
-    pub(super) fn new(field: &Field, whole: Column) -> Self {
+    pub(super) fn new(field: &Field, whole: Column, round: &[String]) -> Self {
         let mut leaves = Vec::new();
-        Self { root: Node::new(field, whole, &mut leaves), leaves }
+        Self { root: Node::new(field, field.name.clone(), whole, round, &mut leaves), leaves }
     }
 
     /// Appends a cell for each leaf.
@@ -77,14 +82,18 @@ impl Tree {
 }
 
 impl Node {
-    fn new(field: &Field, whole: Column, leaves: &mut Vec<Column>) -> Self {
-        let (first, mut inner) = (leaves.len(), |field: &Field| Self::new(field, whole, leaves));
+    fn new(field: &Field, path: String, mut whole: Column, round: &[String], leaves: &mut Vec<Column>) -> Self {
+        whole.may_round |= round.contains(&path);
+        let first = leaves.len();
+        let mut inner = |field: &Field, path| Self::new(field, path, whole, round, leaves);
         let shape = match &field.content {
-            Content::List(item) => Shape::List(inner(item).into()),
-            Content::Map(pair) => Shape::Map(pair.each_ref().map(inner).into()),
-            Content::Struct(all) => {
-                Shape::Struct(all.iter().map(inner).collect(), all.iter().map(|field| field.name.clone()).zip(0..).collect())
-            }
+            Content::List(item) => Shape::List(inner(item, path.clone()).into()),
+            Content::Map(pair) => Shape::Map(pair.each_ref().map(|part| inner(part, path.clone())).into()),
+            Content::Struct(all) => Shape::Struct(
+                all.iter().map(|part| inner(part, format!("{path}.{}", part.name))).collect(),
+                Matcher::new(all.iter().map(|part| &*part.name)),
+                field.id.is_some(),
+            ),
             Content::Single(..) | Content::Unsupported => {
                 let kind = field.kind().unwrap_or(Kind::Unsupported);
                 let leaf = Column {
@@ -100,7 +109,34 @@ impl Node {
                 Shape::Leaf(leaf)
             }
         };
-        Self { shape, leaves: first..leaves.len(), required: field.required.then(|| field.name.clone()), default: field.default.clone() }
+        Self {
+            shape,
+            path,
+            leaves: first..leaves.len(),
+            required: field.required.then(|| field.name.clone()),
+            default: field.default.clone(),
+        }
+    }
+
+    /// The caller names the column.
+    #[cold]
+    fn blame(&self, why: &str) -> String {
+        if self.path.contains('.') { format!("in {}, {why}", self.path) } else { why.to_owned() }
+    }
+
+    /// The entries of a map. One whose keys are no strings comes as a list of objects with `key` and `value`.
+    fn entries<'a>(&self, written: &'a str) -> Result<Vec<(Cow<'a, str>, &'a str)>, String> {
+        let pair = |item: &'a str| {
+            let [(first, key), (second, value)] = <[_; 2]>::try_from(Vec::from_iter(json::members(item.as_bytes()).ok()?)).ok()?;
+            let key = if let weir_formats::Value::Text(text) = json::value(key)? {
+                text
+            } else {
+                Cow::from(Some(key).filter(|key| *key != "null")?)
+            };
+            (first == "key" && second == "value").then_some((key, value))
+        };
+        let entries = json::members(written.as_bytes()).ok().map(Iterator::collect);
+        entries.or_else(|| json::items(written.as_bytes()).ok()?.map(pair).collect()).ok_or_else(|| self.blame(NO_OBJECT))
     }
 }
 
@@ -129,7 +165,6 @@ struct Shredder<'a> {
 
 impl Shredder<'_> {
     fn add(&mut self, node: &Node, written: &str, levels: Levels) -> Result<(), String> {
-        let members = || json::members(written.as_bytes()).map_err(|_| "a map or a struct needs an object");
         let inside = levels.present(node);
         match &node.shape {
             _ if written == "null"
@@ -139,9 +174,9 @@ impl Shredder<'_> {
             }
             _ if written == "null" => self.stop(node, levels),
             Shape::Leaf(Column { kind: Kind::Json, .. }) => self.leaf(node, Value::Json(written), levels)?,
-            Shape::Leaf(_) => decode(written, |value| self.leaf(node, value, levels))?,
+            Shape::Leaf(_) => decode(written, |value| self.leaf(node, value, levels)).map_err(|why| node.blame(why))?,
             Shape::List(item) => {
-                let mut items = json::items(written.as_bytes()).map_err(|_| "the value is no list")?.peekable();
+                let mut items = json::items(written.as_bytes()).map_err(|_| node.blame("the value is no list"))?.peekable();
                 if items.peek().is_none() {
                     self.stop(node, inside);
                 }
@@ -149,7 +184,7 @@ impl Shredder<'_> {
             }
             Shape::Map(pair) => {
                 let ([key, value], mut seen) = (&**pair, BTreeSet::new());
-                for (name, written) in members()? {
+                for (name, written) in node.entries(written)? {
                     self.leaf(key, Value::Text(name.as_bytes()), inside.item(seen.len()))?;
                     self.add(value, written, inside.item(seen.len()))?;
                     seen.replace(name).map_or(Ok(()), |name| Err(twice(&name)))?;
@@ -158,15 +193,25 @@ impl Shredder<'_> {
                     self.stop(node, inside);
                 }
             }
-            Shape::Struct(fields, places) => {
+            Shape::Struct(fields, names, may_differ) => {
                 let mut values = vec![None; fields.len()];
-                for (name, written) in members()? {
-                    match places.get(&*name).and_then(|place| values.get_mut(*place)).map(|value| value.replace(written)) {
+                let mut others = Vec::new();
+                for (name, written) in json::members(written.as_bytes()).map_err(|_| node.blame(NO_OBJECT))? {
+                    match names.exact(&name).and_then(|place| values.get_mut(place)).map(|value| value.replace(written)) {
                         Some(Some(_)) => return Err(twice(&name)),
+                        Some(None) => {}
+                        None => others.push((name, written)),
+                    }
+                }
+                for (name, written) in others {
+                    let place = names.other(&name, |place| *may_differ && values.get(place) == Some(&None));
+                    match place.and_then(|place| values.get_mut(place)) {
+                        Some(value) => *value = Some(written),
                         None if self.cells.0.unknown == Unknown::Reject => {
-                            return Err(format!("its field {name:?} {NO_COLUMN}; add it to the struct, or set `unknown_fields: ignore`"));
+                            return Err(node
+                                .blame(&format!("its field {name:?} {NO_COLUMN}; add it to the struct, or set `unknown_fields: ignore`")));
                         }
-                        _ => {}
+                        None => warn_of_dropped(&format!("{}.{name}", node.path), || "to write it, add it to the struct".into()),
                     }
                 }
                 fields

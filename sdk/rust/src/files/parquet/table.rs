@@ -22,7 +22,7 @@ use crate::files::Keys;
 use crate::files::compression::GZIP_LEVEL;
 use crate::files::keys::Codec;
 use crate::schema;
-use crate::table::{self, DecimalMark, Unknown};
+use crate::table::{self, DecimalMark, Unknown, model};
 
 /// Each column of each row group takes memory until its file ends.
 const MAX_COLUMNS: usize = 2_000;
@@ -88,6 +88,8 @@ pub(in crate::files) struct Table {
     pub(in crate::files) types: schema::Schema,
     pub(super) trees: Arc<[Tree]>,
     round: Vec<String>,
+    /// See [`model::Keys::renamed`].
+    pub(in crate::files) renamed: BTreeMap<String, String>,
     units: BTreeMap<String, ColumnUnit>,
     /// Without `columns`: the types of the instance's last file.
     pub(super) latest: Arc<Mutex<schema::Schema>>,
@@ -127,6 +129,7 @@ impl Table {
             round: keys.round.clone().unwrap_or_default(),
             units: keys.column_units.clone().unwrap_or_default(),
             latest: Arc::default(),
+            renamed: BTreeMap::new(),
             missing: keys.missing_fields.unwrap_or_default(),
             unknown: keys.unknown_fields.unwrap_or_default(),
             zone: zone.clone(),
@@ -142,6 +145,17 @@ impl Table {
 
     pub(in crate::files) fn with_codec(&self, codec: Codec) -> Result<Self, Error> {
         Ok(Self { codec: compression(codec)?, ..self.clone() })
+    }
+
+    /// Its keys, as the model of tables needs them.
+    pub(in crate::files) fn options(&self, input: &crate::Input) -> model::Options {
+        let mut options = model::Options::default();
+        options.rules.round = self.round.clone();
+        options.rules.unknown_fields = self.unknown;
+        options.spelling = model::Spelling { time_unit: self.unit, date_order: self.order, decimal_mark: self.decimal_mark };
+        options.header = (input.format == crate::Format::Csv).then(|| input.columns.clone());
+        options.declared = schema::table::declared();
+        options
     }
 
     /// The same rules for other columns.
@@ -165,7 +179,7 @@ impl Table {
                 continue;
             }
             defaults.extend(field.default.clone().map(|default| (place, default)));
-            let tree = field.kind().is_none().then(|| Tree::new(field, column));
+            let tree = field.kind().is_none().then(|| Tree::new(field, column, &self.round));
             place += tree.as_ref().map_or(1, |tree| tree.leaves.len());
             if place > MAX_COLUMNS {
                 return Err(refused(format!(
@@ -223,7 +237,9 @@ fn given_key(keys: &Keys) -> Option<&'static str> {
 fn declared(keys: &Keys) -> Result<schema::Schema, Error> {
     let Columns(given) = keys.columns.as_ref().filter(|given| !given.0.is_empty()).ok_or_else(|| refused(NO_COLUMNS))?;
     let round = keys.round.as_deref().unwrap_or_default();
-    if let Some(name) = round.iter().find(|name| given.iter().all(|(column, _)| column != *name)) {
+    if let Some(name) =
+        round.iter().find(|name| given.iter().all(|(column, _)| column != *name && !name.starts_with(&format!("{column}."))))
+    {
         return Err(refused(format!("`round` names {name:?}, which is not in `columns`")));
     }
     let units = keys.column_units.clone().unwrap_or_default();
@@ -241,8 +257,12 @@ fn declared(keys: &Keys) -> Result<schema::Schema, Error> {
     typed(given)
 }
 
+/// Whether it is a decimal that the files keep as text.
+pub(super) fn is_too_wide(kind: &schema::Type) -> bool {
+    *kind != schema::Type::String && Kind::of(kind) == Kind::String
+}
+
 fn typed(given: &[(String, String)]) -> Result<schema::Schema, Error> {
-    let is_too_wide = |kind: &schema::Type| *kind != schema::Type::String && Kind::of(kind) == Kind::String;
     let column = |(name, text): &(String, String)| match text.parse::<schema::Type>() {
         _ if name.is_empty() => Err(refused("a column in `columns` has an empty name")),
         Ok(kind) if !kind.contains(&is_too_wide) => Ok(schema::Column::new(name, kind)),

@@ -1,6 +1,7 @@
 //! Parquet for a table format such as Apache Iceberg. The table gives the [`Field`]s, a [`Partitioner`] gives each
 //! converted [`Row`] its stem, and each file ends with a [`Summary`].
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{Stems, Writer};
@@ -12,6 +13,7 @@ pub use crate::files::parquet::{Content, Field, Row, Statistics, Summary, intege
 use crate::files::settings::FileFormat;
 use crate::files::{Keys, Settings, Template};
 use crate::schema::Schema;
+use crate::table::model::Options;
 use crate::{Error, Input, Role};
 
 /// Sorts rows into files.
@@ -38,6 +40,20 @@ impl Settings {
     pub fn with_codec(&self, codec: Codec) -> Result<Self, Error> {
         let table = self.table.as_ref().map(|table| table.with_codec(codec)).transpose()?;
         Ok(Self { table: table.map(Arc::new), ..self.clone() })
+    }
+
+    /// The same settings, in which these fields fill columns of other names.
+    #[must_use]
+    pub fn with_renamed(mut self, renamed: BTreeMap<String, String>) -> Self {
+        if let Some(table) = &mut self.table {
+            Arc::make_mut(table).renamed = renamed;
+        }
+        self
+    }
+
+    /// The keys about values, for a [`Keeper`](crate::table::model::Keeper).
+    pub fn options(&self, input: &Input) -> Options {
+        self.table.as_ref().map(|table| table.options(input)).unwrap_or_default()
     }
 
     /// Like [`Settings::check_input`].
@@ -74,6 +90,11 @@ impl Writer {
     /// Ends all files. The next have these fields.
     pub fn set_fields(&mut self, settings: &Settings, input: &Input, fields: &[Field]) -> Result<(), Error> {
         self.end_all()?;
+        self.respell_fields(settings, input, fields)
+    }
+
+    /// The files go on. The fields may differ from theirs only in how records spell bytes and JSON.
+    pub fn respell_fields(&mut self, settings: &Settings, input: &Input, fields: &[Field]) -> Result<(), Error> {
         self.encoding = settings.encoder(input, fields)?;
         Ok(())
     }

@@ -1,0 +1,227 @@
+//! Looks at a batch before its sink does. A rejected record becomes null, so that the others keep their indexes.
+
+mod edit;
+
+use std::collections::BTreeMap;
+
+use weir_formats::changes::DELETED;
+use weir_formats::{Field, Picker, Rows, Value, json};
+
+use super::{Checker, Column, Fault, Options, Scalar, boolean};
+use crate::error::refused;
+use crate::schema::{self, Respelled, Schema};
+use crate::table::{Unknown, respell};
+use crate::{Batch, Error, Format, Input, Rejection};
+pub(super) use edit::Edit;
+use edit::Edited;
+
+/// What the values of one field need.
+#[derive(Default)]
+pub(super) struct Watch {
+    pub(super) field: String,
+    /// Its type, under the name of its column.
+    pub(super) own: Column,
+    /// Whether it counts in a delete.
+    pub(super) is_key: bool,
+    /// Whether the values must be checked against that type.
+    pub(super) is_declared: bool,
+    pub(super) is_required: bool,
+    /// Whether a word, such as `NA`, is wrong in its column.
+    pub(super) refuses_words: bool,
+    /// Whether text may spell the value as only the server reads it, such as `{1,2}` for an array.
+    pub(super) takes_own_syntax: bool,
+    /// What its column holds, if that is less than the type.
+    pub(super) narrow: Option<Column>,
+    /// The parts of its column that make numbers of text.
+    pub(super) numerals: Option<Column>,
+    /// For the path of each such part: what is wrong, with the statement.
+    pub(super) remedies: Vec<(String, String)>,
+    /// The statement that lets its column take null.
+    pub(super) for_null: Option<String>,
+    pub(super) edit: Option<Edit>,
+    /// Whether the field gets the name of its column.
+    pub(super) renames: bool,
+    /// Whether a time that comes as a number stays one.
+    pub(super) keeps_counts: bool,
+}
+
+enum Objection {
+    /// The record is wrong.
+    Bad(String),
+    /// The table is.
+    Misfit(String),
+}
+
+impl Watch {
+    pub(super) fn new(field: &schema::Column, column: &str) -> Self {
+        let own = field.kind.as_ref().map_or_else(|| Column::new(column, "", Scalar::Other), |kind| Column::of(column, kind));
+        Self { field: field.name.clone(), own, ..Self::default() }
+    }
+
+    pub(super) fn if_needed(self) -> Option<Self> {
+        let checks = self.is_declared || self.is_required || self.may_stop();
+        (checks || self.edit.is_some() || self.renames || self.keeps_counts).then_some(self)
+    }
+
+    pub(super) fn may_stop(&self) -> bool {
+        self.narrow.is_some() || self.numerals.is_some() || self.for_null.is_some()
+    }
+
+    fn judge(&self, value: &Value<'_>, checker: Checker<'_>, options: &Options) -> Result<(), Objection> {
+        let Column { name, sql: kind, domain, .. } = &self.own;
+        let is_cell = options.header.is_some();
+        let is_empty = is_cell && matches!(value, Value::Text(text) if text.is_empty());
+        let is_null = matches!(value, Value::Null | Value::Missing) || is_empty && domain.scalar() != Some(Scalar::Text(None));
+        if is_null && self.is_required {
+            return Err(Objection::Bad(format!("column {name}: the field is missing or null, but `types` says that it is required")));
+        }
+        if let Some(sql) = self.for_null.as_ref().filter(|_| *value == Value::Null) {
+            return Err(Objection::Misfit(format!("the column {name:?} cannot hold the value of a record, which is null; run: {sql}")));
+        }
+        if is_null || is_empty {
+            return Ok(());
+        }
+        if self.refuses_words && matches!(value, Value::Text(text) if is_word(text)) {
+            return Err(Objection::Bad(format!("column {name}: its type is {kind:.200}, and the value is a word")));
+        }
+        let as_declared = || match value {
+            Value::Text(text) if self.takes_own_syntax && !text.starts_with('[') => Ok(()),
+            Value::Text(text) if is_cell && domain.scalar() == Some(Scalar::Json) => {
+                json::check(text.as_bytes(), json::Depth::Any).map_err(|_| Fault { path: name.clone(), why: "the value is not valid JSON" })
+            }
+            _ => Checker { is_declared: true, checks_fields: options.rules.unknown_fields == Unknown::Reject, ..checker }
+                .check(&self.own, value),
+        };
+        if self.is_declared {
+            as_declared().map_err(|fault| Objection::Bad(format!("{fault}; its declared type is {kind:.200}")))?;
+        }
+        let Err(Fault { path, .. }) = self.narrow.iter().chain(&self.numerals).try_for_each(|column| checker.check(column, value)) else {
+            return Ok(());
+        };
+        // No other column would help a value that its own type does not hold. The sink rejects it.
+        let is_within = |part: &str| path.strip_prefix(part).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'));
+        match self.remedies.iter().find(|(part, _)| is_within(part)).filter(|_| checker.check(&self.own, value).is_ok()) {
+            Some((part, remedy)) => Err(Objection::Misfit(format!("the column {part:?} {remedy}"))),
+            None => Ok(()),
+        }
+    }
+}
+
+/// The watches of one schema.
+pub(crate) struct Screen {
+    watches: Vec<Watch>,
+    /// The fields whose numbers become times.
+    counted: Schema,
+    has_deletes: bool,
+}
+
+impl Screen {
+    pub(super) fn new(schema: &Schema, watches: Vec<Watch>) -> Self {
+        let counted = schema.filtered(|name| !watches.iter().any(|watch| watch.keeps_counts && watch.field == name));
+        Self { watches, counted, has_deletes: schema.get(DELETED).is_some() }
+    }
+
+    /// For files and new tables, whose columns are those of the schema. `enforces` is as [`Target::enforces`](super::Target::enforces).
+    pub(crate) fn without_table(schema: &Schema, options: &Options, enforces: fn(&schema::Type) -> bool) -> Self {
+        let watch = |field: &schema::Column| {
+            let is_declared = options.is_declared(&field.name);
+            let watch = Watch {
+                is_key: field.key,
+                is_declared: is_declared && !enforces(field.kind.as_ref()?),
+                is_required: is_declared && field.required,
+                edit: schema.details().bits.contains(&field.name).then_some(Edit::ReverseBytes),
+                ..Watch::new(field, &field.name)
+            };
+            watch.if_needed()
+        };
+        Self::new(schema, schema.columns().iter().filter_map(watch).collect())
+    }
+
+    /// For the columns of numbers and times in a table whose server reads the text itself.
+    pub(super) fn against_words(columns: &[Column], options: &Options) -> Self {
+        let counts = |scalar: Scalar| scalar.is_number() || matches!(scalar, Scalar::Time(..));
+        let watch = |column: &Column| {
+            let field = options.rules.columns.get(&column.name).unwrap_or(&column.name).clone();
+            Watch { field, own: column.clone(), refuses_words: true, ..Watch::default() }
+        };
+        Self::new(&Schema::default(), columns.iter().filter(|column| column.domain.scalar().is_some_and(counts)).map(watch).collect())
+    }
+
+    /// Lets `write` have the batch, and returns all rejections.
+    pub(crate) fn pass(
+        &self,
+        options: &Options,
+        batch: Batch<'_>,
+        write: impl FnOnce(Batch<'_>) -> Result<Vec<Rejection>, Error>,
+    ) -> Result<Vec<Rejection>, Error> {
+        let header = options.header.as_ref().map(|first| schema::table::header().unwrap_or_else(|| first.clone()));
+        let input = Input { format: if header.is_some() { Format::Csv } else { Format::Json }, columns: header.unwrap_or_default() };
+        let mut respelled = Respelled::default();
+        let batch = respelled.of(batch, Some(&self.counted), &input);
+        if self.watches.is_empty() {
+            return write(batch);
+        }
+        let mut edited = Edited::new(batch, &input);
+        let own = self.look(options, batch, &input, &mut edited)?;
+        let all: BTreeMap<_, _> = write(edited.finish())?.into_iter().chain(own).map(|rejection| (rejection.index, rejection)).collect();
+        Ok(all.into_values().collect())
+    }
+
+    fn look(&self, options: &Options, batch: Batch<'_>, input: &Input, edited: &mut Edited<'_>) -> Result<Vec<Rejection>, Error> {
+        let mut picker = if input.format == Format::Csv { Picker::csv(input.columns.clone(), Rows::Exact) } else { Picker::json() };
+        let names = respell(&Vec::from_iter(self.watches.iter().map(|watch| watch.field.clone())), &input.columns);
+        let watched: Vec<_> =
+            self.watches.iter().zip(names).filter_map(|(watch, name)| Some((watch, picker.want(&Field::key(&name)).ok()?))).collect();
+        let mark = options.rules.deleted.as_deref().or(self.has_deletes.then_some(DELETED));
+        let mark = mark.and_then(|mark| picker.want(&Field::key(mark)).ok());
+        let checker = Checker { spelling: options.spelling, round: &options.rules.round, ..Checker::default() };
+        let mut rejections = Vec::new();
+        let mut has_warned = false;
+        'records: for (index, record) in batch.values()? {
+            // The sink rejects what cannot be read.
+            let Some(Ok(fields)) = record.map(|record| picker.pick(record)) else { continue };
+            let deletes = mark.as_ref().and_then(|mark| boolean(&fields.bytes(mark).ok()??)) == Some(true);
+            let mut edits = Vec::new();
+            for (watch, slot) in &watched {
+                let Ok(value) = fields.get(slot) else { continue };
+                // A log keeps the other values of a delete, if it has some.
+                if deletes
+                    && !watch.is_key
+                    && (options.rules.deleted.is_some() || matches!(value, Value::Missing | Value::Null) && !watch.renames)
+                {
+                    continue;
+                }
+                match watch.judge(&value, checker, options) {
+                    Ok(()) => {}
+                    Err(Objection::Bad(why) | Objection::Misfit(why)) if crate::context::is_repair() => {
+                        if !std::mem::replace(&mut has_warned, true) {
+                            crate::warn!("a repair takes a record as its first attempt did, although {why}");
+                        }
+                    }
+                    Err(Objection::Misfit(why)) if options.follows() => return Err(refused(why)),
+                    Err(Objection::Bad(reason) | Objection::Misfit(reason)) => {
+                        rejections.push(Rejection { index, reason });
+                        edited.remove(index);
+                        continue 'records;
+                    }
+                }
+                let new = watch.edit.and_then(|edit| edit.apply(&value, input.format));
+                if new.is_some() || watch.renames {
+                    edits.push((*watch, new));
+                }
+            }
+            if !edits.is_empty() {
+                edited.replace(index, &edits);
+            }
+        }
+        Ok(rejections)
+    }
+}
+
+/// Whether text has no digit, and is none of the words that a server or a sink reads as a number or a time.
+fn is_word(text: &str) -> bool {
+    const VALUES: [&str; 12] =
+        ["", "nan", "inf", "infinity", "true", "false", "epoch", "now", "today", "tomorrow", "yesterday", "allballs"];
+    let bare = text.trim().strip_prefix(['+', '-']).filter(|rest| !rest.is_empty()).unwrap_or(text.trim());
+    !text.contains(|letter: char| letter.is_ascii_digit()) && !VALUES.iter().any(|value| value.eq_ignore_ascii_case(bare))
+}

@@ -1,0 +1,117 @@
+//! Gives values the spelling in which their columns keep them.
+
+use data_encoding::BASE64;
+use weir_formats::{Value, csv, json, spell_uuid};
+
+use super::Watch;
+use crate::table::bytes;
+use crate::table::model::uuid;
+use crate::{Batch, Column, Format, Framing, Input};
+
+#[derive(Clone, Copy)]
+pub(in crate::table::model) enum Edit {
+    /// Debezium sends the lowest byte of some bits first.
+    ReverseBytes,
+    SpellUuid,
+    /// Text that holds an object or a list becomes that document.
+    TextToDocument,
+    NestedToText,
+    /// Also a string, which then keeps its quotes.
+    AllToText,
+}
+
+impl Edit {
+    /// The field as it should be written, unless it can stay.
+    pub(super) fn apply(self, value: &Value<'_>, format: Format) -> Option<Vec<u8>> {
+        let mut out = Vec::new();
+        let text = match (self, value) {
+            (_, Value::Missing | Value::Null) => return None,
+            (Self::ReverseBytes, Value::Text(text)) => {
+                BASE64.encode(&Vec::from_iter(bytes::from_base64(text.as_bytes())?.into_iter().rev()))
+            }
+            (Self::SpellUuid, Value::Text(text)) => {
+                Some(spell_uuid(u128::from_be_bytes(uuid(text.as_bytes())?))).filter(|new| new != text)?
+            }
+            (Self::TextToDocument, Value::Text(text)) if text.trim_start().starts_with(['{', '[']) => {
+                json::check(text.as_bytes(), json::Depth::Any).ok()?;
+                json::write_compact(text.as_bytes(), &mut out);
+                return Some(out);
+            }
+            (Self::NestedToText | Self::AllToText, Value::Nested(text)) => (*text).to_owned(),
+            (Self::AllToText, _) => {
+                json::write(value, &mut out);
+                String::from_utf8(std::mem::take(&mut out)).ok()?
+            }
+            _ => return None,
+        };
+        let write = if format == Format::Csv { csv::write } else { json::write };
+        write(&Value::Text(text.into()), &mut out);
+        Some(out)
+    }
+}
+
+/// A batch that is copied only once a record changes. The changes come in the order of the records.
+pub(super) struct Edited<'a> {
+    batch: Batch<'a>,
+    input: &'a Input,
+    copy: Column,
+}
+
+impl<'a> Edited<'a> {
+    pub(super) fn new(batch: Batch<'a>, input: &'a Input) -> Self {
+        Self { batch, input, copy: Column { bytes: Vec::new(), ends: Vec::new(), absent: Vec::new() } }
+    }
+
+    pub(super) fn remove(&mut self, index: u32) {
+        self.copy_up_to(index);
+        self.copy.absent.push(index);
+        self.end_record();
+    }
+
+    /// The record is valid.
+    pub(super) fn replace(&mut self, index: u32, edits: &[(&Watch, Option<Vec<u8>>)]) {
+        self.copy_up_to(index);
+        let record = self.batch.value(index).unwrap_or_default();
+        let edit_of = |name: &str| edits.iter().find(|(watch, _)| watch.field == name);
+        let out = &mut self.copy.bytes;
+        if self.input.format == Format::Csv {
+            for (name, written) in self.input.columns.iter().zip(csv::split(record).flatten()) {
+                out.extend_from_slice(edit_of(name).and_then(|(_, new)| new.as_deref()).unwrap_or(written));
+                out.push(b',');
+            }
+            out.pop();
+        } else {
+            out.push(b'{');
+            for (name, written) in json::members(record).into_iter().flatten() {
+                let edit = edit_of(&name);
+                json::write_name(edit.filter(|(watch, _)| watch.renames).map_or(&*name, |(watch, _)| &watch.own.name), out);
+                out.extend_from_slice(edit.and_then(|(_, new)| new.as_deref()).unwrap_or(written.as_bytes()));
+            }
+            out.push(b'}');
+        }
+        self.end_record();
+    }
+
+    pub(super) fn finish(&mut self) -> Batch<'_> {
+        if self.copy.ends.is_empty() {
+            return self.batch;
+        }
+        self.copy_up_to(self.batch.count);
+        Batch { bytes: &self.copy.bytes, ends: &self.copy.ends, absent: &self.copy.absent, ..self.batch }
+    }
+
+    fn copy_up_to(&mut self, end: u32) {
+        for index in self.copy.ends.len() as u32..end {
+            match self.batch.value(index) {
+                Some(record) => self.copy.bytes.extend_from_slice(record),
+                None => self.copy.absent.push(index),
+            }
+            self.end_record();
+        }
+    }
+
+    fn end_record(&mut self) {
+        self.copy.bytes.extend((self.batch.framing == Framing::LineFeed).then_some(b'\n'));
+        self.copy.ends.push(self.copy.bytes.len() as u32);
+    }
+}
