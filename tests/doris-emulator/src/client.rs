@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 use crate::faults::Fault;
 use crate::options::{Settings, User};
 pub use crate::server::HeldRequest;
-use crate::types::{Addresses, StateCounts, TableCounts, TableSpec, Traffic, Transaction, TransactionState};
+use crate::table::TableSpec;
+use crate::types::{Addresses, StateCounts, TableCounts, Traffic, Transaction, TransactionState};
 
 /// Longest wait for any answer, beyond what a call says itself.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);

@@ -143,6 +143,20 @@ pub struct Settings {
     pub forgets_deletes: bool,
     /// `_schema` lists the hidden columns like the others.
     pub show_hidden_columns: bool,
+    /// Only the first user may run statements.
+    pub enable_all_http_auth: bool,
+    /// The other users are bound to their hosts, so the FE cannot log in as them for a statement.
+    pub binds_users: bool,
+    /// A column's name may have any letter.
+    pub enable_unicode_name_support: bool,
+    /// The most bytes in a STRING. Without it: 10 MiB, or 1 MiB in an older dialect.
+    pub string_type_length_soft_limit_bytes: Option<usize>,
+    /// How many BEs count as down for `CREATE TABLE` and `/api/health`.
+    pub back_ends_down: usize,
+    /// How long a statement takes, milliseconds of real time.
+    pub statement_ms: u64,
+    /// How long the rewrite after `MODIFY COLUMN` takes, milliseconds of the emulated clock.
+    pub rewrite_ms: u64,
 }
 
 impl Default for Settings {
@@ -167,6 +181,13 @@ impl Default for Settings {
             reorders_loads: false,
             forgets_deletes: false,
             show_hidden_columns: false,
+            enable_all_http_auth: false,
+            binds_users: false,
+            enable_unicode_name_support: true,
+            string_type_length_soft_limit_bytes: None,
+            back_ends_down: 0,
+            statement_ms: 0,
+            rewrite_ms: 0,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Words shared by the server and the control client: tables, transactions, counts.
+//! Words shared by the server and the control client: transactions and counts.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -16,175 +16,6 @@ pub struct Addresses {
     pub be: Vec<SocketAddr>,
     /// The control API.
     pub control: SocketAddr,
-}
-
-/// A table, as given to the control API.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct TableSpec {
-    /// Database; created with its first table.
-    pub db: String,
-    /// Table name.
-    pub table: String,
-    /// Columns in order. None at all: every row that can be parsed is accepted.
-    #[serde(default)]
-    pub columns: Vec<Column>,
-    /// What happens to rows with equal keys.
-    #[serde(default)]
-    pub key_type: KeyType,
-    /// Key columns; needed for `UNIQUE`.
-    #[serde(default)]
-    pub keys: Vec<String>,
-    /// Whether a `UNIQUE` table is merge-on-write, which cloud mode does not load with two-phase
-    /// commit.
-    #[serde(default = "yes")]
-    pub merge_on_write: bool,
-    /// The property `function_column.sequence_col` of a `UNIQUE` table: a row replaces another only if
-    /// its value in this column is not smaller.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub sequence: Option<String>,
-    /// The table has the property `function_column.sequence_type` instead, so each load must name that column.
-    #[serde(default)]
-    pub has_sequence_type: bool,
-    /// The table has range partitions on a column, and the last one ends before this value. Values compare as text.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub range_end: Option<Partition>,
-    /// The table is partitioned by a column, and the partition of one of its values is not
-    /// `mutable`: its rows are left out, and their load is a success.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub immutable: Option<Partition>,
-}
-
-/// The partition of a column's value.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Partition {
-    /// The column's name.
-    pub column: String,
-    /// The value, as text.
-    pub value: String,
-}
-
-fn yes() -> bool {
-    true
-}
-
-impl TableSpec {
-    /// A table that keeps every row that can be parsed, of any shape.
-    pub fn any(db: impl Into<String>, table: impl Into<String>) -> Self {
-        Self {
-            db: db.into(),
-            table: table.into(),
-            columns: Vec::new(),
-            key_type: KeyType::Duplicate,
-            keys: Vec::new(),
-            merge_on_write: true,
-            sequence: None,
-            has_sequence_type: false,
-            range_end: None,
-            immutable: None,
-        }
-    }
-
-    /// The same table with one more column, which does not take NULL.
-    #[must_use]
-    pub fn column(mut self, name: impl Into<String>, kind: ColumnType) -> Self {
-        self.columns.push(Column { name: name.into(), kind, nullable: false, length: None, digits: None });
-        self
-    }
-
-    /// The same table with one more column, which takes NULL.
-    #[must_use]
-    pub fn nullable(mut self, name: impl Into<String>, kind: ColumnType) -> Self {
-        self.columns.push(Column { name: name.into(), kind, nullable: true, length: None, digits: None });
-        self
-    }
-
-    /// The same table, where the partition of this value takes no loads.
-    #[must_use]
-    pub fn immutable(mut self, column: impl Into<String>, value: impl Into<String>) -> Self {
-        self.immutable = Some(Partition { column: column.into(), value: value.into() });
-        self
-    }
-
-    /// The same table, where the last row with equal values in `keys` wins.
-    #[must_use]
-    pub fn unique(mut self, keys: &[&str]) -> Self {
-        self.key_type = KeyType::Unique;
-        self.keys = keys.iter().map(|&key| key.to_owned()).collect();
-        self
-    }
-
-    /// The same `UNIQUE` table, where the row with the greatest value in this column wins.
-    #[must_use]
-    pub fn sequence(mut self, column: impl Into<String>) -> Self {
-        self.sequence = Some(column.into());
-        self
-    }
-}
-
-/// A column of a table.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Column {
-    /// Name. Keys of JSON are compared with it as written; the `columns` header of CSV is SQL,
-    /// which does not look at letter case.
-    pub name: String,
-    /// Type of its values.
-    #[serde(rename = "type", default)]
-    pub kind: ColumnType,
-    /// Whether NULL is a value. Without it, NULL and what does not convert are filtered, as in a
-    /// `NOT NULL` column.
-    #[serde(default)]
-    pub nullable: bool,
-    /// The most bytes of a text, as in `VARCHAR(10)`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub length: Option<usize>,
-    /// The precision and the scale of a decimal. By default, 12 and 2.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub digits: Option<(usize, usize)>,
-}
-
-impl Column {
-    pub(crate) fn precision_and_scale(&self) -> (usize, usize) {
-        self.digits.unwrap_or((12, 2))
-    }
-}
-
-/// The types whose values the emulator checks.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum ColumnType {
-    /// 1 or 0, also as `true` or `false`.
-    Boolean,
-    /// 32-bit integer.
-    Int,
-    /// 64-bit integer.
-    Bigint,
-    /// 64-bit floating point.
-    Double,
-    /// Any text.
-    #[default]
-    String,
-    /// `YYYY-MM-DD HH:MM:SS`, also with `T`, a fraction and a zone, or without the time.
-    Datetime,
-    /// `YYYY-MM-DD`. A time behind it is dropped.
-    Date,
-    /// A number with fixed digits.
-    Decimal,
-    /// A document. A string is parsed.
-    Json,
-}
-
-/// A table's data model.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "UPPERCASE")]
-pub enum KeyType {
-    /// Every row is kept.
-    #[default]
-    Duplicate,
-    /// The last row of a key is kept.
-    Unique,
 }
 
 /// State of a transaction, by the names that Doris prints.
@@ -361,6 +192,8 @@ pub struct Traffic {
     pub aborts: u64,
     /// Requests that hold faults keep back now.
     pub held: u64,
+    /// Statements that met two running ones.
+    pub statements_refused: u64,
     /// Faults that fired.
     pub faults_fired: u64,
 }

@@ -1,6 +1,6 @@
 //! Deletes and versions.
 
-use doris_emulator::{ColumnType, Dialect, TableSpec};
+use doris_emulator::{ColumnType, Dialect, TableSpec, User};
 use serde_json::{Value, json};
 use weir_engine::{Grants, Limits};
 use weir_records::codes;
@@ -96,7 +96,7 @@ async fn instants_become_utc_and_a_new_field_is_rejected() {
     let with = |id: u32, field: &str| put(id, "", 1).replacen('{', &format!("{{{field},"), 1);
     let fields = [r#""at":"2024-03-01T00:30:00.5+01:00""#, r#""colour":1"#, r#""at":1709253000000"#, r#""at":"infinity""#];
     let records: Vec<_> = (1..).zip(fields).map(|(id, field)| with(id, field)).collect();
-    rig.write(&records, &[(1, "no column for the key `colour`"), (2, "count since 1970")]).await;
+    rig.write(&records, &[(1, "no column for the key `colour`"), (2, "`time_unit`")]).await;
     let times: Vec<_> = rig.visible().iter().map(|row| serde_json::from_str::<Value>(row).unwrap()["at"].clone()).collect();
     assert_eq!(times, ["2024-02-29 23:30:00.5", "9999-12-31 23:59:59"]);
 }
@@ -119,8 +119,12 @@ async fn a_table_or_a_config_that_would_lose_deletes_is_refused() {
         assert_eq!(error.code(), codes::PLUGIN_REFUSED);
         says(error.message(), &[why]);
     }
-    // An older Doris tells only at the load.
+    // Without statements, an older Doris tells only at the load.
     let mut rig = Rig::new(Keyed::new(Dialect::V4_0, &plain().unique(&["id"]))).await;
+    let doris = &rig.target.0.doris;
+    doris.change_settings(&json!({ "binds_users": true })).unwrap();
+    doris.add_user(&User { name: "loader".into(), password: String::new(), may_load: true, may_select: true }).unwrap();
+    rig.config["user"] = json!("loader");
     let error = rig.send(&[]).await.unwrap_err();
     assert_eq!((error.code(), live(&rig.target)), (codes::PLUGIN_REFUSED, vec![]));
     says(error.message(), &["There is no sequence column", "`function_column.sequence_col`"]);
@@ -133,7 +137,7 @@ async fn days_decimals_and_documents_arrive_also_if_doris_shows_its_hidden_colum
     let with =
         |id, price: &str, doc: &str| put(id, "", 1).replacen('{', &format!(r#"{{"day":"2024-02-29Z","price":"{price}","doc":{doc},"#), 1);
     let records = [with(1, "1.5", r#""text""#), with(2, "1.5", "true"), with(3, "1.505", "1"), with(4, "1.5", "{}"), delete(4, 2)];
-    rig.write(&records, &[(2, "more decimals")]).await;
+    rig.write(&records, &[(2, "more digits than the column keeps")]).await;
     let row = |(id, doc)| format!(r#"{{"id":{id},"note":"","version":1,"day":"2024-02-29","price":1.50,"doc":{doc}}}"#);
     assert_eq!(rig.visible(), [(1, r#""text""#), (2, "true")].map(row));
 }

@@ -6,6 +6,7 @@
 
 mod changes;
 mod commit;
+mod on_doris;
 mod reach;
 mod sweep;
 mod target;

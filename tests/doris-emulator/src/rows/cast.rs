@@ -1,9 +1,10 @@
 //! What Doris stores for a value. Loads never use its strict casts, not even in strict mode, which only
 //! filters the rows in which a cast gives NULL (FE `NereidsLoadScanProvider.java`).
 
-use chrono::{FixedOffset, NaiveDate, NaiveTime};
+use chrono::{FixedOffset, NaiveDate, NaiveDateTime, NaiveTime, SubsecRound as _, TimeDelta};
 
-use crate::types::{Column, ColumnType};
+use super::Rules;
+use crate::table::{Column, ColumnType};
 
 /// The outcome of a cast.
 #[derive(Debug, PartialEq, Eq)]
@@ -18,24 +19,42 @@ pub(super) enum Cast {
     Invalid,
 }
 
-/// `is_quoted` is false for the numbers and booleans of JSON. A time with a zone is moved to `zone`.
-pub(super) fn cast(text: &str, is_quoted: bool, column: &Column, zone: FixedOffset) -> Cast {
+/// `is_quoted` is false for the numbers and booleans of JSON.
+pub(super) fn cast(text: &str, is_quoted: bool, column: &Column, rules: &Rules) -> Cast {
     let plain = text.trim();
     let cast = match (column.kind, plain) {
-        (ColumnType::String, _) => return cut(text, column.length),
-        (ColumnType::Datetime, _) => datetime(plain, zone),
-        (ColumnType::Date, _) => datetime(plain, zone).map(|_| Cast::Changed(plain[.."YYYY-MM-DD".len()].to_owned())),
-        (ColumnType::Boolean, "0" | "1") => Some(Cast::Same),
-        (ColumnType::Boolean, "true" | "false") => Some(Cast::Changed(u8::from(plain == "true").to_string())),
-        (ColumnType::Boolean, _) => None,
-        (_, "true" | "false") if !is_quoted => Some(Cast::Changed(u8::from(plain == "true").to_string())),
-        (ColumnType::Json, _) => serde_json::from_str::<serde_json::Value>(plain).ok().map(|document| Cast::Changed(document.to_string())),
+        (kind, "true" | "false") if !is_quoted || kind == ColumnType::Boolean => {
+            let digit = if plain == "true" { "1" } else { "0" };
+            let stored = cast(digit, true, column, rules);
+            return if stored == Cast::Same { Cast::Changed(digit.to_owned()) } else { stored };
+        }
+        (ColumnType::String | ColumnType::Char, _) => {
+            return cut(text, column.length.unwrap_or(rules.string_bytes));
+        }
+        (ColumnType::Datetime, _) => datetime(plain, rules.zone, column.time_decimals()),
+        (ColumnType::Date, _) => date(plain, rules),
+        (ColumnType::Boolean, _) => matches!(plain, "0" | "1").then_some(Cast::Same),
+        (ColumnType::Json | ColumnType::Variant, _) => {
+            plain.parse::<serde_json::Value>().ok().map(|document| Cast::Changed(document.to_string()))
+        }
         (ColumnType::Decimal, _) => decimal(plain, column.precision_and_scale()),
-        (ColumnType::Int, _) => integer::<i32>(plain),
-        (ColumnType::Bigint, _) => integer::<i64>(plain),
-        (ColumnType::Double, _) => plain.parse::<f64>().ok().map(|_| Cast::Same),
+        (ColumnType::Float | ColumnType::Double, _) => {
+            plain.parse::<f64>().ok().filter(|it| it.is_finite() || !rules.is_old).map(|_| Cast::Same)
+        }
+        (ColumnType::Ipv4, _) => plain.parse::<std::net::Ipv4Addr>().ok().map(|_| Cast::Same),
+        (kind, _) if kind.is_nested() => super::nested::cast(plain, column, rules).map(Cast::Changed),
+        (kind, _) => kind.bits().and_then(|bits| integer(plain, bits)),
     };
     cast.unwrap_or(Cast::Invalid)
+}
+
+/// In the source of 2024, a zone can move the day.
+fn date(text: &str, rules: &Rules) -> Option<Cast> {
+    let time = match datetime(text, rules.zone, 9)? {
+        Cast::Changed(moved) if rules.is_old || !text.contains('-') => moved,
+        _ => text.to_owned(),
+    };
+    Some(Cast::Changed(time.get(.."YYYY-MM-DD".len())?.to_owned()))
 }
 
 /// Rounds a number with more decimals.
@@ -45,20 +64,16 @@ fn decimal(text: &str, (precision, scale): (usize, usize)) -> Option<Cast> {
     Some(Cast::Changed(if is_exact { text.to_owned() } else { format!("{number:.scale$}") }))
 }
 
-fn cut(text: &str, length: Option<usize>) -> Cast {
-    match length.filter(|length| text.len() > *length) {
-        Some(length) => Cast::Cut(text[..text.floor_char_boundary(length)].to_owned()),
-        None => Cast::Same,
-    }
+/// Doris cuts by characters, and then checks by bytes.
+fn cut(text: &str, length: usize) -> Cast {
+    if text.len() > length { Cast::Cut(text.chars().take(length).collect()) } else { Cast::Same }
 }
 
 /// Drops a fraction, without rounding.
-fn integer<T: std::str::FromStr + ToString>(text: &str) -> Option<Cast> {
-    match text.split_once('.') {
-        None => text.parse::<T>().ok().map(|_| Cast::Same),
-        Some((whole, fraction)) if is_digits(fraction) => Some(Cast::Changed(whole.parse::<T>().ok()?.to_string())),
-        Some(_) => None,
-    }
+fn integer(text: &str, bits: u32) -> Option<Cast> {
+    let whole = text.split_once('.').filter(|(_, fraction)| is_digits(fraction)).map(|(whole, _)| whole);
+    let number = whole.unwrap_or(text).parse::<i128>().ok().filter(|number| matches!(number >> (bits - 1), 0 | -1))?;
+    Some(if whole.is_some() { Cast::Changed(number.to_string()) } else { Cast::Same })
 }
 
 fn is_digits(text: &str) -> bool {
@@ -66,8 +81,11 @@ fn is_digits(text: &str) -> bool {
 }
 
 /// `YYYY-MM-DD`, then optionally a blank or `T`, `HH:MM:SS`, a fraction and a zone (Doris's regression
-/// test `test_tz_streamload`).
-fn datetime(text: &str, zone: FixedOffset) -> Option<Cast> {
+/// test `test_tz_streamload`). Digits alone count, too. A longer fraction is rounded.
+fn datetime(text: &str, zone: FixedOffset, decimals: usize) -> Option<Cast> {
+    if matches!(text.len(), 8 | 14) && is_digits(text) {
+        return Some(Cast::Changed(NaiveDateTime::parse_from_str(&format!("{text:0<14}"), "%Y%m%d%H%M%S").ok()?.to_string()));
+    }
     let (date, rest) = text.split_at_checked("YYYY-MM-DD".len())?;
     let [year, month, day] = three_numbers(date, '-')?;
     let date = NaiveDate::from_ymd_opt(year.try_into().ok()?, month, day)?;
@@ -82,6 +100,10 @@ fn datetime(text: &str, zone: FixedOffset) -> Option<Cast> {
         return None;
     }
     let given = if given.is_empty() { zone } else { offset(given.trim_start())? };
+    if let Some(digits) = fraction.get(1..).filter(|digits| digits.len() > decimals) {
+        let exact = date.and_time(time) + TimeDelta::nanoseconds(format!("{digits:0<9.9}").parse().ok()?);
+        return Some(Cast::Changed((exact - given + zone).round_subsecs(decimals as u16).to_string()));
+    }
     Some(if given == zone { Cast::Same } else { Cast::Changed(format!("{}{fraction}", date.and_time(time) - given + zone)) })
 }
 

@@ -11,7 +11,10 @@ use serde_json::value::RawValue;
 
 use super::cast::{Cast, cast};
 use super::{DELETE_SIGN, csv};
-use crate::types::{Column, ColumnType, CsvShape, KeyType, Partition, RowFormat, TableSpec};
+use crate::table::{Column, ColumnType, KeyType, Partition, TableSpec};
+use crate::types::{CsvShape, RowFormat};
+
+const LONGEST_KEY: usize = 255;
 
 /// Checks the rows of one load.
 #[derive(Debug)]
@@ -35,8 +38,12 @@ pub(crate) struct Rules {
     pub(crate) columns: Vec<String>,
     /// Whether `columns` names the delete sign, or else `hidden_columns` does.
     pub(crate) reads_delete_sign: bool,
+    /// The most bytes in a STRING.
+    pub(crate) string_bytes: usize,
     /// Whether the load has the header `function_column.sequence_col`.
     pub(crate) names_sequence: bool,
+    /// Whether Doris is from before 2025.
+    pub(crate) is_old: bool,
 }
 
 /// The outcome for a valid row.
@@ -62,12 +69,22 @@ pub(crate) enum PlanError {
     NoPartialUpdates,
     #[error("Partial update should include all key columns, missing: {0}")]
     MissingKey(String),
+    #[error("can not cast from origin type VARCHAR to target type BITMAP")]
+    Bitmap,
+    #[error("doris-emulator does not emulate loads into an aggregate table")]
+    Aggregate,
 }
 
 impl Checker {
     /// For one load.
     pub(crate) fn new(mut spec: Arc<TableSpec>, format: RowFormat, rules: Rules) -> Result<Self, PlanError> {
         let is_left_out = |column: &String| !rules.columns.is_empty() && !rules.columns.iter().any(|name| is_same(name, column));
+        if spec.columns.iter().any(|column| column.kind == ColumnType::Bitmap && !is_left_out(&column.name)) {
+            return Err(PlanError::Bitmap);
+        }
+        if spec.key_type == KeyType::Aggregate {
+            return Err(PlanError::Aggregate);
+        }
         // A table's own sequence column counts, whichever the header names.
         match &spec.sequence {
             None if rules.names_sequence => return Err(PlanError::NoSequence(spec.table.clone())),
@@ -134,6 +151,9 @@ impl Checker {
         let (mut is_changed, mut selected) = (input.end().is_err(), true);
         let mut stored: Vec<(&str, Cow<'_, str>)> = Vec::with_capacity(members.len());
         for (name, written) in &members {
+            if name.len() > LONGEST_KEY {
+                return Err("Parse json data for JsonDoc failed. error info: a key is too long".to_owned());
+            }
             let is_read = self.rules.columns.is_empty() || self.rules.columns.contains(name);
             // The header spells the keys, and finds their columns as SQL does.
             let is_its = |column: &&Column| column.name == *name || !self.rules.columns.is_empty() && is_same(name, &column.name);
@@ -158,8 +178,12 @@ impl Checker {
         if !self.spec.columns.is_empty() && !self.spec.columns.iter().any(has) {
             return Err("All fields is null, this is a invalid row.".to_owned());
         }
-        if let Some(column) = self.spec.columns.iter().find(|column| !column.nullable && !has(column)) {
-            return Err(null_reason(&column.name));
+        for column in
+            Vec::from_iter(self.spec.columns.iter().filter(|column| (!column.nullable || column.default.is_some()) && !has(column)))
+        {
+            let default = column.default.as_deref().ok_or_else(|| null_reason(&column.name))?;
+            stored.push((&column.name, serde_json::Value::from(default).to_string().into()));
+            is_changed = true;
         }
         let members = stored.iter().map(|(name, text)| format!("{}:{text}", serde_json::Value::from(*name)));
         let shown = if is_changed { format!("{{{}}}", members.collect::<Vec<_>>().join(",")).into_bytes().into() } else { row.into() };
@@ -179,9 +203,15 @@ impl Checker {
         if self.spec.range_end.as_ref().is_some_and(|end| end.column == *name && text >= end.value.as_str()) {
             return Err("no partition for this tuple".to_owned());
         }
-        match cast(text, matches!(value, Value::Text(_)), column, self.rules.zone) {
+        // Since April 2025, the planner matches no column to such a name in the header `columns`.
+        if !self.rules.is_old && !self.rules.columns.is_empty() && name.contains('.') {
+            return Ok(Some(None));
+        }
+        match cast(text, matches!(value, Value::Text(_)), column, &self.rules) {
             Cast::Same => Ok(None),
-            Cast::Cut(_) if strict => Err(format!("column_name[{name}], the length of input is too long than schema")),
+            Cast::Cut(kept) if strict || !kept.is_ascii() => {
+                Err(format!("column_name[{name}], the length of input is too long than schema"))
+            }
             Cast::Changed(stored) | Cast::Cut(stored) => Ok(Some(Some(stored))),
             Cast::Invalid if !column.nullable => Err(format!("{}, src value is {text}", null_reason(name))),
             Cast::Invalid if strict => Err(format!("column({name}) value is incorrect while strict mode is true, src value is {text}")),
@@ -190,9 +220,13 @@ impl Checker {
     }
 }
 
-fn as_json(stored: Option<String>, kind: ColumnType) -> String {
+pub(super) fn as_json(stored: Option<String>, kind: ColumnType) -> String {
     match stored {
-        Some(number) if !matches!(kind, ColumnType::String | ColumnType::Datetime | ColumnType::Date) => number,
+        Some(number)
+            if !matches!(kind, ColumnType::String | ColumnType::Char | ColumnType::Ipv4 | ColumnType::Datetime | ColumnType::Date) =>
+        {
+            number
+        }
         other => serde_json::Value::from(other).to_string(),
     }
 }
@@ -217,7 +251,10 @@ fn named_columns(spec: &TableSpec, names: &[String]) -> Result<Vec<Option<usize>
     if names.is_empty() {
         return Ok((0..spec.columns.len()).map(Some).collect());
     }
-    let missing = spec.columns.iter().find(|column| !column.nullable && !names.iter().any(|name| is_same(name, &column.name)));
+    let missing = spec
+        .columns
+        .iter()
+        .find(|column| !column.nullable && column.default.is_none() && !names.iter().any(|name| is_same(name, &column.name)));
     if let Some(column) = missing {
         return Err(PlanError::MissingColumn(column.name.clone()));
     }
@@ -232,7 +269,7 @@ pub(super) fn is_same(name: &str, column: &str) -> bool {
 
 /// A value as far as it matters here.
 #[derive(Debug)]
-pub(super) enum Value<'a> {
+pub(crate) enum Value<'a> {
     Null,
     Text(Cow<'a, str>),
     /// A JSON number, boolean, object or array as written.
@@ -240,7 +277,7 @@ pub(super) enum Value<'a> {
 }
 
 impl Value<'_> {
-    pub(super) fn text(&self) -> Option<&str> {
+    pub(crate) fn text(&self) -> Option<&str> {
         match self {
             Self::Null => None,
             Self::Text(text) => Some(text),
@@ -264,7 +301,7 @@ impl<'de> Visitor<'de> for Members {
     }
 }
 
-pub(super) fn value_of(raw: &RawValue) -> Value<'_> {
+pub(crate) fn value_of(raw: &RawValue) -> Value<'_> {
     match raw.get() {
         "null" => Value::Null,
         text if text.starts_with('"') => match serde_json::from_str::<String>(text) {

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use super::{Checker, Fits, PlanError, Rules};
 use crate::rows::offset;
 use crate::rows::unique::Row;
-use crate::types::{ColumnType, CsvShape, RowFormat, TableSpec};
+use crate::table::{ColumnType, TableSpec};
+use crate::types::{CsvShape, RowFormat};
 
 fn table() -> Arc<TableSpec> {
     let table = TableSpec::any("shop", "orders").column("id", ColumnType::Bigint).nullable("price", ColumnType::Double);
@@ -26,7 +27,19 @@ fn csv(columns: &[&str]) -> RowFormat {
 
 fn checker(table: Arc<TableSpec>, format: RowFormat, strict: bool) -> Result<Checker, PlanError> {
     let columns = if let RowFormat::Csv(shape) = &format { shape.columns.clone() } else { Vec::new() };
-    Checker::new(table, format, Rules { strict, zone: offset("UTC").unwrap(), columns, reads_delete_sign: false, names_sequence: false })
+    Checker::new(
+        table,
+        format,
+        Rules {
+            strict,
+            zone: offset("UTC").unwrap(),
+            columns,
+            reads_delete_sign: false,
+            string_bytes: 10 << 20,
+            names_sequence: false,
+            is_old: false,
+        },
+    )
 }
 
 fn is_datetime(text: &[u8]) -> bool {

@@ -4,13 +4,14 @@ mod cast;
 mod check;
 mod csv;
 mod load;
+mod nested;
 mod split;
 mod store;
 mod unique;
 mod view;
 
 pub(crate) use cast::offset;
-pub(crate) use check::{Checker, Rules};
+pub(crate) use check::{Checker, Rules, value_of};
 pub(crate) use load::{LoadError, Loader, RowCounts};
 pub(crate) use split::Layout;
 pub(crate) use store::RowStore;

@@ -7,7 +7,8 @@ use serde_json::value::RawValue;
 
 use super::check::{Members, is_same, value_of};
 use super::csv;
-use crate::types::{RowFormat, TableSpec};
+use crate::table::TableSpec;
+use crate::types::RowFormat;
 
 /// The hidden column of a UNIQUE table. Readers do not see a row in which it is 1.
 pub(crate) const DELETE_SIGN: &str = "__DORIS_DELETE_SIGN__";

@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use super::store::RowStore;
 use super::unique::{Key, Row, Sequence, updated};
+use crate::table::{KeyType, TableSpec};
 use crate::transactions::Load;
-use crate::types::{KeyType, RowFormat, TableSpec};
+use crate::types::RowFormat;
 
 /// How rows are written out.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -17,6 +18,8 @@ pub(crate) enum RowsAs {
     Lines,
     /// Each row as a JSON string on a line; tells a line feed inside of a row from the end of one.
     Json,
+    /// Each row as a JSON object, also one of CSV.
+    Objects,
 }
 
 /// Where a row is: its transaction, and its number among that transaction's rows.
@@ -50,7 +53,7 @@ impl View {
     /// it is deleted. For that, all winners are held in memory.
     pub(crate) fn write(&self, each: &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
         let winners = match self.spec.key_type {
-            KeyType::Duplicate => None,
+            KeyType::Duplicate | KeyType::Aggregate => None,
             KeyType::Unique => Some(self.winners()?),
         };
         let mut line = Vec::new();
@@ -62,12 +65,22 @@ impl View {
             };
             line.clear();
             match self.rows_as {
-                RowsAs::Lines => line.extend_from_slice(row),
+                RowsAs::Objects if let RowFormat::Csv(shape) = &load.format => {
+                    serde_json::to_writer(&mut line, &self.object(row, &shape.columns))?
+                }
+                RowsAs::Lines | RowsAs::Objects => line.extend_from_slice(row),
                 RowsAs::Json => serde_json::to_writer(&mut line, &String::from_utf8_lossy(row))?,
             }
             line.push(b'\n');
             each(&line)
         })
+    }
+
+    fn object(&self, row: &[u8], names: &[String]) -> serde_json::Value {
+        let names: Vec<_> = names.iter().filter(|name| *name != super::DELETE_SIGN).collect();
+        let column = |at: usize| names.get(at).map_or(self.spec.columns.get(at), |name| self.spec.find(name));
+        let cells = super::csv::shown_fields(row).into_iter().map(|cell| String::from_utf8(cell?).ok());
+        cells.enumerate().filter_map(|(at, cell)| Some((&column(at)?.name, cell))).collect()
     }
 
     /// A row replaces an earlier one, unless that has a greater sequence value (BE `memtable.cpp`).

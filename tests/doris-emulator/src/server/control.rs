@@ -20,8 +20,9 @@ use super::state::State;
 use crate::faults::{Fault, FaultName};
 use crate::options::User;
 use crate::rows::{RowsAs, View};
+use crate::table::{ColumnType, KeyType, TableSpec};
 use crate::transactions::Refusal;
-use crate::types::{ColumnType, KeyType, TableSpec, Traffic, Transaction};
+use crate::types::{Traffic, Transaction};
 
 /// Longest body of a control request, bytes.
 const REQUEST_BYTES_MAX: usize = 1 << 20;

@@ -20,7 +20,7 @@ use super::tap::Shared;
 use crate::faults::FaultName;
 use crate::options::Dialect;
 use crate::transactions::{Refusal, Which};
-use crate::types::{KeyType, TransactionState};
+use crate::types::TransactionState;
 
 const JSON: &str = "application/json;charset=UTF-8";
 
@@ -239,45 +239,20 @@ fn backends(state: &State) -> Response<Body> {
 }
 
 fn health(state: &State) -> Response<Body> {
-    let count = state.addresses().map_or(0, |addresses| addresses.be.len());
-    ok(entity("success", 0, json!({ "online_backend_num": count, "total_backend_num": count })))
+    let (alive, all) = state.back_ends();
+    ok(entity("success", 0, json!({ "online_backend_num": alive, "total_backend_num": all })))
 }
 
 fn schema(state: &State, db: &str, table: &str) -> Response<Body> {
-    let tables = state.decide(|manager, _| manager.tables());
-    let Some(spec) = tables.into_iter().find(|spec| spec.db == db && spec.table == table) else {
-        return common_error(state, &Refusal::UnknownTable { table: table.to_owned() });
-    };
-    let kind = |column: &crate::types::Column| format!("{:?}", column.kind).to_uppercase();
-    let newest = state.settings().dialect.is_newest();
-    let property = |column: &crate::types::Column| {
-        let aggregation = if spec.key_type == KeyType::Unique && !spec.keys.contains(&column.name) { "NONE" } else { "" };
-        let mut property = json!({ "name": column.name, "type": kind(column), "comment": "", "aggregation_type": aggregation });
-        if column.kind == crate::types::ColumnType::Decimal {
-            let (precision, scale) = column.precision_and_scale();
-            (property["precision"], property["scale"]) = (precision.to_string().into(), scale.to_string().into());
-        }
-        if newest {
-            property["is_nullable"] = if column.nullable { "Yes" } else { "No" }.into();
-            property["is_key"] = if spec.keys.contains(&column.name) { "Yes" } else { "No" }.into();
-        }
-        property
-    };
-    let properties: Vec<Value> = spec.columns.iter().map(property).collect();
-    let keys = match spec.key_type {
-        KeyType::Duplicate => "DUP_KEYS",
-        KeyType::Unique => "UNIQUE_KEYS",
-    };
-    let sign = (spec.key_type == KeyType::Unique).then(|| (crate::rows::DELETE_SIGN, "TINYINT".to_owned()));
-    let sequence = spec.columns.iter().find(|column| spec.sequence.as_ref() == Some(&column.name));
-    let hidden = sign.into_iter().chain(sequence.map(|column| ("__DORIS_SEQUENCE_COL__", kind(column))));
-    let hidden = hidden.map(|(name, kind)| json!({ "name": name, "type": kind, "aggregation_type": "NONE" }));
-    let all: Vec<_> = properties.iter().cloned().chain(hidden).collect();
-    let shown = if state.settings().show_hidden_columns { &all } else { &properties };
-    let mut data = json!({ "properties": shown, "keysType": keys, "status": 200 });
-    if state.settings().dialect == crate::options::Dialect::V4_1 {
-        // The indexes always list hidden columns (FE `TableSchemaAction.java`, commit 049410596f).
-        data["materialized_indexes"] = json!({ table: { "columns": all } });
+    let found = state.decide(|manager, at| {
+        state.statements.finish_rewrites(manager, at);
+        manager.spec(db, table).ok_or_else(|| match manager.has_database(db) {
+            true => Refusal::UnknownTable { table: table.to_owned() },
+            false => Refusal::UnknownDatabase { db: db.to_owned() },
+        })
+    });
+    match found {
+        Ok((spec, id)) => ok(entity("success", 0, super::schema::of(&spec, id, &state.settings()))),
+        Err(refusal) => common_error(state, &refusal),
     }
-    ok(entity("success", 0, data))
 }

@@ -1,5 +1,6 @@
 //! `_stream_load` on a BE: begin before the body, rows while it streams, precommit after it.
 
+use std::io::Write as _;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -14,8 +15,8 @@ use super::state::State;
 use crate::faults::{Fault, FaultName};
 use crate::options::Dialect;
 use crate::rows::{Checker, LoadError, Loader, RowCounts};
+use crate::table::{KeyType, TableSpec};
 use crate::transactions::{Begin, Outcome, Refusal};
-use crate::types::{KeyType, TableSpec};
 
 /// How often a load without two-phase commit looks whether its rows are visible.
 const LOOK_AGAIN: Duration = Duration::from_millis(10);
@@ -165,19 +166,23 @@ impl Load<'_> {
             tokio::time::sleep(fault.waits()).await;
         }
         let mut closed = false;
+        let mut gzip = self.request.is_gzip.then(|| flate2::write::GzDecoder::new(Vec::new()));
+        let damaged = |error| Failure::Fail(format!("[INTERNAL_ERROR]Failed to inflate: {error}"));
         let drop_at = self.fires(FaultName::LoadDropMidBody).map(|fault| fault.param.parse().unwrap_or(1_u64));
         loop {
             let chunk = match source.next().await {
                 Ok(Some(chunk)) => chunk,
                 Ok(None) if closed => return Err(report.closed(loader.counts())),
-                Ok(None) => return Ok(loader),
+                Ok(None) => return gzip.map(|gzip| gzip.finish()).transpose().map(|_| loader).map_err(damaged),
                 Err(Broken) => {
                     self.state.count(|traffic| traffic.bodies_broken += 1);
                     return Err(Failure::Fail("[NETWORK_ERROR]receive body don't equal with body bytes".to_owned()));
                 }
             };
             self.state.count(|traffic| traffic.body_bytes += chunk.len() as u64);
-            match loader.feed(&chunk) {
+            let plain =
+                gzip.as_mut().map(|gzip| gzip.write_all(&chunk).and_then(|()| gzip.flush()).map(|()| std::mem::take(gzip.get_mut())));
+            match loader.feed(plain.transpose().map_err(damaged)?.as_deref().unwrap_or(&chunk)) {
                 // The rest of the body is received for nothing.
                 Err(LoadError::Closed) => closed = true,
                 fed => fed.map_err(|error| self.unusable(&error))?,

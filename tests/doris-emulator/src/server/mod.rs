@@ -10,6 +10,7 @@ mod listen;
 mod load;
 mod reply;
 mod request;
+mod schema;
 mod state;
 mod statement;
 mod tap;

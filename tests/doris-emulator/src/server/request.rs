@@ -14,7 +14,7 @@ use crate::rows::{DELETE_SIGN, Layout, Rules, offset};
 use crate::types::{CsvShape, RowFormat};
 
 /// Headers that Doris knows and the emulator does not, unless they say `false`.
-const NOT_EMULATED: [&str; 15] = [
+const NOT_EMULATED: [&str; 14] = [
     "where",
     "jsonpaths",
     "json_root",
@@ -22,7 +22,6 @@ const NOT_EMULATED: [&str; 15] = [
     "unique_key_update_mode",
     "partial_update_new_key_behavior",
     "delete",
-    "compress_type",
     "partitions",
     "temporary_partitions",
     "skip_lines",
@@ -41,6 +40,7 @@ pub(crate) struct LoadRequest {
     pub(crate) two_phase: bool,
     pub(crate) credentials: Credentials,
     pub(crate) format: RowFormat,
+    pub(crate) is_gzip: bool,
     pub(crate) layout: Layout,
     pub(crate) rules: Rules,
     pub(crate) max_filter_ratio: f64,
@@ -80,6 +80,7 @@ impl LoadRequest {
             label,
             two_phase,
             credentials,
+            is_gzip: is_gzip(head, &format, settings.dialect)?,
             format,
             layout,
             rules: read_rules(head, settings)?,
@@ -98,6 +99,18 @@ fn loses_its_label(head: &Head, dialect: Dialect) -> bool {
         None => dialect == Dialect::V4_1,
     };
     head.framing.chunked && may_be_grouped
+}
+
+fn is_gzip(head: &Head, format: &RowFormat, dialect: Dialect) -> Result<bool, String> {
+    match head.header("compress_type") {
+        None => Ok(false),
+        // Until apache/doris#48990.
+        Some(_) if !matches!(format, RowFormat::Csv(_)) && !dialect.is_newest() => {
+            Err("[INTERNAL_ERROR]compress data of JSON format is not supported.".to_owned())
+        }
+        Some(name) if name.eq_ignore_ascii_case("gz") => Ok(true),
+        Some(name) => Err(not_emulated(&format!("the header compress_type with {name}"))),
+    }
 }
 
 fn not_emulated(what: &str) -> String {
@@ -165,8 +178,20 @@ fn read_rules(head: &Head, settings: &Settings) -> Result<Rules, String> {
     // Before apache/doris#56365, a load did not use the cluster's zone.
     let default = if matches!(settings.dialect, Dialect::V4_1 | Dialect::Cloud) { &settings.time_zone } else { "Asia/Shanghai" };
     let zone = head.header("timezone").unwrap_or(default);
+    let is_old = !settings.dialect.is_newest();
+    // Before June 2025, a named zone had its offset of January 1970.
+    let zone = if is_old && zone == "Europe/Berlin" { "+01:00" } else { zone };
     let zone = offset(zone).ok_or_else(|| not_emulated(&format!("the time zone {zone}")))?;
-    Ok(Rules { strict: flag(head, "strict_mode")?.unwrap_or(false), zone, columns, reads_delete_sign, names_sequence })
+    let string_bytes = settings.string_type_length_soft_limit_bytes.unwrap_or(if is_old { 1 << 20 } else { 10 << 20 });
+    Ok(Rules {
+        strict: flag(head, "strict_mode")?.unwrap_or(false),
+        zone,
+        columns,
+        reads_delete_sign,
+        string_bytes,
+        names_sequence,
+        is_old,
+    })
 }
 
 fn read_format(head: &Head, settings: &Settings) -> Result<(RowFormat, Layout), String> {

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 use tokio::sync::watch;
 
 use super::hold::Holds;
+use super::statement::Statements;
 use crate::clock::Clock;
 use crate::error::EmulatorError;
 use crate::faults::{Fault, FaultName, Faults};
@@ -26,6 +27,7 @@ pub(crate) struct State {
     pub(crate) clock: Clock,
     pub(crate) faults: Faults,
     pub(crate) holds: Holds,
+    pub(super) statements: Statements,
     traffic: watch::Sender<Traffic>,
     addresses: OnceLock<Addresses>,
     next_be: AtomicUsize,
@@ -48,6 +50,7 @@ impl State {
             store,
             faults: Faults::default(),
             holds: Holds::default(),
+            statements: Statements::default(),
             traffic: watch::Sender::new(Traffic::default()),
             addresses: OnceLock::new(),
             next_be: AtomicUsize::new(0),
@@ -111,6 +114,12 @@ impl State {
 
     pub(crate) fn addresses(&self) -> Option<&Addresses> {
         self.addresses.get()
+    }
+
+    /// How many BEs are alive, and how many are registered.
+    pub(crate) fn back_ends(&self) -> (usize, usize) {
+        let all = self.addresses().map_or(0, |addresses| addresses.be.len());
+        (all.saturating_sub(self.settings().back_ends_down), all)
     }
 
     /// The `host:port` that the next redirect names, as the settings say.

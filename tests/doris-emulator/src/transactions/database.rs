@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use crate::options::Settings;
-use crate::types::{RowFormat, StateCounts, TableSpec, Transaction, TransactionState};
+use crate::table::TableSpec;
+use crate::types::{RowFormat, StateCounts, Transaction, TransactionState};
 
 /// The reason that Doris gives when its cleaner aborts.
 pub(crate) const TIMED_OUT: &str = "timeout by txn manager";

@@ -11,14 +11,17 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::error::EmulatorError;
-use crate::types::{TableSpec, Transaction};
+use crate::table::TableSpec;
+use crate::types::Transaction;
 
 /// One durable fact.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Record {
+    /// A database exists.
+    Database { db: String, id: i64 },
     /// A table exists; the numbers are the ids of its database and of itself.
-    Table { spec: TableSpec, db_id: i64, table_id: i64 },
+    Table { spec: Box<TableSpec>, db_id: i64, table_id: i64 },
     /// A table is gone.
     DropTable { db: String, table: String },
     /// Ids below this may have been given away.

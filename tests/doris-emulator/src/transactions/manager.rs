@@ -10,7 +10,8 @@ use super::refusal::Refusal;
 use crate::error::EmulatorError;
 use crate::options::{Dialect, Settings};
 use crate::rows::RowStore;
-use crate::types::{RowFormat, TableSpec, Transaction, TransactionState};
+use crate::table::TableSpec;
+use crate::types::{RowFormat, Transaction, TransactionState};
 
 /// Ids given away between two journal records about them.
 const IDS_AT_ONCE: i64 = 1_000;
@@ -84,11 +85,12 @@ impl Manager {
 
     fn apply(&mut self, record: Record) {
         match record {
+            Record::Database { db, id } => drop(self.databases.insert(db, Database::new(id))),
             Record::Table { spec, db_id, table_id } => {
                 let database = self.databases.entry(spec.db.clone()).or_insert_with(|| Database::new(db_id));
                 let name = spec.table.clone();
-                let loads = database.tables.remove(&name).filter(|old| old.id == table_id).map(|old| old.loads).unwrap_or_default();
-                database.tables.insert(name, Table { id: table_id, spec: Arc::new(spec), loads });
+                let loads = database.tables.extract_if(.., |_, old| old.id == table_id).flat_map(|(_, old)| old.loads).collect();
+                database.tables.insert(name, Table { id: table_id, spec: spec.into(), loads });
             }
             Record::DropTable { db, table } => {
                 if let Some(database) = self.databases.get_mut(&db) {
@@ -187,15 +189,32 @@ impl Manager {
             None => self.next_id()?,
         };
         let table_id = self.next_id()?;
-        self.record(vec![Record::Table { spec, db_id, table_id }])?;
+        self.record(vec![Record::Table { spec: spec.into(), db_id, table_id }])?;
         Ok(true)
     }
 
-    /// Gives a table other columns. A load that has begun keeps those that it was planned with.
-    pub(crate) fn alter_table(&mut self, spec: TableSpec) -> Result<(), Refusal> {
-        let ids = self.databases.get(&spec.db).and_then(|database| Some((database.id, database.tables.get(&spec.table)?.id)));
-        let (db_id, table_id) = ids.ok_or_else(|| Refusal::UnknownTable { table: spec.table.clone() })?;
-        self.record(vec![Record::Table { spec, db_id, table_id }])
+    pub(crate) fn has_database(&self, db: &str) -> bool {
+        self.databases.contains_key(db)
+    }
+
+    pub(crate) fn create_database(&mut self, db: &str) -> Result<(), Refusal> {
+        let id = self.next_id()?;
+        if self.has_database(db) { Ok(()) } else { self.record(vec![Record::Database { db: db.to_owned(), id }]) }
+    }
+
+    /// A table with its id.
+    pub(crate) fn spec(&self, db: &str, table: &str) -> Option<(Arc<TableSpec>, i64)> {
+        self.table(db, table).map(|table| (table.spec.clone(), table.id))
+    }
+
+    /// Gives a table other columns, or another name. A load that has begun keeps those that it was planned with.
+    pub(crate) fn alter_table(&mut self, name: &str, mut spec: TableSpec) -> Result<(), Refusal> {
+        let found = self.databases.get(&spec.db).map(|database| database.id).zip(self.spec(&spec.db, name));
+        let (db_id, (old, table_id)) = found.ok_or_else(|| Refusal::UnknownTable { table: name.to_owned() })?;
+        if old.columns.iter().zip(&spec.columns).any(|(old, new)| old.length != new.length) {
+            spec.clauses.resized_at = self.next_id;
+        }
+        self.record(vec![Record::Table { spec: spec.into(), db_id, table_id }])
     }
 
     /// Drops a table with its visible rows; its transactions stay. False if there is none.
@@ -298,6 +317,10 @@ impl Manager {
                 reason: transaction.reason.clone().unwrap_or_default(),
                 db_id: database.id,
             });
+        }
+        let is_older = |table: &Table| transaction.id < table.spec.clauses.resized_at;
+        if matches!(transaction.format, RowFormat::Partial(_)) && database.tables.get(&transaction.table).is_some_and(is_older) {
+            return Err(Refusal::OldSchema { transaction: transaction.id });
         }
         let mut done = transaction.clone();
         commit_now(&mut done, at);

@@ -73,6 +73,9 @@ pub(crate) enum Refusal {
         table_id: i64,
         table: String,
     },
+    OldSchema {
+        transaction: i64,
+    },
     NotMaster,
     IllegalInput {
         label: String,
@@ -117,6 +120,11 @@ impl Refusal {
             Self::AbortedWhileLoading { reason } => reason.clone(),
             Self::LockTimeout { table_id, table } => {
                 format!("get tableList write lock timeout, tableList=(Table [id={table_id}, name={table}, type=OLAP])")
+            }
+            Self::OldSchema { transaction } => {
+                format!(
+                    "transaction [{transaction}] check schema compatibility failed, partial update can't commit with old schema sucessfully ."
+                )
             }
             Self::NotMaster => "FE is not master".to_owned(),
             Self::IllegalInput { label } => {

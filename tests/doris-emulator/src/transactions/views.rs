@@ -5,7 +5,8 @@ use std::sync::Arc;
 use super::database::{Database, Load};
 use super::manager::{At, Manager, Which};
 use super::refusal::Refusal;
-use crate::types::{StateCounts, TableCounts, TableSpec, Transaction, TransactionState};
+use crate::table::TableSpec;
+use crate::types::{StateCounts, TableCounts, Transaction, TransactionState};
 
 impl Manager {
     /// Label, table id and table of the transaction that a two-phase request means, if there is

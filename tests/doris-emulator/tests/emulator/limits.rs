@@ -78,7 +78,7 @@ fn long_bodies_are_refused_by_their_content_length_alone() {
 #[test]
 fn headers_that_are_not_emulated_are_refused() {
     let doris = Doris::start();
-    for header in ["where: a > 1", "partial_columns: true", "compress_type: GZ", "columns: a, b = a + 1", "merge_type: DELETE"] {
+    for header in ["where: a > 1", "partial_columns: true", "compress_type: LZ4", "columns: a, b = a + 1", "merge_type: DELETE"] {
         let message = refused(&doris, &[header, "Content-Length: 0"])["Message"].as_str().unwrap().to_owned();
         assert!(message.starts_with("[NOT_IMPLEMENTED_ERROR]doris-emulator does not emulate "), "{header}: {message}");
     }

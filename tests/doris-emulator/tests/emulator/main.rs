@@ -10,6 +10,7 @@ mod lifetimes;
 mod limits;
 mod redirect;
 mod rows;
+mod statements;
 mod support;
 mod two_phase;
 mod unique;

@@ -221,7 +221,7 @@ fn values_are_stored_as_doris_casts_them() {
         (&[json, strict], r#"{"n":1,"n":"x"}"#, r#"{"n":1}"#),
         (&[json, strict], r#"{"n":2.9}"#, r#"{"n":2}"#),
         (&[json, strict], r#"{"n":true}"#, r#"{"n":1}"#),
-        (&[json], r#"{"n":1,"at":"soon","text":"abüc"}"#, r#"{"n":1,"at":null,"text":"ab"}"#),
+        (&[json], r#"{"n":1,"at":"soon","text":"abcü"}"#, r#"{"n":1,"at":null,"text":"abc"}"#),
         (&[json, strict], zoned, r#"{"n":1,"at":"2023-12-31 23:30:00.5"}"#),
         (&[json, "timezone: +02:00"], zoned, r#"{"n":1,"at":"2024-01-01 01:30:00.5"}"#),
         (&[json, "columns: N", "hidden_columns: __DORIS_DELETE_SIGN__"], r#"{"n":2,"N":1,"text":"a"}"#, r#"{"n":1}"#),

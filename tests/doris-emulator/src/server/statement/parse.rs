@@ -1,112 +1,221 @@
-//! A small part of Doris's grammar, with the checks of FE `CreateTableInfo.java` and `ColumnDefinition.java`.
+//! A small part of Doris's grammar: the recorded statements, and those that the sink runs or prints.
 
-use std::collections::BTreeMap;
+use super::Outcome;
+use crate::table::{Column, ColumnType, KeyType, TableSpec};
 
-use crate::types::{Column, ColumnType, KeyType, TableSpec};
+const DEFAULT_BUCKETS: usize = 10;
 
-const DEFAULT_REPLICAS: usize = 3;
-
-type Parsed<T> = Result<T, String>;
-
-pub(super) struct Statement {
-    /// For `ADD COLUMN`, it has only the new columns.
-    pub(super) spec: TableSpec,
-    /// Only for `CREATE TABLE`.
-    pub(super) replicas: Option<usize>,
+pub(super) enum Statement {
+    Variable(String),
+    CreateDatabase(String),
+    Create(Box<TableSpec>),
+    /// With the name of a table that must exist.
+    On(String, Action),
 }
 
-struct Rest<'a>(&'a str);
-
-pub(super) fn statement(sql: &str) -> Parsed<Statement> {
-    let mut rest = Rest(sql);
-    let creates = rest.skip("CREATE");
-    rest.expect(if creates { "TABLE" } else { "ALTER TABLE" })?;
-    let mut spec = TableSpec::any(rest.quoted('`')?, rest.expect(".")?.quoted('`')?);
-    spec.columns = rest.expect(if creates { "" } else { "ADD COLUMN" })?.list(Rest::column)?;
-    let replicas = creates.then(|| rest.layout(&mut spec)).transpose()?;
-    if rest.0.trim().is_empty() { Ok(Statement { spec, replicas }) } else { Err(rest.mismatch()) }
+pub(super) enum Action {
+    ShowCreate,
+    ShowColumns,
+    ShowJobs,
+    /// These columns, each cast to STRING.
+    Select(Vec<String>),
+    /// These columns of that table.
+    Insert(Vec<String>, String),
+    Drop,
+    Alter(Change),
 }
 
-fn check_keys(spec: &TableSpec) -> Parsed<()> {
-    spec.keys.iter().zip(&spec.columns).try_for_each(|(key, column)| match (column.kind, column.length) {
-        _ if *key != column.name => Err("Key columns should be a ordered prefix of the schema.".to_owned()),
-        (ColumnType::Double, _) => Err("Float or double can not used as a key, use decimal instead.".to_owned()),
-        (ColumnType::String, None) => Err(format!("String Type should not be used in key column[{key}].")),
-        (ColumnType::Json, _) => Err(format!("JsonType type should not be used in key column[{key}].")),
-        _ => Ok(()),
-    })
+pub(super) enum Change {
+    Add(Vec<Column>),
+    Modify(Box<Column>),
+    Rename(String),
 }
 
-impl Rest<'_> {
-    /// Reads what follows the columns, and returns the number of replicas.
-    fn layout(&mut self, spec: &mut TableSpec) -> Parsed<usize> {
-        let is_unique = self.skip("UNIQUE KEY");
-        if is_unique || self.skip("DUPLICATE KEY") {
-            (spec.keys, spec.key_type) =
-                (self.list(|rest| rest.quoted('`'))?, if is_unique { KeyType::Unique } else { KeyType::Duplicate });
-        }
-        check_keys(spec)?;
-        self.expect("DISTRIBUTED BY")?;
-        if is_unique || !self.skip("RANDOM") {
-            self.expect("HASH")?.list(|rest| rest.quoted('`'))?;
-        }
-        let pairs =
-            self.expect("BUCKETS AUTO")?.expect("PROPERTIES")?.list(|rest| Ok((rest.quoted('"')?, rest.expect("=")?.quoted('"')?)))?;
-        let mut properties = BTreeMap::from_iter(pairs);
-        spec.sequence = properties.remove("function_column.sequence_col");
-        Ok(properties.get("replication_num").and_then(|count| count.parse().ok()).unwrap_or(DEFAULT_REPLICAS))
-    }
+struct Parser<'a> {
+    db: &'a str,
+    rest: &'a str,
+}
 
-    fn column(&mut self) -> Parsed<Column> {
-        let (name, base) = (self.quoted('`')?, self.word());
-        let sizes = if self.0.starts_with('(') { self.list(|rest| rest.word().parse().map_err(|_| rest.mismatch()))? } else { Vec::new() };
-        let (kind, length, digits) = match (base.as_str(), sizes.as_slice()) {
-            ("VARCHAR", &[length @ 1..=65_533]) => (ColumnType::String, Some(length), None),
-            ("DECIMAL", &[precision @ 1..=38, scale]) if scale <= precision => (ColumnType::Decimal, None, Some((precision, scale))),
-            ("FLOAT", []) => (ColumnType::Double, None, None),
-            ("DATETIME", [0..=6]) | (_, []) => {
-                (serde_json::from_value(base.to_lowercase().into()).map_err(|_| self.mismatch())?, None, None)
+pub(super) fn statement(db: &str, sql: &str) -> Outcome<Statement> {
+    let rest = sql.trim_start().strip_prefix("/*").and_then(|comment| comment.split_once("*/")).map_or(sql, |(_, rest)| rest);
+    let mut parser = Parser { db, rest };
+    let statement = parser.statement()?;
+    if parser.rest.trim().is_empty() { Ok(statement) } else { Err(parser.mismatch()) }
+}
+
+impl Parser<'_> {
+    fn statement(&mut self) -> Outcome<Statement> {
+        Ok(match () {
+            () if self.skip("SELECT @@") => Statement::Variable(self.name()?),
+            () if self.skip("CREATE DATABASE IF NOT EXISTS") => Statement::CreateDatabase(self.name()?),
+            () if self.skip("CREATE TABLE") => Statement::Create(self.definition()?.into()),
+            () if self.skip("SHOW CREATE TABLE") => Statement::On(self.table()?, Action::ShowCreate),
+            () if self.skip("SHOW FULL COLUMNS FROM") => Statement::On(self.table()?, Action::ShowColumns),
+            () if self.skip("SHOW ALTER TABLE COLUMN WHERE TableName =") => Statement::On(self.text()?, Action::ShowJobs),
+            () if self.skip("DROP TABLE") => Statement::On(self.table()?, Action::Drop),
+            () if self.skip("ALTER TABLE") => Statement::On(self.table()?, Action::Alter(self.change()?)),
+            () if self.skip("INSERT INTO") => {
+                let (table, columns) = (self.table()?, self.list(Self::name)?);
+                if self.expect("SELECT")?.several(Self::name)? != columns {
+                    return Err(self.mismatch());
+                }
+                Statement::On(table, Action::Insert(columns, self.expect("FROM")?.table()?))
             }
-            _ => return Err(self.mismatch()),
-        };
-        let nullable = !self.skip("NOT");
-        self.expect("NULL").map(|_| Column { name, kind, nullable, length, digits })
+            () => {
+                let columns = self.expect("SELECT")?.several(|own| own.expect("CAST(")?.before("AS STRING)", Self::name))?;
+                Statement::On(self.expect("FROM")?.table()?, Action::Select(columns))
+            }
+        })
     }
 
-    fn list<T>(&mut self, item: impl Fn(&mut Self) -> Parsed<T>) -> Parsed<Vec<T>> {
-        let mut items = vec![item(self.expect("(")?)?];
+    fn change(&mut self) -> Outcome<Change> {
+        Ok(match () {
+            () if self.skip("RENAME") => Change::Rename(self.name()?),
+            () if self.skip("MODIFY COLUMN") => Change::Modify(self.column()?.into()),
+            () if self.expect("ADD COLUMN")?.rest.trim_start().starts_with('(') => Change::Add(self.list(Self::column)?),
+            () => Change::Add(vec![self.column()?]),
+        })
+    }
+
+    fn definition(&mut self) -> Outcome<TableSpec> {
+        let mut spec = TableSpec::any(self.db, self.table()?);
+        spec.columns = self.list(Self::column)?;
+        if let Some(model) =
+            [KeyType::Unique, KeyType::Duplicate, KeyType::Aggregate].into_iter().find(|model| self.skip(&format!("{model:?} KEY")))
+        {
+            (spec.key_type, spec.keys) = (model, self.list(Self::name)?);
+        }
+        let clauses = &mut spec.clauses;
+        clauses.comment = self.after("COMMENT", Self::text)?.unwrap_or_default();
+        clauses.partitions =
+            self.after("AUTO PARTITION BY RANGE (date_trunc(", |own| Ok((own.before(",", Self::name)?, own.before(")) ()", Self::text)?)))?;
+        if !self.expect("DISTRIBUTED BY")?.skip("RANDOM") || spec.key_type == KeyType::Unique {
+            clauses.hashed = self.expect("HASH")?.list(Self::name)?;
+        }
+        if !self.skip("BUCKETS AUTO") {
+            clauses.buckets = self.after("BUCKETS", Self::number)?.or(Some(DEFAULT_BUCKETS));
+        }
+        let pairs = self.after("PROPERTIES", |own| own.list(|own| Ok((own.before("=", Self::text)?, own.text()?))))?;
+        clauses.properties = pairs.into_iter().flatten().collect();
+        spec.sequence = spec.property("function_column.sequence_col").map(str::to_owned);
+        spec.has_sequence_type = spec.property("function_column.sequence_type").is_some();
+        spec.merge_on_write = spec.property("enable_unique_key_merge_on_write") != Some("false");
+        Ok(spec)
+    }
+
+    fn column(&mut self) -> Outcome<Column> {
+        let name = self.name()?;
+        let mut column = Column { name, ..self.kind()? };
+        self.skip("KEY");
+        column.aggregation = ["SUM", "MIN", "MAX", "REPLACE", "BITMAP_UNION"].into_iter().find(|word| self.skip(word)).map(str::to_owned);
+        column.generated =
+            self.after("AS (", |own| Ok(format!("`{}` * {}", own.before("*", Self::name)?, own.before(")", Self::number)?)))?;
+        let is_bitmap = column.kind == ColumnType::Bitmap;
+        column.nullable = self.skip("NULL") || !self.skip("NOT NULL") && !is_bitmap;
+        column.auto_increment = self.skip("AUTO_INCREMENT");
+        column.default = self.after("DEFAULT", |own| own.text().or_else(|_| own.name()))?.or(is_bitmap.then(|| "\0".to_owned()));
+        column.comment = self.after("COMMENT", Self::text)?.unwrap_or_default();
+        Ok(column)
+    }
+
+    fn kind(&mut self) -> Outcome<Column> {
+        let base = self.name()?.to_lowercase();
+        let known = if matches!(base.as_str(), "varchar" | "text") { "string" } else { &base };
+        let kind = serde_json::from_value(known.into()).map_err(|_| self.mismatch())?;
+        let mut column = Column { kind, nullable: true, ..Column::default() };
+        let sizes = if self.rest.starts_with('(') { self.list(Self::number)? } else { Vec::new() };
+        match (base.as_str(), sizes.as_slice()) {
+            ("varchar" | "char", &[length @ 1..=65_533]) => column.length = Some(length),
+            ("decimal", &[precision @ 1..=38, scale]) if scale <= precision => column.digits = Some((precision, scale)),
+            ("datetime", [] | [0..=6]) => column.decimals = Some(sizes.iter().sum()),
+            ("array" | "map", []) => column.parts = self.expect("<")?.before(">", |own| own.several(Self::kind))?,
+            ("struct", []) => column.parts = self.expect("<")?.before(">", |own| own.several(Self::field))?,
+            (_, []) => {}
+            _ => return Err(self.mismatch()),
+        }
+        Ok(column)
+    }
+
+    fn field(&mut self) -> Outcome<Column> {
+        let name = self.before(":", Self::name)?.to_lowercase();
+        Ok(Column { name, ..self.kind()? })
+    }
+
+    /// It must be in the request's database.
+    fn table(&mut self) -> Outcome<String> {
+        let first = self.name()?;
+        if first == self.db && self.skip(".") { self.name() } else { Ok(first) }
+    }
+
+    fn list<T>(&mut self, item: impl Fn(&mut Self) -> Outcome<T>) -> Outcome<Vec<T>> {
+        self.expect("(")?.before(")", |own| own.several(item))
+    }
+
+    fn several<T>(&mut self, item: impl Fn(&mut Self) -> Outcome<T>) -> Outcome<Vec<T>> {
+        let mut items = vec![item(self)?];
         while self.skip(",") {
             items.push(item(self)?);
         }
-        self.expect(")").map(|_| items)
+        Ok(items)
     }
 
-    /// A doubled mark stands for itself.
-    fn quoted(&mut self, mark: char) -> Parsed<String> {
+    /// An optional clause.
+    fn after<T>(&mut self, words: &str, item: impl FnOnce(&mut Self) -> Outcome<T>) -> Outcome<Option<T>> {
+        self.skip(words).then(|| item(self)).transpose()
+    }
+
+    fn before<T>(&mut self, words: &str, item: impl FnOnce(&mut Self) -> Outcome<T>) -> Outcome<T> {
+        let item = item(self)?;
+        self.expect(words).map(|_| item)
+    }
+
+    /// In backquotes, a doubled one stands for itself.
+    fn name(&mut self) -> Outcome<String> {
         let mut pieces = Vec::new();
-        self.0 = self.0.trim_start();
-        while let Some((piece, rest)) = self.0.strip_prefix(mark).and_then(|inside| inside.split_once(mark)) {
+        self.rest = self.rest.trim_start();
+        while let Some((piece, rest)) = self.rest.strip_prefix('`').and_then(|inside| inside.split_once('`')) {
             pieces.push(piece);
-            self.0 = rest;
+            self.rest = rest;
         }
-        if pieces.is_empty() { Err(self.mismatch()) } else { Ok(pieces.join(&mark.to_string())) }
+        if !pieces.is_empty() {
+            return Ok(pieces.join("`"));
+        }
+        let word: String = self.rest.chars().take_while(|letter| letter.is_ascii_alphanumeric() || *letter == '_').collect();
+        if !word.is_empty() && self.skip(&word) { Ok(word) } else { Err(self.mismatch()) }
     }
 
-    fn word(&mut self) -> String {
-        let word: String = self.0.trim_start().chars().take_while(char::is_ascii_alphanumeric).collect();
-        self.skip(&word);
-        word
+    fn number(&mut self) -> Outcome<usize> {
+        self.name()?.parse().map_err(|_| self.mismatch())
     }
 
-    fn skip(&mut self, text: &str) -> bool {
-        self.0.trim_start().strip_prefix(text).map(|rest| self.0 = rest).is_some()
+    /// A backslash is dropped, and keeps the next letter as it is.
+    fn text(&mut self) -> Outcome<String> {
+        let mut letters = self.rest.trim_start().chars();
+        let quote = letters.next().filter(|mark| matches!(mark, '"' | '\'')).ok_or_else(|| self.mismatch())?;
+        let mut text = String::new();
+        while let Some(letter) = letters.next() {
+            if letter == quote {
+                self.rest = letters.as_str();
+                return Ok(text);
+            }
+            text.extend(if letter == '\\' { letters.next() } else { Some(letter) });
+        }
+        Err(self.mismatch())
     }
 
-    fn expect(&mut self, text: &str) -> Parsed<&mut Self> {
-        if self.skip(text) { Ok(self) } else { Err(self.mismatch()) }
+    /// Case and spacing do not count.
+    fn skip(&mut self, words: &str) -> bool {
+        let rest = words.split(' ').try_fold(self.rest, |rest, word| {
+            rest.trim_start().split_at_checked(word.len()).filter(|(found, _)| found.eq_ignore_ascii_case(word)).map(|(_, rest)| rest)
+        });
+        rest.map(|rest| self.rest = rest).is_some()
+    }
+
+    fn expect(&mut self, words: &str) -> Outcome<&mut Self> {
+        if self.skip(words) { Ok(self) } else { Err(self.mismatch()) }
     }
 
     fn mismatch(&self) -> String {
-        format!("mismatched input '{:.20}'", self.0.trim_start())
+        format!("mismatched input '{:.20}'", self.rest.trim_start())
     }
 }

@@ -1,0 +1,234 @@
+//! The sink's configuration: read once at `open`, checked as a whole, never changed afterwards.
+//!
+//! The host has already validated the JSON against the schema. This module checks the rules that a
+//! schema cannot express.
+
+mod error;
+mod headers;
+mod keys;
+mod target;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use weir_sdk::http::Endpoint;
+use weir_sdk::table::ddl;
+use weir_sdk::table::model::Spelling;
+
+use crate::ddl::Layout;
+use crate::endpoint;
+use crate::prepared::MayDrop;
+use crate::zone::Choice;
+pub(crate) use error::ConfigError;
+pub(crate) use headers::check_value;
+use headers::load_headers;
+pub use keys::Keys;
+pub(crate) use keys::{Compression, Partitions, UnknownFields};
+
+/// An epoch stays open for longer than its checkpoint interval while the one before cannot be
+/// committed.
+pub(crate) const SHORTEST_LOAD_TIMEOUT: u32 = 600;
+/// The default maximum of the front ends (FE `Config.java`, `max_stream_load_timeout_second`).
+const LONGEST_LOAD_TIMEOUT: u32 = 259_200;
+/// A front end counts milliseconds in 32 bits (FE `TransactionState.java`). With one more second,
+/// it aborts every prepared transaction at once.
+const LONGEST_PREPARED_LIFETIME: u32 = 2_147_483;
+/// The checked configuration.
+#[derive(Clone)]
+pub(crate) struct Config {
+    /// Front ends, at least one.
+    pub(crate) fe: Vec<Endpoint>,
+    /// Back ends to use without asking a front end; usually empty.
+    pub(crate) be: Vec<Endpoint>,
+    /// Registered address (`host:port`) to the one to use.
+    pub(crate) addresses: BTreeMap<String, Endpoint>,
+    pub(crate) database: String,
+    pub(crate) table: String,
+    /// The `Authorization` header. Sent to front ends and their redirect targets, and never shown
+    /// in messages.
+    pub(crate) authorization: String,
+    pub(crate) columns: Option<String>,
+    pub(crate) key: Vec<String>,
+    /// The field that marks a delete.
+    pub(crate) deleted: Option<String>,
+    pub(crate) version: Option<String>,
+    pub(crate) ddl: ddl::Keys,
+    pub(crate) create_database: bool,
+    pub(crate) layout: Layout,
+    pub(crate) renamed: BTreeMap<String, String>,
+    pub(crate) exact: bool,
+    pub(crate) round: Vec<String>,
+    pub(crate) spelling: Spelling,
+    pub(crate) time_zone: Choice,
+    pub(crate) compression: Compression,
+    pub(crate) load_headers: Vec<(String, String)>,
+    pub(crate) unknown_fields: UnknownFields,
+    pub(crate) strict: bool,
+    pub(crate) max_filter_ratio: f64,
+    pub(crate) load_timeout_s: u32,
+    pub(crate) connect_timeout_ms: u64,
+    pub(crate) request_timeout_ms: u64,
+    pub(crate) settle_ms: u32,
+    pub(crate) prepared_lifetime_s: u32,
+    pub(crate) labels_kept_s: u32,
+    cluster: Option<String>,
+}
+
+impl Config {
+    #[cfg(test)]
+    pub(crate) fn parse(json: &str) -> Result<Self, ConfigError> {
+        Self::check(serde_json::from_str(json)?)
+    }
+
+    pub(crate) fn check(raw: Keys) -> Result<Self, ConfigError> {
+        if raw.fe.is_empty() {
+            return Err(ConfigError::NoFrontEnd);
+        }
+        for (key, value) in [("database", &raw.database), ("table", &raw.table), ("user", &raw.user)] {
+            if value.is_empty() {
+                return Err(ConfigError::Empty(key));
+            }
+        }
+        if raw.user.contains(':') {
+            return Err(ConfigError::Colon);
+        }
+        if endpoint::encode(&raw.database) != raw.database {
+            return Err(ConfigError::EncodedDatabase(raw.database));
+        }
+        if raw.prepared_lifetime > LONGEST_PREPARED_LIFETIME {
+            return Err(ConfigError::PreparedLifetime(raw.prepared_lifetime));
+        }
+        if !(0.0..=1.0).contains(&raw.max_filter_ratio) {
+            return Err(ConfigError::Ratio(raw.max_filter_ratio));
+        }
+        if let Some(columns) = &raw.columns {
+            check_value("columns", columns)?;
+        }
+        if let Some(version) = &raw.version {
+            check_value("function_column.sequence_col", version)?;
+        }
+        let deleted = raw.deleted.field().map(str::to_owned);
+        let ddl = ddl::Keys::new(raw.create, raw.add_columns);
+        let config = Self {
+            fe: endpoints("fe", &raw.fe)?,
+            be: endpoints("be", &raw.be)?,
+            addresses: addresses(&raw.addresses)?,
+            authorization: basic(&raw.user, &raw.password),
+            load_headers: load_headers(raw.load_headers)?,
+            database: raw.database,
+            table: raw.table,
+            columns: raw.columns,
+            unknown_fields: raw.unknown_fields.unwrap_or(if deleted.is_some() || ddl.are_set() {
+                UnknownFields::Reject
+            } else {
+                UnknownFields::Warn
+            }),
+            key: raw.key,
+            deleted,
+            version: raw.version,
+            ddl,
+            create_database: raw.create && raw.create_database,
+            layout: Layout {
+                partition_by: raw.partition_by,
+                distribute_by: raw.distribute_by,
+                buckets: raw.buckets,
+                sort_by: raw.sort_by,
+                nested_columns: raw.nested_columns,
+                variant_columns: raw.variant_columns,
+                properties: raw.table_properties,
+            },
+            renamed: raw.renamed,
+            exact: raw.exact,
+            round: raw.round,
+            spelling: Spelling {
+                time_unit: raw.time_unit.map(Into::into),
+                date_order: raw.date_order.map(Into::into),
+                decimal_mark: raw.decimal_mark,
+            },
+            time_zone: Choice::of(raw.time_zone).ok_or(ConfigError::Zone)?,
+            compression: raw.compression,
+            strict: raw.strict,
+            max_filter_ratio: raw.max_filter_ratio,
+            load_timeout_s: raw.load_timeout.unwrap_or_else(|| default_load_timeout(raw.prepared_lifetime)),
+            connect_timeout_ms: u64::from(raw.connect_timeout) * 1_000,
+            request_timeout_ms: u64::from(raw.request_timeout) * 1_000,
+            settle_ms: raw.settle.saturating_mul(1_000),
+            prepared_lifetime_s: raw.prepared_lifetime,
+            labels_kept_s: raw.labels_kept,
+            cluster: raw.cluster,
+        };
+        config.check_together().map(|()| config)
+    }
+
+    /// Refuses keys that exclude each other.
+    fn check_together(&self) -> Result<(), ConfigError> {
+        if self.ddl.are_set() && (self.columns.is_some() || self.maps_json()) {
+            return Err(ConfigError::DdlWithMapping);
+        }
+        self.check_headers_of_changes()?;
+        if self.unknown_fields == UnknownFields::Reject && self.maps_json() {
+            return Err(ConfigError::RejectWithPaths);
+        }
+        if self.time_zone != Choice::Unset && self.gives_header("timezone") {
+            return Err(ConfigError::TwoZones);
+        }
+        if self.takes_changes() && !self.layout.sort_by.is_empty() {
+            return Err(ConfigError::SortedChanges);
+        }
+        Ok(())
+    }
+
+    /// Whether the records are changes to rows by key.
+    pub(crate) fn takes_changes(&self) -> bool {
+        !self.key.is_empty() || self.deleted.is_some() || self.version.is_some()
+    }
+
+    /// Whether no record may pass without the table's schema.
+    pub(crate) fn needs_schema(&self) -> bool {
+        self.unknown_fields == UnknownFields::Reject
+            || self.takes_changes()
+            || self.ddl.are_set()
+            || self.has_rules_for_values()
+            || self.time_zone == Choice::Cluster
+    }
+
+    /// Whether a key is set that needs a look at each value.
+    pub(crate) fn has_rules_for_values(&self) -> bool {
+        self.exact || !self.renamed.is_empty() || self.has_spelling()
+    }
+
+    /// Whether bad records go to Doris, which may drop them.
+    pub(crate) fn lets_doris_filter(&self) -> bool {
+        self.max_filter_ratio > 0.0 && !self.takes_changes() && !self.has_rules_for_values()
+    }
+
+    pub(crate) fn has_spelling(&self) -> bool {
+        let Spelling { time_unit, date_order, decimal_mark } = self.spelling;
+        time_unit.is_some() || date_order.is_some() || decimal_mark.is_some()
+    }
+
+    /// The rows that Doris may leave out.
+    pub(crate) fn may_drop(&self) -> MayDrop {
+        MayDrop { filtered: self.max_filter_ratio > 0.0, unselected: self.gives_header("where") }
+    }
+}
+
+/// The default limit for an open epoch. The host checks the time between two decisions only against
+/// `prepared_lifetime`, so a load must not time out earlier.
+fn default_load_timeout(prepared_lifetime: u32) -> u32 {
+    prepared_lifetime.clamp(SHORTEST_LOAD_TIMEOUT, LONGEST_LOAD_TIMEOUT)
+}
+
+fn endpoints(key: &'static str, urls: &[String]) -> Result<Vec<Endpoint>, ConfigError> {
+    urls.iter().map(|url| endpoint::parse(url).map_err(|source| ConfigError::Address { key, source })).collect()
+}
+
+fn addresses(raw: &BTreeMap<String, String>) -> Result<BTreeMap<String, Endpoint>, ConfigError> {
+    let wrong = |source| ConfigError::Address { key: "addresses", source };
+    raw.iter().map(|(from, to)| Ok((endpoint::authority(from).map_err(wrong)?, endpoint::parse(to).map_err(wrong)?))).collect()
+}
+
+fn basic(user: &str, password: &str) -> String {
+    format!("Basic {}", data_encoding::BASE64.encode(format!("{user}:{password}").as_bytes()))
+}

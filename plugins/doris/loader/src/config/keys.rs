@@ -1,0 +1,258 @@
+//! The keys, and their defaults.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use weir_sdk::table::changes::Deleted;
+use weir_sdk::table::{DateOrder, DecimalMark, TimeUnit};
+
+use super::{LONGEST_LOAD_TIMEOUT, LONGEST_PREPARED_LIFETIME};
+
+const URL_START: &str = "^https?://";
+
+/// The JSON object as it is written. Users read the doc comments of its keys in the schema.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(title = "Apache Doris sink")]
+// The numbers are the defaults of Doris's `label_num_threshold` and `streaming_label_keep_max_second`.
+#[schemars(extend("x-weir-checks-replay" = true))]
+#[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "http": ["/fe", "/be", "/addresses"] }))]
+#[schemars(extend("x-weir-url" = {
+    "config": {
+        "fe": ["SERVER"], "database": "DATABASE", "user": "USER", "password": "PASSWORD", "table": "NAME",
+        "create": true, "create_database": true, "exact": true, "time_zone": "cluster",
+    },
+    "ports": [8030, 8050],
+    "servers": {
+        "path": "/api/backends", "list": "/data/backends", "host": "ip", "port": "http_port",
+        "enough": 3, "otherwise": { "table_properties": { "replication_num": "1" } },
+    },
+}))]
+#[schemars(extend("x-weir-first-config" = {
+    "fe": ["http://localhost:8030"], "be": ["http://localhost:8040"], "database": "shop", "table": "NAME", "user": "root",
+    "create": true, "table_properties": { "replication_num": "1" }, "exact": true, "time_zone": "cluster",
+}))]
+#[schemars(extend("x-weir-shared-labels" = {
+    "scope": "^doris://([^.]*)[.].*@(.*)$",
+    "count": 2000,
+    "kept_s": 43200,
+    "keeper": "Doris keeps for database {scope}",
+    "advice": "Set `label_num_threshold = {count}` in fe.conf",
+}))]
+pub struct Keys {
+    /// The base URLs of the front ends, http or https, for example http://fe1:8030. If one fails,
+    /// the sink tries the next. Put the credentials in `user` and `password`, not in the URL.
+    #[schemars(length(min = 1), inner(pattern(URL_START)))]
+    pub(super) fe: Vec<String>,
+    /// The database that contains the table.
+    #[schemars(length(min = 1))]
+    pub(super) database: String,
+    /// The table to load into.
+    #[schemars(length(min = 1))]
+    pub(super) table: String,
+    /// Doris user. It needs the LOAD privilege on the table.
+    #[schemars(length(min = 1), pattern("^[^:]+$"))]
+    pub(super) user: String,
+    /// The user's password.
+    #[serde(default)]
+    pub(super) password: String,
+    /// Doris's `columns` header: column names and expressions, in the order of the fields. By
+    /// default, CSV uses the names in the header, and each JSON field goes to the column with the
+    /// same name.
+    #[schemars(length(min = 1))]
+    pub(super) columns: Option<String>,
+    /// The columns of the table's unique key. `deleted` needs them if Doris does not report them, as
+    /// before 2025.
+    #[serde(default)]
+    #[schemars(extend("default" = null))]
+    pub(super) key: Vec<String>,
+    /// The field that marks a record as a delete, such as __deleted. If the table has a column of that
+    /// name, the row stays, marked. false: every record is a row.
+    #[serde(default)]
+    pub(super) deleted: Deleted,
+    /// The table's sequence column. A record changes nothing if the stored value is greater.
+    #[schemars(length(min = 1))]
+    pub(super) version: Option<String>,
+    /// Create the table from the records' types, if it does not exist. See docs/types.md.
+    #[serde(default)]
+    pub(super) create: bool,
+    /// Add a column for each new field in the records' types.
+    #[serde(default)]
+    pub(super) add_columns: bool,
+    /// For `create`: the table's PROPERTIES, such as `replication_num: "1"`.
+    #[serde(default)]
+    pub(super) table_properties: BTreeMap<String, String>,
+    /// For `create`: also create the database.
+    #[serde(default)]
+    pub(super) create_database: bool,
+    /// For `create`: one partition for each hour, day, week, month or year of a column.
+    #[schemars(extend("examples" = [{ "column": "created", "unit": "month" }]))]
+    pub(super) partition_by: Option<Partitions>,
+    /// For `create`: the columns whose hash chooses a bucket. By default the unique key does, or else chance.
+    #[serde(default)]
+    pub(super) distribute_by: Vec<String>,
+    /// For `create`: the number of buckets in a partition. By default, Doris chooses it.
+    #[schemars(range(min = 1))]
+    pub(super) buckets: Option<u32>,
+    /// For `create`: the sort key of a table without a unique key.
+    #[serde(default)]
+    pub(super) sort_by: Vec<String>,
+    /// Give lists, maps and structs ARRAY, MAP and STRUCT columns instead of JSON.
+    #[serde(default)]
+    pub(super) nested_columns: bool,
+    /// Create VARIANT columns instead of JSON.
+    #[serde(default)]
+    pub(super) variant_columns: bool,
+    /// Lets a field fill a column of another name, such as after a rename at the source.
+    #[serde(default)]
+    #[schemars(extend("examples" = [{ "customer": "buyer" }]))]
+    pub(super) renamed: BTreeMap<String, String>,
+    /// Reject a value that its column would change, also in a field without a type. The sink then reads each value.
+    #[serde(default)]
+    pub(super) exact: bool,
+    /// Columns whose numbers may be rounded, and whose times may be cut.
+    #[serde(default)]
+    pub(super) round: Vec<String>,
+    /// The unit of a number in a DATE or DATETIME column. It counts from 1970 in UTC.
+    pub(super) time_unit: Option<TimeUnit>,
+    /// The order of dates such as 01/02/2024. dmy: the day is first. mdy: the month is first.
+    pub(super) date_order: Option<DateOrder>,
+    /// The mark before the decimals of numbers in CSV fields and JSON strings. comma: 1.234,5. point: 1,234.5.
+    pub(super) decimal_mark: Option<DecimalMark>,
+    /// The zone of DATETIME columns: `cluster`, `UTC`, an offset, or a name such as Europe/Berlin.
+    pub(super) time_zone: Option<String>,
+    /// Compress each load. If Doris cannot read compressed JSON, the sink sends it plain.
+    #[serde(default)]
+    #[schemars(extend("default" = "none"))]
+    pub(super) compression: Compression,
+    /// Additional Stream Load headers, sent unchanged, such as where, jsonpaths or
+    /// partial_columns. If you set column_separator, enclose or escape, the sink sends CSV rows unchanged
+    /// and Doris parses them. The sink refuses headers that affect exactly-once delivery, framing
+    /// or authentication.
+    #[serde(default)]
+    pub(super) load_headers: BTreeMap<String, String>,
+    /// What to do with a JSON key that no column takes: `warn` names it in the log, `reject` rejects
+    /// the record, and `ignore` drops the value silently. An unknown CSV column stops the pipeline, except
+    /// with `ignore`. With `warn`, so does a key that differs from a column only in case. With `deleted`,
+    /// the default is `reject`.
+    #[schemars(extend("default" = "warn"))]
+    pub(super) unknown_fields: Option<UnknownFields>,
+    /// Doris's strict mode. A value that cannot be converted to its column's type, or is too long, fails
+    /// the transaction instead of becoming NULL or being cut.
+    #[serde(default = "yes")]
+    pub(super) strict: bool,
+    /// The fraction of a transaction's rows that Doris may drop because they do not fit the table.
+    /// Dropped rows are lost, and only the log shows their number.
+    #[serde(default)]
+    #[schemars(range(min = 0, max = 1), extend("default" = 0))]
+    pub(super) max_filter_ratio: f64,
+    /// The base URLs of back ends to use directly, in round-robin order, for example
+    /// http://be1:8040. By default, the front ends choose the back end.
+    #[serde(default)]
+    #[schemars(length(min = 1), inner(pattern(URL_START)), extend("default" = null))]
+    pub(super) be: Vec<String>,
+    /// Maps a Doris server's registered `host:port` to the base URL to use instead. Set this if
+    /// Weir cannot reach the cluster's internal addresses. The sink then follows redirects only to
+    /// listed addresses, so map each reachable address to itself.
+    #[serde(default)]
+    #[schemars(extend("default" = null, "minProperties" = 1, "additionalProperties" = { "type": "string", "pattern": URL_START }))]
+    pub(super) addresses: BTreeMap<String, String>,
+    /// A name that identifies the Doris cluster in the host's records of unfinished transactions.
+    /// By default, the list of front ends identifies it. You need a name only to replace all of
+    /// `fe` at once; set it before that change.
+    #[schemars(length(min = 1), pattern(r"^[^\s@/]+$"))]
+    pub(super) cluster: Option<String>,
+    /// The maximum time in seconds from the first record of an epoch to its end. Doris aborts a
+    /// load that takes longer. This also limits how long a load that lost its sender can block
+    /// schema changes. Default: prepared_lifetime, but at least 600 and at most 259200.
+    #[schemars(range(min = 1, max = LONGEST_LOAD_TIMEOUT))]
+    pub(super) load_timeout: Option<u32>,
+    /// The timeout in seconds for connecting to one server.
+    #[serde(default = "default_connect_timeout")]
+    #[schemars(range(min = 1, max = 60))]
+    pub(super) connect_timeout: u32,
+    /// The timeout in seconds for one short request: a redirect, commit, abort or state query. The
+    /// sink uses at most half of the host's limit for a call.
+    #[serde(default = "default_request_timeout")]
+    #[schemars(range(min = 1, max = 600))]
+    pub(super) request_timeout: u32,
+    /// The time in seconds during which a sent request can still take effect in Doris after its
+    /// sender is gone. Allow for a load to write the data that it received and to call the front
+    /// end.
+    #[serde(default = "default_settle")]
+    #[schemars(range(min = 1, max = 3600))]
+    pub(super) settle: u32,
+    /// The time in seconds that Doris keeps a prepared, uncommitted transaction. It must equal
+    /// stream_load_default_precommit_timeout_second on all front ends. The maximum is about 24
+    /// days. A larger value overflows Doris's 32-bit count of milliseconds, and Doris then aborts
+    /// every prepared transaction.
+    #[serde(default = "default_prepared_lifetime")]
+    #[schemars(range(min = 1, max = LONGEST_PREPARED_LIFETIME))]
+    pub(super) prepared_lifetime: u32,
+    /// The minimum time in seconds that Doris remembers a used label. Use the front ends'
+    /// streaming_label_keep_max_second, or less if the database finishes more than
+    /// label_num_threshold (2000) transactions in that time. Labels cannot reveal a ledger that was
+    /// restored from a backup older than this.
+    #[serde(default = "default_labels_kept")]
+    #[schemars(range(min = 1))]
+    pub(super) labels_kept: u32,
+}
+
+/// What becomes of a field that no column takes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum UnknownFields {
+    #[default]
+    Warn,
+    Reject,
+    Ignore,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Compression {
+    #[default]
+    None,
+    Gzip,
+}
+
+#[derive(Clone, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Partitions {
+    /// A date or a timestamp. Each record needs it.
+    pub(crate) column: String,
+    /// The span of one partition.
+    pub(crate) unit: Span,
+}
+
+#[derive(Clone, Copy, Deserialize, Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Span {
+    Hour,
+    Day,
+    Week,
+    Month,
+    Year,
+}
+
+fn yes() -> bool {
+    true
+}
+fn default_connect_timeout() -> u32 {
+    5
+}
+fn default_request_timeout() -> u32 {
+    20
+}
+fn default_settle() -> u32 {
+    60
+}
+fn default_prepared_lifetime() -> u32 {
+    3_600
+}
+
+/// FE `Config.java`, `streaming_label_keep_max_second`.
+fn default_labels_kept() -> u32 {
+    43_200
+}

@@ -1,0 +1,66 @@
+//! Quotes the target in errors, and keeps warnings from repeating.
+
+use std::borrow::Cow;
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+
+/// Maximum bytes of the target's text in a message. Doris 2.0 returns very long stack traces.
+const WORDS_LIMIT: usize = 2_000;
+
+/// Shortens the target's text to one bounded line, and removes credentials from URLs. A front end
+/// includes them when it reports an unreachable master (FE `RestBaseController.java`,
+/// `forwardToMaster`).
+pub(crate) fn words(text: &str) -> String {
+    let mut line = String::with_capacity(text.len().min(WORDS_LIMIT));
+    for word in text.split_whitespace().map(without_user_info) {
+        if line.len() + word.len() > WORDS_LIMIT {
+            line.push_str(" …");
+            break;
+        }
+        if !line.is_empty() {
+            line.push(' ');
+        }
+        line.push_str(&word);
+    }
+    line
+}
+
+/// Once in each instance.
+pub(crate) fn warn_once(warning: String) {
+    thread_local!(static GIVEN: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) });
+    if GIVEN.with_borrow_mut(|given| given.insert(warning.clone())) {
+        weir_sdk::warn!("{warning}");
+    }
+}
+
+fn without_user_info(word: &str) -> Cow<'_, str> {
+    let hidden = || {
+        let (scheme, rest) = word.split_once("://")?;
+        let end = rest.find(['/', '?', '#', '"']).unwrap_or(rest.len());
+        let at = rest.get(..end)?.rfind('@')?;
+        Some(format!("{scheme}://…{}", rest.get(at..)?))
+    };
+    hidden().map_or(Cow::Borrowed(word), Cow::Owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn words_are_one_bounded_line() {
+        assert_eq!(words("  a\n\tb \r\n c"), "a b c");
+        let long = "word ".repeat(10_000);
+        assert!(words(&long).len() <= WORDS_LIMIT + " …".len());
+        assert!(words(&long).ends_with('…'));
+    }
+
+    #[test]
+    fn words_hold_no_credentials() {
+        let said = "I/O error on GET request for \"http://root:s3cr%20et@10.0.0.1:8030/api/shop/get_load_state\": Connection refused";
+        assert_eq!(words(said), "I/O error on GET request for \"http://…@10.0.0.1:8030/api/shop/get_load_state\": Connection refused");
+        for said in ["see http://be:8040/api/_load_error_log?file=a@b", "user 'root@10.0.0.1' (using password: YES)", "://"] {
+            assert_eq!(words(said), said);
+        }
+    }
+}

@@ -1,0 +1,30 @@
+//! Compresses a load's body piece by piece, as one gzip member.
+
+use std::io::Write as _;
+
+use flate2::write::GzEncoder;
+use weir_sdk::Error;
+use weir_sdk::error::broken;
+
+pub(crate) struct Gzip(GzEncoder<Vec<u8>>);
+
+impl Gzip {
+    pub(crate) fn new() -> Self {
+        Self(GzEncoder::new(Vec::new(), flate2::Compression::fast()))
+    }
+
+    /// It holds nothing back, so a slow load does not look idle.
+    pub(crate) fn piece(&mut self, bytes: &[u8]) -> Result<Vec<u8>, Error> {
+        self.0.write_all(bytes).and_then(|()| self.0.flush()).map_err(broken)?;
+        Ok(std::mem::take(self.0.get_mut()))
+    }
+
+    pub(crate) fn end(self) -> Result<Vec<u8>, Error> {
+        self.0.finish().map_err(broken)
+    }
+}
+
+/// Adds the header that announces it.
+pub(crate) fn announced(headers: &[(String, String)]) -> Vec<(String, String)> {
+    [headers, &[("compress_type".into(), "gz".into())]].concat()
+}

@@ -1,0 +1,82 @@
+//! Sends a load's headers to a front end, and then to the back end that it names.
+
+use weir_sdk::error::unavailable;
+use weir_sdk::http::{Endpoint, Method, Request, Response, Transport, TransportError, Upload as _};
+use weir_sdk::{Error, ErrorKind};
+
+use crate::client::{Client, Deadline, redirect_error, transport_error};
+use crate::endpoint::encode;
+use crate::reply::Reply;
+use crate::verdict::refuses_compression;
+
+/// What a back end does with the headers.
+pub(crate) enum Start<U> {
+    /// It waits for the body.
+    Accepted(U),
+    Answered(Response),
+    Broken(TransportError),
+}
+
+impl<T: Transport> Client<T> {
+    /// Tries again only if no back end can have seen the label.
+    pub(crate) fn start_load(
+        &mut self,
+        label: &str,
+        headers: &[(String, String)],
+        deadline: Deadline,
+    ) -> Result<(Endpoint, Start<T::Upload>), Error> {
+        let path = self.load_path();
+        let headers = self.labelled(label, headers);
+        let mut attempt = 0;
+        loop {
+            let server = self.load_server(&path, &headers, deadline)?;
+            let mut request = Request { method: Method::Put, server, path: path.clone(), headers: headers.clone() };
+            let error = match self.offer(&mut request, deadline)? {
+                Start::Broken(error) if error.nothing_sent() => transport_error(&error),
+                start => return Ok((request.server, start)),
+            };
+            if error.kind == ErrorKind::Refused || !self.wait_for_another_try(attempt, deadline) {
+                return Err(error.while_doing("the load cannot start"));
+            }
+            weir_sdk::info!("the load {label} cannot start, trying again: {}", error.message);
+            attempt += 1;
+        }
+    }
+
+    /// Follows one more redirect, in case `be` lists a front end.
+    fn offer(&self, request: &mut Request, deadline: Deadline) -> Result<Start<T::Upload>, Error> {
+        let until_ms = deadline.work_until_ms();
+        for _ in 0..2 {
+            let answer = match self.transport.upload(request, self.load_limits()) {
+                Ok(upload) if upload.accepted(until_ms) => return Ok(Start::Accepted(upload)),
+                upload => upload.and_then(|upload| upload.early_response(until_ms)),
+            };
+            match answer {
+                Ok(Response { status: 307 | 308, location, .. }) => {
+                    request.server = self.redirect_of(request, location.as_deref()).map_err(|error| redirect_error(&error))?;
+                }
+                answer => return Ok(answer.map_or_else(Start::Broken, Start::Answered)),
+            }
+        }
+        Err(unavailable("Doris redirected a load twice"))
+    }
+
+    /// Whether Doris has refused the compression. The label is then still free, and later loads go out plain.
+    pub(crate) fn stops_compressing(&mut self, reply: &Reply) -> bool {
+        let stops = self.compresses && refuses_compression(reply);
+        if stops {
+            self.compresses = false;
+            weir_sdk::warn!("this version of Doris takes no compressed JSON, so the sink sends it plain");
+        }
+        stops
+    }
+
+    pub(crate) fn load_path(&self) -> String {
+        format!("/api/{}/{}/_stream_load", encode(&self.config.database), encode(&self.config.table))
+    }
+
+    /// All headers of a load.
+    pub(crate) fn labelled(&self, label: &str, headers: &[(String, String)]) -> Vec<(String, String)> {
+        [&self.identity()[..], &[("label".into(), label.to_owned())], headers].concat()
+    }
+}

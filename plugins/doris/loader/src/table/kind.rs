@@ -1,0 +1,144 @@
+//! Doris's types. Their names are those of FE `PrimitiveType.java`, and differ between its answers.
+
+use weir_sdk::schema::Clock;
+use weir_sdk::table::model::{Column, Domain, Scalar};
+
+/// The digits of the largest LARGEINT.
+const LARGEINT_DIGITS: i64 = 39;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Kind {
+    /// One spelling for each type.
+    pub(crate) sql: String,
+    pub(crate) shape: Shape,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Shape {
+    Single(Scalar),
+    Array(Box<Kind>),
+    /// With the types of its keys and its values.
+    Map([Box<Kind>; 2]),
+    Struct(Vec<(String, Kind)>),
+    /// One of these three, with parts that Doris has not shown.
+    Nested,
+}
+
+impl Default for Shape {
+    fn default() -> Self {
+        Self::Single(Scalar::Other)
+    }
+}
+
+impl Kind {
+    pub(crate) fn parse(text: &str) -> Self {
+        let text = text.trim();
+        let (base, rest) = text.split_at(text.find(['(', '<']).unwrap_or(text.len()));
+        let base = base.to_ascii_uppercase();
+        if matches!(base.as_str(), "ARRAY" | "MAP" | "STRUCT") {
+            return Self::nested(&base, rest).unwrap_or(Self { sql: format!("{base}{rest}"), shape: Shape::Nested });
+        }
+        let sizes: Vec<u16> = rest.split(['(', ',', ')']).filter_map(|size| size.trim().parse().ok()).collect();
+        let size = sizes.first().copied().map(usize::from);
+        let (sql, scalar) = match (base.as_str(), sizes.as_slice()) {
+            ("BOOLEAN", _) => (base, Scalar::Boolean),
+            ("TINYINT", _) => (base, Scalar::Signed(8)),
+            ("SMALLINT", _) => (base, Scalar::Signed(16)),
+            ("INT", _) => (base, Scalar::Signed(32)),
+            ("BIGINT", _) => (base, Scalar::Signed(64)),
+            ("LARGEINT", _) => (base, Scalar::Decimal(LARGEINT_DIGITS, 0)),
+            ("FLOAT", _) => (base, Scalar::Float),
+            ("DOUBLE", _) => (base, Scalar::Double),
+            (name, &[digits, scale]) if name.starts_with("DECIMAL") => {
+                (format!("DECIMAL({digits},{scale})"), Scalar::Decimal(digits.into(), scale.into()))
+            }
+            ("CHAR" | "VARCHAR", _) => (base + rest, Scalar::Text(size)),
+            ("STRING" | "TEXT", _) => ("STRING".to_owned(), Scalar::Text(None)),
+            ("DATE" | "DATEV2", _) => ("DATE".to_owned(), Scalar::Time(Clock::Date, 0)),
+            ("DATETIME" | "DATETIMEV2" | "TIMESTAMPTZ", _) => {
+                let decimals = size.unwrap_or(0);
+                (format!("{}({decimals})", base.trim_end_matches("V2")), Scalar::Time(Clock::Utc, decimals))
+            }
+            ("JSON" | "JSONB", _) => ("JSON".to_owned(), Scalar::Json),
+            ("VARIANT", _) => (base + rest, Scalar::Json),
+            _ => (base + rest, Scalar::Other),
+        };
+        Self { sql, shape: Shape::Single(scalar) }
+    }
+
+    /// `rest` is such as `<a:int,b:text>`. Quotes in it belong to a comment.
+    fn nested(base: &str, rest: &str) -> Option<Self> {
+        let inside = rest.strip_prefix('<')?.strip_suffix('>').filter(|inside| !inside.contains(['\'', '"']))?;
+        let mut depth = 0;
+        let mut parts = inside.split(|mark| {
+            depth += i32::from(matches!(mark, '<' | '(')) - i32::from(matches!(mark, '>' | ')'));
+            mark == ',' && depth == 0
+        });
+        let (inside, shape) = match base {
+            "ARRAY" => {
+                let item = Self::parse(inside);
+                (item.sql.clone(), Shape::Array(item.into()))
+            }
+            "MAP" => {
+                let [key, value] = [parts.next()?, parts.next()?].map(Self::parse);
+                (format!("{},{}", key.sql, value.sql), Shape::Map([key, value].map(Box::new)))
+            }
+            _ => {
+                // Doris keeps these names in lower case.
+                let field = |(name, kind): (&str, &str)| (name.trim().trim_matches('`').to_lowercase(), Self::parse(kind));
+                let fields: Vec<_> = parts.map(|part| part.split_once(':').map(field)).collect::<Option<_>>()?;
+                let declared: Vec<_> = fields.iter().map(|(name, kind)| format!("{}:{}", crate::statement::name(name), kind.sql)).collect();
+                (declared.join(","), Shape::Struct(fields))
+            }
+        };
+        Some(Self { sql: format!("{base}<{inside}>"), shape })
+    }
+
+    /// Its name, without sizes and parts.
+    pub(crate) fn base(&self) -> &str {
+        self.sql.split(['(', '<']).next().unwrap_or_default()
+    }
+
+    pub(crate) fn is_nested(&self) -> bool {
+        !matches!(self.shape, Shape::Single(_))
+    }
+
+    pub(crate) fn is_integer(&self) -> bool {
+        matches!(self.shape, Shape::Single(Scalar::Signed(_))) || self.sql == "LARGEINT"
+    }
+
+    /// Whether Doris moves a time with a zone to another zone, and stores no zone.
+    pub(crate) fn is_datetime(&self) -> bool {
+        self.sql.starts_with("DATETIME")
+    }
+
+    pub(crate) fn can_be_key(&self) -> bool {
+        !self.is_nested() && !matches!(self.base(), "FLOAT" | "DOUBLE" | "STRING" | "JSON" | "VARIANT")
+    }
+
+    /// The JSON that fills a NOT NULL column in a delete.
+    pub(crate) fn zero(&self) -> Option<&'static str> {
+        Some(match self.base() {
+            "DATE" => r#""1970-01-01""#,
+            "DATETIME" | "TIMESTAMPTZ" => r#""1970-01-01 00:00:00""#,
+            "CHAR" | "VARCHAR" | "STRING" => r#""""#,
+            "ARRAY" => "[]",
+            "JSON" | "MAP" | "STRUCT" | "VARIANT" => "{}",
+            "IPV4" => r#""0.0.0.0""#,
+            "IPV6" => r#""::""#,
+            _ if self.shape == Shape::default() => return None,
+            _ => "0",
+        })
+    }
+
+    pub(crate) fn to_model(&self, name: &str) -> Column {
+        let domain = match &self.shape {
+            Shape::Single(scalar) => Domain::Single(*scalar),
+            Shape::Array(item) => Domain::List(item.to_model("element").into()),
+            Shape::Map([_, value]) => Domain::Map(value.to_model("value").into()),
+            Shape::Struct(fields) => Domain::Struct(fields.iter().map(|(name, kind)| kind.to_model(name)).collect()),
+            Shape::Nested => Domain::default(),
+        };
+        Column::new(name, &self.sql, domain)
+    }
+}

@@ -1,0 +1,57 @@
+//! Reads `GET …/_schema` (FE `TableSchemaAction.java`). It lacks lengths, the decimals of times, defaults, the parts of
+//! nested types, and the name of the sequence column.
+
+use serde_json::Value;
+
+use super::{Column, HIDDEN_COLUMNS, Kind, Model, Sequence, Table, is_hidden};
+
+impl Table {
+    pub(crate) fn from_schema(data: &Value) -> Option<Self> {
+        let properties = data.get("properties")?.as_array()?;
+        let model = match text(data, "keysType") {
+            "DUP_KEYS" => Model::Duplicate,
+            "UNIQUE_KEYS" => Model::Unique,
+            "AGG_KEYS" => Model::Aggregate,
+            _ => Model::Unknown,
+        };
+        // Versions before 2025 have no `is_key`. There, only the key's columns lack an aggregation.
+        let aggregation = |column: &Value| Some(text(column, "aggregation_type").to_owned()).filter(|word| !word.is_empty());
+        let shows_key = properties.iter().any(|column| aggregation(column).is_some());
+        let column = |column: &Value| {
+            let flag = |key: &str| column.get(key).map(|_| text(column, key).eq_ignore_ascii_case("yes"));
+            Column {
+                name: text(column, "name").to_owned(),
+                kind: kind(column),
+                is_nullable: flag("is_nullable"),
+                is_key: flag("is_key").or(shows_key.then(|| aggregation(column).is_none())),
+                aggregation: aggregation(column).filter(|_| model == Model::Aggregate),
+                comment: text(column, "comment").to_owned(),
+                ..Column::default()
+            }
+        };
+        let columns: Vec<_> = properties.iter().map(column).filter(|column| !is_hidden(&column.name)).collect();
+        let indexes = data.get("materialized_indexes").and_then(Value::as_object).into_iter().flat_map(|all| all.values());
+        let indexed: Vec<_> = indexes.filter_map(|index| index.get("columns")?.as_array()).flatten().chain(properties).collect();
+        // The delete sign shows that the lists have the hidden columns.
+        let sequence = match HIDDEN_COLUMNS.map(|hidden| indexed.iter().find(|column| text(column, "name") == hidden)) {
+            [_, Some(column)] => Sequence::OfKind(kind(column)),
+            [Some(_), None] => Sequence::None,
+            [None, None] => Sequence::Unknown,
+        };
+        let is_on_old_doris = columns.iter().any(|column| column.is_nullable.is_none());
+        Some(Self { columns, model, sequence, storage: None, is_on_old_doris })
+    }
+}
+
+fn text<'a>(object: &'a Value, key: &str) -> &'a str {
+    object.get(key).and_then(Value::as_str).unwrap_or_default()
+}
+
+/// Assumes the most decimals for a time.
+fn kind(column: &Value) -> Kind {
+    Kind::parse(&match text(column, "type") {
+        name if name.starts_with("DECIMAL") => format!("{name}({},{})", text(column, "precision"), text(column, "scale")),
+        name @ ("DATETIMEV2" | "TIMESTAMPTZ") => format!("{name}(6)"),
+        name => name.to_owned(),
+    })
+}

@@ -1,0 +1,166 @@
+//! The sink `doris`: the contract's calls, with one two-phase load for each transaction.
+
+use weir_sdk::error::{broken, refused};
+use weir_sdk::http::{Transport, WasiHttp};
+use weir_sdk::schema::table::Fit;
+use weir_sdk::schema::{self, Schema};
+use weir_sdk::{About, Batch, Error, Guarantee, Look, Plugin, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes};
+
+use crate::catalogue::Missing;
+use crate::client::{Client, Deadline};
+use crate::config::{Config, ConfigError, Keys};
+use crate::headers::RowFormat;
+use crate::load::Load;
+use crate::plan::always_encodes;
+use crate::prepared::{HANDLE_FORMAT, Handle};
+use crate::probe::{Storage, decoupled};
+use crate::rows::Rows;
+use crate::writer::Writer;
+
+/// The preferred batch size. It fits one wasi:http write, and is close to Doris's read size.
+const BATCH_BYTES: u32 = 1024 * 1024;
+
+/// The sink for a cluster whose back ends store the tables.
+pub struct TwoPhase<T> {
+    client: Client<T>,
+    writer: Option<Writer>,
+    /// Whether Doris has said that it is such a cluster.
+    is_integrated: bool,
+}
+
+impl Plugin for TwoPhase<WasiHttp> {
+    const ABOUT: About = About {
+        name: "doris",
+        summary: "Exactly-once loads into an Apache Doris table: Stream Load with two-phase commit",
+        documentation: include_str!("../../README.md"),
+        guarantee: Guarantee::ExactlyOnce,
+        handle_formats: &[HANDLE_FORMAT],
+        needs: crate::NEEDS,
+    };
+    type Config = Keys;
+
+    fn open(keys: Keys, setup: &Setup) -> Result<(Self, Profile), Error> {
+        Self::new(keys, setup, WasiHttp)
+    }
+
+    fn read_config(json: &str) -> Result<Keys, Error> {
+        serde_json::from_str(json).map_err(|error| refused(ConfigError::Json(error)))
+    }
+}
+
+impl<T: Transport> TwoPhase<T> {
+    /// A probe runs all checks, a writer checks that it can use the target, and a committer sends no request.
+    fn new(keys: Keys, setup: &Setup, transport: T) -> Result<(Self, Profile), Error> {
+        let config = Config::check(keys).map_err(refused)?;
+        let writer = Writer::new(&config, setup);
+        let parses = |Writer { format, .. }: &Writer| *format == RowFormat::Csv || config.ddl.are_set() || always_encodes(*format, &config);
+        let profile = profile(&config, writer.as_ref().is_ok_and(parses));
+        let mut sink = Self { client: Client::new(transport, config, setup.call_limit_ms, setup.lane), writer: None, is_integrated: false };
+        // A committer settles debts regardless of the pipeline's current input.
+        if setup.role != Role::Committer {
+            sink.check(writer?, setup)?;
+        }
+        Ok((sink, profile))
+    }
+
+    fn check(&mut self, mut writer: Writer, setup: &Setup) -> Result<(), Error> {
+        let deadline = self.client.start_call();
+        writer.set_input(&setup.input, &self.client.config)?;
+        if setup.role == Role::Probe {
+            self.client.probe_table(&mut writer, setup, deadline)?;
+            return if writer.catalogue.missing == Some(Missing::Database) { Ok(()) } else { self.client.probe_cluster(deadline) };
+        }
+        self.writer = Some(writer);
+        let (writer, client) = self.checked_writer(deadline)?;
+        writer.open(&client.config, setup).map(drop)
+    }
+
+    /// Refuses a cluster that cannot abort prepared loads, and looks at the table. If the cluster is unavailable, the load
+    /// reports that.
+    fn checked_writer(&mut self, deadline: Deadline) -> Result<(&mut Writer, &mut Client<T>), Error> {
+        let writer = self.writer.as_mut().ok_or_else(no_writer)?;
+        if !self.is_integrated {
+            match self.client.storage(deadline) {
+                Ok(Storage::Decoupled) => return Err(decoupled()),
+                Ok(Storage::Integrated) => self.is_integrated = true,
+                Ok(Storage::Unclear(_)) | Err(_) => {}
+            }
+        }
+        // Do not wait twice for an unresponsive cluster.
+        if self.is_integrated || writer.needs_table(&self.client.config) {
+            writer.refresh(&mut self.client, deadline)?;
+        }
+        Ok((writer, &mut self.client))
+    }
+}
+
+impl<T: Transport> Look for TwoPhase<T> {
+    fn look(&self, schema: &Schema) -> Fit {
+        self.writer.as_ref().map_or(Fit::Fits, |writer| writer.look(schema))
+    }
+}
+
+impl<T: Transport> weir_sdk::Sink for TwoPhase<T> {
+    /// Dropping a load cuts it off.
+    type Open = Load<T::Upload>;
+    type Error = Error;
+
+    fn wishes(&self) -> Wishes {
+        Wishes::default().gaps()
+    }
+
+    fn begin(&mut self, transaction: &Transaction) -> Result<Self::Open, Error> {
+        let deadline = self.client.start_call();
+        let (writer, client) = self.checked_writer(deadline)?;
+        let mut headers = writer.prepare(client, deadline)?;
+        headers.push(("two_phase_commit".into(), "true".into()));
+        client.begin_stream(&transaction.label, &headers, deadline)
+    }
+
+    fn invoke(&mut self, load: Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
+        let deadline = self.client.start_call();
+        let writer = self.writer.as_mut().ok_or_else(no_writer)?;
+        let Rows { bytes, count, rejections } = writer.rows(&mut self.client, schema::of_batch().as_deref(), batch, deadline)?;
+        Ok((self.client.write_rows(load, &bytes, count, deadline)?, rejections))
+    }
+
+    fn precommit(&mut self, load: Self::Open) -> Result<Prepared, Error> {
+        let deadline = self.client.start_call();
+        self.client.finish_load(load, deadline)
+    }
+
+    fn commit(&mut self, Transaction { label, .. }: &Transaction, handle: &[u8]) -> Result<Verdict, Error> {
+        let deadline = self.client.start_call();
+        let handle = Handle::decode(handle)?;
+        if handle.label != *label {
+            return Err(broken(format!("the handle belongs to {}, not to {label}", handle.label)));
+        }
+        self.client.commit(&handle, deadline)
+    }
+
+    fn abort(&mut self, Transaction { label, .. }: &Transaction) -> Result<(), Error> {
+        let deadline = self.client.start_call();
+        self.client.abort(label, deadline)
+    }
+}
+
+fn no_writer() -> Error {
+    broken("this instance is not a writer")
+}
+
+/// `ends`: whether the sink needs record ends. It does when it reads values, or CSV rows, which
+/// can contain line feeds.
+fn profile(config: &Config, ends: bool) -> Profile {
+    Profile {
+        ends,
+        max_batch_bytes: BATCH_BYTES,
+        prepared_lifetime_s: Some(config.prepared_lifetime_s),
+        settle_ms: config.settle_ms,
+        also_known_as: config.other_names(),
+        labels_kept_s: Some(config.labels_kept_s),
+        ..Profile::new(config.target())
+    }
+}
+
+#[cfg(test)]
+mod tests;

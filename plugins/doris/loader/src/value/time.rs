@@ -1,0 +1,57 @@
+//! Spells times for Doris.
+
+use weir_sdk::formats::Number;
+use weir_sdk::formats::time::{Parts, TimeZone, Unit, iso_micros};
+use weir_sdk::schema::Clock;
+use weir_sdk::table::time::{Shape, infinity, without_zone_of_day};
+
+use super::Speller;
+use crate::table::Kind;
+
+impl Speller<'_> {
+    /// `None` if Doris reads the text right as it is.
+    pub(super) fn time(&self, kind: &Kind, clock: Clock, decimals: usize, text: &[u8]) -> Option<String> {
+        let shape = Shape::of(clock, decimals, true, self.spelling);
+        // Doris has no infinite times, so they become the ends of its calendar.
+        let end = match (clock, infinity(text)) {
+            // A zone could move the day.
+            (Clock::Date, None) => {
+                let mut day = Vec::new();
+                shape.write(text, &mut day).ok()?;
+                return String::from_utf8(day).ok();
+            }
+            (_, None) => return self.instant(kind, shape, without_zone_of_day(text)),
+            (Clock::Date, Some("infinity")) => "9999-12-31",
+            (Clock::Date, Some(_)) => "0001-01-01",
+            (_, Some("infinity")) => "9999-12-31 23:59:59",
+            (_, Some(_)) => "0001-01-01 00:00:00",
+        };
+        Some(end.to_owned())
+    }
+
+    /// Before June 2025, Doris gave a named zone its offset of 1970. So the sink moves such times itself.
+    fn instant(&self, kind: &Kind, shape: Shape, text: &[u8]) -> Option<String> {
+        let own_zone = self.zone.filter(|_| kind.is_datetime());
+        let step = 10_i64.pow(6_u32.saturating_sub(shape.decimals as u32));
+        let drops_zone = self.is_local || own_zone.is_some();
+        if iso_micros(text).is_some_and(|(micros, zone)| micros % step == 0 && !(zone.is_some() && drops_zone)) {
+            return None;
+        }
+        let is_count = shape.unit.is_some() && Number::parse(text.trim_ascii()).is_some();
+        let has_zone = is_count || Parts::parse_in(text, shape.order)?.zone.is_some();
+        let utc = shape.micros(text, &TimeZone::default()).ok()?;
+        let (micros, suffix) = match own_zone {
+            _ if !has_zone || self.is_local => (utc, ""),
+            Some(zone) => (utc + 1_000 * zone.offset_ms(utc.div_euclid(1_000)), ""),
+            None => (utc, "+00:00"),
+        };
+        let parts = Parts::from_number(micros.to_string().as_bytes(), Some(Unit::Microseconds)).ok()?;
+        Some(format!("{}{suffix}", Parts { zone: None, ..parts }).replace('T', " "))
+    }
+}
+
+/// Only Doris reads a time such as `2024-01-31 12:00:00 Europe/Berlin`.
+pub(super) fn has_named_zone(text: &str) -> bool {
+    let time = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic() || "/_ ".contains(letter));
+    text.contains('/') && iso_micros(time.as_bytes()).is_some()
+}

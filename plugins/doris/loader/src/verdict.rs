@@ -1,0 +1,308 @@
+//! Classifies Doris's messages with phrase tables, without I/O.
+//!
+//! The texts differ between versions: a `TStatus:` prefix since 2.1, C++ stacks in 2.0,
+//! `Internal error` as a status in 1.x, and other suffixes in cloud mode. So a phrase may match
+//! anywhere in a message, and the earliest match counts. Only the literal `Success` is success.
+//! Sources: FE `DatabaseTransactionMgr.java`, `FrontendServiceImpl.java`,
+//! `CloudGlobalTransactionMgr.java`; BE `stream_load_2pc.cpp`, `thrift_rpc_helper.cpp`; cloud
+//! `meta_service_txn.cpp`.
+
+mod statement;
+
+use weir_sdk::Error;
+use weir_sdk::error::{bad_data, conflict, refused, unavailable};
+
+use crate::error::words;
+use crate::reply::{LoadReply, Reply};
+pub(crate) use statement::{StatementAnswer, statement_answer};
+
+/// Answer to "commit this transaction", by label or by id.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum CommitAnswer {
+    Committed,
+    /// Committed before. Also the answer to a first request: a back end repeats its call to the
+    /// front end when the reply is late.
+    AlreadyCommitted,
+    /// Aborted by a request or a timeout, with Doris's reason. This is final.
+    Aborted(String),
+    /// Doris knows the label, but its transaction was already committed or aborted.
+    NothingPrepared(String),
+    /// The transaction never existed, or has ended and been forgotten.
+    Missing,
+    /// Its table was dropped.
+    TableGone(String),
+    /// It is a partial update, and a VARCHAR has got another length since. Doris will never commit it.
+    Outdated(String),
+    /// A temporary failure or an unknown outcome. Retry.
+    Again(String),
+    /// A person must change something.
+    Refused(String),
+}
+
+/// Answer to an abort by label.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum AbortAnswer {
+    /// The abort succeeded, or no running transaction has the label; the label's state shows which.
+    /// Cloud mode always gives this answer.
+    CheckState,
+    /// Aborted before, or never there.
+    Gone,
+    /// Committed: the decision to abort is wrong.
+    Committed(String),
+    Again(String),
+    Refused(String),
+}
+
+/// A phrase's meaning in a two-phase commit reply.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Meaning {
+    Finished,
+    Aborted,
+    NotPrepared,
+    NothingRuns,
+    NoSuchLabel,
+    NoSuchTransaction,
+    NoTable,
+    Outdated,
+    Denied,
+    Again,
+}
+
+/// In lower case. If two phrases match at the same offset, the earlier entry wins.
+const PHRASES: &[(&str, Meaning)] = &[
+    ("is already committed", Meaning::Finished),
+    ("is already visible", Meaning::Finished),
+    ("is already aborted", Meaning::Aborted),
+    ("is prepare, not pre-committed", Meaning::NotPrepared),
+    ("running transaction not found", Meaning::NothingRuns),
+    ("transaction not found, label=", Meaning::NoSuchLabel),
+    ("transaction not found", Meaning::NoSuchTransaction),
+    ("access denied", Meaning::Denied),
+    ("unauthorized", Meaning::Denied),
+    ("no valid basic authorization", Meaning::Denied),
+    ("need auth information", Meaning::Denied),
+    ("unknown database", Meaning::Denied),
+    ("unknown table", Meaning::NoTable),
+    ("table not found", Meaning::NoTable),
+    ("check schema compatibility failed", Meaning::Outdated),
+    ("illegal input", Meaning::Denied),
+    ("transaction operation", Meaning::Denied),
+    ("convert txn_id", Meaning::Denied),
+    ("lock timeout", Meaning::Again),
+    ("not master", Meaning::Again),
+    ("failed to call frontend service", Meaning::Again),
+];
+
+fn meaning(msg: &str) -> Option<Meaning> {
+    let lower = msg.to_ascii_lowercase();
+    let missing = missing_transaction(&lower).map(|at| (at, Meaning::NoSuchTransaction));
+    let phrases = PHRASES.iter().filter_map(|(phrase, meaning)| lower.find(phrase).map(|at| (at, *meaning)));
+    // `min_by_key` keeps the first of equals, which is the table's order.
+    phrases.chain(missing).min_by_key(|(at, _)| *at).map(|(_, meaning)| meaning)
+}
+
+/// The offset of `transaction [N] not found`.
+fn missing_transaction(lower: &str) -> Option<usize> {
+    lower.match_indices("transaction [").find_map(|(at, opening)| {
+        let (id, rest) = lower.get(at + opening.len()..)?.split_once(']')?;
+        let number = !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_digit());
+        (number && rest.starts_with(" not found")).then_some(at)
+    })
+}
+
+/// The text after `abort reason:`, or else the whole message.
+fn abort_reason(words: &str) -> String {
+    words.split_once("abort reason: ").map_or(words, |(_, reason)| reason).to_owned()
+}
+
+/// Reads the answer to a commit.
+pub(crate) fn commit_answer(reply: &Reply) -> CommitAnswer {
+    let words = reply.words();
+    let Some(msg) = short(reply) else { return if is_refusal(reply) { CommitAnswer::Refused(words) } else { CommitAnswer::Again(words) } };
+    if is_success(reply) {
+        return CommitAnswer::Committed;
+    }
+    match meaning(msg) {
+        Some(Meaning::Finished) => CommitAnswer::AlreadyCommitted,
+        Some(Meaning::Aborted) => CommitAnswer::Aborted(abort_reason(&words)),
+        Some(Meaning::NothingRuns) => CommitAnswer::NothingPrepared(words),
+        Some(Meaning::NoSuchTransaction | Meaning::NoSuchLabel) => CommitAnswer::Missing,
+        Some(Meaning::NoTable) => CommitAnswer::TableGone(words),
+        Some(Meaning::Outdated) => CommitAnswer::Outdated(words),
+        Some(Meaning::Denied) => CommitAnswer::Refused(words),
+        Some(Meaning::NotPrepared | Meaning::Again) | None => CommitAnswer::Again(words),
+    }
+}
+
+/// Reads the answer to an abort by label.
+pub(crate) fn abort_answer(reply: &Reply) -> AbortAnswer {
+    let words = reply.words();
+    let Some(msg) = short(reply) else { return if is_refusal(reply) { AbortAnswer::Refused(words) } else { AbortAnswer::Again(words) } };
+    if is_success(reply) {
+        return AbortAnswer::CheckState;
+    }
+    match meaning(msg) {
+        Some(Meaning::Finished) => AbortAnswer::Committed(words),
+        Some(Meaning::Aborted | Meaning::NoSuchLabel | Meaning::NoSuchTransaction) => AbortAnswer::Gone,
+        Some(Meaning::NothingRuns) => AbortAnswer::CheckState,
+        Some(Meaning::Denied | Meaning::NoTable | Meaning::Outdated) => AbortAnswer::Refused(words),
+        Some(Meaning::NotPrepared | Meaning::Again) | None => AbortAnswer::Again(words),
+    }
+}
+
+fn short(reply: &Reply) -> Option<&str> {
+    match reply {
+        Reply::Short { msg, .. } => Some(msg),
+        Reply::Load(_) | Reply::Entity { .. } | Reply::Other { .. } => None,
+    }
+}
+
+/// Whether a two-phase request had its effect.
+pub(crate) fn is_success(reply: &Reply) -> bool {
+    matches!(reply, Reply::Short { status, .. } if status == "Success")
+}
+
+/// Whether a reply in an unexpected dialect is an error that the user must fix.
+fn is_refusal(reply: &Reply) -> bool {
+    match reply {
+        Reply::Load(_) | Reply::Short { .. } => false,
+        Reply::Entity { code, .. } => matches!(code, 401 | 403 | 404),
+        Reply::Other { http_status, .. } => (400..500).contains(http_status) && !matches!(http_status, 408 | 425 | 429),
+    }
+}
+
+/// Converts an unsuccessful reply, such as a front end's refusal or a proxy's page, into an error.
+pub(crate) fn refusal(reply: &Reply) -> Error {
+    let words = reply.words();
+    let code = match reply {
+        Reply::Load(load) => load.status.clone(),
+        Reply::Short { status, .. } => status.clone(),
+        Reply::Entity { code, .. } => code.to_string(),
+        Reply::Other { http_status, .. } => http_status.to_string(),
+    };
+    // A missing back end and a refusal have the same reply format. Only the text differs.
+    let text = words.to_ascii_lowercase();
+    let later = LATER.iter().any(|phrase| text.contains(phrase));
+    let person = is_refusal(reply) || matches!(reply, Reply::Short { .. }) || PERSON.iter().any(|phrase| text.contains(phrase));
+    let error = if person && !later { refused(words) } else { unavailable(words) };
+    error.with_code(code)
+}
+
+/// Phrases of temporary conditions, in lower case.
+const LATER: &[&str] = &[
+    "current running txns on db",
+    "current committed txns on table",
+    "lock timeout",
+    "not master",
+    "failed to call frontend service",
+    "thrift_rpc_error",
+    "have not get fe master heartbeat",
+    "too many versions",
+    "e-235",
+    "e-240",
+    "succ replica num",
+    "please try again later",
+    "no backend",
+    "no available backend",
+    "no alive backend",
+    "network_error",
+    "timeout by txn manager",
+    "user abort",
+    "user cancel",
+    "cancelled",
+    "mem_limit_exceeded",
+    "mem_alloc_failed",
+];
+
+/// Phrases of failures caused by bad records, in lower case.
+const DATA: &[&str] = &[
+    "data_quality_error",
+    "too many filtered rows",
+    "unqualified data",
+    "parse json data",
+    // With `max_filter_ratio` 0, a back end stops reading at the 52nd bad row (BE
+    // `runtime_state.cpp`, `MAX_ERROR_NUM`). Before March 2025 (apache/doris#47617), it reports
+    // only this phrase if the body is still being sent (#43241). Other causes put their reason
+    // after `cancelled:` (BE `pipeline_fragment_context.cpp`, `cancel`).
+    "cancelled: closed",
+];
+
+/// Phrases of errors that the user must fix, in lower case.
+const PERSON: &[&str] = &[
+    "access denied",
+    "not_authorized",
+    "no valid basic authorization",
+    "unknown database",
+    "unknown table",
+    "table not found",
+    "table type is not olap",
+    "unknown column",
+    "column has no default value",
+    "duplicate column",
+    "unknown partition",
+    "can not found function",
+    "can not cast from origin type",
+    "unknown data format",
+    "unsupported for mow table",
+    "not_implemented_error",
+    "invalid_argument",
+    "label format error",
+    "invalid timeout",
+    "merge type",
+    // Mistakes with unique-key tables (FE `NereidsStreamLoadPlanner.java`, BE `stream_load.cpp`).
+    "sequence column",
+    "load by merge or delete",
+    "delete on clause",
+    "partial update",
+    "is not sum aggregatetype",
+    "unknown or incorrect time zone",
+    "e-1101",
+    "e-217",
+    "syntax error",
+    "syntaxparseexception",
+];
+
+/// Converts a failed load's reply into an error. Checks `Message` for bad data, then temporary
+/// conditions, then errors that the user must fix. Unknown messages are retried, because a needless
+/// stop is worse than a logged retry.
+pub(crate) fn load_failure(load: &LoadReply) -> Error {
+    let said = words(&format!("{} ({})", load.message, load.status));
+    let error = match load.status.as_str() {
+        "Label Already Exists" => conflict(format!(
+            "Doris knows the label {} already{}: {said}",
+            load.label,
+            if load.existing_job_status.is_empty() { String::new() } else { format!(", and it is {}", load.existing_job_status) }
+        )),
+        "Publish Timeout" => conflict(format!("Doris committed {} without being asked: {said}", load.label)),
+        _ => {
+            let text = said.to_ascii_lowercase();
+            let has = |phrases: &[&str]| phrases.iter().any(|phrase| text.contains(phrase));
+            if has(DATA) {
+                bad_data(said)
+            } else if has(LATER) {
+                unavailable(said)
+            } else if text.contains("no sequence column") {
+                refused(said).with_advice(crate::changes::NEEDS_SEQUENCE)
+            } else if has(PERSON) {
+                refused(said)
+            } else {
+                unavailable(said)
+            }
+        }
+    };
+    error.with_code(load.status.clone())
+}
+
+/// Whether Doris has refused a load for its compression, before it took the label (BE `stream_load.cpp`, until
+/// apache/doris#48990).
+pub(crate) fn refuses_compression(reply: &Reply) -> bool {
+    matches!(reply, Reply::Load(load) if load.txn_id < 0 && load.message.contains("compress data of JSON format is not supported"))
+}
+
+/// Whether decoupled storage says that it does not know a label (cloud `meta_service_txn.cpp`).
+pub(crate) fn lacks_label(reply: &Reply, label: &str) -> bool {
+    reply.words().contains(&format!("Label [{label}] has not found"))
+}
+
+#[cfg(test)]
+mod tests;
