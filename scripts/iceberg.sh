@@ -36,7 +36,7 @@ case ${1:-} in
   install | read)
     pip_packages "$readers" "${packages[@]}"
     arrow=$("$root/scripts/parquet.sh" install)
-    [ "$1" = install ] || PYTHONPATH=$readers:$arrow exec python3 -s "$root/tests/iceberg/readers.py" "${@:2}"
+    [ "$1" = install ] || PYTHONPATH=$readers:$arrow:$root/scripts exec python3 -B -s "$root/tests/iceberg/readers.py" "${@:2}"
     echo "$class_path"
     ;;
   serve)

@@ -2,6 +2,7 @@
 
 For each line `TABLE VALUES` on stdin, it compares their full scans, and filters each column by that
 many of its values. It answers with JSON: the column `id`, and what went wrong.
+The line `rows TABLE` gets the rows in place of the ids, and `sql STATEMENTS` changes a table.
 """
 
 import datetime
@@ -14,7 +15,9 @@ import uuid
 from collections.abc import Iterator
 from typing import Any
 
+import arrow_rows
 import duckdb  # type: ignore[import-not-found]
+import statements
 from pyiceberg.catalog.rest import RestCatalog  # type: ignore[import-not-found]
 from pyiceberg.expressions import EqualTo, IsNull  # type: ignore[import-not-found]
 
@@ -74,6 +77,17 @@ def problems(table: Any, rows: Any, database: Any, values: int) -> Iterator[str]
                 yield f"{name} is {value!r} in {found.count(value)} rows, and filters find {counts}"
 
 
+def obey(catalog: Any, database: Any, first: str, rest: str) -> list[Any]:
+    if first == "sql":
+        statements.run(catalog, rest)
+        return [[], []]
+    if first == "rows":
+        return [arrow_rows.as_json(catalog.load_table(rest).scan().to_arrow()), []]
+    table = catalog.load_table(first)
+    rows = table.scan().to_arrow().sort_by("id")
+    return [rows["id"].to_pylist(), list(problems(table, rows, database, int(rest)))]
+
+
 def main(url: str, store: str) -> None:
     keys = {"s3.access-key-id": ACCESS_KEY, "s3.secret-access-key": SECRET_KEY}
     catalog = RestCatalog(
@@ -81,11 +95,9 @@ def main(url: str, store: str) -> None:
     )
     database = open_duckdb(store)
     print("ready", flush=True)
-    for name, values in map(str.split, sys.stdin):
+    for line in sys.stdin:
         try:
-            table = catalog.load_table(name)
-            rows = table.scan().to_arrow().sort_by("id")
-            answer = [rows["id"].to_pylist(), list(problems(table, rows, database, int(values)))]
+            answer = obey(catalog, database, *line.strip().split(maxsplit=1))
         # Other tests share this process.
         except Exception:
             answer = [[], [traceback.format_exc()]]

@@ -59,6 +59,11 @@ impl Catalog {
         serde_json::from_slice(&body).unwrap_or_default()
     }
 
+    fn ask_python(&self, line: &str) -> String {
+        let start = || Served::start(script("iceberg.sh").args(["read", &self.url, &self.bucket.endpoint]));
+        self.readers.lock().unwrap().get_or_insert_with(start).order(line)
+    }
+
     /// Passes on a request that a proxy has got.
     pub fn forward(&self, request: &Seen) -> Response {
         send(&request.method, &format!("{}{}", self.url, request.path), &request.body)
@@ -156,6 +161,22 @@ impl Table {
         rows
     }
 
+    /// What pyiceberg reads, as lines of JSON.
+    pub fn rows_in_python(&self) -> Vec<String> {
+        self.python(&format!("rows shop.{}", self.name))
+    }
+
+    /// Runs statements that `tests/iceberg/statements.py` knows.
+    pub fn sql(&self, statements: &str) {
+        self.python(&format!("sql {statements}"));
+    }
+
+    fn python(&self, line: &str) -> Vec<String> {
+        let [rows, problems]: [Vec<String>; 2] = serde_json::from_str(&self.catalog.ask_python(line)).unwrap();
+        assert!(problems.is_empty(), "{line}: {}", problems.concat());
+        rows
+    }
+
     /// The sorted column `id`. Panics unless Java, pyiceberg and DuckDB agree, also with filters on so many values of each column.
     pub fn agreed_ids(&self, values: usize) -> Vec<i64> {
         let (ids, problems) = self.read_by_all(values);
@@ -165,8 +186,7 @@ impl Table {
 
     /// The same, but it returns where the readers disagree.
     pub fn read_by_all(&self, values: usize) -> (Vec<i64>, Vec<String>) {
-        let start = || Served::start(script("iceberg.sh").args(["read", &self.catalog.url, &self.catalog.bucket.endpoint]));
-        let line = self.catalog.readers.lock().unwrap().get_or_insert_with(start).order(&format!("shop.{} {values}", self.name));
+        let line = self.catalog.ask_python(&format!("shop.{} {values}", self.name));
         let (ids, mut problems): (Vec<i64>, Vec<String>) = serde_json::from_str(&line).unwrap();
         problems.extend(if values > 0 { self.java(&format!("filters/{values}")) } else { Vec::new() });
         assert!(self.rows().iter().map(|row| &row["id"]).eq(&ids), "Java reads other rows: {problems:?}");

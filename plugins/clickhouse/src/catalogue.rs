@@ -4,6 +4,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use weir_http_sender::Http;
 use weir_sdk::error::refused;
+use weir_sdk::table::model;
 use weir_sdk::{Error, ErrorKind};
 
 use crate::config::{SETTINGS, TOKEN};
@@ -28,10 +29,10 @@ pub(crate) struct Table {
 }
 
 #[derive(Deserialize)]
-pub(crate) struct Column {
-    pub(crate) name: String,
-    pub(crate) kind: String,
-    pub(crate) default_kind: String,
+struct Column {
+    name: String,
+    kind: String,
+    default_kind: String,
 }
 
 #[derive(Deserialize)]
@@ -42,33 +43,41 @@ struct Single {
 impl Table {
     /// Its full name, quoted for SQL.
     pub(crate) fn relation(&self) -> String {
-        format!("{}.{}", quoted(&self.database, '`'), quoted(&self.name, '`'))
+        format!("{}.{}", name(&self.database), name(&self.name))
     }
 }
 
 impl Catalogue {
-    /// The server hides a table on which the user has no right.
     pub(crate) fn find(&mut self, database: Option<&str>, name: &str) -> Result<Table, Error> {
+        let place = database.map_or("the user's database".to_owned(), |database| format!("database {database:?}"));
+        let advice = "set `create: true`, correct `database` and `table`, or grant SHOW TABLES on it";
+        self.look_up(database, name)?.ok_or_else(|| refused(format!("the user sees no table {name:?} in {place}; {advice}")))
+    }
+
+    /// The server hides a table on which the user has no right.
+    pub(crate) fn look_up(&mut self, database: Option<&str>, name: &str) -> Result<Option<Table>, Error> {
         let found = self.rows(&format!(
             "SELECT database, name, uuid, engine, engine_full, create_table_query, COLUMNS('^(dependencies|target)_')
              FROM system.tables WHERE database = {} AND name = {}",
             database.map_or("currentDatabase()".to_owned(), text),
             text(name)
         ))?;
-        let place = database.map_or("the user's database".to_owned(), |database| format!("database {database:?}"));
-        let missing =
-            || refused(format!("the user sees no table {name:?} in {place}; correct `database` and `table`, or grant SHOW TABLES on it"));
-        found.into_iter().next().ok_or_else(missing)
+        Ok(found.into_iter().next())
     }
 
     /// Those that an insert can fill.
-    pub(crate) fn columns(&mut self, Table { database, name, .. }: &Table) -> Result<Vec<Column>, Error> {
-        self.rows(&format!(
+    pub(crate) fn columns(&mut self, Table { database, name, .. }: &Table) -> Result<Vec<model::Column>, Error> {
+        let rows = self.rows(&format!(
             "SELECT name, type AS kind, default_kind FROM system.columns
              WHERE database = {} AND table = {} AND default_kind IN ('', 'DEFAULT') ORDER BY position",
             text(database),
             text(name)
-        ))
+        ))?;
+        let column = |Column { name, kind, default_kind }| model::Column {
+            has_default: !default_kind.is_empty(),
+            ..crate::kind::column(&name, &kind)
+        };
+        Ok(rows.into_iter().map(column).collect())
     }
 
     /// The sink's settings that the server knows.
@@ -92,12 +101,19 @@ impl Catalogue {
     }
 
     /// No record is to blame for an error here.
+    pub(crate) fn run(&mut self, sql: &str) -> Result<Vec<u8>, Error> {
+        self.0.ask(sql).map_err(|error| if error.kind == ErrorKind::BadData { Error { kind: ErrorKind::Refused, ..error } } else { error })
+    }
+
     fn rows<T: DeserializeOwned>(&mut self, query: &str) -> Result<Vec<T>, Error> {
-        let not_of_data = |error: Error| if error.kind == ErrorKind::BadData { Error { kind: ErrorKind::Refused, ..error } } else { error };
-        let body = self.0.ask(&format!("{query} FORMAT JSONEachRow")).map_err(not_of_data)?;
+        let body = self.run(&format!("{query} FORMAT JSONEachRow"))?;
         let rows: Result<_, _> = serde_json::Deserializer::from_slice(&body).into_iter().collect();
         rows.map_err(|_| refused("the server does not answer as ClickHouse does; check `url`"))
     }
+}
+
+pub(crate) fn name(name: &str) -> String {
+    quoted(name, '`')
 }
 
 fn text(text: &str) -> String {

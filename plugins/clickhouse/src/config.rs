@@ -1,5 +1,7 @@
 //! The sink's keys. Users read their doc comments in the schema.
 
+use std::collections::BTreeMap;
+
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -7,7 +9,7 @@ use serde_json::json;
 use weir_http_sender::Http;
 use weir_sdk::deferred::DeferredSink as _;
 use weir_sdk::error::refused;
-use weir_sdk::table::Unknown;
+use weir_sdk::table::{Unknown, ddl};
 use weir_sdk::{Error, Format, Role, Setup};
 
 pub(crate) const TOKEN: &str = "insert_deduplication_token";
@@ -40,14 +42,18 @@ pub(crate) const SETTINGS: [(&str, &str); 18] = [
 #[serde(deny_unknown_fields)]
 #[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "http": ["/url"] }))]
 #[schemars(extend("x-weir-first-config" = {
-    "url": "http://localhost:8123", "table": "NAME", "user": "default", "password": "${CLICKHOUSE_PASSWORD}",
+    "url": "http://localhost:8123", "table": "NAME", "user": "default", "password": "${CLICKHOUSE_PASSWORD}", "exact": true,
+}))]
+#[schemars(extend("x-weir-url" = {
+    "config": { "url": "SERVER", "database": "DATABASE", "user": "USER", "password": "PASSWORD", "table": "NAME", "create": true, "exact": true },
+    "ports": [8123, 8443],
 }))]
 #[schemars(title = "ClickHouse sink", extend("x-weir-needs-fields" = true))]
 pub(crate) struct Config {
     /// The server's HTTP interface. Its query may have further settings.
     #[schemars(extend("examples" = ["https://clickhouse:8443"]))]
     url: String,
-    /// The table's exact name, without database and quotes. It must exist.
+    /// The table's exact name, without database and quotes.
     #[schemars(extend("examples" = ["orders"]))]
     pub(crate) table: String,
     /// By default, that of the user.
@@ -57,6 +63,17 @@ pub(crate) struct Config {
     /// The login's password.
     #[schemars(extend("writeOnly" = true))]
     password: Option<String>,
+    #[serde(flatten)]
+    pub(crate) ddl: ddl::Keys,
+    /// For a new table: the columns that sort it. By default, those of the records' key.
+    #[serde(default)]
+    pub(crate) order_by: Vec<String>,
+    /// Lets a field with a type, or a CSV column, fill a column of another name.
+    #[serde(default)]
+    pub(crate) renamed: BTreeMap<String, String>,
+    /// Refuse a time that its column would cut, and a float that it would round, also in a field without a type.
+    #[serde(default)]
+    pub(crate) exact: bool,
     /// What to do with a record that has a field without a column.
     #[serde(default)]
     pub(crate) unknown_fields: Unknown,
@@ -64,7 +81,7 @@ pub(crate) struct Config {
     /// the DEFAULT or the type's zero.
     #[serde(default)]
     pub(crate) missing_fields: Missing,
-    /// Columns whose decimals may be cut.
+    /// Columns whose numbers and times may be cut.
     #[serde(default)]
     pub(crate) round: Vec<String>,
     /// The most records in one insert.

@@ -1,116 +1,126 @@
-//! Finds the records that ClickHouse would change in silence. It drops unknown fields, and stores zeros for
-//! missing ones. `kind` judges the values.
+//! Finds the records that ClickHouse would change in silence. It drops unknown fields, stores zeros for
+//! missing ones, lets integers wrap around, and cuts decimals.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use weir_sdk::deferred::Part;
 use weir_sdk::error::bad_data;
-use weir_sdk::formats::{csv, json};
-use weir_sdk::table::{Unknown, respell};
-use weir_sdk::{Error, Format, Input, warn};
+use weir_sdk::formats::names::Matcher;
+use weir_sdk::formats::{Value, csv, json};
+use weir_sdk::schema::Schema;
+use weir_sdk::table::model::{Checker, Column, Fault, Scalar};
+use weir_sdk::table::{Unknown, warn_of_dropped};
+use weir_sdk::{Batch, Error, Format, Input, Rejection, warn};
 
-use crate::catalogue::Column;
 use crate::config::{Config, Missing};
-use crate::kind::{Kind, bare};
-
-/// How many dropped fields an instance names.
-const MAX_NAMED: usize = 20;
+use crate::kind;
 
 pub(crate) struct Fields {
-    rules: Vec<Rule>,
-    places: BTreeMap<String, usize>,
+    columns: Vec<Column>,
+    matcher: Matcher,
+    /// The columns whose changed values a warning has named.
     named: RefCell<BTreeSet<String>>,
 }
 
-struct Rule {
-    name: String,
-    is_required: bool,
-    kind: Kind,
-}
-
 impl Fields {
-    pub(crate) fn new(columns: Vec<Column>) -> Self {
-        let places = columns.iter().enumerate().map(|(place, column)| (column.name.clone(), place)).collect();
-        Self { rules: columns.into_iter().map(Rule::of).collect(), places, named: RefCell::default() }
+    pub(crate) fn new(columns: Vec<Column>, config: &Config) -> Self {
+        let matcher = Matcher::new(columns.iter().map(|column| &*column.name)).with_renamed(&config.renamed);
+        Self { columns, matcher, named: RefCell::default() }
     }
 
     /// Gives a CSV header the spelling of the columns.
     pub(crate) fn respelled(&self, input: &Input) -> Input {
-        let names: Vec<_> = self.places.keys().filter(|_| input.format == Format::Csv).cloned().collect();
-        let by_field: BTreeMap<_, _> = respell(&names, &input.columns).into_iter().zip(names).collect();
-        Input { format: input.format, columns: input.columns.iter().map(|field| by_field.get(field).unwrap_or(field).clone()).collect() }
+        let columns = self
+            .matcher
+            .pair_header(&input.columns)
+            .into_iter()
+            .map(|place| self.columns.get(place?).filter(|_| input.format == Format::Csv));
+        let names = columns.zip(&input.columns).map(|(column, field)| column.map_or(field, |column| &column.name).clone());
+        Input { format: input.format, columns: names.collect() }
     }
 
     /// `names` are the fields of the first records.
     pub(crate) fn warn_of_misfit(&self, config: &Config, names: &[String]) {
-        if let Err(why) = self.check_row(config, names.iter().map(|name| (name, Some(b"0"))))
+        if let Err(why) = self.check_row(config, &[], names.iter().map(|name| (name, None)))
             && !names.is_empty()
         {
             warn!("some of the first records would be refused: {why}");
         }
     }
 
-    pub(crate) fn check(&self, config: &Config, part: Part<'_>) -> Result<(), Error> {
-        let header = self.respelled(part.input).columns;
-        part.records()?.try_for_each(|record| {
-            let checked = match record.value() {
-                None => Err("it is null".to_owned()),
-                Some(row) if part.input.format == Format::Csv => {
-                    self.check_row(config, header.iter().zip(csv::fields(row).map_while(Result::ok)))
-                }
-                Some(object) => {
-                    json::members(object).and_then(|members| self.check_row(config, members.map(|(name, written)| (name, bare(written)))))
-                }
-            };
-            checked.map_err(|why| bad_data(format!("the record {} does not fit: {why}", record.id())))
-        })
+    /// The first record that does not fit. The input is respelled.
+    pub(crate) fn check(&self, config: &Config, input: &Input, schema: Option<&Schema>, batch: Batch<'_>) -> Result<Vec<Rejection>, Error> {
+        let typed = schema.into_iter().flat_map(Schema::columns).filter(|field| field.kind.is_some()).map(|field| &field.name);
+        let typed = self.matcher.pair(&Vec::from_iter(typed));
+        let check = |record| match record {
+            None => Err("it is null".to_owned()),
+            Some(row) if input.format == Format::Csv => {
+                self.check_row(config, &typed, input.columns.iter().zip(csv::split(row).map_while(Result::ok).map(csv::value)))
+            }
+            Some(object) => self.check_row(config, &typed, json::members(object)?.map(|(name, written)| (name, json::value(written)))),
+        };
+        Ok(Vec::from_iter(batch.values()?.find_map(|(index, record)| Some(Rejection { index, reason: check(record).err()? }))))
     }
 
-    fn check_row(&self, config: &Config, fields: impl Iterator<Item = (impl AsRef<str>, Option<impl AsRef<[u8]>>)>) -> Result<(), String> {
-        let mut is_filled = vec![false; self.rules.len()];
+    /// `typed` has the places of the fields with a type. The server judges a value that is no Unicode.
+    fn check_row<'a>(
+        &self,
+        config: &Config,
+        typed: &[Option<usize>],
+        fields: impl Iterator<Item = (impl AsRef<str>, Option<Value<'a>>)>,
+    ) -> Result<(), String> {
+        let mut is_filled = vec![false; self.columns.len()];
         for (index, (name, value)) in fields.enumerate() {
             // Fields usually come in the order of the columns.
             let name = name.as_ref();
-            let place = self.rules.get(index).filter(|rule| rule.name == name).map(|_| index).or_else(|| self.places.get(name).copied());
-            let Some((rule, is_filled)) = place.and_then(|place| self.rules.get(place).zip(is_filled.get_mut(place))) else {
-                self.allow_unknown(config, name)?;
+            let place = self.columns.get(index).filter(|column| column.name == name).map(|_| index).or_else(|| self.matcher.exact(name));
+            let Some((column, is_filled)) = place.and_then(|place| self.columns.get(place).zip(is_filled.get_mut(place))) else {
+                allow_unknown(config, name)?;
                 continue;
             };
-            let value = value.as_ref().map(AsRef::as_ref);
-            if rule.kind.is_text() || value != Some(b"") {
-                *is_filled = true;
-                rule.kind.check(config, &rule.name, value).map_err(|why| format!("column {name}: {why}"))?;
+            *is_filled =
+                column.domain.scalar() == Some(Scalar::Text(None)) || !matches!(&value, Some(Value::Text(text)) if text.is_empty());
+            if let Some(value) = value.filter(|_| *is_filled) {
+                self.check_value(config, column, &value, || typed.contains(&place)).map_err(|fault| fault.to_string())?;
             }
         }
-        match self
-            .rules
-            .iter()
-            .zip(is_filled)
-            .find(|(rule, is_filled)| rule.is_required && !is_filled && config.missing_fields == Missing::Reject)
-        {
-            Some((Rule { name, .. }, _)) => {
+        let is_required = |column: &Column| column.not_null && !column.has_default && config.missing_fields == Missing::Reject;
+        match self.columns.iter().zip(is_filled).find(|(column, is_filled)| !is_filled && is_required(column)) {
+            Some((Column { name, .. }, _)) => {
                 Err(format!("the field {name:?} is missing; give its column a DEFAULT, or set `missing_fields: default`"))
             }
             None => Ok(()),
         }
     }
 
-    fn allow_unknown(&self, config: &Config, name: &str) -> Result<(), String> {
-        if config.unknown_fields == Unknown::Reject {
-            return Err(format!("the field {name:?} has no written column; add one, or set `unknown_fields: ignore` to drop it"));
+    fn check_value(&self, config: &Config, column: &Column, value: &Value<'_>, has_type: impl Fn() -> bool) -> Result<(), Fault> {
+        let checker = Checker {
+            round: &config.round,
+            checks_nulls: config.missing_fields == Missing::Reject,
+            checks_fields: config.unknown_fields == Unknown::Reject,
+            special: Some(kind::exact),
+            ..Checker::default()
+        };
+        let Err(fault) = checker.check(column, value) else { return Ok(()) };
+        if config.exact || has_type() {
+            return Err(fault);
         }
-        let mut named = self.named.borrow_mut();
-        if named.len() < MAX_NAMED && !named.contains(name) && named.insert(name.to_owned()) {
-            warn!("the field {name:?} is dropped, because it has no written column");
+        Checker { special: Some(kind::lenient), ..checker }.check(column, value)?;
+        if self.named.borrow_mut().insert(column.name.clone()) {
+            warn!("ClickHouse changes a value in {fault}. To refuse such records, set `exact: true`");
         }
         Ok(())
     }
 }
 
-impl Rule {
-    fn of(Column { name, kind, default_kind }: Column) -> Self {
-        let kind = Kind::of(&kind);
-        Self { name, is_required: default_kind.is_empty() && !kind.takes_null, kind }
+pub(crate) fn refusal(batch: Batch<'_>, Rejection { index, reason }: &Rejection) -> Error {
+    bad_data(format!("the record {} does not fit: {reason}", batch.id(*index)))
+}
+
+fn allow_unknown(config: &Config, name: &str) -> Result<(), String> {
+    if config.unknown_fields == Unknown::Reject {
+        return Err(format!("the field {name:?} has no written column; add one, or set `unknown_fields: ignore` to drop it"));
     }
+    warn_of_dropped(name, || "to write it, add one".into());
+    Ok(())
 }

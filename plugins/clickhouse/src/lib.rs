@@ -2,9 +2,11 @@
 //!
 //! In reading order: `config` turns the keys into those of the HTTP sink. `catalogue` asks the server,
 //! `repeats` refuses a table that would double rows, and `fields` the records that it would change.
+//! `kind` maps its types to the SDK's model, and `ddl` creates and changes the table.
 
 mod catalogue;
 mod config;
+mod ddl;
 mod fields;
 mod kind;
 mod repeats;
@@ -12,7 +14,8 @@ mod repeats;
 use weir_http_sender::Http;
 use weir_sdk::deferred::{DeferredSink, Part};
 use weir_sdk::error::Cause;
-use weir_sdk::{Error, Profile, Role, Setup};
+use weir_sdk::table::model::{Keeper, Table};
+use weir_sdk::{Batch, Column, Error, Format, Input, Profile, RecordBatch, Role, Setup, schema};
 
 use catalogue::Catalogue;
 use config::Config;
@@ -24,26 +27,70 @@ struct ClickHouse {
     config: Config,
     setup: Setup,
     catalogue: Catalogue,
+    keeper: Keeper,
     /// From the last look at the table, until a request fails.
     ready: Option<(Http, Fields)>,
 }
 
+/// A part in the spelling of the table. It has no batches if they need no other.
+type Spelled = (Input, Vec<RecordBatch>);
+
 impl ClickHouse {
+    fn see(&mut self) -> Result<(), Error> {
+        let table = self.catalogue.look_up(self.config.database.as_deref(), &self.config.table)?;
+        let columns = table.map(|table| self.catalogue.columns(&table)).transpose()?.unwrap_or_default();
+        self.keeper.see(Table { columns, ..Table::default() });
+        Ok(())
+    }
+
     fn inspect(&mut self) -> Result<(Http, Fields), Error> {
         let table = self.catalogue.find(self.config.database.as_deref(), &self.config.table)?;
         repeats::check(&mut self.catalogue, &table, self.setup.role == Role::Probe)?;
-        let (fields, settings) = (Fields::new(self.catalogue.columns(&table)?), self.catalogue.settings()?);
-        Ok((self.config.inserter(&table.relation(), &settings, &self.setup)?, fields))
+        let columns = self.catalogue.columns(&table)?;
+        self.keeper.see(Table { columns: columns.clone(), ..Table::default() });
+        let settings = self.catalogue.settings()?;
+        Ok((self.config.inserter(&table.relation(), &settings, &self.setup)?, Fields::new(columns, &self.config)))
     }
 
-    /// Looks again before it blames a record, because the table may have gained a column.
-    fn ready_for(&mut self, part: Part<'_>) -> Result<(Http, Fields), Error> {
-        if let Some(ready) = self.ready.take().filter(|(_, fields)| fields.check(&self.config, part).is_ok()) {
-            return Ok(ready);
+    /// Looks again before it blames a record, because the table may have changed.
+    fn ready_for(&mut self, part: Part<'_>) -> Result<((Http, Fields), Spelled), Error> {
+        self.keeper.options.header = (part.input.format == Format::Csv).then(|| part.input.columns.clone());
+        if let Some(ready) = self.ready.take()
+            && let Ok(spelled) = self.check(&ready.1, part)
+        {
+            return Ok((ready, spelled));
         }
-        let (inserter, fields) = self.inspect()?;
-        fields.check(&self.config, part).map(|()| (inserter, fields))
+        if self.keeper.options.follows() {
+            self.see()?;
+            if let Some(statement) = self.keeper.plan(&schema::all_in_hand())? {
+                statement.run(|| self.catalogue.run(&statement.sql).map(drop))?;
+            }
+        }
+        let ready = self.inspect()?;
+        self.check(&ready.1, part).map(|spelled| (ready, spelled))
     }
+
+    fn check(&mut self, fields: &Fields, part: Part<'_>) -> Result<Spelled, Error> {
+        let input = fields.respelled(part.input);
+        let schemas = schema::in_hand();
+        let may_change = schemas.iter().any(Option::is_some);
+        let mut batches = Vec::new();
+        for (batch, schema) in part.batches().zip(&schemas) {
+            let rejections = self.keeper.pass(schema.as_deref(), batch, |batch| {
+                batches.extend(may_change.then(|| copy(batch)));
+                fields.check(&self.config, &input, schema.as_deref(), batch)
+            })?;
+            if let Some(first) = rejections.first() {
+                return Err(fields::refusal(batch, first));
+            }
+        }
+        Ok((input, batches))
+    }
+}
+
+fn copy(Batch { split, first, count, framing, bytes, ends, absent, .. }: Batch<'_>) -> RecordBatch {
+    let values = Column { bytes: bytes.into(), ends: ends.into(), absent: absent.into() };
+    RecordBatch { split: split.into(), first, count, framing, values, keys: None, timestamps: None, headers: None }
 }
 
 impl DeferredSink for ClickHouse {
@@ -54,10 +101,22 @@ impl DeferredSink for ClickHouse {
     type Config = Config;
 
     fn open(config: Config, setup: &Setup) -> Result<Self, Error> {
-        let mut sink = Self { catalogue: Catalogue(config.reader(setup)?), config, setup: setup.clone(), ready: None };
-        if setup.role == Role::Probe {
+        let mut sink = Self {
+            catalogue: Catalogue(config.reader(setup)?),
+            keeper: ddl::keeper(&config, setup),
+            config,
+            setup: setup.clone(),
+            ready: None,
+        };
+        if setup.role != Role::Probe {
+            return Ok(sink);
+        }
+        sink.see()?;
+        if sink.keeper.open(setup, &schema::all_in_hand())? {
             let (_, fields) = sink.inspect()?;
-            fields.warn_of_misfit(&sink.config, &fields.respelled(&setup.input).columns);
+            let input = fields.respelled(&setup.input);
+            fields.warn_of_misfit(&sink.config, &input.columns);
+            sink.keeper.try_first_records(|schema, batch| fields.check(&sink.config, &input, schema, batch))?;
         }
         Ok(sink)
     }
@@ -72,8 +131,8 @@ impl DeferredSink for ClickHouse {
     }
 
     fn send(&mut self, key: &str, part: Part<'_>) -> Result<(), Error> {
-        let (mut inserter, fields) = self.ready_for(part).map_err(|error| error.with_cause(Cause::StoredNothing))?;
-        let (input, mut part) = (fields.respelled(part.input), part);
+        let ((mut inserter, fields), (input, batches)) = self.ready_for(part).map_err(|error| error.with_cause(Cause::StoredNothing))?;
+        let mut part = if batches.is_empty() { part } else { Part::new(&input, &batches) };
         part.input = &input;
         inserter.deliver(key, part)?;
         self.ready = Some((inserter, fields));

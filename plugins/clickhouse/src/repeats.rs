@@ -6,7 +6,7 @@ use weir_sdk::{Error, warn};
 use crate::catalogue::{Catalogue, Table};
 
 /// A repair repeats two epochs, and an insert gives one block for each partition.
-const GOOD_WINDOW: u64 = 10_000;
+pub(crate) const GOOD_WINDOW: u64 = 10_000;
 /// Views cannot form a circle, but a server could say so.
 const MAX_LEVELS: usize = 32;
 

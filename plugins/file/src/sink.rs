@@ -63,6 +63,7 @@ impl<F: Folder> Sink<F> {
     /// Checks the config against the input. Changes nothing in the folder.
     pub fn new(config: Config, format: Format, columns: &[String], role: Role, folder: F, instance: Instance) -> Result<Self, Error> {
         let input = Input { format, columns: columns.to_vec() };
+        config.files.ask_for_headers();
         config.files.check_input(&input, role)?;
         let roller = Roller::new(&instance, config.roll_interval_ms);
         let sink = Self { config, input, role, folder, instance, roller, may_have_history: true };

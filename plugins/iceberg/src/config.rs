@@ -1,6 +1,7 @@
 //! The sink's keys. Users read their doc comments in the schema.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -9,15 +10,22 @@ use weir_s3_link::Limits;
 use weir_sdk::config::Duration;
 use weir_sdk::error::refused;
 use weir_sdk::files::{Keys, Settings};
-use weir_sdk::schema::Schema;
+use weir_sdk::formats::names::Matcher;
+use weir_sdk::schema::{self, Column, Schema};
+use weir_sdk::table::model::{self, Keeper};
+use weir_sdk::table::{Unknown, ddl};
 use weir_sdk::{Error, Input, Profile, Setup};
 
 use crate::catalog::Catalog;
 use crate::login::{Login, RawLogin};
+use crate::model::{Statements, quoted};
 use crate::session::Session;
 use crate::store::Store;
 use crate::table::Table;
 use crate::transform::Transform;
+
+/// A commit must find them all within its call.
+const MAX_FILES: usize = 50_000;
 
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -46,8 +54,10 @@ pub(crate) struct Raw {
     table: Name,
     /// Create the table and its namespace if they are missing. It is on by default if `columns` is set.
     create: Option<bool>,
-    /// Add an optional column for each new field in the records' types. It is on by default if `columns` is set.
+    /// Add an optional column for each new field in the records' types. With `columns`, it is on by default for those alone.
     add_columns: Option<bool>,
+    #[serde(flatten)]
+    model: model::Keys,
     /// For a new table: columns, or `year`, `month`, `day`, `hour`, `bucket` and `truncate` of them.
     #[schemars(extend("examples" = [["day(created)", "bucket(16, id)"]]))]
     partition_by: Option<Vec<String>>,
@@ -109,9 +119,14 @@ pub(crate) struct Config {
     pub(crate) files: Settings,
     pub(crate) limits: Limits,
     /// The key `columns`.
-    pub(crate) declared: Option<Schema>,
-    pub(crate) create: bool,
-    pub(crate) add_columns: bool,
+    declared: Option<Rc<Schema>>,
+    /// Whether the records' own types count.
+    takes_own_types: bool,
+    pub(crate) ignores_unknown: bool,
+    ddl: ddl::Keys,
+    model: model::Keys,
+    /// The table's name in SQL.
+    relation: String,
     /// Each with the name of its column.
     pub(crate) partition_by: Vec<(Transform, String)>,
     pub(crate) properties: BTreeMap<String, String>,
@@ -120,10 +135,11 @@ pub(crate) struct Config {
 
 impl Raw {
     pub(crate) fn check(self, setup: &Setup) -> Result<(Config, Catalog, Store, Profile), Error> {
-        let levels = match self.table {
+        let levels: Vec<_> = match self.table {
             Name::Dotted(name) => name.split('.').map(str::to_owned).collect(),
             Name::Levels(levels) => levels,
         };
+        let relation = Vec::from_iter(levels.iter().map(|name| quoted(name))).join(".");
         let url = self.catalog.trim_end_matches('/');
         let login = Login::new(self.login.unwrap_or_default(), url, self.credentials.as_ref().zip(self.region.as_deref()))?;
         let session = Session::new(login, self.headers.unwrap_or_default())?;
@@ -133,13 +149,18 @@ impl Raw {
         let keys =
             weir_s3::Config { url, credentials, region, endpoint, bucket_in_host, encryption, kms_key, acl: None, expected_owner: None };
         let (files, declared) = self.files.check_for_table()?;
-        let declared = Some(declared).filter(|declared| declared.id() != 0);
+        let declared = Some(Rc::new(declared)).filter(|declared| declared.id() != 0);
+        let ignores_unknown = files.options(&setup.input).rules.unknown_fields == Unknown::Ignore;
         let config = Config {
             input: setup.input.clone(),
-            files,
-            limits: Limits { buffer_bytes: self.buffer_bytes.unwrap_or(Limits::DEFAULT.buffer_bytes), ..Limits::DEFAULT },
-            create: self.create.unwrap_or(declared.is_some()),
-            add_columns: self.add_columns.unwrap_or(declared.is_some()),
+            files: files.with_renamed(self.model.renamed.clone()),
+            limits: Limits { buffer_bytes: self.buffer_bytes.unwrap_or(Limits::DEFAULT.buffer_bytes), files: MAX_FILES, ..Limits::DEFAULT },
+            ddl: ddl::Keys::new(self.create.unwrap_or(declared.is_some()), self.add_columns.unwrap_or(declared.is_some())),
+            // With `unknown_fields: ignore`, `columns` chooses some of the fields.
+            takes_own_types: declared.is_none() || self.add_columns == Some(true) && !ignores_unknown,
+            ignores_unknown,
+            model: self.model,
+            relation,
             declared,
             partition_by: self.partition_by.iter().flatten().map(|text| Transform::parse_term(text)).collect::<Result<_, _>>()?,
             properties: self.properties.unwrap_or_default(),
@@ -159,15 +180,50 @@ impl Raw {
 
 impl Config {
     /// `roll_bytes` goes before the table's own size of files.
-    pub(crate) fn files_of(&self, Table { options, .. }: &Table) -> Result<Settings, Error> {
-        let mut files = self.files.with_codec(options.codec)?;
+    pub(crate) fn files_of(&self, table @ Table { options, .. }: &Table) -> Result<Settings, Error> {
+        let mut files = self.files.with_codec(options.codec)?.with_renamed(self.renamed(table));
         files.roll_bytes = Some(files.roll_bytes.unwrap_or(options.file_bytes).min(self.limits.file_bytes));
         Ok(files)
     }
 
-    /// The types of the records that come next.
-    pub(crate) fn expected(&self) -> Schema {
-        self.declared.clone().unwrap_or_else(weir_sdk::schema::expected)
+    /// Call it in `open`. The flag says whether the records can have types.
+    pub(crate) fn keeper(&self, catalog: &Catalog, setup: &Setup) -> (Keeper, bool) {
+        schema::table::ask_for_headers();
+        let has_types = self.takes_own_types && schema::ask(false) || self.declared.is_some();
+        let mut options = self.files.options(&self.input);
+        options.ddl = self.ddl;
+        options.keys = self.model.clone();
+        options.rules.relation = catalog.to_string();
+        // A field without a type can then only be judged in each record.
+        if self.declared.is_some() || self.ddl.add_columns {
+            options.rules.unknown_fields = Unknown::Ignore;
+        }
+        options.declared.extend(self.declared.iter().flat_map(|declared| declared.columns()).map(|column| column.name.clone()));
+        let statements = Statements { shown: catalog.to_string(), relation: self.relation.clone() };
+        (Keeper::with_types(has_types, options, statements, setup), has_types)
+    }
+
+    /// The schemas of the running call, with `columns`.
+    pub(crate) fn in_hand(&self) -> Vec<Rc<Schema>> {
+        let own = if self.takes_own_types { schema::all_in_hand() } else { Vec::new() };
+        match &self.declared {
+            Some(declared) if own.is_empty() => vec![declared.clone()],
+            Some(declared) => own.iter().map(|own| own.with_declared(declared).into()).collect(),
+            None => own,
+        }
+    }
+
+    /// The same types under the names of their columns.
+    pub(crate) fn by_columns(&self, table: &Table, types: &Schema) -> Schema {
+        let columns: Vec<_> = crate::model::fields(&table.schema).filter_map(|field| field["name"].as_str()).collect();
+        let matcher = Matcher::new(columns.iter().copied()).with_renamed(&self.renamed(table));
+        let places = matcher.pair(&Vec::from_iter(types.columns().iter().map(|field| &field.name)));
+        let rename = |(field, place): (&Column, Option<usize>)| Some(Column { name: (*columns.get(place?)?).to_owned(), ..field.clone() });
+        types.columns().iter().zip(places).filter_map(rename).collect()
+    }
+
+    fn renamed(&self, table: &Table) -> BTreeMap<String, String> {
+        table.renamed.clone().into_iter().chain(self.model.renamed.clone()).collect()
     }
 }
 

@@ -5,7 +5,7 @@
 //!
 //! * `sink` has the calls of the contract.
 //! * A `transaction` writes files by the table's `schema`, `partition` spec and `options`. `uploads` sends them, and its
-//!   `manifest` has their `entries`, in `avro`. `evolve` creates the table and adds columns.
+//!   `manifest` has their `entries`, in `avro`. `evolve` creates and changes the table, by the SDK's `model`.
 //! * `settle` commits and aborts by the `marks`, and checks what was `confirmed`. Each `snapshot` has a `list` of manifests,
 //!   which `merge` keeps short.
 //! * A `lake` joins the `catalog`, with its `session`, `login` and `table`, and the `store`, with its `signer`.
@@ -23,6 +23,7 @@ mod login;
 mod manifest;
 mod marks;
 mod merge;
+mod model;
 mod options;
 mod partition;
 mod probe;
@@ -44,7 +45,7 @@ mod warnings;
 use weir_sdk::http::WasiClient;
 use weir_sdk::{About, Error, Guarantee, Plugin, Profile, Setup};
 
-weir_sdk::export!(sink::Sink<WasiClient>);
+weir_sdk::export!(sink::Sink<WasiClient>, look);
 
 impl Plugin for sink::Sink<WasiClient> {
     const ABOUT: About = About {

@@ -4,45 +4,51 @@
 use serde_json::json;
 use weir_s3::{Bytes, Call, Upload};
 use weir_s3_link::Platform;
-use weir_sdk::{Error, Format, Role, warn};
+use weir_sdk::files::Writer;
+use weir_sdk::table::model::Keeper;
+use weir_sdk::{Error, Format, Role, Setup, warn};
 
 use crate::config::Config;
 use crate::evolve::Plan;
 use crate::lake::Lake;
 use crate::partition::Partitioning;
 use crate::table::Table;
-use crate::{manifest, schema, warnings};
+use crate::{manifest, model, warnings};
 
 /// No label has a dot.
 const NO_LABEL: &str = "probe.absent";
 
-pub(crate) fn run(lake: &mut Lake<impl Platform>, config: &Config, role: Role, has_types: bool) -> Result<(), Error> {
+pub(crate) fn run(
+    lake: &mut Lake<impl Platform>,
+    config: &Config,
+    keeper: &mut Keeper,
+    setup: &Setup,
+    has_types: bool,
+) -> Result<(), Error> {
+    let role = setup.role;
+    let ddl = keeper.options.ddl;
     if lake.catalog.is_exposed() {
         warn!("the catalog's login or the store's keys travel unencrypted; use `https` in `catalog`");
     }
-    let (table, types) = (lake.find(&[])?, config.expected());
+    let table = lake.find(&[])?;
     match &table {
         Some(table) => reach(lake, table, role)?,
-        None if role == Role::Probe && config.create => {
+        None if role == Role::Probe && ddl.create => {
             warn!("{} does not exist yet, so its store and the rights were not tried", lake.catalog)
         }
         None => {}
     }
+    let schemas = config.in_hand();
+    keeper.see(model::of(table.as_ref()));
     // The types may come only with the first records.
-    if has_types && types.id() == 0 && (config.create || config.add_columns && table.is_some()) {
-        return Ok(());
+    if has_types && schemas.is_empty() && (ddl.create || ddl.add_columns && table.is_some()) {
+        return keeper.open(setup, &schemas).map(drop);
     }
-    if !has_types && config.add_columns {
-        warn!("`add_columns` has no effect, because the records have no types; set `columns`");
-    }
-    let Plan { schema, growth } = Plan::new(config, &lake.catalog, table.as_ref(), &types)?;
-    if role == Role::Probe && !growth.added.is_empty() {
-        let verb = if table.is_some() { "add columns to" } else { "create" };
-        weir_sdk::schema::plan(&format!("{verb} {} ({})", lake.catalog, growth.added.join(", ")));
-    }
-    let fields = schema::fields(&schema, &types)?;
-    warnings::of_order(&fields, &types);
-    let declared = Partitioning::declare(&config.partition_by, &fields);
+    let plan = Plan::new(keeper, &lake.catalog, table.as_ref(), &schemas)?;
+    let is_ready = keeper.open(setup, &schemas)?;
+    warnings::of_order(&plan.fields, &plan.types);
+    let files = table.as_ref().map_or_else(|| Ok(config.files.clone()), |table| config.files_of(table))?;
+    let declared = plan.partitioning(config);
     match table.map(|table| Partitioning::of(&table, table.spec_id)).transpose()? {
         None => drop(declared?),
         Some(own) if config.partition_by.is_empty() || declared.is_ok_and(|declared| declared.is_like(&own)) => {}
@@ -50,10 +56,13 @@ pub(crate) fn run(lake: &mut Lake<impl Platform>, config: &Config, role: Role, h
     }
     // An empty source has no CSV header yet.
     if config.input.format == Format::Csv && config.input.columns.is_empty() {
-        Ok(())
-    } else {
-        config.files.check_fields(&config.input, &fields, role)
+        return Ok(());
     }
+    files.check_fields(&config.input, &plan.fields, role)?;
+    if is_ready && role == Role::Probe {
+        keeper.try_first_records(|_, batch| Writer::for_table(&files, &config.input, &plan.fields, None)?.write(batch, 0))?;
+    }
+    Ok(())
 }
 
 fn reach(lake: &mut Lake<impl Platform>, table: &Table, role: Role) -> Result<(), Error> {

@@ -5,11 +5,10 @@ use serde_json::{Value, json};
 use weir_sdk::Error;
 use weir_sdk::error::refused;
 use weir_sdk::files::table::{Content, Field};
-use weir_sdk::formats::names::bare;
 use weir_sdk::formats::types::WIDE_PRECISION;
 use weir_sdk::schema::{Clock, Schema, Type};
 
-const SINGLES: [(&str, Type); 12] = [
+pub(crate) const SINGLES: [(&str, Type); 12] = [
     ("boolean", Type::Boolean),
     ("int", Type::Int),
     ("long", Type::Long),
@@ -80,7 +79,7 @@ fn content(json: &Value, given: Option<&Type>) -> Option<Content> {
 }
 
 /// With the length of `fixed`.
-fn single(name: &str) -> Option<(Type, Option<usize>)> {
+pub(crate) fn single(name: &str) -> Option<(Type, Option<usize>)> {
     match name.strip_prefix("fixed[") {
         Some(length) => Some((Type::Bytes, Some(length.strip_suffix(']')?.trim().parse().ok()?))),
         None if name.starts_with("decimal(") => {
@@ -103,72 +102,4 @@ pub(crate) fn paths(fields: &[Field]) -> Vec<(String, &Field)> {
         }
     }
     all
-}
-
-/// Adds optional fields to a schema, also inside its structs.
-pub(crate) struct Growth {
-    pub(crate) last_id: i32,
-    /// The path and the type of each.
-    pub(crate) added: Vec<String>,
-}
-
-impl Growth {
-    pub(crate) fn members(&mut self, json: &mut Value, wanted: &[(String, Type)], path: &str) -> Result<(), Error> {
-        let Some(Value::Array(fields)) = json.get_mut("fields") else { return Ok(()) };
-        for (name, kind) in wanted {
-            if let Some(own) = fields.iter_mut().find(|own| own["name"] == *name).and_then(|own| own.get_mut("type")) {
-                self.inside(own, kind, &format!("{path}{name}."))?;
-                continue;
-            }
-            let is_similar = |old: &&str| {
-                old.to_lowercase() == name.to_lowercase() || bare(old) == bare(name) && wanted.iter().all(|(other, _)| other != old)
-            };
-            if let Some(old) = fields.iter().filter_map(|own| own["name"].as_str()).find(is_similar) {
-                return Err(refused(format!(
-                    "the field {name:?} differs from the column {old:?} only in case or spacing; rename one of them"
-                )));
-            }
-            fields.push(self.field(name, kind));
-            self.added.push(format!("{path}{name} {kind}"));
-        }
-        Ok(())
-    }
-
-    fn inside(&mut self, json: &mut Value, kind: &Type, path: &str) -> Result<(), Error> {
-        match kind {
-            Type::Struct(members) => self.members(json, members, path),
-            Type::List(inner) if let Some(element) = json.get_mut("element") => self.inside(element, inner, path),
-            Type::Map(inner) if let Some(value) = json.get_mut("value") => self.inside(value, inner, path),
-            _ => Ok(()),
-        }
-    }
-
-    fn field(&mut self, name: &str, kind: &Type) -> Value {
-        json!({ "id": self.next_id(), "name": name, "required": false, "type": self.kind(kind) })
-    }
-
-    /// JSON and a decimal beyond 38 digits become strings, as in the other sinks of Parquet.
-    fn kind(&mut self, kind: &Type) -> Value {
-        match kind {
-            Type::List(item) => {
-                json!({ "type": "list", "element-id": self.next_id(), "element-required": false, "element": self.kind(item) })
-            }
-            Type::Map(value) => {
-                let (key_id, id, value) = (self.next_id(), self.next_id(), self.kind(value));
-                json!({ "type": "map", "key-id": key_id, "key": "string", "value-id": id, "value-required": false, "value": value })
-            }
-            Type::Struct(all) => {
-                json!({ "type": "struct", "fields": Value::from_iter(all.iter().map(|(name, kind)| self.field(name, kind))) })
-            }
-            Type::Decimal(..=WIDE_PRECISION, _) => kind.to_string().into(),
-            Type::HexBytes => self.kind(&Type::Bytes),
-            Type::Time(clock, Some(_)) => self.kind(&Type::time(*clock)),
-            _ => SINGLES.iter().find(|(_, own)| own == kind).map_or("string", |(name, _)| name).into(),
-        }
-    }
-
-    fn next_id(&mut self) -> i32 {
-        self.last_id += 1;
-        self.last_id
-    }
 }

@@ -2,6 +2,9 @@
 
 use weir_s3_link::{Link, Platform};
 use weir_sdk::error::broken;
+use weir_sdk::schema::Schema;
+use weir_sdk::schema::table::Fit;
+use weir_sdk::table::model::Keeper;
 use weir_sdk::{Batch, Error, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes};
 
 use crate::config::{Config, Raw};
@@ -15,6 +18,7 @@ use crate::transaction::Open;
 pub(crate) struct Sink<P> {
     lake: Lake<P>,
     config: Config,
+    keeper: Keeper,
     committer: Committer,
 }
 
@@ -25,11 +29,17 @@ impl<P: Platform> Sink<P> {
         catalog.session.delegation = store.wants_keys().then_some(Delegation::Keys);
         let marks_key = format!("weir.marks.{}.{}", setup.pipeline, setup.sink);
         let mut lake = Lake { link: Link::new(platform, setup.call_limit_ms), catalog, store, marks_key };
-        let has_types = config.declared.is_some() || weir_sdk::schema::ask(false);
+        let (mut keeper, has_types) = config.keeper(&lake.catalog, setup);
         if setup.role != Role::Committer {
-            probe::run(&mut lake, &config, setup.role, has_types)?;
+            probe::run(&mut lake, &config, &mut keeper, setup, has_types)?;
         }
-        Ok((Self { lake, config, committer: Committer::default() }, profile))
+        Ok((Self { lake, config, keeper, committer: Committer::default() }, profile))
+    }
+}
+
+impl<P: Platform> weir_sdk::Look for Sink<P> {
+    fn look(&self, _: &Schema) -> Fit {
+        self.config.in_hand().first().map_or(Fit::Fits, |schema| self.keeper.look(schema))
     }
 }
 
@@ -43,12 +53,12 @@ impl<P: Platform> weir_sdk::Sink for Sink<P> {
 
     fn begin(&mut self, transaction: &Transaction) -> Result<Open, Error> {
         self.lake.link.start_call();
-        Open::begin(&mut self.lake, &self.config, &transaction.label)
+        Open::begin(&mut self.lake, &self.config, &mut self.keeper, &transaction.label)
     }
 
     fn invoke(&mut self, mut open: Open, batch: Batch<'_>) -> Result<(Open, Vec<Rejection>), Error> {
         self.lake.link.start_call();
-        open.invoke(&mut self.lake, &self.config, batch).map(|rejections| (open, rejections))
+        open.invoke(&mut self.lake, &self.config, &mut self.keeper, batch).map(|rejections| (open, rejections))
     }
 
     fn precommit(&mut self, open: Open) -> Result<Prepared, Error> {

@@ -33,6 +33,8 @@ pub(crate) struct Table {
     /// The current one, as the catalog has it.
     pub(crate) schema: Value,
     pub(crate) schema_id: i64,
+    /// The present name of each renamed field.
+    pub(crate) renamed: BTreeMap<String, String>,
     pub(crate) spec_id: i64,
     pub(crate) specs: Vec<Spec>,
     /// The branch, with its rules of retention.
@@ -140,7 +142,8 @@ impl Table {
         let noted =
             snapshots.iter().flat_map(|snapshot| &snapshot.summary).flat_map(|one| one.labels.split(',').zip(one.outcomes.split(',')));
         let outcome = |(label, word): (&str, &str)| Some((label.to_owned(), Outcome::deserialize(Value::from(word)).ok()?));
-        let is_current = |schema: &Value| schema["schema-id"] == metadata.current_schema_id;
+        let schema = metadata.schemas.iter().find(|schema| schema["schema-id"] == metadata.current_schema_id);
+        let schema = schema.ok_or_else(|| lacks("the current schema"))?;
         Ok(Self {
             version: metadata.format_version,
             sequence: metadata.last_sequence_number.ok_or_else(|| lacks("the last sequence number"))?,
@@ -152,7 +155,8 @@ impl Table {
             data_folder: folder("data"),
             metadata_folder: folder("metadata"),
             uuid: metadata.table_uuid,
-            schema: metadata.schemas.into_iter().find(is_current).ok_or_else(|| lacks("the current schema"))?,
+            schema: schema.clone(),
+            renamed: crate::model::renamed(&metadata.schemas, schema),
             schema_id: metadata.current_schema_id,
             spec_id: metadata.default_spec_id,
             specs: metadata.partition_specs,

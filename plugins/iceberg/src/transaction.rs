@@ -1,13 +1,15 @@
 //! An open transaction. It writes files with the table's current fields, and their manifest last.
 
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
 use weir_s3::{Bytes, Call};
 use weir_s3_link::{Files, Platform};
 use weir_sdk::error::{Cause, broken, conflict, refused, unavailable};
 use weir_sdk::files::Writer;
 use weir_sdk::files::table::{Field, Partitioner};
-use weir_sdk::schema::{Respelled, Schema};
+use weir_sdk::schema::Schema;
+use weir_sdk::table::model::Keeper;
 use weir_sdk::{Batch, Error, Framing, Prepared, Rejection};
 
 use crate::avro::Problem;
@@ -20,8 +22,10 @@ use crate::table::Table;
 use crate::uploads::Uploads;
 use crate::{entries, evolve, schema, snapshot, warnings};
 
-/// The least time between two looks for columns that would take a rejected record.
+/// The least time between two looks for columns that would take a rejected record or an ignored field.
 const LOOK_MS: u64 = 1000;
+/// `precommit` must send them all within its call.
+const MAX_OPEN_FILES: usize = 10_000;
 /// So many files end before the sink sends them. Each takes memory for its footer meanwhile.
 const FILES_AT_ONCE: usize = 500;
 
@@ -29,22 +33,26 @@ pub(crate) struct Open {
     label: String,
     birth: Birth,
     table: Table,
-    /// Those of all its records, and the id of each schema among them.
-    types: Schema,
+    /// The types by which the writer reads bytes and JSON.
+    types: Rc<Schema>,
+    /// The id of each schema that the table has been loaded for.
     seen: BTreeSet<u64>,
     fields: Vec<Field>,
     files: Files,
     uploads: Uploads,
     manifest: Manifest,
+    loaded_ms: u64,
     next_look_ms: u64,
 }
 
 impl Open {
-    pub(crate) fn begin(lake: &mut Lake<impl Platform>, config: &Config, label: &str) -> Result<Self, Error> {
-        let (types, mut has_marked) = (config.expected(), false);
+    pub(crate) fn begin(lake: &mut Lake<impl Platform>, config: &Config, keeper: &mut Keeper, label: &str) -> Result<Self, Error> {
+        let schemas = config.in_hand();
+        let types = schemas.first().cloned().unwrap_or_default();
+        let mut has_marked = false;
         // The first marks also test the right to commit, before anything is decided.
         let (marks, table) = lake.contend(|lake| {
-            let table = evolve::table_for(lake, config, &types, label)?;
+            let table = evolve::table_for(lake, config, keeper, &schemas, label)?;
             match &table.marks {
                 Some(marks) => return Ok(Some((marks.id.clone(), table))),
                 None if has_marked => return Err(refused("the catalog does not keep table properties, which the sink needs; use another")),
@@ -56,7 +64,8 @@ impl Open {
             return Err(conflict(format!("{} knows the label {label} already", lake.catalog)));
         }
         let birth = Birth { table: table.uuid.clone(), born: table.sequence, marks, nonce: format!("{:016x}", lake.random()?) };
-        let (fields, partitioning) = (schema::fields(&table.schema, &types)?, Partitioning::of(&table, table.spec_id)?);
+        let (fields, partitioning) =
+            (schema::fields(&table.schema, &config.by_columns(&table, &types))?, Partitioning::of(&table, table.spec_id)?);
         let partitioner = (!partitioning.parts.is_empty()).then(|| Box::new(partitioning.clone()) as Box<dyn Partitioner>);
         let files = Files::new(Writer::for_table(&config.files_of(&table)?, &config.input, &fields, partitioner)?, config.limits);
         let uploads = Uploads::new(&table, format!("{label}-{}", birth.nonce));
@@ -68,28 +77,36 @@ impl Open {
             label: label.to_owned(),
             birth,
             table,
-            seen: [types.id()].into(),
+            seen: schemas.iter().map(|schema| schema.id()).collect(),
             types,
             fields,
             files,
             uploads,
             manifest,
+            loaded_ms: lake.link.platform.now_ms(),
             next_look_ms: 0,
         })
     }
 
-    pub(crate) fn invoke(&mut self, lake: &mut Lake<impl Platform>, config: &Config, batch: Batch<'_>) -> Result<Vec<Rejection>, Error> {
-        let (own, mut respelled) = (weir_sdk::schema::of_batch(), Respelled::default());
-        let types = config.declared.as_ref().or(own.as_deref());
-        if let Some(new) = types.filter(|types| self.seen.insert(types.id())) {
-            self.types = self.types.merged(new);
-            self.follow(lake, config)?;
+    pub(crate) fn invoke(
+        &mut self,
+        lake: &mut Lake<impl Platform>,
+        config: &Config,
+        keeper: &mut Keeper,
+        batch: Batch<'_>,
+    ) -> Result<Vec<Rejection>, Error> {
+        let types = config.in_hand().pop();
+        let is_new = types.as_ref().is_some_and(|types| self.seen.insert(types.id()));
+        if is_new || config.ignores_unknown && lake.link.platform.now_ms() >= self.loaded_ms + LOOK_MS {
+            self.follow(lake, config, keeper)?;
         }
-        let batch = respelled.of(batch, types, &config.input);
-        let mut rejections = self.files.writer.write(batch, 0)?;
+        if let Some(types) = &types {
+            self.spell_by(config, types)?;
+        }
+        let mut rejections = self.write(keeper, types.as_deref(), batch)?;
         if !rejections.is_empty() && lake.link.platform.now_ms() >= self.next_look_ms {
-            if self.follow(lake, config)? {
-                rejections = self.write_again(batch, rejections)?;
+            if self.follow(lake, config, keeper)? {
+                rejections = self.write_again(keeper, types.as_deref(), batch, rejections)?;
             }
             self.next_look_ms = lake.link.platform.now_ms() + LOOK_MS;
         }
@@ -107,12 +124,13 @@ impl Open {
     }
 
     /// Loads the table again. True if it has other fields, with which new files begin.
-    fn follow(&mut self, lake: &mut Lake<impl Platform>, config: &Config) -> Result<bool, Error> {
-        let (table, own) = (evolve::table_for(lake, config, &self.types, &self.label)?, &self.manifest.entries.partitioning);
+    fn follow(&mut self, lake: &mut Lake<impl Platform>, config: &Config, keeper: &mut Keeper) -> Result<bool, Error> {
+        self.loaded_ms = lake.link.platform.now_ms();
+        let (table, own) = (evolve::table_for(lake, config, keeper, &config.in_hand(), &self.label)?, &self.manifest.entries.partitioning);
         if table.uuid != self.birth.table || Partitioning::of(&table, own.spec.id).ok().as_ref() != Some(own) {
             return Err(unavailable(format!("{} or its partitions have been replaced, so the epoch is written again", lake.catalog)));
         }
-        let fields = schema::fields(&table.schema, &self.types)?;
+        let fields = schema::fields(&table.schema, &config.by_columns(&table, &self.types))?;
         if fields == self.fields {
             return Ok(false);
         }
@@ -123,8 +141,31 @@ impl Open {
         Ok(true)
     }
 
+    /// The same column can be text in one schema, and JSON in the next.
+    fn spell_by(&mut self, config: &Config, types: &Rc<Schema>) -> Result<(), Error> {
+        if !types.columns().iter().all(|field| self.types.get(&field.name).is_some_and(|old| old.kind == field.kind)) {
+            self.types = types.clone();
+            let fields = schema::fields(&self.table.schema, &config.by_columns(&self.table, types))?;
+            if fields != self.fields {
+                self.files.writer.respell_fields(&config.files_of(&self.table)?, &config.input, &fields)?;
+                self.fields = fields;
+            }
+        }
+        Ok(())
+    }
+
+    fn write(&mut self, keeper: &mut Keeper, types: Option<&Schema>, batch: Batch<'_>) -> Result<Vec<Rejection>, Error> {
+        keeper.pass(types, batch, |batch| self.files.writer.write(batch, 0))
+    }
+
     /// Returns those that are still rejected.
-    fn write_again(&mut self, batch: Batch<'_>, rejections: Vec<Rejection>) -> Result<Vec<Rejection>, Error> {
+    fn write_again(
+        &mut self,
+        keeper: &mut Keeper,
+        types: Option<&Schema>,
+        batch: Batch<'_>,
+        rejections: Vec<Rejection>,
+    ) -> Result<Vec<Rejection>, Error> {
         let mut left = Vec::new();
         for rejection @ Rejection { index, .. } in rejections {
             let Some(bytes) = batch.value(index) else {
@@ -132,7 +173,7 @@ impl Open {
                 continue;
             };
             let alone = Batch { count: 1, framing: Framing::Bare, bytes, ends: &[bytes.len() as u32], ..Batch::EMPTY };
-            left.extend(self.files.writer.write(alone, 0)?.pop().map(|again| Rejection { index, ..again }));
+            left.extend(self.write(keeper, types, alone)?.pop().map(|again| Rejection { index, ..again }));
         }
         Ok(left)
     }
@@ -140,7 +181,10 @@ impl Open {
     /// With many open files, it frees their memory in steps. [`Files::collect`] would end thousands at once.
     fn thin_out(&mut self, lake: &mut Lake<impl Platform>, config: &Config) -> Result<(), Error> {
         let wanted_bytes = if self.files.room_bytes() == 0 { config.limits.buffer_bytes / 2 } else { 0 };
-        self.end_while(lake, |files| files.writer.open_count() > 2 * FILES_AT_ONCE && files.room_bytes() < wanted_bytes)
+        self.end_while(lake, |files| {
+            let open = files.writer.open_count();
+            open > MAX_OPEN_FILES || open > 2 * FILES_AT_ONCE && files.room_bytes() < wanted_bytes
+        })
     }
 
     fn end_all(&mut self, lake: &mut Lake<impl Platform>) -> Result<(), Error> {

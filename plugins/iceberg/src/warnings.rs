@@ -2,6 +2,7 @@
 
 use weir_s3_link::Platform;
 use weir_sdk::files::table::Field;
+use weir_sdk::formats::changes::DELETED;
 use weir_sdk::schema::{Schema, Type};
 use weir_sdk::warn;
 
@@ -10,8 +11,6 @@ use crate::table::Table;
 
 const MANY_SNAPSHOTS: usize = 5000;
 const MANY_MANIFESTS: usize = 1000;
-/// The field that each record of a change stream has.
-const DELETED: &str = "__deleted";
 
 pub(crate) fn of_size(lake: &Lake<impl Platform>, table: &Table, manifests: usize) {
     for (is_many, what, remedy) in [

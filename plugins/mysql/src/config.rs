@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use weir_sdk::Error;
 use weir_sdk::table::bytes::{Decoder, Spelling};
-use weir_sdk::table::{Keys, Missing, Mode, Product, Server, ddl};
+use weir_sdk::table::{Keys, Missing, Mode, Product, Server, ddl, model};
 
 use crate::sql::name;
 
@@ -19,6 +19,9 @@ const DEFAULT_PORT: u16 = 3306;
 #[schemars(extend("x-weir-checks-replay" = true))]
 #[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "database_port": 3306 }))]
 #[schemars(extend("x-weir-first-config" = { "url": "mysql://loader:${DB_PASSWORD}@localhost/shop", "table": "NAME" }))]
+#[schemars(extend("x-weir-url" = {
+    "config": { "url": "URL", "password": "PASSWORD", "table": "NAME", "mode": "staged", "create": true }, "renames": "columns",
+}))]
 #[schemars(title = "MySQL sink", extend("x-weir-needs-fields" = true))]
 #[schemars(extend("if" = { "required": ["url"] }, "else" = { "required": ["host", "database", "user"] }))]
 #[schemars(example = serde_json::json!({ "host": "db", "database": "shop", "user": "loader", "table": "orders" }))]
@@ -32,6 +35,8 @@ pub(crate) struct Config {
     pub(crate) keys: Keys,
     #[serde(flatten)]
     pub(crate) ddl: ddl::Keys,
+    #[serde(flatten)]
+    pub(crate) model: model::Keys,
     /// How values of BINARY, VARBINARY and BLOB columns are spelled. text: they are the field's bytes. By
     /// default base64 with `deleted`, `create` or `add_columns`, and else text.
     binary: Option<Spelling>,
@@ -73,8 +78,11 @@ impl Config {
         self.trust_server_key.unwrap_or_default()
     }
 
-    pub(crate) fn rules(&self) -> ddl::Rules {
-        ddl::Rules::of(&self.keys, self.relation(), ("binary", self.binary))
+    pub(crate) fn options(&self, setup: &weir_sdk::Setup) -> model::Options {
+        let rules = ddl::Rules::of(&self.keys, self.relation(), ("binary", self.binary));
+        let mut options = model::Options::new(self.ddl, self.model.clone(), rules, setup);
+        options.spelling = self.keys.spelling();
+        options
     }
 
     pub(crate) fn bytes(&self) -> Option<Decoder> {

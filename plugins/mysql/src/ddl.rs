@@ -1,29 +1,38 @@
-//! Creates the table, and adds its columns.
+//! The table in the SDK's model, and the statements that change it.
 
 use weir_sdk::error::{refused, unavailable};
-use weir_sdk::schema::{Clock, Type};
-use weir_sdk::table::ddl::{Definition, Follower, LOCK_WAIT, Syntax};
+use weir_sdk::schema::{self, Clock, Type};
+use weir_sdk::table::Fill;
+use weir_sdk::table::ddl::LOCK_WAIT;
 use weir_sdk::table::labels::hash;
+use weir_sdk::table::model::{Answer, Change, Column, Domain, Keeper, PLACEHOLDER, Scalar, Table, Target};
 use weir_sdk::{Error, Setup};
 
 use crate::config::Config;
 use crate::error;
 use crate::session::Session;
 use crate::sql::{list, name, names};
-use crate::table::catalogue::{self, Column};
+use crate::table::catalogue::{self, Definition, Kind, Unique};
 
+/// The column for a UUID, in which case does not count.
+pub(crate) const UUID: &str = "char(36) COLLATE ascii_general_ci";
 /// An index takes 3,072 bytes, and a character up to four. That of a staging table needs a few more.
 const KEY_CHARACTERS: usize = 750;
+/// No other type of a key takes more room than so many characters.
+const FIXED_CHARACTERS: usize = 9;
 /// The server cannot make the change without a copy of the table.
 const NEEDS_COPY: [u16; 4] = [1845, 1846, 4080, 4092];
+const ROW_TOO_LARGE: u16 = 1118;
+const FEWER_TEXTS: &str = "InnoDB promises room for about 190 columns of text. Put some fields in `omit`, or gather them in one of the type json. \
+                           An administrator can lift that limit with SET innodb_strict_mode = OFF before the statement";
 
 struct Statements {
     relation: String,
     collation: &'static str,
 }
 
-pub(crate) fn follower(config: &Config, is_mariadb: bool, setup: &Setup) -> Option<Follower> {
-    Follower::new(config.ddl, config.rules(), Statements { relation: config.relation(), collation: exact_collation(is_mariadb) }, setup)
+pub(crate) fn keeper(config: &Config, is_mariadb: bool, setup: &Setup) -> Keeper {
+    Keeper::new(config.options(setup), Statements { relation: config.relation(), collation: exact_collation(is_mariadb) }, setup)
 }
 
 /// It tells `a` from `A`, and from `a` with a space.
@@ -31,82 +40,175 @@ pub(crate) fn exact_collation(is_mariadb: bool) -> &'static str {
     if is_mariadb { "utf8mb4_nopad_bin" } else { "utf8mb4_0900_bin" }
 }
 
-/// The table's columns, if it exists.
-pub(crate) fn read(db: &mut Session, config: &Config) -> Result<Vec<Definition>, Error> {
-    let any = catalogue::Definition { text: String::new(), next_number: 0 };
-    Ok(definitions(&catalogue::columns(db, &config.keys.table, &any)?))
+pub(crate) fn read(db: &mut Session, config: &Config) -> Result<Table, Error> {
+    let table = &config.keys.table;
+    if !catalogue::exists(db, table)? {
+        return Ok(Table::default());
+    }
+    let definition = Definition::read(db, table)?;
+    Ok(model(&catalogue::columns(db, table, &definition)?, &catalogue::uniques(db, table)?))
 }
 
-pub(crate) fn definitions(columns: &[Column]) -> Vec<Definition> {
-    let definition = |Column { name, kind, not_null, is_primary, .. }: &Column| {
-        let decimals = if ["datetime", "timestamp"].contains(&&*kind.full) { "(0)" } else { "" };
-        Definition { name: name.clone(), kind: format!("{}{decimals}", kind.full), not_null: *not_null, is_key: *is_primary }
+pub(crate) fn model(columns: &[catalogue::Column], uniques: &[Unique]) -> Table {
+    let column = |catalogue::Column { name, kind, not_null, fill, .. }: &catalogue::Column| Column {
+        not_null: *not_null,
+        has_default: *fill != Fill::Null,
+        ..Column::new(name, kind.sql(), kind.scalar())
     };
-    columns.iter().map(definition).collect()
+    // Without a primary key, the server takes a unique index for it.
+    let primary: Vec<_> = columns.iter().filter(|column| column.is_primary).map(|column| &column.name).collect();
+    let is_key = |index: &&Unique| index.columns.len() == primary.len() && primary.iter().all(|name| index.columns.contains(name));
+    let key = uniques.iter().filter(is_key).max_by_key(|index| index.name == "PRIMARY");
+    let (key_name, key) = key.map(|index| (index.name.clone(), index.columns.clone())).unwrap_or_default();
+    Table { columns: columns.iter().map(column).collect(), key, key_name, ..Table::default() }
+}
+
+impl Kind {
+    pub(crate) fn scalar(&self) -> Scalar {
+        let integer = if self.full.contains("unsigned") { Scalar::Unsigned } else { Scalar::Signed };
+        let size = self.full.split(['(', ',', ')']).nth(1).and_then(|size| size.parse::<usize>().ok());
+        let scale = self.scale.unwrap_or_default();
+        match self.base.as_str() {
+            "tinyint" => integer(8),
+            "smallint" => integer(16),
+            "mediumint" => integer(24),
+            "int" => integer(32),
+            "bigint" => integer(64),
+            "decimal" => Scalar::Decimal(size.unwrap_or_default() as i64, scale as i64),
+            "float" if self.scale.is_none() => Scalar::Float,
+            "double" if self.scale.is_none() => Scalar::Double,
+            "char" | "varchar" => Scalar::Text(size),
+            "tinytext" | "text" | "mediumtext" => Scalar::Text(self.max_bytes),
+            "longtext" => Scalar::Text(None),
+            "binary" | "varbinary" | "tinyblob" | "blob" | "mediumblob" | "longblob" => Scalar::Bytes,
+            "uuid" => Scalar::Uuid,
+            "json" => Scalar::Json,
+            "date" => Scalar::Time(Clock::Date, 0),
+            "time" => Scalar::Time(Clock::TimeOfDay, scale),
+            "datetime" | "timestamp" => Scalar::Time(Clock::Utc, scale),
+            _ => Scalar::Other,
+        }
+    }
+
+    /// As a statement declares it.
+    pub(crate) fn sql(&self) -> String {
+        match self {
+            Self { base, .. } if base == "json" => base.clone(),
+            Self { full, collation, .. } if collation.is_empty() => full.clone(),
+            Self { full, collation, .. } => format!("{full} COLLATE {collation}"),
+        }
+    }
 }
 
 /// Only one session at a time looks at the table and changes it. The end of this one frees that lock.
-pub(crate) fn apply(mut db: Session, config: &Config, follower: &mut Follower) -> Result<(), Error> {
+pub(crate) fn apply(mut db: Session, config: &Config, keeper: &mut Keeper) -> Result<(), Error> {
     let lock = format!("select get_lock('weir ddl {:.32}', {})", hash(&config.relation()), db.patience.as_secs());
     if db.value::<String>(&lock)? != "1" {
         return Err(unavailable(format!("another session is changing {}", config.relation())));
     }
-    follower.see(read(&mut db, config)?);
-    let Some(statement) = follower.plan()? else { return Ok(()) };
+    keeper.see(read(&mut db, config)?);
+    let Some(statement) = keeper.plan(&schema::all_in_hand())? else { return Ok(()) };
     // A copy would hold a large table for hours. MariaDB's JSON has a check, which NULL always passes.
     let unchecked = if db.server.is_mariadb() { "set check_constraint_checks = 0; " } else { "" };
-    let instant = if statement.sql.starts_with("ALTER") { ", ALGORITHM = INSTANT" } else { "" };
-    statement.report(db.run_within(LOCK_WAIT, &format!("{unchecked}{}{instant}", statement.sql)).map_err(|error| {
-        if error::is(&error, &NEEDS_COPY) {
-            refused(format!("a new column would need a copy of the table: {}", error.message))
-        } else {
-            error
-        }
-    }))
+    let instant = if matches!(statement.answer, Answer::Create(_)) { "" } else { ", ALGORITHM = INSTANT" };
+    statement.run(|| db.run_within(LOCK_WAIT, &format!("{unchecked}{}{instant}", statement.sql)).map_err(explain))
 }
 
-fn declare(column: &Definition) -> String {
-    format!("{} {}{}", name(&column.name), column.kind, if column.not_null { " NOT NULL" } else { "" })
+fn explain(error: Error) -> Error {
+    if error::is(&error, &NEEDS_COPY) {
+        refused(format!("a new column would need a copy of the table: {}", error.message))
+    } else if error::is(&error, &[ROW_TOO_LARGE]) {
+        refused(FEWER_TEXTS).with_code(ROW_TOO_LARGE)
+    } else {
+        error
+    }
 }
 
-impl Syntax for Statements {
+fn declare(column: &Column) -> String {
+    format!("{} {}{}", name(&column.name), column.sql, if column.not_null { " NOT NULL" } else { "" })
+}
+
+/// The length of each text in a key.
+fn key_length(key: &[&Type]) -> Option<usize> {
+    let varies =
+        |kind: &&&Type| matches!(kind, Type::String | Type::Bytes | Type::HexBytes | Type::Decimal(66.., _) | Type::Decimal(_, 31..));
+    let texts = key.iter().filter(varies).count();
+    // The column at hand may be about to become text.
+    (!key.is_empty()).then(|| KEY_CHARACTERS.saturating_sub((key.len() - texts) * FIXED_CHARACTERS) / texts.max(1))
+}
+
+impl Target for Statements {
     fn max_name_bytes(&self) -> usize {
         crate::config::PRODUCT.max_name_bytes
     }
 
-    fn kind(&self, kind: &Type, key_columns: usize) -> String {
-        String::from(match (kind, KEY_CHARACTERS.checked_div(key_columns)) {
-            (Type::Boolean, _) => "tinyint(1)",
-            (Type::Int, _) => "int",
-            (Type::Long, _) => "bigint",
-            (Type::Float, _) => "float",
-            (Type::Double, _) => "double",
-            (Type::Decimal(digits @ ..=65, scale @ ..=30), _) => return format!("decimal({digits},{scale})"),
-            (Type::AnyDecimal, _) => "decimal(65,30)",
-            (Type::String | Type::Decimal(..), Some(length)) => return format!("varchar({length}) COLLATE {}", self.collation),
-            (Type::String | Type::Decimal(..), None) => "longtext CHARACTER SET utf8mb4",
-            (Type::Bytes | Type::HexBytes, Some(length)) => return format!("varbinary({length})"),
-            (Type::Bytes | Type::HexBytes, None) => "longblob",
-            (Type::Uuid, _) => "char(36) COLLATE ascii_bin",
-            (Type::Time(Clock::Date, _), _) => "date",
-            (Type::Time(Clock::TimeOfDay, _), _) => "time(6)",
+    fn column(&self, name: &str, kind: &Type, key: &[&Type]) -> Column {
+        let exact = |sql: &str| Column::new(name, sql, Domain::of(kind, &Column::of));
+        match (kind, key_length(key)) {
+            (Type::Boolean, _) => Column::new(name, "tinyint(1)", Scalar::Signed(8)),
+            (Type::Int, _) => exact("int"),
+            (Type::Long, _) => exact("bigint"),
+            (Type::Float, _) => exact("float"),
+            (Type::Double, _) => exact("double"),
+            (Type::Decimal(digits @ ..=65, scale @ ..=30), _) => exact(&format!("decimal({digits},{scale})")),
+            (Type::AnyDecimal, _) => Column::new(name, "decimal(65,30)", Scalar::Decimal(65, 30)),
+            (Type::String | Type::Decimal(..), Some(length)) => {
+                Column::new(name, format!("varchar({length}) COLLATE {}", self.collation), Scalar::Text(Some(length)))
+            }
+            (Type::String | Type::Decimal(..), None) => Column::new(name, "longtext CHARACTER SET utf8mb4", Scalar::Text(None)),
+            (Type::Bytes | Type::HexBytes, Some(length)) => exact(&format!("varbinary({length})")),
+            (Type::Bytes | Type::HexBytes, None) => exact("longblob"),
+            (Type::Uuid, _) => Column::new(name, UUID, Scalar::UuidText),
+            (Type::Time(Clock::Date, _), _) => exact("date"),
+            (Type::Time(Clock::TimeOfDay, _), _) => exact("time(6)"),
             // A TIMESTAMP ends in 2038.
-            (Type::Time(Clock::Utc | Clock::Local, _), _) => "datetime(6)",
-            (Type::Json | Type::List(_) | Type::Map(_) | Type::Struct(_), _) => "json",
-        })
+            (Type::Time(Clock::Utc | Clock::Local, _), _) => Column::new(name, "datetime(6)", Scalar::Time(Clock::Utc, 6)),
+            (Type::Json | Type::List(_) | Type::Map(_) | Type::Struct(_), _) => Column::new(name, "json", Scalar::Json),
+        }
     }
 
-    fn create(&self, columns: &[Definition]) -> Result<String, Error> {
-        let key = names(columns.iter().filter(|column| column.is_key).map(|column| &column.name));
-        let key = if key.is_empty() { key } else { format!(",\n  PRIMARY KEY ({key})") };
+    fn create(&self, Table { columns, key, .. }: &Table) -> Result<String, Error> {
+        let key = if key.is_empty() { String::new() } else { format!(",\n  PRIMARY KEY ({})", names(key)) };
         Ok(format!("CREATE TABLE {} (\n  {}{key}\n) ENGINE = InnoDB ROW_FORMAT = DYNAMIC", self.relation, list(columns, ",\n  ", declare)))
     }
 
-    fn add(&self, columns: &[Definition]) -> String {
-        format!("ALTER TABLE {} ADD COLUMN {}", self.relation, list(columns, ", ADD COLUMN ", declare))
+    fn add(&self, columns: &[Change]) -> String {
+        format!("ALTER TABLE {} ADD COLUMN {}", self.relation, list(columns, ", ADD COLUMN ", |change| declare(&change.new)))
     }
 
-    fn change(&self, _: &Definition, new: &Definition) -> String {
-        format!("ALTER TABLE {} MODIFY COLUMN {}", self.relation, declare(new))
+    /// MODIFY drops what it does not repeat.
+    fn alter(&self, _: &Table, Change { old, new, .. }: &Change) -> String {
+        let action = match (old.as_ref().is_some_and(|old| old.has_default), new.has_default) {
+            (false, true) => format!("ALTER COLUMN {} SET DEFAULT {PLACEHOLDER}", name(&new.name)),
+            (true, _) => format!("MODIFY COLUMN {} /* repeat its DEFAULT here */", declare(new)),
+            (false, false) => format!("MODIFY COLUMN {}", declare(new)),
+        };
+        format!("ALTER TABLE {} {action}", self.relation)
+    }
+
+    fn rekey(&self, table: &Table, key: &[Change]) -> Option<String> {
+        let prepare = |Change { old, new, .. }: &Change| match old {
+            None => format!("ADD COLUMN {} DEFAULT {PLACEHOLDER}, ", declare(new)),
+            // Its values must fit into the index.
+            Some(old)
+                if new.domain.scalar() == Some(Scalar::Bytes)
+                    || matches!(old.domain.scalar(), Some(Scalar::Text(_))) && !new.domain.covers(&old.domain) =>
+            {
+                format!("MODIFY COLUMN {}, ", declare(new))
+            }
+            Some(_) => String::new(),
+        };
+        let columns = names(key.iter().map(|change| &change.new.name));
+        Some(format!(
+            "ALTER TABLE {} {}DROP INDEX {}, ADD PRIMARY KEY ({columns})",
+            self.relation,
+            list(key, "", prepare),
+            name(&table.key_name)
+        ))
+    }
+
+    /// Its integers also take booleans, and its times durations.
+    fn enforces(&self, kind: &Type) -> bool {
+        !matches!(kind, Type::Int | Type::Long | Type::Time(Clock::TimeOfDay, _))
     }
 }

@@ -4,7 +4,7 @@
 //! Modules in reading order: `sink` is the lifecycle of an instance. `probe`, `server` and `rights` have
 //! its checks. `table` reads the catalogue, and the SDK's `table` matches fields with columns. `rows` and
 //! `value` convert values, and `load` sends them. `settle` commits and aborts, using `labels` and `stage`.
-//! `session`, `login` and `connection` talk to the server. `ddl` creates the table, and adds columns.
+//! `session`, `login` and `connection` talk to the server. `ddl` maps the table to the SDK's model, and changes it.
 
 mod config;
 mod connection;
@@ -28,7 +28,7 @@ mod value;
 
 use weir_sdk::{About, Error, Guarantee, Plugin, Profile, Setup};
 
-weir_sdk::export!(sink::Sink);
+weir_sdk::export!(sink::Sink, look);
 
 impl Plugin for sink::Sink {
     const ABOUT: About = About {
@@ -41,7 +41,8 @@ impl Plugin for sink::Sink {
     };
     type Config = config::Config;
 
-    fn open(config: Self::Config, setup: &Setup) -> Result<(Self, Profile), Error> {
+    fn open(mut config: Self::Config, setup: &Setup) -> Result<(Self, Profile), Error> {
+        config.model.adapt(setup);
         Self::new(config.complete()?, setup)
     }
 }

@@ -1,10 +1,11 @@
 //! The checks of `open`. They change nothing.
 
 use weir_sdk::table::changes::{Deletes, warn_of_text_mark};
-use weir_sdk::table::ddl::Follower;
-use weir_sdk::{Error, Role, Setup, warn};
+use weir_sdk::table::model::Keeper;
+use weir_sdk::{Error, Role, Setup, schema, warn};
 
 use crate::config::Config;
+use crate::rows::Rows;
 use crate::session::Session;
 use crate::sql::name;
 use crate::table::catalogue::Definition;
@@ -12,18 +13,16 @@ use crate::table::{self, Table, hazards};
 use crate::{ddl, labels, rights, stage};
 
 /// Returns the statement that grants the rights for lasting staging tables, if the login lacks them.
-pub(crate) fn check(db: &mut Session, config: &Config, follower: Option<&mut Follower>, setup: &Setup) -> Result<Option<String>, Error> {
+pub(crate) fn check(db: &mut Session, config: &Config, keeper: &mut Keeper, setup: &Setup) -> Result<Option<String>, Error> {
     db.server.check(config)?;
     let grant = rights::check(db, config)?;
     config.keys.warn_if_unordered(&config.relation());
     if setup.lane == 0 {
         db.server.warn(config);
     }
-    if let Some(follower) = follower {
-        follower.see(ddl::read(db, config)?);
-        if !follower.open(setup)? {
-            return Ok(grant);
-        }
+    keeper.see(ddl::read(db, config)?);
+    if !keeper.open(setup, &schema::all_in_hand())? {
+        return Ok(grant);
     }
     table::check_name(db, config)?;
     if labels::is_visible(db)? {
@@ -47,13 +46,20 @@ pub(crate) fn check(db: &mut Session, config: &Config, follower: Option<&mut Fol
     }
     if setup.role == Role::Probe {
         table.mapping.warn_of_misfit(&setup.input.columns);
+        keeper.try_first_records(|schema, batch| Rows::default().add(&table, batch, schema, usize::MAX))?;
     }
     Ok(grant)
 }
 
 /// Most collations ignore case or the spaces at the end, and a source usually does not.
 fn warn_of_collations(table: &Table, exact: &str) {
-    for column in table.mapping.key.iter().filter_map(|column| table.column(column)).filter(|column| column.kind.base != "enum") {
+    for column in table
+        .mapping
+        .key
+        .iter()
+        .filter_map(|column| table.column(column))
+        .filter(|column| column.kind.base != "enum" && column.kind.sql() != ddl::UUID)
+    {
         let alike = match &column.kind.collation {
             collation if collation.ends_with("_ci") => "a and A",
             collation if column.kind.base == "varchar" && !["_0900_", "_nopad_"].iter().any(|word| collation.contains(word)) => {

@@ -44,7 +44,7 @@ impl Rows {
         let lacks = vec![Cell::new(b'0'); if keeps_all { table.mapping.written.len() } else { 0 }];
         let values = Values { has_hard_deletes, is_delete: Cell::new(false), lacks };
         let (mut converter, mut rejections, text) =
-            (Converter::new(&values, &table.mapping).with_schema(schema), Vec::new(), &mut self.text);
+            (Converter::new(&values, &table.mapping).with_schema(schema).with_own_header()?, Vec::new(), &mut self.text);
         for (index, record) in batch.values()? {
             let start = text.len();
             text.push(b'(');

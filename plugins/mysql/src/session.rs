@@ -40,6 +40,9 @@ const SETTINGS: [(&str, &str); 19] = [
     ("max_statement_time", "0"),
 ];
 
+/// The connections that the login can have. It may not see those of other logins.
+const FREE: &str = "select if(@@max_user_connections > 0, least(@@max_user_connections, @@max_connections), @@max_connections)";
+
 /// A connection, and the server at its end. That can change with each connection.
 pub(crate) struct Session {
     db: Connection,
@@ -124,13 +127,14 @@ impl DerefMut for Session {
 pub(crate) struct Sessions {
     pub(crate) call_limit: Duration,
     pub(crate) is_mariadb: bool,
+    keeps_idle: bool,
     idle: Option<Session>,
 }
 
 impl Sessions {
     pub(crate) fn open(config: &Config, call_limit: Duration) -> Result<Self, Error> {
         let db = Session::start(config, call_limit)?;
-        Ok(Self { call_limit, is_mariadb: db.server.is_mariadb(), idle: Some(db) })
+        Ok(Self { call_limit, is_mariadb: db.server.is_mariadb(), keeps_idle: true, idle: Some(db) })
     }
 
     /// Reconnects if the idle session has died, or if its server is no longer the primary.
@@ -150,6 +154,13 @@ impl Sessions {
 
     /// Only for a session without a transaction or a lock. After an error, drop the session instead.
     pub(crate) fn put_back(&mut self, db: Session) {
-        self.idle = Some(db);
+        self.idle = Some(db).filter(|_| self.keeps_idle);
+    }
+
+    /// Call it at the end of `open`. If the host has many sinks at this server, no idle session stays.
+    pub(crate) fn share(&mut self) {
+        let free = self.idle.as_mut().and_then(|db| db.value(FREE).ok());
+        self.keeps_idle = free.is_none_or(weir_sdk::schema::table::limit_connections);
+        self.idle.take_if(|_| !self.keeps_idle);
     }
 }

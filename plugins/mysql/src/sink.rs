@@ -4,9 +4,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use weir_sdk::error::{broken, unavailable};
-use weir_sdk::schema::{self, Respelled};
-use weir_sdk::table::ddl::Follower;
+use weir_sdk::schema::table::Fit;
+use weir_sdk::schema::{self, Schema};
 use weir_sdk::table::labels::{Cleaning, read_handle};
+use weir_sdk::table::model::Keeper;
 use weir_sdk::table::search::{Deadline, careful_ms};
 use weir_sdk::{Batch, Error, ErrorKind, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes};
 
@@ -37,7 +38,7 @@ pub(crate) struct Sink {
     missing_grant: Option<String>,
     sessions: Sessions,
     cleaning: Cleaning,
-    follower: Option<Follower>,
+    keeper: Keeper,
     /// The target at the last `begin`.
     table: Option<Rc<Table>>,
 }
@@ -45,6 +46,8 @@ pub(crate) struct Sink {
 impl Sink {
     pub(crate) fn new(config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         let sessions = Sessions::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
+        schema::table::ask_for_headers();
+        let keeper = ddl::keeper(&config, sessions.is_mariadb, setup);
         let mut sink = Self {
             config,
             input: setup.input.clone(),
@@ -52,11 +55,10 @@ impl Sink {
             lanes: setup.lanes,
             missing_grant: None,
             sessions,
-            follower: None,
+            keeper,
             cleaning: Cleaning::default(),
             table: None,
         };
-        let mut follower = ddl::follower(&sink.config, sink.sessions.is_mariadb, setup);
         // A committer settles debts regardless of the input, the settings and the state of the table.
         if setup.role != Role::Committer {
             if let Some(why) = sink.in_session(|db, _| Ok(db.server.against_xa()))? {
@@ -64,14 +66,16 @@ impl Sink {
             }
             // A running pipeline waits at a read-only server, because a fail-over may be under way.
             let is_final = |error: &Error| setup.role == Role::Probe && error::is(error, &[READ_ONLY]);
-            sink.missing_grant = sink
-                .in_session(|db, config| probe::check(db, config, follower.as_mut(), setup))
-                .map_err(|error| if is_final(&error) { Error { kind: ErrorKind::Refused, ..error } } else { error })?;
+            let made_final = |error| if is_final(&error) { Error { kind: ErrorKind::Refused, ..error } } else { error };
+            let mut db = sink.sessions.take(&sink.config).map_err(made_final)?;
+            sink.missing_grant = probe::check(&mut db, &sink.config, &mut sink.keeper, setup).map_err(made_final)?;
+            sink.sessions.put_back(db);
         }
         // The host takes the limits from a committer, which must open in any case.
         let ms_per_bad_record = sink.in_session(ms_per_bad_record).unwrap_or(MS_PER_BAD_RECORD);
         let profile = sink.config.keys.profile(sink.config.target(), BATCH_BYTES, ms_per_bad_record, setup);
-        Ok((Self { follower, ..sink }, profile))
+        sink.sessions.share();
+        Ok((sink, profile))
     }
 
     fn in_session<T>(&mut self, work: impl FnOnce(&mut Session, &Config) -> Result<T, Error>) -> Result<T, Error> {
@@ -121,6 +125,12 @@ fn prepare_xa(db: &mut Session, config: &Config, table: &Table, label: &str) -> 
     db.run(&format!("xa end {}; {prepare}; {}", text(label), labels::release(label))).map(drop)
 }
 
+impl weir_sdk::Look for Sink {
+    fn look(&self, schema: &Schema) -> Fit {
+        self.keeper.look(schema)
+    }
+}
+
 impl weir_sdk::Sink for Sink {
     type Open = (Loader, Handle);
     type Error = Error;
@@ -130,8 +140,8 @@ impl weir_sdk::Sink for Sink {
     }
 
     fn begin(&mut self, Transaction { label, .. }: &Transaction) -> Result<Self::Open, Error> {
-        if let Some(follower) = self.follower.as_mut().filter(|follower| !follower.is_ready()) {
-            ddl::apply(self.sessions.take(&self.config)?, &self.config, follower)?;
+        if !self.keeper.is_ready(&schema::all_in_hand()) {
+            ddl::apply(self.sessions.take(&self.config)?, &self.config, &mut self.keeper)?;
         }
         let mut db = self.sessions.take(&self.config)?;
         db.server.check(&self.config)?;
@@ -139,15 +149,14 @@ impl weir_sdk::Sink for Sink {
         self.cleaning.run(self.config.keys.labels_kept_s, || labels::clean(&mut db))?;
         let began_at = labels::begin(&mut db, &self.config, label)?;
         let (table, stage) = self.open_table(&mut db, label)?;
-        self.follower.iter_mut().for_each(|follower| follower.see(ddl::definitions(&table.columns)));
+        self.keeper.see(ddl::model(&table.columns, &table.uniques));
         Ok((Loader::new(db, table, &self.config, stage), Handle { label: label.clone(), began_at, staged: None }))
     }
 
     fn invoke(&mut self, (mut loader, handle): Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
-        let (schema, mut respelled) = (schema::of_batch(), Respelled::default());
-        let batch = respelled.of(batch, schema.as_deref(), &self.input);
-        self.follower.iter_mut().try_for_each(|follower| follower.check(schema.as_deref(), batch))?;
-        match loader.write(&self.config, batch, schema.as_deref(), Deadline::of_call(self.sessions.call_limit)) {
+        let schema = schema::of_batch();
+        let deadline = Deadline::of_call(self.sessions.call_limit);
+        match self.keeper.pass(schema.as_deref(), batch, |batch| loader.write(&self.config, batch, schema.as_deref(), deadline)) {
             Ok(rejections) => Ok(((loader, handle), rejections)),
             Err(error) => Err(self.give_up(loader, error)),
         }

@@ -45,7 +45,7 @@ impl Table {
         let columns = catalogue::columns(db, table, &definition)?;
         let copy = columns.iter().map(|column| Column { name: column.name.clone(), kind: column.kind.clone(), ..*column }).collect();
         let type_of = |column: &Column| Type::of(column, config, db);
-        let mut mapping = Mapping::with_ddl(config.ddl, copy, type_of, &config.keys, &config.relation(), input)?;
+        let mut mapping = Mapping::with_model(config.ddl, &config.model, copy, type_of, &config.keys, &config.relation(), input)?;
         for (place, written) in mapping.written.iter_mut().enumerate() {
             written.kind.assign(place, written.part);
         }
@@ -97,14 +97,7 @@ pub(crate) struct Counter {
 impl Counter {
     pub(crate) fn of(columns: &[Column], is_omitted: impl Fn(&String) -> bool) -> Option<Self> {
         let Column { name, kind, .. } = columns.iter().find(|column| column.fill == Fill::Sequence && is_omitted(&column.name))?;
-        let bits = match kind.base.as_str() {
-            "tinyint" => 8,
-            "smallint" => 16,
-            "mediumint" => 24,
-            "int" => 32,
-            _ => 64,
-        };
-        Some(Self { column: name.clone(), last: (1 << (bits - u32::from(!kind.full.contains("unsigned")))) - 1 })
+        Some(Self { column: name.clone(), last: kind.scalar().range().map_or(i64::MAX.into(), |range| *range.end()).unsigned_abs() })
     }
 
     pub(crate) fn is_half_used(&self, definition: &Definition) -> bool {

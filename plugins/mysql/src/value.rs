@@ -8,6 +8,7 @@ use weir_sdk::Error;
 use weir_sdk::error::refused;
 use weir_sdk::table::changes::Part;
 use weir_sdk::table::geometry::Geometry;
+use weir_sdk::table::model::Scalar;
 use weir_sdk::table::time::Shape;
 use weir_sdk::table::{DecimalMark, Fill, bytes};
 
@@ -20,6 +21,8 @@ pub(crate) use number::write_bits;
 
 type Checked = Result<(), &'static str>;
 
+const SHAPES: [&str; 9] =
+    ["geometry", "point", "linestring", "polygon", "multipoint", "multilinestring", "multipolygon", "geomcollection", "geometrycollection"];
 const TRIMMED: &str = "a CHAR column would drop the spaces at the end; use VARCHAR, or trim them in a `map` step";
 const NO_MEMBER: &str = "the value is not spelled exactly like a member of the ENUM";
 const NO_MEMBERS: &str = "the value is not a list of the SET's members, spelled exactly and separated by commas";
@@ -185,36 +188,26 @@ impl Rule {
         let (keys, decoder, scale) = (&config.keys, config.bytes(), kind.scale);
         let round = keys.round.contains(column);
         let number = |kind| Self::Number { kind, round };
-        Ok(match kind.base.as_str() {
-            "varchar" | "tinytext" | "text" | "mediumtext" | "longtext" => Self::Text,
-            "char" => Self::Char,
-            "uuid" | "inet4" | "inet6" => Self::Parsed,
-            "enum" => Self::Enum(members(&kind.full)),
-            "set" => Self::Set(members(&kind.full)),
-            "geometry" | "point" | "linestring" | "polygon" | "multipoint" | "multilinestring" | "multipolygon" | "geomcollection"
-            | "geometrycollection" => Self::Geometry,
-            "json" => Self::Json { checks_numbers: !db.server.is_mariadb() && !round },
-            "binary" => Self::Bytes { decoder, length: kind.max_bytes },
-            "varbinary" | "tinyblob" | "blob" | "mediumblob" | "longblob" => Self::Bytes { decoder, length: None },
-            "tinyint" | "smallint" | "mediumint" | "int" | "bigint" => number(Numeric::Integer),
-            "bit" if kind.full == "bit(1)" => number(Numeric::Bit),
-            "bit" => number(Numeric::Bits),
-            "decimal" => number(Numeric::Decimal(scale.unwrap_or_default())),
-            "float" => number(Numeric::Float(scale)),
-            "double" => number(Numeric::Double(scale)),
-            "year" => Self::Year,
-            base @ ("date" | "time" | "datetime" | "timestamp") => Self::Time(
-                Shape {
-                    date: base != "time",
-                    clock: base != "date",
-                    zone: false,
-                    decimals: scale.unwrap_or_default(),
-                    round,
-                    unit: keys.time_unit.map(Into::into),
-                    order: keys.date_order.map(Into::into),
-                },
-                if base == "timestamp" { db.offset } else { 0 },
-            ),
+        Ok(match (kind.scalar(), kind.base.as_str()) {
+            (Scalar::Text(_), "char") => Self::Char,
+            (Scalar::Text(_), _) => Self::Text,
+            (Scalar::Uuid, _) | (_, "inet4" | "inet6") => Self::Parsed,
+            (Scalar::Json, _) => Self::Json { checks_numbers: !db.server.is_mariadb() && !round },
+            (Scalar::Bytes, base) => Self::Bytes { decoder, length: kind.max_bytes.filter(|_| base == "binary") },
+            (Scalar::Signed(_) | Scalar::Unsigned(_), _) => number(Numeric::Integer),
+            (Scalar::Decimal(..), _) => number(Numeric::Decimal(scale.unwrap_or_default())),
+            (Scalar::Time(clock, decimals), base) => {
+                let shape = Shape { zone: false, ..Shape::of(clock, decimals, round, keys.spelling()) };
+                Self::Time(shape, if base == "timestamp" { db.offset } else { 0 })
+            }
+            (_, "float") => number(Numeric::Float(scale)),
+            (_, "double") => number(Numeric::Double(scale)),
+            (_, "enum") => Self::Enum(members(&kind.full)),
+            (_, "set") => Self::Set(members(&kind.full)),
+            (_, base) if SHAPES.contains(&base) => Self::Geometry,
+            (_, "bit") if kind.full == "bit(1)" => number(Numeric::Bit),
+            (_, "bit") => number(Numeric::Bits),
+            (_, "year") => Self::Year,
             _ => {
                 return Err(refused(format!(
                     "column {} is a {}, which may change values unseen; use another type, or `omit`",

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use weir_sdk::Error;
 use weir_sdk::table::bytes::{Decoder, Spelling};
-use weir_sdk::table::{Keys, Product, Server, ddl};
+use weir_sdk::table::{Keys, Product, Server, ddl, model};
 
 use crate::sql::{MAX_NAME_BYTES, name};
 
@@ -19,6 +19,9 @@ const DEFAULT_SCHEMA: &str = "public";
 #[schemars(extend("x-weir-checks-replay" = true))]
 #[schemars(extend("x-weir-checks-config" = true, "x-weir-reach" = { "database_port": 5432 }))]
 #[schemars(extend("x-weir-first-config" = { "url": "postgres://loader:${DB_PASSWORD}@localhost/shop", "table": "NAME" }))]
+#[schemars(extend("x-weir-url" = {
+    "config": { "url": "URL", "password": "PASSWORD", "table": "NAME", "mode": "staged", "create": true }, "renames": "columns",
+}))]
 #[schemars(title = "PostgreSQL sink", extend("x-weir-needs-fields" = true))]
 #[schemars(extend("if" = { "required": ["url"] }, "else" = { "required": ["host", "database", "user"] }))]
 #[schemars(example = serde_json::json!({ "host": "db", "database": "shop", "user": "loader", "table": "orders" }))]
@@ -35,6 +38,8 @@ pub(crate) struct Config {
     pub(crate) keys: Keys,
     #[serde(flatten)]
     pub(crate) ddl: ddl::Keys,
+    #[serde(flatten)]
+    pub(crate) model: model::Keys,
     /// How values of bytea columns are spelled. text: in PostgreSQL's syntax, such as \x00ff. By default
     /// base64 with `deleted`, `create` or `add_columns`, and else text.
     bytea: Option<Spelling>,
@@ -59,8 +64,11 @@ impl Config {
         self.given_schema.as_deref().unwrap_or(DEFAULT_SCHEMA)
     }
 
-    pub(crate) fn rules(&self) -> ddl::Rules {
-        ddl::Rules::of(&self.keys, self.relation(), ("bytea", self.bytea))
+    pub(crate) fn options(&self, setup: &weir_sdk::Setup) -> model::Options {
+        let rules = ddl::Rules::of(&self.keys, self.relation(), ("bytea", self.bytea));
+        let mut options = model::Options::new(self.ddl, self.model.clone(), rules, setup);
+        options.spelling = self.keys.spelling();
+        options
     }
 
     pub(crate) fn bytes(&self) -> Option<Decoder> {

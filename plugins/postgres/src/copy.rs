@@ -98,7 +98,7 @@ impl Loader {
 
     /// Appends the batch's rows to `text`. With `streams`, it starts a COPY and sends them meanwhile.
     fn convert(&mut self, batch: Batch<'_>, schema: Option<&Schema>, streams: bool) -> Result<(Vec<Row>, Vec<Rejection>), Error> {
-        let mut converter = Converter::new(CopyText, &self.target.mapping).with_schema(schema);
+        let mut converter = Converter::new(CopyText, &self.target.mapping).with_schema(schema).with_own_header()?;
         let (mut rows, mut rejections) = (Vec::with_capacity(batch.count as usize), Vec::new());
         let first = self.text.len();
         let (mut sent, mut piece) = (first, if streams { FIRST_PIECE_BYTES } else { usize::MAX });

@@ -1,41 +1,88 @@
-//! Creates the table, and adds its columns.
+//! The table in the SDK's model, and the statements that change it.
 
-use weir_sdk::schema::{Clock, Type};
-use weir_sdk::table::ddl::{Definition, Follower, LOCK_WAIT, Syntax};
+use weir_sdk::schema::{self, Clock, Type};
+use weir_sdk::table::Fill;
+use weir_sdk::table::ddl::LOCK_WAIT;
+use weir_sdk::table::model::{Change, Column, Domain, Keeper, PLACEHOLDER, Scalar, Table, Target};
 use weir_sdk::{Error, Setup};
 
 use crate::config::Config;
 use crate::connection::Connection;
 use crate::sql::{MAX_NAME_BYTES, name, names, text};
+use crate::table::{self, Kind};
+
+/// Modifiers of lengths and numbers count the four bytes of a value's header.
+pub(crate) const HEADER: i32 = 4;
+const MAX_DECIMALS: usize = 6;
 
 /// With the table's quoted name.
 struct Statements(String);
 
-pub(crate) fn follower(config: &Config, setup: &Setup) -> Option<Follower> {
-    Follower::new(config.ddl, config.rules(), Statements(config.relation()), setup)
+pub(crate) fn keeper(config: &Config, setup: &Setup) -> Keeper {
+    Keeper::new(config.options(setup), Statements(config.relation()), setup)
 }
 
-/// The table's columns, if it exists. It takes no lock.
-pub(crate) fn read(db: &mut Connection, config: &Config) -> Result<Vec<Definition>, Error> {
-    let columns = db.list(&format!(
-        "json_build_array(attname, format_type(atttypid, atttypmod), attnotnull,
-           exists (select from pg_index where indrelid = attrelid and indisprimary and attnum = any(indkey)))
-         from pg_attribute where attrelid = to_regclass({}) and attnum > 0 and not attisdropped order by attnum",
-        text(&config.relation())
-    ))?;
-    Ok(columns.into_iter().map(|(name, kind, not_null, is_key)| Definition { name, kind, not_null, is_key }).collect())
+pub(crate) fn read(db: &mut Connection, config: &Config) -> Result<Table, Error> {
+    Ok(if table::exists(db, config)? { model(&table::columns(db, config)?) } else { Table::default() })
+}
+
+pub(crate) fn model(columns: &[table::Column]) -> Table {
+    let column = |table::Column { name, fill, not_null, kind, .. }: &table::Column| {
+        let single = if kind.is_range { Scalar::Other } else { kind.scalar() };
+        let domain = if kind.is_array { Domain::List(Column::new("element", "", single).into()) } else { single.into() };
+        Column { not_null: *not_null, has_default: *fill != Fill::Null, ..Column::new(name, &kind.declared, domain) }
+    };
+    let mut key: Vec<_> = columns.iter().filter_map(|column| Some((column.kind.key.as_ref()?, &column.name))).collect();
+    key.sort();
+    Table {
+        columns: columns.iter().map(column).collect(),
+        key_name: key.first().map(|((_, name), _)| name.clone()).unwrap_or_default(),
+        key: key.into_iter().map(|(_, column)| column.clone()).collect(),
+        ..Table::default()
+    }
+}
+
+impl Kind {
+    /// The values of its innermost type.
+    pub(crate) fn scalar(&self) -> Scalar {
+        let size = Some(self.modifier - HEADER).filter(|size| *size >= 0);
+        match self.base.as_str() {
+            "bool" => Scalar::Boolean,
+            "int2" => Scalar::Signed(16),
+            "int4" => Scalar::Signed(32),
+            "int8" => Scalar::Signed(64),
+            // The scale is a signed number in the lowest 11 bits.
+            "numeric" => size.map_or(Scalar::AnyDecimal, |size| Scalar::Decimal((size >> 16).into(), (size << 21 >> 21).into())),
+            "float4" => Scalar::Float,
+            "float8" => Scalar::Double,
+            "text" | "varchar" | "bpchar" => Scalar::Text(size.map(|size| size as usize)),
+            "bytea" => Scalar::Bytes,
+            "uuid" => Scalar::Uuid,
+            "json" | "jsonb" => Scalar::Json,
+            "date" => Scalar::Time(Clock::Date, 0),
+            "time" => Scalar::Time(Clock::TimeOfDay, self.decimals()),
+            "timestamp" => Scalar::Time(Clock::Local, self.decimals()),
+            "timestamptz" => Scalar::Time(Clock::Utc, self.decimals()),
+            _ => Scalar::Other,
+        }
+    }
+
+    /// Those of a time's seconds.
+    pub(crate) fn decimals(&self) -> usize {
+        usize::from(self.modifier as u16).min(MAX_DECIMALS)
+    }
 }
 
 /// Only one session at a time looks at the table and changes it. The end of this one frees that lock.
-pub(crate) fn apply(mut db: Connection, config: &Config, follower: &mut Follower) -> Result<(), Error> {
+pub(crate) fn apply(mut db: Connection, config: &Config, keeper: &mut Keeper) -> Result<(), Error> {
     let lock = format!("hashtextextended({}, 0)", text(&format!("weir ddl {}", config.relation())));
     db.run(&format!("select pg_advisory_lock({lock}); set lock_timeout = {}", LOCK_WAIT.as_millis()))?;
-    follower.see(read(&mut db, config)?);
-    follower.plan()?.map_or(Ok(()), |statement| statement.report(db.run(&statement.sql).map(drop)))
+    keeper.see(read(&mut db, config)?);
+    keeper.plan(&schema::all_in_hand())?.map_or(Ok(()), |statement| statement.run(|| db.run(&statement.sql).map(drop)))
 }
 
-fn declare(column: &Definition) -> String {
-    format!("{} {}{}", name(&column.name), column.kind, if column.not_null { " NOT NULL" } else { "" })
+fn declare(column: &Column) -> String {
+    format!("{} {}{}", name(&column.name), column.sql, if column.not_null { " NOT NULL" } else { "" })
 }
 
 fn sql_type(kind: &Type) -> String {
@@ -59,29 +106,68 @@ fn sql_type(kind: &Type) -> String {
     })
 }
 
-impl Syntax for Statements {
+impl Target for Statements {
     fn max_name_bytes(&self) -> usize {
         MAX_NAME_BYTES
     }
 
-    fn kind(&self, kind: &Type, _: usize) -> String {
-        sql_type(kind)
+    fn column(&self, name: &str, kind: &Type, _: &[&Type]) -> Column {
+        let sql = sql_type(kind);
+        let domain = if sql == "jsonb" { Scalar::Json.into() } else { Column::of(name, kind).domain };
+        Column::new(name, sql, domain)
     }
 
-    fn create(&self, columns: &[Definition]) -> Result<String, Error> {
-        let key = names(columns.iter().filter(|column| column.is_key).map(|column| &column.name));
-        let lines = columns.iter().map(declare).chain((!key.is_empty()).then(|| format!("PRIMARY KEY ({key})")));
+    fn create(&self, Table { columns, key, .. }: &Table) -> Result<String, Error> {
+        let lines = columns.iter().map(declare).chain((!key.is_empty()).then(|| format!("PRIMARY KEY ({})", names(key))));
         Ok(format!("CREATE TABLE {} (\n  {}\n)", self.0, Vec::from_iter(lines).join(",\n  ")))
     }
 
-    fn add(&self, columns: &[Definition]) -> String {
-        format!("ALTER TABLE {} ADD COLUMN {}", self.0, Vec::from_iter(columns.iter().map(declare)).join(", ADD COLUMN "))
+    fn add(&self, columns: &[Change]) -> String {
+        format!(
+            "ALTER TABLE {} ADD COLUMN {}",
+            self.0,
+            Vec::from_iter(columns.iter().map(|change| declare(&change.new))).join(", ADD COLUMN ")
+        )
     }
 
-    fn change(&self, old: &Definition, Definition { kind, .. }: &Definition) -> String {
-        let column = name(&old.name);
-        let value = if kind == "jsonb" { format!("to_jsonb({column})") } else { format!("{column}::{kind}") };
-        let change = if old.kind == *kind { "DROP NOT NULL".into() } else { format!("TYPE {kind} USING {value}") };
-        format!("ALTER TABLE {} ALTER COLUMN {column} {change}", self.0)
+    fn alter(&self, _: &Table, change @ Change { old, new, .. }: &Change) -> String {
+        let old = old.as_ref().unwrap_or(new);
+        let (column, kind) = (name(&new.name), &new.sql);
+        let action = match (old.domain.scalar(), &new.domain) {
+            _ if new.has_default != old.has_default => format!("SET DEFAULT {PLACEHOLDER}"),
+            _ if old.sql == *kind => "DROP NOT NULL".into(),
+            _ if self.widens(change) => format!("TYPE {kind}"),
+            (Some(Scalar::Text(_)), _) => format!("TYPE {kind} USING {column}::{kind}"),
+            (_, Domain::Single(Scalar::Json)) => format!("TYPE {kind} USING to_jsonb({column})"),
+            (Some(_), Domain::List(_)) => format!("TYPE {kind} USING CASE WHEN {column} IS NOT NULL THEN ARRAY[{column}]::{kind} END"),
+            (Some(Scalar::Boolean), Domain::Single(Scalar::Signed(_))) => format!("TYPE {kind} USING {column}::integer"),
+            _ => format!("TYPE {kind} USING {column}::{kind}"),
+        };
+        format!("ALTER TABLE {} ALTER COLUMN {column} {action}", self.0)
+    }
+
+    fn rekey(&self, table: &Table, key: &[Change]) -> Option<String> {
+        let new = key
+            .iter()
+            .filter(|change| change.old.is_none())
+            .map(|change| format!("ADD COLUMN {} DEFAULT {PLACEHOLDER}, ", declare(&change.new)));
+        let columns = names(key.iter().map(|change| &change.new.name));
+        Some(format!(
+            "ALTER TABLE {} {}DROP CONSTRAINT {}, ADD PRIMARY KEY ({columns})",
+            self.0,
+            String::from_iter(new),
+            name(&table.key_name)
+        ))
+    }
+
+    /// A column of a domain has another name, and would lose its checks.
+    fn widens(&self, Change { old, new, .. }: &Change) -> bool {
+        let old = old.as_ref().unwrap_or(new);
+        let is_plain = ["character varying(", "numeric(", "time(", "timestamp("].iter().any(|start| old.sql.starts_with(start));
+        match old.domain.scalar().zip(new.domain.scalar()).filter(|_| is_plain && new.domain.covers(&old.domain)) {
+            _ if old.sql == new.sql => true,
+            Some((Scalar::Decimal(_, before), Scalar::Decimal(_, after))) => before == after,
+            others => others.is_some(),
+        }
     }
 }

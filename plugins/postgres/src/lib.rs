@@ -5,7 +5,7 @@
 //! `table` reads the catalogue, and the SDK's `table` matches fields with columns. `rows` and `value`
 //! convert values, `defaults` fills in missing ones, and `copy` sends them. `settle` commits and
 //! aborts, using `labels` and `stage`. `locks` makes way for migrations. `session`, `login` and
-//! `connection` talk to the server. `ddl` creates the table, and adds columns.
+//! `connection` talk to the server. `ddl` maps the table to the SDK's model, and changes it.
 
 mod config;
 mod connection;
@@ -29,7 +29,7 @@ mod value;
 
 use weir_sdk::{About, Error, Guarantee, Plugin, Profile, Setup};
 
-weir_sdk::export!(sink::Sink);
+weir_sdk::export!(sink::Sink, look);
 
 impl Plugin for sink::Sink {
     const ABOUT: About = About {
@@ -42,7 +42,8 @@ impl Plugin for sink::Sink {
     };
     type Config = config::Config;
 
-    fn open(config: Self::Config, setup: &Setup) -> Result<(Self, Profile), Error> {
+    fn open(mut config: Self::Config, setup: &Setup) -> Result<(Self, Profile), Error> {
+        config.model.adapt(setup);
         Self::new(config.complete()?, setup)
     }
 }

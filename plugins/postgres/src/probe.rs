@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use weir_sdk::error::{refused, unavailable};
-use weir_sdk::table::Mode;
 use weir_sdk::table::changes::{Deletes, warn_of_text_mark};
-use weir_sdk::table::ddl::Follower;
-use weir_sdk::{Error, Role, Setup, warn};
+use weir_sdk::table::model::Keeper;
+use weir_sdk::table::{Converter, Mode};
+use weir_sdk::{Error, Role, Setup, schema, warn};
 
 use crate::config::Config;
 use crate::connection::Connection;
+use crate::rows::CopyText;
 use crate::stage::{sequences, sift};
 use crate::{ddl, labels, locks, table};
 
@@ -18,13 +19,7 @@ const SLOTS_PER_LANE: u32 = 2;
 const READ_ONLY: &str = "the login's transactions are read-only; turn off default_transaction_read_only for its role, its database \
                          and the server. A managed server may turn it on when its disk is full";
 
-pub(crate) fn check(
-    db: &mut Connection,
-    config: &Config,
-    follower: Option<&mut Follower>,
-    setup: &Setup,
-    patience: Duration,
-) -> Result<(), Error> {
+pub(crate) fn check(db: &mut Connection, config: &Config, keeper: &mut Keeper, setup: &Setup, patience: Duration) -> Result<(), Error> {
     let (slots, needed) = (db.value::<u32>("current_setting('max_prepared_transactions')::int")?, SLOTS_PER_LANE * setup.lanes);
     let (stages, is_probe) = (config.keys.mode != Mode::Prepared, setup.role == Role::Probe);
     if !stages && slots < needed {
@@ -37,14 +32,13 @@ pub(crate) fn check(
         // A running pipeline waits, because the cause may pass.
         return Err(if is_probe { refused(READ_ONLY) } else { unavailable(READ_ONLY) }.with_code("25006"));
     }
-    if let Some(follower) = follower {
-        follower.see(ddl::read(db, config)?);
-        if !follower.open(setup)? {
-            return check_server(db, config, setup);
-        }
+    db.run("begin")?;
+    keeper.see(locks::behind_migration(db, config, patience, |db| ddl::read(db, config))?);
+    if !keeper.open(setup, &schema::all_in_hand())? {
+        db.run("rollback")?;
+        return check_server(db, config, setup);
     }
     table::check_name(db, config)?;
-    db.run("begin")?;
     let table = locks::behind_migration(db, config, patience, |db| table::inspect(db, config, &setup.input))?;
     if stages && is_probe {
         sequences::check(db, config, &table, 1)?;
@@ -62,6 +56,7 @@ pub(crate) fn check(
     }
     if is_probe {
         table.mapping.warn_of_misfit(&setup.input.columns);
+        keeper.try_first_records(|schema, batch| Converter::new(CopyText, &table.mapping).with_schema(schema).rejections(batch))?;
     }
     Ok(())
 }

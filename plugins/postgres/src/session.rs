@@ -28,17 +28,26 @@ const OWN_SCHEMA_LAST: &str = r#"
     select set_config('search_path', regexp_replace(current_setting('search_path'), '^("[$]user"), *(.+)', E'\\2, \\1'), false)
     where current_user = 'weir'"#;
 
+/// The connections that the login can have beside those of other programs.
+const FREE: &str = "greatest(1, least(
+    current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
+      - coalesce(current_setting('reserved_connections', true)::int, 0)
+      - (select count(*) from pg_stat_activity where datid is not null and application_name not like 'weir%'),
+    (select nullif(rolconnlimit, -1) from pg_roles where rolname = session_user),
+    (select nullif(datconnlimit, -1) from pg_database where datname = current_database())))";
+
 pub(crate) struct Sessions {
     /// The system identifier, which a primary shares with its physical standbys.
     pub(crate) cluster: String,
     pub(crate) call_limit: Duration,
+    keeps_idle: bool,
     idle: Option<Connection>,
 }
 
 impl Sessions {
     pub(crate) fn open(config: &Config, call_limit: Duration) -> Result<Self, Error> {
         let (db, cluster) = start(config, call_limit)?;
-        Ok(Self { cluster, call_limit, idle: Some(db) })
+        Ok(Self { cluster, call_limit, keeps_idle: true, idle: Some(db) })
     }
 
     /// Reconnects if the idle session has died.
@@ -57,7 +66,14 @@ impl Sessions {
 
     /// Only for a session outside a transaction. After an error, drop the session instead.
     pub(crate) fn put_back(&mut self, db: Connection) {
-        self.idle = Some(db);
+        self.idle = Some(db).filter(|_| self.keeps_idle);
+    }
+
+    /// Call it at the end of `open`. If the host has many sinks at this server, no idle session stays.
+    pub(crate) fn share(&mut self) {
+        let free = self.idle.as_mut().and_then(|db| db.value(FREE).ok());
+        self.keeps_idle = free.is_none_or(weir_sdk::schema::table::limit_connections);
+        self.idle.take_if(|_| !self.keeps_idle);
     }
 
     /// How long a call may wait for other sessions.

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use weir_sdk::schema::{self, Respelled};
+use weir_sdk::schema::table::Fit;
+use weir_sdk::schema::{self, Schema};
 use weir_sdk::table::Mode;
-use weir_sdk::table::ddl::Follower;
 use weir_sdk::table::labels::Cleaning;
+use weir_sdk::table::model::Keeper;
 use weir_sdk::table::search::{Deadline, careful_ms};
 use weir_sdk::{Batch, Error, Input, Prepared, Profile, Rejection, Role, Setup, Transaction, Verdict, Wishes};
 
@@ -29,23 +30,26 @@ pub(crate) struct Sink {
     lanes: u32,
     sessions: Sessions,
     cleaning: Cleaning,
-    follower: Option<Follower>,
+    keeper: Keeper,
 }
 
 impl Sink {
     pub(crate) fn new(config: Config, setup: &Setup) -> Result<(Self, Profile), Error> {
         let sessions = Sessions::open(&config, Duration::from_millis(setup.call_limit_ms.into()))?;
-        let target = format!("postgres://{}/{}/{}.{}", sessions.cluster, config.server.database, config.schema(), config.keys.table);
-        let mut sink =
-            Self { config, input: setup.input.clone(), lanes: setup.lanes, sessions, follower: None, cleaning: Cleaning::default() };
-        let mut follower = ddl::follower(&sink.config, setup);
+        let at = |server: &str| format!("postgres://{server}/{}/{}.{}", config.server.database, config.schema(), config.keys.table);
+        let target = at(&sessions.cluster);
+        schema::table::show_as(&at(&format!("{}:{}", config.server.host, config.server.port())));
+        schema::table::ask_for_headers();
+        let keeper = ddl::keeper(&config, setup);
+        let mut sink = Self { config, input: setup.input.clone(), lanes: setup.lanes, sessions, keeper, cleaning: Cleaning::default() };
         // A committer settles debts regardless of the input and the state of the table.
         if setup.role != Role::Committer {
             if sink.in_session(|db, _| probe::can_only_stage(db))? {
                 sink.config.keys.stage_by_default(setup, "the server's max_prepared_transactions is 0");
             }
-            let patience = sink.sessions.patience();
-            sink.in_session(|db, config| probe::check(db, config, follower.as_mut(), setup, patience))?;
+            let mut db = sink.sessions.take(&sink.config)?;
+            probe::check(&mut db, &sink.config, &mut sink.keeper, setup, sink.sessions.patience())?;
+            sink.sessions.put_back(db);
         }
         let ms_per_bad_record = sink.in_session(|db, config| {
             let is_careful = labels::exists(db)? && labels::is_careful(db, &config.relation())?;
@@ -53,7 +57,8 @@ impl Sink {
         });
         // The host takes the limits from a committer, which must open in any case.
         let profile = sink.config.keys.profile(target, BATCH_BYTES, ms_per_bad_record.unwrap_or(MS_PER_BAD_RECORD), setup);
-        Ok((Self { follower, ..sink }, profile))
+        sink.sessions.share();
+        Ok((sink, profile))
     }
 
     fn end_staging(&self, mut loader: Loader, handle: &Handle) -> Result<Connection, Error> {
@@ -74,6 +79,12 @@ impl Sink {
     }
 }
 
+impl weir_sdk::Look for Sink {
+    fn look(&self, schema: &Schema) -> Fit {
+        self.keeper.look(schema)
+    }
+}
+
 impl weir_sdk::Sink for Sink {
     type Open = (Loader, Handle);
     type Error = Error;
@@ -83,8 +94,8 @@ impl weir_sdk::Sink for Sink {
     }
 
     fn begin(&mut self, Transaction { label, .. }: &Transaction) -> Result<Self::Open, Error> {
-        if let Some(follower) = self.follower.as_mut().filter(|follower| !follower.is_ready()) {
-            ddl::apply(self.sessions.take(&self.config)?, &self.config, follower)?;
+        if !self.keeper.is_ready(&schema::all_in_hand()) {
+            ddl::apply(self.sessions.take(&self.config)?, &self.config, &mut self.keeper)?;
         }
         let config = &self.config;
         let mut db = self.sessions.take(config)?;
@@ -93,9 +104,7 @@ impl weir_sdk::Sink for Sink {
         let began_at = labels::begin(&mut db, config, label)?;
         locks::hold(&mut db, config, self.sessions.patience())?;
         let target = table::inspect(&mut db, config, &self.input)?;
-        if let Some(follower) = &mut self.follower {
-            follower.see(ddl::read(&mut db, config)?);
-        }
+        self.keeper.see(target.model.clone());
         if config.keys.mode != Mode::Prepared {
             stage::create(&mut db, config, &target, label)?;
         }
@@ -105,10 +114,9 @@ impl weir_sdk::Sink for Sink {
     }
 
     fn invoke(&mut self, (mut loader, handle): Self::Open, batch: Batch<'_>) -> Result<(Self::Open, Vec<Rejection>), Error> {
-        let (schema, mut respelled) = (schema::of_batch(), Respelled::default());
-        let batch = respelled.of(batch, schema.as_deref(), &self.input);
-        self.follower.iter_mut().try_for_each(|follower| follower.check(schema.as_deref(), batch))?;
-        let rejections = loader.write(batch, schema.as_deref(), Deadline::of_call(self.sessions.call_limit))?;
+        let schema = schema::of_batch();
+        let deadline = Deadline::of_call(self.sessions.call_limit);
+        let rejections = self.keeper.pass(schema.as_deref(), batch, |batch| loader.write(batch, schema.as_deref(), deadline))?;
         Ok(((loader, handle), rejections))
     }
 

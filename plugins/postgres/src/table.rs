@@ -25,6 +25,7 @@ pub(crate) struct Table {
     pub(crate) kinds: BTreeMap<String, Kind>,
     /// The columns that refuse NULL.
     pub(crate) not_null: Vec<String>,
+    pub(crate) model: weir_sdk::table::model::Table,
 }
 
 #[derive(Clone, Default, Deserialize)]
@@ -53,6 +54,8 @@ pub(crate) struct Kind {
     pub(crate) default_has_effects: bool,
     /// The name in SQL of the sequence that the default uses.
     pub(crate) sequence: Option<String>,
+    /// Its place in the primary key, and that key's name.
+    pub(crate) key: Option<(usize, String)>,
 }
 
 /// Runs at `open` and in each transaction, because the table may change at any time. Call it in a
@@ -65,8 +68,15 @@ pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Re
     }
     let kinds = columns.iter().map(|column| (column.name.clone(), column.kind.clone())).collect();
     let not_null = columns.iter().filter(|column| column.not_null).map(|column| column.name.clone()).collect();
-    let mapping =
-        Mapping::with_ddl(config.ddl, columns.clone(), |column| Type::of(column, config), &config.keys, &config.relation(), input)?;
+    let mapping = Mapping::with_model(
+        config.ddl,
+        &config.model,
+        columns.clone(),
+        |column| Type::of(column, config),
+        &config.keys,
+        &config.relation(),
+        input,
+    )?;
     check_changes(db, config, &columns, &mapping)?;
     let is_soft = matches!(mapping.deletes, Some(Deletes::Soft(_)));
     let marked = mapping.written.iter().filter(|one| is_soft && matches!(one.part, Part::Mark | Part::Version));
@@ -91,7 +101,7 @@ pub(crate) fn inspect(db: &mut Connection, config: &Config, input: &Input) -> Re
         plan_commit(db, config, &mapping)?;
     }
     db.run("rollback to inspect; release inspect")?;
-    Ok(Table { mapping, kinds, not_null })
+    Ok(Table { mapping, kinds, not_null, model: crate::ddl::model(&columns) })
 }
 
 /// `prepared` takes neither deletes nor versions.
@@ -156,10 +166,14 @@ fn plan_commit(db: &mut Connection, config: &Config, mapping: &Mapping) -> Resul
     })
 }
 
+pub(crate) fn exists(db: &mut Connection, config: &Config) -> Result<bool, Error> {
+    db.value(&format!("to_regclass({}) is not null", text(&config.relation())))
+}
+
 /// Refuses a name that is no table, with its likely cause.
 pub(crate) fn check_name(db: &mut Connection, config: &Config) -> Result<(), Error> {
     let (schema, table) = (config.schema(), &config.keys.table);
-    if db.value(&format!("to_regclass({}) is not null", text(&config.relation())))? {
+    if exists(db, config)? {
         return Ok(());
     }
     let similar = format!("select relnamespace::regnamespace::text, relname from pg_class where lower(relname) = lower({})", text(table));

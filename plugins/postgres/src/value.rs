@@ -9,6 +9,9 @@ mod years;
 
 use weir_sdk::Error;
 use weir_sdk::error::refused;
+use weir_sdk::schema::Clock;
+use weir_sdk::table::model::Scalar;
+use weir_sdk::table::number::TOO_LONG;
 use weir_sdk::table::{DecimalMark, bytes, number, time};
 
 use crate::config::Config;
@@ -17,13 +20,9 @@ use crate::table::Column;
 
 type Checked = Result<(), &'static str>;
 
-/// Modifiers of lengths and numbers count the four bytes of a value's header.
-const HEADER: i32 = 4;
 /// The bit in the modifier of an interval that keeps its seconds, and so all greater fields.
 const SECONDS: i32 = 1 << 28;
-const MAX_DECIMALS: usize = 6;
 pub(crate) const NUMBERS: [&str; 7] = ["int2", "int4", "int8", "numeric", "float4", "float8", "money"];
-const TOO_LONG: &str = "the value is too long for the column";
 
 pub(crate) struct Type {
     rule: Rule,
@@ -83,40 +82,31 @@ enum Float {
 impl Type {
     pub(crate) fn of(Column { name, kind, not_null, .. }: &Column, config: &Config) -> Result<Self, Error> {
         let (modifier, round) = (kind.modifier, config.keys.round.contains(name));
-        let decimals = usize::from(modifier as u16).min(MAX_DECIMALS);
         let takes_changes = config.keys.deleted.field().is_some();
-        let rule = match kind.base.as_str() {
-            "json" | "jsonb" => Rule::Json,
-            "bytea" => config.bytes().map_or(Rule::Any, Rule::Encoded),
-            base @ ("bit" | "varbit") if takes_changes => Rule::Bits((base == "bit").then_some(modifier.max(1) as usize)),
-            "varchar" | "bpchar" if modifier >= HEADER => Rule::Characters((modifier - HEADER) as usize),
-            "name" => Rule::Bytes(MAX_NAME_BYTES),
-            "char" => Rule::Bytes(1),
-            "int2" | "int4" | "int8" => Rule::Integer { round },
+        let shape = |clock| time::Shape::of(clock, kind.decimals(), round, config.keys.spelling());
+        let rule = match (kind.scalar(), kind.base.as_str()) {
+            (Scalar::Json, _) => Rule::Json,
+            (Scalar::Bytes, _) => config.bytes().map_or(Rule::Any, Rule::Encoded),
+            (Scalar::Text(Some(most)), _) => Rule::Characters(most),
+            (Scalar::Signed(_), _) => Rule::Integer { round },
             // The server rounds these as `round` promises.
-            "numeric" | "float4" | "float8" if round => Rule::Any,
-            // The scale is a signed number in the lowest 11 bits.
-            "numeric" if modifier >= HEADER => Rule::Scale(i64::from((modifier - HEADER) << 21 >> 21)),
-            "money" => Rule::Money { scale: modifier.max(0) as usize, point: kind.point.unwrap_or('.'), round },
-            "float4" => Rule::Float(Float::Real),
-            "float8" => Rule::Float(Float::Double),
-            "vector" => Rule::Vector((!round).then_some(Float::Real)),
-            "halfvec" => Rule::Vector((!round).then_some(Float::Half)),
-            base @ ("date" | "time" | "timetz" | "timestamp" | "timestamptz") => Rule::Time(time::Shape {
-                date: !matches!(base, "time" | "timetz"),
-                clock: base != "date",
-                zone: base.ends_with("tz"),
-                decimals,
-                round,
-                unit: config.keys.time_unit.map(Into::into),
-                order: config.keys.date_order.map(Into::into),
-            }),
-            "interval" if round => Rule::Any,
-            "interval" if modifier < 0 || modifier & SECONDS != 0 => Rule::Interval { decimals },
-            "interval" | "record" => {
+            (scalar, base) if round && (scalar.is_number() || base == "interval") => Rule::Any,
+            (Scalar::Decimal(_, scale), _) => Rule::Scale(scale),
+            (Scalar::Float, _) => Rule::Float(Float::Real),
+            (Scalar::Double, _) => Rule::Float(Float::Double),
+            (Scalar::Time(clock, _), _) => Rule::Time(shape(clock)),
+            (_, "timetz") => Rule::Time(time::Shape { zone: true, ..shape(Clock::TimeOfDay) }),
+            (_, base @ ("bit" | "varbit")) if takes_changes => Rule::Bits((base == "bit").then_some(modifier.max(1) as usize)),
+            (_, "name") => Rule::Bytes(MAX_NAME_BYTES),
+            (_, "char") => Rule::Bytes(1),
+            (_, "money") => Rule::Money { scale: modifier.max(0) as usize, point: kind.point.unwrap_or('.'), round },
+            (_, "vector") => Rule::Vector((!round).then_some(Float::Real)),
+            (_, "halfvec") => Rule::Vector((!round).then_some(Float::Half)),
+            (_, "interval") if modifier < 0 || modifier & SECONDS != 0 => Rule::Interval { decimals: kind.decimals() },
+            (_, "interval" | "record") => {
                 return Err(refused(format!("the type of column {name:?} may change values unseen; use another type, or `omit`")));
             }
-            base => changes::Object::of(base).map_or(Rule::Any, Rule::Object),
+            (_, base) => changes::Object::of(base).map_or(Rule::Any, Rule::Object),
         };
         let empty_is_null = kind.is_array || kind.is_range || !kind.has_empty;
         let is_number = !kind.is_array && !kind.is_range && NUMBERS.contains(&kind.base.as_str());

@@ -28,6 +28,7 @@ impl<P: Platform> Sink<P> {
     /// A committer sends no request here.
     pub(crate) fn new(raw: Raw, setup: &Setup, platform: P, limits: Limits) -> Result<(Self, Profile), Error> {
         let config = raw.check(limits)?;
+        config.files.ask_for_headers();
         config.files.check_input(&setup.input, setup.role)?;
         if setup.role != Role::Committer {
             config.place.warnings().iter().for_each(|warning| warn!("{warning}"));

@@ -47,13 +47,14 @@ async fn two_lanes_add_one_column<P: Product>(db: Database<P>) {
         [1, 1, 0, 0],
         "{log}"
     );
-    says(&log, &["\"late\" has a default", "some records lacks"]);
+    says(&log, &["\"late\" has a default"]);
     assert_eq!((rows(&db, "n, late"), db.unfinished()), (["a0 1", "a1 1", "b0 2 y", "b1 2 y"].map(String::from).into(), 0));
     for (number, point) in ["sink.begin.after", "sink.precommit.after", "sink.commit.before"].into_iter().enumerate() {
         typed.send(0, &format!("c{number}"), json!({ format!("k{number}:int64"): 7 }));
         typed.project.crash_at(point).await;
     }
     typed.run(0).await;
+    says(&std::fs::read_to_string(typed.project.join("weir.log")).unwrap(), &["some records lacks"]);
     assert_eq!(rows(&db, "k0, k1, k2")[4..], ["c0 7", "c1 7", "c2 7"]);
 }
 
@@ -153,7 +154,6 @@ async fn what_cannot_become_a_column_stops_with_advice() {
     let wide: Value = (0..1000).map(|number| (format!("c{number}:int32"), 0)).collect();
     for (row, more, why) in [
         (wide, "", "more than 1000 columns"),
-        (json!({ "userId:int32": 1 }), "", "only in case or spacing"),
         (json!({ format!("{}:int32", "x".repeat(64)): 1 }), "", "1 to 63 bytes"),
         (json!({ "n:int32": 1 }), "steps: [{ map: '.n = \"text\"' }]", "\"n\" has no type"),
     ] {

@@ -58,6 +58,17 @@ async fn the_printed_statements_mend_a_table_and_its_views() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_early_bad_cell_in_a_large_insert_is_set_aside_alone() {
+    let (server, project) = (ClickHouse::start(), Project::default());
+    server.sql(&format!("CREATE TABLE t (id Int64, speed Nullable(Float64), note String) {ENGINE}"));
+    configure(&project, &server, "csv", 100_000, "");
+    let rows = (1..=10_000).map(|id| format!("{id},{},n{id:080}\n", if id == 100 { "NA" } else { "1.5" }));
+    project.write("in/a.csv", "id,speed,note\n".to_owned() + &String::from_iter(rows));
+    project.run(0).await;
+    assert_eq!((server.sql("SELECT count(), uniqExact(id) FROM t").concat(), aside(&project).len()), ("9999\t9999".to_owned(), 1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn no_value_changes_in_silence() {
     let (server, project) = (ClickHouse::start(), Project::default());
     let columns = "id UInt8, price Nullable(Decimal(6, 2)), at Nullable(DateTime64(3, 'UTC')), day Nullable(Date), n Int8 DEFAULT 7, \

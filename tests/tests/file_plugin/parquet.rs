@@ -130,7 +130,7 @@ async fn a_check_names_what_would_break_the_files_or_their_readers() {
         ("prefix: o, columns: { id: bigint }", 3, &["is not the type of a column", "boolean, int, long"][..]),
         ("prefix: o, columns: { id: decimal(12,2) }", 3, &["put a decimal in quotes"]),
         ("prefix: o, columns: { id: long }, roll_interval: 10m", 8, &["would break Parquet", "checkpoint.interval"]),
-        ("prefix: \"shop={shop}/o\", columns: { id: long, shop: string }", 0, &["pyarrow cannot read", "would be rejected", "extra"]),
+        ("prefix: \"shop={shop}/o\", columns: { id: long, shop: string }", 8, &["pyarrow cannot read", "would be rejected", "extra"]),
     ] {
         let end = weir(&configure(&project, JSON_FILE, &format!("format: parquet, {keys}"), ""), &["check", "--connect"]).await;
         assert_eq!(end.code, Some(code), "{end:?}");
@@ -139,9 +139,12 @@ async fn a_check_names_what_would_break_the_files_or_their_readers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_guess_can_read_the_whole_source() {
+async fn the_guess_reads_a_small_file_whole_and_another_source_on_request() {
     let (project, _) = with_input(format!("id,n\n{}2,many\n", "1,1\n".repeat(2000)));
     let config = configure(&project, CSV_FILE, "prefix: orders", "");
-    says(&weir(&config, &["check", "--connect", "--columns"]).await.stdout, &["n: long"]);
-    says(&weir(&config, &["check", "--connect", "--columns", "--all"]).await.stdout, &["n: string"]);
+    says(&weir(&config, &["check", "--connect", "--columns"]).await.stdout, &["n: string"]);
+
+    let config = configure(&project, "generate: { records: 2000 }", "prefix: orders", "");
+    says(&weir(&config, &["check", "--connect", "--columns"]).await.stdout, &["from 1_000 records"]);
+    says(&weir(&config, &["check", "--connect", "--columns", "--all"]).await.stdout, &["from 2_000 records"]);
 }

@@ -99,7 +99,7 @@ async fn a_check_names_each_mistake_and_changes_nothing() {
         (
             table.sink_without_grant("{ id: long, more: date }"),
             true,
-            &["snapshots", "interval: 2m", "add columns to table shop.", "(more date)"][..],
+            &["snapshots", "interval: 2m", "ALTER TABLE `shop`.", "ADD COLUMNS `more` date"][..],
         ),
         (
             Catalog::shared().table(&json!({})).sink_without_grant("{ id: long }"),

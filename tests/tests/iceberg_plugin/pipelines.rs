@@ -94,7 +94,7 @@ async fn the_example_appends_orders_from_kafka() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unsorted_backfill_makes_few_files_for_each_partition() {
-    let (count, days) = (10_000, 15);
+    let (count, days) = soak::size((10_000, 15), (1_000_000, 365));
     let project = Project::default();
     let table = Catalog::shared().table(&json!({ "partition_by": ["day(created)", "bucket(16, id)"], "time_unit": "s" }));
     let mut draw = fastrand::Rng::with_seed(64);
@@ -115,6 +115,11 @@ async fn an_unsorted_backfill_makes_few_files_for_each_partition() {
     println!("{summary}");
     assert_eq!((end.code, &summary["added-records"]), (Some(0), &count.to_string().into()), "{}", end.log);
     assert!((days * 16..=days * 48).contains(&table.files().len()));
+    let partition = |entry: &String| entry.split_once("partition=").unwrap().1.split_once('}').unwrap().0.to_owned();
+    let mut partitions = Vec::from_iter(table.java("entries").iter().map(partition));
+    partitions.sort();
+    let most = partitions.chunk_by(PartialEq::eq).map(<[_]>::len).max().unwrap();
+    assert!(most <= 3, "a partition has {most} files");
     assert_eq!(metadata["properties"]["write.metadata.delete-after-commit.enabled"], "true");
 }
 

@@ -55,7 +55,8 @@ async fn foreign_keys_cost_only_the_rows_that_they_refuse(flavor: Flavor) {
     );
     let (mut rig, records) = (Rig::new(Table::of(&db, &keys)).await, [delete(1, 1), delete(2, 1), put(3, "a", 1), put(4, "b", 1)]);
     rig.write(&records, &[]).await;
-    says(&check(&db.sink(&keys), true).await, &["holds rows that", "`ignore_foreign_keys: true`"]);
+    // The input of the check has no `__deleted`.
+    says(&check(&db.sink(&keys), false).await, &["holds rows that", "`ignore_foreign_keys: true`", "record-rejected"]);
     assert_eq!([rig.rows(), refused(&db)], [["1|a|0", "3|a|1"], ["1|1", "4|0"]]);
     rig.next_epoch();
     rig.config["ignore_foreign_keys"] = json!(true);

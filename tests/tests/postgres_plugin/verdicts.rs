@@ -94,6 +94,9 @@ async fn the_target_is_named_after_the_cluster_and_not_its_address() {
     db.table("orders", NOTES, "prepared");
     let target = format!("postgres://{}/{}/public.orders", db.admin("select system_identifier from pg_control_system()")[0], db.name);
     for host in ["localhost", "127.0.0.1"] {
-        says(&check(&db.sink(&json!({ "host": host })), true).await, &[&target]);
+        let (sink, project) = (db.sink(&json!({ "host": host })), weir_tests::sql::target::project());
+        says(&check(&sink, true).await, &[&format!("postgres://{host}:")]);
+        let config = project.quick_config(weir_tests::sql::target::JSON_FILE, &sink, "");
+        says(&weir_tests::host::weir(&config, &["check", "--connect", "--json"]).await.stdout, &[&target]);
     }
 }

@@ -24,7 +24,8 @@ async fn fail_each_request(store: Store) {
     let (mut rig, proxy) = rig(store).await;
     let requests = WRITING + COMMITTING + 4 * (records.len() - 1);
     rig.write(&records, &[]).await;
-    assert_eq!(proxy.requests().len(), requests);
+    let sent = Vec::from_iter(proxy.requests().into_iter().map(|seen| format!("{} {}", seen.method, seen.path)));
+    assert_eq!(sent.len(), requests, "{sent:#?}");
     for index in 0..requests {
         for fault in [Fault::LoseRequest, Fault::LoseAnswer] {
             clear(&mut rig);

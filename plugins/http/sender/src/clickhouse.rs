@@ -1,7 +1,7 @@
 //! The ways in which ClickHouse loses or doubles records behind a status of 200.
 
 use weir_sdk::error::refused;
-use weir_sdk::http::Answer;
+use weir_sdk::http::{Answer, REPLY_LIMIT};
 use weir_sdk::{Error, ErrorKind};
 
 use crate::config::Config;
@@ -26,6 +26,12 @@ pub(crate) fn check(url: &Url) -> Result<(), Error> {
         ));
     }
     Ok(())
+}
+
+/// How much of the answer to an insert of so many bytes is read. An exception quotes the rest of the insert, with
+/// escapes, before it names the row.
+pub(crate) fn answer_limit(config: &Config, sent: usize) -> usize {
+    REPLY_LIMIT + if config.head.key_parameter() == Some(TOKEN) { 2 * sent } else { 0 }
 }
 
 /// An exception, which ClickHouse can also report behind a status of 200.

@@ -96,8 +96,10 @@ impl Http {
     pub(crate) fn call(&self, key: &str, part: Part<'_>) -> Result<Option<Call>, Error> {
         let Config { url, head, encoding, chunked, limits, .. } = &self.config;
         let Some(bytes) = encoding.body(part)?.map(Rc::new) else { return Ok(None) };
+        let answer_limit = clickhouse::answer_limit(&self.config, bytes.len());
         let body = if *chunked { Body::Chunked(bytes) } else { Body::Sized(bytes) };
-        Ok(Some(Call { headers: head.headers(key), body, ..Call::new(head.method, url.server.clone(), &head.path(url, key), *limits) }))
+        let call = Call::new(head.method, url.server.clone(), &head.path(url, key), *limits);
+        Ok(Some(Call { headers: head.headers(key), body, answer_limit, ..call }))
     }
 
     /// Succeeds if the answer says that the target holds the part.

@@ -152,8 +152,12 @@ impl Layout {
         changes.extend(self.guard.iter().map(|_| format!("add {REASON} {REASON_TYPE}")));
         let mut sql = Vec::from_iter((!changes.is_empty()).then(|| format!("alter table {rows} {}", changes.join(", "))));
         if self.has_hard_deletes() {
+            // A delete may be older than a column of the key.
             let columns =
-                list(self.columns_of_delete().filter_map(|column| target.column(column)), ", ", |column| declaration(column) + " not null");
+                list(self.columns_of_delete().filter_map(|column| target.column(column)), ", ", |column| match &column.kind.default {
+                    default if self.keeps_all && !default.is_empty() => format!("{} not null default {default}", declaration(column)),
+                    _ => declaration(column) + " not null",
+                });
             let guard = list(&self.guard, "", |_| format!("{REASON} {REASON_TYPE}, key ({ORDER}),"));
             sql.push(format!("create table {deletes} ({columns}, {ORDER} bigint not null, {guard} primary key ({key})) engine = InnoDB"));
         }

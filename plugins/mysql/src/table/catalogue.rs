@@ -27,6 +27,8 @@ pub(crate) struct Kind {
     pub(crate) never_repeats: bool,
     /// Whether it has `ON UPDATE CURRENT_TIMESTAMP`.
     pub(crate) is_stamped: bool,
+    /// Its default in SQL, if that is a constant number or text.
+    pub(crate) default: String,
 }
 
 pub(crate) struct Unique {
@@ -125,11 +127,14 @@ pub(crate) fn exists(db: &mut Connection, table: &str) -> Result<bool, Error> {
 pub(crate) fn columns(db: &mut Connection, table: &str, definition: &Definition) -> Result<Vec<Column>, Error> {
     let rows = db.rows(&format!(
         "select column_name, data_type, column_type, collation_name, character_octet_length, coalesce(numeric_scale, datetime_precision),
-                is_nullable, column_key, extra, column_default <> 'NULL', column_default like '%uuid%()%'
+                is_nullable, column_key, extra, column_default <> 'NULL', column_default like '%uuid%()%',
+                case when column_default = 'NULL' or extra like '%GENERATED%' or data_type not regexp 'int$|char|decimal|enum|^date$' then null
+                     when version() like '%MariaDB%' then if(column_default like '%(%' or column_default like '`%', null, column_default)
+                     when column_default is not null then quote(column_default) end
          from {} order by ordinal_position",
         about("columns", table)
     ))?;
-    let column = |[column, base, full, collation, bytes, scale, nullable, key, extra, has_default, is_uuid]: [String; 11]| {
+    let column = |[column, base, full, collation, bytes, scale, nullable, key, extra, has_default, is_uuid, default]: [String; 12]| {
         let fill = match () {
             () if extra.contains("auto_increment") => Fill::Sequence,
             () if extra.contains("VIRTUAL GENERATED") || extra.contains("STORED GENERATED") => Fill::Generated,
@@ -145,6 +150,7 @@ pub(crate) fn columns(db: &mut Connection, table: &str, definition: &Definition)
             max_bytes: bytes.parse().ok(),
             scale: scale.parse().ok(),
             never_repeats,
+            default,
             is_stamped: extra.contains("on update"),
         };
         Column { name: column, fill, not_null: nullable == "NO", is_primary: key == "PRI", kind }

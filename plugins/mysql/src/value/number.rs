@@ -2,13 +2,12 @@
 
 use weir_sdk::formats::Number;
 use weir_sdk::table::bytes::bits_from_base64;
-use weir_sdk::table::number::{check_float, check_scale, integer};
+use weir_sdk::table::model::boolean;
+use weir_sdk::table::number::{NO_NUMBER, check_float, check_scale, integer};
 
 use super::Checked;
 use crate::sql::write_text;
 
-const NO_NUMBER: &str =
-    "the value is not a number; a `map` step can convert another spelling, and a CSV source's `null` names a word for NULL";
 /// The server reads a literal of up to 65 digits exactly.
 const MAX_PLAIN_BYTES: usize = 65;
 
@@ -39,7 +38,9 @@ impl Numeric {
 
     #[inline(never)]
     fn write_checked(self, value: &[u8], round: bool, out: &mut Vec<u8>) -> Checked {
-        let value = if matches!(self, Self::Integer | Self::Bit) { boolean(value).unwrap_or(value) } else { value };
+        // MySQL's BOOLEAN is an integer.
+        let flag = boolean(value).filter(|_| matches!(self, Self::Integer | Self::Bit));
+        let value = flag.map_or(value, |flag| if flag { b"1" } else { b"0" });
         let number = Number::parse(value).ok_or(NO_NUMBER)?;
         let scale = match self {
             Self::Integer | Self::Bit | Self::Bits => Some(0),
@@ -102,10 +103,4 @@ fn plain_decimals(value: &[u8]) -> Option<usize> {
         [b'.', fraction @ ..] if !fraction.is_empty() && fraction.iter().all(u8::is_ascii_digit) => Some(fraction.len()),
         _ => None,
     }
-}
-
-/// MySQL's BOOLEAN is an integer.
-fn boolean(value: &[u8]) -> Option<&'static [u8]> {
-    let words = [("true", b"1"), ("t", b"1"), ("false", b"0"), ("f", b"0")];
-    words.into_iter().find(|(word, _)| value.eq_ignore_ascii_case(word.as_bytes())).map(|(_, digit)| &digit[..])
 }

@@ -34,6 +34,8 @@ select distinct on (a.attnum)
     -- Without the modifier, because a cast would cut a value that COPY refuses.
     'default', '(' || expression || ')::' || format_type(atttypid, -1),
     'sequence', sequence,
+    'key', (select json_build_array(array_position(conkey, a.attnum), conname) from pg_constraint
+            where conrelid = attrelid and contype = 'p' and a.attnum = any(conkey)),
     'default_has_effects', sequence is not null or expression like '%nextval(%' is true or exists (
       select from pg_depend join pg_proc p on refclassid = 'pg_proc'::regclass and p.oid = refobjid
       where (classid, objid) in (('pg_attrdef'::regclass, d.oid), ('pg_type'::regclass, atttypid)) and provolatile = 'v')

@@ -1,5 +1,6 @@
 use super::*;
 use crate::config::tests::config;
+use crate::ddl::HEADER;
 use crate::table::Kind;
 
 /// The column `c`. A type may end in `range` and `[]`.

@@ -1,0 +1,75 @@
+//! Each change comes behind an old record of its own epoch. Another partition has an old record after the remedy.
+
+use serde_json::{Value, json};
+use weir_tests::kafka::Record;
+use weir_tests::sql::with;
+
+use super::cases::{self, outcome, plain, text};
+use super::job::Job;
+use super::source::{Field, events};
+use super::target::{Kind, Row};
+
+/// A schema, with a value for each field.
+struct Shape(Vec<Field>, Value);
+
+impl Shape {
+    fn parse(cell: &str) -> Self {
+        let mut shape = Self(vec![Field::parse("id int key required")], json!({}));
+        for (field, value) in cell.split("; ").map(|part| part.split_once(" = ").unwrap()) {
+            let field = Field::parse(field);
+            shape.1[&field.column] = value.parse().unwrap();
+            shape.0.push(field);
+        }
+        shape
+    }
+
+    fn insert(&self, id: i32) -> Vec<Record> {
+        events("c", &self.0, &with(&self.1, &json!({ "id": id })))
+    }
+
+    fn is_in(&self, rows: &[Row], id: i32) -> bool {
+        let spelled = |field: &Field, shown: String| plain(if shown.starts_with('{') { "json" } else { &field.kind }, &shown);
+        let has = |row: &Row, field: &Field| {
+            let [stored, sent] = [row.get(&field.column).cloned(), text(&self.1[&field.column])].map(|shown| Some(spelled(field, shown?)));
+            stored == sent
+        };
+        rows.iter().any(|row| row["id"] == id.to_string() && self.0[1..].iter().all(|field| has(row, field)))
+    }
+}
+
+pub(super) async fn check(kind: Kind) {
+    let mut wrong = Vec::new();
+    for [what, before, after, cell, keys, sql] in cases::read("changes").into_iter().filter(|case| outcome(&case[3], kind) != "none") {
+        println!("{what}");
+        let mut job = Job::new(kind, &if keys.is_empty() { json!({}) } else { keys.parse().unwrap() }, 2);
+        let found = try_change(&mut job, kind, [&before, &after].map(|cell| Shape::parse(cell)), &sql).await;
+        if found.as_deref() != Ok(outcome(&cell, kind)) {
+            wrong.push(format!("{what}: {found:?}\n{}", job.log));
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+async fn try_change(job: &mut Job, kind: Kind, [before, after]: [Shape; 2], sql: &str) -> Result<&'static str, String> {
+    job.send(before.insert(0));
+    job.run().await.map_or(Ok(()), Err)?;
+    if !sql.is_empty() {
+        job.target.run(sql);
+    }
+    job.send([before.insert(2), after.insert(4)].concat());
+    let stop = job.run().await;
+    if let Some(message) = &stop {
+        // A deferred sink keeps both records in its spool.
+        if sql.is_empty() && !kind.is_deferred() && !before.is_in(&job.target.rows(), 2) {
+            return Err("the older record is not committed".into());
+        }
+        job.obey(message).await?;
+    }
+    job.send(before.insert(1));
+    job.run().await.map_or(Ok(()), Err)?;
+    let rows = job.target.rows();
+    if rows.len() != 4 || !after.is_in(&rows, 4) || !(0..3).all(|id| before.is_in(&rows, id)) {
+        return Err(format!("{rows:?}"));
+    }
+    Ok(if stop.is_some() { "stopped" } else { "equal" })
+}

@@ -1,0 +1,53 @@
+//! One suite for every table target. Its cases are data, which `cases` reads.
+
+mod cases;
+mod changes;
+mod first_records;
+mod headers;
+mod init;
+mod job;
+mod kills;
+mod lives;
+mod many;
+mod source;
+mod target;
+mod values;
+mod verified;
+
+use target::Kind;
+
+macro_rules! suite {
+    ($module:ident, $kind:ident $(, $lives:ident)?) => {
+        mod $module {
+            use super::*;
+
+            #[tokio::test(flavor = "multi_thread")]
+            async fn each_value_has_its_outcome() {
+                values::check(Kind::$kind).await;
+            }
+
+            #[tokio::test(flavor = "multi_thread")]
+            async fn each_change_has_its_outcome() {
+                changes::check(Kind::$kind).await;
+            }
+
+            #[tokio::test(flavor = "multi_thread")]
+            async fn a_later_csv_file_swaps_no_columns() {
+                headers::check(Kind::$kind).await;
+            }
+
+            $(#[tokio::test(flavor = "multi_thread")]
+            async fn $lives() {
+                lives::check(Kind::$kind).await;
+            })?
+        }
+    };
+}
+
+suite!(on_doris, Doris, random_lives);
+suite!(on_decoupled_doris, Decoupled);
+suite!(on_postgres, Postgres, random_lives);
+suite!(on_mysql, MySql, random_lives);
+suite!(on_clickhouse, ClickHouse);
+suite!(with_parquet, Parquet);
+suite!(on_iceberg, Iceberg, random_lives);

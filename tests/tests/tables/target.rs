@@ -1,0 +1,172 @@
+//! A table that does not exist yet, with its target's own client.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::LazyLock;
+
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::{Value, json};
+use weir_tests::clickhouse::{ClickHouse, PASSWORD};
+use weir_tests::parquet::Place;
+use weir_tests::project::Project;
+use weir_tests::sql::with;
+use weir_tests::{database, doris, iceberg, mysql};
+
+use super::cases::text;
+
+pub(super) const KINDS: [Kind; 6] = [Kind::Doris, Kind::Postgres, Kind::MySql, Kind::ClickHouse, Kind::Parquet, Kind::Iceberg];
+/// The folder for rejected records.
+pub(super) const LETTERS: &str = "letters";
+
+static CLICKHOUSE: LazyLock<ClickHouse> = LazyLock::new(ClickHouse::start);
+
+/// The text of each column that is not null.
+pub(super) type Row = BTreeMap<String, String>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Doris,
+    /// It has the outcomes of the other Doris sink.
+    Decoupled,
+    Postgres,
+    MySql,
+    ClickHouse,
+    Parquet,
+    Iceberg,
+}
+
+pub(super) enum Target {
+    Doris(Box<doris::Table>),
+    Postgres(database::Database),
+    MySql(mysql::Database),
+    /// With the table's name.
+    ClickHouse(String),
+    Parquet(PathBuf),
+    Iceberg(iceberg::Table),
+}
+
+impl Kind {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Doris | Self::Decoupled => "Doris",
+            Self::Postgres => "PostgreSQL",
+            Self::MySql => "MySQL",
+            Self::ClickHouse => "ClickHouse",
+            Self::Parquet => "Parquet",
+            Self::Iceberg => "Iceberg",
+        }
+    }
+
+    /// The others keep a log of changes.
+    pub(super) fn applies_changes(self) -> bool {
+        matches!(self, Self::Doris | Self::Decoupled | Self::Postgres | Self::MySql)
+    }
+
+    pub(super) fn is_deferred(self) -> bool {
+        matches!(self, Self::Decoupled | Self::ClickHouse)
+    }
+
+    pub(super) fn open(self, project: &Project) -> Target {
+        project.folder(LETTERS);
+        match self {
+            Self::Doris => Target::Doris(doris::Table::anywhere("doris").into()),
+            Self::Decoupled => Target::Doris(doris::Table::anywhere(doris::DECOUPLED).into()),
+            Self::Postgres => Target::Postgres(database::Database::default()),
+            Self::MySql => Target::MySql(mysql::Flavor::MySql.database()),
+            Self::ClickHouse => Target::ClickHouse(format!("t{:x}", fastrand::u64(..))),
+            Self::Parquet => Target::Parquet(project.folder("out")),
+            Self::Iceberg => Target::Iceberg(iceberg::Catalog::shared().table(&json!({}))),
+        }
+    }
+}
+
+impl Target {
+    /// As the contents of a YAML flow mapping.
+    pub(super) fn sink(&self, keys: &Value) -> String {
+        let keys = with(&json!({ "create": true, "add_columns": true }), keys);
+        let in_sql = with(&json!({ "table": "t" }), &keys);
+        match self {
+            Self::Doris(table) => {
+                let mut keys = with(&json!({ "time_zone": "UTC" }), &keys);
+                keys.as_object_mut().unwrap().retain(|key, _| key != "mode" && key != "widen");
+                let set_aside = (table.plugin == doris::DECOUPLED).then(|| format!(", set_aside: {{ folder: ./{LETTERS} }}"));
+                table.sink(&keys) + &set_aside.unwrap_or_default()
+            }
+            Self::Postgres(db) => db.sink(&in_sql),
+            Self::MySql(db) => db.sink(&in_sql),
+            Self::ClickHouse(table) => {
+                let address = &CLICKHOUSE.address;
+                let config =
+                    with(&json!({ "url": format!("http://{address}"), "table": table, "user": "weir", "password": PASSWORD }), &keys);
+                format!("plugin: clickhouse, config: {config}, grant: {{ http: ['{address}'] }}, set_aside: {{ folder: ./{LETTERS} }}")
+            }
+            Self::Parquet(_) => {
+                "plugin: file, config: { directory: /out, prefix: t, format: parquet }, grant: { folders: { /out: ./out } }".into()
+            }
+            Self::Iceberg(table) => iceberg::Table { config: with(&table.config, &keys), ..table.clone() }.sink(""),
+        }
+    }
+
+    /// The URL for `weir init`, and the table's name.
+    pub(super) fn url(&self) -> (String, &str) {
+        let login = |(config, address): (Value, String)| {
+            let [user, password] = ["user", "password"].map(|key| utf8_percent_encode(config[key].as_str().unwrap(), NON_ALPHANUMERIC));
+            format!("{user}:{password}@{address}/{user}")
+        };
+        match self {
+            Self::Doris(table) => (format!("{}://root@{}/shop", table.plugin, table.servers[0]), &table.name),
+            Self::Postgres(db) => (format!("postgresql://{}", login(db.config(&json!({})))), "t"),
+            Self::MySql(db) => (format!("mysql://{}?allowPublicKeyRetrieval=true", login(db.config(&json!({})))), "t"),
+            Self::ClickHouse(table) => (format!("clickhouse://weir:{PASSWORD}@{}", CLICKHOUSE.address), table),
+            Self::Parquet(folder) => (format!("parquet:{}", folder.display()), "t"),
+            Self::Iceberg(_) => panic!("an Iceberg table has no URL"),
+        }
+    }
+
+    /// `@` stands for the table's name.
+    pub(super) fn run(&self, sql: &str) {
+        match self {
+            Self::Doris(table) => drop(table.run(sql)),
+            Self::Postgres(db) => drop(db.sql(&sql.replace('@', "t").replace('`', "\""))),
+            Self::MySql(db) => drop(db.sql(&sql.replace('@', "t"))),
+            Self::ClickHouse(table) => drop(CLICKHOUSE.sql(&sql.replace('@', table))),
+            Self::Parquet(_) => panic!("files take no statement: {sql}"),
+            Self::Iceberg(table) => table.sql(&sql.replace('@', &format!("shop.{}", table.name))),
+        }
+    }
+
+    pub(super) fn rows(&self) -> Vec<Row> {
+        let lines = match self {
+            Self::Doris(table) => return table.rows(),
+            Self::Postgres(db) => {
+                db.admin("set timezone = 'UTC'; select (select jsonb_object_agg(key, value) from json_each_text(to_json(t))) from t")
+            }
+            Self::MySql(db) => of_mysql(db),
+            Self::ClickHouse(table) => CLICKHOUSE.sql(&format!(
+                "SELECT * FROM {table} SETTINGS output_format_json_quote_decimals = 1, output_format_json_quote_denormals = 1, \
+                 output_format_json_quote_64bit_floats = 1 FORMAT JSONEachRow"
+            )),
+            Self::Parquet(folder) => Place::folder(folder).rows_of_each_file(),
+            Self::Iceberg(table) => table.rows_in_python(),
+        };
+        let objects = lines.iter().map(|line| serde_json::from_str::<BTreeMap<String, Value>>(line).expect(line));
+        objects.map(|row| row.into_iter().filter_map(|(name, value)| Some((name, text(&value)?))).collect()).collect()
+    }
+}
+
+/// Its client would escape the JSON, so that comes in hexadecimal.
+fn of_mysql(db: &mysql::Database) -> Vec<String> {
+    let columns =
+        db.admin("select column_name, data_type from information_schema.columns where table_schema = database() and table_name = 't'");
+    let members = columns.iter().map(|column| match column.split_once('|').unwrap() {
+        (name, "longblob") => format!("'{name}', to_base64(`{name}`)"),
+        (name, _) => format!("'{name}', cast(`{name}` as char character set utf8mb4)"),
+    });
+    let rows = db.admin(&format!("select hex(json_object({})) from t", Vec::from_iter(members).join(", ")));
+    rows.iter().map(|hex| String::from_utf8(data_encoding::HEXUPPER.decode(hex.as_bytes()).unwrap()).unwrap()).collect()
+}
+
+/// The keys of a pipeline that keeps each rejected record.
+pub(super) fn dead_letters() -> String {
+    format!("dead_letter: {{ plugin: file, config: {{ directory: /dead, prefix: dead }}, grant: {{ folders: {{ /dead: ./{LETTERS} }} }} }}")
+}
