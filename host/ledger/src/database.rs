@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use weir_protocol::{
-    AttemptRecord, Confirmation, Decision, Durable, Generation, Label, LedgerId, Manifest, PipelineFacts, PipelineId, Replacement,
-    Resolution,
+    AttemptRecord, Confirmation, Decision, Durable, Generation, Label, LedgerId, Manifest, PipelineFacts, PipelineId, Positions,
+    Replacement, Resolution, SplitId,
 };
 
 use crate::durable::vouch;
@@ -248,6 +248,12 @@ impl<D: Database> Ledger for D {
         let mut session = self.begin(Work::Read).await?;
         let notes = rows::notes(session.conn(), pipeline).await?;
         session.end_with(Ok(notes)).await
+    }
+
+    async fn finished(&self, pipeline: &PipelineId, after: Option<&SplitId>) -> Result<Positions, LedgerError> {
+        let mut session = self.begin(Work::Read).await?;
+        let page = crate::finished::page(session.conn(), pipeline, after).await;
+        session.end_with(page).await
     }
 
     fn queues(self: std::sync::Arc<Self>) -> Option<std::sync::Arc<dyn crate::queues::Queues>> {

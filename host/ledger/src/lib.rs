@@ -25,6 +25,7 @@ pub mod step;
 
 pub mod codes;
 
+pub mod letters;
 pub mod queues;
 
 mod check;
@@ -32,6 +33,8 @@ mod check;
 mod database;
 mod durable;
 mod error;
+#[cfg(feature = "sql")]
+mod finished;
 mod lease;
 mod liveness;
 #[cfg(feature = "sql")]
@@ -56,8 +59,8 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 use weir_protocol::pieces::Withdrawal;
 use weir_protocol::{
-    AttemptRecord, Confirmation, Decision, Durable, Generation, Head, Label, LedgerId, Manifest, PipelineFacts, PipelineId, Replacement,
-    Resolution,
+    AttemptRecord, Confirmation, Decision, Durable, Generation, Head, Label, LedgerId, Manifest, PipelineFacts, PipelineId, Positions,
+    Replacement, Resolution, SplitId,
 };
 
 pub use check::DECISIONS_KEPT;
@@ -240,6 +243,9 @@ pub trait Ledger: Send + Sync + std::fmt::Debug {
 
     /// All notes, sorted. After a generation is raised, no earlier one can add to them.
     async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<String>, LedgerError>;
+
+    /// The next positions of [finished](Decision::finished) splits, in the order of their ids. It is empty after the last.
+    async fn finished(&self, pipeline: &PipelineId, after: Option<&SplitId>) -> Result<Positions, LedgerError>;
 
     /// The queues of `weir replay`, if another process can write to this ledger.
     fn queues(self: std::sync::Arc<Self>) -> Option<std::sync::Arc<dyn queues::Queues>> {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use weir_protocol::{
     Answer, AttemptRecord, Confirmation, Decision, Durable, Epoch, Generation, Head, Label, Labels, LedgerId, Manifest, PipelineFacts,
-    PipelineId, ProtocolError, Replacement, Resolution, SweepDebt,
+    PipelineId, Positions, ProtocolError, Replacement, Resolution, SplitId, SweepDebt,
 };
 
 use crate::check::{self, DECISIONS_KEPT, Sealed};
@@ -56,6 +56,8 @@ struct Pipeline {
     /// with a debt.
     attempts: BTreeMap<Label, (Generation, AttemptRecord)>,
     sighting: Option<Vec<u8>>,
+    /// The finished splits after each epoch that has changed them.
+    finished: BTreeMap<Epoch, Positions>,
     notes: std::collections::BTreeSet<String>,
     /// The attempts of these debts are kept in `attempts`.
     debts: BTreeMap<Generation, SweepDebt>,
@@ -147,6 +149,7 @@ impl Pipeline {
             resolutions: BTreeMap::new(),
             attempts: BTreeMap::new(),
             sighting: None,
+            finished: BTreeMap::new(),
             notes: Default::default(),
             debts: BTreeMap::new(),
         }
@@ -242,8 +245,17 @@ impl Pipeline {
             self.attempts.remove(&handle.transaction.label);
             self.handles.insert(handle.transaction.label.clone(), decision.epoch);
         }
+        if decision.rewound_to.is_some() || !decision.finished.is_empty() {
+            let mut all = self.finished_at(decision.rewound_to.unwrap_or(decision.base));
+            all.extend(decision.finished_positions().map(|(split, position)| (split.clone(), position.clone())));
+            self.finished.insert(decision.epoch, all);
+        }
         self.decisions.insert(decision.epoch, (head, decision.clone()));
         self.head = head;
+    }
+
+    fn finished_at(&self, epoch: Epoch) -> Positions {
+        self.finished.range(..=epoch).next_back().map(|(_, all)| all.clone()).unwrap_or_default()
     }
 
     fn prune(&mut self) {
@@ -461,6 +473,12 @@ impl Ledger for MemoryLedger {
         notes.retain(|note| !removed.contains(note));
         notes.extend(added.iter().cloned());
         Ok(())
+    }
+
+    async fn finished(&self, pipeline: &PipelineId, after: Option<&SplitId>) -> Result<Positions, LedgerError> {
+        let mut all = self.lock().pipelines.get(pipeline).map(|known| known.finished_at(known.head.epoch)).unwrap_or_default();
+        all.retain(|split, _| Some(split) > after);
+        Ok(all)
     }
 
     async fn notes(&self, pipeline: &PipelineId) -> Result<Vec<String>, LedgerError> {

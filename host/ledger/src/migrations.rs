@@ -23,6 +23,8 @@ pub(crate) static SQLITE: LazyLock<Migrator> = migrations! {
     3 "0003_standing.sql" "standing";
     4 "0004_note.sql" "note";
     5 "0005_replay.sql" "replay";
+    6 "0006_letters.sql" "letters";
+    7 "0007_finished_splits.sql" "finished splits";
 };
 
 pub(crate) static POSTGRES: LazyLock<Migrator> = migrations! {
@@ -33,6 +35,8 @@ pub(crate) static POSTGRES: LazyLock<Migrator> = migrations! {
     4 "0004_state_file.sql" "state file";
     5 "0005_note.sql" "note";
     6 "0006_replay.sql" "replay";
+    7 "0007_letters.sql" "letters";
+    8 "0008_finished_splits.sql" "finished splits";
 };
 
 fn migration(version: i64, description: &'static str, sql: &'static str) -> Migration {

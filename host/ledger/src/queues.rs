@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use weir_protocol::{Hash, PipelineId, SinkId};
 
 use crate::LedgerError;
+use crate::letters::Letters;
 
 /// The records for one sink, in one format.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,8 +32,10 @@ pub struct Queue {
 /// One dead letter.
 #[derive(Clone, Debug)]
 pub struct Entry {
-    /// The id of its record.
+    /// Tells it from all others: its name, and the epoch that has read its record if the ledger lists it.
     pub letter: String,
+    /// See [`name`](crate::letters::name).
+    pub name: String,
     /// Of its value. It only tells that the letter was edited later.
     pub hash: Hash,
     /// Steps can make several of one.
@@ -44,15 +47,13 @@ pub struct Entry {
 pub enum Taken {
     /// Its records are now in the queue.
     Now,
-    /// A queue of this pipeline and sink has had the letter.
+    /// The letter was closed for this sink.
     Before,
-    /// The same, with another value.
-    BeforeAnEdit,
 }
 
 /// The queues of one ledger.
 #[async_trait]
-pub trait Queues: Send + Sync {
+pub trait Queues: Letters {
     /// Sorted by name.
     async fn list(&self) -> Result<Vec<Queue>, LedgerError>;
 

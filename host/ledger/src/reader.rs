@@ -1,7 +1,9 @@
 //! Read-only access to a ledger.
 
+use std::collections::BTreeMap;
+
 use async_trait::async_trait;
-use weir_protocol::{LedgerId, PipelineFacts, PipelineId};
+use weir_protocol::{LedgerId, PipelineFacts, PipelineId, Positions, SplitId};
 
 use crate::{Holder, LedgerError, PipelineSummary, Times};
 
@@ -31,6 +33,16 @@ pub trait LedgerReader: Send + Sync + std::fmt::Debug {
 
     /// The pipeline status that the holder stored with [`Ledger::write_status`](crate::Ledger::write_status).
     async fn standing(&self) -> Result<Option<Vec<u8>>, LedgerError>;
+
+    /// See [`Ledger::finished`](crate::Ledger::finished).
+    async fn finished(&self, _pipeline: &PipelineId, _after: Option<&SplitId>) -> Result<Positions, LedgerError> {
+        Ok(Positions::new())
+    }
+
+    /// See [`Letters::open_letters`](crate::letters::Letters::open_letters).
+    async fn open_letters(&self) -> Result<BTreeMap<PipelineId, u64>, LedgerError> {
+        Ok(BTreeMap::new())
+    }
 
     /// See [`Ledger::pipelines`](crate::Ledger::pipelines).
     async fn pipelines(&self) -> Result<Vec<PipelineSummary>, LedgerError>;

@@ -56,6 +56,7 @@ impl Rights {
             settle_ms: 0,
             call_ms: 0,
             prepared_lifetime_s: None,
+            shown_as: None,
             also_known_as: Vec::new(),
             labels_kept_s: None,
             dead_letters: false,
@@ -107,6 +108,7 @@ impl Rights {
             handles,
             once: Vec::new(),
             rewound_to: None,
+            finished: Vec::new(),
             state: None,
         };
         self.decide(&decision, &[])

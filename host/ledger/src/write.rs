@@ -14,6 +14,7 @@ use weir_protocol::{
 };
 
 use crate::check::{self, DECISIONS_KEPT, Sealed};
+use crate::letters::stored as letters;
 use crate::reached::Mark;
 use crate::rows::{self, to_json};
 use crate::sql::{Columns, Sql, Value, over_labels, signed};
@@ -89,6 +90,9 @@ pub(crate) async fn raise(sql: &mut impl Sql, pipeline: &PipelineId, seen: Gener
             sql.run(owes, &[Value::Number(signed(before.head.epoch.0)?), pipeline.into(), old]).await?;
         }
     }
+    if manifest.past.moved {
+        letters::note_move(sql, pipeline).await?;
+    }
     let (body, hash) = body(manifest, "manifest")?;
     let insert = "INSERT INTO generation (pipeline, generation, base, manifest, hash) VALUES ($1, $2, NULL, $3, $4)";
     sql.run(insert, &[pipeline.into(), new, Value::Bytes(&body), Value::Text(&hash)]).await?;
@@ -135,7 +139,9 @@ pub(crate) async fn decide(
     let labels: Vec<&Label> = decision.handles.iter().map(|handle| &handle.transaction.label).collect();
     name_handles(sql, pipeline, &labels, decision.epoch).await?;
     write_confirmations(sql, pipeline, confirmations).await?;
+    letters::follow_decision(sql, decision).await?;
     prune(sql, pipeline, sealed.head.epoch).await?;
+    crate::finished::follow_decision(sql, decision).await?;
     Ok(Outcome::Write(Mark::of(&extended)?))
 }
 

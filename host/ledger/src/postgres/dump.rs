@@ -18,7 +18,7 @@ use crate::{BackupError, LedgerReader as _};
 const MIGRATIONS_TABLE: &str = "CREATE TABLE _sqlx_migrations (version BIGINT PRIMARY KEY, description TEXT NOT NULL, \
     installed_on TIMESTAMPTZ NOT NULL DEFAULT now(), success BOOLEAN NOT NULL, checksum BYTEA NOT NULL, execution_time BIGINT NOT NULL);";
 /// Each table comes after those that it refers to. No host holds the lease of a copy.
-const TABLES: [&str; 16] = [
+const TABLES: [&str; 19] = [
     "_sqlx_migrations",
     "ledger",
     "pipeline",
@@ -35,6 +35,9 @@ const TABLES: [&str; 16] = [
     "replay_queue",
     "replay_record",
     "replay_letter",
+    "dead_letter",
+    "unlisted_letters",
+    "finished_split",
 ];
 const SEQUENCES: &str = "SELECT setval(pg_get_serial_sequence('replacement', 'number'), max(number)) FROM replacement;";
 

@@ -1,13 +1,15 @@
 //! Read-only access to a ledger, with or without running hosts.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use weir_protocol::{LedgerId, PipelineFacts, PipelineId};
+use weir_protocol::{LedgerId, PipelineFacts, PipelineId, Positions, SplitId};
 
 use super::open::{Contents, contents, refusal};
 use super::session::{Purpose, Slot, connect};
 use super::url::PostgresUrl;
+use crate::letters::stored::count_open;
 use crate::rows::{self, Extent};
 use crate::times::{self, Times};
 use crate::{Holder, LedgerError, LedgerReader, PipelineSummary, write};
@@ -73,6 +75,20 @@ impl LedgerReader for PostgresReader {
         let standing = rows::standing(session.conn()).await?;
         session.rollback().await?;
         Ok(standing)
+    }
+
+    async fn finished(&self, pipeline: &PipelineId, after: Option<&SplitId>) -> Result<Positions, LedgerError> {
+        let mut session = self.slot.begin_reading().await?;
+        let page = crate::finished::page(session.conn(), pipeline, after).await?;
+        session.rollback().await?;
+        Ok(page)
+    }
+
+    async fn open_letters(&self) -> Result<BTreeMap<PipelineId, u64>, LedgerError> {
+        let mut session = self.slot.begin_reading().await?;
+        let counts = count_open(session.conn()).await?;
+        session.rollback().await?;
+        Ok(counts)
     }
 
     async fn pipelines(&self) -> Result<Vec<PipelineSummary>, LedgerError> {

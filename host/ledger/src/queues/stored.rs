@@ -8,6 +8,7 @@ use weir_protocol::PipelineId;
 use super::{Entry, Queue, Queues, Taken};
 use crate::LedgerError;
 use crate::database::{Database, Work};
+use crate::letters::stored::close;
 use crate::sql::{Columns, Sql, Value, signed};
 use crate::step::Step;
 
@@ -48,13 +49,9 @@ async fn append(sql: &mut impl Sql, queue: &Queue, entries: &[Entry]) -> Result<
         ON CONFLICT (queue) DO UPDATE SET calls = replay_queue.calls + 1 RETURNING records";
     let mut end = sql.row(call, &[id, pipeline, sink, format]).await?.map_or(Ok(0), |row| row.unsigned("records"))?;
     let mut taken = Vec::new();
-    for Entry { letter, hash, records } in entries {
-        let hash = hash.to_string();
-        let values = [pipeline, sink, Value::Text(letter), Value::Text(&hash)];
-        if sql.run("INSERT INTO replay_letter VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING", &values).await? == 0 {
-            let same =
-                sql.row("SELECT 1 FROM replay_letter WHERE pipeline = $1 AND sink = $2 AND letter = $3 AND hash = $4", &values).await?;
-            taken.push(if same.is_some() { Taken::Before } else { Taken::BeforeAnEdit });
+    for Entry { letter, name, hash, records } in entries {
+        if !close(sql, &queue.pipeline, &queue.sink, (letter, name), &hash.to_string()).await? {
+            taken.push(Taken::Before);
             continue;
         }
         for body in records {

@@ -1,15 +1,17 @@
 //! Read-only access to a ledger, with or without a running host.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use async_trait::async_trait;
 use sqlx::sqlite::SqliteConnection;
 use sqlx::{ConnectOptions, Connection, query};
-use weir_protocol::{LedgerId, PipelineFacts, PipelineId};
+use weir_protocol::{LedgerId, PipelineFacts, PipelineId, Positions, SplitId};
 
 use super::open::{Contents, NOT_A_DATABASE, cannot_open, check_path, contents, refusal};
 use super::session::{SQLITE_CANTOPEN, SQLITE_NOTADB, before_commit, options, result_code};
+use crate::letters::stored::count_open;
 use crate::rows::{self, Extent};
 use crate::times::{self, Times};
 use crate::{Holder, LedgerError, LedgerReader, PipelineSummary, write};
@@ -70,6 +72,14 @@ impl LedgerReader for SqliteReader {
 
     async fn standing(&self) -> Result<Option<Vec<u8>>, LedgerError> {
         read(&self.path, &Standing).await
+    }
+
+    async fn finished(&self, pipeline: &PipelineId, after: Option<&SplitId>) -> Result<Positions, LedgerError> {
+        read(&self.path, &Finished(pipeline, after)).await
+    }
+
+    async fn open_letters(&self) -> Result<BTreeMap<PipelineId, u64>, LedgerError> {
+        read(&self.path, &OpenLetters).await
     }
 
     async fn pipelines(&self) -> Result<Vec<PipelineSummary>, LedgerError> {
@@ -133,6 +143,24 @@ impl Question for Standing {
     type Answer = Option<Vec<u8>>;
     async fn ask(&self, conn: &mut SqliteConnection) -> Result<Option<Vec<u8>>, LedgerError> {
         rows::standing(conn).await
+    }
+}
+
+struct Finished<'a>(&'a PipelineId, Option<&'a SplitId>);
+
+impl Question for Finished<'_> {
+    type Answer = Positions;
+    async fn ask(&self, conn: &mut SqliteConnection) -> Result<Self::Answer, LedgerError> {
+        crate::finished::page(conn, self.0, self.1).await
+    }
+}
+
+struct OpenLetters;
+
+impl Question for OpenLetters {
+    type Answer = BTreeMap<PipelineId, u64>;
+    async fn ask(&self, conn: &mut SqliteConnection) -> Result<Self::Answer, LedgerError> {
+        count_open(conn).await
     }
 }
 

@@ -55,6 +55,7 @@ async fn draft(ledger: &SqliteLedger, to: u8) -> Decision {
         handles: vec![],
         once: Vec::new(),
         rewound_to: None,
+        finished: Vec::new(),
         state: None,
     }
 }

@@ -373,7 +373,7 @@ async fn a_flipped_byte_in_the_file_never_shows_a_decision_that_was_not_made() {
     let flipped = folder.path().join("flipped.db");
     let (mut noticed, mut harmless) = (0, 0);
     let mut cases = TestRunner::deterministic();
-    for _ in 0..300 {
+    for _ in 0..500 {
         let (at, bits) = (any::<prop::sample::Index>(), 1_u8..=255).new_tree(&mut cases).unwrap().current();
         let mut bytes = file.clone();
         bytes[at.index(file.len())] ^= bits;

@@ -128,10 +128,10 @@ async fn a_ledger_of_a_newer_program_is_refused() {
     let url = new_url();
     PostgresLedger::open(&url, true).await.unwrap();
     let mut conn = admin(&url).await;
-    conn.execute("UPDATE _sqlx_migrations SET version = 7 WHERE version = (SELECT max(version) FROM _sqlx_migrations)").await.unwrap();
-    assert!(refused(&url, true).await.contains("schema version 7"));
+    conn.execute("UPDATE _sqlx_migrations SET version = 999 WHERE version = (SELECT max(version) FROM _sqlx_migrations)").await.unwrap();
+    assert!(refused(&url, true).await.contains("schema version 999"));
     let error = PostgresLedger::open_read_only(&url).await.unwrap_err();
-    assert!(error.to_string().contains("schema version 7"), "{error}");
+    assert!(error.to_string().contains("schema version 999"), "{error}");
 }
 
 #[tokio::test]

@@ -237,6 +237,33 @@ suite! {
         assert_eq!(next.facts().await.debts[0].attempts, [second, third]);
     }
 
+    async fn finished_splits_follow_decisions_and_rewinds_in_both_directions(case: Case) {
+        let mut host = case.start().await;
+        let of = |name: &str| weir_protocol::SplitId::try_from(name.to_owned()).unwrap();
+        // What each decision finishes or where it rewinds to, and the table after it.
+        type Rows = &'static [(&'static str, u64)];
+        let steps: [(Rows, Option<u64>, Rows); 7] = [
+            (&[("a", 1)], None, &[("a", 1)]),
+            (&[("b", 2), ("a", 3)], None, &[("a", 3), ("b", 2)]),
+            (&[], Some(1), &[("a", 1)]),
+            (&[("c", 4)], None, &[("a", 1), ("c", 4)]),
+            (&[], Some(2), &[("a", 3), ("b", 2)]),
+            (&[], Some(0), &[]),
+            (&[], Some(4), &[("a", 1), ("c", 4)]),
+        ];
+        let positions = |all: &[(&str, u64)]| weir_protocol::Positions::from_iter(all.iter().map(|(name, at)| (of(name), position(*at))));
+        for (finished, to, table) in steps {
+            let (positions_now, rewound_to) = (positions(finished), to.map(Epoch));
+            let finished = positions_now.keys().cloned().collect();
+            let decision = weir_protocol::Decision { positions: positions_now, finished, rewound_to, snapshot: true, handles: Vec::new(), ..host.draft() };
+            // The second call is that of a host whose answer was lost.
+            made(host.ledger.decide(&decision, &[]).await);
+            host.state.apply_decision(&made(host.ledger.decide(&decision, &[]).await)).unwrap();
+            assert_eq!(case.open().await.finished(&pipeline(), None).await.unwrap(), positions(table), "epoch {}", decision.epoch);
+        }
+        assert_eq!(host.ledger.finished(&pipeline(), Some(&of("a"))).await.unwrap(), positions(&[("c", 4)]));
+    }
+
     async fn what_a_source_has_seen_is_kept_until_it_has_seen_more(case: Case) {
         let old = case.start().await;
         let ledger = &old.ledger;

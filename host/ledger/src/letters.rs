@@ -1,0 +1,125 @@
+//! What the ledger knows of each dead letter. A decision lists its letters in the same write, so this
+//! list and the letters' sink agree after any crash. Design note 45 has the sequences.
+
+#[cfg(feature = "sql")]
+pub(crate) mod stored;
+
+use std::collections::BTreeMap;
+
+use async_trait::async_trait;
+use weir_protocol::{Epoch, Hash, PipelineId, SinkId, SplitId};
+
+use crate::LedgerError;
+
+/// The ledger keeps so many characters of a reason, while its letter is open.
+pub const REASON_CHARACTERS: usize = 300;
+
+/// The name of a letter: the id of its record.
+pub fn name(split: &str, record: u64) -> String {
+    format!("{split} {record}")
+}
+
+/// A reason as the ledger keeps it. PostgreSQL refuses zero bytes.
+pub fn short_reason(reason: &str) -> String {
+    reason.chars().filter(|letter| *letter != '\0').take(REASON_CHARACTERS).collect()
+}
+
+/// One refusal of a record.
+#[derive(Clone, Debug)]
+pub struct Refused {
+    /// The record's split.
+    pub split: SplitId,
+    /// Its number there.
+    pub record: u64,
+    /// `None` if no sink got it.
+    pub sink: Option<SinkId>,
+    /// Why.
+    pub reason: String,
+    /// Whether the pipeline had steps.
+    pub is_behind_steps: bool,
+}
+
+/// The ledger's row for one refusal.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Listed {
+    /// The epoch that read the record. It tells one reading from another.
+    pub epoch: Epoch,
+    /// See [`short_reason`].
+    pub reason: String,
+    /// Whether the pipeline had steps.
+    pub is_behind_steps: bool,
+    /// What has become of it.
+    pub state: State,
+}
+
+/// The life of a letter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum State {
+    /// It waits for an operator.
+    Open,
+    /// It was replayed or discarded.
+    Closed,
+    /// A rewind has gone back behind its record.
+    Rewound,
+    /// A rewind may have. The letter comes from a replay, so its record's epoch is not known.
+    MaybeRewound,
+}
+
+/// Whether a pipeline has letters that the ledger does not list. They are from Weir 0.4.0 or from Flink.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Unlisted {
+    /// It has none. So such a letter is from another ledger, or from before a rewind to the beginning.
+    #[default]
+    None,
+    /// It may have some.
+    Possible,
+    /// It may, and a rewind may have gone back behind them.
+    MaybeRewound,
+}
+
+/// How a letter was closed for one sink.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Closed {
+    /// With the hash of its value.
+    Replayed(Hash),
+    /// An operator has given it up.
+    Discarded,
+}
+
+/// All that the ledger knows of one pipeline's letters, with those of its replays.
+#[derive(Debug, Default)]
+pub struct Book {
+    /// By [`name`] and sink.
+    pub listed: BTreeMap<(String, Option<SinkId>), Listed>,
+    /// By [`Entry::letter`](crate::queues::Entry::letter) and sink.
+    pub closed: BTreeMap<(String, SinkId), Closed>,
+    /// Whether that list may lack some.
+    pub unlisted: Unlisted,
+}
+
+/// A letter that an operator gives up for one sink.
+#[derive(Clone, Debug)]
+pub struct Discard {
+    /// See [`Entry::letter`](crate::queues::Entry::letter).
+    pub letter: String,
+    /// See [`name`].
+    pub name: String,
+    /// The sink.
+    pub sink: SinkId,
+}
+
+/// The letters of one ledger.
+#[async_trait]
+pub trait Letters: Send + Sync {
+    /// Reads one pipeline's.
+    async fn book(&self, pipeline: &PipelineId) -> Result<Book, LedgerError>;
+
+    /// How many each pipeline has open, if it has any.
+    async fn open_letters(&self) -> Result<BTreeMap<PipelineId, u64>, LedgerError>;
+
+    /// Lists the records of a part that is set aside. A repeat changes nothing.
+    async fn list_letters(&self, pipeline: &PipelineId, epoch: Epoch, refused: &[Refused]) -> Result<(), LedgerError>;
+
+    /// Closes letters for good, unless they are closed already.
+    async fn discard(&self, pipeline: &PipelineId, letters: &[Discard]) -> Result<(), LedgerError>;
+}
